@@ -79,10 +79,17 @@ export interface ContentSpec {
 const DRAWN_BYTES = 16 * 1024 * 1024
 const DRAWN_MOST = 4096
 
+/** Once for all contenders and rounds: each is sent the very same values. */
+const drawn = new Map<string, readonly Buffer[]>()
+
 export function contents({ key, content, valueBytes }: ContentSpec): Load {
   const head = path('etcdserverpb.KV', 'Put')
   const count = Math.min(DRAWN_MOST, Math.floor(DRAWN_BYTES / valueBytes))
-  const frames = Array.from({ length: count }, () => putFrame(key, drawValue(content, valueBytes)))
+  const name = `${key} ${content} ${valueBytes}`
+  const frames =
+    drawn.get(name) ??
+    Array.from({ length: count }, () => putFrame(key, drawValue(content, valueBytes)))
+  drawn.set(name, frames)
   return {
     wantsBody: false,
     begin: (operation) => ({ head, frame: frames[operation % count] as Buffer }),
