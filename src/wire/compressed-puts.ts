@@ -32,6 +32,8 @@ const HEAD_BYTES = 9
 /** Of a put, besides its key. */
 const MOST_HEAD_BYTES = 19
 
+const joining = new Uint8Array(MOST_TOGETHER)
+
 export const isCompressedPuts = (bytes: Bytes): boolean => bytes[0] === PUT || bytes[0] === BUNDLE
 export const isCompressedBundle = (bytes: Bytes): boolean => bytes[0] === BUNDLE
 
@@ -49,7 +51,7 @@ export function compressedPuts(commands: readonly (PutRequest | Bytes)[]): Bytes
   if (valueBytes < length * WORTH_BYTES || (length > 1 && valueBytes > MOST_TOGETHER))
     return undefined
   const puts = commands as readonly PutRequest[]
-  const values = compressed(length === 1 ? (puts[0] as PutRequest).value : joined(puts, valueBytes))
+  const values = compressed(length === 1 ? (puts[0] as PutRequest).value : joined(puts))
   if (values === undefined || !isBounded(valueBytes, values.length)) return undefined
   const heads = new ByteWriter(new Uint8Array(keyBytes + length * MOST_HEAD_BYTES))
   for (const put of puts) writeHead(heads, put)
@@ -61,10 +63,11 @@ export function compressedPuts(commands: readonly (PutRequest | Bytes)[]): Bytes
   return into.end()
 }
 
-function joined(puts: readonly PutRequest[], bytes: number): Bytes {
-  const into = new ByteWriter(new Uint8Array(bytes))
+/** Good until the next call. */
+function joined(puts: readonly PutRequest[]): Bytes {
+  const into = new ByteWriter(joining)
   for (const { value } of puts) into.bytes(value)
-  return into.end()
+  return into.written
 }
 
 function writeHead(into: ByteWriter, put: PutRequest): void {

@@ -3,14 +3,13 @@
  * than that. Short ones, and those that would hardly shrink, stay as they are.
  */
 
-import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+import { zstdDecompressSync } from 'node:zlib'
 import type { Bytes } from '../base/bytes.ts'
+import { zstdFrame } from './zstd-engine.ts'
 
 const WORTH_BYTES = 2 * 1024
 /** Reading it back has its price, too. */
 const WORTH_SHARE = 0.8
-/** Those below take about as long, and leave twice as much of a record. */
-const LEVEL = { params: { [constants.ZSTD_c_compressionLevel]: 1 } }
 
 /** Of so many bytes taken at even distances, random or compressed ones have about 162 different values, texts 60. */
 const SAMPLES = 256
@@ -37,11 +36,11 @@ function looksRandom(bytes: Bytes): boolean {
 const plain = ({ buffer, byteOffset, length }: Buffer): Bytes =>
   new Uint8Array(buffer, byteOffset, length)
 
-/** Undefined: not worth it. */
+/** Good until the next call: the caller copies it behind a head of its own. Undefined: not worth it. */
 export function compressed(bytes: Bytes): Bytes | undefined {
   if (bytes.length < WORTH_BYTES || looksRandom(bytes)) return undefined
-  const short = zstdCompressSync(bytes, LEVEL)
-  return short.length <= bytes.length * WORTH_SHARE ? plain(short) : undefined
+  const short = zstdFrame(bytes)
+  return short.length <= bytes.length * WORTH_SHARE ? short : undefined
 }
 
 /** What `compressed` shortened; undefined if it is none of that, or longer. */
