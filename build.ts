@@ -11,7 +11,15 @@ import { join } from 'node:path'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 
 /** Bring parts that are no JavaScript, or files that they open or start themselves. */
-const INSTALLED = ['classic-level', 'hyperdht', 'hyperswarm', 'msgpackr', 'pino', 'piscina']
+const INSTALLED = [
+  '@node-rs/crc32',
+  'classic-level',
+  'hyperdht',
+  'hyperswarm',
+  'msgpackr',
+  'pino',
+  'piscina',
+]
 /** What only benches compare with, from a clone. */
 const COMPARED = ['@cedar-policy/cedar-wasm', 'casbin']
 

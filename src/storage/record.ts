@@ -5,7 +5,7 @@
  * Layout: format (1 byte) | CRC-32 of key, then payload (4 bytes, big-endian) | payload, compressed in format 2.
  */
 
-import { crc32 } from 'node:zlib'
+import { crc32 } from '@node-rs/crc32'
 import type { Bytes } from '../base/bytes.ts'
 import { Slab } from '../base/slab.ts'
 import { compressed, decompressed } from '../wire/compression.ts'

@@ -85,6 +85,7 @@ export const CLOSED: readonly { readonly folder: string; readonly openTo: readon
 export const PACKAGES: Readonly<Record<string, string>> = {
   piscina: 'src/runtime/threads',
   'classic-level': 'src/storage/level',
+  '@node-rs/crc32': 'src/storage',
   hyperswarm: 'src/net/swarm',
   hyperdht: 'src/net/swarm',
   msgpackr: 'src/wire',

@@ -5,7 +5,7 @@
  * key, sized (4) | length of the value and one, or 0 for a deletion (4) | value
  */
 
-import { crc32 } from 'node:zlib'
+import { crc32 } from '@node-rs/crc32'
 import { type Bytes, equalBytes } from '../../base/bytes.ts'
 import { ByteReader } from '../../wire/byte-reader.ts'
 import { ByteWriter } from '../../wire/byte-writer.ts'
