@@ -30,8 +30,11 @@ export interface ThreadHostParts {
   fatal(reason: string): never
 }
 
-/** Whoever has rested for so long has nothing to gather: it takes its turn as soon as it is woken. */
-const RESTED_US = 200
+/**
+ * Whoever has waited so long for input since its last turn has nothing to gather: it takes the next as soon as it is woken.
+ * Time spent at the doors is no rest.
+ */
+const RESTED_MS = 0.1
 
 export class ThreadHost implements Host {
   readonly node: NodeName
@@ -45,7 +48,8 @@ export class ThreadHost implements Host {
   readonly #parts: ThreadHostParts
   #turn: () => void = () => {}
   #awake = false
-  #turnedUs = 0
+  /** How long this thread had waited for input, in all, at its last turn. */
+  #idleMs = 0
   #timer: NodeJS.Timeout | undefined
   #timerAt = Number.POSITIVE_INFINITY
 
@@ -71,16 +75,14 @@ export class ThreadHost implements Host {
   wake(): void {
     if (this.#awake) return
     this.#awake = true
-    if (this.stopwatchUs() - this.#turnedUs > RESTED_US) process.nextTick(this.#begin)
+    if (performance.nodeTiming.idleTime - this.#idleMs > RESTED_MS) process.nextTick(this.#begin)
     else setImmediate(this.#begin)
   }
 
   readonly #begin = (): void => {
     this.#awake = false
-    // Another turn that this one asks for lets the others have theirs first.
-    this.#turnedUs = Number.POSITIVE_INFINITY
+    this.#idleMs = performance.nodeTiming.idleTime
     this.#turn()
-    this.#turnedUs = this.stopwatchUs()
   }
 
   wakeAt(monotonicMs: number): void {
