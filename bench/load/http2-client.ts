@@ -66,6 +66,7 @@ export class Http2Client {
   /** Leaves in one write, when this turn of the loop is over. */
   #unsent: Frame[] = []
   #unsentBytes = 0
+  #room: Buffer = Buffer.alloc(0)
 
   private constructor(socket: Socket, fail: (error: Error) => void) {
     this.#socket = socket
@@ -162,7 +163,10 @@ export class Http2Client {
   }
 
   #flush(): void {
-    const bytes = Buffer.allocUnsafe(this.#unsentBytes)
+    // Fresh memory for every write would be most of what long values cost here.
+    const isFree = this.#socket.writableLength === 0 && this.#unsentBytes <= this.#room.length
+    if (!isFree) this.#room = Buffer.allocUnsafe(this.#unsentBytes)
+    const bytes = this.#room.subarray(0, this.#unsentBytes)
     let at = 0
     for (const frame of this.#unsent) at = writeFrame(bytes, at, frame)
     this.#unsent = []
