@@ -14,6 +14,8 @@ import { Fifo } from '../../runtime/fifo.ts'
 const OVERHEAD_BYTES = 200
 /** Replaced versions still kept: watchers ask for what an event replaced. */
 const REPLACED_KEPT = 512
+/** Fewer of long values, which would push out what still counts. */
+const REPLACED_BYTES = 2 * 1024 * 1024
 /** Versions beyond these bounds have no number of their own here, and are not kept. */
 const SUBS = 2 ** 20
 const MAX_MAIN = 2 ** 33
@@ -43,11 +45,12 @@ export class ValueCache {
     if (fits(at)) this.#add(numberOf(at), kv)
   }
 
-  /** The version of a key at this revision has a newer one. */
-  replaced(main: number): void {
+  /** The version of a key at this revision has a newer one, which is taken to be about as long. */
+  replaced(main: number, by: KeyValue): void {
     if (main >= MAX_MAIN) return
     this.#replaced.push(main)
-    if (this.#replaced.size > REPLACED_KEPT) this.#drop(this.#replaced.shift() as number)
+    const kept = Math.min(REPLACED_KEPT, Math.ceil(REPLACED_BYTES / weightOf(by)))
+    while (this.#replaced.size > kept) this.#drop(this.#replaced.shift() as number)
   }
 
   clear(): void {

@@ -87,7 +87,7 @@ export class Values {
   /** What an applied entry wrote: likely to be read soon, other than what it replaced (0: nothing). */
   keep(at: RevisionId, kv: KeyValue, replaced: number): void {
     this.#cache.put(at, kv)
-    if (replaced > 0) this.#cache.replaced(replaced)
+    if (replaced > 0) this.#cache.replaced(replaced, kv)
   }
 
   /** Reads now, on this thread; looks into `unwritten` for what has no row yet. */

@@ -5,7 +5,7 @@ import { assert } from '../../base/assert.ts'
 import { checkTxn as checkTxnKeys } from '../../core/kv/txn-check.ts'
 import { onlyReads } from '../../core/kv/txn-scan.ts'
 import type { Command, CommandResult } from '../../core/kv/types.ts'
-import { KVDefinition } from '../../wire/proto/etcdserverpb/kv.ts'
+import { KVDefinition, type PutResponse } from '../../wire/proto/etcdserverpb/kv.ts'
 import { type Method, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import { checkDelete, checkPut, checkRange, checkSize, checkTxn } from './checks.ts'
@@ -23,6 +23,12 @@ import type { ServiceParts } from './services.ts'
 export function kvService(parts: ServiceParts): readonly Method[] {
   const { chainfire, membership, limits } = parts
 
+  function putAnswer(outcome: Outcome<CommandResult>): PutResponse | Status {
+    const result = resultOf(outcome, 'put')
+    if (result instanceof Status) return result
+    return putResponseOf(headerOf(membership, result.header), result.value.response)
+  }
+
   return service(KVDefinition, {
     async range(request) {
       const refused = checkRange(request)
@@ -32,13 +38,11 @@ export function kvService(parts: ServiceParts): readonly Method[] {
       return rangeResponseOf(headerOf(membership, outcome.header), outcome.value)
     },
 
-    async put(request, call) {
+    // Not async: that would hold the value until the answer is there.
+    put(request, call) {
       const refused = checkPut(request) ?? checkSize(call, limits.maxRequestBytes)
-      if (refused) return refused
-      const done = await chainfire.write({ op: 'put', request: putFrom(request) })
-      const result = resultOf(done, 'put')
-      if (result instanceof Status) return result
-      return putResponseOf(headerOf(membership, result.header), result.value.response)
+      if (refused) return Promise.resolve(refused)
+      return chainfire.write({ op: 'put', request: putFrom(request) }).then(putAnswer)
     },
 
     async deleteRange(request, call) {

@@ -81,6 +81,9 @@ export class UnaryCall implements StreamReceiver, Call, Asking, Expiring {
     if (this.#deframer?.partial) this.#fail(CUT_OFF)
     else if (this.#message === undefined) this.#fail(NO_MESSAGE)
     else this.#pass(this.#message)
+    // The answer may take long, and whatever is held for so long grows old: the handler keeps what it needs.
+    this.#message = undefined
+    this.#deframer = undefined
   }
 
   drained(): void {}

@@ -74,6 +74,17 @@ function applied(core: Core, index: number): void {
   if (index <= core.applied) return
   core.applied = index
   core.log.evict(index, core.config.tailBytes)
+  core.log.evict(neededByNobody(core), core.config.tailBytes / SPARE_SHARE)
+}
+
+/** Of the tail, for entries that nobody is known to lack: a new leader's followers may lack the last few. */
+const SPARE_SHARE = 16
+
+/** Up to where entries are applied here, and with all to whom this peer sends them. */
+function neededByNobody(core: Core): number {
+  let index = core.applied
+  for (const { match } of core.leadership?.progress.values() ?? []) index = Math.min(index, match)
+  return index
 }
 
 /** What is under way to it is lost; it is probed again once it is heard from. */

@@ -15,7 +15,7 @@ interface Run {
 }
 
 export class Departures {
-  readonly #runs = new Map<string, Run>()
+  #runs = new Map<string, Run>()
 
   /** `name`: of the row. */
   add(run: string, name: string, op: StoreOp): void {
@@ -46,7 +46,8 @@ export class Departures {
   /** Its rows leave. */
   take(run: string): Map<string, StoreOp> {
     const rows = this.#runs.get(run)?.rows ?? new Map()
-    this.#runs.delete(run)
+    // A Map that goes on being used holds on to what was deleted from it (`base/number-map.ts`).
+    this.#runs = new Map([...this.#runs].filter(([name]) => name !== run))
     return rows
   }
 }

@@ -15,10 +15,13 @@ export const SEGMENT_BYTES: number = 16 * 1024 * 1024
 const KEPT = 4
 /** Writers wait for the store behind when there are so many. */
 const MOST = 16
+const ROOM_BYTES = 2 * 1024 * 1024
 
 export class Journal {
   readonly #directory: string
   readonly #segmentBytes: number
+  /** One batch after the other is packed here: fresh memory costs more than filling it. */
+  readonly #room = new Uint8Array(ROOM_BYTES)
   #number = 0
   #segments: readonly Segment[] = []
   #spare: Segment | undefined
@@ -46,10 +49,10 @@ export class Journal {
   async append(ops: readonly StoreOp[]): Promise<Written> {
     if (this.#newest.bytes >= this.#segmentBytes) {
       // An empty batch closes a file: whether its last ones are there could not be told otherwise.
-      await this.#newest.append([])
+      await this.#newest.append([], this.#room)
       this.#begin()
     }
-    return this.#newest.append(ops)
+    return this.#newest.append(ops, this.#room)
   }
 
   /** Nothing that is only there is needed any more. */

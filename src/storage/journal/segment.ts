@@ -12,8 +12,6 @@ import { packBatch, recordBytes } from './batch-record.ts'
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDWR } = constants
 const AHEAD = new Uint8Array(256 * 1024)
-/** Longer batches get room of their own. */
-const ROOM_BYTES = 2 * 1024 * 1024
 
 /** Where a batch lies that was written. */
 export interface Written {
@@ -28,8 +26,6 @@ export class Segment {
   #sign: Bytes
   #end = 0
   #length = 0
-  /** One batch after the other is packed here: fresh memory costs more than filling it. */
-  #room = new Uint8Array(0)
 
   constructor(path: string, sign: Bytes) {
     this.#path = path
@@ -42,9 +38,10 @@ export class Segment {
     return this.#end
   }
 
-  /** Resolves once the batch is on disk. One at a time. */
-  append(ops: readonly StoreOp[]): Promise<Written> {
-    const record = this.#roomFor(recordBytes(ops))
+  /** Resolves once the batch is on disk. One at a time; it is packed in `room`, if it fits. */
+  append(ops: readonly StoreOp[], room: Bytes): Promise<Written> {
+    const bytes = recordBytes(ops)
+    const record = bytes <= room.length ? room.subarray(0, bytes) : new Uint8Array(bytes)
     packBatch(record, this.#sign, ops)
     const at = this.#end
     const end = at + record.length
@@ -88,11 +85,5 @@ export class Segment {
 
   close(): void {
     closeSync(this.#file)
-  }
-
-  #roomFor(bytes: number): Bytes {
-    if (bytes > ROOM_BYTES) return new Uint8Array(bytes)
-    if (bytes > this.#room.length) this.#room = new Uint8Array(Math.min(2 * bytes, ROOM_BYTES))
-    return this.#room.subarray(0, bytes)
   }
 }

@@ -23,6 +23,9 @@ const TUNING = {
 /** An iterator yields rows in native batches of this size: the largest pages, and the row that tells of more, in one hop. */
 const ROWS_PER_HOP = 1025
 
+/** On average. */
+const LONG_ROW_BYTES = 1024
+
 /** No table reaches there. */
 const BEHIND_ALL = new Uint8Array(8).fill(0xff)
 
@@ -124,10 +127,12 @@ export class LevelStore implements Store {
   }
 
   /**
-   * Row by row into the batch: handing over an array takes the binding twice as long. Not async itself, for that would
-   * keep the rows until they are on disk.
+   * Short rows go into a batch one by one: an array takes the binding twice as long. But such a batch keeps its copy of them
+   * until V8 collects the whole heap, and V8 knows nothing of its size; so long ones go as an array, whose copy is freed at
+   * once. Not async itself, for that would keep the rows until they are on disk.
    */
   write(ops: readonly StoreOp[], sync: boolean): Promise<void> {
+    if (areLong(ops)) return this.#database.batch(ops.map(operationOf), { sync })
     const batch = this.#database.batch()
     for (const op of ops) {
       if (op.type === 'put') batch.put(op.key, op.value)
@@ -178,6 +183,15 @@ export class LevelStore implements Store {
     }
   }
 }
+
+function areLong(ops: readonly StoreOp[]): boolean {
+  let bytes = 0
+  for (const op of ops) if (op.type === 'put') bytes += op.value.length
+  return bytes > ops.length * LONG_ROW_BYTES
+}
+
+const operationOf = (op: StoreOp) =>
+  op.type === 'put' ? op : ({ type: 'del', key: op.key } as const)
 
 function explainOpenError(directory: string, error: unknown): string {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error
