@@ -88,6 +88,7 @@ export const PACKAGES: Readonly<Record<string, string>> = {
   '@node-rs/crc32': 'src/storage',
   hyperswarm: 'src/net/swarm',
   hyperdht: 'src/net/swarm',
+  'udx-native': 'src/net/swarm',
   msgpackr: 'src/wire',
   jose: 'src/wire/tokens',
   '@bufbuild/protobuf': 'src/wire',

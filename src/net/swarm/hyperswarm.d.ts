@@ -7,3 +7,16 @@ declare module 'hyperswarm' {
   const Hyperswarm: import('./stack.ts').SwarmClass
   export default Hyperswarm
 }
+/** As much of udx, the transport below hyperswarm, as `long-reads.ts` uses. */
+declare module 'udx-native/lib/stream.js' {
+  export default class UdxStream {
+    readonly _handle: Uint8Array
+    /** The room that is left for what arrives. */
+    readonly _buffer: Uint8Array
+    on(event: 'data', listener: () => void): this
+  }
+}
+declare module 'udx-native/binding.js' {
+  const binding: { udx_napi_stream_set_mode(handle: Uint8Array, mode: number): void }
+  export default binding
+}

@@ -7,6 +7,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import { readLongByBuffer } from './long-reads.ts'
 import type { Endpoint, SecretStream } from './stack.ts'
 
 export const KEEP_ALIVE_MS = 500
@@ -97,6 +98,7 @@ export class Lane {
   /** Ends the conversation: from here on each message goes to `handler`. */
   deliver(handler: (message: Bytes) => void): void {
     this.#handler = handler
+    readLongByBuffer(this.#stream)
     for (const message of this.#inbox.splice(0)) handler(message)
   }
 

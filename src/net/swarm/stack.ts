@@ -17,6 +17,10 @@ export interface SecretStream {
   /** Set once `open` was emitted; the same 64 bytes at both ends, and nowhere else. */
   readonly handshakeHash: Buffer | null
   readonly rawStream: { readonly remoteHost: string; readonly remotePort: number } | null
+  /** Its own: whether a message is arriving, how long that is, and how much of it is here. */
+  readonly _state: number
+  readonly _len: number
+  readonly _tmp: number
   /** False when the queue is above its mark: wait for `drain`. */
   write(message: Uint8Array): boolean
   end(): void
