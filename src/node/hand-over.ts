@@ -6,10 +6,11 @@
 import { REGION_KEEPER } from '../actors/region-keeper/behavior.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { Links } from '../net/link.ts'
+import type { AskOutcome } from '../runtime/actor.ts'
 import { address } from '../runtime/address.ts'
 import type { Outside } from '../runtime/outside.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
-import type { GroupStatusIs, GroupTransfer } from '../wire/messages/group.ts'
+import type { GroupChanged, GroupStatusIs, GroupTransfer } from '../wire/messages/group.ts'
 import { gatherShards } from './report.ts'
 
 const ASK_MS = 500
@@ -54,11 +55,18 @@ async function handOverOne(
     const outcome = await outside.ask(at, { kind: 'group.status' }, ASK_MS)
     return outcome.ok && (outcome.message as GroupStatusIs).role === 'leader'
   }
-  if (!(await leads())) return
   const transfer: GroupTransfer = { kind: 'group.transfer', node: undefined }
-  await outside.ask(at, transfer, ASK_MS)
-  await untilNot(leads, links)
+  let isUnderWay = false
+  // Asked until somebody takes it: a follower that has just come back can do so a moment later.
+  await untilNot(async () => {
+    if (!(await leads())) return false
+    if (!isUnderWay) isUnderWay = isAccepted(await outside.ask(at, transfer, ASK_MS))
+    return true
+  }, links)
 }
+
+const isAccepted = (outcome: AskOutcome): boolean =>
+  outcome.ok && (outcome.message as GroupChanged).refusal === undefined
 
 /** Or until nobody is left who could take it: often all nodes stop together. */
 async function untilNot(leads: () => Promise<boolean>, links: Links): Promise<void> {

@@ -5,8 +5,8 @@ import { inspect } from 'node:util'
 import type { Outcome } from '../../src/actors/chainfire.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { CommandResult, PutResponse, RangeResponse } from '../../src/core/kv/types.ts'
-import type { ActorKind, Context } from '../../src/runtime/actor.ts'
-import type { GroupForward } from '../../src/wire/messages/group.ts'
+import type { ActorKind, Context, Input } from '../../src/runtime/actor.ts'
+import type { GroupForward, GroupTransfer } from '../../src/wire/messages/group.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
 import { bytes, put, range, text } from '../support/requests.ts'
 
@@ -280,4 +280,59 @@ test('the log is cut by its bytes, too: few long entries are as much as many sho
   const { firstIndex, lastIndex } = cluster.group(leader).raft.status()
   assert.ok(firstIndex > 1, 'the log is cut')
   assert.ok(lastIndex - firstIndex >= 15, 'what a slow follower may ask for is kept')
+})
+
+/** Keeps forwarded writes from the groups that they reach, while `gate.shut`. */
+const delaying =
+  (gate: { shut: boolean }) =>
+  (kind: ActorKind): ActorKind => ({
+    kind: kind.kind,
+    create: (at) => {
+      const actor = kind.create(at)
+      const kept: Input[] = []
+      return {
+        receive: (input, context) => {
+          if (input.type === 'message' && input.message.kind === 'group.forward') kept.push(input)
+          else actor.receive(input, context)
+          if (!gate.shut) for (const late of kept.splice(0)) actor.receive(late, context)
+        },
+        inspect: () => actor.inspect?.() ?? {},
+      }
+    },
+  })
+
+for (const [answers, fate] of [
+  [true, 'goes to the next one, once, though the refusal comes late'],
+  [false, 'fails as "leader changed" if no word of it comes'],
+] as const) {
+  test(`a write on its way to a leader that hands over ${fate}`, async () => {
+    const gate = { shut: true }
+    const cluster = new InlineCluster({ nodes: 3, watchKind: delaying(gate) })
+    const leader = await cluster.leader()
+    const [follower, next] = cluster.names.filter((it) => it !== leader) as [NodeName, NodeName]
+    const call = cluster.face(follower).write(put('k', 'v'))
+    await cluster.world.advance(1)
+    const transfer: GroupTransfer = { kind: 'group.transfer', node: next }
+    await cluster.ask(leader, transfer)
+    await cluster.world.advance(200)
+    assert.equal(await cluster.leader(), next)
+    gate.shut = !answers
+    const outcome = await cluster.answer(call)
+    if (answers) done(outcome)
+    else assert.deepEqual(outcome, { ok: false, unavailable: 'leader-changed' })
+    assert.equal((await cluster.status(next)).revision, answers ? 2 : 1)
+  })
+}
+
+test('a leader hands over to a follower that is there, though a silent one is as far', async () => {
+  const cluster = new InlineCluster({ nodes: 3, limits: { electionTicks: 100 } })
+  const leader = await cluster.leader()
+  const [silent, there] = cluster.names.filter((it) => it !== leader) as [NodeName, NodeName]
+  await write(cluster, leader, 'k', 'v')
+  cluster.crash(silent)
+  await cluster.world.advance(1500)
+  const transfer: GroupTransfer = { kind: 'group.transfer', node: undefined }
+  await cluster.ask(leader, transfer)
+  await cluster.world.advance(100)
+  assert.equal(await cluster.leader(), there)
 })

@@ -128,11 +128,12 @@ export class Membership {
     context.answer(question, changed)
   }
 
-  /** The voter that is furthest on and answers. */
+  /** The voter that is furthest on, answers, and would not be refused (`core/raft/transfer.ts`). */
   #successor(): PeerId | undefined {
     const { followers, configuration } = this.#replica.status()
     return followers
-      .filter(({ peer, active }) => active && configuration.voters.includes(peer))
+      .filter(({ active, down, state }) => active && !down && state === 'replicate')
+      .filter(({ peer }) => configuration.voters.includes(peer))
       .toSorted((a, b) => b.match - a.match)
       .at(0)?.peer
   }

@@ -4,7 +4,8 @@
  *
  * W-I1: a write that may have reached a log is never sent again. W-I2: it is answered once: by its own
  * apply here, or by the reason why its fate is unknown. W-I3: another leader alone is no reason: what the last one had
- * replicated is applied all the same, before the new one's first entry.
+ * replicated is applied all the same, before the new one's first entry. W-I4: and the last one has a moment to say
+ * what it did not take, however soon the new one begins.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
@@ -57,6 +58,8 @@ export class Writes {
   #unsent: Waiter[] = []
   /** Those under way. */
   readonly #forwards = new PassingMap<string, Forward>()
+  /** A leader of this term has begun, and writes of earlier ones are yet to be told. */
+  #settling: number | undefined
   #sequence = 0
   #forwardNumber = 0
 
@@ -136,7 +139,7 @@ export class Writes {
       const answer = outcome.message as GroupForwarded
       this.#giveBack(batch.slice(answer.proposed), answer.reason ?? 'no-leader', context)
       // A leader that takes no more is asked again with the next tick.
-      if (answer.reason === undefined) this.flush(context)
+      if (answer.reason === undefined || forward.over) this.flush(context)
     } else if (outcome.reason === 'overloaded') {
       this.#giveBack(batch, 'overloaded', context)
     } else if (outcome.reason === 'unreachable') {
@@ -185,6 +188,18 @@ export class Writes {
 
   /** The first entry of a leader was applied: what others took before, and is not answered by now, has no answer. */
   settled(term: number, context: Context): void {
+    this.#settling = term
+    this.#settle(context)
+  }
+
+  /** W-I4. */
+  #settle(context: Context): void {
+    const term = this.#settling
+    if (term === undefined) return
+    for (const forward of this.#forwards.values()) {
+      if (forward.over && isAwaited(forward, context.nowMs)) return
+    }
+    this.#settling = undefined
     for (const waiter of this.#waiters.values()) {
       const { sentTerm } = waiter
       if (sentTerm !== undefined && sentTerm < term) this.#fail(waiter, 'leader-changed', context)
@@ -192,6 +207,7 @@ export class Writes {
   }
 
   expire(context: Context): void {
+    this.#settle(context)
     for (const waiter of this.#waiters.values()) {
       if (waiter.deadlineMs > context.nowMs) return
       this.#fail(
@@ -232,8 +248,8 @@ export class Writes {
 
   #underWay(nowMs: number): number {
     let underWay = 0
-    for (const { bytes, sentMs, over } of this.#forwards.values()) {
-      if (!over && nowMs - sentMs < FORWARD_PATIENCE_MS) underWay += bytes
+    for (const forward of this.#forwards.values()) {
+      if (!forward.over && isAwaited(forward, nowMs)) underWay += forward.bytes
     }
     return underWay
   }
@@ -252,6 +268,9 @@ export class Writes {
     if (this.#waiters.delete(waiter.sequence)) refuse(waiter.question, reason, context)
   }
 }
+
+const isAwaited = ({ sentMs }: Forward, nowMs: number): boolean =>
+  nowMs - sentMs < FORWARD_PATIENCE_MS
 
 function bytesOf(batch: readonly Waiter[]): number {
   let bytes = 0
