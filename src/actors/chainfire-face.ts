@@ -28,7 +28,7 @@ import {
   passengerBytes,
   together,
 } from '../wire/command-bundle.ts'
-import { MOST_TOGETHER } from '../wire/compressed-puts.ts'
+import { fitTogether } from '../wire/compressed-puts.ts'
 import { LONGEST_COMMAND } from '../wire/long-command.ts'
 import type {
   GroupStatusIs,
@@ -48,7 +48,7 @@ import type {
   LeaseTimeToLiveIs,
 } from '../wire/messages/lease.ts'
 import type { Chainfire, GroupStatus, LeaseTimeToLive, Outcome, WatchStream } from './chainfire.ts'
-import { type Gathered, Gatherer } from './gatherer.ts'
+import { type Fit, type Gathered, Gatherer } from './gatherer.ts'
 import { RECOVERING } from './raft-group/status.ts'
 import { WatchLine } from './watch-line.ts'
 
@@ -70,8 +70,8 @@ type KeptAlive = Done<{ readonly ttl: number }>
  * An entry stays small, so that followers, turns and the log's tail are measured out finely. Long values fill what is
  * compressed together.
  */
-const MOST_WRITES = { items: 128, bytes: MOST_TOGETHER }
-const MOST_KEEP_ALIVES = { items: 1024, bytes: 16 * 1024 }
+const writesFit: Fit = (items, bytes) => items <= 128 && fitTogether(items, bytes)
+const keepAlivesFit: Fit = (items) => items <= 1024
 const ID_BYTES = 8
 
 /**
@@ -94,8 +94,8 @@ export class ChainfireCalls {
     this.#options = options
     this.#group = address(options.node, 'raft-group', options.group)
     this.#expirer = address(options.node, 'lease-expirer', options.group)
-    this.#writes = new Gatherer(outside, MOST_WRITES, (gathered) => this.#writeAll(gathered))
-    this.#keepAlives = new Gatherer(outside, MOST_KEEP_ALIVES, (gathered) =>
+    this.#writes = new Gatherer(outside, writesFit, (gathered) => this.#writeAll(gathered))
+    this.#keepAlives = new Gatherer(outside, keepAlivesFit, (gathered) =>
       this.#keepAllAlive(gathered),
     )
     const door = address(options.node, 'watch-door', String(options.shard))

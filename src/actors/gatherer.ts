@@ -11,31 +11,29 @@ export interface Gathered<Item, Done> {
   readonly done: readonly Done[]
 }
 
-export interface Most {
-  readonly items: number
-  readonly bytes: number
-}
+/** Whether so many items, of so many bytes in all, may go together. */
+export type Fit = (items: number, bytes: number) => boolean
 
 export class Gatherer<Item, Done> {
   readonly #outside: Outside
-  readonly #most: Most
+  readonly #fit: Fit
   readonly #send: (gathered: Gathered<Item, Done>) => void
   #items: Item[] = []
   #done: Done[] = []
   #bytes = 0
 
-  constructor(outside: Outside, most: Most, send: (gathered: Gathered<Item, Done>) => void) {
+  constructor(outside: Outside, fit: Fit, send: (gathered: Gathered<Item, Done>) => void) {
     this.#outside = outside
-    this.#most = most
+    this.#fit = fit
     this.#send = send
   }
 
   add(item: Item, bytes: number, done: Done): void {
-    if (this.#bytes + bytes > this.#most.bytes) this.#flush()
+    if (!this.#fit(this.#items.length + 1, this.#bytes + bytes)) this.#flush()
     this.#items.push(item)
     this.#done.push(done)
     this.#bytes += bytes
-    if (this.#items.length >= this.#most.items) this.#flush()
+    if (!this.#fit(this.#items.length + 1, this.#bytes)) this.#flush()
     else if (this.#items.length === 1 && !this.#outside.later(0, this.#flush)) this.#flush()
   }
 

@@ -22,6 +22,8 @@ import type { KeyRange, Row, StoreOp } from './store.ts'
  * their bytes, and whoever reads one version has not much more to read: 50 µs.
  */
 const ROW_BYTES = 32 * 1024
+/** Rows that are expanded and written anew in one go: few versions may be many bytes. */
+const MOST_REWRITTEN = 64
 
 /** A row in which versions died. */
 export interface DueRow {
@@ -93,13 +95,16 @@ export class RevisionRows {
     }
   }
 
-  /** The first rows with dead versions, in order: as many as hold `versions`, and one at least if there is any. */
+  /** The first rows with dead versions, in order: at most as many as hold `versions`, and one at least if there is any. */
   due(versions: number): readonly DueRow[] {
     const due: DueRow[] = []
     let held = 0
+    let rewritten = 0
     for (let row = this.#clean; row < this.#mains.length && held < versions; row++) {
       if (this.#dead[row] === 0) continue
-      due.push({ first: this.#firstOf(row), dead: this.#dead[row] === this.#held[row] })
+      const dead = this.#dead[row] === this.#held[row]
+      if (!dead && ++rewritten > MOST_REWRITTEN) break
+      due.push({ first: this.#firstOf(row), dead })
       held += this.#held[row] as number
     }
     if (due.length === 0) this.#forgetGone()

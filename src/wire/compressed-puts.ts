@@ -17,22 +17,31 @@ import type { PutRequest } from '../core/kv/types.ts'
 import { ByteReader } from './byte-reader.ts'
 import { ByteWriter } from './byte-writer.ts'
 import { compressed, decompressed } from './compression.ts'
-import { isBounded, LONGEST_COMMAND } from './long-command.ts'
+import { isBounded, LONG_COMMAND, LONGEST_COMMAND } from './long-command.ts'
 import { checkFlags, flagsOf, IGNORE_LEASE, LEASED, PREV_KV } from './put-command.ts'
 import { MalformedMessage } from './schema.ts'
 
 /** Stand in the place of a command's version. */
 const PUT = 5
 const BUNDLE = 6
-/** Shorter values, on average, take less room if they are compressed with their keys. */
+/** Shorter values, on average, take less room if they are compressed with their keys, unless these are little beside them. */
 const WORTH_BYTES = 512
+const WORTH_KEYS = 8
+/** What a head takes at least, besides its key, and its version in a row. */
+const AROUND_KEY_BYTES = 12
 /** Of several values, for whoever reads one of them. */
-export const MOST_TOGETHER: number = 64 * 1024
+const MOST_TOGETHER = 64 * 1024
+/** So few may be longer: an entry and a row for each cost more than to expand the others. */
+const FEW = 4
 const HEAD_BYTES = 9
 /** Of a put, besides its key. */
 const MOST_HEAD_BYTES = 19
 
-const joining = new Uint8Array(MOST_TOGETHER)
+const joining = new Uint8Array(LONG_COMMAND)
+
+/** Whether several values, of so many bytes in all, may be compressed as one. */
+export const fitTogether = (values: number, bytes: number): boolean =>
+  bytes <= (values <= FEW ? LONG_COMMAND : MOST_TOGETHER)
 
 export const isCompressedPuts = (bytes: Bytes): boolean => bytes[0] === PUT || bytes[0] === BUNDLE
 export const isCompressedBundle = (bytes: Bytes): boolean => bytes[0] === BUNDLE
@@ -48,8 +57,8 @@ export function compressedPuts(commands: readonly (PutRequest | Bytes)[]): Bytes
     keyBytes += command.key.length
     valueBytes += command.value.length
   }
-  if (valueBytes < length * WORTH_BYTES || (length > 1 && valueBytes > MOST_TOGETHER))
-    return undefined
+  const least = Math.min(length * WORTH_BYTES, WORTH_KEYS * (keyBytes + length * AROUND_KEY_BYTES))
+  if (valueBytes < least || (length > 1 && !fitTogether(length, valueBytes))) return undefined
   const puts = commands as readonly PutRequest[]
   const values = compressed(length === 1 ? (puts[0] as PutRequest).value : joined(puts))
   if (values === undefined || !isBounded(valueBytes, values.length)) return undefined

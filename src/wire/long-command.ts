@@ -18,7 +18,7 @@ export const LONGEST_COMMAND: number = FRAME_MAX - 64 * 1024
  * Members apply a log in slices of so many bytes as it has, hence no more than this may be behind few of them: what is
  * long shrinks to a 64th at most.
  */
-const LONG = 128 * 1024
+export const LONG_COMMAND: number = 288 * 1024
 const MOST = 64
 
 /** What was compressed on this thread, by its short form: who leads here need not expand it again. */
@@ -44,7 +44,7 @@ export function shortened(command: Bytes): Bytes {
 
 /** Whether a command that was shortened so much may go through the log. */
 export const isBounded = (length: number, short: number): boolean =>
-  length <= LONG || length <= short * MOST
+  length <= LONG_COMMAND || length <= short * MOST
 
 const isShortened = (bytes: Bytes, at = 0): boolean => bytes[at] === SHORTENED
 

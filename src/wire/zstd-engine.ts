@@ -7,8 +7,14 @@
 import { constants, createZstdCompress, zstdCompressSync } from 'node:zlib'
 import type { Bytes } from '../base/bytes.ts'
 
-/** Those below take about as long, and leave half as much again of a record. */
-const LEVEL = { params: { [constants.ZSTD_c_compressionLevel]: 1 } }
+const LEVEL = {
+  params: {
+    // Those below take about as long, and leave half as much again of a record.
+    [constants.ZSTD_c_compressionLevel]: 1,
+    // A table that fits the processor's first cache: a tenth less time, and texts are 2 to 3 % longer.
+    [constants.ZSTD_c_hashLog]: 12,
+  },
+}
 /** Beside longer ones a new compressor costs nothing. */
 const LONGEST = 512 * 1024
 /** More than the worst of them becomes: a frame always ends within one call. */

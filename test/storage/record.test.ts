@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { CorruptRecord, formatKey, openRecord, sealRecord } from '../../src/storage/record.ts'
+import { crc32 } from 'node:zlib'
+import {
+  CorruptRecord,
+  formatKey,
+  openRecord,
+  recordChecksum,
+  sealRecord,
+} from '../../src/storage/record.ts'
 
 const key = new TextEncoder().encode('g/1')
 const payload = Uint8Array.of(1, 2, 3, 4, 5)
@@ -9,6 +16,13 @@ describe('checksummed records', () => {
   it('gives back what was sealed, also when empty', () => {
     assert.deepEqual(openRecord(key, sealRecord(key, payload)), payload)
     assert.deepEqual(openRecord(key, sealRecord(key, new Uint8Array(0))), new Uint8Array(0))
+  })
+
+  it('has the sums of zlib, as all disks have', () => {
+    for (const length of [0, 1, 63, 64, 65, 70_001]) {
+      const bytes = Uint8Array.from({ length }, (_, i) => i * 7)
+      assert.equal(recordChecksum(sealRecord(key, bytes)), crc32(Buffer.concat([key, bytes])))
+    }
   })
 
   it('finds every flipped bit, and names the key', () => {

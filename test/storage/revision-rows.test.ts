@@ -254,3 +254,17 @@ test('rows lose their dead versions in order, whatever dies, and a restart finds
     { numRuns: 200 },
   )
 })
+
+test('few rows are written anew in one go, and many are dropped', () => {
+  const dueWith = (dead: number): number => {
+    const rows = new RevisionRows(keys)
+    for (let main = 2; main < 600; main += 2) {
+      const versions = puts(main, main + 1)
+      rows.append(versions)
+      rows.died(versions.slice(0, dead).map(({ at }) => at))
+    }
+    return rows.due(1000).length
+  }
+  assert.equal(dueWith(1), 64)
+  assert.equal(dueWith(2), 299)
+})

@@ -54,6 +54,18 @@ describe('puts of long values', () => {
     assert.ok(isCompressedPuts(alone) && !isBundle(alone))
   })
 
+  it('may be short beside shorter keys, and long if they are few', () => {
+    for (const commands of [
+      Array.from({ length: 100 }, () => put('k', text(256))),
+      Array.from({ length: 4 }, () => put('k', text(65_536))),
+      Array.from({ length: 4 }, () => put('k', 'v'.repeat(65_536))),
+    ]) {
+      const short = carriedAll(commands)
+      assert.ok(isCompressedPuts(short))
+      assert.deepEqual(commandsOf(short).map(plain), commands.map(plain))
+    }
+  })
+
   it('are left to others if they are short, random, or come with anything else', () => {
     const remove: Command = {
       op: 'delete-range',
@@ -61,11 +73,13 @@ describe('puts of long values', () => {
     }
     const random = put('k', '', { value: new Uint8Array(randomBytes(5000)) })
     for (const commands of [
-      Array.from({ length: 100 }, () => put('k', text(400))),
+      Array.from({ length: 100 }, () => put('k', text(80))),
+      Array.from({ length: 100 }, () => put(text(100), text(400))),
       [random],
       [put('k', text(5000)), remove],
       [put('k', text(5000)), put('k', '', { ignoreValue: true })],
-      [put('k', text(40_000)), put('k', text(40_000))],
+      [put('k', text(150_000)), put('k', text(150_000))],
+      Array.from({ length: 5 }, () => put('k', text(14_000))),
     ]) {
       const short = carriedAll(commands)
       assert.ok(!isCompressedPuts(short))

@@ -239,6 +239,20 @@ test('entries that have left memory are fetched from disk for a slow follower', 
   assert.equal(network.peer(3).marks.length, 0, 'without a snapshot')
 })
 
+test('entries stay in memory while a follower lacks them, and leave it once all have them', () => {
+  const network = new Network([1, 2, 3], { tailBytes: 1600 })
+  const { log } = network.elect(1).machine.core
+  network.isolate(3)
+  for (let i = 0; i < 20; i++) network.propose(1, `entry ${i}`)
+  network.settle()
+  assert.ok(log.get(2) !== undefined)
+  network.heal()
+  network.pass(3)
+  network.propose(1, 'one more')
+  network.settle()
+  assert.ok(log.tailBytes <= 100)
+})
+
 test('a restart keeps what was synced and loses the rest', () => {
   const network = new Network([1, 2, 3])
   network.elect(1)
