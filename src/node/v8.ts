@@ -18,8 +18,8 @@ export function tuneV8(): void {
   setFlagsFromString('--heap-growing-percent=120')
   // Otherwise every 70 MB of byte strings make V8 mark the whole heap, however small it is beside them.
   setFlagsFromString('--external-memory-accounted-in-global-limit')
-  // A short collection comes with every 40 MB of them, not 128: by then the whole heap was due, though they were garbage.
-  setFlagsFromString('--scavenger-max-new-space-capacity-mb=10')
+  // A short collection comes with every 56 MB of them, not 128: by then the whole heap was due, though they were garbage.
+  setFlagsFromString('--scavenger-max-new-space-capacity-mb=14')
   // V8 makes objects old from the start where some of their kind have lived long. Those that die at once then keep their byte
   // strings until the whole heap is collected: a copy of every value.
   setFlagsFromString('--no-allocation-site-pretenuring')
