@@ -1,8 +1,8 @@
 /**
  * A node's data directory: who it belongs to and who uses it now.
  *
- * `FORMAT` names the on-disk version, the cluster, the node and its incarnation, and is written once,
- * when the directory is made; `key` is the seed of the node's key pair; `lock` names the process that
+ * `FORMAT` names the on-disk version, the cluster, the node and its incarnation, and is written
+ * when the directory is made or taken over; `key` is the seed of the node's key pair; `lock` names the process that
  * uses the directory. What holds two processes apart for certain is the store's own lock; the file is
  * there to say who.
  */
@@ -24,7 +24,9 @@ import { processStart } from './process-table.ts'
 import { NodeRefused } from './refused.ts'
 
 /** Grows with every change of what lies on disk: a directory of another version is refused. */
-export const DISK_VERSION = 6
+export const DISK_VERSION = 7
+/** But this one lacks only the journal's echoes: it is taken over as it is. */
+const TAKEN_OVER = 6
 
 export interface Identity {
   readonly diskVersion: number
@@ -110,14 +112,18 @@ function makeDirectory(expected: Expected): DataDirectory {
   const identity: Identity = { ...version, clusterId, node, publicKey, incarnation, rejoined }
   writeAtomically(join(path, 'key'), keySeed, 0o600)
   // Last: a directory without it counts as not made.
+  writeFormat(path, identity)
+  return { path, identity, keySeed, fresh: true }
+}
+
+function writeFormat(path: string, identity: Identity): void {
   writeAtomically(join(path, 'FORMAT'), `${JSON.stringify(identity, null, 2)}\n`)
   syncDirectory(path)
-  return { path, identity, keySeed, fresh: true }
 }
 
 function readDirectory({ path, clusterId, node }: Expected): DataDirectory {
   const identity = identityOf(path)
-  if (identity.diskVersion !== DISK_VERSION) {
+  if (identity.diskVersion !== DISK_VERSION && identity.diskVersion !== TAKEN_OVER) {
     const other = identity.diskVersion > DISK_VERSION ? 'a newer' : 'an older'
     throw new NodeRefused(
       `${path} was written by ${other} version (format ${identity.diskVersion}, this one reads ` +
@@ -134,7 +140,9 @@ function readDirectory({ path, clusterId, node }: Expected): DataDirectory {
       `${path} belongs to another cluster; use another data directory, or give cluster.name its old value`,
     )
   }
-  return { path, identity, keySeed: readFileSync(join(path, 'key'), 'utf8'), fresh: false }
+  const current = { ...identity, diskVersion: DISK_VERSION }
+  if (identity.diskVersion === TAKEN_OVER) writeFormat(path, current)
+  return { path, identity: current, keySeed: readFileSync(join(path, 'key'), 'utf8'), fresh: false }
 }
 
 /** Whose directory it is. Throws `NodeRefused` if it does not say. */

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import {
+  cpSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -96,6 +97,42 @@ describe('a store with a journal', () => {
       assert.ok((await recovered()) >= landed)
     })
   }
+
+  it('writes once what a log and a row that stays both end in, and has both again', async () => {
+    const keys = new GroupKeys(groupId('g'))
+    const running = join(directory, 'running')
+    const store = new JournaledStore(
+      await openLevelStore({ directory: running, sync: true }),
+      running,
+      100_000,
+    )
+    const commands = Array.from({ length: 25 }, () => randomBytes(10_000))
+    const rowOf = (key: Uint8Array, head: number, command: Buffer) =>
+      ({ type: 'put', key, value: Buffer.concat([randomBytes(head), command]) }) as const
+    const written: ReturnType<typeof rowOf>[] = []
+    for (const [n, command] of commands.entries()) {
+      const applied = Buffer.from(commands[n - 1] ?? [])
+      // Nearly the same is not the same.
+      if (n === 5) applied.writeUInt8(applied.readUInt8(5000) ^ 1, 5000)
+      const ops = [rowOf(keys.revision(n, 0), 10 * n, applied), rowOf(keys.entry(n), 42, command)]
+      await commit(store, ops)
+      written.push(...ops)
+    }
+    const hasAll = (from: Store): boolean =>
+      written.every(({ key, value }) => value.equals(from.get(key) ?? Buffer.alloc(0)))
+    const hadAll = hasAll(store)
+    // The journal alone, as a power cut may leave it.
+    for (const name of readdirSync(running).filter((it) => it.endsWith('.journal'))) {
+      cpSync(join(running, name), join(directory, name))
+    }
+    await store.close()
+    assert.ok(hadAll)
+    assert.equal(files('.journal').length, 3, 'written twice it would fill five')
+    const level = await openLevelStore({ directory, sync: true })
+    await recoverJournal(directory, level)
+    assert.ok(hasAll(level))
+    await level.close()
+  })
 
   /** Changes a byte of a file. */
   function damage(file: string, at: number): void {

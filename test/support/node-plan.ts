@@ -17,7 +17,7 @@ export function planOf(more: Partial<ConfigInput>): NodePlan {
   return planNode({
     config,
     identity: {
-      diskVersion: 6,
+      diskVersion: 7,
       clusterId: 'c',
       node: 'n1',
       publicKey: '',

@@ -6,6 +6,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { StoreOp } from '../store.ts'
+import { Echoes } from './echoes.ts'
 import { newName, SPARE, syncDirectory } from './files.ts'
 import { Segment, type Written } from './segment.ts'
 
@@ -22,6 +23,7 @@ export class Journal {
   readonly #segmentBytes: number
   /** One batch after the other is packed here: fresh memory costs more than filling it. */
   readonly #room = new Uint8Array(ROOM_BYTES)
+  readonly #echoes = new Echoes()
   #number = 0
   #segments: readonly Segment[] = []
   #spare: Segment | undefined
@@ -52,7 +54,7 @@ export class Journal {
       await this.#newest.append([], this.#room)
       this.#begin()
     }
-    return this.#newest.append(ops, this.#room)
+    return this.#newest.append(this.#echoes.shorten(ops, this.#newest.bytes), this.#room)
   }
 
   /** Nothing that is only there is needed any more. */
@@ -76,6 +78,7 @@ export class Journal {
 
   #begin(): void {
     this.#number++
+    this.#echoes.clear()
     const { name, sign } = newName(this.#number)
     const path = join(this.#directory, name)
     const segment = this.#spare?.renew(path, sign) ?? new Segment(path, sign)

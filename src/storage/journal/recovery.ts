@@ -11,7 +11,7 @@ import { gapIn, OTHERS, runOf } from '../keyspace.ts'
 import type { LevelStore } from '../level/level-store.ts'
 import { findLogDamage, type LogDamage } from '../level/log-check.ts'
 import type { StoreOp } from '../store.ts'
-import { opsIn, recordAt } from './batch-record.ts'
+import { opsIn, recordAt, recordBytes } from './batch-record.ts'
 import { Departures, weightOf } from './departures.ts'
 import { type FileName, journalFiles, SIGN_BYTES, SPARE, syncDirectory } from './files.ts'
 
@@ -44,8 +44,8 @@ export async function recoverJournal(directory: string, level: LevelStore): Prom
 /** LevelDB gets what the journal has up to the first damage, and makes tables of it. */
 export async function replayJournal(directory: string, level: LevelStore): Promise<void> {
   const rows = new Departures()
-  for (const { records, damage } of readJournal(directory)) {
-    for (const op of records.flatMap(opsIn)) {
+  for (const { file, records, damage } of readJournal(directory)) {
+    for (const op of records.flatMap((record) => opsIn(record, file))) {
       const name = keyName(op.key)
       rows.add(runOf(op.key, name), name, op)
     }
@@ -72,6 +72,7 @@ async function write(ops: readonly StoreOp[], level: LevelStore): Promise<void> 
 }
 
 interface JournalFile {
+  readonly file: Bytes
   /** Up to the damage. */
   readonly records: readonly Bytes[]
   readonly damage: LogDamage | undefined
@@ -100,11 +101,10 @@ function readFile(
   const isClosed = newer?.number === number + 1 && isEmpty(records.at(-1))
   const isWhole = newer === undefined ? !isTorn && !goesOn : isClosed
   const damage = { file: name, at: end, acknowledged: goesOn || newer !== undefined }
-  return { records, damage: isWhole ? undefined : damage }
+  return { file, records, damage: isWhole ? undefined : damage }
 }
 
-const isEmpty = (record: Bytes | undefined): boolean =>
-  record !== undefined && opsIn(record).length === 0
+const isEmpty = (record: Bytes | undefined): boolean => record?.length === recordBytes([])
 
 function nextRecord(file: Buffer, sign: Bytes, from: number): number | undefined {
   for (let at = file.indexOf(sign, from + 1); at !== -1; at = file.indexOf(sign, at + 1)) {

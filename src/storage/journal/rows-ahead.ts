@@ -11,7 +11,7 @@ import { keyName, keyNamed } from '../key-name.ts'
 import { isShortLived, runOf } from '../keyspace.ts'
 import type { PendingRow } from '../pending-rows.ts'
 import type { KeyRange, PageLimit, StoreOp } from '../store.ts'
-import { valuePlaces } from './batch-record.ts'
+import { recordBytes, valuePlaces } from './batch-record.ts'
 import { Departures } from './departures.ts'
 import type { Segment, Written } from './segment.ts'
 
@@ -78,7 +78,7 @@ export class RowsAhead {
   /** A batch has landed in the journal. Its bytes must not change any more. */
   take(ops: readonly StoreOp[], written: Written): void {
     this.#fresh.push({ ops, written })
-    this.#bytes += written.bytes
+    this.#bytes += recordBytes(ops)
   }
 
   get(key: Bytes): PendingRow | undefined {
@@ -152,7 +152,7 @@ export class RowsAhead {
   #index(): void {
     for (const { ops, written } of this.#fresh) {
       const { segment, at } = written
-      const places = valuePlaces(ops)
+      const places = valuePlaces(written.ops)
       for (const [i, op] of ops.entries()) {
         const name = keyName(op.key)
         if (!isShortLived(op.key)) this.#go(name, op)

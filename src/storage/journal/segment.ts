@@ -7,8 +7,7 @@
 
 import { closeSync, constants, openSync, readSync, renameSync, write, writev } from 'node:fs'
 import type { Bytes } from '../../base/bytes.ts'
-import type { StoreOp } from '../store.ts'
-import { packBatch, recordBytes } from './batch-record.ts'
+import { type JournalOp, packBatch, recordBytes } from './batch-record.ts'
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDWR } = constants
 const AHEAD = new Uint8Array(256 * 1024)
@@ -17,7 +16,7 @@ const AHEAD = new Uint8Array(256 * 1024)
 export interface Written {
   readonly segment: Segment
   readonly at: number
-  readonly bytes: number
+  readonly ops: readonly JournalOp[]
 }
 
 export class Segment {
@@ -39,7 +38,7 @@ export class Segment {
   }
 
   /** Resolves once the batch is on disk. One at a time; it is packed in `room`, if it fits. */
-  append(ops: readonly StoreOp[], room: Bytes): Promise<Written> {
+  append(ops: readonly JournalOp[], room: Bytes): Promise<Written> {
     const bytes = recordBytes(ops)
     const record = bytes <= room.length ? room.subarray(0, bytes) : new Uint8Array(bytes)
     packBatch(record, this.#sign, ops)
@@ -52,7 +51,7 @@ export class Segment {
         else {
           this.#end = end
           this.#length = Math.max(this.#length, at + written)
-          resolve({ segment: this, at, bytes: record.length })
+          resolve({ segment: this, at, ops })
         }
       }
       if (end <= this.#length) write(this.#file, record, 0, record.length, at, done)
