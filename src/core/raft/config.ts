@@ -21,7 +21,7 @@ export interface RaftConfig {
   readonly maxApplyBytes: number
   /** Entries in one `apply` effect. */
   readonly maxApplyEntries: number
-  /** Bytes of log kept in memory behind what is applied; older entries are fetched. */
+  /** Bytes of log kept in memory behind what is applied, for followers that lack it; older entries are fetched. */
   readonly tailBytes: number
   /** Entries that `compact` leaves behind for slow followers, and bytes beyond which there are fewer. */
   readonly catchUpEntries: number
