@@ -230,8 +230,8 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     edits: [
       edit(
         'storage/revision-rows.ts',
-        'dead: this.#dead[row] === this.#held[row]',
-        'dead: (this.#dead[row] as number) > 0',
+        'dead = this.#dead[row] === this.#held[row]',
+        'dead = (this.#dead[row] as number) > 0',
       ),
     ],
     seeds: [4],

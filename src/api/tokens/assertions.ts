@@ -4,7 +4,6 @@ import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { CredentialRecord } from '../../core/iam/token/records.ts'
 import { readJwt } from '../../wire/tokens/jwt.ts'
 import { publicKeyOf } from '../../wire/tokens/signing-key.ts'
-import type { Credentials } from './credentials.ts'
 import type { TokenParts } from './parts.ts'
 
 const CLAIMS = ['iss', 'sub', 'aud', 'exp', 'iat', 'jti']
@@ -23,12 +22,12 @@ export interface Proven {
 export async function provenBy(
   assertion: string,
   { clock, issuer }: Parts,
-  credentials: Credentials,
+  keyPair: (kid: string) => Promise<CredentialRecord | undefined>,
 ): Promise<Proven | undefined> {
   const nowMs = clock.wallMs()
   let signedBy: Proven | undefined
   const keyOf = async (kid: string) => {
-    const record = credentials.keyPair(kid, nowMs)
+    const record = await keyPair(kid)
     signedBy = record && { id: kid, record }
     return record && publicKeyOf(Buffer.from(record.proof).toString('base64url'))
   }

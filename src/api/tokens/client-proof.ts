@@ -15,7 +15,7 @@ import { STRANGER } from './noted-desk.ts'
 import type { TokenParts } from './parts.ts'
 
 export interface ClientProofParts
-  extends Pick<TokenParts, 'clock' | 'issuer' | 'meter' | 'policy'> {
+  extends Pick<TokenParts, 'catchUp' | 'clock' | 'issuer' | 'meter' | 'policy'> {
   readonly authenticator: TokenAuthenticator
   readonly credentials: Credentials
 }
@@ -28,10 +28,15 @@ export class ClientProof {
     this.#parts = parts
   }
 
-  /** By a key pair. */
-  async bySignature(assertion: string): Promise<Outcome<Client>> {
-    if (!this.#parts.policy.isKnown) return UNKNOWN
-    const proven = await provenBy(assertion, this.#parts, this.#parts.credentials)
+  /** By a key pair. `atOnce`: only one that this thread knows already is good. */
+  async bySignature(assertion: string, atOnce = false): Promise<Outcome<Client>> {
+    const { catchUp, clock, credentials, policy } = this.#parts
+    if (!policy.isKnown) return UNKNOWN
+    const proven = await provenBy(assertion, this.#parts, async (kid) => {
+      // Another node may have registered it a moment ago.
+      if (!atOnce && credentials.keyPair(kid, clock.wallMs()) === undefined) await catchUp()
+      return credentials.keyPair(kid, clock.wallMs())
+    })
     if (proven === undefined) return this.#refused()
     const { principal, scope, expiresMs } = proven.record
     const lasting = expiresMs === 0 ? Number.POSITIVE_INFINITY : expiresMs

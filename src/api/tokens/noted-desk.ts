@@ -80,7 +80,7 @@ export class NotedDesk {
     const { proof } = this.#parts
     return 'secret' in shown
       ? proof.bySecret(shown.secret, shown.account, atOnce)
-      : proof.bySignature(shown.assertion)
+      : proof.bySignature(shown.assertion, atOnce)
   }
 
   async forClient(client: Client, wished: string): Promise<Outcome<Grant>> {

@@ -285,6 +285,9 @@ describe('tokens', { timeout: 600_000 }, () => {
     const prove = async (more: object) =>
       first.proof.bySignature(await signJwt({ ...claims, ...more }, 'JWT', signer))
     assert.deepEqual(must(await prove({})).principal, CI)
+    const signed = await signJwt(claims, 'JWT', signer)
+    assert.equal(why(await second.proof.bySignature(signed, true)), 'denied', 'not heard of yet')
+    assert.deepEqual(must(await second.proof.bySignature(signed)).principal, CI, 'a moment old')
     for (const wrong of [{ sub: 'user/ada' }, { aud: 'x' }, { exp: iat + 3_600 }, { iss: 'x' }]) {
       assert.equal(why(await prove(wrong)), 'denied', JSON.stringify(wrong))
     }

@@ -83,7 +83,7 @@ describe('a token of an outside issuer', () => {
     if (!pages.has(url)) throw new FetchRefused('gone')
     return pages.get(url)
   }
-  const guests = new Guests({ book, clock, fetch })
+  const guests = new Guests({ book, clock, fetch, catchUp: async () => true })
   const keyPair = async (kid: string, algorithm: string): Promise<[SigningKey, JWK]> => {
     const { privateKey, publicKey } = await generateKeyPair(algorithm)
     const jwk = { ...(await exportJWK(publicKey)), kid, alg: algorithm, use: 'sig' }
@@ -112,6 +112,12 @@ describe('a token of an outside issuer', () => {
       assert.equal(why(await guests.known(await token(more))), 'denied', JSON.stringify(more))
     }
     assert.equal(asked.length, 2)
+  })
+  it('is believed though another node was told of its issuer only a moment ago', async () => {
+    const behind = new TokenBook()
+    const catchUp = async () => behind.take({ of: 'issuer', id: 'corp', now: record })
+    const late = new Guests({ book: behind, clock, fetch: async (url) => pages.get(url), catchUp })
+    assert.equal(must(await late.known(await token())).id, 'corp#u1')
   })
   it('security 10: with a key that nobody knows causes one look in half a minute, and no key is lost by it', async () => {
     const [stranger] = await keyPair('k9', 'RS256')

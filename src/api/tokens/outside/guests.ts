@@ -9,7 +9,7 @@ import { IssuerKeys } from './issuer-keys.ts'
 
 const CLAIMS = ['iss', 'aud', 'exp', 'iat', 'sub']
 
-type Parts = Pick<TokenParts, 'book' | 'clock' | 'fetch'>
+type Parts = Pick<TokenParts, 'book' | 'catchUp' | 'clock' | 'fetch'>
 
 export class Guests {
   readonly #parts: Parts
@@ -22,8 +22,12 @@ export class Guests {
 
   /** The same subject of another issuer is somebody else. */
   async known(token: string): Promise<Outcome<PrincipalRef>> {
-    const { book, clock } = this.#parts
-    const [id, record] = book.issuerOf(issuerIn(token) ?? '') ?? []
+    const { book, catchUp, clock } = this.#parts
+    const named = issuerIn(token)
+    if (named === undefined) return STRANGE
+    // Another node may have been told of it a moment ago.
+    if (book.issuerOf(named) === undefined) await catchUp()
+    const [id, record] = book.issuerOf(named) ?? []
     if (record === undefined) return STRANGE
     const { issuer, audience, subjectClaim, required } = record
     const keys = this.#keysOf(record)
