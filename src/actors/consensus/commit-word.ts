@@ -20,11 +20,11 @@ export const UNHURRIED_MS = 50
 const TIMER = 'commit-word'
 
 /** Knows where peers live, and how a word of Raft goes to them. */
-interface Carrier {
+export interface Carrier {
   actorOf(peer: PeerId): Address | undefined
   carry(message: RaftMessage): Message
 }
-type Leaving = Pick<Context, 'sendNow' | 'setTimer' | 'nowMs'>
+export type Leaving = Pick<Context, 'sendNow' | 'setTimer' | 'nowMs'>
 
 export class CommitWord {
   readonly #carrier: Carrier

@@ -4,6 +4,7 @@ import { unreachable } from '../../base/assert.ts'
 import type { Entry, RaftEffect } from '../../core/raft/types.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { CommitWord } from '../consensus/commit-word.ts'
+import type { Thrift } from '../consensus/thrift.ts'
 import type { Applier } from './applier.ts'
 import type { Neighbours } from './neighbours.ts'
 import type { Reads } from './reads.ts'
@@ -20,6 +21,7 @@ export interface EffectRooms {
   readonly snapshots: Snapshots
   readonly reclaim: Reclaim
   readonly commitWord: CommitWord
+  readonly thrift: Thrift
 }
 
 type Of<T extends RaftEffect['type']> = Extract<RaftEffect, { readonly type: T }>
@@ -62,7 +64,7 @@ export class EffectRunner {
         disk.persist(effect, context)
         return
       case 'send':
-        if (!this.#rooms.commitWord.holds(effect.message, context)) this.#send(effect, context)
+        this.#send(effect, context)
         return
       case 'apply':
         this.#rooms.applier.apply(effect.entries, context)
@@ -107,6 +109,8 @@ export class EffectRunner {
   }
 
   #send(effect: Of<'send'>, context: Context): void {
+    const { commitWord, thrift } = this.#rooms
+    if (commitWord.holds(effect.message, context) || thrift.takes(effect.message, context)) return
     const to = this.#replica.actorOf(effect.to)
     if (to === undefined) return
     const carrier = this.#replica.carry(effect.message)

@@ -56,11 +56,7 @@ export class RunningGroup {
         this.#act(context)
         return
       case 'timer':
-        if (input.name === 'tick') this.#tick(context)
-        else if (this.#rooms.scrubber.ownsTimer(input.name)) this.#rooms.scrubber.step(context)
-        else if (this.#rooms.reclaim.ownsTimer(input.name)) this.#rooms.reclaim.run(context)
-        else if (this.#rooms.commitWord.ownsTimer(input.name))
-          this.#rooms.commitWord.release(context)
+        this.#timer(input.name, context)
         return
       case 'answer':
         if (this.#rooms.writes.ownsTag(input.tag))
@@ -83,6 +79,15 @@ export class RunningGroup {
 
   inspect(): object {
     return inspectGroup(this.#rooms.replica)
+  }
+
+  #timer(name: string, context: Context): void {
+    const { commitWord, reclaim, scrubber, thrift } = this.#rooms
+    if (name === 'tick') this.#tick(context)
+    else if (scrubber.ownsTimer(name)) scrubber.step(context)
+    else if (reclaim.ownsTimer(name)) reclaim.run(context)
+    else if (commitWord.ownsTimer(name)) commitWord.release(context)
+    else if (thrift.ownsTimer(name)) thrift.release(context)
   }
 
   #message(

@@ -36,7 +36,10 @@ function countCommit(core: Core, leadership: Leadership): void {
   const index = quorumValue(core.configuration, (peer) =>
     peer === core.self ? core.durability.persisted : (leadership.progress.get(peer)?.match ?? 0),
   )
-  if (index > core.commit && core.log.matches(index, core.term)) core.commitTo(index)
+  if (index > core.commit && core.log.matches(index, core.term)) {
+    core.commitTo(index)
+    for (const progress of leadership.progress.values()) progress.prompt = progress.match >= index
+  }
 }
 
 /** Leaves a committed joint configuration by itself (4.3), if it was entered so. */

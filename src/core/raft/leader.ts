@@ -71,7 +71,9 @@ export function appendOwn(
 /** A client of that follower waits until this index is committed. */
 export function awaitedBy(leadership: Leadership, follower: PeerId, index: number): void {
   const progress = leadership.progress.get(follower)
-  if (progress) progress.awaited = index
+  if (!progress) return
+  progress.awaited = index
+  progress.askedAt = index
 }
 
 /** Keeps one progress for every other member of the configuration in force. */
@@ -152,6 +154,8 @@ export function onHeartbeatAnswer(core: Core, answer: HeartbeatAnswer): void {
  */
 export function onReadIndex(core: Core, request: ReadIndexRequest): void {
   core.idleTicks = 0
+  const progress = leadershipOf(core).progress.get(request.from)
+  if (progress) progress.askedAt = core.log.lastIndex
   leadershipOf(core).reads.wait({ at: 'peer', peer: request.from, id: request.id })
 }
 

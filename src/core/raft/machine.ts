@@ -13,6 +13,7 @@ import { receiveInput } from './inputs.ts'
 import { appendOwn, awaitedBy } from './leader.ts'
 import { stir, wake } from './quiescence.ts'
 import { snapshotAt } from './snapshots.ts'
+import { isSpare } from './spare.ts'
 import { transferTo } from './transfer.ts'
 import type {
   ChangeOutcome,
@@ -68,6 +69,10 @@ export class RaftMachine implements Raft {
     const outcome = transferTo(this.core, to)
     if (outcome.ok) wake(this.core)
     return outcome
+  }
+
+  isSpare(follower: PeerId): boolean {
+    return isSpare(this.core, follower)
   }
 
   snapshotAt(index: number): SnapshotMeta {

@@ -41,6 +41,10 @@ export class Progress {
   commitTold = 0
   /** Up to which index clients of this follower wait for word. */
   awaited = 0
+  /** The leader's last index when a client of this follower last wrote or read. */
+  askedAt: number | undefined
+  /** It was of the quorum that made the last commit. */
+  prompt = false
   /** Latest read round it confirmed. */
   round = 0
   /** The fetch from disk under way for it. */

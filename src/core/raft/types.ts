@@ -303,6 +303,8 @@ export interface Raft {
   propose(data: Bytes, asker?: PeerId): ProposeOutcome
   change(change: MembershipChange): ChangeOutcome
   transfer(to: PeerId): TransferOutcome
+  /** Whether this peer leads, and nobody is likely to wait for what it sends that follower. */
+  isSpare(follower: PeerId): boolean
   /**
    * The effects of all steps since the last call, to be interpreted in order. Once a turn, or
    * oftener.
