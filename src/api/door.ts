@@ -40,6 +40,7 @@ export interface DoorStream {
 
 /** Who listens to a stream. No method may throw. */
 export interface StreamReceiver {
+  /** The bytes are lent: they are good until this returns. */
   data(chunk: Bytes): void
   /** The peer has sent all it will. */
   end(): void

@@ -1,16 +1,25 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FrameReader } from '../../src/api/h2/frame-reader.ts'
-import { FrameType, frame, PREFACE, settingsFrame } from '../../src/api/h2/frames.ts'
+import { Flag, FrameType, frame, PREFACE, settingsFrame } from '../../src/api/h2/frames.ts'
 
-test('frames are the same wherever the bytes of a connection are cut', () => {
+test('frames are the same wherever the bytes of a connection are cut, though each read is wiped', () => {
   const payloads = [300, 0, 70, 8].map((length, i) => Buffer.alloc(length, i + 1))
   const frames = payloads.map((payload, i) => frame(FrameType.data, 0, 2 * i + 1, payload))
+  frames.push(frame(FrameType.headers, 0, 9, Buffer.from('a block ')))
+  frames.push(frame(FrameType.continuation, Flag.endHeaders, 9, Buffer.from('in two')))
+  payloads.push(Buffer.from('a block in two'))
   const bytes = Buffer.concat([PREFACE, settingsFrame([]), ...frames])
   const read = (...pieces: readonly Buffer[]): Buffer[] => {
     const found: Buffer[] = []
-    const reader = new FrameReader(({ stream, payload }) => stream > 0 && found.push(payload))
-    for (const piece of pieces) reader.read(piece)
+    const reader = new FrameReader(
+      ({ stream, payload }) => stream > 0 && found.push(Buffer.from(payload)),
+    )
+    for (const piece of pieces) {
+      const lent = Buffer.from(piece)
+      reader.read(lent)
+      lent.fill(0xff)
+    }
     return found
   }
   for (let at = 0; at <= bytes.length; at++) {

@@ -227,11 +227,16 @@ export function doorContract(
         const [request, heard] = await world.request(world.peer())
         heard.stream.pause()
         const total = 8 << 20
-        request.write(Buffer.alloc(total, 'y'))
-        await new Promise((resolve) => request.session?.ping(resolve as () => void))
+        const sent = Buffer.alloc(total, 'out of step with frames')
+        request.write(sent)
+        // Data may leave behind the first ping, and what is held must outlast later reads.
+        for (let i = 0; i < 2; i++) {
+          await new Promise((resolve) => request.session?.ping(resolve as () => void))
+        }
         assert.ok(heard.bytes.length < total, 'everything came through a paused stream')
         heard.stream.resume()
         await heard.until(() => heard.chunks.reduce((sum, { length }) => sum + length, 0) === total)
+        assert.ok(sent.equals(Buffer.concat(heard.chunks)))
         heard.stream.sendOnly(HEADERS)
       }),
     )

@@ -42,6 +42,7 @@ export function kvService(parts: ServiceParts): readonly Method[] {
     put(request, call) {
       const refused = checkPut(request) ?? checkSize(call, limits.maxRequestBytes)
       if (refused) return Promise.resolve(refused)
+      call.keepsNothing = true
       return chainfire.write({ op: 'put', request: putFrom(request) }).then(putAnswer)
     },
 

@@ -4,6 +4,7 @@
  */
 
 import type { WatchCreate } from '../../actors/chainfire.ts'
+import { exactBytes } from '../../base/bytes.ts'
 import {
   type WatchCreateRequest,
   WatchCreateRequest_FilterType,
@@ -56,8 +57,9 @@ function watchHandler({
 
 function createFrom(request: WatchCreateRequest): WatchCreate {
   return {
-    key: request.key.length === 0 ? ZERO_BYTE : request.key,
-    rangeEnd: request.rangeEnd,
+    // A watcher lives long, and its request lies in a buffer with many others.
+    key: request.key.length === 0 ? ZERO_BYTE : exactBytes(request.key),
+    rangeEnd: exactBytes(request.rangeEnd),
     startRevision: toNumber(request.startRevision),
     progressNotify: request.progressNotify,
     noPut: request.filters.includes(WatchCreateRequest_FilterType.NOPUT),

@@ -5,18 +5,22 @@
 
 import { gunzipSync } from 'node:zlib'
 import type { Bytes } from '../../base/bytes.ts'
+import { takeRoom } from './message-rooms.ts'
 import { Code, Status } from './status.ts'
 
 export const PREFIX_BYTES = 5
 const NOTHING = Buffer.alloc(0)
+/** Room is made for so many times the bytes that have come, at most: a length is only what a client claims. */
+const TRUST = 8
 
-/** Cuts a stream of chunks into messages. A message lies in the chunk it came in when it came whole. */
+/** Cuts a stream of chunks into messages. It keeps no view of a chunk, and never writes over a message. */
 export class MessageDeframer {
   readonly #maxBytes: number
   readonly #encoding: string
-  #rest: Buffer = NOTHING
-  #waiting: Buffer[] = []
-  #waitingBytes = 0
+  #room: Buffer = NOTHING
+  /** What has come and was not given out lies between these. */
+  #from = 0
+  #to = 0
 
   constructor(maxBytes: number, encoding: string | undefined) {
     this.#maxBytes = maxBytes
@@ -25,42 +29,47 @@ export class MessageDeframer {
 
   /** After a chunk, `next` gives its messages. */
   add(chunk: Bytes): void {
-    const buffer = chunk as Buffer
-    if (this.#rest.length === 0 && this.#waiting.length === 0) this.#rest = buffer
-    else {
-      this.#waiting.push(buffer)
-      this.#waitingBytes += buffer.length
-    }
+    if (this.#to + chunk.length > this.#room.length) this.#makeRoom(chunk as Buffer)
+    this.#room.set(chunk, this.#to)
+    this.#to += chunk.length
   }
 
   /** The next message, undefined when more bytes are needed, or why this call must end. */
   next(): Bytes | Status | undefined {
-    if (!this.#have(PREFIX_BYTES)) return undefined
-    const flag = this.#rest[0] as number
+    const begin = this.#from + PREFIX_BYTES
+    if (begin > this.#to) return undefined
+    const flag = this.#room[this.#from] as number
     if (flag > 1) {
       return new Status(Code.INTERNAL, `grpc: received unexpected payload format ${flag}`)
     }
-    const length = this.#rest.readUInt32BE(1)
+    const length = this.#room.readUInt32BE(this.#from + 1)
     if (length > this.#maxBytes) return this.#tooLarge(length)
-    if (!this.#have(PREFIX_BYTES + length)) return undefined
-    const body = this.#rest.subarray(PREFIX_BYTES, PREFIX_BYTES + length)
-    this.#rest = this.#rest.subarray(PREFIX_BYTES + length)
+    if (begin + length > this.#to) return undefined
+    this.#from = begin + length
+    const body = this.#room.subarray(begin, this.#from)
+    if (!this.partial) this.#moveTo(NOTHING)
     return flag === 0 ? body : this.#decompress(body)
   }
 
   /** True when a message has begun and not ended. */
   get partial(): boolean {
-    return this.#rest.length + this.#waitingBytes > 0
+    return this.#from < this.#to
   }
 
-  /** Joins what waits only once it is enough: a large message is copied once. */
-  #have(bytes: number): boolean {
-    if (this.#rest.length >= bytes) return true
-    if (this.#rest.length + this.#waitingBytes < bytes) return false
-    this.#rest = Buffer.concat([this.#rest, ...this.#waiting])
-    this.#waiting = []
-    this.#waitingBytes = 0
-    return true
+  /** For all of the message that has begun, so that most are copied once. */
+  #makeRoom(chunk: Buffer): void {
+    const held = this.#to - this.#from
+    const needed = held + chunk.length
+    const begun = held === 0 ? chunk : this.#room.subarray(this.#from, this.#to)
+    const told = begun.length < PREFIX_BYTES ? 0 : PREFIX_BYTES + begun.readUInt32BE(1)
+    const isWithin = needed <= told && told <= PREFIX_BYTES + this.#maxBytes
+    this.#moveTo(takeRoom(isWithin ? Math.min(told, TRUST * needed) : needed + held))
+  }
+
+  #moveTo(room: Buffer): void {
+    this.#to = this.partial ? this.#room.copy(room, 0, this.#from, this.#to) : 0
+    this.#from = 0
+    this.#room = room
   }
 
   #tooLarge(length: number): Status {

@@ -45,6 +45,8 @@ export interface CallStory {
 export interface Call {
   /** Begun by a handler that has one to tell. */
   story: CallStory | undefined
+  /** Set by a handler, at once, after whose answer no view of the request is left: its memory is used again. */
+  keepsNothing?: boolean
   /** Metadata and the protocol's own fields, lower case. */
   readonly fields: Fields
   readonly peer: Peer

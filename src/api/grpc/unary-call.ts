@@ -1,7 +1,4 @@
-/**
- * One request, one answer: the hot path. A request that came in one chunk is decoded where it lies, and the
- * answer leaves in one piece.
- */
+/** One request, one answer: the hot path. The request is copied once, and the answer leaves in one piece. */
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { DoorStream, Fields, Gone, StreamReceiver } from '../door.ts'
@@ -16,7 +13,8 @@ import {
   statusOfBug,
   statusOfMalformed,
 } from './call-context.ts'
-import { MessageDeframer, PREFIX_BYTES } from './message-frames.ts'
+import { MessageDeframer } from './message-frames.ts'
+import { giveBack, isWorthGivingBack } from './message-rooms.ts'
 import type { Call, CallStory, Method, UnaryHandler } from './service.ts'
 import { Code, type CodeNumber, HEADERS, OK_TRAILERS, Status } from './status.ts'
 
@@ -36,6 +34,7 @@ export class UnaryCall implements StreamReceiver, Call, Asking, Expiring {
   readonly method: Method
   caller: Caller | undefined
   requestBytes = 0
+  keepsNothing = false
   story: CallStory | undefined
   readonly #beganMs = performance.now()
   readonly #context: CallContext
@@ -64,10 +63,6 @@ export class UnaryCall implements StreamReceiver, Call, Asking, Expiring {
 
   data(chunk: Bytes): void {
     if (this.#done) return
-    if (!this.#deframer && this.#message === undefined && isWhole(chunk, this.#context)) {
-      this.#message = chunk.subarray(PREFIX_BYTES)
-      return
-    }
     this.#deframer ??= new MessageDeframer(
       this.#context.maxMessageBytes,
       this.fields['grpc-encoding'],
@@ -130,22 +125,23 @@ export class UnaryCall implements StreamReceiver, Call, Asking, Expiring {
     }
     this.requestBytes = message.length
     const verdict = this.#context.gate.admit(this, request)
-    if (verdict === undefined) this.#handle(request)
+    if (verdict === undefined) this.#handle(request, message)
     else if (verdict instanceof Status) this.#fail(verdict)
     else {
       verdict.then(
-        (status) => (status ? this.#fail(status) : this.#handle(request)),
+        (status) => (status ? this.#fail(status) : this.#handle(request, message)),
         (error: unknown) => this.#fail(statusOfBug(this.#context, this.method, error)),
       )
     }
   }
 
-  #handle(request: unknown): void {
+  #handle(request: unknown, message: Bytes): void {
     if (this.#done) return
-    this.#handler(request, this).then(
+    const handled = this.#handler(request, this).then(
       (result) => this.#answer(result),
       (error: unknown) => this.#fail(statusOfBug(this.#context, this.method, error)),
     )
+    if (this.keepsNothing && isWorthGivingBack(message)) giveBackAfter(handled, message)
   }
 
   #answer(result: unknown): void {
@@ -184,9 +180,7 @@ export class UnaryCall implements StreamReceiver, Call, Asking, Expiring {
   }
 }
 
-/** One whole uncompressed message and nothing else. */
-function isWhole(chunk: Bytes, { maxMessageBytes }: CallContext): boolean {
-  if (chunk.length < PREFIX_BYTES || chunk[0] !== 0) return false
-  const length = (chunk as Buffer).readUInt32BE(1)
-  return length === chunk.length - PREFIX_BYTES && length <= maxMessageBytes
+/** Not when the call ends: a handler goes on though its client has left. */
+function giveBackAfter(handled: Promise<unknown>, message: Bytes): void {
+  void handled.then(() => giveBack(message))
 }

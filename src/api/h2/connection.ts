@@ -29,6 +29,7 @@ import {
   windowFrame,
 } from './frames.ts'
 import { HeaderReader } from './header-reader.ts'
+import { readLent } from './lent-reads.ts'
 import { Outbox } from './outbox.ts'
 import { Pulse } from './pulse.ts'
 import { isRequest, isTrailers } from './request-fields.ts'
@@ -76,11 +77,10 @@ export class Connection implements Carrier {
       put: (frame) => this.#out.put(frame),
       lost: () => this.cut(),
     })
-    socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.on('end', () => socket.end())
     socket.on('error', () => {})
     socket.on('close', () => this.#lost())
-    socket.resume()
+    readLent(socket, (chunk) => this.#read(chunk))
     this.#greet()
   }
 

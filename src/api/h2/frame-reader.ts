@@ -23,6 +23,7 @@ export interface Frame {
   readonly length: number
 }
 
+const NOTHING = Buffer.alloc(0)
 const BLOCK_MAX = 64 * 1024
 /** Frames of one block: enough for the longest, and no more work than that for nothing. */
 const PARTS_MAX = 64
@@ -44,7 +45,7 @@ const OF_STREAM = new Set<number>([
 
 export class FrameReader {
   readonly #take: (frame: Frame) => void
-  #rest: Buffer = Buffer.alloc(0)
+  #rest: Buffer = NOTHING
   #greeted = false
   #settled = false
   /** A header block that goes on in the next frame. */
@@ -56,6 +57,7 @@ export class FrameReader {
     this.#take = take
   }
 
+  /** Keeps no view of the chunk. */
   read(chunk: Buffer): void {
     if (this.#dead) return
     const begun = this.#rest
@@ -83,7 +85,7 @@ export class FrameReader {
       this.#dead = true
       throw error
     }
-    this.#rest = bytes.subarray(at)
+    this.#rest = at === bytes.length ? NOTHING : Buffer.from(bytes.subarray(at))
   }
 
   /** 3.4. */
@@ -105,8 +107,9 @@ export class FrameReader {
     this.#check(type, flags, stream, length)
     const whole = this.#bare({ type, flags, stream, payload, length })
     if (type === FrameType.continuation) this.#goOn(whole)
-    else if (type === FrameType.headers && (flags & Flag.endHeaders) === 0) this.#begun = whole
-    else this.#take(whole)
+    else if (type === FrameType.headers && (flags & Flag.endHeaders) === 0) {
+      this.#begun = { ...whole, payload: Buffer.from(whole.payload) }
+    } else this.#take(whole)
   }
 
   /** 3.4, 4.3, and of section 6 what is said of streams and lengths. */

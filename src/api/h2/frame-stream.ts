@@ -145,7 +145,7 @@ export class FrameStream implements DoorStream {
     }
     if (weight > bytes.length) this.#credit(weight - bytes.length)
     if (bytes.length === 0) return
-    if (this.#paused) this.#unheard.push(bytes)
+    if (this.#paused) this.#unheard.push(Buffer.from(bytes))
     else this.#hear(bytes)
   }
 

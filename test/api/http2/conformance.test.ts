@@ -38,7 +38,7 @@ const OPTIONS: DoorOptions = { ...ETCD_DOOR, maxConcurrentStreams: 100 }
 const open: OpenStream = (stream) => {
   const chunks: Uint8Array[] = []
   const receiver: StreamReceiver = {
-    data: (chunk) => chunks.push(chunk),
+    data: (chunk) => chunks.push(Buffer.from(chunk)),
     end: () => answer(stream, Buffer.concat(chunks)),
     drained() {},
     gone() {},

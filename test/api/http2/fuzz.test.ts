@@ -28,7 +28,7 @@ const HEAP_BYTES = 8 << 20
 const echo: OpenStream = (stream) => {
   const chunks: Uint8Array[] = []
   return {
-    data: (chunk) => chunks.push(chunk.slice()),
+    data: (chunk) => chunks.push(Buffer.from(chunk)),
     end: () => stream.sendAll({ ':status': '200' }, Buffer.concat(chunks), { 'x-last': 'yes' }),
     drained() {},
     gone() {},

@@ -1,0 +1,117 @@
+/** Sockets are read into one buffer and long requests into rooms that are used again: nobody may see another's bytes. */
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { test } from 'node:test'
+import { setImmediate as settled } from 'node:timers/promises'
+import fc from 'fast-check'
+import type { DoorStream } from '../../src/api/door.ts'
+import type { CallContext } from '../../src/api/grpc/call-context.ts'
+import { MessageDeframer } from '../../src/api/grpc/message-frames.ts'
+import type { Call, Method } from '../../src/api/grpc/service.ts'
+import { Deadlines } from '../../src/api/grpc/timeout.ts'
+import { UnaryCall } from '../../src/api/grpc/unary-call.ts'
+import { readLent } from '../../src/api/h2/lent-reads.ts'
+import type { Bytes } from '../../src/base/bytes.ts'
+import { MeterBook } from '../../src/base/meter-book.ts'
+import { SILENT } from '../../src/base/ports/log.ts'
+import { frame } from '../support/raw-grpc.ts'
+
+const MOST = 1 << 20
+
+test('a socket is read in order, what was put back first, and then into one buffer', async (t) => {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+  t.after(() => client.destroy())
+  const [socket] = (await once(server, 'connection')) as [Socket]
+  server.close()
+  const heard: string[] = []
+  const buffers: unknown[] = []
+  const unsaid = ['two', 'three']
+  socket.unshift(Buffer.from('one'))
+  readLent(socket, (chunk) => {
+    heard.push(String(chunk))
+    buffers.push(chunk.buffer)
+    if (unsaid.length > 0) client.write(unsaid.shift() as string)
+    else client.end()
+  })
+  await once(socket, 'end')
+  assert.deepEqual(heard, ['one', 'two', 'three'])
+  assert.ok(buffers[1] === buffers[2], 'this Node has what `lent-reads.ts` looks for')
+})
+
+test('messages are whole however they are cut, though each chunk is wiped and they are taken late', () => {
+  const size = fc.oneof(fc.nat(12), fc.nat(200_000))
+  const cuts = fc.array(fc.record({ bytes: size, takes: fc.boolean() }), { maxLength: 40 })
+  fc.assert(
+    fc.property(fc.array(size), cuts, (lengths, pieces) => {
+      const messages = lengths.map((length, i) => Buffer.alloc(length, `message ${i}`))
+      let rest = Buffer.concat(messages.map((message) => frame(message)))
+      const deframer = new MessageDeframer(MOST, undefined)
+      const found: unknown[] = []
+      for (const { bytes, takes } of [...pieces, { bytes: rest.length, takes: true }]) {
+        deframer.add(rest.subarray(0, bytes))
+        rest.subarray(0, bytes).fill(0xff)
+        rest = rest.subarray(bytes)
+        for (let next = takes && deframer.next(); next; next = deframer.next()) found.push(next)
+      }
+      assert.deepEqual(found, messages)
+      assert.ok(!deframer.partial)
+    }),
+  )
+})
+
+test('a length that is only claimed takes no memory', () => {
+  const prefix = frame(new Uint8Array(MOST)).subarray(0, 5)
+  const deframers = Array.from({ length: 500 }, () => new MessageDeframer(MOST, undefined))
+  const before = process.memoryUsage().arrayBuffers
+  for (const deframer of deframers) deframer.add(prefix)
+  assert.ok(process.memoryUsage().arrayBuffers - before < MOST)
+  assert.ok(deframers.every(({ partial }) => partial))
+})
+
+const CONTEXT: CallContext = {
+  maxMessageBytes: MOST,
+  guard: () => undefined,
+  gate: { admit: () => undefined },
+  ended() {},
+  deadlines: new Deadlines(),
+  running: new Set(),
+  meter: new MeterBook(),
+  log: SILENT,
+}
+
+/** A long request that its handler has, and has not answered. */
+function underWay(keepsNothing: boolean) {
+  const { promise, resolve } = Promise.withResolvers<object>()
+  let room: unknown
+  const handler = (request: unknown, call: Call) => {
+    room = (request as Bytes).buffer
+    call.keepsNothing = keepsNothing
+    return promise
+  }
+  const method = { decode: (bytes: Bytes) => bytes, encode() {} } as unknown as Method
+  const stream = { fields: {}, sendAll() {} } as unknown as DoorStream
+  const call = new UnaryCall(CONTEXT, method, handler, stream, undefined)
+  call.data(frame(new Uint8Array(50_000)))
+  call.end()
+  return { call, room, answer: () => settled(resolve({})) }
+}
+
+test('the room of a request is used again once its handler is through, not when its client leaves', async () => {
+  const first = underWay(true)
+  first.call.gone('reset-by-peer')
+  await settled()
+  assert.ok(underWay(true).room !== first.room)
+  await first.answer()
+  assert.ok(underWay(true).room === first.room)
+  assert.ok(underWay(true).room !== first.room)
+})
+
+test('it is never used again unless the handler says that it keeps nothing', async () => {
+  const first = underWay(false)
+  await first.answer()
+  assert.ok(underWay(true).room !== first.room)
+})
