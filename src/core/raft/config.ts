@@ -13,7 +13,7 @@ export interface RaftConfig {
   readonly maxAppendBytes: number
   /** Appends with entries under way to one follower. */
   readonly maxInflight: number
-  /** Bytes of entries under way to one follower from which on it gets no more. */
+  /** Bytes of entries under way to one follower from which on it gets no more. A fast one has twice that, and of an append. */
   readonly maxInflightBytes: number
   /** Bytes of uncommitted entries at which the leader refuses proposals. */
   readonly maxUncommittedBytes: number

@@ -89,6 +89,7 @@ function followMembers(core: Core, leadership: Leadership, active: boolean): voi
 
 export function tickLeader(core: Core): void {
   const leadership = leadershipOf(core)
+  for (const progress of leadership.progress.values()) progress.tick()
   if (++core.elapsed >= core.config.electionTicks) {
     core.elapsed = 0
     leadership.transferee = undefined

@@ -21,7 +21,13 @@ import type { RaftConfig } from './config.ts'
 import type { FollowerStatus } from './types.ts'
 
 /** How much may be under way to a follower. */
-export type Window = Pick<RaftConfig, 'maxInflight' | 'maxInflightBytes'>
+export type Window = Pick<RaftConfig, 'maxAppendBytes' | 'maxInflight' | 'maxInflightBytes'>
+
+/**
+ * Window and appends are so many times their size for a follower that takes such a window within a tick: no heartbeat waits
+ * long behind that. With the narrow one, which is for slow lines, a follower that fell behind under load stays behind.
+ */
+const WIDE = 2
 
 interface Inflight {
   readonly lastIndex: number
@@ -52,6 +58,9 @@ export class Progress {
   /** The appends under way, their last indexes ascending. */
   #inflight: Inflight[] = []
   #inflightBytes = 0
+  /** Since the last tick. */
+  #acceptedBytes = 0
+  #width = 1
   readonly #window: Window
 
   constructor(peer: PeerId, next: number, active: boolean, window: Window) {
@@ -69,8 +78,22 @@ export class Progress {
   get paused(): boolean {
     if (this.state === 'snapshot') return true
     if (this.state === 'probe') return this.probing
-    const { maxInflight, maxInflightBytes } = this.#window
-    return this.#inflight.length >= maxInflight || this.#inflightBytes >= maxInflightBytes
+    return this.#inflight.length >= this.#window.maxInflight || this.#room <= 0
+  }
+
+  /** Of entries in the next append. A wide one stays within the window. */
+  get appendBytes(): number {
+    const { maxAppendBytes } = this.#window
+    return Math.max(maxAppendBytes, Math.min(maxAppendBytes * this.#width, this.#room))
+  }
+
+  get #room(): number {
+    return this.#window.maxInflightBytes * this.#width - this.#inflightBytes
+  }
+
+  tick(): void {
+    this.#width = this.#acceptedBytes >= this.#window.maxInflightBytes * WIDE ? WIDE : 1
+    this.#acceptedBytes = 0
   }
 
   becomeProbe(next: number): void {
@@ -116,6 +139,7 @@ export class Progress {
     for (const { lastIndex, bytes } of this.#inflight) {
       if (lastIndex > index) break
       this.#inflightBytes -= bytes
+      this.#acceptedBytes += bytes
       done++
     }
     if (done > 0) this.#inflight.splice(0, done)

@@ -26,13 +26,13 @@ function mayAppend(core: Core, progress: Progress): boolean {
 
 /** One append from `next` on; false if its entries must come from disk, or from a snapshot. */
 function appendNext(core: Core, progress: Progress): boolean {
-  const { log, config } = core
+  const { log } = core
   if (progress.next <= log.baseIndex) {
     requestSnapshot(core, progress)
     return false
   }
-  const { maxAppendBytes } = config
-  const entries = log.slice(progress.next, log.lastIndex, maxAppendBytes, Number.POSITIVE_INFINITY)
+  const { appendBytes } = progress
+  const entries = log.slice(progress.next, log.lastIndex, appendBytes, Number.POSITIVE_INFINITY)
   if (entries === undefined) {
     fetch(core, progress)
     return false
@@ -92,7 +92,7 @@ function fetch(core: Core, progress: Progress): void {
   const from = progress.next
   progress.fetching = { token, from }
   const to = core.log.tailFirst - 1
-  core.emit({ type: 'fetch-log', token, from, to, maxBytes: core.config.maxAppendBytes })
+  core.emit({ type: 'fetch-log', token, from, to, maxBytes: progress.appendBytes })
 }
 
 /**

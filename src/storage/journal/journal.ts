@@ -3,6 +3,7 @@
  * again.
  */
 
+import { randomInt } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { StoreOp } from '../store.ts'
@@ -10,8 +11,11 @@ import { Echoes } from './echoes.ts'
 import { newName, SPARE, syncDirectory } from './files.ts'
 import { Segment, type Written } from './segment.ts'
 
-/** About as often as LevelDB makes a table anyway. */
-export const SEGMENT_BYTES: number = 16 * 1024 * 1024
+/**
+ * Less than LevelDB holds before it makes a table anyway, and drawn for each node: those of a group take the same bytes, and
+ * would all make their tables at the same moment.
+ */
+export const SEGMENT_BYTES: number = randomInt(11 * 1024, 15 * 1024) * 1024
 /** So that a group's kept log, in which every value stands once, lies in them. */
 const KEPT = 4
 /** Writers wait for the store behind when there are so many. */

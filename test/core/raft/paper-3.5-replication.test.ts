@@ -139,6 +139,23 @@ test('nor more bytes; what a small window holds up is sent as it opens', () => {
   assert.equal(network.peer(2).status.lastIndex, 11)
 })
 
+test('a follower that takes twice its window within a tick has that much, while it does', () => {
+  const network = new Network([1, 2], { maxInflightBytes: 2000 })
+  const leader = network.elect(1)
+  const sentAtOnce = (entries: number): number => {
+    for (let i = 0; i < entries; i++) {
+      leader.machine.propose(new Uint8Array(1000))
+      leader.turn()
+    }
+    const sent = appends(network).length
+    network.settle()
+    leader.step({ type: 'tick' })
+    network.settle()
+    return sent
+  }
+  assert.deepEqual([10, 10, 10, 3, 10].map(sentAtOnce), [2, 4, 4, 3, 2])
+})
+
 test('an append keeps to its bytes, but for a single entry that is larger', () => {
   const network = new Network([1, 2], { maxAppendBytes: 100 })
   const leader = network.elect(1)
