@@ -65,7 +65,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'reads.confirmed(reads.latest, core.commit)',
       ),
     ],
-    seeds: [192],
+    seeds: [34],
   },
   {
     name: 'read-behind-a-follower',
@@ -93,7 +93,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'if (entry.index <= log.lastIndex) continue',
       ),
     ],
-    seeds: [2],
+    seeds: [7],
   },
   {
     name: 'half-is-a-majority',
@@ -121,7 +121,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'true',
       ),
     ],
-    seeds: [29],
+    seeds: [98],
   },
   {
     name: 'overlay-missed',
@@ -133,7 +133,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'return store.get(key) ?? (pending && undefined)',
       ),
     ],
-    seeds: [5],
+    seeds: [6],
   },
   {
     name: 'lease-not-renewed',
@@ -211,7 +211,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'Math.min(core.log.lastIndex - 1, notNeeded(core))',
       ),
     ],
-    seeds: [2],
+    seeds: [5],
   },
   {
     name: 'slice-not-seen',
@@ -246,7 +246,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'majority - 1',
       ),
     ],
-    seeds: [28],
+    seeds: [87],
   },
   {
     name: 'catch-up-skips-one',

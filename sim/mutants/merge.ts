@@ -29,7 +29,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
         '',
       ),
     ),
-    seeds: [27],
+    seeds: [46],
   },
   planted(
     'merge-keeps-evaluator',
@@ -85,7 +85,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
         "of: 'target', epoch: target.descriptor.epoch }",
       ),
     ),
-    seeds: [20],
+    seeds: [15],
   },
   {
     ...planted(
