@@ -9,7 +9,7 @@
  */
 
 import type { PeerId } from '../../base/ids.ts'
-import { entryBytes } from '../../core/raft/log.ts'
+import { entriesBytes } from '../../core/raft/log.ts'
 import type { Append, RaftMessage } from '../../core/raft/messages.ts'
 import type { Raft } from '../../core/raft/types.ts'
 import type { Carrier, Leaving } from './commit-word.ts'
@@ -67,9 +67,7 @@ export class Thrift {
 
   /** Gives the bytes that wait for this follower now. */
   #gather(append: Append, context: Leaving): number {
-    let bytes = 0
-    for (const entry of append.entries) bytes += entryBytes(entry)
-    let gathered = { append, bytes }
+    let gathered = { append, bytes: entriesBytes(append.entries) }
     const before = this.#gathered.get(append.to)
     if (before && fits(before, gathered)) gathered = joined(before, gathered)
     else this.#release(append.to, context)

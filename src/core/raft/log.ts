@@ -23,6 +23,12 @@ const SLACK = 1024
 /** What an entry weighs in every budget: its data and about what surrounds it. */
 export const entryBytes = (entry: Entry): number => entry.data.length + 32
 
+export function entriesBytes(entries: readonly Entry[]): number {
+  let bytes = 0
+  for (const entry of entries) bytes += entryBytes(entry)
+  return bytes
+}
+
 export class RaftLog {
   baseIndex: number
   baseTerm: number

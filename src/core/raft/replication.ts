@@ -5,7 +5,7 @@
  */
 
 import type { Core, Leadership } from './core.ts'
-import { entryBytes } from './log.ts'
+import { entriesBytes } from './log.ts'
 import type { Progress } from './progress.ts'
 import { quorumValue } from './quorum.ts'
 import type { Entry } from './types.ts'
@@ -57,14 +57,8 @@ function sendAppend(core: Core, progress: Progress, entries: readonly Entry[]): 
   const { commit } = core
   core.sendNow(progress.peer, { kind: 'append', prevIndex, prevTerm, commit, entries })
   const lastIndex = prevIndex + entries.length
-  progress.sent(lastIndex, bytesOf(entries))
+  progress.sent(lastIndex, entriesBytes(entries))
   progress.commitTold = Math.max(progress.commitTold, Math.min(commit, lastIndex))
-}
-
-function bytesOf(entries: readonly Entry[]): number {
-  let bytes = 0
-  for (const entry of entries) bytes += entryBytes(entry)
-  return bytes
 }
 
 function tellCommit(core: Core, progress: Progress): void {
