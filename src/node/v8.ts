@@ -11,6 +11,9 @@ import { runInNewContext } from 'node:vm'
 /** With so few, threads that help a short collection are waited for longer than it takes without them. */
 const FEW_CORES = 2
 
+/** A short collection comes with so many MiB of byte strings. */
+const YOUNG_STRINGS_MIB = 56
+
 /** Before the first worker starts: its heap is laid out by what holds then. */
 export function tuneV8(): void {
   // The main thread's is laid out already: the launcher sees to that one.
@@ -18,8 +21,9 @@ export function tuneV8(): void {
   setFlagsFromString('--heap-growing-percent=120')
   // Otherwise every 70 MB of byte strings make V8 mark the whole heap, however small it is beside them.
   setFlagsFromString('--external-memory-accounted-in-global-limit')
-  // A short collection comes with every 56 MB of them, not 128: by then the whole heap was due, though they were garbage.
-  setFlagsFromString('--scavenger-max-new-space-capacity-mb=14')
+  // By default with 128: by then the whole heap was due, though they were garbage.
+  setFlagsFromString(`--scavenger-max-new-space-capacity-mb=${YOUNG_STRINGS_MIB / 4}`)
+  leaveRoomForYoungStrings()
   // V8 makes objects old from the start where some of their kind have lived long. Those that die at once then keep their byte
   // strings until the whole heap is collected: a copy of every value.
   setFlagsFromString('--no-allocation-site-pretenuring')
@@ -31,6 +35,17 @@ export function tuneV8(): void {
   // the next thousands would be slow again.
   setFlagsFromString('--retain-maps-for-n-gc=1000000')
   setFlagsFromString('--no-memory-reducer-favors-memory')
+}
+
+let ballast: ArrayBuffer | undefined
+
+/**
+ * V8 counts young byte strings as growth of the whole heap, so a small heap is marked for what the next short collection
+ * frees anyway. It may grow in proportion to what lives, and no flag adds to that once V8 runs; a ballast does. Nobody
+ * touches it, so it takes no memory.
+ */
+function leaveRoomForYoungStrings(): void {
+  ballast ??= new ArrayBuffer(YOUNG_STRINGS_MIB * 1024 * 1024)
 }
 
 /**

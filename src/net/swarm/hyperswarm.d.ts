@@ -12,8 +12,10 @@ declare module 'udx-native/lib/stream.js' {
   export default class UdxStream {
     readonly _handle: Uint8Array
     /** The room that is left for what arrives. */
-    readonly _buffer: Uint8Array
-    on(event: 'data', listener: () => void): this
+    _buffer: Uint8Array
+    /** Cuts what has arrived from that room. udx goes on with the room that it finds afterwards. */
+    _consumeData(length: number): Uint8Array
+    on(event: 'data', listener: (piece: Uint8Array) => void): this
   }
 }
 declare module 'udx-native/binding.js' {

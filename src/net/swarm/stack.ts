@@ -17,9 +17,8 @@ export interface SecretStream {
   /** Set once `open` was emitted; the same 64 bytes at both ends, and nowhere else. */
   readonly handshakeHash: Buffer | null
   readonly rawStream: { readonly remoteHost: string; readonly remotePort: number } | null
-  /** Its own: whether a message is arriving, how long that is, and how much of it is here. */
-  readonly _state: number
-  readonly _len: number
+  /** Its own: room for the message that is arriving, if one is, and how much of that is here. */
+  readonly _message: Buffer | null
   readonly _tmp: number
   /** False when the queue is above its mark: wait for `drain`. */
   write(message: Uint8Array): boolean
