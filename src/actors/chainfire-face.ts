@@ -6,7 +6,6 @@
  * the same with promises.
  */
 
-import type { Bytes } from '../base/bytes.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type {
   Command,
@@ -21,13 +20,7 @@ import type { AskOutcome } from '../runtime/actor.ts'
 import { type Address, address } from '../runtime/address.ts'
 import type { Message } from '../runtime/message.ts'
 import type { Outside } from '../runtime/outside.ts'
-import {
-  carried,
-  type Passenger,
-  passenger,
-  passengerBytes,
-  together,
-} from '../wire/command-bundle.ts'
+import { type Packer, type Passenger, passenger, passengerBytes } from '../wire/command-bundle.ts'
 import { fitTogether } from '../wire/compressed-puts.ts'
 import { LONGEST_COMMAND } from '../wire/long-command.ts'
 import type {
@@ -39,6 +32,7 @@ import type {
   KvRefused,
   KvScrubbedDone,
   KvViewDone,
+  KvWrite,
   KvWriteDone,
 } from '../wire/messages/group.ts'
 import type {
@@ -59,8 +53,8 @@ export interface FaceOptions {
   readonly shard: number
   /** What a call may take at most; a little more than the group's own limit. */
   readonly timeoutMs: number
-  /** Compresses long writes: they travel and are kept that way. */
-  readonly shortens: boolean
+  /** Writes travel, and are kept, as this makes them. */
+  readonly pack: Packer
 }
 
 type Done<T> = (outcome: Outcome<T>) => void
@@ -94,7 +88,7 @@ export class ChainfireCalls {
     this.#options = options
     this.#group = address(options.node, 'raft-group', options.group)
     this.#expirer = address(options.node, 'lease-expirer', options.group)
-    this.#writes = new Gatherer(outside, writesFit, (gathered) => this.#writeAll(gathered))
+    this.#writes = new Gatherer(outside, writesFit, (gathered) => this.#write(gathered))
     this.#keepAlives = new Gatherer(outside, keepAlivesFit, (gathered) =>
       this.#keepAllAlive(gathered),
     )
@@ -122,7 +116,7 @@ export class ChainfireCalls {
     const bytes = passengerBytes(one)
     if (bytes > LONGEST_COMMAND) done({ ok: false, unavailable: 'too-large' })
     else if (BUNDLED.has(command.op)) this.#writes.add(one, bytes, done)
-    else this.#write(one, done)
+    else this.#write({ items: [one], done: [done] })
   }
 
   keepAlive(id: bigint, done: KeptAlive): void {
@@ -154,15 +148,6 @@ export class ChainfireCalls {
     return this.#watches.open(window, deliver)
   }
 
-  #write(command: Passenger, done: Done<CommandResult>): void {
-    const ask = { kind: 'kv.write', command: this.#carried([command]) }
-    this.#ask(this.#group, ask, done, (message: KvWriteDone) => message.result)
-  }
-
-  #carried(commands: readonly Passenger[]): Bytes {
-    return (this.#options.shortens ? carried : together)(commands)
-  }
-
   #keepAllAlive({ items: ids, done }: Gathered<bigint, KeptAlive>): void {
     const ask: LeaseKeepAlive = { kind: 'lease.keep-alive', ids, forwarded: false }
     this.#outside.askThen(this.#expirer, ask, this.#options.timeoutMs, (outcome) => {
@@ -181,13 +166,16 @@ export class ChainfireCalls {
     })
   }
 
-  #writeAll({ items: commands, done }: Gathered<Passenger, Done<CommandResult>>): void {
-    const [first] = commands
-    if (first !== undefined && commands.length === 1) {
-      this.#write(first, done[0] as Done<CommandResult>)
-      return
-    }
-    const ask = { kind: 'kv.write', command: this.#carried(commands) }
+  #write({ items, done }: Gathered<Passenger, Done<CommandResult>>): void {
+    this.#options.pack(items, (command) => {
+      const ask: KvWrite = { kind: 'kv.write', command }
+      if (done.length > 1) this.#askForAll(ask, done)
+      else
+        this.#ask(this.#group, ask, done[0] as Done<CommandResult>, (it: KvWriteDone) => it.result)
+    })
+  }
+
+  #askForAll(ask: KvWrite, done: readonly Done<CommandResult>[]): void {
     this.#outside.askThen(this.#group, ask, this.#options.timeoutMs, (outcome) => {
       const failure = failureOf(outcome)
       if (failure !== undefined) {

@@ -71,7 +71,10 @@ export interface Chainfire {
   view(request: TxnRequest): Promise<Outcome<TxnResponse>>
   /** Answered once what the compaction at this revision superseded is dropped on this node. */
   scrubbed(revision: number): Promise<Outcome<undefined>>
-  /** Proposes a command once. Whatever the outcome, no view of its bytes is kept beyond it. */
+  /**
+   * Proposes a command once. Whatever the outcome, no view of its bytes is kept beyond it. Writes that are under way
+   * together are applied in any order.
+   */
   write(command: Command): Promise<Outcome<CommandResult>>
   keepAlive(id: bigint): Promise<Outcome<{ readonly ttl: number }>>
   timeToLive(id: bigint, keys: boolean): Promise<Outcome<LeaseTimeToLive>>

@@ -37,7 +37,7 @@ export function tuneV8(): void {
   setFlagsFromString('--no-memory-reducer-favors-memory')
 }
 
-let ballast: ArrayBuffer | undefined
+const ballast: { bytes?: ArrayBuffer } = {}
 
 /**
  * V8 counts young byte strings as growth of the whole heap, so a small heap is marked for what the next short collection
@@ -45,7 +45,7 @@ let ballast: ArrayBuffer | undefined
  * touches it, so it takes no memory.
  */
 function leaveRoomForYoungStrings(): void {
-  ballast ??= new ArrayBuffer(YOUNG_STRINGS_MIB * 1024 * 1024)
+  ballast.bytes ??= new ArrayBuffer(YOUNG_STRINGS_MIB * 1024 * 1024)
 }
 
 /**

@@ -31,6 +31,12 @@ export const passenger = (command: Command): Passenger =>
 export const passengerBytes = (command: Passenger): number =>
   command instanceof Uint8Array ? command.length : putCommandBytes(command)
 
+/** Makes commands into the bytes that travel. It answers once: at once, or soon, and then others may overtake them. */
+export type Packer = (commands: readonly Passenger[], done: (bytes: Bytes) => void) => void
+
+export const packShort: Packer = (commands, done) => done(carried(commands))
+export const packWhole: Packer = (commands, done) => done(together(commands))
+
 /** Commands as they travel: one as it is, several as a bundle, and long ones compressed. */
 export function carried(commands: readonly Passenger[]): Bytes {
   return compressedPuts(commands) ?? shortened(together(commands))

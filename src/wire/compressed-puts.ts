@@ -16,7 +16,7 @@ import { RollingHash } from '../core/kv/rolling-hash.ts'
 import type { PutRequest } from '../core/kv/types.ts'
 import { ByteReader } from './byte-reader.ts'
 import { ByteWriter } from './byte-writer.ts'
-import { compressed, decompressed } from './compression.ts'
+import { compressed, decompressed, isWorthKeeping } from './compression.ts'
 import { isBounded, LONG_COMMAND, LONGEST_COMMAND } from './long-command.ts'
 import { checkFlags, flagsOf, IGNORE_LEASE, LEASED, PREV_KV } from './put-command.ts'
 import { MalformedMessage } from './schema.ts'
@@ -46,8 +46,23 @@ export const fitTogether = (values: number, bytes: number): boolean =>
 export const isCompressedPuts = (bytes: Bytes): boolean => bytes[0] === PUT || bytes[0] === BUNDLE
 export const isCompressedBundle = (bytes: Bytes): boolean => bytes[0] === BUNDLE
 
+/** Puts whose values may be compressed as one, and the bytes of all. */
+export interface CompressiblePuts {
+  readonly puts: readonly PutRequest[]
+  readonly keyBytes: number
+  readonly valueBytes: number
+}
+
 /** For commands that travel together. Undefined: they are not all puts, or it is not worth it. */
 export function compressedPuts(commands: readonly (PutRequest | Bytes)[]): Bytes | undefined {
+  const some = compressiblePuts(commands)
+  const values = some && compressed(joined(some.puts))
+  return values && withValues(some, values)
+}
+
+export function compressiblePuts(
+  commands: readonly (PutRequest | Bytes)[],
+): CompressiblePuts | undefined {
   const { length } = commands
   let keyBytes = 0
   let valueBytes = 0
@@ -59,9 +74,17 @@ export function compressedPuts(commands: readonly (PutRequest | Bytes)[]): Bytes
   }
   const least = Math.min(length * WORTH_BYTES, WORTH_KEYS * (keyBytes + length * AROUND_KEY_BYTES))
   if (valueBytes < least || (length > 1 && !fitTogether(length, valueBytes))) return undefined
-  const puts = commands as readonly PutRequest[]
-  const values = compressed(length === 1 ? (puts[0] as PutRequest).value : joined(puts))
-  if (values === undefined || !isBounded(valueBytes, values.length)) return undefined
+  return { puts: commands as readonly PutRequest[], keyBytes, valueBytes }
+}
+
+/** The command, around a zstd frame of all values. Undefined: they shrank too little, or too much. */
+export function withValues(
+  { puts, keyBytes, valueBytes }: CompressiblePuts,
+  values: Bytes,
+): Bytes | undefined {
+  const short = values.length
+  if (!isWorthKeeping(valueBytes, short) || !isBounded(valueBytes, short)) return undefined
+  const { length } = puts
   const heads = new ByteWriter(new Uint8Array(keyBytes + length * MOST_HEAD_BYTES))
   for (const put of puts) writeHead(heads, put)
   const into = new ByteWriter(new Uint8Array(HEAD_BYTES + heads.at + values.length))
@@ -74,6 +97,7 @@ export function compressedPuts(commands: readonly (PutRequest | Bytes)[]): Bytes
 
 /** Good until the next call. */
 function joined(puts: readonly PutRequest[]): Bytes {
+  if (puts.length === 1) return (puts[0] as PutRequest).value
   const into = new ByteWriter(joining)
   for (const { value } of puts) into.bytes(value)
   return into.written

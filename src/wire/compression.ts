@@ -32,15 +32,21 @@ function looksRandom(bytes: Bytes): boolean {
   return values >= RANDOM_VALUES
 }
 
+export const isWorthTrying = (bytes: Bytes): boolean =>
+  bytes.length >= WORTH_BYTES && !looksRandom(bytes)
+
+export const isWorthKeeping = (length: number, short: number): boolean =>
+  short <= length * WORTH_SHARE
+
 /** A `Buffer` is no plain byte string: its slices are views. */
 const plain = ({ buffer, byteOffset, length }: Buffer): Bytes =>
   new Uint8Array(buffer, byteOffset, length)
 
 /** Good until the next call: the caller copies it behind a head of its own. Undefined: not worth it. */
 export function compressed(bytes: Bytes): Bytes | undefined {
-  if (bytes.length < WORTH_BYTES || looksRandom(bytes)) return undefined
+  if (!isWorthTrying(bytes)) return undefined
   const short = zstdFrame(bytes)
-  return short.length <= bytes.length * WORTH_SHARE ? short : undefined
+  return isWorthKeeping(bytes.length, short.length) ? short : undefined
 }
 
 /** What `compressed` shortened; undefined if it is none of that, or longer. */

@@ -7,7 +7,7 @@
 import { constants, createZstdCompress, zstdCompressSync } from 'node:zlib'
 import type { Bytes } from '../base/bytes.ts'
 
-const LEVEL = {
+export const ZSTD_LEVEL = {
   params: {
     // Those below take about as long, and leave half as much again of a record.
     [constants.ZSTD_c_compressionLevel]: 1,
@@ -29,7 +29,7 @@ interface Inner {
 }
 
 // A stream that fails gives up its handle.
-const stream = createZstdCompress(LEVEL).on('error', () => {}) as Inner
+const stream = createZstdCompress(ZSTD_LEVEL).on('error', () => {}) as Inner
 
 /** A whole zstd frame, good until the next call. */
 export function zstdFrame(bytes: Bytes): Bytes {
@@ -38,5 +38,5 @@ export function zstdFrame(bytes: Bytes): Bytes {
     handle.writeSync(constants.ZSTD_e_end, bytes, 0, bytes.length, room, 0, room.length)
     if (stream._handle && left[1] === 0) return room.subarray(0, room.length - (left[0] as number))
   }
-  return zstdCompressSync(bytes, LEVEL)
+  return zstdCompressSync(bytes, ZSTD_LEVEL)
 }

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
+import type { Readable } from 'node:stream'
 import { test } from 'node:test'
 import DHT from 'hyperdht'
 import UdxStream from 'udx-native/lib/stream.js'
@@ -49,5 +50,17 @@ test('messages of any length arrive with nothing behind them, long ones by the b
   let pieces = 0
   raw.on('data', () => pieces++)
   await send(10, 1_000_000)
-  assert.ok(pieces < 150, `some 700 packets came in ${pieces} pieces`)
+  assert.ok(pieces < 30, `some 700 packets came in ${pieces} pieces`)
+  pieces = 0
+  await send(10, 50_000)
+  assert.ok(pieces < 10, `some 35 packets came in ${pieces} pieces`)
+
+  // A reader that lags: udx goes on meanwhile, and the stream's word of what is arriving is old.
+  const lagging = raw as unknown as Readable
+  raw.on('data', () => {
+    if (++pieces % 7 !== 0) return
+    lagging.pause()
+    setImmediate(() => lagging.resume())
+  })
+  for (let length = 5000; length < 210_000; length += 4999) await send(length, 10, length >> 1)
 })
