@@ -4,24 +4,14 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import type { Readable } from 'node:stream'
 import { test } from 'node:test'
-import DHT from 'hyperdht'
 import UdxStream from 'udx-native/lib/stream.js'
-import { openEndpoint } from '../../src/net/swarm/endpoint.ts'
 import { readLongByBuffer } from '../../src/net/swarm/long-reads.ts'
-import type { SecretStream } from '../../src/net/swarm/stack.ts'
+import { streamPair } from './stream-pair.ts'
 
 test('messages of any length arrive with nothing behind them, long ones by the buffer', {
   timeout: 30_000,
 }, async (t) => {
-  const here = await openEndpoint('127.0.0.1', 0, [])
-  const there = await openEndpoint('127.0.0.1', 0, [here.address])
-  t.after(() => Promise.all([here, there].map(({ dht }) => dht.destroy({ force: true }))))
-  const keys = DHT.keyPair(randomBytes(32))
-  const server = there.dht.createServer()
-  const called = new Promise<SecretStream>((resolve) => server.on('connection', resolve))
-  await server.listen(keys)
-  const writer = here.dht.connect(keys.publicKey, { relayAddresses: [there.address] })
-  const reader = await called
+  const [writer, reader] = await streamPair(t)
   // A sign of life would push out what is held back.
   for (const stream of [writer, reader]) stream.on('error', () => {}).setKeepAlive(0)
   const raw = reader.rawStream

@@ -7,6 +7,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import { LongPackets } from './long-packets.ts'
 import { readLongByBuffer } from './long-reads.ts'
 import type { Endpoint, SecretStream } from './stack.ts'
 
@@ -32,6 +33,7 @@ export class Lane {
   #congested = false
   #waiting: Waiting | undefined
   #handler: ((message: Bytes) => void) | undefined
+  #longPackets: LongPackets | undefined
   #reason: string | undefined
   #closed = false
 
@@ -99,6 +101,7 @@ export class Lane {
   deliver(handler: (message: Bytes) => void): void {
     this.#handler = handler
     readLongByBuffer(this.#stream)
+    this.#longPackets = new LongPackets(this.#stream)
     for (const message of this.#inbox.splice(0)) handler(message)
   }
 
@@ -108,6 +111,7 @@ export class Lane {
    */
   send(frame: Bytes, limit: number): boolean {
     if (this.#closed) return false
+    this.#longPackets?.probe()
     if (!this.#congested) {
       this.#congested = !this.#stream.write(frame)
       return true
