@@ -19,7 +19,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'putUint64(payload, 8, NO_VOTE as PeerId)',
       ),
     ],
-    seeds: [2],
   },
   {
     name: 'ack-before-sync',
@@ -53,7 +52,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'if (index > core.commit)',
       ),
     ],
-    seeds: [11],
   },
   {
     name: 'stale-read',
@@ -65,7 +63,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'reads.confirmed(reads.latest, core.commit)',
       ),
     ],
-    seeds: [34],
   },
   {
     name: 'read-behind-a-follower',
@@ -93,7 +90,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'if (entry.index <= log.lastIndex) continue',
       ),
     ],
-    seeds: [7],
   },
   {
     name: 'half-is-a-majority',
@@ -121,7 +117,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'true',
       ),
     ],
-    seeds: [98],
   },
   {
     name: 'overlay-missed',
@@ -133,7 +128,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'return store.get(key) ?? (pending && undefined)',
       ),
     ],
-    seeds: [6],
   },
   {
     name: 'lease-not-renewed',
@@ -167,7 +161,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         '    this.#answerConfirm(question, this.#replica.term, context)\n',
       ),
     ],
-    seeds: [2],
   },
   {
     name: 'wiped-node-votes',
@@ -211,7 +204,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'Math.min(core.log.lastIndex - 1, notNeeded(core))',
       ),
     ],
-    seeds: [5],
   },
   {
     name: 'slice-not-seen',
@@ -234,7 +226,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'dead = (this.#dead[row] as number) > 0',
       ),
     ],
-    seeds: [4],
   },
   {
     name: 'followers-do-not-know',
@@ -246,7 +237,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'majority - 1',
       ),
     ],
-    seeds: [87],
   },
   {
     name: 'catch-up-skips-one',
@@ -258,7 +248,6 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'if (main <= from || main > to) continue',
       ),
     ],
-    seeds: [2],
   },
 ]
 

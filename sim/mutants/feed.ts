@@ -21,7 +21,6 @@ export const FEED_MUTANTS: readonly Mutant[] = [
       ),
     ),
     // Where it was caught before.
-    seeds: [59],
   },
   planted(
     'ring-knows-the-past',

@@ -7,25 +7,7 @@ const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutan
   breaks,
   edits,
   suite: 'flare',
-  ...(CAUGHT[name] === undefined ? {} : { seeds: [CAUGHT[name]] }),
 })
-
-/** Where it was caught before, if not at once. */
-const CAUGHT: Readonly<Record<string, number>> = {
-  'split-does-not-freeze': 32,
-  'read-passes-the-log': 11,
-  'leader-serves-early': 4,
-  'oracle-does-not-confirm': 4,
-  'lost-leadership-called-refusal': 108,
-  'late-prewrite-accepted': 49,
-  'tombstone-ignored': 2,
-  'commit-without-lock': 5,
-  'deletes-not-remembered': 2,
-  'snapshot-misses-locks': 2,
-  'oracle-leaves-its-window': 2,
-  'deleted-value-returns': 2,
-  'snapshot-misses-sessions': 2,
-}
 
 export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(

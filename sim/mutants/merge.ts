@@ -19,18 +19,11 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
       '    const structure',
     ),
   ),
-  {
-    ...planted(
-      'merge-forgets-sessions',
-      'a target knows what its source answered to marked writes',
-      edit(
-        'core/region/replica.ts',
-        '    this.sessions.join(sessions, meta.forgottenSession)\n',
-        '',
-      ),
-    ),
-    seeds: [46],
-  },
+  planted(
+    'merge-forgets-sessions',
+    'a target knows what its source answered to marked writes',
+    edit('core/region/replica.ts', '    this.sessions.join(sessions, meta.forgottenSession)\n', ''),
+  ),
   planted(
     'merge-keeps-evaluator',
     'a target draws a fresh timestamp, and forgets what it knew, before it serves what its source had',
@@ -45,72 +38,60 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     'a source that was taken in leaves its rows to its target',
     edit('actors/region/death.ts', 'const rows = absorbed ? [] : [', 'const rows = ['),
   ),
-  {
-    ...planted(
-      'merge-forgets-whose-rows',
-      "the tombstone of a source says for good that its rows are its target's",
-      edit('actors/region/behavior.ts', 'this.#death.goOn(context)', 'this.#death.begin(context)'),
-    ),
-    seeds: [2157],
-  },
+  planted(
+    'merge-forgets-whose-rows',
+    "the tombstone of a source says for good that its rows are its target's",
+    edit('actors/region/behavior.ts', 'this.#death.goOn(context)', 'this.#death.begin(context)'),
+  ),
   // Driver, leader and log each see to it: one of them would do.
-  {
-    ...planted(
-      'merge-whatever-epoch',
-      'a target takes in only whom it was sealed for, at the very epoch of the target',
-      edit('core/region/replica.ts', ' || !sameEpoch(descriptor.epoch, entry.epoch))', ')'),
-      edit(
-        'core/region/replica.ts',
-        'return mergeProblem(entry.source, descriptor) === undefined',
-        'return true',
-      ),
-      edit(
-        'core/region/replica.ts',
-        '    if (!sameEpoch(meta.sealedFor.epoch, this.descriptor.epoch)) return TOO_LATE\n',
-        '',
-      ),
-      edit(
-        'actors/region/merges.ts',
-        'const problem = mergeProblem(source, descriptor)',
-        'const problem = undefined',
-      ),
-      edit(
-        'core/placement/merge-step.ts',
-        'if (newerEpoch(target.descriptor.epoch, sealedFor.epoch)) {',
-        'if (sides.late) {',
-      ),
-      edit(
-        'core/placement/merge-step.ts',
-        "of: 'target', epoch: sealedFor.epoch }",
-        "of: 'target', epoch: target.descriptor.epoch }",
-      ),
+  planted(
+    'merge-whatever-epoch',
+    'a target takes in only whom it was sealed for, at the very epoch of the target',
+    edit('core/region/replica.ts', ' || !sameEpoch(descriptor.epoch, entry.epoch))', ')'),
+    edit(
+      'core/region/replica.ts',
+      'return mergeProblem(entry.source, descriptor) === undefined',
+      'return true',
     ),
-    seeds: [15],
-  },
-  {
-    ...planted(
-      'guest-before-its-leader-knows',
-      'a store is told of a new peer only once that is a member for good',
-      edit(
-        'actors/region/members.ts',
-        'const known = peerOf(descriptor, peer)',
-        'const known = this.#replica.peer(peer)',
-      ),
+    edit(
+      'core/region/replica.ts',
+      '    if (!sameEpoch(meta.sealedFor.epoch, this.descriptor.epoch)) return TOO_LATE\n',
+      '',
     ),
-    seeds: [11102],
-  },
-  {
-    ...planted(
-      'merge-snapshot-beside-source',
-      'a snapshot of a target is put in the place of its source, too',
-      edit(
-        'actors/region/snapshots.ts',
-        'const source = stagedSource(this.#staging, options, context)',
-        'const source = undefined',
-      ),
+    edit(
+      'actors/region/merges.ts',
+      'const problem = mergeProblem(source, descriptor)',
+      'const problem = undefined',
     ),
-    seeds: [216],
-  },
+    edit(
+      'core/placement/merge-step.ts',
+      'if (newerEpoch(target.descriptor.epoch, sealedFor.epoch)) {',
+      'if (sides.late) {',
+    ),
+    edit(
+      'core/placement/merge-step.ts',
+      "of: 'target', epoch: sealedFor.epoch }",
+      "of: 'target', epoch: target.descriptor.epoch }",
+    ),
+  ),
+  planted(
+    'guest-before-its-leader-knows',
+    'a store is told of a new peer only once that is a member for good',
+    edit(
+      'actors/region/members.ts',
+      'const known = peerOf(descriptor, peer)',
+      'const known = this.#replica.peer(peer)',
+    ),
+  ),
+  planted(
+    'merge-snapshot-beside-source',
+    'a snapshot of a target is put in the place of its source, too',
+    edit(
+      'actors/region/snapshots.ts',
+      'const source = stagedSource(this.#staging, options, context)',
+      'const source = undefined',
+    ),
+  ),
   planted(
     'session-forgotten-at-split',
     'a split copies what was answered to sessions',

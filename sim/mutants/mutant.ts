@@ -18,8 +18,6 @@ export interface Mutant {
   readonly edits: readonly Edit[]
   /** Whose seeds meet it; Chainfire's if it is left out. */
   readonly suite?: Suite
-  /** Seeds to try first: where it was caught before. */
-  readonly seeds?: readonly number[]
 }
 
 export const edit = (file: string, find: string, put: string): Edit => ({

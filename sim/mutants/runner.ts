@@ -14,6 +14,7 @@ import { PACKAGE, RUNS_SOURCES } from '../../src/config/own-files.ts'
 import { EXIT } from '../report.ts'
 import type { Suite } from '../suites.ts'
 import { MUTANTS } from './catalogue.ts'
+import { FIRST_SEEDS } from './first-seeds.ts'
 import type { Edit, Mutant } from './mutant.ts'
 
 const SEEDS = 200
@@ -81,10 +82,10 @@ export function edited(mutant: Mutant, edit: Edit, text: string): string {
 }
 
 async function tryAll(mutant: Mutant, copy: string): Promise<Outcome> {
-  const first = mutant.seeds ?? []
+  const first = FIRST_SEEDS[mutant.name] ?? 1
   const { suite = 'chainfire' } = mutant
   const others = Array.from({ length: SEEDS }, (_, seed) => seed + 1)
-  let left = [...first, ...others.filter((seed) => !first.includes(seed))].slice(0, SEEDS)
+  let left = [first, ...others.filter((seed) => seed !== first)].slice(0, SEEDS)
   let tried = 0
   while (left.length > 0) {
     const planted = await runSeeds(copy, suite, left)

@@ -1,12 +1,12 @@
 /**
  * Looks into the living peers of regions after each turn: Raft's promises for each group, equal state and locks at
  * equal applied index, no two peers of one node with the same keys, nobody at work behind a tombstone, nobody
- * serving before all of earlier terms is applied.
+ * serving before all of earlier terms is applied, no guest whose addition may still be lost.
  */
 
 import type { RegionInspection } from '../../../src/actors/region/status.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
-import { overlaps } from '../../../src/core/region/descriptor.ts'
+import { overlaps, peerOf } from '../../../src/core/region/descriptor.ts'
 import type { RegionDescriptor } from '../../../src/core/region/types.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import { hashText, mixWords } from '../../world/hash.ts'
@@ -72,6 +72,10 @@ export class RegionsAtWork {
     if (this.#disks.goneFrom(node.name, id) >= self && !ends) {
       const sentence = `${node.name}: peer ${self} of region ${id} is at work after its end`
       this.findings.push({ promise: 'region.tombstone', sentence, atUs: nowUs })
+    }
+    if (appliedIndex === 0 && peerOf(state.descriptor, self) === undefined) {
+      const sentence = `${node.name} has peer ${self} of region ${id} before that is a member`
+      this.findings.push({ promise: 'region.guest', sentence, atUs: nowUs })
     }
     if (serving && state.appliedTerm !== term) {
       const sentence = `${node.name} serves region ${id} in term ${term}, and has applied entries of ${state.appliedTerm}`
