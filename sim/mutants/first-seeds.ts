@@ -12,6 +12,7 @@ export const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'followers-do-not-know': 87,
   'forward-repeated': 14,
   'future-stamp-adopted': 2,
+  'guest-before-its-leader-knows': 11,
   'keyring-overwritten': 5,
   'late-prewrite-accepted': 45,
   'leader-serves-early': 4,

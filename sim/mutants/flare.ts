@@ -241,6 +241,15 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     edit('actors/placement-driver/ledger.ts', 'writeOf([fence], ops)', 'writeOf([], ops)'),
   ),
   planted(
+    'guest-before-its-leader-knows',
+    'a store is told of a new peer only once that is a member for good',
+    edit(
+      'actors/region/members.ts',
+      'const known = peerOf(descriptor, peer)',
+      'const known = this.#replica.peer(peer)',
+    ),
+  ),
+  planted(
     'marks-not-heeded',
     'of two arrivals of a marked write one is done',
     edit(

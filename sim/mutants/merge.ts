@@ -75,15 +75,6 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     ),
   ),
   planted(
-    'guest-before-its-leader-knows',
-    'a store is told of a new peer only once that is a member for good',
-    edit(
-      'actors/region/members.ts',
-      'const known = peerOf(descriptor, peer)',
-      'const known = this.#replica.peer(peer)',
-    ),
-  ),
-  planted(
     'merge-snapshot-beside-source',
     'a snapshot of a target is put in the place of its source, too',
     edit(
