@@ -33,7 +33,10 @@ test('packets grow on a path that takes them', { timeout: 30_000 }, async (t) =>
 test('they stay as they are where probes are lost, and probing ends', {
   timeout: 30_000,
 }, async (t) => {
-  let probes = 0
-  const mtu = await mtuAfterFrames(t, (writer) => t.mock.method(writer, 'trySend', () => probes++))
-  assert.deepEqual({ mtu, probes }, { mtu: 1500, probes: 3 })
+  const probes: number[] = []
+  const mtu = await mtuAfterFrames(t, (writer) =>
+    t.mock.method(writer, 'trySend', (probe: Bytes) => probes.push(probe.length)),
+  )
+  // 2048 with all heads: a shorter one would pass where long packets do not.
+  assert.deepEqual({ mtu, probes }, { mtu: 1500, probes: [1976, 1976, 1976] })
 })

@@ -34,7 +34,7 @@ export class LongPackets {
     })
   }
 
-  /** Now and then, while there is something to send. */
+  /** With each frame: the first few after udx's own search bring a probe. */
   probe(): void {
     if (this.#probes === PROBES || this.#searched === undefined) return
     this.#probes++
