@@ -41,6 +41,7 @@ import type {
   LeaseRenewed,
   LeaseTimeToLiveIs,
 } from '../wire/messages/lease.ts'
+import { MalformedMessage } from '../wire/schema.ts'
 import type { Chainfire, GroupStatus, LeaseTimeToLive, Outcome, WatchStream } from './chainfire.ts'
 import { type Fit, type Gathered, Gatherer } from './gatherer.ts'
 import { RECOVERING } from './raft-group/status.ts'
@@ -112,10 +113,9 @@ export class ChainfireCalls {
   }
 
   write(command: Command, done: Done<CommandResult>): void {
-    const one = passenger(command)
-    const bytes = passengerBytes(one)
-    if (bytes > LONGEST_COMMAND) done({ ok: false, unavailable: 'too-large' })
-    else if (BUNDLED.has(command.op)) this.#writes.add(one, bytes, done)
+    const one = encodable(command)
+    if (one === undefined) done({ ok: false, unavailable: 'too-large' })
+    else if (BUNDLED.has(command.op)) this.#writes.add(one, passengerBytes(one), done)
     else this.#write({ items: [one], done: [done] })
   }
 
@@ -210,6 +210,17 @@ export class ChainfireCalls {
       const answer = (outcome as { readonly message: Message }).message as M & Message
       done({ ok: true, header: answer.header, value: value(answer) })
     })
+  }
+}
+
+/** Undefined if the command exceeds a limit of the log format: its size, its operation count or its nesting depth. */
+function encodable(command: Command): Passenger | undefined {
+  try {
+    const one = passenger(command)
+    return passengerBytes(one) > LONGEST_COMMAND ? undefined : one
+  } catch (error) {
+    if (error instanceof MalformedMessage) return undefined
+    throw error
   }
 }
 

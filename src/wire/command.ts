@@ -11,12 +11,12 @@ import { type Bytes, getUint64, putUint64 } from '../base/bytes.ts'
 import type { NodeName, PeerId } from '../base/ids.ts'
 import { Slab } from '../base/slab.ts'
 import type { Command, PutRequest } from '../core/kv/types.ts'
-import { inFull, shortenedAlike } from './long-command.ts'
+import { inFull, LONGEST_COMMAND, shortenedAlike } from './long-command.ts'
 import { node } from './messages/group.ts'
 import { command as shape } from './messages/kv.ts'
 import { peer } from './messages/raft.ts'
 import { putBytes, readPut, writePut } from './put-command.ts'
-import { MalformedMessage, type Schema, struct, text } from './schema.ts'
+import { encodeChecked, MalformedMessage, type Schema, struct, text } from './schema.ts'
 
 const VERSION = 1
 /** A put, in the layout of its own. */
@@ -39,9 +39,13 @@ const commands = new Slab()
 const entries = new Slab()
 const packr = new Packr({ useRecords: false, int64AsType: 'bigint' })
 
+/** Throws `MalformedMessage` for a command that members could not decode, or that does not fit in a frame. */
 export function encodeCommand(command: Command): Bytes {
   if (command.op === 'put') return encodePut(command.request)
-  const packed = packr.pack(shape.encode(command))
+  const packed = packr.pack(encodeChecked(shape, command))
+  if (packed.byteLength >= LONGEST_COMMAND) {
+    throw new MalformedMessage('command', `shorter than ${LONGEST_COMMAND} bytes`)
+  }
   const whole = commands.take(packed.byteLength + 1)
   whole[0] = VERSION
   whole.set(packed, 1)
@@ -105,7 +109,7 @@ export interface MemberNote {
 
 /** The data of an entry that announces a member instead of carrying a command. */
 export function noteData(note: MemberNote): Bytes {
-  const packed = packr.pack(noteShape.encode(note))
+  const packed = packr.pack(encodeChecked(noteShape, note))
   const data = new Uint8Array(ORIGIN_BYTES + 1 + packed.byteLength)
   data[ORIGIN_BYTES] = NOTE
   data.set(packed, ORIGIN_BYTES + 1)

@@ -38,6 +38,7 @@ import {
 } from './messages/region-values.ts'
 import {
   count,
+  encodeChecked,
   grown,
   list,
   MalformedMessage,
@@ -67,6 +68,7 @@ export function epochIn(bytes: Bytes): number {
 }
 
 export interface RecordShape<T> {
+  /** Throws `MalformedMessage` for a record that `decode` would reject. */
   encode(record: T): Bytes
   decode(bytes: Bytes): T
 }
@@ -74,7 +76,7 @@ export interface RecordShape<T> {
 export function recordOf<T>(schema: Schema<T>): RecordShape<T> {
   return {
     encode(record) {
-      const packed = packr.pack(schema.encode(record))
+      const packed = packr.pack(encodeChecked(schema, record))
       const whole = new Uint8Array(packed.byteLength + 1)
       whole[0] = VERSION
       whole.set(packed, 1)

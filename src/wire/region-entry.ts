@@ -43,7 +43,16 @@ import {
   writeLockPayload,
   writeVersionPayload,
 } from './region-rows.ts'
-import { count, list, MalformedMessage, oneOf, type Schema, struct, union } from './schema.ts'
+import {
+  count,
+  encodeChecked,
+  list,
+  MalformedMessage,
+  oneOf,
+  type Schema,
+  struct,
+  union,
+} from './schema.ts'
 
 const VERSION = 1
 const DATA = 0
@@ -98,9 +107,10 @@ const other: Schema<OtherEntry> = union('type', {
 /** Entries live as long as the log's tail is in memory. */
 const slab = new Slab()
 
+/** Throws `MalformedMessage` for an entry that replicas could not decode. */
 export function encodeRegionEntry(entry: RegionEntry): Bytes {
   if (entry.type === 'data') return encodeData(entry)
-  const bytes = pack(other.encode(entry), HEAD_BYTES)
+  const bytes = pack(encodeChecked(other, entry), HEAD_BYTES)
   bytes[0] = VERSION
   bytes[1] = OTHER
   return bytes

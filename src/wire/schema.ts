@@ -28,6 +28,16 @@ export interface Schema<T> {
   decode(tuple: unknown): T
 }
 
+/**
+ * Encodes a value that will be stored in a Raft log or a replicated record. Throws `MalformedMessage` if `decode`
+ * would: a value that is committed but cannot be read back fails on every member, after every restart.
+ */
+export function encodeChecked<T>(schema: Schema<T>, value: T): unknown {
+  const tuple = schema.encode(value)
+  schema.decode(tuple)
+  return tuple
+}
+
 const fail = (expected: string): never => {
   throw new MalformedMessage('', expected)
 }

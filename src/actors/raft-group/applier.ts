@@ -70,9 +70,10 @@ export class Applier {
     }
     const data = commandIn(entry.data)
     const origin = originOf(entry.data)
+    const respond = this.#writes.awaits(origin, context)
     // One after the other: each may read what those before it wrote.
     const results = commandsOf(data).map((command, i) => {
-      const applied = kv[i === 0 ? 'apply' : 'applyMore'](entry, command, into.read)
+      const applied = kv[i === 0 ? 'apply' : 'applyMore'](entry, command, into.read, respond)
       return this.#gather(applied, into)
     })
     if (isBundle(data)) this.#writes.bundleApplied(origin, results, context)

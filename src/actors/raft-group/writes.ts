@@ -172,9 +172,14 @@ export class Writes {
     context.answerNow(waiter.question, done)
   }
 
+  /** Whether a client of this member waits for the result of the entry with this origin. */
+  awaits({ peer, life, sequence }: Origin, context: Context): boolean {
+    return peer === this.#replica.self && life === context.life && this.#waiters.has(sequence)
+  }
+
   /** Who waits for this entry, if it came from a client of this member in this life. */
   #answered(origin: Origin, context: Context): Waiter | undefined {
-    if (origin.peer !== this.#replica.self || origin.life !== context.life) return undefined
+    if (!this.awaits(origin, context)) return undefined
     const waiter = this.#waiters.get(origin.sequence)
     this.#waiters.delete(origin.sequence)
     return waiter

@@ -7,9 +7,9 @@ import { unreachable } from '../../base/assert.ts'
 import type { EntryPosition, KvWrite, LeaseEvent, LeaseRecord } from './applied.ts'
 import { chooseTxn, refusePut, refuseTxn, runTxn, type TxnState } from './txn-run.ts'
 import type { Command, CommandResult, KvError, TxnRequest } from './types.ts'
-import { Writing } from './writing.ts'
+import { Writing, type WritingState } from './writing.ts'
 
-export interface DecideState extends TxnState {
+export interface DecideState extends TxnState, WritingState {
   readonly at: EntryPosition
 }
 

@@ -110,20 +110,26 @@ export class KvMachine {
     return this.#lessor.size
   }
 
-  /** Applies the next entry. Entries without a command (a new leader's, a configuration) go to `skip`. */
-  apply(at: EntryPosition, command: Command, read: ValueReader): Applied {
+  /**
+   * Applies the next entry. Entries without a command (a new leader's, a configuration) go to `skip`.
+   *
+   * With `respond` false the changes are the same, but the result has no previous values and no range contents.
+   * A response too large for memory then affects only the member that the client called, and not its restart.
+   */
+  apply(at: EntryPosition, command: Command, read: ValueReader, respond = true): Applied {
     this.#advance(at)
-    return this.applyMore(at, command, read)
+    return this.applyMore(at, command, read, respond)
   }
 
   /** Applies another command of the entry that was applied last. */
-  applyMore(at: EntryPosition, command: Command, read: ValueReader): Applied {
+  applyMore(at: EntryPosition, command: Command, read: ValueReader, respond = true): Applied {
     assert(at.index === this.#appliedIndex, 'KV-I1: a command of another entry')
     const outcome = decide(command, {
       at,
       index: this.#index,
       lessor: this.#lessor,
       read,
+      respond,
       revision: this.#revision,
       compactRevision: this.#compactRevision,
     })

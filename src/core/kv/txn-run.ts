@@ -4,6 +4,7 @@
  */
 
 import { unreachable } from '../../base/assert.ts'
+import { type KeySpan, spanContains, spanOf } from '../mvcc/key-span.ts'
 import { keyText } from '../mvcc/key-text.ts'
 import { allHold, type CompareState } from './compare.ts'
 import type {
@@ -43,19 +44,33 @@ export function chooseTxn(request: TxnRequest, state: CompareState): ChosenTxn {
   return { succeeded, ops }
 }
 
-/** The first reason, in the order of the operations, why the chosen path cannot be done. */
-export function refuseTxn(chosen: ChosenTxn, state: TxnState): KvError | undefined {
+/**
+ * The first reason, in the order of the operations, why the chosen path cannot be done. `deleted` collects the
+ * ranges that the operations checked so far will delete. Deletes are the only way in which one operation can
+ * invalidate a precondition of a later one: leases and the compact revision do not change inside a transaction.
+ */
+export function refuseTxn(
+  chosen: ChosenTxn,
+  state: TxnState,
+  deleted: KeySpan[] = [],
+): KvError | undefined {
   for (const op of chosen.ops) {
-    const error = refuseOp(op, state)
+    const error = refuseOp(op, state, deleted)
     if (error !== undefined) return error
   }
   return undefined
 }
 
-export function refusePut(request: PutRequest, state: CompareState): KvError | undefined {
+export function refusePut(
+  request: PutRequest,
+  state: CompareState,
+  deleted?: readonly KeySpan[],
+): KvError | undefined {
   if (request.lease !== 0n && !state.lessor.has(request.lease)) return 'lease-not-found'
   if (!request.ignoreValue && !request.ignoreLease) return undefined
-  return state.index.get(keyText(request.key))?.alive === true ? undefined : 'key-not-found'
+  const key = keyText(request.key)
+  if (deleted?.some((span) => spanContains(span, key))) return 'key-not-found'
+  return state.index.get(key)?.alive === true ? undefined : 'key-not-found'
 }
 
 export function runTxn(chosen: ChosenTxn, writing: Writing): TxnResponse {
@@ -63,16 +78,17 @@ export function runTxn(chosen: ChosenTxn, writing: Writing): TxnResponse {
   return { succeeded: chosen.succeeded, responses }
 }
 
-function refuseOp(op: ChosenOp, state: TxnState): KvError | undefined {
+function refuseOp(op: ChosenOp, state: TxnState, deleted: KeySpan[]): KvError | undefined {
   switch (op.op) {
     case 'range':
       return refuseRange(op.request.revision, state)
     case 'put':
-      return refusePut(op.request, state)
+      return refusePut(op.request, state, deleted)
     case 'delete-range':
+      deleted.push(spanOf(op.request.key, op.request.rangeEnd))
       return undefined
     case 'txn':
-      return refuseTxn(op.chosen, state)
+      return refuseTxn(op.chosen, state, deleted)
     default:
       return unreachable(op)
   }

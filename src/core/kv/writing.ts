@@ -31,6 +31,8 @@ export interface WritingState {
   readonly read: ValueReader
   /** Before the entry. */
   readonly revision: number
+  /** False if no caller on this member waits for the response: values that only it would contain are not read. */
+  readonly respond: boolean
 }
 
 const NOTHING: readonly never[] = []
@@ -44,6 +46,7 @@ export class Writing {
   readonly #read: ValueReader
   readonly #before: number
   readonly #main: number
+  readonly #respond: boolean
 
   constructor(state: WritingState) {
     this.#index = state.index
@@ -51,6 +54,7 @@ export class Writing {
     this.#read = state.read
     this.#before = state.revision
     this.#main = state.revision + 1
+    this.#respond = state.respond
   }
 
   get writes(): readonly KvWrite[] {
@@ -70,7 +74,7 @@ export class Writing {
   put(request: PutRequest): PutResponse {
     const text = keyText(request.key)
     const history = this.#index.open(text)
-    const wanted = history.alive && (request.prevKv || request.ignoreValue)
+    const wanted = history.alive && ((request.prevKv && this.#respond) || request.ignoreValue)
     const previous = wanted ? this.#get(history.newest) : undefined
     const create = history.alive ? history.create : this.#main
     const replaced = history.alive ? history.main : 0
@@ -96,7 +100,8 @@ export class Writing {
 
   deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
     const doomed = this.#aliveIn(request.key, request.rangeEnd)
-    const prevKvs = request.prevKv ? doomed.map(([, history]) => this.#get(history.newest)) : []
+    const wanted = request.prevKv && this.#respond
+    const prevKvs = wanted ? doomed.map(([, history]) => this.#get(history.newest)) : []
     for (const [key, history] of doomed) this.#delete(key, history)
     return { deleted: doomed.length, prevKvs }
   }
@@ -109,6 +114,7 @@ export class Writing {
   }
 
   range(request: RangeRequest): RangeResponse {
+    if (!this.#respond) return { kvs: NOTHING, more: false, count: 0 }
     const revision = request.revision > 0 ? request.revision : this.revision
     const scan = new RangeScan(this.#index, request, revision)
     scan.step(Number.MAX_SAFE_INTEGER)

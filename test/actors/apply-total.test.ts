@@ -1,0 +1,63 @@
+/** Chainfire's whole apply path with arbitrary commands: bundles, decoding, stored values, watches, restarts. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import type { NodeName } from '../../src/base/ids.ts'
+import type { Command, RequestOp } from '../../src/core/kv/types.ts'
+import { acceptedCommand } from '../core/kv/arbitraries.ts'
+import { opPut, opRange, opTxn, txn } from '../core/kv/store.ts'
+import { ErrorLog } from '../support/error-log.ts'
+import { InlineCluster } from '../support/inline-cluster.ts'
+import { put, range, watchFrom } from '../support/requests.ts'
+
+const ALL = { rangeEnd: Uint8Array.of(0) }
+/** Without a cache, apply reads every value from the store. */
+const limits = { valueCacheBytes: 1, scrubVersions: 2 }
+
+test('P1 no sequence of bundles makes an actor throw or members diverge', async () => {
+  const bundles = fc.array(fc.array(acceptedCommand, { maxLength: 5 }), { minLength: 8 })
+  await fc.assert(
+    fc.asyncProperty(bundles, async (rounds) => {
+      const log = new ErrorLog()
+      const cluster = new InlineCluster({ nodes: 2, limits, log })
+      await cluster.leader()
+      const [first, second] = cluster.names as [NodeName, NodeName]
+      const stream = cluster.face(second).watch(1 << 30, () => {})
+      stream.create(watchFrom('\0', 1, { ...ALL, prevKv: true }))
+      for (const commands of rounds) {
+        const face = cluster.face(first)
+        const outcomes = await cluster.answer(Promise.all(commands.map(face.write)))
+        for (const outcome of outcomes) assert.ok(!('unavailable' in outcome), log.text)
+      }
+      stream.create(watchFrom('\0', 1, { ...ALL, prevKv: true }))
+      await cluster.world.advance(300)
+      cluster.start(second)
+      await cluster.leader()
+      const read = (name: NodeName) => cluster.answer(cluster.face(name).range(range('\0', ALL)))
+      assert.deepEqual(await read(second), await read(first))
+      assert.equal(cluster.group(second).kv.stateHash(), cluster.group(first).kv.stateHash())
+      assert.equal(log.text, '')
+    }),
+    { numRuns: 40 },
+  )
+})
+
+test('P2 a command that members could not decode never reaches the log', async () => {
+  const log = new ErrorLog()
+  const cluster = new InlineCluster({ nodes: 1, log })
+  const face = cluster.face(await cluster.leader())
+  const write = async (command: Command) => {
+    const outcome = await cluster.answer(face.write(command))
+    return 'unavailable' in outcome ? outcome.unavailable : outcome.ok
+  }
+  const txnOf = (...ops: RequestOp[]): Command => ({ op: 'txn', request: txn([], ops) })
+  const nested = (depth: number): RequestOp =>
+    depth === 0 ? opPut('deep') : opTxn([], [nested(depth - 1)])
+
+  assert.equal(await write(txnOf(nested(128))), true)
+  assert.equal(await write(txnOf(nested(129))), 'too-large')
+  assert.equal(await write(txnOf(...Array(4097).fill(opRange('a')))), 'too-large')
+  assert.equal(await write(put('after', 'v')), true)
+  assert.equal(log.text, '')
+})
