@@ -108,7 +108,7 @@ export const IAM_MUTANTS: readonly Mutant[] = [
     'a session ends when an old refresh token of it is used',
     edit(
       'api/tokens/sessions.ts',
-      "const ended = await this.end(token.session, 'reused', nowMs)",
+      "const ended = await this.end(token.session, 'reused')",
       'const ended = good(undefined)',
     ),
   ),

@@ -54,7 +54,10 @@ export class TlsGate {
     })
     this.#server.on('secureConnection', (socket) => {
       if (clientAuth === 'optional' && isStranger(socket)) socket.destroy()
-      else arrived(socket)
+      else {
+        if (socket.authorized) closeAtExpiry(socket)
+        arrived(socket)
+      }
     })
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy())
   }
@@ -87,6 +90,23 @@ function contextOf({ cert, key, ca }: TlsIdentity): TlsOptions {
     // Under TLS 1.2 a client could have the server renegotiate on end.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   }
+}
+
+/** The longest delay that `setTimeout` accepts. */
+const TIMER_MAX_MS = 2 ** 31 - 1
+
+/** Clients then reconnect with their renewed certificate and resume their watches, which no error status makes them do. */
+function closeAtExpiry(socket: TLSSocket): void {
+  const expiresMs = socket.getPeerX509Certificate()?.validToDate.getTime()
+  if (expiresMs === undefined) return
+  const check = (): void => {
+    if (Date.now() >= expiresMs) socket.destroy()
+    else timer = arm()
+  }
+  const arm = (): NodeJS.Timeout =>
+    setTimeout(check, Math.max(0, Math.min(expiresMs - Date.now(), TIMER_MAX_MS))).unref()
+  let timer = arm()
+  socket.once('close', () => clearTimeout(timer))
 }
 
 const isStranger = (socket: TLSSocket): boolean =>

@@ -1,5 +1,6 @@
 /** Who a command is to a cluster: by its flag, or by an earlier `plasma iam login`. */
 
+import type { TokenSource } from '../client/endpoints.ts'
 import { loginAt } from './iam/login-file.ts'
 import type { WhoFlags } from './who-flags.ts'
 
@@ -10,4 +11,22 @@ export async function tokenOf(flags: WhoFlags): Promise<string | undefined> {
   // Most commands need none of it.
   const { loggedIn } = await import('./iam/renewal.ts')
   return loggedIn(flags)
+}
+
+/** Less than the margin by which a login is renewed ahead of its expiry. */
+const RECHECK_MS = 10_000
+
+/** Like `tokenOf`, for commands that can run longer than an access token lasts. */
+export async function renewedTokenOf(flags: WhoFlags): Promise<TokenSource | undefined> {
+  const first = await tokenOf(flags)
+  if (flags.token || !first) return first
+  let current = Promise.resolve(first)
+  let checkedMs = Date.now()
+  return () => {
+    if (Math.abs(Date.now() - checkedMs) < RECHECK_MS) return current
+    checkedMs = Date.now()
+    // If renewal fails, the last token may still be valid; otherwise the cluster rejects it.
+    current = current.then(async (last) => (await tokenOf(flags).catch(() => last)) || last)
+    return current
+  }
 }

@@ -1,7 +1,7 @@
 /** The client's front: `connect({ endpoints })`. */
 
 import { Cluster } from './cluster.ts'
-import { type ClientTls, Endpoints } from './endpoints.ts'
+import { type ClientTls, Endpoints, type TokenSource } from './endpoints.ts'
 import { Iam } from './iam.ts'
 import { Kv } from './kv.ts'
 import { Lease } from './lease.ts'
@@ -14,8 +14,8 @@ export interface ConnectOptions {
   readonly endpoints: readonly string[]
   /** Makes TLS of endpoints without a scheme. */
   readonly tls?: ClientTls | undefined
-  /** Shows the cluster who asks: a token, an API key, or the bootstrap credential. */
-  readonly token?: string | undefined
+  /** Shows the cluster who asks: a token, an API key, or the bootstrap credential. A function can renew a token. */
+  readonly token?: TokenSource | undefined
   /** Milliseconds a call may take with all its tries; 10 000 unless given. */
   readonly timeoutMs?: number
 }

@@ -90,11 +90,14 @@ interface Connection {
   readonly client: Client
 }
 
+/** A credential, or a function that returns the current one. It is called before every call and stream. */
+export type TokenSource = string | (() => Promise<string>)
+
 export interface EndpointsOptions {
   /** `host:port`, `http://` or `https://` before it. */
   readonly endpoints: readonly string[]
   readonly tls: ClientTls | undefined
-  readonly token?: string | undefined
+  readonly token?: TokenSource | undefined
   readonly timeoutMs: number
 }
 
@@ -244,12 +247,21 @@ const pathOf = (service: string, { name }: { readonly name: string }): string =>
 
 /** With every call, streams too. */
 const showing =
-  (token: string): Interceptor =>
+  (token: TokenSource): Interceptor =>
   (options, next) =>
     new InterceptingCall(next(options), {
       start(metadata, listener, start) {
-        metadata.set('authorization', `Bearer ${token}`)
-        start(metadata, listener)
+        const send = (current: string): void => {
+          metadata.set('authorization', `Bearer ${current}`)
+          start(metadata, listener)
+        }
+        if (typeof token === 'string') return send(token)
+        token()
+          .then(send)
+          .catch((error: unknown) => {
+            const details = `no token is available: ${error instanceof Error ? error.message : error}`
+            listener.onReceiveStatus({ code: status.UNAUTHENTICATED, details, metadata })
+          })
       },
     })
 

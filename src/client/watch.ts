@@ -102,7 +102,14 @@ function failIfEnded(endpoint: string, response: WatchResponse): void {
     response.compactRevision > 0n
       ? `the revisions up to ${response.compactRevision} are compacted`
       : response.cancelReason || 'the watch was canceled'
-  throw new CallFailed(endpoint, status.OUT_OF_RANGE, text, 'refused')
+  const [, name = '', details = text] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(text) ?? []
+  throw new CallFailed(endpoint, REJECTIONS[name] ?? status.OUT_OF_RANGE, details, 'refused')
+}
+
+/** A rejected watch carries its gRPC status in the cancel reason, as in etcd. */
+const REJECTIONS: Readonly<Record<string, status>> = {
+  PermissionDenied: status.PERMISSION_DENIED,
+  ResourceExhausted: status.RESOURCE_EXHAUSTED,
 }
 
 function batchOf(response: WatchResponse): WatchBatch {

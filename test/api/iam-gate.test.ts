@@ -66,6 +66,7 @@ it('a stream that goes on is on record once, and once more when it may not any m
   const stream = {
     ...askedBy('ada'),
     isOver: false,
+    retained: [],
     refuse() {
       this.isOver = true
     },

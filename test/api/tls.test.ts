@@ -1,6 +1,7 @@
 /** The client port in TLS: both protocols as in plain text, strangers kept out, new certificates taken up. */
 
 import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { get } from 'node:https'
 import { type AddressInfo, connect as connectPlain, createServer, type Socket } from 'node:net'
@@ -186,6 +187,19 @@ describe('a client port that asks for certificates', () => {
         await assert.rejects(page(door, wrong))
       }
       assert.equal(await roundTrip(door, await own(certificates)), 'hello')
+    } finally {
+      await door.close()
+    }
+  })
+
+  it('R2 closes a connection when its client certificate expires', async () => {
+    const door = await runSecure('required')
+    try {
+      const brief = await certificates.authority.issue({ name: 'c', hosts: [], days: 5 / 86_400 })
+      const socket = connectTls({ port: door.port, ca: certificates.ca, ...brief })
+      socket.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0')
+      assert.notEqual(await heard(socket), '')
+      assert.ok(Date.now() >= new X509Certificate(brief.cert).validToDate.getTime())
     } finally {
       await door.close()
     }

@@ -2,6 +2,7 @@
 
 import { Audit } from '../../src/actors/audit/audit.ts'
 import { AUDIT_DEFAULTS } from '../../src/actors/audit/options.ts'
+import { flareFace } from '../../src/actors/flare/face.ts'
 import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flare-options.ts'
 import { PolicyFace } from '../../src/actors/iam/policy-face.ts'
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
@@ -11,7 +12,9 @@ import type { Method } from '../../src/api/grpc/service.ts'
 import { Code, Status } from '../../src/api/grpc/status.ts'
 import { iamServices } from '../../src/api/iam/services.ts'
 import { officeOf } from '../../src/api/tokens/node-office.ts'
+import type { TokenOffice } from '../../src/api/tokens/office.ts'
 import { fetchJson } from '../../src/api/tokens/outside/guarded-fetch.ts'
+import type { Clock } from '../../src/base/ports/clock.ts'
 import { UNMETERED } from '../../src/base/ports/meter.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
@@ -24,6 +27,7 @@ export interface GuardedDoor {
   readonly endpoint: string
   readonly policy: PolicyFace
   readonly gate: IamGate
+  readonly tokens: TokenOffice
   /** IAM's own. */
   readonly services: readonly (readonly Method[])[]
   /** One who asks as this user; as nobody without. */
@@ -40,7 +44,19 @@ export const believing: Authenticator = {
   },
 }
 
-export async function runGuarded(...records: readonly PolicyRecord[]): Promise<GuardedDoor> {
+export const runGuarded = (...records: readonly PolicyRecord[]): Promise<GuardedDoor> =>
+  run(records, undefined)
+
+/** The same with real authentication: clients need API keys or tokens, which expire by `clock`. */
+export const runAuthenticated = (
+  clock: Clock,
+  ...records: readonly PolicyRecord[]
+): Promise<GuardedDoor> => run(records, clock)
+
+async function run(
+  records: readonly PolicyRecord[],
+  clock: Clock | undefined,
+): Promise<GuardedDoor> {
   const signed = { ...AUDIT_DEFAULTS, signingSeed: new Uint8Array(32) }
   const cluster = new InlineCluster({ nodes: 1, flare: FLARE_OPTIONS, audit: signed })
   const node = await cluster.leader()
@@ -51,14 +67,16 @@ export async function runGuarded(...records: readonly PolicyRecord[]): Promise<G
   const policy = new PolicyFace(outside, options)
   const desk = { allowsEvery: 1, whenFull: 'deny', room: 1_000 } as const
   const audit = new Audit({ node, founders: [node], outside, desk })
-  const gate = new IamGate({
+  const gate: IamGate = new IamGate({
     policy,
-    authenticator: believing,
+    authenticator: clock
+      ? { whoAsks: (...args) => tokens.authenticator.whoAsks(...args) }
+      : believing,
     audit,
     meter: UNMETERED,
     callsPerSecond: 0,
   })
-  const host = { clock: REAL_CLOCK, draw: REAL_BYTES, fetch: fetchJson, meter: UNMETERED }
+  const host = { clock: clock ?? REAL_CLOCK, draw: REAL_BYTES, fetch: fetchJson, meter: UNMETERED }
   const bootstrap = new Bootstrap({ ...host, policy })
   const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }
   const tokens = officeOf({ ...identity, ...host, policy, bootstrap, audit })
@@ -75,13 +93,18 @@ export async function runGuarded(...records: readonly PolicyRecord[]): Promise<G
   if (!made.ok) throw new Error(made.problem.text)
   // Else the first question may come before the door has heard of the policy.
   await policy.newest()
-  const door = await openDoorOver(cluster.face(node), { policy, gate })
+  const door = await openDoorOver(cluster.face(node), {
+    policy,
+    gate,
+    ...(clock && { tokens, isGuarded: true, flare: flareFace(outside, options) }),
+  })
   const clients: PlasmaClient[] = []
   const endpoint = `127.0.0.1:${door.port}`
   return {
     endpoint,
     policy,
     gate,
+    tokens,
     services: iamServices({ policy, tokens, audit }),
     as(token) {
       const client = connect({ endpoints: [endpoint], token, timeoutMs: 60_000 })

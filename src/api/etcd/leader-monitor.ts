@@ -43,6 +43,7 @@ export class LeaderMonitor {
       this.#remember(lost)
       return {
         message: (request) => listener.message(request),
+        rejected: (request, status) => listener.rejected?.(request, status) ?? false,
         halfClosed: () => listener.halfClosed(),
         drained: () => listener.drained(),
         gone: () => {

@@ -3,7 +3,7 @@
  * requests go in, responses come out, and the client's pace is passed on.
  */
 
-import type { WatchCreate } from '../../actors/chainfire.ts'
+import type { WatchCreate, WatchResponse } from '../../actors/chainfire.ts'
 import { exactBytes } from '../../base/bytes.ts'
 import {
   type WatchCreateRequest,
@@ -13,11 +13,42 @@ import {
   type WatchRequest,
 } from '../../wire/proto/etcdserverpb/watch.ts'
 import { type Method, type StreamingHandler, service } from '../grpc/service.ts'
+import { Code, type CodeNumber } from '../grpc/status.ts'
 import { toNumber } from './kv-requests.ts'
 import type { ServiceParts } from './services.ts'
 import { WatchFrames } from './watch-frames.ts'
 
 const ZERO_BYTE = Uint8Array.of(0)
+
+/** Rejections that fail one watch and leave the others on its stream running, with the names that Go prints. */
+const PER_WATCH: Partial<Record<CodeNumber, string>> = {
+  [Code.PERMISSION_DENIED]: 'PermissionDenied',
+  [Code.RESOURCE_EXHAUSTED]: 'ResourceExhausted',
+}
+
+/** A create request that has no response yet: admitted, or rejected with this cancel reason. */
+type PendingCreate = { readonly drop: () => void } | { readonly cancelReason: string }
+
+/** Tracks the permissions that the active watches of one stream depend on. Creates are answered in order. */
+class WatchPermissions {
+  readonly pending: PendingCreate[] = []
+  readonly #active = new Map<number, () => void>()
+
+  /** Returns the response to send to the client. */
+  answered(response: WatchResponse): WatchResponse {
+    const { created, canceled, watchId } = response
+    const create = created ? this.pending.shift() : undefined
+    if (create !== undefined) {
+      if ('cancelReason' in create) return { ...response, ...create }
+      if (canceled) create.drop()
+      else this.#active.set(watchId, create.drop)
+    } else if (canceled) {
+      this.#active.get(watchId)?.()
+      this.#active.delete(watchId)
+    }
+    return response
+  }
+}
 
 export function watchService(parts: ServiceParts): readonly Method[] {
   return service(WatchDefinition, { watch: parts.leaders.guarding(watchHandler(parts)) })
@@ -32,9 +63,10 @@ function watchHandler({
   return (call) => {
     /** Sent but not yet taken by the client's window. */
     let waiting = 0
+    const permissions = new WatchPermissions()
     const stream = chainfire.watch(limits.watchWindow, (response) => {
       waiting++
-      if (call.sendFrame(frames.frameOf(response))) release()
+      if (call.sendFrame(frames.frameOf(permissions.answered(response)))) release()
     })
     const release = (): void => {
       const taken = waiting
@@ -43,9 +75,20 @@ function watchHandler({
     }
     return {
       message({ requestUnion: request }) {
-        if (request?.$case === 'createRequest') stream.create(createFrom(request.value))
-        else if (request?.$case === 'cancelRequest') stream.cancel(toNumber(request.value.watchId))
+        if (request?.$case === 'createRequest') {
+          permissions.pending.push({ drop: call.retain() })
+          stream.create(createFrom(request.value))
+        } else if (request?.$case === 'cancelRequest')
+          stream.cancel(toNumber(request.value.watchId))
         else if (request?.$case === 'progressRequest') stream.progress()
+      },
+      rejected({ requestUnion: request }, { code, message }) {
+        const name = PER_WATCH[code]
+        if (request?.$case !== 'createRequest' || name === undefined) return false
+        permissions.pending.push({ cancelReason: `rpc error: code = ${name} desc = ${message}` })
+        // A negative revision always fails, and the failure keeps its place among the other responses.
+        stream.create({ ...createFrom(request.value), startRevision: -1 })
+        return true
       },
       // A client that asks for nothing more still listens.
       halfClosed() {},

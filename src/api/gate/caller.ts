@@ -23,6 +23,9 @@ export interface Proof {
 }
 
 export interface Authenticator {
-  /** A status: there is no proof, or it is none. Asked about each message, so it remembers what it has verified. */
-  whoAsks(proof: Proof): Caller | Status | Promise<Caller | Status>
+  /**
+   * A status: there is no proof, or it is none. Asked about each message, so it remembers what it has verified.
+   * `established` is the caller that an open stream already authenticated as; its access token may have expired since.
+   */
+  whoAsks(proof: Proof, established?: Caller): Caller | Status | Promise<Caller | Status>
 }

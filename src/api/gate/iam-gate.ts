@@ -86,11 +86,13 @@ export class IamGate implements Gate {
     if (rule === undefined) return NO_RULE
     if (rule === ANYBODY) return undefined
     const wanted = rule(request)
-    if (isStanding(call)) this.#standing.admitted(call, wanted)
     const beganMs = performance.now()
     const verdict = this.#ask(call, wanted)
-    const answer = (status: Verdict): Verdict =>
-      this.#counted(status, beganMs) ?? this.#limited(call)
+    const answer = (status: Verdict): Verdict => {
+      const rejection = this.#counted(status, beganMs) ?? this.#limited(call)
+      if (rejection === undefined && isStanding(call)) this.#standing.admitted(call, wanted)
+      return rejection
+    }
     return verdict instanceof Promise ? verdict.then(answer) : answer(verdict)
   }
 
@@ -114,7 +116,7 @@ export class IamGate implements Gate {
 
   /** `again`: it was let in before. That it still may is no news for the audit; streams are looked at every second. */
   #ask(call: Asking, wanted: readonly Wanted[], again = false): Verdict | Promise<Verdict> {
-    const caller = this.#authenticator.whoAsks(call)
+    const caller = this.#authenticator.whoAsks(call, isStanding(call) ? call.caller : undefined)
     const judge = (who: Caller | Status): Verdict =>
       who instanceof Status ? this.#turnAway(call, who) : this.#judge(call, who, wanted, again)
     return caller instanceof Promise ? caller.then(judge) : judge(caller)

@@ -10,6 +10,10 @@ import type { Wanted } from './rules/rule.ts'
 /** A call that goes on after it was admitted. */
 export interface Standing extends Asking {
   readonly isOver: boolean
+  /** The permissions that its latest admitted message needed. Written by the gate. */
+  granted: readonly Wanted[]
+  /** The permissions of earlier messages that are still being served, such as active watches. */
+  readonly retained: Iterable<readonly Wanted[]>
   /** Ends it with this. */
   refuse(status: Status): void
 }
@@ -20,8 +24,7 @@ const LOOK_MS = 1_000
 
 export class StandingCalls {
   readonly #judge: (call: Asking, wanted: readonly Wanted[]) => Verdict | Promise<Verdict>
-  /** By call, what it wanted by its name. */
-  readonly #calls = new Map<Standing, Map<string, Wanted>>()
+  readonly #calls = new Set<Standing>()
   #timer: NodeJS.Timeout | undefined
 
   constructor(judge: (call: Asking, wanted: readonly Wanted[]) => Verdict | Promise<Verdict>) {
@@ -29,16 +32,15 @@ export class StandingCalls {
   }
 
   admitted(call: Standing, wanted: readonly Wanted[]): void {
-    const known = this.#calls.get(call) ?? new Map<string, Wanted>()
-    this.#calls.set(call, known)
-    for (const each of wanted) known.set(nameOf(each), each)
+    call.granted = wanted
+    this.#calls.add(call)
     this.#timer ??= setInterval(() => this.look(), LOOK_MS).unref()
   }
 
   look(): void {
-    for (const [call, wanted] of this.#calls) {
+    for (const call of this.#calls) {
       if (call.isOver) this.#calls.delete(call)
-      else void this.#lookAt(call, [...wanted.values()])
+      else void this.#lookAt(call, [call.granted, ...call.retained].flat())
     }
     if (this.#calls.size > 0) return
     clearInterval(this.#timer)
@@ -50,6 +52,3 @@ export class StandingCalls {
     if (verdict instanceof Status) call.refuse(verdict)
   }
 }
-
-const nameOf = ({ action, resource: { kind, id, end = '-' } }: Wanted): string =>
-  JSON.stringify([action, kind, id, end])

@@ -84,6 +84,11 @@ export interface StreamingCall<Response> {
   sendFrame(frame: Bytes): boolean
   /** While held, no message comes; what the client sends fills its window and then waits there. */
   hold(on: boolean): void
+  /**
+   * Keeps the current message's permissions under review until the returned function is called: the stream ends if
+   * the caller loses them. Without it, only the latest message is reviewed.
+   */
+  retain(): () => void
   /** Ends the call, with OK unless a status says otherwise. Later calls do nothing. */
   finish(status?: Status): void
 }
@@ -91,6 +96,8 @@ export interface StreamingCall<Response> {
 /** Who listens to a streaming call. `gone` comes last, if the call ended without `finish`. */
 export interface StreamingListener<Request> {
   message(request: Request): void
+  /** The gate rejected this message. Returns true if the listener answers it and the stream stays open. */
+  rejected?(request: Request, status: Status): boolean
   /** The client sends no more. */
   halfClosed(): void
   drained(): void

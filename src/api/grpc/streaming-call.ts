@@ -29,6 +29,8 @@ export class RunningStream implements StreamReceiver, StreamingCall<unknown>, St
   readonly peer: Peer
   readonly method: Method
   caller: Caller | undefined
+  granted: Standing['granted'] = []
+  readonly retained = new Set<Standing['granted']>()
   readonly #context: CallContext
   readonly #stream: DoorStream
   readonly #deframer: MessageDeframer
@@ -67,6 +69,12 @@ export class RunningStream implements StreamReceiver, StreamingCall<unknown>, St
 
   refuse(status: Status): void {
     this.#cut(status)
+  }
+
+  retain(): () => void {
+    const { granted } = this
+    this.retained.add(granted)
+    return () => this.retained.delete(granted)
   }
 
   /** The server goes away. */
@@ -203,9 +211,15 @@ export class RunningStream implements StreamReceiver, StreamingCall<unknown>, St
     }
     this.#context.meter.count(`grpc_server_msg_received_total{${this.method.labels}}`)
     const verdict = this.#context.gate.admit(this, request)
-    if (verdict === undefined) this.#tell((listener) => listener.message(request))
-    else if (verdict instanceof Status) this.#cut(verdict)
-    else this.#await(verdict, request)
+    if (verdict instanceof Promise) this.#await(verdict, request)
+    else this.#deliver(request, verdict)
+  }
+
+  #deliver(request: unknown, rejection: Verdict): void {
+    this.#tell((listener) => {
+      if (rejection === undefined) listener.message(request)
+      else if (!listener.rejected?.(request, rejection)) this.#cut(rejection)
+    })
   }
 
   #await(verdict: Promise<Verdict>, request: unknown): void {
@@ -214,12 +228,8 @@ export class RunningStream implements StreamReceiver, StreamingCall<unknown>, St
     verdict.then(
       (status) => {
         this.#heldByGate = false
-        if (status) {
-          this.#cut(status)
-          return
-        }
         this.#holdOrNot()
-        this.#tell((listener) => listener.message(request))
+        this.#deliver(request, status)
         this.#goOn()
       },
       (error: unknown) => this.#cut(statusOfBug(this.#context, this.method, error)),

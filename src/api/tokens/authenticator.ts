@@ -32,6 +32,11 @@ const UNKNOWN = new Status(
   'iam: unavailable: this node has not heard of the policy for too long: ask another one',
 )
 
+const CERTIFICATE_EXPIRED = new Status(
+  Code.UNAUTHENTICATED,
+  'the client certificate has expired; reconnect with a renewed one',
+)
+
 /** Verified tokens that are remembered. */
 const REMEMBERED_MAX = 10_000
 
@@ -53,6 +58,8 @@ export interface AuthenticatorParts
 export class TokenAuthenticator implements Authenticator {
   readonly #parts: AuthenticatorParts
   readonly #verified = new Map<string, Verified>()
+  /** The token of each caller, for as long as a stream holds the caller. */
+  readonly #claims = new WeakMap<Caller, AccessClaims>()
   /** One object for each proof, so that what it is narrowed to is compiled once. */
   readonly #byRecord = new WeakMap<CredentialRecord, Caller>()
   readonly #byCertificate = new WeakMap<X509Certificate, Caller>()
@@ -61,12 +68,20 @@ export class TokenAuthenticator implements Authenticator {
     this.#parts = parts
   }
 
-  whoAsks({ fields, peer }: Proof): Caller | Status | Promise<Caller | Status> {
+  whoAsks(
+    { fields, peer }: Proof,
+    established?: Caller,
+  ): Caller | Status | Promise<Caller | Status> {
     // What was taken back would not be known either.
     if (!this.#parts.policy.isKnown) return UNKNOWN
+    // A client cannot replace the token of an open stream, so the stream follows the credential behind it.
+    const claims = established && this.#claims.get(established)
+    if (established !== undefined && claims !== undefined) {
+      return this.#parts.reader.keepsStream(claims) ? established : this.#refused(INVALID)
+    }
     const shown = credentialIn(fields)
     if (shown === undefined)
-      return this.#certified(peer.certificate) ?? this.#refused(nobody(fields))
+      return this.#refused(this.#certified(peer.certificate) ?? nobody(fields))
     const who = this.whose(shown)
     return who instanceof Promise ? who.then((it) => this.#refused(it)) : this.#refused(who)
   }
@@ -109,6 +124,7 @@ export class TokenAuthenticator implements Authenticator {
     }
     if (this.#verified.size >= REMEMBERED_MAX) this.#verified.clear()
     this.#verified.set(token, { claims, caller })
+    this.#claims.set(caller, claims)
     return caller
   }
 
@@ -131,15 +147,21 @@ export class TokenAuthenticator implements Authenticator {
     }))
   }
 
-  #certified(certificate: X509Certificate | undefined): Caller | undefined {
+  #certified(certificate: X509Certificate | undefined): Caller | Status | undefined {
     const principal = certificate && principalOf(certificate)
     if (principal === undefined || !this.#parts.policy.isActive(principal)) return undefined
-    return remembered(this.#byCertificate, certificate as X509Certificate, ({ validToDate }) => ({
-      principal,
-      ceiling: undefined,
-      expiresMs: validToDate.getTime(),
-      method: 'certificate',
-    }))
+    const caller = remembered(
+      this.#byCertificate,
+      certificate as X509Certificate,
+      ({ validToDate }) => ({
+        principal,
+        ceiling: undefined,
+        expiresMs: validToDate.getTime(),
+        method: 'certificate',
+      }),
+    )
+    // `notAfter` is inclusive (RFC 5280, 4.1.2.5). The TLS listener normally closes the connection within that second.
+    return this.#parts.clock.wallMs() < caller.expiresMs + 1000 ? caller : CERTIFICATE_EXPIRED
   }
 }
 

@@ -6,12 +6,11 @@
 import type { LedgerRows } from '../../actors/iam/ledger.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
-import { ACCESS_SECONDS, subjectOf } from '../../core/iam/token/claims.ts'
+import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { CredentialRecord } from '../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
 import { apiKeyParts, isSameHash, newApiKey } from '../../wire/tokens/api-key.ts'
-import { SKEW_SECONDS } from '../../wire/tokens/jwt.ts'
 import { keyOfToken, tokenChange, tokenRow } from '../../wire/tokens/records.ts'
 import type { TokenParts } from './parts.ts'
 import type { Revoker } from './revoker.ts'
@@ -69,8 +68,7 @@ export class Credentials {
   /** Tokens that were issued for it end with it. Another's is as good as none. */
   async remove(owner: PrincipalRef, id: string, note: AdminNote): Promise<Outcome<undefined>> {
     const key = keyOfToken('credential', id)
-    const untilMs = note.atMs + 1000 * (ACCESS_SECONDS + SKEW_SECONDS)
-    const changed = await this.#parts.revoker.revokeWith(id, untilMs, [key], (found) =>
+    const changed = await this.#parts.revoker.revokeWith(id, [key], (found) =>
       isOf(recordIn(found, key), owner) ? good({ rows: [{ key, value: undefined }], note }) : NONE,
     )
     if (!changed.ok) return changed

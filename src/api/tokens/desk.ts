@@ -5,7 +5,13 @@
 
 import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
-import { type AccessClaims, narrow, principalIn, subjectOf } from '../../core/iam/token/claims.ts'
+import {
+  type AccessClaims,
+  narrow,
+  principalIn,
+  streamEndMs,
+  subjectOf,
+} from '../../core/iam/token/claims.ts'
 import { isWithin, permissionsIn } from '../../core/iam/token/scope.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import { looksLikeRefresh } from '../../wire/tokens/refresh-token.ts'
@@ -63,6 +69,7 @@ export class TokenDesk {
       scope: scope.value,
       session,
       notAfter: Math.floor(expiresMs / 1000),
+      streamEndMs: expiresMs,
     })
     return access.ok ? good({ access: access.value, refresh: undefined }) : access
   }
@@ -114,6 +121,8 @@ export class TokenDesk {
       session: claims.sid,
       actor: act,
       notAfter: exp,
+      // A delegated token does not name the actor's credential, so nothing could extend its streams.
+      streamEndMs: act === undefined ? streamEndMs(claims) : undefined,
     })
     return access.ok ? good({ access: access.value, refresh: undefined }) : access
   }
@@ -126,9 +135,9 @@ export class TokenDesk {
     if (looksLikeRefresh(token)) {
       const id = await sessions.idOf(token, now.value)
       if (!id.ok || id.value === undefined) return id.ok ? good(undefined) : id
-      return sessions.end(id.value, 'revoked', now.value)
+      return sessions.end(id.value, 'revoked')
     }
-    const claims = await reader.genuine(token)
+    const claims = await reader.revocable(token)
     return claims === undefined ? good(undefined) : revoker.revoke(claims)
   }
 
@@ -153,10 +162,16 @@ export class TokenDesk {
   }
 
   async #ofSession(
-    { id, session: { principal, client }, token }: Carried,
+    { id, session: { principal, client, expiresMs }, token }: Carried,
     scope: string | undefined,
   ): Promise<Outcome<Grant>> {
-    const access = await this.#parts.mint.issue({ principal, client, scope, session: id })
+    const access = await this.#parts.mint.issue({
+      principal,
+      client,
+      scope,
+      session: id,
+      streamEndMs: expiresMs,
+    })
     return access.ok ? good({ access: access.value, refresh: token }) : access
   }
 }

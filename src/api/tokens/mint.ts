@@ -21,6 +21,8 @@ export interface Wanted {
   readonly actor?: Actor | undefined
   /** Seconds since 1970; it never lasts longer than usual. */
   readonly notAfter?: number | undefined
+  /** When streams opened with it end, in milliseconds since 1970, or infinity. Default: when the token expires. */
+  readonly streamEndMs?: number | undefined
 }
 
 export interface Issued {
@@ -54,7 +56,7 @@ export class Mint {
   }
 
   async issue(wanted: Wanted): Promise<Outcome<Issued>> {
-    const { principal, client, scope, session, actor, notAfter = Infinity } = wanted
+    const { principal, client, scope, session, actor, notAfter = Infinity, streamEndMs } = wanted
     const { draw, issuer, policy } = this.#parts
     const now = this.now()
     if (!now.ok) return now
@@ -73,6 +75,9 @@ export class Mint {
       jti: id,
       client_id: client,
       ...(session !== undefined && { sid: session }),
+      ...(streamEndMs !== undefined && {
+        stream_exp: Number.isFinite(streamEndMs) ? Math.floor(streamEndMs / 1000) : 0,
+      }),
       ...(scope !== undefined && { scope }),
       ...(actor !== undefined && { act: actor }),
     }

@@ -7,9 +7,9 @@ import type { Decided, LedgerRows } from '../../actors/iam/ledger.ts'
 import { good, type Outcome } from '../../core/iam/outcome.ts'
 import { type AccessClaims, subjectOf } from '../../core/iam/token/claims.ts'
 import type { TokenChange } from '../../core/iam/token/records.ts'
+import { REVOCATION_KEPT_MS } from '../../core/iam/token/revocation.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
-import { SKEW_SECONDS } from '../../wire/tokens/jwt.ts'
 import { tokenRow } from '../../wire/tokens/records.ts'
 import type { TokenParts } from './parts.ts'
 
@@ -26,19 +26,19 @@ export class Revoker {
     this.#parts = parts
   }
 
-  async revoke({ jti, exp }: AccessClaims): Promise<Outcome<undefined>> {
+  async revoke({ jti }: AccessClaims): Promise<Outcome<undefined>> {
     if (this.#parts.book.isRevoked(jti)) return good(undefined)
-    return this.revokeWith(jti, 1000 * (exp + SKEW_SECONDS), [], () => good({ rows: [] }))
+    return this.revokeWith(jti, [], () => good({ rows: [] }))
   }
 
   /** Together with other rows, which stand on `keys`: all are written, or none. */
   revokeWith(
     id: string,
-    untilMs: number,
     keys: readonly string[],
     others: (found: LedgerRows) => Outcome<Others>,
   ): Promise<Outcome<undefined>> {
     const { book, clock } = this.#parts
+    const untilMs = clock.wallMs() + REVOCATION_KEPT_MS
     const cleared = book
       .needlessRevocations(clock.wallMs(), CLEARED)
       .map((old): TokenChange => ({ of: 'revoked', id: old, now: undefined }))

@@ -2,14 +2,13 @@
 
 import type { LedgerRows } from '../../actors/iam/ledger.ts'
 import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
-import { ACCESS_SECONDS, subjectOf } from '../../core/iam/token/claims.ts'
+import { subjectOf } from '../../core/iam/token/claims.ts'
 import {
   type Refreshed,
   refresh,
   type Session,
   type SessionEnd,
 } from '../../core/iam/token/session.ts'
-import { SKEW_SECONDS } from '../../wire/tokens/jwt.ts'
 import { SESSIONS, sessionKey, sessionRecord } from '../../wire/tokens/records.ts'
 import { type RefreshToken, readRefresh, writeRefresh } from '../../wire/tokens/refresh-token.ts'
 import type { Keyring } from './keyring.ts'
@@ -88,7 +87,7 @@ export class Sessions {
     if (!refreshed.ok) return refreshed
     const { is, session } = refreshed.value
     if (is === 'reused') {
-      const ended = await this.end(token.session, 'reused', nowMs)
+      const ended = await this.end(token.session, 'reused')
       return ended.ok ? OVER : ended
     }
     const voidMs = book.voidUntil(subjectOf(session.principal))
@@ -99,12 +98,11 @@ export class Sessions {
   }
 
   /** Its access tokens end with it, on all nodes. */
-  async end(id: string, why: SessionEnd, nowMs: number): Promise<Outcome<undefined>> {
+  async end(id: string, why: SessionEnd): Promise<Outcome<undefined>> {
     // Whoever has an old token of it could have it ended for ever.
     if (this.#parts.book.isRevoked(id)) return good(undefined)
     const key = sessionKey(id)
-    const untilMs = nowMs + 1000 * (ACCESS_SECONDS + SKEW_SECONDS)
-    return this.#parts.revoker.revokeWith(id, untilMs, [key], (found) => {
+    return this.#parts.revoker.revokeWith(id, [key], (found) => {
       const session = sessionIn(found, key)
       if (session === undefined) return good({ rows: [] })
       const value = sessionRecord.encode({ ...session, ended: why })

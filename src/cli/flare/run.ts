@@ -12,7 +12,7 @@ import {
 } from '../../client/flare/index.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { credentialsOf, withCredentialFlags } from '../credentials.ts'
-import { tokenOf } from '../who.ts'
+import { renewedTokenOf } from '../who.ts'
 import { endpointsIn, type WhoFlags, withWhoFlag } from '../who-flags.ts'
 import { jsonOf, Output } from './output.ts'
 import { Place } from './place.ts'
@@ -80,7 +80,7 @@ export const runs =
     const out = new Output(options.json === true, options.hex === true)
     const db = connect({
       endpoints: endpointsIn(options),
-      token: await tokenOf(options),
+      token: await renewedTokenOf(options),
       timeoutMs: 1000 * numberOf('--timeout', options.timeout),
       sessions: false,
       tls: credentialsOf(options),

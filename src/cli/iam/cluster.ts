@@ -6,7 +6,7 @@ import { CallFailed } from '../../client/failure.ts'
 import { credentialsOf, withCredentialFlags } from '../credentials.ts'
 import { Output } from '../flare/output.ts'
 import { EXIT } from '../flare/run.ts'
-import { tokenOf } from '../who.ts'
+import { renewedTokenOf } from '../who.ts'
 import { endpointsIn, type WhoFlags, withWhoFlag } from '../who-flags.ts'
 
 export interface ClusterFlags extends WhoFlags {
@@ -47,7 +47,7 @@ export const asSomebody =
     const flags = command.optsWithGlobals<Flags>()
     const out = new Output(flags.json === true, false)
     await explaining(out, async () => {
-      const token = await tokenOf(flags)
+      const token = await renewedTokenOf(flags)
       const client = connect({ endpoints: endpointsIn(flags), tls: credentialsOf(flags), token })
       try {
         await run({ client, out, flags }, flags, ...(given.slice(0, -2) as string[]))

@@ -15,6 +15,7 @@ export interface AccessExpected {
   /** Undefined: whoever it is for. */
   readonly audience: string | undefined
   readonly nowMs: number
+  readonly allowExpired?: boolean
 }
 
 export function readAccess(

@@ -45,6 +45,8 @@ export interface Expected {
   /** Claims without which it is none. */
   readonly claims: readonly string[]
   readonly nowMs: number
+  /** Skips the checks of `exp` and `nbf`. */
+  readonly allowExpired?: boolean
 }
 
 export type TokenFault =
@@ -73,7 +75,7 @@ export function signJwt(claims: object, type: string, signer: SigningKey): Promi
 export async function readJwt(
   token: string,
   keyOf: KeyLookup,
-  { type, issuer, audience, claims, nowMs }: Expected,
+  { type, issuer, audience, claims, nowMs, allowExpired }: Expected,
 ): Promise<Read<JWTPayload>> {
   const kid = keyNameIn(token)
   if (kid === undefined) return unread('malformed')
@@ -86,7 +88,7 @@ export async function readJwt(
       ...(audience !== undefined && { audience }),
       ...(type !== undefined && { typ: type }),
       requiredClaims: [...claims],
-      clockTolerance: SKEW_SECONDS,
+      clockTolerance: allowExpired ? Number.MAX_SAFE_INTEGER : SKEW_SECONDS,
       currentDate: new Date(nowMs),
     })
     const early = typeof payload.iat === 'number' && payload.iat > nowMs / 1000 + SKEW_SECONDS

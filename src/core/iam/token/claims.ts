@@ -18,6 +18,11 @@ export interface AccessClaims {
   readonly client_id: string
   /** The session that it belongs to, if it has one. */
   readonly sid?: string
+  /**
+   * When streams opened with the token end: the expiry of the API key, key pair or session behind it. 0: never.
+   * Absent: at `exp`.
+   */
+  readonly stream_exp?: number
   /** Absent: nothing but the principal's own rights bounds it. */
   readonly scope?: string
   /** Who acts for `sub`, the last one outermost. */
@@ -30,6 +35,11 @@ export interface Actor {
 }
 
 export const ACCESS_SECONDS = 900
+
+/** When a stream that was opened with this token must end, in milliseconds since 1970. */
+export const streamEndMs = ({ exp, stream_exp: end = exp }: AccessClaims): number =>
+  end === 0 ? Number.POSITIVE_INFINITY : end * 1000
+
 /** A token passed on more often than this is refused. */
 export const ACTORS_MAX = 4
 

@@ -5,6 +5,12 @@
 
 import type { AccessClaims, Actor } from './claims.ts'
 
+/**
+ * How long a revocation is kept. It exceeds a token's life, and the largest `iam.maxStaleness` (one hour): a node that
+ * was cut off must still find the revocation, because its open streams outlive their tokens.
+ */
+export const REVOCATION_KEPT_MS = 2 * 3_600_000
+
 export interface Revocations {
   /** A token by its `jti`, or a session by its `sid`. */
   isRevoked(id: string): boolean
