@@ -29,8 +29,8 @@ export const IAM_MUTANTS: readonly Mutant[] = [
     'an administrative change and its record are one transaction',
     edit(
       'actors/iam/ledger.ts',
-      'const ops = rows.map((row) =>',
-      "const apart = rows.filter(({ key }) => key.startsWith('iam-audit/'))\n    const ops = rows.filter((row) => !apart.includes(row)).map((row) =>",
+      'const ops = rows.value.map((row) =>',
+      "const apart = rows.value.filter(({ key }) => key.startsWith('iam-audit/'))\n    const ops = rows.value.filter((row) => !apart.includes(row)).map((row) =>",
     ),
     edit(
       'actors/iam/ledger.ts',

@@ -15,6 +15,7 @@ import { SYSTEM_ADMIN } from '../core/iam/policy/built-in.ts'
 import type { PolicyRecord } from '../core/iam/policy/records.ts'
 import { REAL_BYTES } from '../runtime/threads/real-clock.ts'
 import { recordBytes, recordKey } from '../wire/iam/records.ts'
+import { REASON_MAX } from '../wire/iam-ledger.ts'
 import { newApiKey } from '../wire/tokens/api-key.ts'
 import { tokenRow } from '../wire/tokens/records.ts'
 import { keyOfSecret, seal, unseal } from '../wire/tokens/root-key.ts'
@@ -46,6 +47,9 @@ const aboutOf = (cluster: string, node: string): string => `recovery of ${cluste
 export function askForRecovery(config: NodeConfig, reason: string): string {
   const { access, cluster, data: path, node } = config
   if (access !== 'iam') throw new NodeRefused('access is open: everybody may do everything anyway')
+  if (reason.length > REASON_MAX) {
+    throw new NodeRefused(`--reason has ${reason.length} characters; give at most ${REASON_MAX}`)
+  }
   if (!existsSync(join(path, 'FORMAT'))) {
     throw new NodeRefused(`${path} holds no node: name the config of one that has run`)
   }

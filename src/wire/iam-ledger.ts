@@ -77,6 +77,8 @@ export interface LedgerPut {
 }
 
 export const ROWS_MAX = 1_000
+/** Characters in the reason of an administrative change. */
+export const REASON_MAX = 1_024
 const ROW_KEY_MAX = 1_024
 /** Of what a row says: longer texts are cut. */
 const TOLD_MAX = 500
@@ -116,7 +118,7 @@ const adminRecord: RecordShape<AdminRecord> = recordOf(
     action: text(128),
     target: text(ROW_KEY_MAX),
     source: text(64),
-    reason: text(1_024),
+    reason: text(REASON_MAX),
     rows: list(changedRow, ROWS_MAX),
   }),
 )

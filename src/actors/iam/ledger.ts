@@ -19,7 +19,7 @@ import {
 } from '../../wire/iam-ledger.ts'
 import { Attempt } from '../flare/attempt.ts'
 import { deleteOf, putOf, rangeOf, unchanged } from '../system/requests.ts'
-import { SystemGroup, type SystemGroupOptions, type Viewed } from './system-group.ts'
+import { SystemGroup, type SystemGroupOptions, storable, type Viewed } from './system-group.ts'
 
 export interface LedgerOptions extends SystemGroupOptions {
   /** What a call may take at most, with all its tries. */
@@ -130,7 +130,7 @@ export class Ledger {
         return
       }
       const found = rowsOf(viewed.value)
-      const decided = decide(found)
+      const decided = storable(() => decide(found))
       if (!decided.ok) done(decided)
       else if (decided.value.rows.length === 0) {
         done(good({ value: decided.value.value, revision: viewed.value.revision }))
@@ -142,8 +142,14 @@ export class Ledger {
     const { keys, attempt } = asked
     const { value } = decided
     const compare = keys.map((key) => unchanged(key, found.get(key)?.revision ?? 0))
-    const rows = keys.includes(HEAD_KEY) ? withHead(found, decided) : keptOnly(decided)
-    const ops = rows.map((row) =>
+    const rows = storable(() =>
+      good(keys.includes(HEAD_KEY) ? withHead(found, decided) : keptOnly(decided)),
+    )
+    if (!rows.ok) {
+      done(rows)
+      return
+    }
+    const ops = rows.value.map((row) =>
       row.value === undefined ? deleteOf(row.key) : putOf(row.key, row.value),
     )
     this.#group.write(compare, ops, attempt, (written) => {

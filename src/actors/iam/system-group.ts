@@ -5,12 +5,13 @@
  */
 
 import type { NodeName } from '../../base/ids.ts'
-import { bad, type Done, good } from '../../core/iam/outcome.ts'
+import { bad, type Done, good, type Outcome } from '../../core/iam/outcome.ts'
 import type { Compare, RangeRequest, RequestOp } from '../../core/kv/types.ts'
 import type { AskOutcome } from '../../runtime/actor.ts'
 import { type Address, address } from '../../runtime/address.ts'
 import type { Outside } from '../../runtime/outside.ts'
 import type { KvViewDone, KvWriteDone } from '../../wire/messages/group.ts'
+import { MalformedMessage } from '../../wire/schema.ts'
 import type { Attempt } from '../flare/attempt.ts'
 import { LinkedAsks } from '../flare/linked-asks.ts'
 import { SYSTEM } from '../flare-options.ts'
@@ -33,6 +34,17 @@ export type WriteEnd = { readonly revision: number } | 'conflict'
 
 const NOBODY = 'the records of IAM cannot be reached: a majority of the founding nodes must run'
 const UNKNOWN = 'the change was sent and not answered: look whether it was made'
+
+/** Runs `encode`. A value beyond the limits of the stored format makes the request invalid. */
+export function storable<T>(encode: () => Outcome<T>): Outcome<T> {
+  try {
+    return encode()
+  } catch (error) {
+    if (!(error instanceof MalformedMessage)) throw error
+    const field = error.path === '' ? 'it' : error.path
+    return bad('invalid', `the change cannot be stored: ${field} must be ${error.expected}`)
+  }
+}
 
 export class SystemGroup {
   readonly #asks: LinkedAsks
@@ -66,7 +78,12 @@ export class SystemGroup {
     attempt: Attempt,
     done: Done<WriteEnd>,
   ): void {
-    this.#ask(writeOf(compare, ops), attempt.leftMs, (outcome) => {
+    const write = storable(() => good(writeOf(compare, ops)))
+    if (!write.ok) {
+      done(write)
+      return
+    }
+    this.#ask(write.value, attempt.leftMs, (outcome) => {
       switch (writtenIs(outcome)) {
         case 'written': {
           const { message } = outcome as { readonly message: unknown }

@@ -30,6 +30,7 @@ import type { Message } from '../../runtime/message.ts'
 import { withPackedVersions } from '../../storage/packed-versions.ts'
 import { readVersionRow } from '../../storage/region-rows.ts'
 import type { Row } from '../../storage/store.ts'
+import { LONGEST_COMMAND } from '../../wire/long-command.ts'
 import type {
   RegionUndetermined,
   RegionWrite,
@@ -279,9 +280,13 @@ export class Commands {
     entry: RegionEntry,
     context: Context,
   ): void {
-    const outcome = this.#replica.raft.propose(
-      encodeRegionEntry(withPackedVersions(this.#replica.data, entry)),
-    )
+    const data = encodeRegionEntry(withPackedVersions(this.#replica.data, entry))
+    // An entry that does not fit in a frame could never be replicated, and would block all later ones.
+    if (data.length > LONGEST_COMMAND) {
+      evaluator.dropped(ticket, { reason: 'too-large' })
+      return
+    }
+    const outcome = this.#replica.raft.propose(data)
     if (outcome.ok) {
       this.#proposals.set(outcome.index, {
         ticket,

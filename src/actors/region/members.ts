@@ -32,6 +32,8 @@ export class Members {
   readonly #inviting = new Set<PeerId>()
   /** Announced by this leader, to be added when that is applied. Another leader waits for its own order. */
   #adding: PeerId | undefined
+  /** The last announcement that this replica proposed. */
+  #announcement = { index: 0, term: 0 }
   #ticks = 0
 
   constructor(replica: Replica) {
@@ -51,7 +53,12 @@ export class Members {
     const { peer, store, incarnation } = order
     this.#adding = peer
     const newcomer: RegionPeer = { peer, store, incarnation, role: 'learner' }
-    return this.#propose({ type: 'announce', epoch: descriptor.epoch, driverEpoch, peer: newcomer })
+    return this.#announce({
+      type: 'announce',
+      epoch: descriptor.epoch,
+      driverEpoch,
+      peer: newcomer,
+    })
   }
 
   switch({ promote, demote }: Of<'switch'>): string | undefined {
@@ -107,6 +114,7 @@ export class Members {
 
   /** An announcement is applied: its newcomer can be added. */
   announced(): void {
+    if (this.#pending) return
     const { announced } = this.#replica.state
     if (this.#adding === undefined || !announced.some(({ peer }) => peer === this.#adding)) return
     this.#change([{ type: 'add-learner', peer: this.#adding }])
@@ -144,16 +152,28 @@ export class Members {
     return this.#belonged && peerOf(this.#replica.descriptor, this.#replica.self) === undefined
   }
 
+  /**
+   * Whether the log holds an announcement or a configuration that is not applied yet. Either can remove a peer from
+   * the applied state that orders are checked against, and a configuration that names an unknown peer cannot be applied.
+   */
+  get #pending(): boolean {
+    const { raft, state, term } = this.#replica
+    const announced = this.#announcement.term === term ? this.#announcement.index : 0
+    return state.appliedIndex < Math.max(announced, raft.core.configurations.current.index)
+  }
+
   #change(steps: readonly MembershipStep[]): string | undefined {
     const { shaping, state } = this.#replica
     if (shaping || state.sealedFor !== undefined) return 'a split or a merge is under way'
+    if (this.#pending) return 'change-pending'
     const outcome = this.#replica.raft.change({ type: 'change', steps, explicitLeave: false })
     if (outcome.ok || outcome.reason === 'nothing-to-change') return undefined
     return outcome.reason
   }
 
-  #propose(entry: RegionEntry): string | undefined {
+  #announce(entry: RegionEntry): string | undefined {
     const outcome = this.#replica.raft.propose(encodeRegionEntry(entry))
+    if (outcome.ok) this.#announcement = outcome
     return outcome.ok ? undefined : outcome.reason
   }
 }

@@ -43,9 +43,11 @@ export class Credentials {
     const id = made?.id ?? (publicKey?.kid as string)
     const proof = made?.hash ?? (publicKey?.bytes as Bytes)
     const now: CredentialRecord = { ...rest, kind: made ? 'api-key' : 'key-pair', proof }
-    const row = tokenRow({ of: 'credential', id, now })
-    const changed = await this.#parts.ledger.change([row.key], (found) =>
-      found.has(row.key) ? TWICE : good({ rows: [row], value: undefined, note }),
+    const key = keyOfToken('credential', id)
+    const changed = await this.#parts.ledger.change([key], (found) =>
+      found.has(key)
+        ? TWICE
+        : good({ rows: [tokenRow({ of: 'credential', id, now })], value: undefined, note }),
     )
     if (!changed.ok) return changed
     this.#parts.book.take({ of: 'credential', id, now })

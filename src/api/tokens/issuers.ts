@@ -3,7 +3,7 @@
 import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
 import type { IssuerRecord, TokenChange } from '../../core/iam/token/records.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
-import { tokenRow } from '../../wire/tokens/records.ts'
+import { keyOfToken, tokenRow } from '../../wire/tokens/records.ts'
 import type { TokenParts } from './parts.ts'
 
 type Parts = Pick<TokenParts, 'ledger' | 'book'>
@@ -33,11 +33,11 @@ export class Issuers {
   }
 
   async #write(change: TokenChange, note: AdminNote): Promise<Outcome<undefined>> {
-    const row = tokenRow(change)
-    const changed = await this.#parts.ledger.change([row.key], (found) =>
-      row.value === undefined && !found.has(row.key)
+    const key = keyOfToken(change.of, change.id)
+    const changed = await this.#parts.ledger.change([key], (found) =>
+      change.now === undefined && !found.has(key)
         ? bad('not-found', `there is no issuer ${change.id}`, 'id')
-        : good({ rows: [row], value: undefined, note }),
+        : good({ rows: [tokenRow(change)], value: undefined, note }),
     )
     if (!changed.ok) return changed
     this.#parts.book.take(change)

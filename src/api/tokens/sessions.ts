@@ -60,9 +60,9 @@ export class Sessions {
       rotatedMs: nowMs,
       ended: undefined,
     }
-    const row = { key: sessionKey(id), value: sessionRecord.encode(session) }
-    const kept = await this.#parts.ledger.keep([row.key], () =>
-      good({ rows: [row], value: undefined }),
+    const key = sessionKey(id)
+    const kept = await this.#parts.ledger.keep([key], () =>
+      good({ rows: [{ key, value: sessionRecord.encode(session) }], value: undefined }),
     )
     if (!kept.ok) return kept
     void this.#sweep(nowMs)

@@ -130,6 +130,14 @@ export class RegionReplica {
 
   apply(at: EntryAt, entry: RegionEntry, source?: SealedState): AppliedEntry {
     this.#advance(at)
+    const { driverEpoch } = this.#meta
+    const applied = this.#apply(entry, source)
+    // The driver's epoch is recorded before the entry's other checks; a rejected entry must leave no trace.
+    if (applied.outcome !== 'done') this.#meta.driverEpoch = driverEpoch
+    return applied
+  }
+
+  #apply(entry: RegionEntry, source: SealedState | undefined): AppliedEntry {
     if (this.sealedFor !== undefined && entry.type !== 'rollback-merge') return TOO_LATE
     if (this.mode.sealed && SHAPING.has(entry.type)) return TOO_LATE
     switch (entry.type) {
@@ -237,8 +245,7 @@ export class RegionReplica {
 
   #split(entry: SplitEntry): AppliedEntry {
     if (!this.#current(entry.epoch, 'split')) return TOO_LATE
-    const problem = splitProblem(this.descriptor, entry)
-    assert(problem === undefined, `a split in the log of region ${this.descriptor.id}: ${problem}`)
+    if (splitProblem(this.descriptor, entry) !== undefined) return TOO_LATE
     const parts = splitDescriptors(this.descriptor, entry)
     const children = parts.children.map((child, i) => this.#childStart(child, entry.sizes[i]))
     for (const child of parts.children) this.locks.takeOut(child)

@@ -17,7 +17,12 @@ type Question = Numbered extends infer Ask
 export class Asking {
   #asks: TxnAsk[] = []
   readonly #waiting = new Map<number, (answer: TxnAnswer) => void>()
+  readonly #primaryBytes: number
   #number = 0
+
+  constructor(primaryBytes: number) {
+    this.#primaryBytes = primaryBytes
+  }
 
   ask(question: Question, then: (answer: TxnAnswer) => void): void {
     this.#number += 1
@@ -41,7 +46,7 @@ export class Asking {
     otherwise: (answer: TxnAnswer) => void,
   ): void {
     this.ask({ type: 'group', mutations }, (answer) => {
-      if (answer.type === 'grouped') then(batchesOf(answer.parts))
+      if (answer.type === 'grouped') then(batchesOf(answer.parts, this.#primaryBytes))
       else otherwise(answer)
     })
   }

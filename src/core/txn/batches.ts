@@ -15,8 +15,13 @@ export interface Batch {
 export const BATCH_BYTES_MAX = 1024 * 1024
 export const BATCH_KEYS_MAX = 2048
 
-export function batchesOf(parts: readonly (readonly TxnMutation[])[]): Batch[] {
-  return parts.flatMap((part) => cut(part).map(batchOf))
+/** Every lock contains the primary key, so a long primary key (`primaryBytes`) leaves room for fewer keys. */
+export function batchesOf(
+  parts: readonly (readonly TxnMutation[])[],
+  primaryBytes: number,
+): Batch[] {
+  const maxKeys = Math.min(BATCH_KEYS_MAX, Math.floor(BATCH_BYTES_MAX / primaryBytes))
+  return parts.flatMap((part) => cut(part, maxKeys).map(batchOf))
 }
 
 export const mutationsOf = ({ mutations }: Batch): readonly Mutation[] =>
@@ -38,14 +43,14 @@ function batchOf(mutations: readonly TxnMutation[]): Batch {
   return { namespace: first.namespace, mutations, keys: mutations.map(({ key }) => key) }
 }
 
-function cut(part: readonly TxnMutation[]): TxnMutation[][] {
+function cut(part: readonly TxnMutation[], maxKeys: number): TxnMutation[][] {
   const batches: TxnMutation[][] = []
   let bytes = 0
   for (const mutation of part) {
     const size = mutationBytes(mutation)
     const current = batches.at(-1)
     const fits =
-      current !== undefined && current.length < BATCH_KEYS_MAX && bytes + size <= BATCH_BYTES_MAX
+      current !== undefined && current.length < maxKeys && bytes + size <= BATCH_BYTES_MAX
     if (fits) current.push(mutation)
     else batches.push([mutation])
     bytes = fits ? bytes + size : size

@@ -29,7 +29,7 @@ interface Sending {
 export class TxnCommit {
   readonly #start: Timestamp
   readonly #primary: TxnMutation
-  readonly #asking = new Asking()
+  readonly #asking: Asking
   readonly #locking: Locking
   /** What is locked, once all of it is. */
   #locked: readonly Batch[] = []
@@ -38,6 +38,7 @@ export class TxnCommit {
   constructor(spec: TxnSpec) {
     this.#start = spec.start
     this.#primary = must(spec.mutations[0], 'a transaction writes something')
+    this.#asking = new Asking(this.#primary.key.length)
     this.#locking = new Locking(spec, this.#asking, {
       locked: () => {
         this.#locked = [...this.#locking.held]

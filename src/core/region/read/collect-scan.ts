@@ -14,6 +14,8 @@ import { type Timestamp, timestamp } from '../types.ts'
 import { isVisible } from './visible-scan.ts'
 
 const SPAN_ROWS = 1024
+/** Key bytes after which a scan ends; up to twice as many inside one key. They must fit in one log entry. */
+const KEY_BYTES = 512 * 1024
 
 export class CollectScan {
   readonly #safePoint: Timestamp
@@ -30,6 +32,7 @@ export class CollectScan {
   /** That one, if it shows nothing: to be dropped when all below it was. */
   #hidden: VersionRow | undefined
   #versions = 0
+  #keyBytes = 0
   #done = false
   /** Where to go on; undefined: the range is done. */
   next: Bytes | undefined
@@ -84,7 +87,7 @@ export class CollectScan {
   #row(row: VersionRow): void {
     if (this.#key === undefined || !equalBytes(this.#key, row.key)) {
       this.#closeKey()
-      const full = this.#gone >= this.#limit || this.#versions >= PAGE_VERSIONS_MAX
+      const full = this.#fill >= 1 || this.#versions >= PAGE_VERSIONS_MAX
       if (full && this.#key !== undefined) {
         this.#end(keyAfter(this.#key))
         return
@@ -93,7 +96,7 @@ export class CollectScan {
     }
     if (row.commit <= this.#safePoint) this.#old(row)
     // In the middle of a key: it is begun anew, with less of it left.
-    if (this.#gone >= 2 * this.#limit) this.#end(row.key)
+    if (this.#fill >= 2) this.#end(row.key)
   }
 
   #old(row: VersionRow): void {
@@ -110,10 +113,17 @@ export class CollectScan {
     return this.#drops.length + this.#shrunk.length
   }
 
+  /** 1 when the limit on rows or on key bytes is reached. */
+  get #fill(): number {
+    return Math.max(this.#gone / this.#limit, this.#keyBytes / KEY_BYTES)
+  }
+
   #drop(row: VersionRow): void {
     const tells = row.decisive && row.commit > this.#fatesFrom
-    if (!tells) this.#drops.push(row)
-    else if (row.kind !== 'lock') this.#shrunk.push(row)
+    if (tells && row.kind === 'lock') return
+    if (tells) this.#shrunk.push(row)
+    else this.#drops.push(row)
+    this.#keyBytes += row.key.length
   }
 
   /** All of a key was seen. */
