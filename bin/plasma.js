@@ -52,10 +52,20 @@ function startAnew() {
  * node carries a compiler for the sources. Off with Node's own NODE_DISABLE_COMPILE_CACHE=1.
  */
 function keepCompiled() {
-  const cache = process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache')
+  const cache = process.env.XDG_CACHE_HOME ?? defaultCache()
+  if (cache === undefined) return
   const { directory } = module.enableCompileCache(join(cache, 'plasma'))
   // Threads and processes of this one look here.
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE ??= directory
+}
+
+/** Undefined for a user without a home directory, as in a container that runs under an arbitrary user ID. */
+function defaultCache() {
+  try {
+    return join(homedir(), '.cache')
+  } catch {
+    return undefined
+  }
 }
 
 function bundledNode() {

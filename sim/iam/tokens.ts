@@ -110,7 +110,7 @@ export class TokenPart {
   async #enter(door: Door): Promise<void> {
     await this.#hear(
       door,
-      door.bootstrap.offer((text) => this.#credentials.push(text)),
+      door.bootstrap.offer((text) => this.#credentials.push(text) > 0),
     )
     for (const text of this.#credentials) {
       const client = await this.#hear(door, door.tokens.proof.bySecret(text))

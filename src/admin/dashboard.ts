@@ -3,7 +3,7 @@
  * page asks `/cluster` and `/metrics` for them, and `/v1/iam/audit` once it is given a token. It loads nothing from elsewhere.
  */
 
-import { readFile } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ownFile } from '../config/own-files.ts'
 import { type Answer, onlyMethod, type Pages, text } from './page.ts'
@@ -38,7 +38,8 @@ async function fileOf(name: string): Promise<Answer> {
   const type = TYPES[ending]
   if (type === undefined) return NOT_FOUND
   try {
-    const body = await readFile(join(FILES, name), 'utf8')
+    // Synchronous, so that pipelined requests cannot hold a descriptor each.
+    const body = readFileSync(join(FILES, name), 'utf8')
     return { status: 200, type, body, headers: HEADERS }
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return NOT_FOUND

@@ -247,4 +247,8 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_shard_batches_total: 'Synced batches a shard has written.',
   plasma_shard_deepest_mailbox: 'Inputs waiting in the fullest mailbox of a shard.',
   plasma_client_connections: 'Client connections on a thread.',
+  plasma_connections_evicted_total:
+    'Connections closed to stay within the open file limit, by port: client or http.',
+  plasma_log_lines_dropped_total:
+    'Log lines dropped because standard output failed or was too slow.',
 }

@@ -15,32 +15,42 @@ export interface HealthPagesParts {
   readonly chainfire: Chainfire
   readonly versions: Versions
   readonly meter: Meter
+  /** Fails while the node rejects writes for lack of disk space. */
+  readonly space?: Check
+  /** On a node that is only a FlareDB store, this replaces the checks that ask Chainfire. */
+  readonly storeOnly?: Check | undefined
   /** What `/ready` asks besides; etcd's pages stay as etcd has them. */
   readonly checks?: readonly Check[]
 }
 
-export function healthPages({ chainfire, versions, meter, checks = [] }: HealthPagesParts): Pages {
-  const readyz = readyzChecks(chainfire)
+export function healthPages(parts: HealthPagesParts): Pages {
+  const { chainfire, versions, space, storeOnly, checks = [] } = parts
+  const readyz = [...(storeOnly ? [storeOnly] : readyzChecks(chainfire)), ...(space ? [space] : [])]
   return {
-    '/health': onlyMethod('GET', healthPage(chainfire, meter)),
-    ...checkPages('/livez', livezChecks(chainfire)),
+    '/health': onlyMethod('GET', healthPage(parts)),
+    ...checkPages('/livez', storeOnly ? [] : livezChecks(chainfire)),
     ...checkPages('/readyz', readyz),
     '/ready': onlyMethod('GET', checksPage([...readyz, ...checks])),
     '/version': onlyMethod('GET', versionPage(chainfire, versions)),
   }
 }
 
-function healthPage(chainfire: Chainfire, meter: Meter): Page {
+function healthPage(parts: HealthPagesParts): Page {
+  const { meter } = parts
   return async ({ url }) => {
-    const reason = await unhealthy(chainfire, url.searchParams.get('serializable') === 'true')
+    const reason = await unhealthy(parts, url.searchParams)
     meter.count(reason === '' ? 'etcd_server_health_success' : 'etcd_server_health_failures')
     const body = JSON.stringify({ health: reason === '' ? 'true' : 'false', reason })
     return reason === '' ? text(200, body) : text(503, `${body}\n`)
   }
 }
 
-/** There are no alarms: what is left to ask for is a leader, and an answered read. */
-async function unhealthy(chainfire: Chainfire, serializable: boolean): Promise<string> {
+/** In etcd's order: the space alarm unless it is excluded, a leader, a read. Empty when healthy. */
+async function unhealthy(parts: HealthPagesParts, query: URLSearchParams): Promise<string> {
+  const { chainfire, space, storeOnly } = parts
+  const serializable = query.get('serializable') === 'true'
+  if (!query.getAll('exclude').includes('NOSPACE') && (await space?.run())) return 'ALARM NOSPACE'
+  if (storeOnly) return serializable ? '' : ((await storeOnly.run()) ?? '')
   if (!serializable) {
     const { leader } = await chainfire.status()
     if (leader === undefined) return 'RAFT NO LEADER'

@@ -5,6 +5,7 @@
  */
 
 import type { Socket } from 'node:net'
+import { connectionId } from './peer.ts'
 
 export interface AnteroomLimits {
   /** From the arrival to the decision. */
@@ -33,7 +34,7 @@ export class Anteroom {
   }
 
   enter(socket: Socket): void {
-    const key = originOf(socket)
+    const key = connectionId(socket)
     const timer = setTimeout(() => socket.destroy(), this.#limits.patienceMs)
     const waiting: Waiting = { socket, timer }
     this.#waiting.set(key, waiting)
@@ -46,7 +47,7 @@ export class Anteroom {
 
   /** It is known what the connection wants: it may stay. */
   leave(socket: Socket): void {
-    this.#forget(originOf(socket))
+    this.#forget(connectionId(socket))
   }
 
   /** Ends all that wait. */
@@ -66,8 +67,6 @@ export class Anteroom {
     first[1].socket.destroy()
   }
 }
-
-const originOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`
 
 /** What the first bytes of a connection tell; undefined while they could still mean several things. */
 export type Verdict<Kind> = (begun: Buffer) => Kind | undefined

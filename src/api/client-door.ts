@@ -12,6 +12,7 @@ import type { Log } from '../base/ports/log.ts'
 import type { Meter } from '../base/ports/meter.ts'
 import type { Random } from '../base/ports/random.ts'
 import { CallTimes } from './call-times.ts'
+import { ConnectionSlots } from './connection-slots.ts'
 import { type Door, type DoorOptions, ETCD_DOOR, type OpenStream } from './door.ts'
 import { authService } from './etcd/auth-service.ts'
 import { clusterService } from './etcd/cluster-service.ts'
@@ -66,6 +67,8 @@ export interface ClientDoorParts {
     open: OpenStream,
   ) => Door
   readonly limits: DoorLimits
+  /** False while the node rejects writes for lack of disk space. */
+  readonly hasSpace?: () => Promise<boolean>
   readonly meter: Meter
   readonly log: Log
   /** Answers HTTP/1.1 requests on this port: `/health`, `/version`, `/metrics` (`admin` makes it). */
@@ -91,6 +94,7 @@ export async function openClientDoor(parts: ClientDoorParts): Promise<ClientDoor
   const slow = new SlowLog(log, limits.slowMs)
   const requests = new FlareRequests(meter)
   const times = new CallTimes(meter)
+  const slots = new ConnectionSlots({ port: 'client', limit: limits.maxConnections, meter, log })
   const context: CallContext = {
     maxMessageBytes: limits.maxRequestBytes + ENVELOPE_BYTES,
     gate: parts.gate,
@@ -102,18 +106,19 @@ export async function openClientDoor(parts: ClientDoorParts): Promise<ClientDoor
     },
     deadlines: new Deadlines<Expiring>(),
     running: new Set<Stoppable>(),
+    slots,
     meter,
     log,
   }
   const flare = flareServices(parts.flare)
-  const health = healthService(flareChecks(parts.flare, flare))
+  const health = healthService(flareChecks(parts.flare, flare), parts.hasSpace)
   const etcd = servicesOf({ ...parts, leaders })
   const offered = [...etcd, ...flare, ...iamServices(parts), health]
   const names = offered.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   const server = new GrpcServer(context, [...offered, reflectionService(names)])
   const options = { ...ETCD_DOOR, maxConcurrentStreams: limits.maxConcurrentStreams }
   const door = new parts.Door(options, (stream) => server.open(stream))
-  const listener = await Listener.open({ ...parts, door })
+  const listener = await Listener.open({ ...parts, door, slots })
   return {
     port: listener.port,
     connections: () => door.connections(),

@@ -10,6 +10,8 @@ export interface DoorLimits {
   /** Responses under way to one watch stream before its consumer makes room. */
   readonly watchWindow: number
   readonly maxConcurrentStreams: number
+  /** On one thread. */
+  readonly maxConnections: number
   /** A call that takes as long is logged; 0: none. */
   readonly slowMs: number
 }
@@ -20,6 +22,7 @@ export const ETCD_LIMITS: DoorLimits = {
   minLeaseSeconds: 2,
   watchWindow: 128,
   maxConcurrentStreams: 4_294_967_295,
+  maxConnections: Number.POSITIVE_INFINITY,
   slowMs: 500,
 }
 

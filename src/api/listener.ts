@@ -3,13 +3,23 @@
  * HTTP/2 door or to the HTTP/1.1 pages. Whoever speaks plain text to a port in TLS is told so and let go.
  */
 
-import { createServer as createPages, type Server as Pages, type RequestListener } from 'node:http'
+import {
+  createServer as createPages,
+  type IncomingMessage,
+  type Server as Pages,
+  type RequestListener,
+  type ServerResponse,
+} from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { Anteroom, whenToldApart } from './anteroom.ts'
+import type { ConnectionSlots, Slot } from './connection-slots.ts'
 import type { Door } from './door.ts'
+import { connectionId } from './peer.ts'
 import { isTls, TlsGate, type TlsIdentity } from './tls.ts'
 
 const PREFACE = Buffer.from('PRI * HTTP/2.0')
+/** TCP keepalive closes connections whose peer has vanished. */
+const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 }
 
 export interface ListenerParts {
   readonly host: string
@@ -22,6 +32,8 @@ export interface ListenerParts {
   /** HTTP/1.1 alone without. */
   readonly door?: Door
   readonly pages: RequestListener
+  /** No connection limit without. */
+  readonly slots?: ConnectionSlots
 }
 
 export class Listener {
@@ -31,9 +43,10 @@ export class Listener {
   readonly #pages: Pages
   readonly #anteroom = new Anteroom()
 
-  private constructor({ door, pages, tls }: ListenerParts) {
+  private constructor({ door, pages, tls, slots }: ListenerParts) {
     this.#door = door
     this.#pages = createPages(pages)
+    if (slots) this.#pages.on('request', (request, response) => pin(slots, request, response))
     // It hears of connections from here and never listens itself; only one that does keeps a list of
     // them, and ends those whose requests do not come to an end.
     this.#pages.emit('listening')
@@ -41,7 +54,8 @@ export class Listener {
     // Clients of gRPC offer h2 alone; whoever offers both wants a page.
     const protocols = door === undefined ? ['http/1.1'] : ['http/1.1', 'h2']
     this.#gate = tls && new TlsGate({ identity: tls, protocols, arrived })
-    this.#server = createServer({ noDelay: true }, (socket) => {
+    this.#server = createServer(SOCKET_OPTIONS, (socket) => {
+      slots?.add(socket)
       this.#anteroom.enter(socket)
       if (this.#gate === undefined) arrived(socket)
       else whenToldApart(socket, isTls, (is) => this.#greet(socket, is))
@@ -77,7 +91,8 @@ export class Listener {
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject)
       this.#server.listen({ host, port, reusePort, backlog: 1024 }, () => {
-        this.#server.removeListener('error', reject)
+        // A failed accept (ENFILE, ENOBUFS) costs that connection only.
+        this.#server.removeListener('error', reject).on('error', () => {})
         resolve()
       })
     })
@@ -95,6 +110,17 @@ export class Listener {
       else this.#pages.emit('connection', socket)
     })
   }
+}
+
+/** Pins the connection while it waits for a response, but not while it is still sending the request. */
+function pin(slots: ConnectionSlots, request: IncomingMessage, response: ServerResponse): void {
+  let slot: Slot | undefined
+  const acquire = (): void => {
+    if (!response.closed) slot = slots.acquire(connectionId(request.socket))
+  }
+  response.once('close', () => slots.release(slot))
+  if (request.method === 'GET') acquire()
+  else request.once('end', acquire)
 }
 
 function protocolOf(begun: Buffer): 'http1' | 'http2' | undefined {

@@ -7,6 +7,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import { openStandardOutput } from '../node/log-writer.ts'
 import { type KnownNode, nodesOf } from './nodes.ts'
 import { PARENT_FD, whenParentEnds } from './parent.ts'
 import { Picture } from './picture.ts'
@@ -22,7 +23,7 @@ export interface Running {
 export async function runUp(directory: string, sets: readonly string[]): Promise<number> {
   const nodes = nodesOf(directory, sets)
   const picture = process.stdout.isTTY ? new Picture(nodes) : undefined
-  const tell = picture === undefined ? passOn : (line: string) => picture.take(line)
+  const tell = picture === undefined ? passOn() : (line: string) => picture.take(line)
   const running = nodes.map((node) => startNode(node, sets, tell))
   let asked = false
   const stop = (again = false): void => {
@@ -78,6 +79,8 @@ function endOf({ config }: KnownNode, code: number): string {
   return JSON.stringify({ level: 50, time, node: config.node, code, msg: 'ended' })
 }
 
-function passOn(line: string): void {
-  process.stdout.write(`${line}\n`)
+/** The nodes end with this process, so it must survive a failing output as they do. */
+function passOn(): (line: string) => void {
+  const writer = openStandardOutput()
+  return (line) => writer.write(`${line}\n`)
 }

@@ -33,6 +33,15 @@ const RULES: readonly Rule[] = [
     const what = 'is empty, so the nodes cannot find each other'
     return { path: ['links', 'bootstrap'], what, fix: "list the nodes' link addresses" }
   },
+  ({ links }) => {
+    const wrong = links.bootstrap.find((entry) => {
+      const [, port, ...rest] = entry.split(':')
+      return rest.length > 0 || Number(port) < 1 || Number(port) > 65_535
+    })
+    if (wrong === undefined) return undefined
+    const fix = 'use an IPv4 address or a host name, and a port from 1 to 65535'
+    return { path: ['links', 'bootstrap'], what: `${wrong} is not a link address`, fix }
+  },
   ({ access, client, http }) => {
     const reached = [client, http].find(({ host }) => !isLoopback(host))
     if (access !== 'open' || reached === undefined) return undefined

@@ -7,17 +7,7 @@
  * there to say who.
  */
 
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { syncDirectory } from '../storage/journal/files.ts'
 import { processStart } from './process-table.ts'
@@ -86,12 +76,9 @@ export function releaseDataDirectory(path: string): void {
 }
 
 /** Whole or not at all, and on disk when this returns. */
-export function writeAtomically(path: string, content: string, mode = 0o644): void {
+export function writeAtomically(path: string, content: string, mode = 0o600): void {
   const draft = `${path}.new`
-  const fd = openSync(draft, 'w', mode)
-  writeSync(fd, content)
-  fsyncSync(fd)
-  closeSync(fd)
+  writeFileSync(draft, content, { mode, flush: true })
   renameSync(draft, path)
 }
 

@@ -13,6 +13,7 @@ import type { ReadyShard } from '../runtime/threads/parts.ts'
 import { offerBootstrap } from './bootstrap.ts'
 import { faceOf, flareOf } from './faces.ts'
 import { closeAudit, type Guard, guardChecks, guardOf } from './guard.ts'
+import { nodeChecks } from './health.ts'
 import type { ClientUrls } from './members.ts'
 import { askMetrics } from './metrics-channel.ts'
 import type { NodePlan } from './plan.ts'
@@ -58,12 +59,15 @@ export async function openDoor(
   const chainfire = faceOf(plan, shard, ready.outside)
   const guard = guardOf(plan, { ...ready, clock: host.clock })
   const { policy, tokens, audit } = guard
+  const flare = flareOf(plan, ready.outside)
+  const health = nodeChecks(plan, () => host.store.stats(), flare)
   const door = await openClientDoor({
-    ...client,
+    host: plan.clientAddress,
+    port: client.port,
     reusePort: tree.workers > 1,
     tls: plan.tls?.identity,
     chainfire,
-    flare: flareOf(plan, ready.outside),
+    flare,
     policy,
     tokens,
     audit,
@@ -73,6 +77,7 @@ export async function openDoor(
     gate: gateOf(plan, shard, guard, ready),
     Door: plan.nodeHttp2 ? Http2Door : FrameDoor,
     limits: plan.door,
+    hasSpace: async () => (await health.space.run()) === undefined,
     meter,
     log,
     pages: publicPages({
@@ -81,6 +86,7 @@ export async function openDoor(
       meter,
       log,
       metrics: () => askMetrics(plan),
+      ...health,
       checks: guardChecks(guard, host.clock),
       guarded: guard.figures,
     }),

@@ -51,7 +51,7 @@ export async function openLinks(parts: LinksParts): Promise<SwarmLinks> {
           ? { admitted: true }
           : { admitted: false, reason: `${name} is not among cluster.nodes` },
       onRefused: (refusal) => doorkeeper.refused(refusal),
-      remembered: rememberPeersIn(join(directory.path, 'peers.json'), isMember),
+      remembered: rememberPeersIn(join(directory.path, 'peers.json'), isMember, log),
       clock: REAL_CLOCK,
       random: REAL_RANDOM,
       log,
@@ -70,12 +70,13 @@ class Doorkeeper {
   #everUp = false
 
   constructor(parts: LinksParts) {
-    const { shards, members } = parts
+    const { shards, members, log } = parts
     this.#parts = parts
     this.events = {
       up: (peer) => {
         this.#everUp = true
-        if (members.learn(peer.name, peer.clientUrl)) void shards.requestAll(MEMBERS, members.urls)
+        if (members.learn(peer.name, peer.clientUrl, log))
+          void shards.requestAll(MEMBERS, members.urls)
         shards.up(peer)
       },
       down: (peer) => shards.down(peer),

@@ -4,6 +4,8 @@
  */
 
 import { existsSync, readFileSync } from 'node:fs'
+import { tryUpdateFile } from '../base/best-effort.ts'
+import type { Log } from '../base/ports/log.ts'
 import { writeAtomically } from './data-directory.ts'
 
 /** Client URLs by the names of nodes. Plain data: posted to the threads that have doors. */
@@ -25,10 +27,11 @@ export class MemberBook {
   }
 
   /** True if it was news. */
-  learn(name: string, url: string): boolean {
+  learn(name: string, url: string, log: Log): boolean {
     if (url === '' || this.#urls[name] === url) return false
     this.#urls = { ...this.#urls, [name]: url }
-    writeAtomically(this.#path, `${JSON.stringify(this.#urls, null, 2)}\n`)
+    const content = `${JSON.stringify(this.#urls, null, 2)}\n`
+    tryUpdateFile(this.#path, log, () => writeAtomically(this.#path, content))
     return true
   }
 }

@@ -20,6 +20,7 @@ import { faceOf, flareOf } from './faces.ts'
 import { metricText } from './figures.ts'
 import { groupLoadPage } from './group-load.ts'
 import { type Guard, guardChecks, guardOf } from './guard.ts'
+import { nodeChecks } from './health.ts'
 import { serveMetrics } from './metrics-channel.ts'
 import { DISK_FAULT, type DiskFault, type NodeParts } from './parts.ts'
 import { CHAINFIRE, type NodePlan } from './plan.ts'
@@ -51,6 +52,7 @@ export function nodePages({ plan, parts, shards, links }: NodePagesParts, guard:
     meter,
     log,
     metrics: () => metrics.render(),
+    ...nodeChecks(plan, () => parts.disk(), flareOf(plan, shards.outside)),
     checks: guardChecks(guard, REAL_CLOCK),
     guarded: guard.figures,
     reports: {

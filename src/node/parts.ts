@@ -48,7 +48,7 @@ export function makeParts(plan: NodePlan, shard: number): NodeParts {
       ring: BATCH_RING,
     },
     frames: plan.compressLinks ? FRAMES : PLAIN_FRAMES,
-    log: openLogger({ level: logLevel, node: tree.node, ...(shard > 0 ? { shard } : {}) }),
+    log: openLogger({ level: logLevel, node: tree.node, meter, ...(shard > 0 ? { shard } : {}) }),
     meter,
     disk,
     openStore: async () => {

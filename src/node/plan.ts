@@ -13,6 +13,7 @@ import type { NodeConfig } from '../config/schema.ts'
 import type { DeskOptions } from '../core/audit/desk.ts'
 import type { CurrentTls } from './certificates.ts'
 import type { Identity } from './data-directory.ts'
+import type { ConnectionLimits } from './descriptors.ts'
 import type { ClientUrls } from './members.ts'
 
 export interface NodeTokens {
@@ -31,6 +32,8 @@ export interface NodePlan {
   /** False only by `unsafe.noSync`. */
   readonly sync: boolean
   readonly client: { readonly host: string; readonly port: number }
+  /** The IP address that `client.host` resolved to at start. */
+  readonly clientAddress: string
   /** Plain text without. */
   readonly tls: CurrentTls | undefined
   readonly compressLinks: boolean
@@ -60,6 +63,8 @@ export interface PlanParts {
   readonly identity: Identity
   /** In hex: of the key pair that goes with it. */
   readonly keySeed: string
+  readonly clientAddress: string
+  readonly maxConnections: ConnectionLimits
   readonly clientPort: number
   readonly httpPort: number
   readonly clientUrls: ClientUrls
@@ -92,6 +97,7 @@ export function planNode(parts: PlanParts): NodePlan {
     storeDirectory: `${config.data}/store`,
     sync: !config.unsafe.noSync,
     client: { host: config.client.host, port: clientPort },
+    clientAddress: parts.clientAddress,
     tls,
     compressLinks: config.links.compress,
     http: `${config.http.host}:${httpPort}`,
@@ -104,7 +110,7 @@ export function planNode(parts: PlanParts): NodePlan {
       secrets: [config.cluster.secret].flat(),
     },
     nodeHttp2: config.debug.nodeHttp2,
-    door: doorLimitsOf(config),
+    door: { ...doorLimitsOf(config), maxConnections: parts.maxConnections.client },
     logLevel: config.log.level,
     faults: config.debug.faults,
   }

@@ -3,10 +3,26 @@
  * occupied one is an error that names its holder, and two clusters never share one by `reusePort`.
  */
 
+import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { listenerOn } from './process-table.ts'
 import { NodeRefused } from './refused.ts'
+
+/**
+ * The IP address to listen on. It is resolved once, so that all threads bind the same address and a worker can restart
+ * while DNS is down. Throws `NodeRefused`.
+ */
+export async function resolveListenHost(purpose: string, host: string): Promise<string> {
+  try {
+    return (await lookup(host)).address
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    throw new NodeRefused(
+      `${purpose}.host: cannot resolve ${host} (${code}); check DNS, or set an IP address of this machine`,
+    )
+  }
+}
 
 /** The port to listen on: the one asked for, or a free one for 0. Throws `NodeRefused`. */
 export async function claimPort(purpose: string, host: string, port: number): Promise<number> {

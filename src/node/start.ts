@@ -6,8 +6,10 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { serve } from '../admin/page.ts'
+import { ConnectionSlots } from '../api/connection-slots.ts'
 import { clusterId } from '../api/etcd/ids.ts'
 import { Listener } from '../api/listener.ts'
+import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports/log.ts'
 import { ownFile } from '../config/own-files.ts'
 import type { NodeConfig } from '../config/schema.ts'
@@ -18,14 +20,16 @@ import { findDamage } from '../storage/journal/recovery.ts'
 import { StoreUnusable } from '../storage/level/level-store.ts'
 import { CERTIFICATES, Certificates, readIdentity } from './certificates.ts'
 import { openDataDirectory, releaseDataDirectory, writeAtomically } from './data-directory.ts'
+import { connectionLimits, openFileLimit } from './descriptors.ts'
 import { closeAudit, type Guard } from './guard.ts'
 import { handOver, handOverRegions } from './hand-over.ts'
 import { openLinks } from './links.ts'
 import { MemberBook } from './members.ts'
 import { nodePages, pagesGuard } from './pages.ts'
 import { makeParts, type NodeParts } from './parts.ts'
+import { createPrivateFiles, restrictDataDirectory } from './permissions.ts'
 import { type NodePlan, planNode } from './plan.ts'
-import { claimPort } from './ports.ts'
+import { claimPort, resolveListenHost } from './ports.ts'
 import { NodeRefused } from './refused.ts'
 import { releaseStartMemory, tuneV8 } from './v8.ts'
 
@@ -49,6 +53,8 @@ const REFUSED = 1
 
 export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode> {
   tuneV8()
+  createPrivateFiles()
+  const maxConnections = connectionLimits(openFileLimit(), config.shards)
   const directory = openDataDirectory({
     path: config.data,
     clusterId: clusterId(config.cluster.name).toString(16),
@@ -56,8 +62,10 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
     rejoin: options.rejoin,
     createIdentity,
   })
-  const clientPort = await claimPort('client', config.client.host, config.client.port)
-  const httpPort = await claimPort('http', config.http.host, config.http.port)
+  const clientAddress = await resolveListenHost('client', config.client.host)
+  const httpAddress = await resolveListenHost('http', config.http.host)
+  const clientPort = await claimPort('client', clientAddress, config.client.port)
+  const httpPort = await claimPort('http', httpAddress, config.http.port)
   const tls = config.tls && { identity: readIdentity(config.tls) }
   const members = new MemberBook(join(config.data, 'members.json'), config.cluster.nodes, {
     [config.node]: `${tls ? 'https' : 'http'}://${config.client.host}:${clientPort}`,
@@ -66,6 +74,8 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
     config,
     identity: directory.identity,
     keySeed: directory.keySeed,
+    clientAddress,
+    maxConnections,
     clientPort,
     httpPort,
     clientUrls: members.urls,
@@ -86,11 +96,12 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   const guard = pagesGuard({ plan, parts, shards })
   const pages = serve(nodePages({ plan, parts, shards, links }, guard), parts.log)
   const http = await Listener.open({
-    host: config.http.host,
+    host: httpAddress,
     port: httpPort,
     reusePort: false,
     tls: config.http.tls ? tls?.identity : undefined,
     pages,
+    slots: new ConnectionSlots({ ...parts, port: 'http', limit: maxConnections.http }),
   })
   const certificates = watchCertificates({ config, plan, shards, http, log: parts.log })
   announce(config, plan, links, parts.log)
@@ -117,6 +128,7 @@ function watchCertificates({ config, plan, shards, http, log }: Watched): Certif
 }
 
 async function startShards(plan: NodePlan, parts: NodeParts): Promise<NodeShards> {
+  restrictDataDirectory(plan.data, parts.log)
   mkdirSync(plan.storeDirectory, { recursive: true })
   refuseDamage(plan, parts.log)
   try {
@@ -153,7 +165,8 @@ function announce({ data }: NodeConfig, plan: NodePlan, { address }: SwarmLinks,
     links: `${address.host}:${address.port}`,
     pid: process.pid,
   }
-  writeAtomically(join(data, 'ready.json'), `${JSON.stringify(ready)}\n`)
+  const file = join(data, 'ready.json')
+  tryUpdateFile(file, log, () => writeAtomically(file, `${JSON.stringify(ready)}\n`))
   releaseStartMemory()
   if (plan.access === 'open')
     log.warn({}, 'access is open: whoever reaches a port may do everything')
@@ -184,7 +197,7 @@ async function stopNode(running: Running): Promise<void> {
   await closeAudit(guard)
   await shards.stop()
   await links.close()
-  releaseDataDirectory(config.data)
+  tryUpdateFile(join(config.data, 'lock'), log, () => releaseDataDirectory(config.data))
   log.info({}, 'stopped')
 }
 

@@ -13,6 +13,7 @@ export const PUBLIC_PAGES: Readonly<Record<string, string>> = {
   '/readyz/serializable_read': 'the same',
   '/readyz/linearizable_read': 'the same',
   '/readyz/non_learner': 'the same',
+  '/readyz/disk_space': 'the same',
   '/ready': 'the same',
   '/version': 'clients choose their calls by it',
   '/dashboard': 'files that come with the program; what they show is in /cluster and /metrics',

@@ -25,6 +25,8 @@ export function planOf(more: Partial<ConfigInput>): NodePlan {
       rejoined: false,
     },
     keySeed: '',
+    clientAddress: '127.0.0.1',
+    maxConnections: { client: 1000, http: 100 },
     clientPort: 1,
     httpPort: 2,
     clientUrls: {},

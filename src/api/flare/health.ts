@@ -8,8 +8,11 @@ import type { Method } from '../grpc/service.ts'
 const PACKAGE = 'flaredb.v1'
 const PATIENCE_MS = 1000
 
+export const flareServes = async (flare: Flare): Promise<boolean> =>
+  (await flare.within(PATIENCE_MS).stamps(1)).ok
+
 export function flareChecks(flare: Flare, services: readonly (readonly Method[])[]): Checks {
-  const serves = async (): Promise<boolean> => (await flare.within(PATIENCE_MS).stamps(1)).ok
+  const serves = (): Promise<boolean> => flareServes(flare)
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   return new Map([PACKAGE, ...names].map((name) => [name, serves]))
 }

@@ -55,9 +55,10 @@ export class Bootstrap {
 
   /**
    * Makes the credential, unless the system has an administrator or another node was faster: then there is none. `keep` is
-   * handed its text before anybody else could use it, and what it gets is worth nothing if this fails.
+   * handed its text before anybody else could use it, and what it gets is worth nothing if this fails. It returns false
+   * if it could not store the text; then nothing changes.
    */
-  async offer(keep: (credential: string) => void): Promise<Outcome<boolean>> {
+  async offer(keep: (credential: string) => boolean): Promise<Outcome<boolean>> {
     const { policy, clock, draw } = this.#parts
     const known = await policy.newest()
     if (!known.ok) return known
@@ -69,7 +70,7 @@ export class Bootstrap {
       const row = found.get(BOOTSTRAP_KEY)
       const stands = row !== undefined && bootstrapRecord.decode(row.value).expiresMs > nowMs
       if (stands) return bad('exists', 'another node has written the credential')
-      keep(credential)
+      if (!keep(credential)) return bad('unavailable', 'the credential could not be stored')
       const rows = [
         { key: BOOTSTRAP_KEY, value: bootstrapRecord.encode(record) },
         ...recordsOf(record.expiresMs).map((it) => ({

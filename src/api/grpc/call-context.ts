@@ -2,6 +2,7 @@
 
 import type { Log } from '../../base/ports/log.ts'
 import type { Meter } from '../../base/ports/meter.ts'
+import type { ConnectionSlots } from '../connection-slots.ts'
 import type { Fields } from '../door.ts'
 import type { Gate } from '../gate/gate.ts'
 import type { CallStory, Method } from './service.ts'
@@ -39,6 +40,8 @@ export interface CallContext {
   readonly deadlines: Deadlines<Expiring>
   /** Streaming calls under way, to be ended when the server stops. */
   readonly running: Set<Stoppable>
+  /** A call that the gate admitted protects its connection from eviction. */
+  readonly slots?: ConnectionSlots
   readonly meter: Meter
   readonly log: Log
 }

@@ -1,6 +1,6 @@
 /**
  * `grpc.health.v1.Health`. The server as a whole serves from the moment its port is open; services that are named
- * here are asked whether they do.
+ * here are asked whether they do. None serves while the node rejects writes for lack of disk space.
  */
 
 import {
@@ -21,12 +21,14 @@ const UNKNOWN_SERVICE = new Status(Code.NOT_FOUND, 'unknown service')
 /** How often those who watch a service are told anew, if it changed. */
 const LOOK_EVERY_MS = 5000
 
-export function healthService(checks: Checks): readonly Method[] {
+export function healthService(
+  checks: Checks,
+  hasSpace = async (): Promise<boolean> => true,
+): readonly Method[] {
   const look = async (name: string): Promise<Serving> => {
-    if (name === '') return Serving.SERVING
-    const check = checks.get(name)
+    const check = name === '' ? async () => true : checks.get(name)
     if (check === undefined) return Serving.SERVICE_UNKNOWN
-    return (await check()) ? Serving.SERVING : Serving.NOT_SERVING
+    return (await hasSpace()) && (await check()) ? Serving.SERVING : Serving.NOT_SERVING
   }
 
   return service(HealthDefinition, {
@@ -73,8 +75,7 @@ class Watcher {
     if (this.#gone) return
     if (status !== this.#told) this.#call.send({ status })
     this.#told = status
-    // The server as a whole, and what is unknown, stay what they are.
-    if (status === Serving.SERVICE_UNKNOWN || name === '') return
+    if (status === Serving.SERVICE_UNKNOWN) return
     clearTimeout(this.#timer)
     this.#timer = setTimeout(() => void this.#tell(name), LOOK_EVERY_MS)
   }

@@ -4,6 +4,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import type { Slot } from '../connection-slots.ts'
 import type { DoorStream, Fields, Gone, StreamReceiver } from '../door.ts'
 import type { Caller } from '../gate/caller.ts'
 import type { Verdict } from '../gate/gate.ts'
@@ -38,6 +39,7 @@ export class RunningStream implements StreamReceiver, StreamingCall<unknown>, St
   readonly #sentName: string
   #listener: StreamingListener<unknown> | undefined
   #deadline: number | undefined
+  #slot: Slot | undefined
   #halfClosed = false
   #endHeard = false
   #headersSent = false
@@ -216,6 +218,9 @@ export class RunningStream implements StreamReceiver, StreamingCall<unknown>, St
   }
 
   #deliver(request: unknown, rejection: Verdict): void {
+    if (rejection === undefined && !this.#done) {
+      this.#slot ??= this.#context.slots?.acquire(this.peer.connection)
+    }
     this.#tell((listener) => {
       if (rejection === undefined) listener.message(request)
       else if (!listener.rejected?.(request, rejection)) this.#cut(rejection)
@@ -264,6 +269,7 @@ export class RunningStream implements StreamReceiver, StreamingCall<unknown>, St
 
   #settle(code: CodeNumber): void {
     this.#done = true
+    this.#context.slots?.release(this.#slot)
     this.#context.running.delete(this)
     if (this.#deadline !== undefined) this.#context.deadlines.cancel(this, this.#deadline)
     countHandled(this.#context, this.method, code)

@@ -1,6 +1,7 @@
 /** One request, one answer: the hot path. The request is copied once, and the answer leaves in one piece. */
 
 import type { Bytes } from '../../base/bytes.ts'
+import type { Slot } from '../connection-slots.ts'
 import type { DoorStream, Fields, Gone, StreamReceiver } from '../door.ts'
 import type { Caller } from '../gate/caller.ts'
 import type { Asking } from '../gate/gate.ts'
@@ -43,6 +44,7 @@ export class UnaryCall implements StreamReceiver, Call, Asking, Expiring {
   #message: Bytes | undefined
   #deframer: MessageDeframer | undefined
   #deadline: number | undefined
+  #slot: Slot | undefined
   #done = false
 
   constructor(
@@ -137,6 +139,7 @@ export class UnaryCall implements StreamReceiver, Call, Asking, Expiring {
 
   #handle(request: unknown, message: Bytes): void {
     if (this.#done) return
+    this.#slot = this.#context.slots?.acquire(this.peer.connection)
     const handled = this.#handler(request, this).then(
       (result) => this.#answer(result),
       (error: unknown) => this.#fail(statusOfBug(this.#context, this.method, error)),
@@ -172,6 +175,7 @@ export class UnaryCall implements StreamReceiver, Call, Asking, Expiring {
   #finish(code: CodeNumber): void {
     if (this.#done) return
     this.#done = true
+    this.#context.slots?.release(this.#slot)
     if (this.#deadline !== undefined) this.#context.deadlines.cancel(this, this.#deadline)
     countHandled(this.#context, this.method, code)
     const nowMs = performance.now()

@@ -1,10 +1,10 @@
 /** `load`, `import`, `export`: many keys between files and a namespace, with progress. */
 
 import { once } from 'node:events'
-import { createWriteStream } from 'node:fs'
 import type { Writable } from 'node:stream'
 import type { Command } from 'commander'
 import { type BatchOp, FlareError, Undetermined } from '../../client/flare/index.ts'
+import { createPrivateWriteStream } from '../private-file.ts'
 import { rangeOf } from './kv.ts'
 import type { Place } from './place.ts'
 import { Progress } from './progress.ts'
@@ -140,7 +140,7 @@ async function exportAll({ db, place, out, options }: Session, file: string) {
   const given = options.at === undefined ? undefined : wholeOf('--at', `${options.at}`)
   const at = given ?? (await db.timestamp())
   const range = rangeOf(out, options, undefined) ?? {}
-  const target: Writable = file === '-' ? process.stdout : createWriteStream(file)
+  const target: Writable = file === '-' ? process.stdout : createPrivateWriteStream(file)
   const progress = new Progress('exported', { quiet: out.json || file === '-' })
   progress.start()
   try {

@@ -5,6 +5,7 @@
 
 import { createSocket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
+import { isIPv6 } from 'node:net'
 import DHT from 'hyperdht'
 import { KEEP_ALIVE_MS } from './lane.ts'
 import type { Dht, Endpoint } from './stack.ts'
@@ -55,7 +56,10 @@ function explain(error: unknown, host: string, port: number): string {
   if (code === 'EADDRNOTAVAIL') {
     return `${host} is no address of this machine; set links.host to one that is`
   }
-  if (code === 'ENOTFOUND') return `links.host ${host} is not known here; set an IPv4 address`
+  if (code === 'ENOTFOUND' || code.startsWith('EAI_')) {
+    return `cannot resolve links.host ${host} to an IPv4 address (${code}); check DNS, or set an IPv4 address of this machine`
+  }
+  if (isIPv6(host)) return `links.host ${host} is an IPv6 address; links need IPv4`
   return `cannot listen on UDP ${host}:${port} (${code})`
 }
 
@@ -82,12 +86,3 @@ export function parseEndpoint(text: string): Endpoint {
 
 export const sameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
   a.port === b.port && a.host === b.host
-
-/** The same with an IP address; as it is when its name is not known (yet). */
-export async function resolve(at: Endpoint): Promise<Endpoint> {
-  try {
-    return { host: (await lookup(at.host, { family: 4 })).address, port: at.port }
-  } catch {
-    return at
-  }
-}

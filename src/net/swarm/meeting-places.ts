@@ -9,6 +9,8 @@ import type { Contact } from './contacts.ts'
 import type { Discovery, Endpoint, Swarm } from './stack.ts'
 
 export interface Meetings {
+  /** The current IPv4 addresses of a bootstrap entry, without this node's own. */
+  resolve(entry: Endpoint): readonly Endpoint[]
   /** Asks who lives there. Never rejects. */
   knock(address: Endpoint): Promise<void>
   /** Whether a link to this address stands: nothing to ask then. */
@@ -35,7 +37,10 @@ export class MeetingPlaces {
   visit(addresses: readonly Endpoint[]): void {
     for (const address of addresses) {
       this.#repeat(`${address.host}:${address.port}`, KNOCK_MS, async () => {
-        if (!this.#meetings.reached(address)) await this.#meetings.knock(address)
+        const unreached = this.#meetings
+          .resolve(address)
+          .filter((at) => !this.#meetings.reached(at))
+        await Promise.all(unreached.map((at) => this.#meetings.knock(at)))
       })
     }
   }

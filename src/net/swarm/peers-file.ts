@@ -4,13 +4,17 @@
  */
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { isIPv4 } from 'node:net'
+import { tryUpdateFile } from '../../base/best-effort.ts'
 import type { NodeName } from '../../base/ids.ts'
+import { type Log, SILENT } from '../../base/ports/log.ts'
 import type { RememberedPeer, RememberedPeers } from './swarm-options.ts'
 
 /** Reads the file at once; writes it when what is remembered has changed. */
 export function rememberPeersIn(
   path: string,
   isMember: (name: NodeName) => boolean = () => true,
+  log: Log = SILENT,
 ): RememberedPeers {
   const kept = read(path)
   const known = kept.filter(({ name }) => isMember(name))
@@ -18,9 +22,11 @@ export function rememberPeersIn(
   const save = (peers: readonly RememberedPeer[]): void => {
     const content = JSON.stringify(peers)
     if (content === written) return
-    writeFileSync(`${path}.new`, `${content}\n`)
-    renameSync(`${path}.new`, path)
-    written = content
+    tryUpdateFile(path, log, () => {
+      writeFileSync(`${path}.new`, `${content}\n`)
+      renameSync(`${path}.new`, path)
+      written = content
+    })
   }
   if (known.length < kept.length) save(known)
   return { known, save }
@@ -41,6 +47,7 @@ function isPeer(it: Partial<Record<keyof RememberedPeer, unknown>> | null): it i
     typeof it.publicKey === 'string' &&
     /^[0-9a-f]{64}$/.test(it.publicKey) &&
     typeof it.host === 'string' &&
+    isIPv4(it.host) &&
     Number.isInteger(it.port)
   )
 }

@@ -12,9 +12,10 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { WIRE_VERSIONS } from '../../wire/frame.ts'
 import type { LinkLane, LinkPeer, Links } from '../link.ts'
+import { BootstrapAddresses } from './bootstrap-addresses.ts'
 import { Caller } from './caller.ts'
 import { type Contact, Contacts, type DialOutcome, REFUSAL_MS } from './contacts.ts'
-import { openEndpoint, parseEndpoint, resolve, sameEndpoint } from './endpoint.ts'
+import { openEndpoint, parseEndpoint, sameEndpoint } from './endpoint.ts'
 import { Faults, type LinkFaults } from './faults.ts'
 import { bulkKeys, doorKeys, raftKeys, topicOf } from './identity.ts'
 import { Lane } from './lane.ts'
@@ -38,10 +39,18 @@ export interface SwarmLinks extends Links {
 export async function openSwarmLinks(options: SwarmOptions): Promise<SwarmLinks> {
   assert(options.secrets.length > 0, 'links need at least one cluster secret')
   const bootstrap = options.bootstrap.map(parseEndpoint)
-  const { dht, address } = await openEndpoint(options.host, options.port, bootstrap)
-  const links = new HyperswarmLinks(options, dht, address)
-  links.start(bootstrap)
-  return links
+  const addresses = new BootstrapAddresses(bootstrap, options.log, options.lookup)
+  await addresses.start()
+  try {
+    const known = bootstrap.flatMap((entry) => addresses.of(entry))
+    const { dht, address } = await openEndpoint(options.host, options.port, known)
+    const links = new HyperswarmLinks(options, dht, address, addresses)
+    links.start(bootstrap)
+    return links
+  } catch (error) {
+    addresses.close()
+    throw error
+  }
 }
 
 /** A link that lived shorter is not redialled at once, or a peer that is rejected would spin. */
@@ -51,6 +60,7 @@ class HyperswarmLinks implements SwarmLinks {
   readonly address: Endpoint
   readonly faults: Faults
   readonly #options: SwarmOptions
+  readonly #addresses: BootstrapAddresses
   readonly #caller: Caller
   readonly #servers: Servers
   readonly #sessions: Sessions
@@ -64,8 +74,9 @@ class HyperswarmLinks implements SwarmLinks {
   readonly #toldAt = new Map<string, number>()
   #closed = false
 
-  constructor(options: SwarmOptions, dht: Dht, address: Endpoint) {
+  constructor(options: SwarmOptions, dht: Dht, address: Endpoint, addresses: BootstrapAddresses) {
     this.#options = options
+    this.#addresses = addresses
     this.address = address
     this.#raftKeys = raftKeys(options.identity.seed)
     this.#bulkKeys = bulkKeys(options.identity.seed)
@@ -79,6 +90,7 @@ class HyperswarmLinks implements SwarmLinks {
       connected: (publicKey) => this.#sessions.withKey(publicKey) !== undefined,
     })
     this.#places = new MeetingPlaces(options.random, {
+      resolve: (entry) => addresses.of(entry).filter((at) => !sameEndpoint(at, address)),
       knock: (at) => this.#knock(at),
       reached: (at) => this.#reached(at),
       found: (contact) => this.#contacts.learn(contact),
@@ -96,7 +108,7 @@ class HyperswarmLinks implements SwarmLinks {
       this.#ledger.of(name)
       this.#contacts.learn({ name, publicKey, addresses: [{ host, port }] })
     }
-    this.#places.visit(bootstrap.filter((at) => !sameEndpoint(at, this.address)))
+    this.#places.visit(bootstrap)
     for (const secret of secrets) this.#places.announce(swarm, topicOf(secret, cluster))
   }
 
@@ -122,6 +134,7 @@ class HyperswarmLinks implements SwarmLinks {
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
+    this.#addresses.close()
     this.#places.close()
     this.#contacts.close()
     this.#sessions.close()
@@ -150,7 +163,7 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   async #knock(at: Endpoint): Promise<void> {
-    const lane = await this.#caller.call(doorKeys().publicKey, this.#raftKeys, [await resolve(at)])
+    const lane = await this.#caller.call(doorKeys().publicKey, this.#raftKeys, [at])
     if (lane !== undefined) await this.#reception.knock(lane)
   }
 

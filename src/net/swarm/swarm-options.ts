@@ -5,6 +5,7 @@ import type { Clock } from '../../base/ports/clock.ts'
 import type { Log } from '../../base/ports/log.ts'
 import type { Random } from '../../base/ports/random.ts'
 import type { LinkEvents, PeerIdentity } from '../link.ts'
+import type { Lookup } from './bootstrap-addresses.ts'
 import type { VersionRange } from './handshake.ts'
 import type { NodeIdentity } from './identity.ts'
 import type { RefusalCause } from './proof.ts'
@@ -25,6 +26,8 @@ export interface SwarmOptions {
   readonly port: number
   /** `host:port` of members to ask first; this node's own is skipped. */
   readonly bootstrap: readonly string[]
+  /** Resolves the names in `bootstrap`; the system's resolver when absent. */
+  readonly lookup?: Lookup
   readonly events: LinkEvents
   /** Asked once a peer has proved the secret, before anything is delivered: pins are kept there. */
   readonly admit: (peer: PeerIdentity) => Promise<Admission>

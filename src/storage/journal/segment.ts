@@ -29,7 +29,7 @@ export class Segment {
   constructor(path: string, sign: Bytes) {
     this.#path = path
     this.#sign = sign
-    this.#file = openSync(path, O_CREAT | O_EXCL | O_RDWR | O_DSYNC, 0o644)
+    this.#file = openSync(path, O_CREAT | O_EXCL | O_RDWR | O_DSYNC, 0o600)
   }
 
   /** What is written of it. */

@@ -101,7 +101,11 @@ export class LevelStore implements Store {
     const nowMs = performance.now()
     if (nowMs - this.#lookedMs >= LOOK_MS) {
       this.#lookedMs = nowMs
-      this.#stats = this.#look()
+      try {
+        this.#stats = this.#look()
+      } catch {
+        // Listing the directory needs a free descriptor. The last measurement serves until the next one.
+      }
     }
     return this.#stats
   }

@@ -1,0 +1,114 @@
+/**
+ * The IPv4 addresses behind `links.bootstrap`. Host names are resolved here, in the background and repeatedly: hyperdht
+ * throws on a name in some places, and in others resolves it again for every query.
+ */
+
+import { lookup } from 'node:dns/promises'
+import { isIPv4 } from 'node:net'
+import type { Log } from '../../base/ports/log.ts'
+import type { Endpoint } from './stack.ts'
+
+/** All addresses of a name, of both families. Rejects if there is none. */
+export type Lookup = (host: string) => Promise<readonly string[]>
+
+const systemLookup: Lookup = async (host) =>
+  (await lookup(host, { all: true })).map(({ address }) => address)
+
+/** How long the start waits for the first lookups. */
+const START_MS = 1_000
+/** Between lookups of one name. The last value repeats. */
+const REFRESH_MS = [500, 1_000, 2_000, 5_000]
+/** A lookup that takes longer counts as slow. */
+const SLOW_MS = 1_000
+/** Of one name; a headless Kubernetes service has one for each pod. */
+const MAX_ADDRESSES = 16
+
+export class BootstrapAddresses {
+  readonly #entries: readonly Endpoint[]
+  readonly #log: Log
+  readonly #lookup: Lookup
+  /** The last good answer for each name. It stays in use while lookups fail. */
+  readonly #resolved = new Map<string, readonly string[]>()
+  /** Why the last lookup of a name failed. */
+  readonly #failures = new Map<string, string>()
+  readonly #timers = new Map<string, NodeJS.Timeout>()
+  /** Each lookup holds a thread of the pool that storage uses, so names that were slow take turns. */
+  #slowQueue: Promise<unknown> = Promise.resolve()
+  #closed = false
+
+  constructor(entries: readonly Endpoint[], log: Log, lookup: Lookup = systemLookup) {
+    this.#entries = entries
+    this.#log = log
+    this.#lookup = lookup
+  }
+
+  /** Resolves when every name was looked up once, or after a second. Never rejects. */
+  async start(): Promise<void> {
+    const names = new Set(this.#entries.map(({ host }) => host).filter((host) => !isIPv4(host)))
+    let timer: NodeJS.Timeout | undefined
+    await Promise.race([
+      Promise.all([...names].map((name) => this.#refresh(name, 0))),
+      new Promise((resolve) => {
+        timer = setTimeout(resolve, START_MS)
+      }),
+    ])
+    clearTimeout(timer)
+    for (const name of names) {
+      if (!this.#resolved.has(name) && !this.#failures.has(name)) this.#fail(name, 'no answer yet')
+    }
+  }
+
+  /** The current addresses of one entry; none while its name has never resolved. */
+  of({ host, port }: Endpoint): readonly Endpoint[] {
+    const addresses = isIPv4(host) ? [host] : (this.#resolved.get(host) ?? [])
+    return addresses.map((address) => ({ host: address, port }))
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const timer of this.#timers.values()) clearTimeout(timer)
+  }
+
+  async #refresh(name: string, round: number): Promise<void> {
+    if (this.#closed) return
+    const beganMs = performance.now()
+    await this.#resolve(name)
+    if (this.#closed) return
+    const wasSlow = performance.now() - beganMs > SLOW_MS
+    const next = (): Promise<void> => this.#refresh(name, round + 1)
+    const timer = setTimeout(
+      () => {
+        if (wasSlow) this.#slowQueue = this.#slowQueue.then(next)
+        else void next()
+      },
+      REFRESH_MS[Math.min(round, REFRESH_MS.length - 1)],
+    )
+    this.#timers.set(name, timer)
+  }
+
+  async #resolve(name: string): Promise<void> {
+    let found: readonly string[]
+    try {
+      found = await this.#lookup(name)
+    } catch (error) {
+      this.#fail(name, (error as NodeJS.ErrnoException).code ?? String(error))
+      return
+    }
+    const addresses = [...new Set(found.filter(isIPv4))].sort().slice(0, MAX_ADDRESSES)
+    if (addresses.length === 0) {
+      this.#fail(name, 'it has only IPv6 addresses, and links need IPv4')
+      return
+    }
+    const changed = String(this.#resolved.get(name)) !== String(addresses)
+    this.#resolved.set(name, addresses)
+    if (this.#failures.delete(name) || changed) {
+      this.#log.info({ host: name, addresses }, 'resolved a bootstrap host')
+    }
+  }
+
+  #fail(name: string, reason: string): void {
+    if (this.#closed || this.#failures.get(name) === reason) return
+    this.#failures.set(name, reason)
+    this.#log.warn({ host: name, reason }, 'cannot resolve a bootstrap host; will retry')
+  }
+}
