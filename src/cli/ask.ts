@@ -5,6 +5,7 @@ import { get as getPlain, type IncomingMessage } from 'node:http'
 import { get as getSecure, type RequestOptions } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { localAddress, withoutZone } from '../config/addresses.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import type { StatusReport } from '../node/status-report.ts'
 import type { Credentials } from './credentials.ts'
@@ -43,7 +44,7 @@ export async function askStatus({ url, credentials, token }: Target): Promise<An
 export function httpUrl({ data, http, tls }: NodeConfig): string {
   const scheme = tls !== undefined && http.tls ? 'https' : 'http'
   const written = http.port === 0 ? readReady(data)?.http : undefined
-  return `${scheme}://${written ?? `${http.host}:${http.port}`}`
+  return `${scheme}://${written ?? localAddress(http.host, http.port)}`
 }
 
 export async function getPage(
@@ -58,7 +59,11 @@ export async function getPage(
   return { status: response.statusCode ?? 0, body: await text(response) }
 }
 
-function get(url: string, options: RequestOptions): Promise<IncomingMessage> {
+function get(text: string, given: RequestOptions): Promise<IncomingMessage> {
+  // A URL cannot hold the zone of an IPv6 address, but a socket needs it.
+  const hostname = /\[([^\]]+%[^\]]+)\]/.exec(text)?.[1]
+  const url = hostname === undefined ? text : text.replace(hostname, withoutZone(hostname))
+  const options = hostname === undefined ? given : { ...given, hostname }
   return new Promise((resolve, reject) => {
     const signal = AbortSignal.timeout(PATIENCE_MS)
     const request = url.startsWith('https:')

@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { canonicalHost, isWildcard, localAddress, parseAdvertised } from '../config/addresses.ts'
 import { checkConfig } from '../config/load.ts'
 import { ConfigError } from '../config/problem.ts'
 import type { NodeConfig } from '../config/schema.ts'
@@ -17,6 +18,8 @@ export interface InitOptions {
   readonly nodes: string
   readonly name: string
   readonly host: string
+  /** The host that clients are told to dial. */
+  readonly advertise?: string
   /** Client port of the first node. */
   readonly port: string
   /** Who may do what: by a policy, or everybody everything. */
@@ -29,6 +32,7 @@ interface NewCluster {
   readonly names: readonly string[]
   readonly cluster: string
   readonly host: string
+  readonly advertise: string | undefined
   readonly first: number
   readonly secret: string
   readonly access: NodeConfig['access']
@@ -62,14 +66,25 @@ export async function initCluster(directory: string, options: InitOptions): Prom
   return files.map(({ path }) => path)
 }
 
-function newCluster({ nodes, name, host, port, access, tls = false }: InitOptions): NewCluster {
+function newCluster(options: InitOptions): NewCluster {
+  const { nodes, name, port, access, tls = false } = options
+  const host = canonicalHost(options.host)
+  if (host === undefined) {
+    throw new NodeRefused(`--host ${options.host} is not an IP address or a host name`)
+  }
+  const given = options.advertise === undefined ? undefined : parseAdvertised(options.advertise)
+  if (options.advertise !== undefined && (given === undefined || given.port !== undefined)) {
+    throw new NodeRefused(
+      `--advertise ${options.advertise} must be a host that clients can dial, without a port`,
+    )
+  }
   const names = nodes.split(',').map((each) => each.trim())
   const first = Number(port)
   if (!Number.isInteger(first) || first < 1 || first + LINK_OFFSET + STEP * names.length > 65_535) {
     throw new NodeRefused(`--port ${port} leaves no room for the others; take one near 2379`)
   }
   const secret = randomBytes(24).toString('base64url')
-  return { names, cluster: name, host, first, secret, access, tls }
+  return { names, cluster: name, host, advertise: given?.host, first, secret, access, tls }
 }
 
 async function certificatesOf(directory: string, cluster: NewCluster): Promise<NewFile[]> {
@@ -78,8 +93,13 @@ async function certificatesOf(directory: string, cluster: NewCluster): Promise<N
 }
 
 function configText(i: number, parts: NewCluster): string {
-  const { names, cluster, host, first, secret, access, tls } = parts
-  const links = names.map((_, other) => `"${host}:${first + LINK_OFFSET + other * STEP}"`)
+  const { names, cluster, host, advertise, first, secret, access, tls } = parts
+  // Links use IPv4 only. The nodes share one host, so loopback connects them.
+  const linksHost = isWildcard(host) ? '0.0.0.0' : host.includes(':') ? '127.0.0.1' : host
+  const links = names.map(
+    (_, other) => `"${localAddress(linksHost, first + LINK_OFFSET + other * STEP)}"`,
+  )
+  const advertised = advertise === undefined ? '' : `, advertise: "${advertise}"`
   return `# Node ${names[i]} of the cluster ${cluster}. \`plasma config schema\` describes every key.
 cluster:
   name: ${cluster}
@@ -87,10 +107,10 @@ cluster:
   nodes: [${names.join(', ')}]
 node: ${names[i]}
 data: ./data/${names[i]}
-client: { host: "${host}", port: ${first + i * STEP} }
-http: { host: "${host}", port: ${first + HTTP_OFFSET + i * STEP} }
+client: { host: "${host}", port: ${first + i * STEP}${advertised} }
+http: { host: "${host}", port: ${first + HTTP_OFFSET + i * STEP}${advertised} }
 links:
-  host: "${host}"
+  host: "${linksHost}"
   port: ${first + LINK_OFFSET + i * STEP}
   bootstrap: [${links.join(', ')}]
 access: ${access}

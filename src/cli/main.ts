@@ -35,6 +35,7 @@ program
   .option('--nodes <names>', 'names of the nodes, with commas between', 'n1,n2,n3')
   .option('--name <name>', 'name of the cluster', 'plasma')
   .option('--host <host>', 'address that all nodes listen on', '127.0.0.1')
+  .option('--advertise <host>', 'host that clients are told to dial, if it differs')
   .option('--port <port>', 'client port of the first node; the next have 100 more each', '2379')
   .addOption(
     new Option('--access <who>', 'who may do what: iam by a policy, open everybody everything')

@@ -2,6 +2,7 @@
 
 import { hostname } from 'node:os'
 import { join } from 'node:path'
+import { isWildcard, machineAddresses, withoutZone } from '../config/addresses.ts'
 import { Authority, type Issued } from './certificates.ts'
 
 export interface NewFile {
@@ -20,11 +21,12 @@ export interface CertifiedCluster {
   readonly cluster: string
   /** Address that the nodes listen on. */
   readonly host: string
+  readonly advertise?: string | undefined
 }
 
 export async function newCertificates(
   directory: string,
-  { names, cluster, host }: CertifiedCluster,
+  { names, cluster, host, advertise }: CertifiedCluster,
 ): Promise<NewFile[]> {
   const authority = await Authority.make(`${cluster} CA`, AUTHORITY_DAYS)
   const pair = (name: string, { cert, key }: Issued): NewFile[] => [
@@ -33,7 +35,10 @@ export async function newCertificates(
   ]
   const nodes = await Promise.all(
     names.map(async (name) =>
-      pair(name, await authority.issue({ name, hosts: hostsOf(name, host), days: DAYS })),
+      pair(
+        name,
+        await authority.issue({ name, hosts: hostsOf(name, host, advertise), days: DAYS }),
+      ),
     ),
   )
   const uri = `spiffe://${cluster}/service-account/client`
@@ -42,7 +47,7 @@ export async function newCertificates(
 }
 
 /** Whatever a client may call a node by, as far as it is known here. */
-function hostsOf(name: string, host: string): string[] {
-  const known = [name, 'localhost', hostname(), '127.0.0.1', '::1', host]
-  return [...new Set(known)].filter((each) => !['0.0.0.0', '::'].includes(each))
+function hostsOf(name: string, host: string, advertise = name): string[] {
+  const bound = isWildcard(host) ? machineAddresses() : [withoutZone(host)]
+  return [...new Set([name, 'localhost', hostname(), '127.0.0.1', '::1', ...bound, advertise])]
 }

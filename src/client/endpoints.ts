@@ -124,7 +124,9 @@ export class Endpoints {
     const { token } = options
     const settings = !token ? UNLIMITED : { ...UNLIMITED, interceptors: [showing(token)] }
     this.#clients = options.endpoints.map((given) => {
-      const [scheme, endpoint] = given.includes('://') ? given.split('://') : ['', given]
+      const [scheme, endpoint] = given.includes('://')
+        ? given.replace(/\/$/, '').split('://')
+        : ['', given]
       const secure = scheme === '' ? options.tls !== undefined : scheme === 'https'
       const how = secure ? secureBy(options.tls) : credentials.createInsecure()
       return {

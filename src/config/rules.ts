@@ -1,5 +1,6 @@
 /** What the keys of a config must satisfy together. */
 
+import { canonicalHost, isLoopback, isWildcard } from './addresses.ts'
 import type { BrokenRule } from './problem.ts'
 import type { NodeConfig } from './schema.ts'
 import { clientAuthOf } from './tls-files.ts'
@@ -56,6 +57,23 @@ const RULES: readonly Rule[] = [
     const what = 'is refused while a listener is open to other machines'
     return { path: ['debug', open], what, fix: 'listen on 127.0.0.1, or turn it off' }
   },
+  ({ client, http }) => {
+    const overlap = client.host !== http.host && [client.host, http.host].some(isWildcard)
+    if (!overlap || client.port === 0 || client.port !== http.port) return undefined
+    const what = `port ${http.port} is used twice: a wildcard host includes every other`
+    return { path: ['http', 'port'], what, fix: 'give client and http different ports' }
+  },
+  ({ links }) => {
+    if (!links.host.includes(':')) return undefined
+    const what = `${links.host} is an IPv6 address, but links between nodes use IPv4 only`
+    return { path: ['links', 'host'], what, fix: 'use an IPv4 address, a host name, or 0.0.0.0' }
+  },
+  ({ iam }) => {
+    const host = iam.issuer && canonicalHost(new URL(iam.issuer).hostname)
+    if (!host || !isWildcard(host)) return undefined
+    const what = `names the wildcard ${host}, which clients cannot dial`
+    return { path: ['iam', 'issuer'], what, fix: 'use the URL at which they reach the HTTP ports' }
+  },
   ({ limits }) => {
     if (limits.bulkLevelZeroFiles <= limits.clientLevelZeroFiles) return undefined
     const what = 'is above limits.clientLevelZeroFiles: bulk would go before clients'
@@ -70,8 +88,4 @@ const RULES: readonly Rule[] = [
 
 export function brokenRules(config: NodeConfig): BrokenRule[] {
   return RULES.flatMap((rule) => rule(config) ?? [])
-}
-
-function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127(\.\d+){3}$/.test(host)
 }

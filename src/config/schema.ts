@@ -5,6 +5,7 @@
 
 import { availableParallelism } from 'node:os'
 import { z } from 'zod'
+import { canonicalHost, parseAdvertised } from './addresses.ts'
 
 const name = z.string().regex(/^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/, {
   error: 'must be 1 to 32 lower-case letters, digits and inner dashes, like n1',
@@ -12,7 +13,12 @@ const name = z.string().regex(/^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/, {
 const label = z.string().regex(/^[A-Za-z0-9._/-]{1,31}=[A-Za-z0-9._/-]{1,31}$/, {
   error: 'must be a name and a value, like zone=east-1',
 })
-const host = z.string().min(1, { error: 'must be an address or host name, like 127.0.0.1' })
+const host = z
+  .string()
+  .refine((text) => canonicalHost(text) !== undefined, {
+    error: 'must be an address or host name, like 127.0.0.1',
+  })
+  .overwrite((text) => canonicalHost(text) ?? text)
 const port = whole(0, 65_535)
 const MIB = 1024 * 1024
 const secret = z.string().min(8, { error: 'must have at least 8 characters' })
@@ -59,7 +65,17 @@ const links = z
   })
   .describe('The encrypted links between nodes')
 
-const listener = z.strictObject({ host: host.default('127.0.0.1'), port })
+const listener = z.strictObject({
+  host: host.default('127.0.0.1'),
+  port,
+  advertise: z
+    .string()
+    .refine((text) => parseAdvertised(text) !== undefined, {
+      error: 'must be a host or host:port that other machines can dial, like n1.example:2379',
+    })
+    .optional()
+    .describe('The host, or host:port, that other machines are told to dial'),
+})
 
 const tls = z
   .strictObject({
@@ -280,7 +296,15 @@ export function leafPaths(): string[][] {
   return leavesOf(z.toJSONSchema(configSchema, { io: 'input' }), [])
 }
 
+/** Whether the key at this path holds a string and nothing else. */
+export function holdsString(path: readonly string[]): boolean {
+  let schema = z.toJSONSchema(configSchema, { io: 'input' }) as JsonObjectSchema | undefined
+  for (const key of path) schema = schema?.properties?.[key] as JsonObjectSchema | undefined
+  return schema?.type === 'string'
+}
+
 interface JsonObjectSchema {
+  readonly type?: unknown
   readonly properties?: Record<string, unknown>
 }
 

@@ -6,7 +6,7 @@
 import { parseDocument } from 'yaml'
 import { readDocument } from './document.ts'
 import { ConfigError, type ConfigProblem, nearest } from './problem.ts'
-import { leafPaths } from './schema.ts'
+import { holdsString, leafPaths } from './schema.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
@@ -40,12 +40,18 @@ export function mergeSources(sources: ConfigSources): MergedConfig {
   if (isTree(values)) {
     for (const { path, text, where } of overrides(sources)) {
       overridden.set(path.join('.'), where)
-      setAt(values, path, parseDocument(text).toJS())
+      setAt(values, path, overrideValue(path, text))
     }
   }
   const whereIs = (path: readonly PropertyKey[]): string =>
     overridden.get(path.join('.')) ?? document.whereIs(path)
   return { values, whereIs }
+}
+
+/** YAML, except where that would turn a string into something else: it reads `::` as a map and `[::1]` as a list. */
+function overrideValue(path: readonly string[], text: string): unknown {
+  const value: unknown = parseDocument(text).toJS()
+  return typeof value !== 'string' && holdsString(path) ? text : value
 }
 
 /** `$NAME`, `${NAME}` and `${NAME:-default}` in texts of the file stand for the environment's value. */

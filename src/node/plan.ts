@@ -9,6 +9,7 @@ import { GROUP_LIMITS, type GroupLimits, type TreeOptions } from '../actors/opti
 import { type DoorLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports/log.ts'
+import { advertisedAddress, localAddress } from '../config/addresses.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import type { DeskOptions } from '../core/audit/desk.ts'
 import type { CurrentTls } from './certificates.ts'
@@ -37,8 +38,10 @@ export interface NodePlan {
   /** Plain text without. */
   readonly tls: CurrentTls | undefined
   readonly compressLinks: boolean
-  /** `host:port` of the HTTP port. */
+  /** `host:port` at which this machine reaches the HTTP port. */
   readonly http: string
+  /** `host:port` that other machines are told. */
+  readonly advertised: { readonly client: string; readonly http: string }
   /** Where clients reach the members, as far as it is known at start. */
   readonly clientUrls: ClientUrls
   readonly access: NodeConfig['access']
@@ -100,7 +103,11 @@ export function planNode(parts: PlanParts): NodePlan {
     clientAddress: parts.clientAddress,
     tls,
     compressLinks: config.links.compress,
-    http: `${config.http.host}:${httpPort}`,
+    http: localAddress(config.http.host, httpPort),
+    advertised: {
+      client: advertisedAddress({ ...config.client, port: clientPort }, config.links.host),
+      http: advertisedAddress({ ...config.http, port: httpPort }, config.links.host),
+    },
     clientUrls,
     access: config.access,
     maxStalenessMs: config.iam.maxStaleness * 1000,

@@ -6,6 +6,7 @@
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
+import { hostPort } from '../config/addresses.ts'
 import { listenerOn } from './process-table.ts'
 import { NodeRefused } from './refused.ts'
 
@@ -42,9 +43,9 @@ export async function claimPort(purpose: string, host: string, port: number): Pr
 function explain(purpose: string, host: string, port: number, error: unknown): string {
   const code = error instanceof Error && 'code' in error ? String(error.code) : String(error)
   if (code !== 'EADDRINUSE') {
-    return `${purpose}: cannot listen on ${host}:${port} (${code}); change its host or port`
+    return `${purpose}: cannot listen on ${hostPort(host, port)} (${code}); change its host or port`
   }
   const holder = listenerOn(port)
   const by = holder === undefined ? 'another process' : `process ${holder.pid} (${holder.command})`
-  return `${purpose}: ${host}:${port} is in use by ${by}; stop it, or change the port`
+  return `${purpose}: ${hostPort(host, port)} is in use by ${by}; stop it, or change the port`
 }

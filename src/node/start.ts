@@ -11,6 +11,7 @@ import { clusterId } from '../api/etcd/ids.ts'
 import { Listener } from '../api/listener.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports/log.ts'
+import { advertisedAddress, localAddress } from '../config/addresses.ts'
 import { ownFile } from '../config/own-files.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { createIdentity } from '../net/swarm/identity.ts'
@@ -67,8 +68,9 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   const clientPort = await claimPort('client', clientAddress, config.client.port)
   const httpPort = await claimPort('http', httpAddress, config.http.port)
   const tls = config.tls && { identity: readIdentity(config.tls) }
+  const advertised = advertisedAddress({ ...config.client, port: clientPort }, config.links.host)
   const members = new MemberBook(join(config.data, 'members.json'), config.cluster.nodes, {
-    [config.node]: `${tls ? 'https' : 'http'}://${config.client.host}:${clientPort}`,
+    [config.node]: `${tls ? 'https' : 'http'}://${advertised}`,
   })
   const plan = planNode({
     config,
@@ -160,9 +162,10 @@ function refuseDamage({ storeDirectory: directory, sync }: NodePlan, log: Log): 
 /** Tells whoever waits for this node, by a record and by a file, where it is. */
 function announce({ data }: NodeConfig, plan: NodePlan, { address }: SwarmLinks, log: Log): void {
   const ready = {
-    client: `${plan.client.host}:${plan.client.port}`,
+    client: localAddress(plan.client.host, plan.client.port),
     http: plan.http,
-    links: `${address.host}:${address.port}`,
+    links: localAddress(address.host, address.port),
+    advertised: plan.advertised,
     pid: process.pid,
   }
   const file = join(data, 'ready.json')

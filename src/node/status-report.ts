@@ -36,7 +36,7 @@ export interface StatusReport {
   readonly pid: number
   readonly uptimeSeconds: number
   readonly memoryBytes: number
-  /** `host:port` of each listener. */
+  /** The advertised `host:port` of each listener. */
   readonly client: string
   readonly http: string
   /** Acknowledged writes may be lost with the machine. */
