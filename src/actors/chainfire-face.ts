@@ -38,11 +38,19 @@ import type {
 import type {
   LeaseKeepAlive,
   LeaseListIs,
+  LeaseRenewal,
   LeaseRenewed,
   LeaseTimeToLiveIs,
 } from '../wire/messages/lease.ts'
 import { MalformedMessage } from '../wire/schema.ts'
-import type { Chainfire, GroupStatus, LeaseTimeToLive, Outcome, WatchStream } from './chainfire.ts'
+import type {
+  Chainfire,
+  GroupStatus,
+  LeaseTimeToLive,
+  ListedLease,
+  Outcome,
+  WatchStream,
+} from './chainfire.ts'
 import { type Fit, type Gathered, Gatherer } from './gatherer.ts'
 import { RECOVERING } from './raft-group/status.ts'
 import { WatchLine } from './watch-line.ts'
@@ -81,7 +89,7 @@ export class ChainfireCalls {
   readonly #group: Address
   readonly #expirer: Address
   readonly #writes: Gatherer<Passenger, Done<CommandResult>>
-  readonly #keepAlives: Gatherer<bigint, KeptAlive>
+  readonly #keepAlives: Gatherer<LeaseRenewal, KeptAlive>
   readonly #watches: WatchLine
 
   constructor(outside: Outside, options: FaceOptions) {
@@ -119,8 +127,8 @@ export class ChainfireCalls {
     else this.#write({ items: [one], done: [done] })
   }
 
-  keepAlive(id: bigint, done: KeptAlive): void {
-    this.#keepAlives.add(id, ID_BYTES, done)
+  keepAlive(lease: LeaseRenewal, done: KeptAlive): void {
+    this.#keepAlives.add(lease, ID_BYTES, done)
   }
 
   timeToLive(id: bigint, keys: boolean, done: Done<LeaseTimeToLive>): void {
@@ -128,12 +136,13 @@ export class ChainfireCalls {
     this.#ask(this.#expirer, ask, done, (message: LeaseTimeToLiveIs) => ({
       ttl: message.ttl,
       grantedTtl: message.grantedTtl,
+      owner: message.owner,
       keys: message.keys,
     }))
   }
 
-  leases(done: Done<readonly bigint[]>): void {
-    this.#ask(this.#expirer, { kind: 'lease.list' }, done, (message: LeaseListIs) => message.ids)
+  leases(done: Done<readonly ListedLease[]>): void {
+    this.#ask(this.#expirer, { kind: 'lease.list' }, done, (message: LeaseListIs) => message.leases)
   }
 
   status(done: (status: GroupStatus) => void): void {
@@ -148,8 +157,8 @@ export class ChainfireCalls {
     return this.#watches.open(window, deliver)
   }
 
-  #keepAllAlive({ items: ids, done }: Gathered<bigint, KeptAlive>): void {
-    const ask: LeaseKeepAlive = { kind: 'lease.keep-alive', ids, forwarded: false }
+  #keepAllAlive({ items: leases, done }: Gathered<LeaseRenewal, KeptAlive>): void {
+    const ask: LeaseKeepAlive = { kind: 'lease.keep-alive', leases, forwarded: false }
     this.#outside.askThen(this.#expirer, ask, this.#options.timeoutMs, (outcome) => {
       const failure = failureOf(outcome)
       if (failure !== undefined) {
@@ -161,7 +170,7 @@ export class ChainfireCalls {
         const [ttl, each] = [ttls[i], done[i] as KeptAlive]
         if (ttl !== undefined) each({ ok: true, header, value: { ttl } })
         // It waits for something, and must not make the others wait.
-        else this.#keepAllAlive({ items: [ids[i] as bigint], done: [each] })
+        else this.#keepAllAlive({ items: [leases[i] as LeaseRenewal], done: [each] })
       }
     })
   }
@@ -250,7 +259,7 @@ export function chainfireFace(outside: Outside, options: FaceOptions): Chainfire
     view: (request) => new Promise((done) => calls.view(request, done)),
     scrubbed: (revision) => new Promise((done) => calls.scrubbed(revision, done)),
     write: (command) => new Promise((done) => calls.write(command, done)),
-    keepAlive: (id) => new Promise((done) => calls.keepAlive(id, done)),
+    keepAlive: (id, owner) => new Promise((done) => calls.keepAlive({ id, owner }, done)),
     timeToLive: (id, keys) => new Promise((done) => calls.timeToLive(id, keys, done)),
     leases: () => new Promise((done) => calls.leases(done)),
     status: () => new Promise((done) => calls.status(done)),

@@ -53,7 +53,13 @@ export interface LeaseTimeToLive {
   /** Whole seconds left; -1 when there is no such lease. */
   readonly ttl: number
   readonly grantedTtl: number
+  readonly owner: string
   readonly keys: readonly Bytes[]
+}
+
+export interface ListedLease {
+  readonly id: bigint
+  readonly owner: string
 }
 
 export interface WatchStream {
@@ -76,9 +82,10 @@ export interface Chainfire {
    * together are applied in any order.
    */
   write(command: Command): Promise<Outcome<CommandResult>>
-  keepAlive(id: bigint): Promise<Outcome<{ readonly ttl: number }>>
+  /** With `owner`, a lease of another owner is not renewed and counts as missing (`ttl` 0). */
+  keepAlive(id: bigint, owner?: string): Promise<Outcome<{ readonly ttl: number }>>
   timeToLive(id: bigint, keys: boolean): Promise<Outcome<LeaseTimeToLive>>
-  leases(): Promise<Outcome<readonly bigint[]>>
+  leases(): Promise<Outcome<readonly ListedLease[]>>
   status(): Promise<GroupStatus>
   /** At most `window` responses are under way to `deliver` before `consumed` makes room. */
   watch(window: number, deliver: (response: WatchResponse) => void): WatchStream

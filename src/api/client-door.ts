@@ -110,7 +110,7 @@ export async function openClientDoor(parts: ClientDoorParts): Promise<ClientDoor
     meter,
     log,
   }
-  const flare = flareServices(parts.flare)
+  const flare = flareServices(parts.flare, parts.gate)
   const health = healthService(flareChecks(parts.flare, flare), parts.hasSpace)
   const etcd = servicesOf({ ...parts, leaders })
   const offered = [...etcd, ...flare, ...iamServices(parts), health]

@@ -9,11 +9,13 @@
 import type { Bytes } from '../base/bytes.ts'
 import { getUint64, putUint64 } from '../base/bytes.ts'
 import type { KvMeta, KvWrite, LeaseRecord, VersionWrite } from '../core/kv/applied.ts'
+import { keyBytes, keyText } from '../core/mvcc/key-text.ts'
 import type { GroupKeys } from './keyspace.ts'
 import { CorruptRecord, openRecord, sealRecord } from './record.ts'
 import type { RevisionRows } from './revision-rows.ts'
 import type { Row, StoreOp } from './store.ts'
 
+/** Followed by the owner, one byte per character. */
 const LEASE_BYTES = 24
 const META_BYTES = 48
 
@@ -46,12 +48,13 @@ export function kvOp(keys: GroupKeys, write: Exclude<KvWrite, VersionWrite>): St
 
 export function readLease(keys: GroupKeys, row: Row): LeaseRecord {
   const payload = openRecord(row[0], row[1])
-  if (payload.length !== LEASE_BYTES) throw new CorruptRecord('a lease of the wrong size')
+  if (payload.length < LEASE_BYTES) throw new CorruptRecord('a lease of the wrong size')
   return {
     id: viewOf(row[0]).getBigInt64(keys.tailAt),
     ttl: getUint64(payload, 0),
     remaining: getUint64(payload, 8),
     granted: getUint64(payload, 16),
+    owner: keyText(payload.subarray(LEASE_BYTES)),
   }
 }
 
@@ -69,10 +72,11 @@ export function readMeta(keys: GroupKeys, value: Bytes): KvMeta {
 }
 
 function putLease(key: Bytes, lease: LeaseRecord): StoreOp {
-  const payload = new Uint8Array(LEASE_BYTES)
+  const payload = new Uint8Array(LEASE_BYTES + lease.owner.length)
   putUint64(payload, 0, lease.ttl)
   putUint64(payload, 8, lease.remaining)
   putUint64(payload, 16, lease.granted)
+  payload.set(keyBytes(lease.owner), LEASE_BYTES)
   return { type: 'put', key, value: sealRecord(key, payload) }
 }
 

@@ -59,7 +59,7 @@ test('time to live counts down and names the keys, on every node', async () => {
     assert.deepEqual(left.value.keys.map(text), ['held'])
     const leases = await cluster.answer(cluster.face(name).leases())
     assert.ok(leases.ok)
-    assert.deepEqual(leases.value, [7n])
+    assert.deepEqual(leases.value, [{ id: 7n, owner: '' }])
     const unknown = await cluster.answer(cluster.face(name).timeToLive(8n, true))
     assert.ok(unknown.ok && unknown.value.ttl === -1)
   }

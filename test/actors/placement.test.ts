@@ -285,7 +285,7 @@ test('a dropped namespace leaves nothing behind on any store, and its name is fr
   const keys = [bytes('key1')]
   await placed.ask({ kind: 'driver.region-do', region: id, action: { action: 'split', keys } })
   await placed.until('two regions', async () => (await placed.regions()).length === 2)
-  await placed.ask({ kind: 'driver.namespace-drop', name: 'test' })
+  await placed.ask({ kind: 'driver.namespace-drop', name: 'test', unlessLimited: false })
   await placed.until('no peer is left', async () => {
     const stores = placed.nodes.names.map((name) => {
       const store = placed.nodes.node(name).shard(0).actor('store', name)?.inspect?.()

@@ -26,7 +26,9 @@ async function leftBehind() {
   const cluster = new InlineCluster({ nodes: 3, limits: LIMITS })
   const leader = await cluster.leader()
   const follower = cluster.names.find((name) => name !== leader) as NodeName
-  await cluster.answer(cluster.face(leader).write({ op: 'lease-grant', id: 9n, ttl: 600 }))
+  await cluster.answer(
+    cluster.face(leader).write({ op: 'lease-grant', id: 9n, ttl: 600, owner: 'acme/shop' }),
+  )
   cluster.crash(follower)
   // Until it is known to be down, nothing that it lacks is cut away.
   await cluster.world.advance(2000)

@@ -224,7 +224,7 @@ export function chainfireContract(name: string, open: () => Promise<ChainfireUnd
         assert.equal(errorOf(await chainfire.write(grant)), 'lease-exists')
         done(await put(chainfire, 'l', '1', { lease: 7n }))
         assert.equal(errorOf(await put(chainfire, 'm', '1', { lease: 8n })), 'lease-not-found')
-        assert.deepEqual(done(await chainfire.leases()).value, [7n])
+        assert.deepEqual(done(await chainfire.leases()).value, [{ id: 7n, owner: '' }])
         const left = done(await chainfire.timeToLive(7n, true)).value
         assert.ok(left.ttl > 50 && left.ttl <= 60, `${left.ttl} s left`)
         assert.deepEqual([left.grantedTtl, left.keys.map(text)], [60, ['l']])

@@ -27,7 +27,7 @@ const leases = async (store: Store): Promise<readonly Row[]> =>
 describe("Chainfire's rows on disk", () => {
   it('drops what is dropped', async () => {
     const store = await stored([
-      { row: 'lease', lease: { id: 1n, granted: 3, ttl: 2, remaining: 0 } },
+      { row: 'lease', lease: { id: 1n, granted: 3, ttl: 2, remaining: 0, owner: '' } },
       { row: 'lease-drop', id: 1n },
     ])
     assert.equal((await leases(store)).length, 0)
@@ -61,7 +61,7 @@ describe("Chainfire's rows on disk", () => {
         fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
         fc.maxSafeNat(),
         async (id, ttl) => {
-          const lease = { id, granted: 2 ** 50, ttl, remaining: 1 }
+          const lease = { id, granted: 2 ** 50, ttl, remaining: 1, owner: 'acme/bank acme/shop' }
           const [row] = await leases(await stored([{ row: 'lease', lease }]))
           assert.deepEqual(readLease(keys, row!), lease)
         },

@@ -2,6 +2,7 @@
 
 import { Audit } from '../../src/actors/audit/audit.ts'
 import { AUDIT_DEFAULTS } from '../../src/actors/audit/options.ts'
+import type { Chainfire } from '../../src/actors/chainfire.ts'
 import { flareFace } from '../../src/actors/flare/face.ts'
 import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flare-options.ts'
 import { PolicyFace } from '../../src/actors/iam/policy-face.ts'
@@ -25,6 +26,7 @@ import { openDoorOver } from './running-door.ts'
 
 export interface GuardedDoor {
   readonly endpoint: string
+  readonly chainfire: Chainfire
   readonly policy: PolicyFace
   readonly gate: IamGate
   readonly tokens: TokenOffice
@@ -93,15 +95,19 @@ async function run(
   if (!made.ok) throw new Error(made.problem.text)
   // Else the first question may come before the door has heard of the policy.
   await policy.newest()
-  const door = await openDoorOver(cluster.face(node), {
+  const chainfire = cluster.face(node)
+  const flare = flareFace(outside, { node, timeoutMs: 30_000 })
+  const door = await openDoorOver(chainfire, {
     policy,
     gate,
-    ...(clock && { tokens, isGuarded: true, flare: flareFace(outside, options) }),
+    flare,
+    ...(clock && { tokens, isGuarded: true }),
   })
   const clients: PlasmaClient[] = []
   const endpoint = `127.0.0.1:${door.port}`
   return {
     endpoint,
+    chainfire,
     policy,
     gate,
     tokens,

@@ -42,6 +42,7 @@ const COMMANDS: readonly Command[] = [
   { op: 'delete-range', request: { key, rangeEnd: new Uint8Array(1), prevKv: false } },
   {
     op: 'txn',
+    guards: [{ id: 5n, owner: 'acme/shop' }],
     request: {
       compare: [
         { key, rangeEnd: EMPTY, result: 'equal', operand: { target: 'version', value: 0 } },
@@ -64,8 +65,8 @@ const COMMANDS: readonly Command[] = [
     },
   },
   { op: 'compact', revision: 2 ** 52 },
-  { op: 'lease-grant', id: 5n, ttl: 60 },
-  { op: 'lease-revoke', id: -(2n ** 63n), term: 9, granted: 4 },
+  { op: 'lease-grant', id: 5n, ttl: 60, owner: 'acme/shop' },
+  { op: 'lease-revoke', id: -(2n ** 63n), term: 9, granted: 4, guard: undefined },
   { op: 'lease-checkpoint', term: 3, remaining: [{ id: 5n, granted: 4, seconds: 40 }] },
 ]
 

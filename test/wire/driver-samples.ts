@@ -62,7 +62,7 @@ const driver: readonly (DriverMessage | DriverStoreMessage)[] = [
   },
   { kind: 'driver.namespace-create', name: 'cache', mode: 'eventual' },
   { kind: 'driver.namespace-is', namespace },
-  { kind: 'driver.namespace-drop', name: 'cache' },
+  { kind: 'driver.namespace-drop', name: 'cache', unlessLimited: true },
   { kind: 'driver.namespace-limit', name: 'cache', bytes: 1 << 30, keys: undefined },
   { kind: 'driver.namespace-mode', name: 'cache', mode: 'strong' },
   { kind: 'driver.done' },

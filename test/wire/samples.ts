@@ -162,7 +162,7 @@ const groups: readonly GroupMessage[] = [
   { kind: 'group.act' },
 ]
 
-const lease = { id: 5n, granted: 4, ttl: 60, remaining: 0 }
+const lease = { id: 5n, granted: 4, ttl: 60, remaining: 0, owner: 'acme/shop' }
 const leases = [
   { kind: 'lease.hello' } satisfies Lease.LeaseHello,
   { kind: 'lease.loaded', leases: [lease] } satisfies Lease.LeaseLoaded,
@@ -174,7 +174,14 @@ const leases = [
       { type: 'checkpointed', id: 5n, remaining: 3 },
     ],
   } satisfies Lease.LeaseEvents,
-  { kind: 'lease.keep-alive', ids: [5n, 6n], forwarded: false } satisfies Lease.LeaseKeepAlive,
+  {
+    kind: 'lease.keep-alive',
+    leases: [
+      { id: 5n, owner: '' },
+      { id: 6n, owner: undefined },
+    ],
+    forwarded: false,
+  } satisfies Lease.LeaseKeepAlive,
   { kind: 'lease.renewed', header, ttls: [0, undefined] } satisfies Lease.LeaseRenewed,
   {
     kind: 'lease.time-to-live',
@@ -187,10 +194,15 @@ const leases = [
     header,
     ttl: -1,
     grantedTtl: 0,
+    owner: '',
     keys: [key],
   } satisfies Lease.LeaseTimeToLiveIs,
   { kind: 'lease.list' } satisfies Lease.LeaseListAsk,
-  { kind: 'lease.list-is', header, ids: [1n, -1n] } satisfies Lease.LeaseListIs,
+  {
+    kind: 'lease.list-is',
+    header,
+    leases: [{ id: -1n, owner: 'acme' }],
+  } satisfies Lease.LeaseListIs,
   { kind: 'lease.keys', id: 5n } satisfies Lease.LeaseKeysAsk,
   { kind: 'lease.keys-are', header, keys: [key, EMPTY] } satisfies Lease.LeaseKeysAre,
 ]

@@ -99,8 +99,8 @@ export class AdminCalls {
     )
   }
 
-  dropNamespace(name: string, done: Done<undefined>): void {
-    const order: DriverNamespaceDrop = { kind: 'driver.namespace-drop', name }
+  dropNamespace(name: string, unlessLimited: boolean, done: Done<undefined>): void {
+    const order: DriverNamespaceDrop = { kind: 'driver.namespace-drop', name, unlessLimited }
     this.#change(order, done, nothing)
   }
 

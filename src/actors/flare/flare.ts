@@ -111,7 +111,8 @@ export interface Flare {
   limitNamespace(name: string, quota: QuotaChange): Promise<Outcome<NamespaceView>>
   /** On its way to this mode from now on, or back; `doing` says how far it is. */
   turnNamespace(name: string, mode: NamespaceMode): Promise<Outcome<NamespaceView>>
-  dropNamespace(name: string): Promise<Outcome<undefined>>
+  /** With `unlessLimited`, a namespace that has limits is not dropped. */
+  dropNamespace(name: string, unlessLimited: boolean): Promise<Outcome<undefined>>
   regions(
     namespace: string | undefined,
     from: RegionId,

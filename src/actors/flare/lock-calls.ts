@@ -9,7 +9,7 @@ import type { RegionWrite, RegionWriteDone } from '../../wire/messages/region.ts
 import type { Attempt } from './attempt.ts'
 import type { CommandCalls } from './command-calls.ts'
 import type { Directory, Part } from './directory.ts'
-import { type Done, good, type Outcome, type Problem } from './outcome.ts'
+import { bad, type Done, good, type Outcome, type Problem } from './outcome.ts'
 import type { RegionCalls } from './region-calls.ts'
 import type { StampCalls } from './stamps.ts'
 
@@ -33,6 +33,11 @@ interface Way {
   readonly reader: Timestamp | undefined
   readonly attempt: Attempt
 }
+
+const PRIMARY_DROPPED = bad(
+  'locked',
+  'a key is locked by a transaction whose primary key was in a dropped namespace; the lock is removed shortly, so retry',
+)
 
 export class LockCalls {
   readonly #directory: Directory
@@ -80,7 +85,7 @@ export class LockCalls {
     const command: RegionCommand = { op: 'check-txn', primary, start, now, reader: way.reader }
     const options = { repeatable: true, attempt: way.attempt }
     this.#commands.run(primaryNamespace, primary, command, options, (checked) => {
-      if (!checked.ok) done(checked)
+      if (!checked.ok) done(checked.problem.reason === 'not-found' ? PRIMARY_DROPPED : checked)
       else if (checked.value.op !== 'txn-is' || checked.value.fate === 'alive') done(good('alive'))
       else this.#resolve(holder, checked.value.commit, way, done)
     })

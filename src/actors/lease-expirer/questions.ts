@@ -134,7 +134,8 @@ export class LeaseQuestions {
     }
     const { id, keys } = message as LeaseTimeToLiveAsk
     const found = this.#clock.timeToLive(id, context.nowMs)
-    const known = { kind: 'lease.time-to-live-is', header } as const
+    const owner = this.#clock.ownerOf(id) ?? ''
+    const known = { kind: 'lease.time-to-live-is', header, owner } as const
     const gone: LeaseTimeToLiveIs = { ...known, ttl: -1, grantedTtl: 0, keys: [] }
     if (found === undefined || !keys) {
       context.answer(question, found === undefined ? gone : { ...gone, ...found })
@@ -148,27 +149,29 @@ export class LeaseQuestions {
 
   /** One that is asked for alone may wait; among others it is told that it has to. */
   #keepAlive(
-    { ids }: LeaseKeepAlive,
+    { leases }: LeaseKeepAlive,
     question: Question,
     header: RevisionHeader,
     context: Context,
   ): void {
-    const ttls = ids.map((id) => {
+    const ttls = leases.map(({ id, owner }) => {
+      if (owner !== undefined && owner !== this.#clock.ownerOf(id)) return 0
       const ticket = ++this.#number
       const effects = this.#clock.keepAlive(id, ticket, context.nowMs)
       const [first] = effects
       if (first?.type === 'renewed') return first.ttl
-      if (ids.length === 1) this.#tickets.set(ticket, { question, header })
+      if (leases.length === 1) this.#tickets.set(ticket, { question, header })
       this.#perform(effects, context)
       return undefined
     })
-    if (ids.length === 1 && ttls[0] === undefined) return
+    if (leases.length === 1 && ttls[0] === undefined) return
     this.#answerRenewed(question, header, ttls, context)
   }
 
   #list(question: Question, context: Context): void {
     this.#askKeys(0n, question, context, ({ header }, later) => {
-      const is: LeaseListIs = { kind: 'lease.list-is', header, ids: this.#clock.ids() }
+      const leases = this.#clock.ids().map((id) => ({ id, owner: this.#clock.ownerOf(id) ?? '' }))
+      const is: LeaseListIs = { kind: 'lease.list-is', header, leases }
       later.answer(question, is)
     })
   }

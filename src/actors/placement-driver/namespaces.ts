@@ -95,10 +95,16 @@ export class Namespaces {
     return namespace
   }
 
-  drop({ name }: DriverNamespaceDrop, question: Question, context: Context): void {
+  drop({ name, unlessLimited }: DriverNamespaceDrop, question: Question, context: Context): void {
     const { picture } = this.#driving
-    if (!picture.namespaces.has(name)) {
+    const quota = picture.namespaces.get(name)?.quota
+    if (quota === undefined) {
       this.#noNamespace(name, question, context)
+      return
+    }
+    if (unlessLimited && (quota.bytes > 0 || quota.keys > 0)) {
+      const text = `namespace ${name} has limits; ask a system administrator to drop it or to remove them`
+      refuse(question, 'busy', text, context)
       return
     }
     const dropped = dropNamespace(picture, name)

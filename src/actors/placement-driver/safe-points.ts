@@ -1,7 +1,7 @@
 /** Keeps the safe point going, by the oracle's clock. Stores are told only what is on disk. */
 
 import { lockFloor } from '../../core/placement/lock-floor.ts'
-import { advanced, HOLDS_MAX, held } from '../../core/placement/safe-point.ts'
+import { advanced, held } from '../../core/placement/safe-point.ts'
 import { physicalMs } from '../../core/region/timestamps.ts'
 import type { Timestamp } from '../../core/region/types.ts'
 import type { AskOutcome, Context, Question } from '../../runtime/actor.ts'
@@ -84,11 +84,8 @@ export class SafePoints {
     const { service, at, ttlMs } = hold
     const untilMs = ttlMs === 0 ? 0 : nowMs + ttlMs
     const now = held(picture.safePoint, { service, at, untilMs })
-    if (now !== undefined) {
-      picture.put({ of: 'safe-point', now })
-      this.#answer(question, context)
-    } else if (at < picture.safePoint.safePoint) this.#answer(question, context)
-    else refuse(question, 'busy', `${HOLDS_MAX} services hold the safe point already`, context)
+    if (now !== undefined) picture.put({ of: 'safe-point', now })
+    this.#answer(question, context)
   }
 
   #advance(now: Timestamp, context: Context): void {

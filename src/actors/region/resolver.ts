@@ -12,7 +12,13 @@ import { compose, physicalMs } from '../../core/region/timestamps.ts'
 import type { RegionCommand, RegionResult, Timestamp } from '../../core/region/types.ts'
 import type { AskOutcome, Context } from '../../runtime/actor.ts'
 import { address } from '../../runtime/address.ts'
-import type { DriverRoutes, DriverRoutesAre } from '../../wire/messages/driver.ts'
+import type {
+  DriverNamespaces,
+  DriverNamespacesAre,
+  DriverRefused,
+  DriverRoutes,
+  DriverRoutesAre,
+} from '../../wire/messages/driver.ts'
 import type { RegionWrite, RegionWriteDone } from '../../wire/messages/region.ts'
 import { PLACEMENT_DRIVER, SYSTEM } from '../flare-options.ts'
 import type { Commands } from './commands.ts'
@@ -30,6 +36,7 @@ interface Case {
 
 const ROUTE_TAG = 'resolve-route:'
 const CHECK_TAG = 'resolve-check:'
+const DROPPED_TAG = 'resolve-dropped:'
 const ASK_MS = 3000
 /** Clients that live resolve what they meet: this is for the others. */
 const GRACE_MS = 10_000
@@ -77,7 +84,7 @@ export class Resolver {
   }
 
   ownsTag(tag: string): boolean {
-    return tag.startsWith(ROUTE_TAG) || tag.startsWith(CHECK_TAG)
+    return tag.startsWith(ROUTE_TAG) || tag.startsWith(CHECK_TAG) || tag.startsWith(DROPPED_TAG)
   }
 
   answered(tag: string, outcome: AskOutcome, context: Context): void {
@@ -85,6 +92,7 @@ export class Resolver {
     // Of a case before: its term is over.
     if (found === undefined || !tag.endsWith(`:${found.number}`)) return
     if (tag.startsWith(ROUTE_TAG)) this.#routed(found, outcome, context)
+    else if (tag.startsWith(DROPPED_TAG)) this.#namespacesListed(found, outcome, context)
     else this.#checked(found, outcome, context)
   }
 
@@ -109,6 +117,13 @@ export class Resolver {
 
   #routed(found: Case, outcome: AskOutcome, context: Context): void {
     const { number, primary, start } = found
+    if (isNotFound(outcome)) {
+      // Routes may come from a deposed driver. The list of namespaces is confirmed and durable.
+      const ask: DriverNamespaces = { kind: 'driver.namespaces', name: undefined }
+      const to = address(context.self.node, PLACEMENT_DRIVER, SYSTEM)
+      context.ask(to, ask, { tag: `${DROPPED_TAG}${number}`, timeoutMs: ASK_MS })
+      return
+    }
     const routes = outcome.ok && outcome.message.kind === 'driver.routes-are'
     const [region] = routes ? (outcome.message as DriverRoutesAre).regions : []
     if (region?.leader === undefined || !holdsKey(region.descriptor, primary)) {
@@ -123,6 +138,18 @@ export class Resolver {
     context.ask(to, ask, { tag: `${CHECK_TAG}${number}`, timeoutMs: ASK_MS })
   }
 
+  /**
+   * If the primary's namespace was dropped, the transaction's status is lost with it. Its locks are rolled back, or they
+   * would block their keys and the safe point of the whole cluster for ever.
+   */
+  #namespacesListed(found: Case, outcome: AskOutcome, context: Context): void {
+    this.#case = undefined
+    if (!outcome.ok || outcome.message.kind !== 'driver.namespaces-are') return
+    const { namespaces } = outcome.message as DriverNamespacesAre
+    if (namespaces.some(({ namespace }) => namespace.id === found.primaryNamespace)) return
+    this.#commands.own({ op: 'rollback', start: found.start, keys: found.keys }, () => {}, context)
+  }
+
   /** One that lives, or about which nobody can say anything now, is met again at the next round. */
   #checked(found: Case, outcome: AskOutcome, context: Context): void {
     this.#case = undefined
@@ -133,6 +160,11 @@ export class Resolver {
     this.#commands.own(command, () => {}, context)
   }
 }
+
+const isNotFound = (outcome: AskOutcome): boolean =>
+  outcome.ok &&
+  outcome.message.kind === 'driver.refused' &&
+  (outcome.message as DriverRefused).reason === 'not-found'
 
 /** By the clock of the oracle. */
 const isOverdue = ({ start, ttlMs }: LockRow, clockMs: number): boolean =>

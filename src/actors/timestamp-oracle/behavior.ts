@@ -9,6 +9,7 @@
 
 import { PassingMap } from '../../base/passing-map.ts'
 import { MAX_STAMPS, Oracle } from '../../core/oracle/oracle.ts'
+import { TimestampRateLimit } from '../../core/oracle/rate-limit.ts'
 import { type Timestamp, timestamp } from '../../core/region/types.ts'
 import type { Actor, ActorKind, AskOutcome, Context, Input, Question } from '../../runtime/actor.ts'
 import { type Address, address } from '../../runtime/address.ts'
@@ -25,6 +26,8 @@ import { WINDOW_TAG, WINDOW_TIMER, Window } from './window.ts'
 
 const HAND_ON_TAG = 'hand-on:'
 const AGAIN_MS = 50
+const RATE_TIMER = 'rate'
+const RATE_MS = 5
 /** A confirmation or an answer from the leader that takes longer is asked for again. */
 const ASK_MS = 1000
 
@@ -48,6 +51,7 @@ class TimestampOracle implements Actor {
   readonly #oracle: Oracle
   readonly #window: Window
   readonly #reach: Reach
+  readonly #rateLimit = new TimestampRateLimit()
   /** The term in which this node leads; its window may not be there yet. */
   #term: number | undefined
   #waiting: Waiter[] = []
@@ -82,6 +86,7 @@ class TimestampOracle implements Actor {
         return
       case 'timer':
         if (input.name === WINDOW_TIMER) this.#window.timer(context)
+        else if (input.name === RATE_TIMER) this.#serve(context)
         else this.#again(context)
         return
       default:
@@ -194,9 +199,14 @@ class TimestampOracle implements Actor {
   #serve(context: Context): void {
     while (this.#oracle.term !== undefined && this.#oracle.term === this.#term) {
       const next = this.#entitled[0]
+      if (next !== undefined && !this.#rateLimit.allows(next.count, context.nowMs)) {
+        context.setTimer(RATE_TIMER, RATE_MS)
+        break
+      }
       const first = next && this.#oracle.take(next.count, context.wallMs)
       if (next === undefined || first === undefined) break
       this.#entitled.shift()
+      this.#rateLimit.issued(next.count, context.nowMs)
       context.meter.count('plasma_tso_timestamps_total', next.count)
       give(next, first, context)
     }

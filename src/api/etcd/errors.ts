@@ -36,6 +36,8 @@ const KV_ERRORS: Readonly<Record<KvError, Status>> = {
   'duplicate-key': REFUSALS.duplicateKey,
   // Only expirers name a term, so no client meets this.
   'stale-revoke': etcd(Code.UNAVAILABLE, 'leader changed'),
+  // Reaches a client only if the lease changed during each of several attempts.
+  'lease-changed': etcd(Code.UNAVAILABLE, 'lease changed during the request; retry'),
 }
 
 const UNAVAILABLE: Readonly<Record<Unavailable, Status>> = {

@@ -18,12 +18,13 @@ import {
   rangeResponseOf,
   txnResponseOf,
 } from './kv-responses.ts'
+import { leaseAccess } from './lease-access.ts'
 import type { ServiceParts } from './services.ts'
 
 export function kvService(parts: ServiceParts): readonly Method[] {
   const { chainfire, membership, limits } = parts
 
-  function putAnswer(outcome: Outcome<CommandResult>): PutResponse | Status {
+  function putAnswer(outcome: Outcome<CommandResult> | Status): PutResponse | Status {
     const result = resultOf(outcome, 'put')
     if (result instanceof Status) return result
     return putResponseOf(headerOf(membership, result.header), result.value.response)
@@ -42,6 +43,8 @@ export function kvService(parts: ServiceParts): readonly Method[] {
     put(request, call) {
       const refused = checkPut(request) ?? checkSize(call, limits.maxRequestBytes)
       if (refused) return Promise.resolve(refused)
+      if (request.lease !== 0n)
+        return leaseAccess(parts, call).put(putFrom(request)).then(putAnswer)
       call.keepsNothing = true
       return chainfire.write({ op: 'put', request: putFrom(request) }).then(putAnswer)
     },
@@ -67,7 +70,7 @@ export function kvService(parts: ServiceParts): readonly Method[] {
         if (!read.ok) return statusOf(read)
         return txnResponseOf(headerOf(membership, read.header), read.value)
       }
-      const result = resultOf(await chainfire.write({ op: 'txn', request: txn }), 'txn')
+      const result = resultOf(await leaseAccess(parts, call).txn(txn), 'txn')
       if (result instanceof Status) return result
       return txnResponseOf(headerOf(membership, result.header), result.value.response)
     },
@@ -99,9 +102,10 @@ type Done<Op extends Command['op']> = Extract<Outcome<ResultOf<Op>>, { readonly 
 
 /** The result of the command asked for, or the status that says why there is none. */
 export function resultOf<Op extends Command['op']>(
-  outcome: Outcome<CommandResult>,
+  outcome: Outcome<CommandResult> | Status,
   op: Op,
 ): Done<Op> | Status {
+  if (outcome instanceof Status) return outcome
   if (!outcome.ok) return statusOf(outcome)
   if (outcome.value.op === 'error') return statusOf(outcome.value)
   assert(outcome.value.op === op, `a ${op} was answered with a ${outcome.value.op}`)

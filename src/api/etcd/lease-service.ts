@@ -13,6 +13,7 @@ import { REFUSALS, statusOf } from './errors.ts'
 import { headerOf } from './header.ts'
 import { toNumber } from './kv-requests.ts'
 import { resultOf } from './kv-service.ts'
+import { leaseAccess } from './lease-access.ts'
 import type { ServiceParts } from './services.ts'
 
 const MAX_TTL_SECONDS = 9_000_000_000n
@@ -20,7 +21,7 @@ const MAX_TTL_SECONDS = 9_000_000_000n
 const KEEP_ALIVES = 256
 
 export function leaseService(parts: ServiceParts): readonly Method[] {
-  const { chainfire, membership, random, limits, leaders } = parts
+  const { membership, random, limits, leaders } = parts
 
   return service(LeaseDefinition, {
     async leaseGrant(request, call) {
@@ -29,15 +30,15 @@ export function leaseService(parts: ServiceParts): readonly Method[] {
       if (tooLarge) return tooLarge
       const id = request.ID === 0n ? drawLeaseId(random) : request.ID
       const ttl = Math.max(toNumber(request.TTL), limits.minLeaseSeconds)
-      const result = resultOf(await chainfire.write({ op: 'lease-grant', id, ttl }), 'lease-grant')
+      const result = resultOf(await leaseAccess(parts, call).grant(id, ttl), 'lease-grant')
       if (result instanceof Status) return result
       const { value, header } = result
       const TTL = BigInt(value.ttl)
       return { header: headerOf(membership, header), ID: value.id, TTL, error: '' }
     },
 
-    async leaseRevoke({ ID }) {
-      const done = await chainfire.write({ op: 'lease-revoke', id: ID, term: 0, granted: 0 })
+    async leaseRevoke({ ID }, call) {
+      const done = await leaseAccess(parts, call).revoke(ID)
       const result = resultOf(done, 'lease-revoke')
       if (result instanceof Status) return result
       return { header: headerOf(membership, result.header) }
@@ -45,8 +46,9 @@ export function leaseService(parts: ServiceParts): readonly Method[] {
 
     leaseKeepAlive: leaders.guarding(keepAliveHandler(parts)),
 
-    async leaseTimeToLive({ ID, keys }) {
-      const outcome = await chainfire.timeToLive(ID, keys)
+    async leaseTimeToLive({ ID, keys }, call) {
+      const outcome = await leaseAccess(parts, call).timeToLive(ID, keys)
+      if (outcome instanceof Status) return outcome
       if (!outcome.ok) return statusOf(outcome)
       const left = outcome.value
       return {
@@ -58,31 +60,33 @@ export function leaseService(parts: ServiceParts): readonly Method[] {
       }
     },
 
-    async leaseLeases() {
-      const outcome = await chainfire.leases()
+    async leaseLeases(_, call) {
+      const outcome = await leaseAccess(parts, call).list()
+      if (outcome instanceof Status) return outcome
       if (!outcome.ok) return statusOf(outcome)
-      const leases = outcome.value.map((ID) => ({ ID }))
+      const leases = outcome.value.map(({ id }) => ({ ID: id }))
       return { header: headerOf(membership, outcome.header), leases }
     },
   })
 }
 
 /** One answer for each request, in the order of the requests; several are asked for at once. */
-function keepAliveHandler({
-  chainfire,
-  membership,
-}: ServiceParts): StreamingHandler<LeaseKeepAliveRequest, LeaseKeepAliveResponse> {
+function keepAliveHandler(
+  parts: ServiceParts,
+): StreamingHandler<LeaseKeepAliveRequest, LeaseKeepAliveResponse> {
+  const { membership } = parts
   return (call) => {
+    const leases = leaseAccess(parts, call)
     let answered: Promise<void> = Promise.resolve()
     let underWay = 0
     let closed = false
     const answer = async ({ ID }: LeaseKeepAliveRequest, earlier: Promise<void>): Promise<void> => {
-      const outcome = await chainfire.keepAlive(ID)
+      const outcome = await leases.keepAlive(ID)
       await earlier
       underWay--
       call.hold(underWay >= KEEP_ALIVES)
-      if (!outcome.ok) {
-        call.finish(statusOf(outcome))
+      if (outcome instanceof Status || !outcome.ok) {
+        call.finish(outcome instanceof Status ? outcome : statusOf(outcome))
         return
       }
       const TTL = BigInt(outcome.value.ttl)

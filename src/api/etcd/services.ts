@@ -2,6 +2,7 @@
 
 import type { Chainfire } from '../../actors/chainfire.ts'
 import type { Random } from '../../base/ports/random.ts'
+import type { Gate } from '../gate/gate.ts'
 import type { DoorLimits } from '../limits.ts'
 import type { TokenOffice } from '../tokens/office.ts'
 import type { LeaderMonitor } from './leader-monitor.ts'
@@ -11,6 +12,7 @@ export interface ServiceParts {
   readonly chainfire: Chainfire
   readonly membership: Membership
   readonly random: Random
+  readonly gate: Gate
   readonly limits: DoorLimits
   readonly leaders: LeaderMonitor
   readonly tokens: TokenOffice

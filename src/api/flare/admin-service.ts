@@ -8,6 +8,8 @@ import type { RegionAction } from '../../core/placement/types.ts'
 import { type RegionId, regionId } from '../../core/region/types.ts'
 import { AdminDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import { toNumber } from '../etcd/kv-requests.ts'
+import type { Gate } from '../gate/gate.ts'
+import { SET_LIMITS } from '../gate/rules/flare.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
 import { checkCount, checkKey } from './checks.ts'
@@ -16,8 +18,10 @@ import { REGIONS_MAX, SCAN_DEFAULT, SPLIT_KEYS_MAX } from './limits.ts'
 import { within } from './patience.ts'
 import { modeInfoOf, modeOf, namespaceOf, regionOf, stateOf, storeOf } from './shapes.ts'
 import { invalid, statusOf } from './statuses.ts'
+import { TimestampRequests } from './timestamp-requests.ts'
 
-export function adminService(flare: Flare): readonly Method[] {
+export function adminService(flare: Flare, gate: Gate): readonly Method[] {
+  const timestamps = new TimestampRequests()
   return service(AdminDefinition, {
     async namespaces({ name }, call) {
       const told = await within(flare, call).namespaces(name === '' ? undefined : name)
@@ -66,7 +70,9 @@ export function adminService(flare: Flare): readonly Method[] {
     },
 
     async dropNamespace({ name }, call) {
-      return doneOr(await within(flare, call).dropNamespace(name))
+      // Dropping a namespace and creating it again would remove its limits.
+      const unlessLimited = gate.authorizer?.allows(call, SET_LIMITS) === false
+      return doneOr(await within(flare, call).dropNamespace(name, unlessLimited))
     },
 
     async regions({ namespace, from, limit: wanted }, call) {
@@ -123,7 +129,7 @@ export function adminService(flare: Flare): readonly Method[] {
       const count = wanted === 0 ? 1 : wanted
       const refused = checkCount('timestamps', count, MAX_STAMPS)
       if (refused) return refused
-      const drawn = await within(flare, call).stamps(count)
+      const drawn = await timestamps.draw(within(flare, call), count)
       return drawn.ok ? drawn.value : statusOf(drawn.problem)
     },
   })

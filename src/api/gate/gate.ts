@@ -6,9 +6,11 @@
  * who is at the other end of a connection (`tls`).
  */
 
+import type { Scope } from '../../core/iam/types.ts'
 import type { Method } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
 import type { Caller, Proof } from './caller.ts'
+import type { Wanted } from './rules/rule.ts'
 
 /** A call, as the gate sees it. */
 export interface Asking extends Proof {
@@ -23,6 +25,18 @@ export interface Gate {
    * out, nothing else of the call goes on.
    */
   admit(call: Asking, request: unknown): Verdict | Promise<Verdict>
+  /** Absent with `access: open`. */
+  readonly authorizer?: Authorizer
+}
+
+/** Further decisions for an admitted call, when its permissions depend on stored state. */
+export interface Authorizer {
+  /** Decides and audits, as `admit` does. */
+  require(call: Asking, wanted: readonly Wanted[]): Verdict
+  /** Decides without an audit record, to filter or to probe. False while the policy is unknown. */
+  allows(call: Asking, wanted: Wanted): boolean
+  /** The scopes of the caller's bindings in which `wanted` is allowed; only the system if it is allowed there. */
+  scopesOf(call: Asking, wanted: Wanted): readonly Scope[]
 }
 
 export type Verdict = Status | undefined

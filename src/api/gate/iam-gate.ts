@@ -5,13 +5,14 @@
  */
 
 import type { Follower } from '../../actors/iam/follower.ts'
+import { must } from '../../base/assert.ts'
 import type { Meter } from '../../base/ports/meter.ts'
 import type { AuditRecord } from '../../core/audit/record.ts'
 import { decide } from '../../core/iam/decide.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import { type Allowance, Spent } from '../../core/iam/spent.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
-import type { Asked, ResourceRef } from '../../core/iam/types.ts'
+import type { Asked, ResourceRef, Scope } from '../../core/iam/types.ts'
 import { writtenId } from '../../core/iam/written-id.ts'
 import { Code, type CodeNumber, Status } from '../grpc/status.ts'
 import type { Authenticator, Caller } from './caller.ts'
@@ -22,7 +23,7 @@ import {
   provenRecord,
   strangerRecord,
 } from './decisions.ts'
-import type { Asking, Gate, Verdict } from './gate.ts'
+import type { Asking, Authorizer, Gate, Verdict } from './gate.ts'
 import { RULES } from './rules/all.ts'
 import { ANYBODY, type Wanted } from './rules/rule.ts'
 import { isStanding, StandingCalls } from './standing-calls.ts'
@@ -53,6 +54,9 @@ const ETCD_DENIED = new Status(Code.PERMISSION_DENIED, 'etcdserver: permission d
 
 const TOO_MANY = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
 
+/** The kinds that a project owns through its resource patterns. No pattern moves a lease or the system into a project. */
+const OWNED_BY_PATTERN: ReadonlySet<string> = new Set(['key', 'namespace'])
+
 export interface IamGateParts {
   readonly policy: GatePolicy
   readonly authenticator: Authenticator
@@ -62,7 +66,8 @@ export interface IamGateParts {
   readonly callsPerSecond: number
 }
 
-export class IamGate implements Gate {
+export class IamGate implements Gate, Authorizer {
+  readonly authorizer: Authorizer = this
   readonly #policy: GatePolicy
   readonly #authenticator: Authenticator
   readonly #meter: Meter
@@ -94,6 +99,44 @@ export class IamGate implements Gate {
       return rejection
     }
     return verdict instanceof Promise ? verdict.then(answer) : answer(verdict)
+  }
+
+  require(call: Asking, wanted: readonly Wanted[]): Verdict {
+    return this.#judge(call, callerOf(call), wanted, false)
+  }
+
+  allows(call: Asking, wanted: Wanted): boolean {
+    const { snapshot } = this.#policy
+    return snapshot !== undefined && decide(snapshot, this.#asked(call, wanted)).allowed
+  }
+
+  scopesOf(call: Asking, { action, resource }: Wanted): readonly Scope[] {
+    if (this.allows(call, { action, resource })) return [{}]
+    const scopes = new Map<string, Scope>()
+    for (const { scope } of this.#policy.snapshot?.rightsOf(callerOf(call).principal).allows ??
+      []) {
+      const { org, project } = scope
+      if (org !== undefined)
+        scopes.set(`${org}/${project ?? ''}`, { org, ...(project && { project }) })
+    }
+    return [...scopes.values()].filter((scope) =>
+      this.allows(call, { action, resource: { ...resource, ...scope } }),
+    )
+  }
+
+  #asked(call: Asking, wanted: Wanted, nowMs = Date.now()): Asked {
+    const { principal, ceiling } = callerOf(call)
+    const { action, inAnyScope } = wanted
+    const resource = inAnyScope
+      ? { ...wanted.resource, ...this.scopesOf(call, wanted)[0] }
+      : wanted.resource
+    return {
+      principal,
+      action,
+      context: { nowMs, sourceIp: call.peer.address },
+      ...(OWNED_BY_PATTERN.has(resource.kind) ? this.#policy.located(resource) : { resource }),
+      ...(ceiling && { ceiling }),
+    }
   }
 
   #limited({ caller }: Asking): Verdict {
@@ -131,16 +174,8 @@ export class IamGate implements Gate {
     if (wanted.length === 0) {
       return noted(() => provenRecord(call, caller, nowMs)) ? undefined : NO_ROOM
     }
-    const context = { nowMs, sourceIp: call.peer.address }
-    const { principal, ceiling } = caller
-    for (const { action, resource } of wanted) {
-      const asked: Asked = {
-        principal,
-        action,
-        context,
-        ...this.#policy.located(resource),
-        ...(ceiling && { ceiling }),
-      }
+    for (const each of wanted) {
+      const asked = this.#asked(call, each, nowMs)
       const decision = decide(snapshot, asked)
       if (!decision.allowed) {
         this.#audit.denied(decisionRecord(call, asked, decision))
@@ -156,6 +191,8 @@ export class IamGate implements Gate {
     return status
   }
 }
+
+const callerOf = ({ caller }: Asking): Caller => must(caller, 'an admitted call has a caller')
 
 /** What is refused is named, why is not: that is for those who may read the policy (`plasma iam explain`). */
 function refusal({ method }: Asking, { principal, action, resource }: Asked): Status {

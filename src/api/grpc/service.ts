@@ -43,6 +43,7 @@ export interface CallStory {
 
 /** What a handler may know of its call. */
 export interface Call {
+  readonly method: Pick<Method, 'service' | 'name'>
   /** Begun by a handler that has one to tell. */
   story: CallStory | undefined
   /** Set by a handler, at once, after whose answer no view of the request is left: its memory is used again. */
@@ -74,6 +75,7 @@ export type UnaryHandler<Request, Response> = (
 ) => Promise<Response | PartlyEncoded<Response> | Status>
 
 export interface StreamingCall<Response> {
+  readonly method: Pick<Method, 'service' | 'name'>
   readonly fields: Fields
   readonly peer: Peer
   /** Known from the first message on; undefined where everybody may do everything. */

@@ -1,6 +1,7 @@
 /** Counts an applied entry into the state hash: its place, what it answered, and every row it wrote. */
 
 import { unreachable } from '../../base/assert.ts'
+import { keyBytes } from '../mvcc/key-text.ts'
 import type { EntryPosition, KvWrite } from './applied.ts'
 import type { CompressedValue } from './compressed-value.ts'
 import type { RollingHash } from './rolling-hash.ts'
@@ -35,6 +36,7 @@ function hashWrite(hash: RollingHash, write: KvWrite): void {
       hash.number(write.lease.granted)
       hash.number(write.lease.ttl)
       hash.number(write.lease.remaining)
+      hash.bytes(keyBytes(write.lease.owner))
       break
     case 'lease-drop':
       hash.id(write.id)

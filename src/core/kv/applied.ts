@@ -29,6 +29,8 @@ export interface LeaseRecord {
   readonly ttl: number
   /** Whole seconds left at the last checkpoint; 0 when there is none. */
   readonly remaining: number
+  /** Who owns it, as the API layer names owners; only compared here. Empty: the system. */
+  readonly owner: string
 }
 
 /** The one row that says how far the rest of the rows go. */

@@ -4,6 +4,7 @@
  */
 
 import { unreachable } from '../../base/assert.ts'
+import { mayRevoke, ownersMatch } from '../lease/guard.ts'
 import type { EntryPosition, KvWrite, LeaseEvent, LeaseRecord } from './applied.ts'
 import { chooseTxn, refusePut, refuseTxn, runTxn, type TxnState } from './txn-run.ts'
 import type { Command, CommandResult, KvError, TxnRequest } from './types.ts'
@@ -37,11 +38,12 @@ export function decide(command: Command, state: DecideState): Decision {
       return { result: { op: 'delete-range', response }, writing }
     }
     case 'txn':
+      if (!ownersMatch(command.guards ?? [], state.lessor)) return refused('lease-changed')
       return decideTxn(command.request, state)
     case 'compact':
       return compact(command.revision, state)
     case 'lease-grant':
-      return grant(command.id, command.ttl, state)
+      return grant(command, state)
     case 'lease-revoke':
       return revoke(command, state)
     case 'lease-checkpoint':
@@ -65,9 +67,10 @@ function compact(revision: number, state: DecideState): Decision {
   return { result: { op: 'compact' }, compactTo: revision }
 }
 
-function grant(id: bigint, ttl: number, { lessor, at }: DecideState): Decision {
+function grant(command: Command & { op: 'lease-grant' }, { lessor, at }: DecideState): Decision {
+  const { id, ttl, owner = '' } = command
   if (lessor.has(id)) return refused('lease-exists')
-  const lease: LeaseRecord = { id, granted: at.index, ttl, remaining: 0 }
+  const lease: LeaseRecord = { id, granted: at.index, ttl, remaining: 0, owner }
   lessor.add(lease)
   return {
     result: { op: 'lease-grant', id, ttl },
@@ -81,13 +84,15 @@ function grant(id: bigint, ttl: number, { lessor, at }: DecideState): Decision {
  * for the very lease whose time is over.
  */
 function revoke(command: Command & { op: 'lease-revoke' }, state: DecideState): Decision {
-  const { id, term, granted } = command
+  const { id, term, granted, guard } = command
   if (term !== 0 && term !== state.at.term) return refused('stale-revoke')
   const lease = state.lessor.get(id)
   if (lease === undefined) return refused('lease-not-found')
   if (granted !== 0 && granted !== lease.granted) return refused('stale-revoke')
+  const keys = state.lessor.keysOf(id)
+  if (guard !== undefined && !mayRevoke(guard, lease.owner, keys)) return refused('lease-changed')
   const writing = new Writing(state)
-  writing.deleteKeys(state.lessor.keysOf(id))
+  writing.deleteKeys(keys)
   state.lessor.remove(id)
   return {
     result: { op: 'lease-revoke' },

@@ -113,14 +113,38 @@ export interface TxnResponse {
   readonly responses: readonly ResponseOp[]
 }
 
+/**
+ * The owner that a request was authorized for. If the lease has another owner when the command is applied, the command
+ * fails with `lease-changed`. A lease that does not exist passes.
+ */
+export interface LeaseGuard {
+  readonly id: bigint
+  readonly owner: string
+}
+
+/** The same for a revoke. It also fails if a key outside `deletable` (sorted, disjoint) is attached. */
+export interface RevokeGuard {
+  readonly owner: string
+  readonly deletable: readonly { readonly key: Bytes; readonly rangeEnd: Bytes }[]
+}
+
 /** What goes through the log. */
 export type Command =
   | { readonly op: 'put'; readonly request: PutRequest }
   | { readonly op: 'delete-range'; readonly request: DeleteRangeRequest }
-  | { readonly op: 'txn'; readonly request: TxnRequest }
+  | {
+      readonly op: 'txn'
+      readonly request: TxnRequest
+      readonly guards?: readonly LeaseGuard[] | undefined
+    }
   | { readonly op: 'compact'; readonly revision: number }
   /** `id` was drawn by the door; `ttl` in whole seconds, already raised to the minimum. */
-  | { readonly op: 'lease-grant'; readonly id: bigint; readonly ttl: number }
+  | {
+      readonly op: 'lease-grant'
+      readonly id: bigint
+      readonly ttl: number
+      readonly owner?: string | undefined
+    }
   /**
    * By a client: `term` and `granted` 0. By an expirer: its term, and which entry granted the lease whose
    * time is over; refused at apply in any other term, or if the id was granted anew.
@@ -130,6 +154,7 @@ export type Command =
       readonly id: bigint
       readonly term: number
       readonly granted: number
+      readonly guard?: RevokeGuard | undefined
     }
   /** Remaining seconds of long leases, so that a new leader need not start them anew. */
   | {
@@ -163,6 +188,7 @@ export type KvError =
   | 'key-not-found'
   | 'duplicate-key'
   | 'stale-revoke'
+  | 'lease-changed'
 
 export interface Event {
   readonly type: 'put' | 'delete'

@@ -175,6 +175,11 @@ export class LeaseClock {
     return { ttl: Math.max(0, left), grantedTtl: entry.lease.ttl }
   }
 
+  /** Undefined when there is no such lease. */
+  ownerOf(id: bigint): string | undefined {
+    return this.#entries.get(id)?.lease.owner
+  }
+
   /** By expiry while primary, else by id. */
   ids(): readonly bigint[] {
     const entries = [...this.#entries.values()]

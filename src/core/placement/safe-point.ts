@@ -8,8 +8,14 @@ import { before, compose, later, NEVER, physicalMs, sooner } from '../region/tim
 import type { Timestamp } from '../region/types.ts'
 import type { HoldRecord, SafePointRecord } from './records.ts'
 
-/** More services than that hold nothing. */
+/** Further holds share one record, so that one tenant cannot use up the holds of the others. */
 export const HOLDS_MAX = 1000
+const SHARED_HOLD = 'shared'
+/**
+ * Holds delay the safe point by at most this much. It is one for the whole cluster, and a watch that stops reading renews
+ * its hold for ever.
+ */
+export const HOLD_MS_MAX = 3_600_000
 
 export interface Clearance {
   /** Versions are kept for so long. */
@@ -27,15 +33,24 @@ export function advanced(
   const nowMs = physicalMs(now)
   const holds = record.holds.filter(({ untilMs }) => untilMs > nowMs)
   let aim = nowMs > keepMs ? compose(nowMs - keepMs, 0) : NEVER
-  for (const { at } of holds) aim = sooner(aim, at)
+  const floor = compose(Math.max(0, nowMs - keepMs - HOLD_MS_MAX), 0)
+  for (const { at } of holds) aim = sooner(aim, later(at, floor))
   if (oldestLock <= aim) aim = oldestLock === NEVER ? NEVER : before(oldestLock)
   return { safePoint: later(record.safePoint, aim), holds }
 }
 
-/** Undefined: too late, or too many hold already. `untilMs` 0: it holds no more. */
+/** Undefined: too late. `untilMs` 0: it holds no more. */
 export function held(record: SafePointRecord, hold: HoldRecord): SafePointRecord | undefined {
   const others = record.holds.filter(({ service }) => service !== hold.service)
   if (hold.untilMs === 0) return { ...record, holds: others }
-  if (hold.at < record.safePoint || others.length >= HOLDS_MAX) return undefined
-  return { ...record, holds: [...others, hold] }
+  if (hold.at < record.safePoint) return undefined
+  const own = others.filter(({ service }) => service !== SHARED_HOLD)
+  if (own.length < HOLDS_MAX) return { ...record, holds: [...others, hold] }
+  const { at, untilMs } = others.find(({ service }) => service === SHARED_HOLD) ?? hold
+  const shared = {
+    service: SHARED_HOLD,
+    at: sooner(at, hold.at),
+    untilMs: Math.max(untilMs, hold.untilMs),
+  }
+  return { ...record, holds: [...own, shared] }
 }

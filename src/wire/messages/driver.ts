@@ -20,7 +20,7 @@ import type {
   RegionId,
   RoutedRegion,
 } from '../../core/region/types.ts'
-import { count, list, oneOf, optional, struct } from '../schema.ts'
+import { bool, count, list, oneOf, optional, struct } from '../schema.ts'
 import {
   LABELS,
   mode,
@@ -109,6 +109,8 @@ export interface DriverNamespaceIs {
 export interface DriverNamespaceDrop {
   readonly kind: 'driver.namespace-drop'
   readonly name: string
+  /** The caller may not remove limits. */
+  readonly unlessLimited: boolean
 }
 
 /** What it may hold from now on; undefined: as before, 0: any number. Answered with `driver.namespaces-are`. */
@@ -231,7 +233,11 @@ export const DRIVER_MESSAGES: MessageShapes = {
   },
   'driver.namespace-create': { tag: 155, delivery: asks, schema: struct({ name, mode }) },
   'driver.namespace-is': { tag: 156, delivery: answers, schema: struct({ namespace }) },
-  'driver.namespace-drop': { tag: 157, delivery: asks, schema: struct({ name }) },
+  'driver.namespace-drop': {
+    tag: 157,
+    delivery: asks,
+    schema: struct({ name, unlessLimited: bool }),
+  },
   'driver.namespace-limit': {
     tag: 158,
     delivery: asks,

@@ -29,6 +29,7 @@ import {
   recursive,
   type Schema,
   struct,
+  text,
   union,
 } from '../schema.ts'
 
@@ -42,6 +43,8 @@ const TXN_DEPTH = 128
 
 export const key = bytes(REQUEST_BYTES)
 export const value = bytes(REQUEST_BYTES)
+
+export const leaseOwner = text(4096)
 
 export const keyValue: Schema<KeyValue> = struct({
   key,
@@ -114,14 +117,22 @@ export const txnRequest: Schema<TxnRequest> = recursive<TxnRequest>(TXN_DEPTH, (
   })
 })
 
+const revokeGuard = struct({
+  owner: leaseOwner,
+  deletable: list(struct({ key, rangeEnd: key }), ANSWER_ROWS),
+})
+
 /** Also as it is read from the log: its keys and values are views of the entry. */
 export const command: Schema<Command> = union('op', {
   put: struct({ request: putRequest }),
   'delete-range': struct({ request: deleteRequest }),
-  txn: struct({ request: txnRequest }),
+  txn: struct({
+    request: txnRequest,
+    guards: optional(list(struct({ id, owner: leaseOwner }), ANSWER_ROWS)),
+  }),
   compact: struct({ revision: int }),
-  'lease-grant': struct({ id, ttl: count }),
-  'lease-revoke': struct({ id, term: count, granted: count }),
+  'lease-grant': struct({ id, ttl: count, owner: optional(leaseOwner) }),
+  'lease-revoke': struct({ id, term: count, granted: count, guard: optional(revokeGuard) }),
   'lease-checkpoint': struct({
     term: count,
     remaining: list(struct({ id, granted: count, seconds: count }), TXN_OPS),
@@ -159,6 +170,7 @@ export const kvError = oneOf(
   'key-not-found',
   'duplicate-key',
   'stale-revoke',
+  'lease-changed',
 )
 
 export const commandResult: Schema<CommandResult> = union('op', {

@@ -4,7 +4,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { LeaseEvent, LeaseRecord } from '../../core/kv/applied.ts'
 import { bool, count, id, int, list, optional, type Schema, struct, union } from '../schema.ts'
 import { header, type RevisionHeader } from './group.ts'
-import { key } from './kv.ts'
+import { key, leaseOwner as owner } from './kv.ts'
 import type { MessageShapes } from './shapes.ts'
 
 const LEASES = 1 << 22
@@ -27,9 +27,15 @@ export interface LeaseEvents {
   readonly events: readonly LeaseEvent[]
 }
 
+export interface LeaseRenewal {
+  readonly id: bigint
+  /** A lease with another owner counts as missing. Undefined: any owner. */
+  readonly owner: string | undefined
+}
+
 export interface LeaseKeepAlive {
   readonly kind: 'lease.keep-alive'
-  readonly ids: readonly bigint[]
+  readonly leases: readonly LeaseRenewal[]
   /** Asked by another node's expirer: not to be handed on again. */
   readonly forwarded: boolean
 }
@@ -53,6 +59,7 @@ export interface LeaseTimeToLiveIs {
   readonly header: RevisionHeader
   readonly ttl: number
   readonly grantedTtl: number
+  readonly owner: string
   readonly keys: readonly Bytes[]
 }
 
@@ -63,7 +70,7 @@ export interface LeaseListAsk {
 export interface LeaseListIs {
   readonly kind: 'lease.list-is'
   readonly header: RevisionHeader
-  readonly ids: readonly bigint[]
+  readonly leases: readonly Pick<LeaseRecord, 'id' | 'owner'>[]
 }
 
 /** The expirer to its group: which keys hang on a lease, as applied now. */
@@ -83,6 +90,7 @@ const record: Schema<LeaseRecord> = struct({
   granted: count,
   ttl: count,
   remaining: count,
+  owner,
 })
 const leaseEvent: Schema<LeaseEvent> = union('type', {
   granted: struct({ lease: record }),
@@ -102,7 +110,10 @@ export const LEASE_MESSAGES: MessageShapes = {
   'lease.keep-alive': {
     tag: 44,
     delivery: asks,
-    schema: struct({ ids: list(id, LEASES), forwarded: bool }),
+    schema: struct({
+      leases: list(struct({ id, owner: optional(owner) }), LEASES),
+      forwarded: bool,
+    }),
   },
   'lease.renewed': {
     tag: 45,
@@ -117,13 +128,13 @@ export const LEASE_MESSAGES: MessageShapes = {
   'lease.time-to-live-is': {
     tag: 47,
     delivery: answers,
-    schema: struct({ header, ttl: int, grantedTtl: count, keys: list(key, KEYS) }),
+    schema: struct({ header, ttl: int, grantedTtl: count, owner, keys: list(key, KEYS) }),
   },
   'lease.list': { tag: 48, delivery: asks, schema: struct({}) },
   'lease.list-is': {
     tag: 49,
     delivery: answers,
-    schema: struct({ header, ids: list(id, LEASES) }),
+    schema: struct({ header, leases: list(struct({ id, owner }), LEASES) }),
   },
   'lease.keys': { tag: 50, delivery: asks, schema: struct({ id }) },
   'lease.keys-are': {

@@ -3,6 +3,7 @@
 import fc from 'fast-check'
 import { checkPut, checkTxn } from '../../../src/core/kv/txn-check.ts'
 import type { Command, Compare, RequestOp, TxnRequest } from '../../../src/core/kv/types.ts'
+import { keyBytes } from '../../../src/core/mvcc/key-text.ts'
 import { del, put, range, when } from './store.ts'
 
 const MAX = Number.MAX_SAFE_INTEGER
@@ -10,6 +11,7 @@ const MAX = Number.MAX_SAFE_INTEGER
 const key = fc.constantFrom('\0', 'a', 'b', 'c')
 const end = fc.constantFrom('', '\0', '\0', 'a', 'c')
 const leaseId = fc.constantFrom(1n, -(2n ** 63n))
+const owner = fc.constantFrom('', 'acme/shop')
 const lease = fc.oneof({ weight: 4, arbitrary: fc.constant(0n) }, leaseId)
 const revision = fc.oneof({ weight: 6, arbitrary: fc.nat(12) }, fc.constantFrom(-1, -MAX, MAX))
 /** The long value is compressed in the log. */
@@ -71,6 +73,10 @@ function txnRequest(depth: number): fc.Arbitrary<TxnRequest> {
 
 const term = fc.nat(2)
 const granted = fc.nat(6)
+const keyRange = fc
+  .tuple(key, end)
+  .map(([from, to]) => ({ key: keyBytes(from), rangeEnd: keyBytes(to) }))
+const guard = fc.option(fc.record({ owner, deletable: fc.array(keyRange) }), { nil: undefined })
 
 export const acceptedCommand: fc.Arbitrary<Command> = fc.oneof(
   { weight: 6, arbitrary: putOp },
@@ -87,10 +93,11 @@ export const acceptedCommand: fc.Arbitrary<Command> = fc.oneof(
     arbitrary: fc.record({
       op: fc.constant('lease-grant'),
       id: leaseId,
+      owner,
       ttl: fc.constantFrom(600, 9_000_000_000),
     }),
   },
-  fc.record({ op: fc.constant('lease-revoke'), id: leaseId, term, granted }),
+  fc.record({ op: fc.constant('lease-revoke'), id: leaseId, term, granted, guard }),
   fc.record({
     op: fc.constant('lease-checkpoint'),
     term,

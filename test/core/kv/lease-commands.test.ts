@@ -8,7 +8,7 @@ test('L1 a lease is granted once', () => {
   const applied = store.apply({ op: 'lease-grant', id: 7n, ttl: 60 })
   assert.deepEqual(applied.result, { op: 'lease-grant', id: 7n, ttl: 60 })
   assert.deepEqual(applied.leaseEvents, [
-    { type: 'granted', lease: { id: 7n, granted: 1, ttl: 60, remaining: 0 } },
+    { type: 'granted', lease: { id: 7n, granted: 1, ttl: 60, remaining: 0, owner: '' } },
   ])
   assert.equal(store.grant(7n), 'lease-exists')
   assert.equal(store.machine.revision, 1)

@@ -77,7 +77,7 @@ class World {
     if (each.do === 'grant' && !this.granted.has(each.id)) {
       this.granted.set(each.id, each.ttl)
       this.promised.set(each.id, now + each.ttl * 1000)
-      clock.granted({ id: each.id, granted: 1, ttl: each.ttl, remaining: 0 }, now)
+      clock.granted({ id: each.id, granted: 1, ttl: each.ttl, remaining: 0, owner: '' }, now)
     } else if (each.do === 'keep-alive') {
       const ticket = ++this.#ticket
       this.waiting.set(ticket, each.id)

@@ -9,6 +9,7 @@ const lease = (id: bigint, ttl: number, remaining = 0): LeaseRecord => ({
   granted: 40,
   ttl,
   remaining,
+  owner: '',
 })
 
 function primary(...leases: LeaseRecord[]): LeaseClock {

@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { ResourceRef } from '../../../core/iam/types.ts'
+import type { ResourceRef, Scope } from '../../../core/iam/types.ts'
 import { AuthDefinition } from '../../../wire/proto/etcdserverpb/auth.ts'
 import { ClusterDefinition } from '../../../wire/proto/etcdserverpb/cluster.ts'
 import {
@@ -17,18 +17,18 @@ import {
 } from '../../../wire/proto/etcdserverpb/kv.ts'
 import { LeaseDefinition } from '../../../wire/proto/etcdserverpb/lease.ts'
 import { MaintenanceDefinition } from '../../../wire/proto/etcdserverpb/maintenance.ts'
-import { WatchDefinition } from '../../../wire/proto/etcdserverpb/watch.ts'
+import { type WatchCreateRequest, WatchDefinition } from '../../../wire/proto/etcdserverpb/watch.ts'
 import { ElectionDefinition } from '../../../wire/proto/v3electionpb/v3election.ts'
 import { LockDefinition } from '../../../wire/proto/v3lockpb/v3lock.ts'
 import { ANYBODY, onSystem, PROVEN, type Rule, rulesFor, type Wanted } from './rule.ts'
 
-interface Keys {
+export interface Keys {
   readonly key: Bytes
   readonly rangeEnd: Bytes
 }
 
 const NO_END: Bytes = new Uint8Array(0)
-const ALL: Keys = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) }
+export const ALL: Keys = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) }
 
 const textOf = (bytes: Bytes): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
@@ -46,13 +46,33 @@ const on = (verb: string, keys: Keys): Wanted => ({
   resource: resourceOf(keys),
 })
 
+export { on as onKeys }
+
 const range = (request: RangeRequest): readonly Wanted[] => [on('read', request)]
 
-/** What stood there is told to whoever may read it. */
-function put({ key, prevKv }: PutRequest): readonly Wanted[] {
+export type LeaseVerb = 'grant' | 'revoke' | 'keep-alive' | 'read'
+
+export const onLease = (verb: LeaseVerb, id: bigint | 'any', scope: Scope = {}): Wanted => ({
+  action: `chainfire:lease:${verb}`,
+  resource: { kind: 'lease', id: String(id), ...scope },
+})
+
+/** `LeaseAccess` checks the same permission against the owner of the lease. */
+const lease = (verb: LeaseVerb, id: bigint | 'any'): readonly Wanted[] => [
+  { ...onLease(verb, id), inAnyScope: true },
+]
+
+/** Returning the previous value is a read. Attaching a lease schedules a delete. */
+function put({ key, prevKv, lease: id }: PutRequest): readonly Wanted[] {
   const keys = { key, rangeEnd: NO_END }
-  return prevKv ? [on('write', keys), on('read', keys)] : [on('write', keys)]
+  const wanted = [on('write', keys)]
+  if (prevKv) wanted.push(on('read', keys))
+  if (id !== 0n) wanted.push(on('delete', keys), ...lease('grant', id))
+  return wanted
 }
+
+const watch = (request: WatchCreateRequest): readonly Wanted[] =>
+  request.prevKv ? [on('watch', request), on('read', request)] : [on('watch', request)]
 
 const deleteRange = (request: DeleteRangeRequest): readonly Wanted[] =>
   request.prevKv ? [on('delete', request), on('read', request)] : [on('delete', request)]
@@ -78,13 +98,6 @@ function operation({ request }: RequestOp): readonly Wanted[] {
   }
 }
 
-const lease =
-  (verb: string): Rule<object> =>
-  (request) => {
-    const id = 'ID' in request ? String(request.ID) : 'any'
-    return [{ action: `chainfire:lease:${verb}`, resource: { kind: 'lease', id } }]
-  }
-
 const members = onSystem('chainfire:member:write')
 const operate = onSystem('chainfire:server:operate')
 const accounts = onSystem('chainfire:auth:write')
@@ -103,14 +116,14 @@ export const ETCD_RULES = [
   }),
   ...rulesFor(WatchDefinition, {
     watch: ({ requestUnion: asked }) =>
-      asked?.$case === 'createRequest' ? [on('watch', asked.value)] : [],
+      asked?.$case === 'createRequest' ? watch(asked.value) : [],
   }),
   ...rulesFor(LeaseDefinition, {
-    leaseGrant: lease('grant'),
-    leaseRevoke: lease('revoke'),
-    leaseKeepAlive: lease('keep-alive'),
-    leaseTimeToLive: lease('read'),
-    leaseLeases: lease('read'),
+    leaseGrant: ({ ID }) => lease('grant', ID),
+    leaseRevoke: ({ ID }) => lease('revoke', ID),
+    leaseKeepAlive: ({ ID }) => lease('keep-alive', ID),
+    leaseTimeToLive: ({ ID }) => lease('read', ID),
+    leaseLeases: () => lease('read', 'any'),
   }),
   ...rulesFor(ClusterDefinition, {
     memberAdd: members,

@@ -8,7 +8,8 @@ import {
   KvRawDefinition,
   TxnDefinition,
 } from '../../../wire/proto/flaredb/v1/flaredb.ts'
-import { onSystem, PROVEN, type Rule, rulesFor, type Wanted } from './rule.ts'
+import { TIMESTAMPS_BULK_ABOVE } from '../../flare/limits.ts'
+import { onSystem, PROVEN, type Rule, rulesFor, SYSTEM_ITSELF, type Wanted } from './rule.ts'
 
 const on = (action: string, namespace: string): Wanted => ({
   action,
@@ -28,6 +29,9 @@ const write = rows('write')
 const seeRegions = onSystem('flare:region:read')
 const moveRegions = onSystem('flare:region:move')
 
+/** Limits protect the cluster from the owner of a namespace, so they belong to the system. */
+export const SET_LIMITS: Wanted = { action: 'flare:namespace:update', resource: SYSTEM_ITSELF }
+
 export const FLARE_RULES = [
   ...rulesFor(KvRawDefinition, {
     rawPut: write,
@@ -46,7 +50,7 @@ export const FLARE_RULES = [
     scan: read,
     deleteRange: write,
     checksum: read,
-    watch: rows('watch'),
+    watch: (request) => [...rows('watch')(request), ...(request.previous ? read(request) : [])],
   }),
   ...rulesFor(TxnDefinition, {
     begin: PROVEN,
@@ -63,7 +67,7 @@ export const FLARE_RULES = [
       name === '' ? onSystem('flare:namespace:read')(name) : [on('flare:namespace:read', name)],
     createNamespace: named('create'),
     dropNamespace: named('drop'),
-    limitNamespace: named('update'),
+    limitNamespace: () => [SET_LIMITS],
     getMode: ({ namespace }) => [on('flare:namespace:read', namespace)],
     updateNamespaceMode: ({ namespace }) => [on('flare:namespace:update', namespace)],
     listNamespaceModes: onSystem('flare:namespace:read'),
@@ -76,6 +80,7 @@ export const FLARE_RULES = [
     digest: seeRegions,
     stores: onSystem('flare:store:read'),
     setStore: onSystem('flare:store:update'),
-    timestamps: PROVEN,
+    timestamps: ({ count }) =>
+      count > TIMESTAMPS_BULK_ABOVE ? onSystem('flare:timestamp:reserve')(count) : [],
   }),
 ]

@@ -7,6 +7,11 @@ export interface Wanted {
   /** `service:resource:verb`. */
   readonly action: string
   readonly resource: ResourceRef
+  /**
+   * The owner of the resource is stored with it, so the gate only requires the permission in some scope. The handler
+   * checks it against the owner, through the gate's `Authorizer`.
+   */
+  readonly inAnyScope?: true
 }
 
 /** All of it must be allowed; nothing: whoever proves who he is may. */

@@ -723,7 +723,7 @@ export interface SetStoreResponse {
 }
 
 export interface TimestampsRequest {
-  /** 0: 1. At most 1048576. */
+  /** 0: 1. At most 1048576. More than 1024 need the permission flare:timestamp:reserve. */
   readonly count: number;
 }
 

@@ -1,0 +1,27 @@
+/**
+ * Requests of `Admin.Timestamps` on one thread. The oracle is rate-limited and serves in order, so bulk requests go to it
+ * one at a time: otherwise every transaction would wait behind all of them.
+ */
+
+import type { Flare } from '../../actors/flare/flare.ts'
+import { bad } from '../../actors/flare/outcome.ts'
+import { TIMESTAMPS_BULK_ABOVE, TIMESTAMPS_BULK_WAITING_MAX } from './limits.ts'
+
+const TOO_MANY = bad(
+  'overloaded',
+  `${TIMESTAMPS_BULK_WAITING_MAX} requests for more than ${TIMESTAMPS_BULK_ABOVE} timestamps are waiting; retry later, or ask for fewer`,
+)
+
+export class TimestampRequests {
+  #last: Promise<unknown> = Promise.resolve()
+  #waiting = 0
+
+  async draw(flare: Flare, count: number): ReturnType<Flare['stamps']> {
+    if (count <= TIMESTAMPS_BULK_ABOVE) return flare.stamps(count)
+    if (this.#waiting >= TIMESTAMPS_BULK_WAITING_MAX) return TOO_MANY
+    this.#waiting++
+    const drawn = this.#last.then(() => flare.stamps(count))
+    this.#last = Promise.allSettled([drawn]).then(() => this.#waiting--)
+    return drawn
+  }
+}

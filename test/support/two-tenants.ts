@@ -1,0 +1,31 @@
+/** A node with IAM and the projects acme/shop and acme/bank, each with its keys and its namespace. */
+
+import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
+import { type GuardedDoor, runGuarded } from './guarded-door.ts'
+import { account, binding, org, project, user } from './policy-requests.ts'
+
+/** Binds a role at a project of acme. */
+export const inProject = (
+  name: string,
+  who: string,
+  role: string,
+  effect: 'allow' | 'deny' = 'allow',
+) =>
+  binding(`acme/${name}/${who}-${effect}`, user(who), role, { org: 'acme', project: name }, effect)
+
+/** Users: `root`, `nobody` without a role, `acme-admin`, and `NAME-admin` and `NAME-member` of each project. */
+export const runTwoTenants = (...more: readonly PolicyRecord[]): Promise<GuardedDoor> =>
+  runGuarded(
+    ...['root', 'nobody', 'acme-admin'].map(account),
+    binding('root', user('root'), 'SystemAdmin'),
+    org('acme'),
+    binding('acme/admin', user('acme-admin'), 'OrgAdmin', { org: 'acme' }),
+    ...['shop', 'bank'].flatMap((name) => [
+      project(`acme/${name}`, `key/${name}/*`, `namespace/${name}`),
+      account(`${name}-admin`),
+      account(`${name}-member`),
+      inProject(name, `${name}-admin`, 'ProjectAdmin'),
+      inProject(name, `${name}-member`, 'ProjectMember'),
+    ]),
+    ...more,
+  )
