@@ -8,6 +8,7 @@ import { Randomness } from '../world/random.ts'
 import {
   type ClusterShape,
   type Fault,
+  MISTAKES,
   nodeNames,
   PERSIST_POINTS,
   type Schedule,
@@ -95,6 +96,7 @@ const OFTEN: Readonly<Record<string, number>> = {
   cut: 6,
   member: 4,
   wipe: 0,
+  misconfigure: 0,
   'full-disk': 0,
   lull: 1,
 }
@@ -216,6 +218,10 @@ export const DRAWN_FAULTS: Readonly<Record<string, Make>> = {
       change: draw.pick(['transfer', 'transfer', 'demote', 'swap', 'promote'] as const),
     },
     forUs: 0,
+  }),
+  misconfigure: (draw, cluster) => ({
+    fault: { kind: 'misconfigure', node: someone(draw, cluster), mistake: draw.pick(MISTAKES) },
+    forUs: draw.between(SECOND, 8 * SECOND),
   }),
   lull: (draw) => ({ fault: { kind: 'lull' }, forUs: draw.between(5 * SECOND, 14 * SECOND) }),
 }

@@ -10,6 +10,7 @@ import { USUAL_FREE_BYTES, USUAL_SYNC_US } from '../world/disk.ts'
 import { CALM } from '../world/fabric.ts'
 import type { SimNode } from '../world/node.ts'
 import type { World } from '../world/world.ts'
+import { MisconfiguredProcess, runsBeside } from './misconfigured.ts'
 import type { Fault, Moment, PersistPoint, Schedule, Step } from './schedule.ts'
 import { Targets } from './targets.ts'
 
@@ -120,6 +121,9 @@ export class Injector {
         return
       case 'wipe':
         this.#each(fault.node, (node) => this.#wipe(node, fault))
+        return
+      case 'misconfigure':
+        this.#each(fault.node, (node) => this.#misconfigure(node, fault, forUs))
         return
       case 'lull':
         this.#lull(forUs)
@@ -296,6 +300,17 @@ export class Injector {
     this.#rejoins.add(node.name)
     if (this.#world.member(node) === undefined) this.#down(node)
     this.#start(node)
+  }
+
+  #misconfigure(node: SimNode, { mistake }: Of<'misconfigure'>, forUs: number): void {
+    if (!node.up || node.files.cluster === undefined) return
+    this.#hit('misconfigure', [node])
+    if (!runsBeside(mistake)) this.#down(node)
+    const process = new MisconfiguredProcess(this.#world, node, mistake)
+    this.#lasts(forUs, node.name, () => {
+      process.stop()
+      this.#start(node)
+    })
   }
 
   /** Asks the leader, as an operator would; a refusal is an answer too. */

@@ -8,6 +8,7 @@ import {
   type Fault,
   type FlareShape,
   MEMBER_CHANGES,
+  MISTAKES,
   type Moment,
   nodeNames,
   PERSIST_POINTS,
@@ -241,6 +242,11 @@ const FAULTS: Readonly<Record<Fault['kind'], Read>> = {
     kind: 'member',
     node: target(fields, 'node', names),
     change: fields.oneOf('change', MEMBER_CHANGES),
+  }),
+  misconfigure: (fields, names) => ({
+    kind: 'misconfigure',
+    node: target(fields, 'node', names),
+    mistake: fields.oneOf('mistake', MISTAKES),
   }),
   lull: () => ({ kind: 'lull' }),
   region: (fields) => ({

@@ -101,6 +101,17 @@ export const MEMBER_CHANGES = ['promote', 'demote', 'remove', 'swap', 'transfer'
 export const REGION_ACTIONS = ['split', 'transfer', 'move', 'merge'] as const
 export const STORE_STATES = ['up', 'draining'] as const
 
+/** What an operator got wrong when starting a process under a node's name. */
+export const MISTAKES = [
+  'copied-config',
+  'copied-directory',
+  'old-directory',
+  'foreign-directory',
+  'edited-members',
+  'other-settings',
+] as const
+export type Mistake = (typeof MISTAKES)[number]
+
 export type Fault =
   | {
       readonly kind: 'crash'
@@ -165,6 +176,7 @@ export type Fault =
       readonly node: Target
       readonly change: (typeof MEMBER_CHANGES)[number]
     }
+  | { readonly kind: 'misconfigure'; readonly node: Target; readonly mistake: Mistake }
   /** Clients are silent for a while: idle groups go quiet. */
   | { readonly kind: 'lull' }
   /** Of FlareDB: some region is split, becomes part of a neighbour, or its leader or a replica goes to another store. */

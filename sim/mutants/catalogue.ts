@@ -8,6 +8,13 @@ import { MERGE_MUTANTS } from './merge.ts'
 import { MODE_MUTANTS } from './mode.ts'
 import { edit, type Mutant } from './mutant.ts'
 
+/** Removes the check in the handshake, which would hide a bug in the Raft group's own checks. */
+const EMPTY_MEMBER_JOINS = edit(
+  'core/cluster/admission.ts',
+  'expected !== undefined && expected !== self.incarnation',
+  'false',
+)
+
 const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'vote-not-persisted',
@@ -168,7 +175,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     edits: [
       edit(
         'actors/raft-group/fence.ts',
-        'else if (pinned !== incarnation) return this.#refuse(message.from, from, context)\n',
+        'else if (pinned !== incarnation) return this.#refuse(carrier, from, context)\n',
         '',
       ),
       edit(
@@ -176,6 +183,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'if ((outcome.message as GroupKnownIs).known) refuseToStart(outcome.from, context)\n',
         '',
       ),
+      EMPTY_MEMBER_JOINS,
     ],
   },
   {
@@ -236,7 +244,18 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'Math.min(this.#others.length, founders - majority + 1)',
         'majority - 1',
       ),
+      EMPTY_MEMBER_JOINS,
     ],
+  },
+  {
+    name: 'foreign-cluster-linked',
+    breaks: 'nodes of different clusters are never linked',
+    edits: [edit('core/cluster/admission.ts', 'ours.id !== peer.cluster.id', 'false')],
+  },
+  {
+    name: 'outdated-directory-linked',
+    breaks: 'an outdated copy of a data directory is not linked',
+    edits: [edit('core/cluster/admission.ts', 'starts.has(last.start)', 'true')],
   },
   {
     name: 'catch-up-skips-one',

@@ -20,8 +20,11 @@ const QUEUE_BYTES = { raft: 256 * 1024, bulk: 4 * 1024 * 1024 } as const
 
 /** A running process at the fabric. */
 export interface Attachment {
-  readonly identity: PeerIdentity
+  readonly identity: Omit<PeerIdentity, 'greeting'>
   readonly events: LinkEvents
+  /** The two halves of the handshake: what this process says about itself, and whether it accepts the peer. */
+  greeting(): Bytes
+  admits(greeting: Bytes): boolean
   /** Runs now, or once the process is no longer paused; never after it died. */
   run(kind: string, task: () => void): void
 }
@@ -238,8 +241,7 @@ export class Fabric {
     if (pair.epochs[side] === 0) return
     pair.epochs[side] = 0
     pair.ways[side].clear()
-    const peer = pair.ends[other(side)]
-    const identity = peer.attached?.identity ?? pair.ways[other(side)].identity
+    const { identity } = pair.ways[other(side)]
     const { attached } = pair.ends[side]
     if (attached === undefined || identity === undefined) return
     attached.run('link.down', () => attached.events.down(identity, reason))
@@ -262,17 +264,24 @@ export class Fabric {
   }
 
   #connect(pair: Pair, a: Attachment, b: Attachment): void {
+    const ofA = { ...a.identity, greeting: a.greeting() }
+    const ofB = { ...b.identity, greeting: b.greeting() }
+    const accepted = [a.admits(ofB.greeting), b.admits(ofA.greeting)]
+    if (accepted.includes(false)) {
+      this.#dial(pair, 50_000)
+      return
+    }
+    const identities = [ofA, ofB] as const
     this.#down(pair, 0, 'replaced')
     this.#down(pair, 1, 'replaced')
     const epoch = ++pair.lastEpoch
     const both = [a, b] as const
     for (const side of [0, 1] as const) {
       const mine = both[side]
-      const theirs = both[other(side)]
       pair.epochs[side] = epoch
-      pair.ways[side].identity = mine.identity
+      pair.ways[side].identity = identities[side]
       mine.run('link.up', () => {
-        if (pair.epochs[side] === epoch) mine.events.up(theirs.identity)
+        if (pair.epochs[side] === epoch) mine.events.up(identities[other(side)])
       })
     }
   }

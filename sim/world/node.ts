@@ -6,24 +6,30 @@
  * is paused.
  */
 
+import { must } from '../../src/base/assert.ts'
 import type { Bytes } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports/log.ts'
+import type { PeerAdmission } from '../../src/core/cluster/admission.ts'
+import type { ClusterConfig } from '../../src/core/cluster/identity.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../src/net/link.ts'
 import type { ActorEvent } from '../../src/runtime/host.ts'
 import { Shard, type ShardProgram } from '../../src/runtime/shard.ts'
 import type { Store } from '../../src/storage/store.ts'
 import { decodeFrame, encodeFrames, WIRE_VERSIONS } from '../../src/wire/frame.ts'
+import { decodeGreeting, encodeGreeting } from '../../src/wire/node-profile.ts'
 import { MalformedMessage } from '../../src/wire/schema.ts'
 import type { NodeClock } from './clock.ts'
 import type { SimDisk } from './disk.ts'
 import type { Fabric } from './fabric.ts'
 import type { Kernel } from './kernel.ts'
+import { emptyFiles, type IdentityFiles, startAdmission } from './node-identity.ts'
 import type { Randomness, Stream } from './random.ts'
 import { ShardHost, type Surroundings } from './shard-host.ts'
 
 export interface NodeSetup {
   readonly name: NodeName
+  readonly config: ClusterConfig
   readonly workers: number
   readonly kernel: Kernel
   readonly randomness: Randomness
@@ -60,6 +66,7 @@ interface Running {
   readonly store: Store
   readonly closeStore: () => void
   readonly links: Links
+  readonly admission: PeerAdmission
   readonly shards: (Shard | undefined)[]
   readonly peers: Map<NodeName, PeerIdentity>
   /** True time of the last delivery between two shards, to keep their order. */
@@ -80,10 +87,12 @@ export class SimNode {
   #wipes = 0
   /** Starts, for the incarnation and for counts. */
   crashes = 0
+  files: IdentityFiles
 
   constructor(setup: NodeSetup) {
     this.setup = setup
     this.#random = setup.randomness.stream('node', setup.name)
+    this.files = emptyFiles(this.#incarnation())
   }
 
   get name(): NodeName {
@@ -114,10 +123,10 @@ export class SimNode {
 
   start(rejoin = false): void {
     if (this.#running !== undefined) return
-    const { disk, fabric, name, workers } = this.setup
+    const { disk, fabric, name, workers, config } = this.setup
     const number = ++this.#starts
     const { store, close } = disk.open((task) => this.#run(number, 'disk', task))
-    const identity: PeerIdentity = {
+    const identity = {
       name,
       publicKey: `key-${name}-${this.#wipes}`,
       incarnation: this.#incarnation(),
@@ -129,6 +138,8 @@ export class SimNode {
     const links = fabric.attach(name, {
       identity,
       events: this.#linkEvents(number),
+      greeting: () => this.greeting(),
+      admits: (greeting) => this.admits(greeting),
       run: (kind, task) => this.#run(number, kind, task),
     })
     this.#running = {
@@ -137,6 +148,13 @@ export class SimNode {
       store,
       closeStore: close,
       links,
+      admission: startAdmission(this.files, {
+        name,
+        start: `${name}/${number}`,
+        address: name,
+        config,
+        rejoin,
+      }),
       shards,
       peers: new Map(),
       lastPostUs: new Map(),
@@ -149,6 +167,26 @@ export class SimNode {
       const program = this.setup.program({ incarnation: identity.incarnation, rejoin, store })
       for (let shard = 0; shard <= workers; shard++) this.#startShard(number, shard, program)
     })
+  }
+
+  /** What the running process says about itself in a handshake. */
+  greeting(): Bytes {
+    const { admission } = must(this.#running, 'only a running node shakes hands')
+    return encodeGreeting({
+      profile: admission.profile(this.setup.clock.monotonicMs()),
+      tuning: [],
+    })
+  }
+
+  /** Whether the running process accepts a link with this peer. It may exit instead. */
+  admits(greeting: Bytes): boolean {
+    const { profile } = decodeGreeting(greeting)
+    const decision = this.#running?.admission.meet(profile, this.setup.clock.monotonicMs())
+    if (decision?.type === 'exit') {
+      this.setup.events.ended(this, decision.reason)
+      this.crash()
+    }
+    return decision?.type === 'accept'
   }
 
   /** SIGKILL, or a power cut: what was not synced is lost as the disk decides. */
@@ -227,6 +265,7 @@ export class SimNode {
   wipe(): void {
     this.crash()
     this.#wipes++
+    this.files = emptyFiles(this.#incarnation())
     this.setup.disk.wipe()
   }
 
@@ -288,9 +327,14 @@ export class SimNode {
     return {
       up: (peer) => {
         running()?.peers.set(peer.name, peer)
+        running()?.admission.linkUp(
+          decodeGreeting(peer.greeting).profile,
+          this.setup.clock.monotonicMs(),
+        )
       },
       down: (peer) => {
         running()?.peers.delete(peer.name)
+        running()?.admission.linkDown(peer.name, this.setup.clock.monotonicMs())
       },
       frame: (peer, _lane: LinkLane, bytes) => {
         this.#arrive(running(), peer.name, bytes)

@@ -156,6 +156,10 @@ export class World {
     this.#watching.lost(node, shard)
   }
 
+  mark(name: string, node: string): void {
+    this.#watching.mark(name, node)
+  }
+
   #makeNode(name: NodeName): SimNode {
     const { kernel, randomness, fabric } = this
     const { cluster, clocks } = this.#schedule
@@ -171,6 +175,7 @@ export class World {
     const startUs = randomness.stream('clock', name).below(apartUs)
     const node = new SimNode({
       name,
+      config: { members: this.founders, settings: [['access', cluster.iam ? 'iam' : 'open']] },
       workers: cluster.shards,
       kernel,
       randomness,
@@ -183,7 +188,7 @@ export class World {
         mark: (mark) => this.#watching.mark(mark, name),
         actor: (event) => {
           if (event.type !== 'failed') return
-          this.#found('actor', `${name}: ${event.at.kind} failed for good: ${event.reason}`)
+          this.found('actor', `${name}: ${event.at.kind} failed for good: ${event.reason}`)
         },
         turned: (shard) => this.#look(node, shard),
         ended: (_node, reason) => this.#ended(name, reason),
@@ -244,16 +249,19 @@ export class World {
     this.kernel.note(name, 'ended', reason.length, reason)
     this.#watching.lost(name, undefined)
     if (reason.includes('ENOSPC')) return
-    if (this.node(name).wipes > 0 && reason.includes('another data directory')) return
-    this.#found('node', `${name} ended itself: ${reason}`)
+    const { wipes, files } = this.node(name)
+    if (wipes > 0 && (files.cluster === undefined || reason.includes('another data directory')))
+      return
+    this.found('node', `${name} ended itself: ${reason}`)
   }
 
   #broken(name: string, error: unknown): void {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-    this.#found('thrown', `${name}: ${text}`)
+    this.found('thrown', `${name}: ${text}`)
   }
 
-  #found(promise: string, sentence: string): void {
+  /** Records a violation. */
+  found(promise: string, sentence: string): void {
     this.findings.push({ promise, sentence, atUs: this.kernel.nowUs })
   }
 }

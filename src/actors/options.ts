@@ -7,7 +7,7 @@ import type { FlareOptions } from './flare-options.ts'
 
 export interface TreeOptions {
   readonly node: NodeName
-  /** The first voters of every group: the same names in the same order on every node. */
+  /** The initial members, sorted by name: their Raft IDs follow from this order. */
   readonly founders: readonly NodeName[]
   readonly groups: readonly GroupId[]
   /** Worker shards of this node. */

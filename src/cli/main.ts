@@ -57,10 +57,11 @@ program
   .requiredOption('-c, --config <file>', 'its config file')
   .option('--set <key=value>', 'override one key of the config; may be repeated', collect)
   .option('--rejoin', 'come back as a new member after the data directory was lost')
+  .option('--update-settings', 'accept a change of access, flare.enabled or iam.issuer')
   .action(async (options) => {
     const { runNodeCommand } = await import('./node.ts')
-    const { config, set = [], rejoin = false } = options
-    await runNodeCommand({ config, set, rejoin })
+    const { config, set = [], rejoin = false, updateSettings = false } = options
+    await runNodeCommand({ config, set, rejoin, updateSettings })
   })
 
 program

@@ -10,6 +10,7 @@ export interface NodeCommandOptions {
   readonly config: string
   readonly set: readonly string[]
   readonly rejoin: boolean
+  readonly updateSettings: boolean
 }
 
 /** Resolves when the node runs; the process ends by the signals. */
@@ -21,7 +22,7 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
   })
   // A parent that was killed leaves no time to be polite, and nobody to wait for it.
   whenParentEnds(() => process.exit(0))
-  const node = await startNode(config, { rejoin: options.rejoin, version: versionOfPackage() })
+  const node = await startNode(config, { ...options, version: versionOfPackage() })
   const end = (again: boolean): void => {
     if (again) process.exit(130)
     node.stop().then(

@@ -44,7 +44,7 @@ const cluster = z
       .array(name)
       .min(1, { error: 'must name at least one node' })
       .max(9, { error: 'may name at most 9 nodes' })
-      .describe('The founders: first voters of Chainfire'),
+      .describe('The initial members, in any order. Read only when the cluster is bootstrapped'),
   })
   .describe('What all nodes of a cluster have in common')
 

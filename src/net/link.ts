@@ -23,6 +23,8 @@ export interface PeerIdentity {
   readonly shards: number
   /** Where clients reach it: `http://host:port`. */
   readonly clientUrl: string
+  /** What the peer's node says about itself; opaque to the links. */
+  readonly greeting: Bytes
   /** The wire version both ends agreed on. */
   readonly wireVersion: number
 }

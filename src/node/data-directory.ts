@@ -1,34 +1,41 @@
 /**
- * A node's data directory: who it belongs to and who uses it now.
+ * A node's data directory: which node and cluster it belongs to, and which process uses it now.
  *
- * `FORMAT` names the on-disk version, the cluster, the node and its incarnation, and is written
- * when the directory is made or taken over; `key` is the seed of the node's key pair; `lock` names the process that
- * uses the directory. What holds two processes apart for certain is the store's own lock; the file is
- * there to say who.
+ * `FORMAT` holds the on-disk version, the node's identity and, once it has one, the cluster's. `key` is the seed
+ * of the node's key pair. `lock` names the process that uses the directory; the store's own lock is what
+ * keeps two processes apart.
  */
 
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { ClusterConfig, ClusterIdentity } from '../core/cluster/identity.ts'
+import { createIdentity, publicKeyOf } from '../net/swarm/identity.ts'
 import { syncDirectory } from '../storage/journal/files.ts'
 import { processStart } from './process-table.ts'
 import { NodeRefused } from './refused.ts'
+import { checkStoreOwner, claimStore, holdsData } from './start-history.ts'
 
-/** Grows with every change of what lies on disk: a directory of another version is refused. */
-export const DISK_VERSION = 7
-/** But this one lacks only the journal's echoes: it is taken over as it is. */
-const TAKEN_OVER = 6
+/** Grows with every change of the on-disk format. A directory of another version is rejected. */
+export const DISK_VERSION = 8
 
+const LOST = 'restore it, or start with --rejoin to come back empty'
+
+/** The content of `FORMAT`. */
 export interface Identity {
   readonly diskVersion: number
-  /** Hex of 64 bits, from the cluster's name. */
-  readonly clusterId: string
   readonly node: string
-  /** Hex of 32 bytes. */
+  /** 32 bytes in hex. */
   readonly publicKey: string
-  /** 128 random bits in hex, drawn when the directory was made. */
+  /** 128 random bits in hex, generated with the directory. */
   readonly incarnation: string
-  /** The directory was made by `--rejoin`: its node asks for a new place in its groups. */
+  /** The directory was created by `--rejoin`: its node asks for a new place in its groups. */
   readonly rejoined: boolean
+  /** Absent until the node has bootstrapped or joined a cluster. */
+  readonly cluster?: StoredCluster
+}
+
+export interface StoredCluster extends ClusterIdentity, ClusterConfig {
+  readonly name: string
 }
 
 export interface DataDirectory {
@@ -36,38 +43,59 @@ export interface DataDirectory {
   readonly identity: Identity
   /** Seed of the node's key pair, in hex. */
   readonly keySeed: string
-  /** The directory was made by this start. */
-  readonly fresh: boolean
 }
 
 export interface Expected {
   readonly path: string
-  readonly clusterId: string
+  readonly clusterName: string
   readonly node: string
-  /** Sets what the directory holds aside and makes it anew. */
-  readonly rejoin: boolean
-  /** Draws who this node will be, if the directory is made now. */
-  createIdentity(): Drawn
 }
 
-interface Drawn {
-  readonly seed: string
-  readonly publicKey: string
-  readonly incarnation: string
-}
-
-/** Opens or makes the directory, and takes its lock file. Throws `NodeRefused`. */
+/** Locks the directory, creating it if it is empty. Throws `NodeRefused`. */
 export function openDataDirectory(expected: Expected): DataDirectory {
-  const { path } = expected
-  try {
+  const { path, node } = expected
+  return explained(path, () => {
     mkdirSync(path, { recursive: true })
-    takeLock(path, expected.node)
-    if (expected.rejoin) setAside(path)
+    takeLock(path, node)
     if (existsSync(join(path, 'FORMAT'))) return readDirectory(expected)
-    return makeDirectory(expected)
-  } catch (error) {
-    throw explain(path, error)
-  }
+    if (holdsData(path)) throw new NodeRefused(`${path} holds data but no FORMAT file; ${LOST}`)
+    return writeDirectory(newDirectory(expected, false))
+  })
+}
+
+/**
+ * Locks the directory and generates the identity that `--rejoin` gives it. Nothing is changed until
+ * `replaceDataDirectory`. Throws `NodeRefused`.
+ */
+export function prepareRejoin(expected: Expected): DataDirectory {
+  const { path, node } = expected
+  return explained(path, () => {
+    mkdirSync(path, { recursive: true })
+    takeLock(path, node)
+    return newDirectory(expected, true)
+  })
+}
+
+/** Moves the old content into a subdirectory, where it stays, and writes the new identity. Throws `NodeRefused`. */
+export function replaceDataDirectory(directory: DataDirectory): void {
+  const { path } = directory
+  explained(path, () => {
+    const old = join(path, `before-rejoin-${new Date().toISOString().replaceAll(':', '')}`)
+    for (const name of ['FORMAT', 'key', 'store', 'members.json', 'ready.json']) {
+      if (!existsSync(join(path, name))) continue
+      mkdirSync(old, { recursive: true })
+      renameSync(join(path, name), join(old, name))
+    }
+    writeDirectory(directory)
+  })
+}
+
+/** Replaces `FORMAT` durably. Throws `NodeRefused`. */
+export function writeFormat(path: string, identity: Identity): void {
+  explained(path, () => {
+    writeAtomically(join(path, 'FORMAT'), `${JSON.stringify(identity, null, 2)}\n`)
+    syncDirectory(path)
+  })
 }
 
 /** Other processes may have the directory. */
@@ -82,65 +110,75 @@ export function writeAtomically(path: string, content: string, mode = 0o600): vo
   renameSync(draft, path)
 }
 
-/** Nothing is deleted: whoever rejoins by mistake still has the old store. */
-function setAside(path: string): void {
-  const old = join(path, `before-rejoin-${new Date().toISOString().replaceAll(':', '')}`)
-  for (const name of ['FORMAT', 'key', 'store', 'members.json', 'ready.json']) {
-    if (!existsSync(join(path, name))) continue
-    mkdirSync(old, { recursive: true })
-    renameSync(join(path, name), join(old, name))
-  }
+function newDirectory({ path, node }: Expected, rejoined: boolean): DataDirectory {
+  const { seed, publicKey, incarnation } = createIdentity()
+  const identity = { diskVersion: DISK_VERSION, node, publicKey, incarnation, rejoined }
+  return { path, identity, keySeed: seed }
 }
 
-function makeDirectory(expected: Expected): DataDirectory {
-  const { path, clusterId, node, rejoin: rejoined } = expected
-  const { seed: keySeed, publicKey, incarnation } = expected.createIdentity()
-  const version = { diskVersion: DISK_VERSION }
-  const identity: Identity = { ...version, clusterId, node, publicKey, incarnation, rejoined }
+function writeDirectory(directory: DataDirectory): DataDirectory {
+  const { path, identity, keySeed } = directory
+  claimStore(path, identity.incarnation)
   writeAtomically(join(path, 'key'), keySeed, 0o600)
-  // Last: a directory without it counts as not made.
+  // Last: a directory without it counts as empty.
   writeFormat(path, identity)
-  return { path, identity, keySeed, fresh: true }
+  return directory
 }
 
-function writeFormat(path: string, identity: Identity): void {
-  writeAtomically(join(path, 'FORMAT'), `${JSON.stringify(identity, null, 2)}\n`)
-  syncDirectory(path)
-}
-
-function readDirectory({ path, clusterId, node }: Expected): DataDirectory {
+function readDirectory({ path, clusterName, node }: Expected): DataDirectory {
   const identity = identityOf(path)
-  if (identity.diskVersion !== DISK_VERSION && identity.diskVersion !== TAKEN_OVER) {
-    const other = identity.diskVersion > DISK_VERSION ? 'a newer' : 'an older'
-    throw new NodeRefused(
-      `${path} was written by ${other} version (format ${identity.diskVersion}, this one reads ` +
-        `${DISK_VERSION}); start that version, or use another data directory`,
-    )
-  }
   if (identity.node !== node) {
     throw new NodeRefused(
       `${path} belongs to node ${identity.node}, not to ${node}; give each node a directory of its own`,
     )
   }
-  if (identity.clusterId !== clusterId) {
+  if (identity.cluster !== undefined && identity.cluster.name !== clusterName) {
     throw new NodeRefused(
-      `${path} belongs to another cluster; use another data directory, or give cluster.name its old value`,
+      `${path} belongs to another cluster, named ${identity.cluster.name}; use another data directory, ` +
+        'or give cluster.name its old value',
     )
   }
-  const current = { ...identity, diskVersion: DISK_VERSION }
-  if (identity.diskVersion === TAKEN_OVER) writeFormat(path, current)
-  return { path, identity: current, keySeed: readFileSync(join(path, 'key'), 'utf8'), fresh: false }
+  const keyFile = join(path, 'key')
+  const keySeed = existsSync(keyFile) ? readFileSync(keyFile, 'utf8') : ''
+  if (!/^[0-9a-f]{64}$/.test(keySeed) || publicKeyOf(keySeed) !== identity.publicKey) {
+    throw new NodeRefused(`${keyFile} is missing, damaged or from another directory; ${LOST}`)
+  }
+  const problem = checkStoreOwner(path, identity.incarnation)
+  if (problem !== undefined) throw new NodeRefused(`${problem}; ${LOST}`)
+  return { path, identity, keySeed }
 }
 
-/** Whose directory it is. Throws `NodeRefused` if it does not say. */
+/** Reads `FORMAT`. Throws `NodeRefused` if it is damaged or of another version. */
 export function identityOf(path: string): Identity {
-  try {
-    return JSON.parse(readFileSync(join(path, 'FORMAT'), 'utf8')) as Identity
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error
+  const identity = parseJson(readFileSync(join(path, 'FORMAT'), 'utf8')) as Identity | undefined
+  const version = identity?.diskVersion
+  if (typeof version === 'number' && version !== DISK_VERSION) {
     throw new NodeRefused(
-      `${path}/FORMAT is damaged; move the directory aside and start with --rejoin`,
+      `${path} was written by ${version > DISK_VERSION ? 'a newer' : 'an older'} version (format ${version}, ` +
+        `this one reads ${DISK_VERSION}); start that version, or use another data directory`,
     )
+  }
+  if (identity === undefined || version !== DISK_VERSION || !isComplete(identity)) {
+    throw new NodeRefused(`${path}/FORMAT is damaged; ${LOST}`)
+  }
+  return identity
+}
+
+function isComplete({ node, publicKey, incarnation, cluster }: Identity): boolean {
+  const texts = (it: unknown): boolean =>
+    Array.isArray(it) && it.length > 0 && it.every((each) => typeof each === 'string')
+  if (!texts([node, publicKey, incarnation])) return false
+  if (cluster === undefined) return true
+  const { id, name, members, incarnations, settings } = { ...cluster }
+  const lists = [[name], members, incarnations, ...(Array.isArray(settings) ? settings : [[]])]
+  return /^[0-9a-f]{16}$/.test(id) && lists.every(texts)
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text) ?? undefined
+  } catch {
+    return undefined
   }
 }
 
@@ -153,7 +191,7 @@ interface Lock {
 
 function takeLock(path: string, node: string): void {
   const file = join(path, 'lock')
-  const holder = existsSync(file) ? parseLock(readFileSync(file, 'utf8')) : undefined
+  const holder = existsSync(file) && (parseJson(readFileSync(file, 'utf8')) as Lock | undefined)
   if (holder && holder.pid !== process.pid && isRunning(holder)) {
     throw new NodeRefused(
       `${path} is in use by process ${holder.pid} (node ${holder.node}); stop that one first`,
@@ -161,14 +199,6 @@ function takeLock(path: string, node: string): void {
   }
   const mine: Lock = { pid: process.pid, node, started: processStart(process.pid) }
   writeAtomically(file, `${JSON.stringify(mine)}\n`)
-}
-
-function parseLock(text: string): Lock | undefined {
-  try {
-    return JSON.parse(text) as Lock
-  } catch {
-    return undefined
-  }
 }
 
 function isRunning({ pid, started }: Lock): boolean {
@@ -180,9 +210,14 @@ function isRunning({ pid, started }: Lock): boolean {
   return processStart(pid) === started
 }
 
-function explain(path: string, error: unknown): unknown {
-  if (error instanceof NodeRefused || !(error instanceof Error) || !('code' in error)) return error
-  const fix =
-    error.code === 'ENOSPC' ? 'free some space' : 'check who owns it, or set data: elsewhere'
-  return new NodeRefused(`the data directory ${path} cannot be used (${error.code}); ${fix}`)
+/** Runs file operations on the directory, and turns a system error into a `NodeRefused`. */
+export function explained<T>(path: string, operation: () => T): T {
+  try {
+    return operation()
+  } catch (error) {
+    if (error instanceof NodeRefused || !(error instanceof Error && 'code' in error)) throw error
+    const fix =
+      error.code === 'ENOSPC' ? 'free some space' : 'check who owns it, or set data: elsewhere'
+    throw new NodeRefused(`the data directory ${path} cannot be used (${error.code}); ${fix}`)
+  }
 }

@@ -2,7 +2,7 @@
 
 import { publicPages } from '../admin/pages.ts'
 import { type ClientDoor, openClientDoor } from '../api/client-door.ts'
-import { clusterId, memberId } from '../api/etcd/ids.ts'
+import { memberId } from '../api/etcd/ids.ts'
 import type { Member, Membership } from '../api/etcd/member-list.ts'
 import { CLUSTER_VERSION, ETCD_VERSION, STORAGE_VERSION } from '../api/etcd/version.ts'
 import type { Gate } from '../api/gate/gate.ts'
@@ -114,7 +114,9 @@ function membershipOf(plan: NodePlan, ready: ReadyShard): Membership {
     learner: false,
   })
   return {
-    clusterId: clusterId(cluster),
+    get clusterId() {
+      return Atomics.load(plan.clusterId, 0)
+    },
     memberId: memberId(cluster, tree.node),
     members: () => tree.founders.map(member),
     idOf: (name) => ids.get(name),

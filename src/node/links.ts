@@ -1,103 +1,163 @@
-/**
- * The links of a node, put together: who is let in, what the doors learn of a peer, and when a node that
- * is turned away everywhere gives up.
- */
+/** Opens a node's links, and connects their handshake to `PeerAdmission`. */
 
 import { join } from 'node:path'
+import type { Bytes } from '../base/bytes.ts'
 import { nodeName } from '../base/ids.ts'
 import type { Log } from '../base/ports/log.ts'
-import type { NodeConfig } from '../config/schema.ts'
-import type { LinkEvents } from '../net/link.ts'
+import type { Decision } from '../core/cluster/admission.ts'
+import { differingSettings, majorityOf } from '../core/cluster/identity.ts'
+import type { LinkEvents, PeerIdentity } from '../net/link.ts'
 import { rememberPeersIn } from '../net/swarm/peers-file.ts'
 import { openSwarmLinks, type SwarmLinks } from '../net/swarm/swarm-links.ts'
-import type { Refusal } from '../net/swarm/swarm-options.ts'
-import type { NodeShards } from '../runtime/threads/node-shards.ts'
+import type { Admission, Refusal } from '../net/swarm/swarm-options.ts'
 import { REAL_CLOCK, REAL_RANDOM } from '../runtime/threads/real-clock.ts'
-import type { DataDirectory } from './data-directory.ts'
-import { MEMBERS } from './door.ts'
-import type { MemberBook } from './members.ts'
+import { decodeGreeting, encodeGreeting } from '../wire/node-profile.ts'
+import { MalformedMessage } from '../wire/schema.ts'
+import { type NodeMembership, tuningSettings } from './membership.ts'
 import { NodeRefused } from './refused.ts'
 
-export interface LinksParts {
-  readonly config: NodeConfig
-  readonly directory: DataDirectory
-  readonly shards: NodeShards
-  readonly members: MemberBook
+export interface LinksOptions {
+  readonly membership: NodeMembership
+  readonly clientUrl: string
   readonly log: Log
-  /** Ends the node with one line: the others will never let it in as it is. */
-  giveUp(reason: string): never
+  /** Ends the node with one line: it is misconfigured. */
+  exit(reason: string): never
 }
 
-export async function openLinks(parts: LinksParts): Promise<SwarmLinks> {
-  const { config, directory, members, log } = parts
-  const { cluster, node, links, shards: workers } = config
-  const doorkeeper = new Doorkeeper(parts)
-  // Whoever knows the secret may bring a store.
-  const isMember = (name: string) => config.flare.enabled || cluster.nodes.includes(name)
-  try {
-    return await openSwarmLinks({
-      cluster: cluster.name,
-      secrets: typeof cluster.secret === 'string' ? [cluster.secret] : cluster.secret,
-      node: nodeName(node),
-      identity: { ...directory.identity, seed: directory.keySeed },
-      shards: workers,
-      clientUrl: members.urls[node] ?? '',
-      host: links.host,
-      port: links.port,
-      bootstrap: links.bootstrap,
-      events: doorkeeper.events,
-      admit: async ({ name }) =>
-        isMember(name)
-          ? { admitted: true }
-          : { admitted: false, reason: `${name} is not among cluster.nodes` },
-      onRefused: (refusal) => doorkeeper.refused(refusal),
-      remembered: rememberPeersIn(join(directory.path, 'peers.json'), isMember, log),
-      clock: REAL_CLOCK,
-      random: REAL_RANDOM,
-      log,
-    })
-  } catch (error) {
-    throw new NodeRefused(`links: ${error instanceof Error ? error.message : error}`)
+/** How often a node that has no cluster yet logs which members it waits for. */
+const WAITING_LOG_MS = 5000
+
+export class NodeLinks {
+  readonly #options: LinksOptions
+  readonly #joined = Promise.withResolvers<void>()
+  /** Addresses that this node called and that rejected its secret, cluster name or version. */
+  readonly #rejectedAt = new Set<string>()
+  #swarm: SwarmLinks | undefined
+  #events: LinkEvents | undefined
+  #everLinked = false
+
+  constructor(options: LinksOptions) {
+    this.#options = options
   }
-}
 
-/** Hears what becomes of the links. */
-class Doorkeeper {
-  readonly events: LinkEvents
-  readonly #parts: LinksParts
-  /** Addresses where another secret was proved. */
-  readonly #strangers = new Set<string>()
-  #everUp = false
+  /** Starts handshakes with peers. No link is made before `deliverTo`. Throws `NodeRefused`. */
+  async open(): Promise<SwarmLinks> {
+    const { membership, clientUrl, log } = this.#options
+    const { config, directory, admission } = membership
+    const { cluster, node, links } = config
+    const tuning = tuningSettings(config)
+    // Any node that knows the secret may join as a FlareDB store.
+    const isMember = (name: string) => config.flare.enabled || cluster.nodes.includes(name)
+    try {
+      this.#swarm = await openSwarmLinks({
+        cluster: cluster.name,
+        secrets: [cluster.secret].flat(),
+        node: nodeName(node),
+        identity: { ...directory.identity, seed: directory.keySeed },
+        shards: config.shards,
+        clientUrl,
+        host: links.host,
+        port: links.port,
+        bootstrap: links.bootstrap,
+        events: {
+          up: (peer) => this.#up(peer),
+          down: (peer, reason) => {
+            admission.linkDown(peer.name, REAL_CLOCK.monotonicMs())
+            this.#events?.down(peer, reason)
+          },
+          frame: (peer, lane, frame) => this.#events?.frame(peer, lane, frame),
+        },
+        greeting: () =>
+          encodeGreeting({ profile: admission.profile(REAL_CLOCK.monotonicMs()), tuning }),
+        admit: ({ greeting }) => this.#admit(greeting),
+        onRefused: (refusal) => this.#refused(refusal),
+        remembered: rememberPeersIn(join(directory.path, 'peers.json'), isMember, log),
+        clock: REAL_CLOCK,
+        random: REAL_RANDOM,
+        log,
+      })
+    } catch (error) {
+      throw new NodeRefused(`links: ${error instanceof Error ? error.message : error}`)
+    }
+    this.#logWhileWaiting()
+    return this.#swarm
+  }
 
-  constructor(parts: LinksParts) {
-    const { shards, members, log } = parts
-    this.#parts = parts
-    this.events = {
-      up: (peer) => {
-        this.#everUp = true
-        if (members.learn(peer.name, peer.clientUrl, log))
-          void shards.requestAll(MEMBERS, members.urls)
-        shards.up(peer)
-      },
-      down: (peer) => shards.down(peer),
-      frame: (peer, lane, frame) => shards.frame(peer, lane, frame),
+  /** Resolves when a node that had no cluster has joined one. */
+  get joined(): Promise<void> {
+    return this.#joined.promise
+  }
+
+  /** The actors are running: makes links from now on. Throws `NodeRefused`. */
+  deliverTo(events: LinkEvents): void {
+    this.#events = events
+    this.#options.membership.run()
+    this.#swarm?.redial()
+  }
+
+  #admit(greeting: Bytes): Admission {
+    const { membership, exit } = this.#options
+    const { admission } = membership
+    const before = admission.cluster
+    const decision = this.#decide(greeting)
+    if (decision.type === 'exit') return exit(decision.reason)
+    if (admission.cluster !== before) {
+      this.#joined.resolve()
+      this.#swarm?.redial()
+    }
+    return decision
+  }
+
+  #decide(greeting: Bytes): Decision {
+    try {
+      const { profile } = decodeGreeting(greeting)
+      return this.#options.membership.admission.meet(profile, REAL_CLOCK.monotonicMs())
+    } catch (error) {
+      if (error instanceof MalformedMessage) return { type: 'reject', reason: error.message }
+      if (error instanceof NodeRefused) return { type: 'exit', reason: error.message }
+      throw error
     }
   }
 
-  /**
-   * A node that was never let in, and whose secret a majority of the cluster does not share, has the
-   * wrong one. One refusal says only that two nodes disagree.
-   */
-  refused({ cause, called, address, reason, byPeer, name }: Refusal): void {
-    const { config, giveUp } = this.#parts
-    if (cause === 'identity' && byPeer) giveUp(`${name ?? 'a peer'} refuses this node: ${reason}`)
-    if (cause !== 'secret' || !called || address === undefined || this.#everUp) return
-    this.#strangers.add(`${address.host}:${address.port}`)
-    const others = config.cluster.nodes.length - 1
-    if (this.#strangers.size < Math.floor(others / 2) + 1) return
-    giveUp(
-      `cluster.secret is not that of the others (${[...this.#strangers].join(', ')}); ` +
-        'give every node of the cluster the same secret',
+  #up(peer: PeerIdentity): void {
+    const { membership, log } = this.#options
+    const { profile, tuning } = decodeGreeting(peer.greeting)
+    this.#everLinked = true
+    membership.admission.linkUp(profile, REAL_CLOCK.monotonicMs())
+    for (const difference of differingSettings(tuningSettings(membership.config), tuning)) {
+      log.warn({ peer: peer.name, ...difference }, 'setting should be the same on all nodes')
+    }
+    this.#events?.up(peer)
+  }
+
+  /** One rejection says only that two nodes disagree. Those of a majority say that this node is at fault. */
+  #refused({ cause, called, address, reason }: Refusal): void {
+    const { membership, exit } = this.#options
+    if (cause === 'identity' || !called || address === undefined) return
+    if (this.#everLinked || membership.admission.isSoleMember) return
+    this.#rejectedAt.add(`${address.host}:${address.port}`)
+    if (this.#rejectedAt.size < majorityOf(membership.config.cluster.nodes)) return
+    const others = `the others (${[...this.#rejectedAt].join(', ')})`
+    exit(
+      {
+        secret: `cluster.secret is not that of ${others}; give every node of the cluster the same secret`,
+        cluster: `cluster.name is not that of ${others}: ${reason}; correct it, or links.bootstrap`,
+        version: `this version of Plasma cannot talk to ${others}: ${reason}; run the version that they run`,
+      }[cause],
     )
+  }
+
+  #logWhileWaiting(): void {
+    const { membership, log } = this.#options
+    const { admission, directory } = membership
+    const message = directory.identity.rejoined
+      ? 'waiting for a majority of the members before rejoining; the old data is unchanged'
+      : 'waiting to join the cluster; a new cluster starts once all nodes of cluster.nodes are up'
+    const timer = setInterval(() => {
+      if (admission.cluster !== undefined) clearInterval(timer)
+      else log.warn({ missing: admission.missing(REAL_CLOCK.monotonicMs()) }, message)
+    }, WAITING_LOG_MS)
+    // The UDP socket keeps the process alive.
+    timer.unref()
   }
 }

@@ -3,6 +3,7 @@
 import { actorKinds, supervisionTree } from '../actors/tree.ts'
 import type { TlsIdentity } from '../api/tls.ts'
 import { MeterBook } from '../base/meter-book.ts'
+import type { LogLevel } from '../base/ports/log.ts'
 import type { ReadyShard, ShardParts } from '../runtime/threads/parts.ts'
 import { BATCH_RING } from '../storage/batch-ring.ts'
 import { JournaledStore } from '../storage/journal/journaled-store.ts'
@@ -34,9 +35,22 @@ export interface NodeParts extends ShardParts {
   disk(): StoreStats
 }
 
-export function makeParts(plan: NodePlan, shard: number): NodeParts {
-  const { tree, logLevel } = plan
+/** The log and the meter of a thread. Call it once per thread. */
+export function openTelemetry(
+  level: LogLevel,
+  node: string,
+  shard: number,
+): Pick<NodeParts, 'log' | 'meter'> {
   const meter = new MeterBook()
+  return { meter, log: openLogger({ level, node, meter, ...(shard > 0 ? { shard } : {}) }) }
+}
+
+export function makeParts(
+  plan: NodePlan,
+  shard: number,
+  { log, meter } = openTelemetry(plan.logLevel, plan.tree.node, shard),
+): NodeParts {
+  const { tree } = plan
   let store: Store | undefined
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
@@ -48,7 +62,7 @@ export function makeParts(plan: NodePlan, shard: number): NodeParts {
       ring: BATCH_RING,
     },
     frames: plan.compressLinks ? FRAMES : PLAIN_FRAMES,
-    log: openLogger({ level: logLevel, node: tree.node, meter, ...(shard > 0 ? { shard } : {}) }),
+    log,
     meter,
     disk,
     openStore: async () => {

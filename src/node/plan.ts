@@ -26,6 +26,8 @@ export interface NodeTokens {
 
 export interface NodePlan {
   readonly cluster: string
+  /** One element, shared by all threads: the cluster ID, or 0 until it is known. */
+  readonly clusterId: BigUint64Array
   readonly version: string
   readonly tree: TreeOptions
   readonly data: string
@@ -68,6 +70,7 @@ export interface PlanParts {
   readonly keySeed: string
   readonly clientAddress: string
   readonly maxConnections: ConnectionLimits
+  readonly clusterId: BigUint64Array
   readonly clientPort: number
   readonly httpPort: number
   readonly clientUrls: ClientUrls
@@ -79,6 +82,7 @@ export function planNode(parts: PlanParts): NodePlan {
   const { config, identity, clientPort, httpPort, clientUrls, tls, version } = parts
   return {
     cluster: config.cluster.name,
+    clusterId: parts.clusterId,
     version,
     tree: {
       node: nodeName(config.node),

@@ -7,7 +7,6 @@
 import { chownSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { clusterId } from '../api/etcd/ids.ts'
 import type { Log } from '../base/ports/log.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { good } from '../core/iam/outcome.ts'
@@ -53,11 +52,7 @@ export function askForRecovery(config: NodeConfig, reason: string): string {
   if (!existsSync(join(path, 'FORMAT'))) {
     throw new NodeRefused(`${path} holds no node: name the config of one that has run`)
   }
-  const createIdentity = (): never => {
-    throw new NodeRefused(`${path} holds no node`)
-  }
-  const id = clusterId(cluster.name).toString(16)
-  openDataDirectory({ path, clusterId: id, node, rejoin: false, createIdentity })
+  openDataDirectory({ path, clusterName: cluster.name, node })
   try {
     const key = newApiKey(REAL_BYTES)
     const hash = Buffer.from(key.hash).toString('hex')

@@ -68,6 +68,7 @@ export async function gatherShards(shards: NodeShards): Promise<ShardReport[]> {
 export async function statusReport({ plan, shards, links }: ReportParts): Promise<StatusReport> {
   return {
     cluster: plan.cluster,
+    clusterId: Atomics.load(plan.clusterId, 0).toString(16).padStart(16, '0'),
     node: plan.tree.node,
     version: plan.version,
     pid: process.pid,

@@ -3,40 +3,37 @@
  * the way back. Throws `NodeRefused` for what its user can mend.
  */
 
-import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { serve } from '../admin/page.ts'
 import { ConnectionSlots } from '../api/connection-slots.ts'
-import { clusterId } from '../api/etcd/ids.ts'
 import { Listener } from '../api/listener.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports/log.ts'
 import { advertisedAddress, localAddress } from '../config/addresses.ts'
 import { ownFile } from '../config/own-files.ts'
 import type { NodeConfig } from '../config/schema.ts'
-import { createIdentity } from '../net/swarm/identity.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import { NodeShards } from '../runtime/threads/node-shards.ts'
 import { findDamage } from '../storage/journal/recovery.ts'
 import { StoreUnusable } from '../storage/level/level-store.ts'
 import { CERTIFICATES, Certificates, readIdentity } from './certificates.ts'
-import { openDataDirectory, releaseDataDirectory, writeAtomically } from './data-directory.ts'
+import { releaseDataDirectory, writeAtomically } from './data-directory.ts'
+import { MEMBERS } from './door.ts'
 import { connectionLimits, openFileLimit } from './descriptors.ts'
 import { closeAudit, type Guard } from './guard.ts'
 import { handOver, handOverRegions } from './hand-over.ts'
-import { openLinks } from './links.ts'
+import { NodeLinks } from './links.ts'
 import { MemberBook } from './members.ts'
+import { type JoinOptions, NodeMembership } from './membership.ts'
 import { nodePages, pagesGuard } from './pages.ts'
-import { makeParts, type NodeParts } from './parts.ts'
+import { makeParts, type NodeParts, openTelemetry } from './parts.ts'
 import { createPrivateFiles, restrictDataDirectory } from './permissions.ts'
 import { type NodePlan, planNode } from './plan.ts'
 import { claimPort, resolveListenHost } from './ports.ts'
 import { NodeRefused } from './refused.ts'
 import { releaseStartMemory, tuneV8 } from './v8.ts'
 
-export interface StartOptions {
-  /** Comes back as a new member: what the data directory held is set aside. */
-  readonly rejoin: boolean
+export interface StartOptions extends JoinOptions {
   readonly version: string
 }
 
@@ -52,17 +49,14 @@ const FATAL = 70
 /** The exit code of a node whose user can mend what is wrong. */
 const REFUSED = 1
 
-export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode> {
+export async function startNode(file: NodeConfig, options: StartOptions): Promise<RunningNode> {
   tuneV8()
   createPrivateFiles()
-  const maxConnections = connectionLimits(openFileLimit(), config.shards)
-  const directory = openDataDirectory({
-    path: config.data,
-    clusterId: clusterId(config.cluster.name).toString(16),
-    node: config.node,
-    rejoin: options.rejoin,
-    createIdentity,
-  })
+  const maxConnections = connectionLimits(openFileLimit(), file.shards)
+  const telemetry = openTelemetry(file.log.level, file.node, 0)
+  const { log } = telemetry
+  const membership = new NodeMembership(file, options, log)
+  const { config, directory } = membership
   const clientAddress = await resolveListenHost('client', config.client.host)
   const httpAddress = await resolveListenHost('http', config.http.host)
   const clientPort = await claimPort('client', clientAddress, config.client.port)
@@ -78,23 +72,35 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
     keySeed: directory.keySeed,
     clientAddress,
     maxConnections,
+    clusterId: membership.clusterId,
     clientPort,
     httpPort,
     clientUrls: members.urls,
     tls,
-    ...options,
+    version: options.version,
   })
-  const parts = makeParts(plan, 0)
+  const nodeLinks = new NodeLinks({
+    membership,
+    clientUrl: members.urls[config.node] ?? '',
+    log,
+    exit: (reason) => endWith(log, reason, REFUSED),
+  })
+  const links = await nodeLinks.open()
+  // The old store stays in place until the cluster has answered.
+  if (options.rejoin) await nodeLinks.joined
+  // It will not wait for any peer, so this is the last chance to notice that it is in the wrong cluster.
+  if (membership.admission.isSoleMember) await links.probed
+  const parts = makeParts(plan, 0, telemetry)
   const shards = await startShards(plan, parts)
-  const links = await openLinks({
-    config,
-    directory,
-    shards,
-    members,
-    log: parts.log,
-    giveUp: (reason) => endWith(parts.log, reason, REFUSED),
-  })
   shards.attach(links)
+  nodeLinks.deliverTo({
+    up: (peer) => {
+      if (members.learn(peer.name, peer.clientUrl, log)) void shards.requestAll(MEMBERS, members.urls)
+      shards.up(peer)
+    },
+    down: (peer) => shards.down(peer),
+    frame: (peer, lane, frame) => shards.frame(peer, lane, frame),
+  })
   const guard = pagesGuard({ plan, parts, shards })
   const pages = serve(nodePages({ plan, parts, shards, links }, guard), parts.log)
   const http = await Listener.open({
@@ -131,7 +137,6 @@ function watchCertificates({ config, plan, shards, http, log }: Watched): Certif
 
 async function startShards(plan: NodePlan, parts: NodeParts): Promise<NodeShards> {
   restrictDataDirectory(plan.data, parts.log)
-  mkdirSync(plan.storeDirectory, { recursive: true })
   refuseDamage(plan, parts.log)
   try {
     return await NodeShards.start({

@@ -31,6 +31,8 @@ export interface GroupReport extends GroupStatus {
 
 export interface StatusReport {
   readonly cluster: string
+  /** In hex. All zeros until the node has bootstrapped or joined a cluster. */
+  readonly clusterId: string
   readonly node: string
   readonly version: string
   readonly pid: number

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { status } from '@grpc/grpc-js'
 import type { Unavailable } from '../../src/actors/chainfire.ts'
-import { clusterId, memberId } from '../../src/api/etcd/ids.ts'
+import { memberId } from '../../src/api/etcd/ids.ts'
 import {
   type Compare,
   Compare_CompareResult as Is,
@@ -18,7 +18,7 @@ import { GrpcCaller } from '../support/grpc-caller.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
 import { bytes, KV, kv, NONE, nested, putOf, putOp, rangeOf } from '../support/kv-requests.ts'
 import { letTimePass } from '../support/passing-time.ts'
-import { openDoorOver, type RunningDoor, runDoor } from '../support/running-door.ts'
+import { MEMBERSHIP, openDoorOver, type RunningDoor, runDoor } from '../support/running-door.ts'
 
 describe('etcd services over one node', { timeout: 30_000 }, () => {
   let door: RunningDoor
@@ -47,7 +47,7 @@ describe('etcd services over one node', { timeout: 30_000 }, () => {
     const { header } = await put(putOf('a', '1'))
     assert.deepEqual(
       [header?.clusterId, header?.memberId, header?.revision],
-      [clusterId('demo'), memberId('demo', 'n1'), 2n],
+      [MEMBERSHIP.clusterId, memberId('demo', 'n1'), 2n],
     )
     const { kvs, count, more } = await range(rangeOf('a'))
     assert.deepEqual([kvs[0]?.modRevision, count, more], [2n, 1n, false])

@@ -22,6 +22,7 @@ describe('a node that cannot start says why in one line', () => {
     config = readFileSync(cluster.node(0).file, 'utf8')
     // One short life each, so that there are data directories to mistake.
     await Promise.all([0, 1].map((node) => cluster.startNode(node)))
+    await cluster.leader()
     await Promise.all([0, 1].map((node) => cluster.child(node).stop()))
   })
   after(() => cluster?.stop())

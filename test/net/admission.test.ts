@@ -127,11 +127,7 @@ describe('admission to links', () => {
 
   it('2.6 asks whether an identity may come in, and tells the reason when not', () =>
     withNodes(
-      () =>
-        pair(
-          { admit: async () => ({ admitted: false, reason: 'n2 is pinned to another key' }) },
-          {},
-        ),
+      () => pair({ admit: () => ({ type: 'reject', reason: 'n2 is pinned to another key' }) }, {}),
       async (a, b) => {
         await refusedBoth(a as SwarmNode, b as SwarmNode)
         const told = b?.refusals[0]
@@ -139,6 +135,16 @@ describe('admission to links', () => {
         assert.equal(told?.byPeer, true)
         assert.equal(told?.reason, 'n2 is pinned to another key')
         assert.deepEqual([a?.ear.ups, b?.ear.ups], [[], []])
+      },
+    ))
+
+  it("2.5 refuses a node that claims another node's public key", () =>
+    withNodes(
+      () => pair({}, { identity: { ...createIdentity(), publicKey: createIdentity().publicKey } }),
+      async (honest) => {
+        const { ear, refusals } = honest as SwarmNode
+        await ear.until(() => refusals.length > 0, 'a refusal')
+        assert.deepEqual([refusals[0]?.reason, ear.ups], ['its key is not its own', []])
       },
     ))
 
@@ -153,7 +159,7 @@ describe('admission to links', () => {
     }
     const saved: (readonly RememberedPeer[])[] = []
     const keeper = {
-      admit: async () => ({ admitted: false, reason: 'n2 was removed' }) as const,
+      admit: () => ({ type: 'reject', reason: 'n2 was removed' }) as const,
       remembered: { known: [row], save: (peers: readonly RememberedPeer[]) => saved.push(peers) },
     }
     await withNodes(

@@ -18,6 +18,7 @@ linksContract('loopback', async (): Promise<LinksUnderTest> => {
       incarnation: name.padEnd(32, '0').replace('n', 'a'),
       shards: 2,
       clientUrl: 'http://127.0.0.1:2379',
+      greeting: new Uint8Array(),
       wireVersion: WIRE_VERSIONS.max,
     }
     return { name: identity.name, links: network.join(identity, ear), ear }

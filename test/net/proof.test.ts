@@ -33,9 +33,11 @@ const introduction: Introduction = {
   life: 'c'.repeat(32),
   shards: 2,
   clientUrl: 'http://127.0.0.1:2379',
+  greeting: new Uint8Array(),
   host: '127.0.0.1',
   port: 1,
   bulkKey: 'd'.repeat(64),
+  callKeySignature: new Uint8Array(64),
   ticket: '',
 }
 

@@ -11,7 +11,6 @@ import { beginningOf, type Head, headOf, nextLink } from '../../src/core/audit/c
 import { type Checkpoint, signCheckpoint } from '../../src/core/audit/checkpoint.ts'
 import { PLAIN_RECORD } from '../../src/core/audit/record.ts'
 import type { VersionWrite } from '../../src/core/kv/applied.ts'
-import { createIdentity } from '../../src/net/swarm/identity.ts'
 import { type DiskVerdict, verifyAudits } from '../../src/node/audit-disks.ts'
 import {
   type DataDirectory,
@@ -76,10 +75,8 @@ describe('security 28: the audit on disks of stopped nodes', () => {
   const make = (node: string): DataDirectory =>
     openDataDirectory({
       path: join(root, node),
-      clusterId: 'c',
+      clusterName: 'test',
       node,
-      rejoin: true,
-      createIdentity,
     })
   const change = async ({ path }: DataDirectory, ops: readonly StoreOp[]): Promise<void> => {
     const store = await openLevelStore({ directory: join(path, 'store'), sync: false })

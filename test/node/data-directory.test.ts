@@ -1,22 +1,112 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { test } from 'node:test'
-import {
-  identityOf,
-  openDataDirectory,
-  releaseDataDirectory,
-} from '../../src/node/data-directory.ts'
+import { after, describe, it } from 'node:test'
+import { SILENT } from '../../src/base/ports/log.ts'
+import { type ConfigInput, configSchema } from '../../src/config/schema.ts'
+import { type JoinOptions, NodeMembership } from '../../src/node/membership.ts'
 
-test('a directory of format 6 is taken over, and marked so that its old program refuses it', (t) => {
-  const path = mkdtempSync(join(tmpdir(), 'plasma-directory-'))
-  t.after(() => rmSync(path, { recursive: true }))
-  const createIdentity = () => ({ seed: 's', publicKey: 'p', incarnation: 'i' })
-  const expected = { path, clusterId: 'c', node: 'n1', rejoin: false, createIdentity }
-  const { identity } = openDataDirectory(expected)
-  releaseDataDirectory(path)
-  writeFileSync(join(path, 'FORMAT'), JSON.stringify({ ...identity, diskVersion: 6 }))
-  assert.equal(openDataDirectory(expected).fresh, false)
-  assert.deepEqual(identityOf(path), identity)
+const root = mkdtempSync(join(tmpdir(), 'plasma-directory-'))
+after(() => rmSync(root, { recursive: true }))
+
+const cluster = { name: 'test', secret: 'a secret of this test', nodes: ['n1'] }
+
+function open(data: string, more: Partial<ConfigInput> = {}, options: Partial<JoinOptions> = {}) {
+  const config = configSchema.parse({
+    cluster,
+    node: 'n1',
+    data,
+    client: { port: 0 },
+    http: { port: 0 },
+    links: { host: '127.0.0.1', port: 0 },
+    access: 'iam',
+    ...more,
+  })
+  return new NodeMembership(config, { rejoin: false, updateSettings: false, ...options }, SILENT)
+}
+
+/** The directory of a one-node cluster that has run once. */
+function used(): string {
+  const data = mkdtempSync(join(root, 'data-'))
+  const membership = open(data)
+  for (const name of ['CURRENT', '000003.log']) writeFileSync(join(data, 'store', name), '')
+  membership.run()
+  return data
+}
+
+describe('a data directory is rejected', () => {
+  const remove = (name: string) => (data: string) => rmSync(join(data, name), { recursive: true })
+  const write = (name: string, text: string) => (data: string) =>
+    writeFileSync(join(data, name), text)
+  const foreign = (name: string) => (data: string) =>
+    cpSync(join(used(), name), join(data, name), { recursive: true })
+  const withoutMembers = (data: string): void => {
+    const format = JSON.parse(readFileSync(join(data, 'FORMAT'), 'utf8'))
+    write('FORMAT', JSON.stringify({ ...format, cluster: { ...format.cluster, members: 3 } }))(data)
+  }
+  const damages = {
+    'without FORMAT': [remove('FORMAT'), /holds data but no FORMAT/],
+    'with a FORMAT that is null': [write('FORMAT', 'null'), /FORMAT is damaged/],
+    'with a FORMAT that lacks fields': [write('FORMAT', '{}'), /FORMAT is damaged/],
+    'with a damaged member list': [withoutMembers, /FORMAT is damaged/],
+    'of an older format': [write('FORMAT', '{"diskVersion":7}'), /older version \(format 7/],
+    'without its key': [remove('key'), /key is missing/],
+    "with another directory's key": [foreign('key'), /key is missing, damaged or from another/],
+    'without its store': [remove('store'), /store is missing/],
+    'with a store that lost CURRENT': [remove('store/CURRENT'), /has lost its file CURRENT/],
+    "with another directory's store": [foreign('store'), /store comes from another data directory/],
+  } as const
+  for (const [name, [damage, message]] of Object.entries(damages)) {
+    it(name, () => {
+      const data = used()
+      damage(data)
+      assert.throws(() => open(data), { name: 'NodeRefused', message })
+    })
+  }
+})
+
+describe('a config that contradicts the data directory', () => {
+  it('does not change the members or the cluster ID', () => {
+    const data = used()
+    const [id] = open(data).clusterId
+    const edited = open(data, { cluster: { ...cluster, nodes: ['n1', 'n2', 'n3'] } })
+    assert.deepEqual(edited.config.cluster.nodes, ['n1'])
+    assert.ok(id !== 0n && edited.clusterId[0] === id)
+  })
+
+  const changes: Record<string, Partial<ConfigInput>> = {
+    access: { access: 'open' },
+    'flare.enabled': { flare: { enabled: false } },
+    'iam.issuer': { iam: { issuer: 'https://plasma.example' } },
+  }
+  for (const [key, change] of Object.entries(changes)) {
+    it(`is rejected for ${key}, unless the operator confirms the change`, () => {
+      const data = used()
+      assert.throws(() => open(data, change), new RegExp(`${key} is .*--update-settings`))
+      open(data, change, { updateSettings: true })
+      open(data, change)
+      assert.throws(() => open(data), new RegExp(`${key} is `))
+    })
+  }
+
+  it('is accepted while the node has not joined any cluster', () => {
+    const data = mkdtempSync(join(root, 'data-'))
+    open(data, { cluster: { ...cluster, name: 'typo', nodes: ['n1', 'nx'] }, access: 'open' })
+    const fixed = open(data, { cluster: { ...cluster, nodes: ['n2', 'n1'] } })
+    assert.deepEqual(fixed.config.cluster.nodes, ['n1', 'n2'])
+  })
+})
+
+describe('--rejoin', () => {
+  it('is rejected where it could never complete', () => {
+    assert.throws(() => open(used(), {}, { rejoin: true }), /needs a majority/)
+  })
+
+  it('leaves the old data in place until the cluster has answered', () => {
+    const data = used()
+    open(data, { cluster: { ...cluster, nodes: ['n1', 'n2', 'n3'] } }, { rejoin: true })
+    assert.ok(existsSync(join(data, 'store', 'CURRENT')))
+    assert.notEqual(open(data).clusterId[0], 0n)
+  })
 })

@@ -5,10 +5,8 @@ import { chownSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { clusterId } from '../../src/api/etcd/ids.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
 import type { NodeConfig } from '../../src/config/schema.ts'
-import { createIdentity } from '../../src/net/swarm/identity.ts'
 import { openDataDirectory, releaseDataDirectory } from '../../src/node/data-directory.ts'
 import type { Guard } from '../../src/node/guard.ts'
 import { askForRecovery, recover } from '../../src/node/recovery.ts'
@@ -26,8 +24,7 @@ describe('a request for recovery', () => {
   it('belongs to whom the node does, not to root who asked', (test) => {
     if (process.getuid?.() !== 0) return test.skip('only root can give files away')
     const cluster = { name: 'test', secret: 'a secret of this test' }
-    const id = clusterId(cluster.name).toString(16)
-    openDataDirectory({ path: data, clusterId: id, node: 'n1', rejoin: false, createIdentity })
+    openDataDirectory({ path: data, clusterName: cluster.name, node: 'n1' })
     releaseDataDirectory(data)
     chownSync(join(data, 'FORMAT'), SOMEBODY, SOMEBODY)
     askForRecovery({ access: 'iam', cluster, data, node: 'n1' } as unknown as NodeConfig, 'lost')

@@ -4,7 +4,6 @@ import { Fabric } from '../../sim/world/fabric.ts'
 import { Kernel } from '../../sim/world/kernel.ts'
 import { Randomness } from '../../sim/world/random.ts'
 import type { NodeName } from '../../src/base/ids.ts'
-import type { PeerIdentity } from '../../src/net/link.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
 import { Ear } from '../net/ear.ts'
@@ -34,7 +33,7 @@ linksContract('simulated', async (): Promise<LinksUnderTest> => {
 function attach(fabric: Fabric, name: NodeName): LinkEnd {
   const ear = new Ear()
   const hex = name.replace('n', 'a')
-  const identity: PeerIdentity = {
+  const identity = {
     name,
     publicKey: hex.padEnd(64, '0'),
     incarnation: hex.padEnd(32, '0'),
@@ -42,6 +41,12 @@ function attach(fabric: Fabric, name: NodeName): LinkEnd {
     clientUrl: 'http://127.0.0.1:2379',
     wireVersion: WIRE_VERSIONS.max,
   }
-  const links = fabric.attach(name, { identity, events: ear, run: (_kind, task) => task() })
+  const links = fabric.attach(name, {
+    identity,
+    events: ear,
+    greeting: () => new Uint8Array(),
+    admits: () => true,
+    run: (_kind, task) => task(),
+  })
   return { name, links, ear }
 }

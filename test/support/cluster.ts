@@ -288,6 +288,7 @@ export interface GroupView {
 
 /** What tests read of `/status`. */
 export interface NodeStatus {
+  readonly clusterId: string
   readonly node: string
   readonly pid: number
   readonly noSync: boolean

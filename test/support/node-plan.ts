@@ -17,8 +17,7 @@ export function planOf(more: Partial<ConfigInput>): NodePlan {
   return planNode({
     config,
     identity: {
-      diskVersion: 7,
-      clusterId: 'c',
+      diskVersion: 8,
       node: 'n1',
       publicKey: '',
       incarnation: 'first',
@@ -27,6 +26,7 @@ export function planOf(more: Partial<ConfigInput>): NodePlan {
     keySeed: '',
     clientAddress: '127.0.0.1',
     maxConnections: { client: 1000, http: 100 },
+    clusterId: new BigUint64Array(1),
     clientPort: 1,
     httpPort: 2,
     clientUrls: {},

@@ -4,7 +4,7 @@ import type { Chainfire } from '../../src/actors/chainfire.ts'
 import { flareFace } from '../../src/actors/flare/face.ts'
 import { PolicyFace } from '../../src/actors/iam/policy-face.ts'
 import { type ClientDoor, type ClientDoorParts, openClientDoor } from '../../src/api/client-door.ts'
-import { clusterId, memberId } from '../../src/api/etcd/ids.ts'
+import { memberId } from '../../src/api/etcd/ids.ts'
 import type { Membership } from '../../src/api/etcd/member-list.ts'
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
 import { OPEN_GATE } from '../../src/api/gate/open-gate.ts'
@@ -30,7 +30,7 @@ export interface RunningDoor {
 }
 
 export const MEMBERSHIP: Membership = {
-  clusterId: clusterId('demo'),
+  clusterId: 0xc1n,
   memberId: memberId('demo', 'n1'),
   members: () => [
     {

@@ -155,7 +155,7 @@ const groups: readonly GroupMessage[] = [
   { kind: 'group.changed', refusal: 'not-leader' },
   { kind: 'group.known', peer: peerId(1), incarnation: 'beef' },
   { kind: 'group.known-is', known: true },
-  { kind: 'group.stranger', peer: peerId(1) },
+  { kind: 'group.stranger', peer: peerId(1), incarnation: 'beef' },
   { kind: 'group.heed' },
   { kind: 'group.leadership', term: 3, leads: true, leader: node },
   { kind: 'group.flush' },

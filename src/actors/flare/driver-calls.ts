@@ -66,6 +66,7 @@ const REASONS: Readonly<Record<DriverRefusalReason, ProblemReason>> = {
   exists: 'exists',
   invalid: 'invalid',
   stale: 'busy',
+  replaced: 'busy',
   busy: 'busy',
   undetermined: 'undetermined',
 }

@@ -34,7 +34,7 @@ export class Beats {
         refusal === 'gone'
           ? `store ${from} was taken out; set it up to take it in again`
           : `store ${from} has another data directory since`
-      refuse(question, 'stale', text, context)
+      refuse(question, refusal === 'gone' ? 'stale' : 'replaced', text, context)
       return
     }
     takeLeft(picture, from, left)

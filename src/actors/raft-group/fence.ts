@@ -5,6 +5,7 @@
  */
 
 import type { PeerId } from '../../base/ids.ts'
+import { isMember } from '../../core/raft/configuration.ts'
 import type { RaftMessage } from '../../core/raft/types.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Address } from '../../runtime/address.ts'
@@ -32,9 +33,10 @@ export class Fence {
     const { directory, self } = this.#replica
     const { message, incarnation } = carrier
     if (message.to !== self || !directory.admits(message.from, from.node)) return undefined
+    if (this.#wasReplaced(message.from, from)) return this.#refuse(carrier, from, context)
     const pinned = directory.pinOf(message.from)
     if (pinned === undefined) this.#pin(message.from, incarnation, context)
-    else if (pinned !== incarnation) return this.#refuse(message.from, from, context)
+    else if (pinned !== incarnation) return this.#refuse(carrier, from, context)
     const early = this.#early.get(message.from)
     if (early === undefined) return message
     if (early.length < EARLY_MAX) early.push(message)
@@ -61,11 +63,20 @@ export class Fence {
     context.whenLanded(`${PIN_TAG}${peer}`)
   }
 
-  #refuse(peer: PeerId, from: Address, context: Context): undefined {
+  /** Its node has rejoined from another data directory, and the change that removed this member is committed. */
+  #wasReplaced(peer: PeerId, from: Address): boolean {
+    const { directory, raft } = this.#replica
+    const { index, configuration } = raft.core.configurations.current
+    if (isMember(configuration, peer) || index > raft.core.commit) return false
+    const newest = directory.newestOn(from.node)?.peer
+    return newest !== undefined && newest > peer && isMember(configuration, newest)
+  }
+
+  #refuse({ message, incarnation }: RaftCarrier, from: Address, context: Context): undefined {
     context.mark('group.stranger-refused')
     if (context.nowMs - this.#toldMs < STRANGER_MS) return undefined
     this.#toldMs = context.nowMs
-    const stranger: GroupStranger = { kind: 'group.stranger', peer }
+    const stranger: GroupStranger = { kind: 'group.stranger', peer: message.from, incarnation }
     context.send(from, stranger)
     return undefined
   }

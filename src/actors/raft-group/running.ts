@@ -152,8 +152,9 @@ export class RunningGroup {
   }
 
   /** Others know this member by another data directory: what this one promised before is lost. */
-  #stranger({ peer }: GroupStranger, from: Address, context: Context): void {
-    if (peer === this.#rooms.replica.self) refuseToStart(from, context)
+  #stranger({ peer, incarnation }: GroupStranger, from: Address, context: Context): void {
+    const { self, options } = this.#rooms.replica
+    if (peer === self && incarnation === options.incarnation) refuseToStart(from, context)
   }
 
   #flush(context: Context): void {

@@ -7,7 +7,8 @@
 import type { RegionId } from '../../core/region/types.ts'
 import type { AskOutcome, Context } from '../../runtime/actor.ts'
 import { address } from '../../runtime/address.ts'
-import { REGIONS_AT_ONCE } from '../../wire/messages/driver.ts'
+import type { Message } from '../../runtime/message.ts'
+import { type DriverRefused, REGIONS_AT_ONCE } from '../../wire/messages/driver.ts'
 import type { DriverBeat, DriverBeaten, RegionOrphan } from '../../wire/messages/driver-stores.ts'
 import type { RegionSafePoint } from '../../wire/messages/region.ts'
 import type { StoreReport } from '../../wire/messages/store.ts'
@@ -29,6 +30,9 @@ export const BEAT_TIMER = 'beat'
 /** Parts of one split come to be led at about the same time. */
 const NEWS_MS = 10
 export const NEWS_TIMER = 'news'
+
+const isReplaced = (message: Message): boolean =>
+  message.kind === 'driver.refused' && (message as DriverRefused).reason === 'replaced'
 
 export class Beats {
   readonly #inventory: Inventory
@@ -133,6 +137,12 @@ export class Beats {
   answered(outcome: AskOutcome, context: Context): void {
     const told = this.#telling ?? []
     this.#telling = undefined
+    if (outcome.ok && isReplaced(outcome.message)) {
+      context.fatal(
+        `the cluster knows store ${this.#options.node} by another data directory, which replaced this one; ` +
+          'use that directory, or start with --rejoin to come back empty',
+      )
+    }
     if (!outcome.ok || outcome.message.kind !== 'driver.beaten') {
       for (const region of told) this.#untold.add(region)
       return

@@ -1,10 +1,8 @@
-/** The 64-bit ids by which etcd's clients know clusters and members, derived from names. */
+/** The 64-bit ids by which etcd's clients know members, derived from names. */
 
 import { createHash } from 'node:crypto'
 
-/** The same on every node; never 0, which means nobody. */
-export const clusterId = (cluster: string): bigint => idOf(`cluster\0${cluster}`)
-
+/** The same on every node. Never 0, which means no member. */
 export const memberId = (cluster: string, node: string): bigint =>
   idOf(`member\0${cluster}\0${node}`)
 

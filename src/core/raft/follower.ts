@@ -3,6 +3,7 @@
  * for a leader that is not heard. Answers that speak of entries leave once those are on disk.
  */
 
+import type { PeerId } from '../../base/ids.ts'
 import type { Core } from './core.ts'
 import { campaign, campaignCarefully, mayCampaign } from './election.ts'
 import type {
@@ -70,7 +71,7 @@ function refuse(core: Core, append: Append): void {
 
 export function onHeartbeat(core: Core, heartbeat: Heartbeat): void {
   heedLeader(core, heartbeat.from)
-  core.commitTo(heartbeat.commit)
+  commitAcknowledged(core, heartbeat.from, heartbeat.commit)
   core.sendNow(heartbeat.from, { kind: 'heartbeat-answer', round: heartbeat.round })
   const settled = core.commit === heartbeat.commit && core.commit === core.log.lastIndex
   if (heartbeat.quiesce && settled && core.forwarded.isIdle && !core.installing) fallQuiet(core)
@@ -78,7 +79,17 @@ export function onHeartbeat(core: Core, heartbeat: Heartbeat): void {
 
 export function onCommit(core: Core, message: Commit): void {
   heedLeader(core, message.from)
-  core.commitTo(message.commit)
+  commitAcknowledged(core, message.from, message.commit)
+}
+
+/** The leader sends no commit index beyond what this follower has acknowledged, so the log must reach it. */
+function commitAcknowledged(core: Core, leader: PeerId, commit: number): void {
+  if (commit <= core.log.lastIndex) {
+    core.commitTo(commit)
+    return
+  }
+  core.mark('raft.log-lost')
+  core.sendNow(leader, { kind: 'log-lost' })
 }
 
 export function onNearCommit(core: Core, { from, index }: NearCommit): void {

@@ -9,7 +9,13 @@ import type { PeerId } from '../../base/ids.ts'
 import { isMember, membersOf } from './configuration.ts'
 import type { Core, Leadership } from './core.ts'
 import { entryBytes } from './log.ts'
-import type { AppendAnswer, HeartbeatAnswer, PreVote, ReadIndexRequest } from './messages.ts'
+import type {
+  AppendAnswer,
+  HeartbeatAnswer,
+  LogLost,
+  PreVote,
+  ReadIndexRequest,
+} from './messages.ts'
 import { Progress } from './progress.ts'
 import { tryQuiesce } from './quiescence.ts'
 import { isQuorum } from './quorum.ts'
@@ -148,6 +154,13 @@ export function onHeartbeatAnswer(core: Core, answer: HeartbeatAnswer): void {
   progress.heardFrom()
   if (answer.round > progress.round) progress.round = answer.round
   if (progress.match < core.log.lastIndex) nudge(core, progress)
+}
+
+/** Starts over with this follower. The commit index never falls, so a repeated message only costs a probe. */
+export function onLogLost(core: Core, { from }: LogLost): void {
+  const { progress } = leadershipOf(core)
+  if (!progress.get(from)?.match) return
+  progress.set(from, new Progress(from, core.log.lastIndex + 1, true, core.config))
 }
 
 /**

@@ -90,6 +90,14 @@ export interface HeartbeatAnswer extends Carried {
   readonly round: number
 }
 
+/**
+ * The follower's log ends before an index that it has acknowledged in this term: its disk was rolled back, as by
+ * a volume snapshot. The leader forgets what it knew about that log and replicates again.
+ */
+export interface LogLost extends Carried {
+  readonly kind: 'log-lost'
+}
+
 /** A follower asks its leader for a read index, for all its reads of one turn. */
 export interface ReadIndexRequest extends Carried {
   readonly kind: 'read-index'
@@ -118,6 +126,7 @@ export type RaftMessage =
   | NearCommit
   | Heartbeat
   | HeartbeatAnswer
+  | LogLost
   | ReadIndexRequest
   | ReadIndexAnswer
   | TimeoutNow

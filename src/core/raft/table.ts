@@ -15,7 +15,13 @@ import {
   onReadIndexAnswer,
   onTimeoutNow,
 } from './follower.ts'
-import { onAppendAnswer, onHeartbeatAnswer, onPreVoteAsLeader, onReadIndex } from './leader.ts'
+import {
+  onAppendAnswer,
+  onHeartbeatAnswer,
+  onLogLost,
+  onPreVoteAsLeader,
+  onReadIndex,
+} from './leader.ts'
 import type { RaftMessage } from './messages.ts'
 import { becomeFollower } from './roles.ts'
 import type { Role } from './types.ts'
@@ -45,6 +51,7 @@ const FOLLOWER: Row = {
   'near-commit': onNearCommit,
   heartbeat: onHeartbeat,
   'heartbeat-answer': ignore,
+  'log-lost': ignore,
   'read-index': ignore,
   'read-index-answer': onReadIndexAnswer,
   'timeout-now': onTimeoutNow,
@@ -80,6 +87,7 @@ const LEADER: Row = {
   'near-commit': impossible,
   heartbeat: impossible,
   'heartbeat-answer': onHeartbeatAnswer,
+  'log-lost': onLogLost,
   'read-index': onReadIndex,
   'read-index-answer': ignore,
   'timeout-now': ignore,

@@ -227,6 +227,7 @@ export type RaftEffect =
 export type RaftMark =
   | 'raft.pre-vote-refused'
   | 'raft.quorum-lost'
+  | 'raft.log-lost'
   | 'raft.conflict-truncated'
   | 'raft.snapshot-installed'
   | 'raft.learner-promoted'

@@ -81,6 +81,14 @@ export class Contacts {
     this.#plan(entry, lived ? this.#courtesy(publicKey) : this.#backoff(entry))
   }
 
+  /** Dials every contact soon, whatever its backoff. */
+  redial(): void {
+    for (const [publicKey, entry] of this.#entries) {
+      entry.failures = 0
+      if (!this.#dialling.connected(publicKey)) this.#plan(entry, 0)
+    }
+  }
+
   /** A link stands: whoever had this name under another key is no more. */
   settled(name: NodeName, publicKey: string): void {
     for (const [key, { contact, timer }] of this.#entries) {

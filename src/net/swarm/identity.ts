@@ -5,6 +5,8 @@
 
 import { createHmac, randomBytes } from 'node:crypto'
 import DHT from 'hyperdht'
+import type { Bytes } from '../../base/bytes.ts'
+import { isSigned, signerOf } from '../../wire/signatures.ts'
 import type { KeyPair } from './stack.ts'
 
 /** What a node keeps in its data directory. Hex, so that it can stand in a text file. */
@@ -36,6 +38,24 @@ export function raftKeys(seed: string): KeyPair {
 export function bulkKeys(seed: string): KeyPair {
   return DHT.keyPair(derive(Buffer.from(seed, 'hex'), 'bulk lane'))
 }
+
+/**
+ * The key pair under which one process calls its peers. hyperswarm keeps one connection per remote key, so a call
+ * under the node's own key from a copy of its data directory would end the real node's link.
+ */
+export const createCallKeys = (): KeyPair => DHT.keyPair(randomBytes(32))
+
+/** Certifies, with the node's own key, that these call keys are the node's. */
+export function signCallKey(seed: string, { publicKey }: KeyPair): Bytes {
+  return signerOf(Buffer.from(seed, 'hex')).sign(certified(publicKey.toString('hex')))
+}
+
+/** Both keys are in hex. */
+export function isCallKeyOf(nodeKey: string, callKey: string, signature: Bytes): boolean {
+  return isSigned(Buffer.from(nodeKey, 'hex'), certified(callKey), signature)
+}
+
+const certified = (callKey: string): Bytes => Buffer.from(`plasma links call key ${callKey}`)
 
 /**
  * The pair of the door, the same for every node of every cluster: behind it one only learns whether

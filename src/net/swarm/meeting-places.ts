@@ -33,23 +33,26 @@ export class MeetingPlaces {
     this.#meetings = meetings
   }
 
-  /** Knocks at these addresses whenever no link to them stands. */
-  visit(addresses: readonly Endpoint[]): void {
-    for (const address of addresses) {
+  /** Knocks at these addresses whenever no link to them stands. Resolves after the first round. */
+  async visit(addresses: readonly Endpoint[]): Promise<void> {
+    const rounds = addresses.map((address) =>
       this.#repeat(`${address.host}:${address.port}`, KNOCK_MS, async () => {
         const unreached = this.#meetings
           .resolve(address)
           .filter((at) => !this.#meetings.reached(at))
         await Promise.all(unreached.map((at) => this.#meetings.knock(at)))
-      })
-    }
+      }),
+    )
+    await Promise.all(rounds)
   }
 
   /** Announces this node under the topic and looks for others there. */
   announce(swarm: Swarm, topic: Buffer): void {
     const discovery: Discovery = swarm.join(topic, { client: true, server: true })
-    this.#repeat(`topic ${topic.toString('hex')}`, LOOK_UP_MS, async () => {
-      for (const { publicKey, relayAddresses } of swarm.peers.values()) {
+    void this.#repeat(`topic ${topic.toString('hex')}`, LOOK_UP_MS, async () => {
+      for (const { publicKey, relayAddresses, topics } of swarm.peers.values()) {
+        // Callers are listed too, under keys that cannot be dialled.
+        if (topics.length === 0) continue
         const addresses = relayAddresses ?? []
         this.#meetings.found({ publicKey: publicKey.toString('hex'), addresses })
       }
@@ -62,7 +65,7 @@ export class MeetingPlaces {
     for (const timer of this.#timers.values()) clearTimeout(timer)
   }
 
-  #repeat(name: string, pauses: readonly number[], visit: () => Promise<void>): void {
+  #repeat(name: string, pauses: readonly number[], visit: () => Promise<void>): Promise<void> {
     let round = 0
     const again = async (): Promise<void> => {
       await visit()
@@ -70,6 +73,6 @@ export class MeetingPlaces {
       const pause = pauses[Math.min(round++, pauses.length - 1)] as number
       this.#timers.set(name, setTimeout(again, pause + this.#random.below(JITTER_MS)))
     }
-    void again()
+    return again()
   }
 }

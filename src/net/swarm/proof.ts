@@ -38,8 +38,12 @@ export interface Introduction {
   readonly port: number
   /** Public key of this node's bulk lane. */
   readonly bulkKey: string
+  /** Signature, by `publicKey`, of the key under which this process calls. */
+  readonly callKeySignature: Bytes
   /** On the bulk lane, the handshake hash of the raft lane it belongs to. */
   readonly ticket: string
+  /** See `SwarmOptions.greeting`. */
+  readonly greeting: Bytes
 }
 
 /**
@@ -56,6 +60,7 @@ export type RefusalCause = 'secret' | 'version' | 'cluster' | 'identity'
 
 const HASH = 32
 const MAX_SECRETS = 8
+const MAX_GREETING_BYTES = 1024 * 1024
 const hexText = (length: number) => text(2 * length)
 
 const hello: StructSchema<Hello> = struct<Hello>({
@@ -77,7 +82,9 @@ const introduction: StructSchema<Introduction> = struct<Introduction>({
   host: text(256),
   port: count,
   bulkKey: hexText(32),
+  callKeySignature: bytes(64),
   ticket: hexText(64),
+  greeting: bytes(MAX_GREETING_BYTES),
 })
 
 const signed = struct<{ introduction: Introduction; mac: Bytes }>({

@@ -3,10 +3,12 @@
  * session, a bulk lane joins one, a door lane only learns who lives at an address. Nothing here rejects.
  */
 
+import type { Bytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import type { PeerIdentity } from '../link.ts'
 import type { Contact, DialOutcome } from './contacts.ts'
 import { agree, HANDSHAKE_MS, type Meeting, meet, type Partner, type Party } from './handshake.ts'
+import { isCallKeyOf } from './identity.ts'
 import type { Lane } from './lane.ts'
 import type { Purpose, RefusalCause, Verdict } from './proof.ts'
 import { Session, type SessionEvents } from './session.ts'
@@ -17,7 +19,8 @@ import type { Admission, Refusal } from './swarm-options.ts'
 export interface ReceptionParts {
   readonly party: Party
   readonly sessions: Sessions
-  readonly admit: (peer: PeerIdentity) => Promise<Admission>
+  readonly greeting: () => Bytes
+  readonly admit: (peer: PeerIdentity) => Admission
   readonly now: () => number
   /** What sessions report to. */
   readonly events: SessionEvents
@@ -82,7 +85,8 @@ export class Reception {
 
   async #meet(lane: Lane, purpose: Purpose | undefined, ticket = ''): Promise<Meeting> {
     const { secrets, versions, introduction: self } = this.#parts.party
-    const party = { secrets, versions, introduction: { ...self, ticket } }
+    const greeting = this.#parts.greeting()
+    const party = { secrets, versions, introduction: { ...self, ticket, greeting } }
     const meeting = await meet(lane, party, purpose)
     if (!meeting.met) {
       lane.finish(meeting.reason)
@@ -90,8 +94,9 @@ export class Reception {
       if (cause) this.#tell(lane, cause, reason, false)
       return meeting
     }
-    const { cluster, publicKey } = meeting.partner.introduction
-    if (publicKey === self.publicKey) {
+    const { cluster, publicKey, life } = meeting.partner.introduction
+    // Not by key: a copy of this node's data directory has the same one.
+    if (life === self.life) {
       lane.close('met itself')
       return { met: false, reason: 'met itself' }
     }
@@ -101,9 +106,15 @@ export class Reception {
       this.#tell(lane, 'cluster', reason, false, identify(meeting.partner))
       return { met: false, cause: 'cluster', reason }
     }
-    const { admitted } = await this.#parts.admit(identify(meeting.partner))
-    if (admitted) this.#parts.learnt(contactOf(lane, meeting.partner))
-    else this.#parts.unwanted(publicKey)
+    const peer = identify(meeting.partner)
+    const admission = this.#parts.admit(peer)
+    if (admission.type !== 'reject') this.#parts.learnt(contactOf(lane, meeting.partner))
+    else {
+      this.#parts.unwanted(publicKey)
+      if (meeting.partner.purpose === 'door') {
+        this.#tell(lane, 'identity', admission.reason, false, peer)
+      }
+    }
     return meeting
   }
 
@@ -114,7 +125,7 @@ export class Reception {
     const decides = this.#decides(peer)
     let own = ACCEPTED
     const verdict = await agree(lane, decides, async () => {
-      own = await this.#admission(lane, partner, peer)
+      own = this.#admission(lane, partner, peer)
       if (own.answer !== 'accepted' || !decides) return own
       own = sessions.judge(peer, life, lane.initiator)
       if (own.answer === 'accepted' && !lane.closed) this.#install(lane, peer, life)
@@ -132,21 +143,22 @@ export class Reception {
     const verdict = await agree(lane, this.#decides(identify(partner)), async () => {
       session = await this.#parts.sessions.withTicket(ticket)
       if (session === undefined) return refuse('later', 'the bulk lane of no session')
-      const same = session.peer.publicKey === publicKey && bulkKey === lane.remoteKey
+      const same = session.peer.publicKey === publicKey && holdsKey(lane, partner, bulkKey)
       return same ? ACCEPTED : refuse('identity', 'the bulk lane of another node')
     })
     const joined = verdict.answer === 'accepted' && session?.attachBulk(lane) === true
     if (!joined) lane.finish(verdict.reason)
   }
 
-  async #admission(lane: Lane, { introduction }: Partner, peer: PeerIdentity): Promise<Verdict> {
+  #admission(lane: Lane, partner: Partner, peer: PeerIdentity): Verdict {
     const self = this.#parts.party.introduction
-    if (introduction.publicKey !== lane.remoteKey)
+    if (!holdsKey(lane, partner, peer.publicKey))
       return refuse('identity', 'its key is not its own')
     if (peer.name === self.name) return refuse('identity', `both nodes are named ${self.name}`)
     if (this.#parts.blocked(peer)) return refuse('later', 'blocked')
-    const admission = await this.#parts.admit(peer)
-    return admission.admitted ? ACCEPTED : refuse('identity', admission.reason)
+    const admission = this.#parts.admit(peer)
+    if (admission.type === 'accept') return ACCEPTED
+    return refuse(admission.type === 'wait' ? 'later' : 'identity', admission.reason)
   }
 
   #turnedAway(lane: Lane, { answer, reason }: Verdict, byPeer: boolean, peer: PeerIdentity): Call {
@@ -185,9 +197,15 @@ export class Reception {
   }
 }
 
+/** Whether the other end is the node that it claims to be. If this node called, the peer answered under `serverKey`. */
+function holdsKey(lane: Lane, { introduction }: Partner, serverKey: string): boolean {
+  if (lane.initiator) return lane.remoteKey === serverKey
+  return isCallKeyOf(introduction.publicKey, lane.remoteKey, introduction.callKeySignature)
+}
+
 function identify({ introduction, wireVersion }: Partner): PeerIdentity {
-  const { name, publicKey, incarnation, shards, clientUrl } = introduction
-  return { name: nodeName(name), publicKey, incarnation, shards, clientUrl, wireVersion }
+  const { name, publicKey, incarnation, shards, clientUrl, greeting } = introduction
+  return { name: nodeName(name), publicKey, incarnation, shards, clientUrl, greeting, wireVersion }
 }
 
 /** Where it was seen comes before where it says it is: it may not know its own address. */

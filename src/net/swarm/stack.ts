@@ -69,6 +69,7 @@ export interface Discovery {
 export interface PeerInfo {
   readonly publicKey: Buffer
   readonly relayAddresses: readonly Endpoint[] | null
+  readonly topics: readonly Buffer[]
 }
 
 export interface Swarm {

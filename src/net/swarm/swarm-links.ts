@@ -8,7 +8,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
-import type { Bytes } from '../../base/bytes.ts'
+import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { WIRE_VERSIONS } from '../../wire/frame.ts'
 import type { LinkLane, LinkPeer, Links } from '../link.ts'
@@ -17,7 +17,7 @@ import { Caller } from './caller.ts'
 import { type Contact, Contacts, type DialOutcome, REFUSAL_MS } from './contacts.ts'
 import { openEndpoint, parseEndpoint, sameEndpoint } from './endpoint.ts'
 import { Faults, type LinkFaults } from './faults.ts'
-import { bulkKeys, doorKeys, raftKeys, topicOf } from './identity.ts'
+import { bulkKeys, createCallKeys, doorKeys, raftKeys, signCallKey, topicOf } from './identity.ts'
 import { Lane } from './lane.ts'
 import { Ledger } from './ledger.ts'
 import { MeetingPlaces } from './meeting-places.ts'
@@ -33,6 +33,10 @@ export interface SwarmLinks extends Links {
   /** What was bound: asked port 0, this is the port. */
   readonly address: Endpoint
   readonly faults: LinkFaults
+  /** Resolves when every bootstrap address has answered a handshake or timed out once. */
+  readonly probed: Promise<void>
+  /** Dials all unlinked peers now, because this node's greeting has changed. */
+  redial(): void
 }
 
 /** Binds the port and starts to connect. Rejects with one sentence when it cannot listen. */
@@ -72,6 +76,8 @@ class HyperswarmLinks implements SwarmLinks {
   readonly #bulkKeys: KeyPair
   readonly #life = randomBytes(16).toString('hex')
   readonly #toldAt = new Map<string, number>()
+  readonly #callKeys = createCallKeys()
+  probed = Promise.resolve()
   #closed = false
 
   constructor(options: SwarmOptions, dht: Dht, address: Endpoint, addresses: BootstrapAddresses) {
@@ -108,7 +114,7 @@ class HyperswarmLinks implements SwarmLinks {
       this.#ledger.of(name)
       this.#contacts.learn({ name, publicKey, addresses: [{ host, port }] })
     }
-    this.#places.visit(bootstrap)
+    this.probed = this.#places.visit(bootstrap)
     for (const secret of secrets) this.#places.announce(swarm, topicOf(secret, cluster))
   }
 
@@ -125,6 +131,10 @@ class HyperswarmLinks implements SwarmLinks {
 
   reject(peer: NodeName, reason: string): void {
     this.#sessions.get(peer)?.end(`rejected: ${reason}`)
+  }
+
+  redial(): void {
+    this.#contacts.redial()
   }
 
   peers(): readonly LinkPeer[] {
@@ -144,14 +154,14 @@ class HyperswarmLinks implements SwarmLinks {
 
   async #dial(contact: Contact): Promise<DialOutcome> {
     const key = Buffer.from(contact.publicKey, 'hex')
-    const lane = await this.#caller.call(key, this.#raftKeys, contact.addresses)
+    const lane = await this.#caller.call(key, this.#callKeys, contact.addresses)
     if (lane === undefined || this.#closed) return 'failed'
     const { outcome, session, bulkKey } = await this.#reception.call(lane)
     if (session === undefined || bulkKey === undefined) return outcome
     const at = lane.remoteAddress
     const bulk = await this.#caller.call(
       Buffer.from(bulkKey, 'hex'),
-      this.#bulkKeys,
+      this.#callKeys,
       at ? [at] : contact.addresses,
     )
     if (bulk === undefined) {
@@ -163,7 +173,7 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   async #knock(at: Endpoint): Promise<void> {
-    const lane = await this.#caller.call(doorKeys().publicKey, this.#raftKeys, [at])
+    const lane = await this.#caller.call(doorKeys().publicKey, this.#callKeys, [at])
     if (lane !== undefined) await this.#reception.knock(lane)
   }
 
@@ -178,15 +188,18 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   #openReception(): Reception {
-    const { secrets, versions, clock, admit } = this.#options
+    const { secrets, versions, clock, admit, greeting } = this.#options
     return new Reception({
       party: { secrets, versions: versions ?? WIRE_VERSIONS, introduction: this.#introduce() },
       sessions: this.#sessions,
+      greeting,
       admit,
       now: () => clock.monotonicMs(),
       events: this.#sessionEvents(),
       learnt: (contact) => this.#contacts.learn(contact),
       unwanted: (publicKey) => {
+        // A rejected copy of a linked node has that node's key.
+        if (this.#sessions.withKey(publicKey) !== undefined) return
         if (this.#contacts.forget(publicKey)) this.#remember()
       },
       refused: (refusal) => this.#tellRefusal(refusal),
@@ -206,7 +219,9 @@ class HyperswarmLinks implements SwarmLinks {
       clientUrl,
       ...this.address,
       bulkKey: this.#bulkKeys.publicKey.toString('hex'),
+      callKeySignature: signCallKey(identity.seed, this.#callKeys),
       ticket: '',
+      greeting: EMPTY,
     }
   }
 

@@ -1,5 +1,6 @@
 /** What the swarm is told when it opens: who this node is, where it listens, whom it lets in. */
 
+import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { Clock } from '../../base/ports/clock.ts'
 import type { Log } from '../../base/ports/log.ts'
@@ -29,8 +30,10 @@ export interface SwarmOptions {
   /** Resolves the names in `bootstrap`; the system's resolver when absent. */
   readonly lookup?: Lookup
   readonly events: LinkEvents
-  /** Asked once a peer has proved the secret, before anything is delivered: pins are kept there. */
-  readonly admit: (peer: PeerIdentity) => Promise<Admission>
+  /** Called for each handshake. The peer's `admit` gets the result as `PeerIdentity.greeting`. */
+  readonly greeting: () => Bytes
+  /** Called, possibly more than once per handshake, when a peer has proved the secret. */
+  readonly admit: (peer: PeerIdentity) => Admission
   /** Told when a node was turned away, here or there; at most once in five seconds for each. */
   readonly onRefused?: (refusal: Refusal) => void
   /** Wire versions to offer; those of this build when absent. */
@@ -42,9 +45,10 @@ export interface SwarmOptions {
   readonly log: Log
 }
 
+/** After `wait` the peer is dialled again soon. After `reject` it is logged and forgotten. */
 export type Admission =
-  | { readonly admitted: true }
-  | { readonly admitted: false; readonly reason: string }
+  | { readonly type: 'accept' }
+  | { readonly type: 'wait' | 'reject'; readonly reason: string }
 
 /** A node with which no link came about, and why it is no use to try again soon. */
 export interface Refusal {

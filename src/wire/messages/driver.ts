@@ -52,8 +52,10 @@ const REASONS = [
   'exists',
   /** What was asked makes no sense: the text says why, and what would. */
   'invalid',
-  /** Asked under an old epoch, or by a store that was replaced. */
+  /** Asked under an old epoch, or by a store that was taken out. */
   'stale',
+  /** The store has since come back with another data directory. */
+  'replaced',
   /** Something else is being done with it, or there is no room. */
   'busy',
   'undetermined',

@@ -236,6 +236,8 @@ export interface GroupKnownIs {
 export interface GroupStranger {
   readonly kind: 'group.stranger'
   readonly peer: PeerId
+  /** The data directory that was rejected. Any other one ignores the message. */
+  readonly incarnation: string
 }
 
 /** From an actor that lives beside the group: tell me who leads, now and whenever it changes. */
@@ -373,7 +375,11 @@ export const GROUP_MESSAGES: MessageShapes = {
   'group.changed': { tag: 25, delivery: drops, schema: struct({ refusal: optional(text(200)) }) },
   'group.known': { tag: 30, delivery: fails, schema: struct({ peer, incarnation: text(NAMES) }) },
   'group.known-is': { tag: 31, delivery: drops, schema: struct({ known: bool }) },
-  'group.stranger': { tag: 29, delivery: drops, schema: struct({ peer }) },
+  'group.stranger': {
+    tag: 29,
+    delivery: drops,
+    schema: struct({ peer, incarnation: text(NAMES) }),
+  },
   'group.heed': { tag: 36, delivery: told, schema: struct({}) },
   'group.leadership': {
     tag: 37,

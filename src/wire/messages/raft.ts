@@ -99,6 +99,7 @@ export const raftMessage: Schema<RaftMessage> = union('kind', {
   'read-index': struct({ ...carried, id: count }),
   'read-index-answer': struct({ ...carried, id: count, index: count }),
   'timeout-now': struct(carried),
+  'log-lost': struct(carried),
 })
 
 export const RAFT_MESSAGES: MessageShapes = {

@@ -122,6 +122,7 @@ function describeBody(message: RaftMessage): string {
       return ''
     case 'read-index-answer':
       return `index ${message.index}`
+    case 'log-lost':
     case 'timeout-now':
       return ''
   }

@@ -45,6 +45,7 @@ const identityOf = (name: NodeName): PeerIdentity => ({
   incarnation: name,
   shards: 1,
   clientUrl: 'http://127.0.0.1:2379',
+  greeting: new Uint8Array(),
   wireVersion: 1,
 })
 

@@ -33,6 +33,7 @@ const PEER: PeerIdentity = {
   incarnation: '',
   shards: 0,
   clientUrl: '',
+  greeting: new Uint8Array(),
   wireVersion: 1,
 }
 

@@ -1,0 +1,84 @@
+/** What identifies a cluster, and what a node tells its peers about itself in the link handshake. */
+
+/** A config key and its value as text, such as `['access', 'iam']`. */
+export type Setting = readonly [key: string, value: string]
+
+/** The part of a config that belongs to the cluster rather than to one node. */
+export interface ClusterConfig {
+  /** Names of the initial members, sorted. */
+  readonly members: readonly string[]
+  /** Settings that must be equal on all nodes. */
+  readonly settings: readonly Setting[]
+}
+
+/** Fixed when the cluster is bootstrapped, and stored in every data directory. */
+export interface ClusterIdentity {
+  /** 64 random bits in hex. */
+  readonly id: string
+  /** The data directory of each initial member, in the order of `ClusterConfig.members`. */
+  readonly incarnations: readonly string[]
+}
+
+/** One start of a node. Each data directory lists all starts that ran on it. */
+export interface NodeStart {
+  readonly name: string
+  /** Identifies the data directory. */
+  readonly incarnation: string
+  /** Identifies the process: 64 random bits in hex. */
+  readonly start: string
+}
+
+export interface NodeProcess extends NodeStart {
+  /** `host:port` of its links. Empty if it listens on a wildcard address. */
+  readonly address: string
+}
+
+/** What two nodes exchange before they are linked. */
+export interface NodeProfile extends NodeProcess {
+  readonly config: ClusterConfig
+  /** Undefined until the node has bootstrapped or joined a cluster. */
+  readonly cluster: ClusterIdentity | undefined
+  /** Whether its actors are running. */
+  readonly running: boolean
+  /** Whether it has been part of a majority for so long that no peer can make it exit. */
+  readonly established: boolean
+  /** The processes that it is linked with now. */
+  readonly linked: readonly NodeProcess[]
+  /** The last start of each node that it was ever linked with. */
+  readonly lastStarts: readonly NodeStart[]
+}
+
+/** The initial members as an unordered set, in the order from which their Raft IDs follow. */
+export const sortedMembers = (names: readonly string[]): string[] => names.toSorted()
+
+export const majorityOf = (members: readonly string[]): number => Math.floor(members.length / 2) + 1
+
+export interface SettingDifference {
+  readonly key: string
+  readonly ours: string
+  readonly theirs: string
+}
+
+/** The keys whose values differ. A key that only one side has is ignored. */
+export function differingSettings(
+  ours: readonly Setting[],
+  theirs: readonly Setting[],
+): SettingDifference[] {
+  const others = new Map(theirs)
+  return ours.flatMap(([key, value]) => {
+    const other = others.get(key) ?? value
+    return other === value ? [] : [{ key, ours: value, theirs: other }]
+  })
+}
+
+/** The first key, `cluster.nodes` included, in which two configs differ. */
+export function configDifference(
+  ours: ClusterConfig,
+  theirs: ClusterConfig,
+): SettingDifference | undefined {
+  const all = ({ members, settings }: ClusterConfig): Setting[] => [
+    ['cluster.nodes', `[${members.join(', ')}]`],
+    ...settings,
+  ]
+  return differingSettings(all(ours), all(theirs))[0]
+}

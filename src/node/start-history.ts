@@ -1,0 +1,74 @@
+/**
+ * The files that tie `store/` to its data directory and to its place in time. They lie in `store/`, so that an
+ * old or foreign copy of the store brings its own.
+ *
+ * `STARTS` holds the directory's incarnation, then one line for each start of the node. `PEER-STARTS` holds the
+ * last start of each peer. A node whose `STARTS` lacks the start that a peer remembers runs on an outdated copy.
+ */
+
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { MAX_PEERS } from '../core/cluster/admission.ts'
+import type { NodeStart } from '../core/cluster/identity.ts'
+import { syncDirectory } from '../storage/journal/files.ts'
+
+const storeOf = (data: string): string => join(data, 'store')
+const startsOf = (data: string): string => join(data, 'store', 'STARTS')
+const peerStartsOf = (data: string): string => join(data, 'store', 'PEER-STARTS')
+
+/** Creates an empty store that belongs to this incarnation. */
+export function claimStore(data: string, incarnation: string): void {
+  mkdirSync(storeOf(data), { recursive: true })
+  writeFileSync(startsOf(data), incarnation, { flush: true })
+  syncDirectory(storeOf(data))
+}
+
+/** Whether the store has LevelDB tables or logs. */
+export function holdsData(data: string): boolean {
+  const store = storeOf(data)
+  return existsSync(store) && readdirSync(store).some((name) => /\.(ldb|log)$/.test(name))
+}
+
+/** What is wrong with the store of this incarnation, if anything. */
+export function checkStoreOwner(data: string, incarnation: string): string | undefined {
+  const store = storeOf(data)
+  if (!existsSync(startsOf(data))) return `${store} is missing or incomplete`
+  const [owner, ...starts] = readLines(startsOf(data))
+  if (owner !== incarnation) return `${store} comes from another data directory`
+  // LevelDB would create an empty database, and delete what is left of the old one.
+  const lost = starts.length > 0 && !existsSync(join(store, 'CURRENT'))
+  return lost ? `${store} has lost its file CURRENT` : undefined
+}
+
+/** The earlier starts on this directory. */
+export const readStarts = (data: string): string[] => readLines(startsOf(data)).slice(1)
+
+/** Call it after the store was opened and before the first link. Durable when it returns. */
+export function recordStart(data: string, start: string): void {
+  // The newline comes first, so that a torn line does not spoil the next.
+  appendFileSync(startsOf(data), `\n${start}`, { flush: true })
+}
+
+/** Damaged lines are skipped. */
+export function readPeerStarts(data: string): NodeStart[] {
+  const file = peerStartsOf(data)
+  return (existsSync(file) ? readLines(file) : []).slice(-MAX_PEERS).flatMap((line) => {
+    const [, name, incarnation, start] =
+      /^(\S{1,256}) ([0-9a-f]{32}) ([0-9a-f]{16})$/.exec(line) ?? []
+    return name && incarnation && start ? [{ name, incarnation, start }] : []
+  })
+}
+
+export function writePeerStarts(data: string, starts: readonly NodeStart[]): void {
+  const lines = starts.map(({ name, incarnation, start }) => `${name} ${incarnation} ${start}\n`)
+  writeFileSync(peerStartsOf(data), lines.join(''))
+}
+
+const readLines = (file: string): string[] => readFileSync(file, 'utf8').split('\n')

@@ -1,0 +1,118 @@
+/** Real nodes with a wrong config or data directory: the one at fault exits, and the others keep serving. */
+
+import assert from 'node:assert/strict'
+import { cpSync, renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { connect } from '../../src/client/connect.ts'
+import type { Child } from '../support/child.ts'
+import { TestCluster } from '../support/cluster.ts'
+
+const sets = (...pairs: readonly string[]): string[] => pairs.flatMap((pair) => ['--set', pair])
+
+async function assertExits(child: Child, reason: RegExp): Promise<void> {
+  const { code } = await child.exit
+  assert.equal(code, 1, child.output)
+  assert.match(child.output, reason)
+}
+
+/** Writes through one node and reads through the others. */
+async function assertServes(cluster: TestCluster, ...nodes: readonly number[]): Promise<void> {
+  await cluster.leader()
+  const clients = nodes.map((node) => connect({ endpoints: [cluster.node(node).endpoint] }))
+  try {
+    const put = await clients[0]?.kv.put('key', 'value')
+    for (const { kv } of clients) {
+      assert.equal((await kv.get('key')).kvs[0]?.modRevision, put?.revision)
+    }
+  } finally {
+    for (const client of clients) client.close()
+  }
+}
+
+describe('a cluster of three', () => {
+  const STRAY = 3
+  let cluster: TestCluster
+  let backup: string
+  const strayData = (): string => cluster.node(STRAY).data
+
+  before(async () => {
+    cluster = await TestCluster.make({ stores: 1 })
+    backup = join(cluster.directory, 'backup')
+  })
+  after(() => cluster?.stop())
+
+  it('forms whatever the order of cluster.nodes, under one ID', async () => {
+    const orders = ['[n1,n2,n3]', '[n2,n3,n1]', '[n3,n1,n2]']
+    await Promise.all(orders.map((it, i) => cluster.startNode(i, ...sets(`cluster.nodes=${it}`))))
+    await assertServes(cluster, 0, 1, 2)
+    const ids = await Promise.all([0, 1, 2].map(async (i) => (await cluster.status(i))?.clusterId))
+    assert.equal(new Set(ids).size, 1)
+    const client = connect({ endpoints: [cluster.node(0).endpoint] })
+    const { clusterId } = await client.cluster.status()
+    client.close()
+    assert.equal(clusterId, BigInt(`0x${ids[0]}`))
+  })
+
+  it('rejects a store with other settings', async () => {
+    await assertExits(
+      cluster.launch(STRAY, ...sets('access=iam')),
+      /access is iam on this node, but open/,
+    )
+  })
+
+  it('keeps its links when a copy of a running node starts', async () => {
+    await cluster.child(1).stop()
+    cpSync(cluster.node(1).data, backup, { recursive: true })
+    await cluster.startNode(1)
+    await assertServes(cluster, 1, 0, 2)
+    const seen = cluster.child(1).lines.length
+    for (const copied of [false, true]) {
+      rmSync(strayData(), { recursive: true })
+      if (copied) cpSync(backup, strayData(), { recursive: true })
+      await assertExits(cluster.launch(STRAY, ...sets('node=n2')), /n2 is already running/)
+    }
+    assert.doesNotMatch(cluster.child(1).lines.slice(seen).join('\n'), /link is down/)
+    await assertServes(cluster, 1, 0, 2)
+  })
+
+  it('rejects an outdated copy of a data directory, and takes the right one back', async () => {
+    await cluster.child(1).stop()
+    await assertExits(cluster.launch(1, ...sets(`data=${backup}`)), /outdated copy.*--rejoin/)
+    await cluster.startNode(1)
+    await assertServes(cluster, 1, 0, 2)
+  })
+
+  it('rejects the data directory of another cluster with the same name and secret', async () => {
+    const foreign = join(cluster.directory, 'foreign')
+    await cluster.child(1).stop()
+    const alone = sets(`data=${foreign}`, 'cluster.nodes=[n2]')
+    await assertExits(cluster.launch(1, ...alone), /cluster\.nodes is \[n2\] on this node/)
+    rmSync(foreign, { recursive: true })
+    rmSync(strayData(), { recursive: true })
+    const other = await TestCluster.start({ nodes: 1, sets: ['node=n2', 'cluster.nodes=[n2]'] })
+    await other.child(0).stop()
+    renameSync(other.node(0).data, foreign)
+    await other.stop()
+    await assertExits(
+      cluster.launch(1, ...sets(`data=${foreign}`)),
+      /belongs to cluster [0-9a-f]{16}/,
+    )
+    await assertServes(cluster, 0, 2)
+  })
+})
+
+it('editing cluster.nodes does not grow a cluster', async (t) => {
+  const cluster = await TestCluster.make()
+  t.after(() => cluster.stop())
+  await cluster.startNode(0, ...sets('cluster.nodes=[n1]'))
+  await assertServes(cluster, 0)
+  await cluster.child(0).stop()
+  const old = await cluster.startNode(0)
+  assert.match(old.output, /cluster\.nodes is ignored/)
+  const added = [1, 2].map((node) =>
+    assertExits(cluster.launch(node), /does not change the members/),
+  )
+  await Promise.all(added)
+  await assertServes(cluster, 0)
+})
