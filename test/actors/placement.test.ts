@@ -206,6 +206,19 @@ test('a store that lost its disk is another store: its replicas are made anew', 
   await placed.nodes.putAnywhere('a', '2')
 })
 
+test('a store exits when its data directory has been replaced by another', async () => {
+  const placed = new Placed()
+  const store = nodeName('n4')
+  await placed.nodes.foundByDriver()
+  for (const incarnation of ['first', 'second', 'first']) {
+    placed.nodes.start(store, { incarnation })
+    await placed.nodes.world.advance(3000)
+    if (incarnation === 'second') assert.ok(!placed.nodes.node(store).fatalReason)
+    placed.nodes.wipe(store)
+  }
+  assert.match(placed.nodes.node(store).fatalReason, /another data directory, which replaced/)
+})
+
 test('a store dead for longer than the limit is replaced by another', async () => {
   const placed = new Placed()
   placed.nodes.start(nodeName('n4'))

@@ -168,3 +168,40 @@ test('a member that speaks from another data directory than before is not heard'
   assert.match(cluster.node(copied).fatalReason, /another data directory/)
   assert.notEqual((await cluster.status(leader)).role, 'leader', 'its word made no majority')
 })
+
+for (const [writes, by] of [
+  [3, 'the log'],
+  [60, 'a snapshot'],
+] as const) {
+  test(`a follower whose disk was rolled back under the same leader catches up by ${by}`, async () => {
+    const cluster = new InlineCluster({ nodes: 3, limits: LIMITS })
+    const leader = await cluster.leader()
+    const follower = cluster.names.find((name) => name !== leader) as NodeName
+    await write(cluster, leader, 'key', 'old')
+    const restore = await cluster.backUp(follower)
+    for (let i = 0; i < writes; i++) await write(cluster, leader, 'key', 'new')
+    await cluster.world.advance(500)
+    restore()
+    cluster.start(follower)
+    await cluster.world.advance(5000)
+    assert.equal(await cluster.leader(), leader)
+    assert.equal(await read(cluster, follower, 'key'), 'new')
+    same(cluster, leader, follower)
+  })
+}
+
+test('a data directory that a rejoin has replaced makes its node exit', async () => {
+  const cluster = new InlineCluster({ nodes: 3 })
+  const leader = await cluster.leader()
+  const node = cluster.names.find((name) => name !== leader) as NodeName
+  await write(cluster, leader, 'key', 'value')
+  const restore = await cluster.backUp(node)
+  cluster.wipe(node)
+  cluster.start(node, { rejoin: true, incarnation: 'second' })
+  await cluster.world.advance(12_000)
+  restore()
+  cluster.start(node)
+  await cluster.world.advance(5000)
+  assert.match(cluster.node(node).fatalReason, /another data directory/)
+  await write(cluster, leader, 'key', 'later')
+})

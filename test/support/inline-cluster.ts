@@ -1,5 +1,6 @@
 /** Nodes with the real actors on one thread, over memory stores: small conversations for actor tests. */
 
+import { promisify } from 'node:util'
 import type { AuditOptions } from '../../src/actors/audit/options.ts'
 import type { Chainfire, GroupStatus } from '../../src/actors/chainfire.ts'
 import { chainfireFace } from '../../src/actors/chainfire-face.ts'
@@ -130,6 +131,22 @@ export class InlineCluster {
   wipe(name: NodeName): void {
     this.crash(name)
     this.#stores.set(name, new MemoryStore())
+  }
+
+  /** Copies a node's disk, as a volume snapshot does. The result crashes the node and puts the copy back. */
+  async backUp(name: NodeName): Promise<() => void> {
+    const store = this.#stores.get(name) as MemoryStore
+    const all = { from: Uint8Array.of(0), to: Uint8Array.of(0xff, 0xff) }
+    const limit = { rows: 1e6, bytes: 1e9 }
+    const page = await promisify(store.scan.bind(store))(all, limit)
+    const copy = new MemoryStore()
+    await promisify(copy.commit.bind(copy))(
+      (page?.rows ?? []).map(([key, value]) => ({ type: 'put', key, value })),
+    )
+    return () => {
+      this.crash(name)
+      this.#stores.set(name, copy)
+    }
   }
 
   node(name: NodeName): InlineNode {
