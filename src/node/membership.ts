@@ -100,7 +100,8 @@ export class NodeMembership {
         this.#save(cluster)
         log.info({ clusterId: cluster.id, members }, 'node initialized')
       },
-      saveLastStarts: (starts) => tryUpdateFile('PEER-STARTS', log, () => writePeerStarts(data, starts)),
+      saveLastStarts: (starts) =>
+        tryUpdateFile('PEER-STARTS', log, () => writePeerStarts(data, starts)),
     })
   }
 

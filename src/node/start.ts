@@ -18,8 +18,8 @@ import { findDamage } from '../storage/journal/recovery.ts'
 import { StoreUnusable } from '../storage/level/level-store.ts'
 import { CERTIFICATES, Certificates, readIdentity } from './certificates.ts'
 import { releaseDataDirectory, writeAtomically } from './data-directory.ts'
-import { MEMBERS } from './door.ts'
 import { connectionLimits, openFileLimit } from './descriptors.ts'
+import { MEMBERS } from './door.ts'
 import { closeAudit, type Guard } from './guard.ts'
 import { handOver, handOverRegions } from './hand-over.ts'
 import { NodeLinks } from './links.ts'
@@ -95,7 +95,8 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   shards.attach(links)
   nodeLinks.deliverTo({
     up: (peer) => {
-      if (members.learn(peer.name, peer.clientUrl, log)) void shards.requestAll(MEMBERS, members.urls)
+      if (members.learn(peer.name, peer.clientUrl, log))
+        void shards.requestAll(MEMBERS, members.urls)
       shards.up(peer)
     },
     down: (peer) => shards.down(peer),
