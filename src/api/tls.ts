@@ -5,7 +5,7 @@
  * A handshake has ten seconds; what fails in one costs that connection alone.
  */
 
-import { constants } from 'node:crypto'
+import { constants, X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import {
   createSecureContext,
@@ -81,11 +81,33 @@ export function checkIdentity(identity: TlsIdentity): void {
 /** A TLS connection begins with a record of the handshake. */
 export const isTls = (begun: Buffer): boolean => begun[0] === 0x16
 
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs
+/** OpenSSL's trust settings in DER: trusted for serverAuth and clientAuth. */
+const TRUSTED = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex')
+
+/**
+ * cert-manager and Vault often hand out an intermediate CA alone. OpenSSL accepts one as an anchor only as a TRUSTED
+ * CERTIFICATE; Node's servers ignore `allowPartialTrustChain`.
+ */
+function asTrustAnchor(pem: string): string {
+  const { raw, subject, issuer } = new X509Certificate(pem)
+  if (subject === issuer) return pem
+  const lines =
+    Buffer.concat([raw, TRUSTED])
+      .toString('base64')
+      .match(/.{1,64}/g) ?? []
+  return [
+    '-----BEGIN TRUSTED CERTIFICATE-----',
+    ...lines,
+    '-----END TRUSTED CERTIFICATE-----',
+  ].join('\n')
+}
+
 function contextOf({ cert, key, ca }: TlsIdentity): TlsOptions {
   return {
     cert,
     key,
-    ca,
+    ca: ca?.replace(CERTIFICATE, asTrustAnchor),
     minVersion: 'TLSv1.2',
     // Under TLS 1.2 a client could have the server renegotiate on end.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,

@@ -67,7 +67,7 @@ function get(text: string, given: RequestOptions): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const signal = AbortSignal.timeout(PATIENCE_MS)
     const request = url.startsWith('https:')
-      ? getSecure(url, { ...options, signal, agent: false }, resolve)
+      ? getSecure(url, { allowPartialTrustChain: true, ...options, signal, agent: false }, resolve)
       : getPlain(url, { ...options, signal, agent: false }, resolve)
     request.on('error', reject)
   })

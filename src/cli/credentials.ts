@@ -14,6 +14,9 @@ export type Credentials = Pick<
   'ca' | 'cert' | 'key' | 'checkServerIdentity' | 'allowPartialTrustChain'
 >
 
+/** The OID of the extended key usage. */
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
+
 /** Named as etcdctl's. */
 export interface CredentialFlags {
   readonly cacert?: string
@@ -49,12 +52,14 @@ export function credentialsOf({ cacert, cert, key }: CredentialFlags): ClientTls
 export function credentialsOfNode({ tls }: NodeConfig): Credentials | undefined {
   if (tls === undefined) return undefined
   const { cert, key, ca } = readTlsFiles(tls).files
-  const own = certificatesIn(cert)[0]?.raw
+  const [leaf] = certificatesIn(cert)
+  const own = leaf?.raw
+  // A node that asks for certificates would reject one that is for servers only.
+  const isForClients = leaf?.keyUsage?.includes(CLIENT_AUTH) ?? true
   return {
     ca: ca === undefined ? [cert] : [cert, ca],
     allowPartialTrustChain: true,
-    cert,
-    key,
+    ...(isForClients && { cert, key }),
     checkServerIdentity: (host, peer) =>
       own?.equals(peer.raw) ? undefined : checkServerIdentity(host, peer),
   }

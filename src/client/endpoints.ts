@@ -4,6 +4,7 @@
  * that fails after a try that was not answered it is open whether it was done.
  */
 
+import { createSecureContext } from 'node:tls'
 import {
   type ChannelCredentials,
   Client,
@@ -268,8 +269,9 @@ const showing =
     })
 
 function secureBy({ ca, cert, key }: ClientTls = {}): ChannelCredentials {
-  const [roots, privateKey, chain] = [ca, key, cert].map((pem) => (pem ? Buffer.from(pem) : null))
-  return credentials.createSsl(roots, privateKey, chain)
+  // An intermediate CA is a trust anchor too, as for etcdctl.
+  const trust = ca ? { ca, allowPartialTrustChain: true } : {}
+  return credentials.createFromSecureContext(createSecureContext({ ...trust, cert, key }))
 }
 
 /** After these a repeatable call goes again, while there is time. */

@@ -15,7 +15,7 @@ const name = z.string().min(1).max(256)
 
 const principal = z
   .string()
-  .regex(/^(user|service-account|group|federated)\/.{1,255}$/, {
+  .regex(/^(user|service-account|group|federated)\/.{1,500}$/, {
     error: `must be a kind and an id, like user/ada; kinds are ${KINDS.join(', ')}`,
   })
   .transform(parsePrincipal)

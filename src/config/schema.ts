@@ -209,6 +209,13 @@ const access = z
   )
 
 const iam = z.strictObject({
+  trustDomain: z
+    .string()
+    .regex(/^[a-z0-9._-]+$/, { error: 'must be a SPIFFE trust domain, like example.org' })
+    .optional()
+    .describe(
+      'Only client certificates of this SPIFFE trust domain name a principal; default: any',
+    ),
   maxStaleness: whole(5, 3_600)
     .default(30)
     .describe('Seconds for which a node goes on deciding when it is cut off from the policy'),

@@ -20,6 +20,7 @@ import type { ClientUrls } from './members.ts'
 export interface NodeTokens {
   /** As all tokens of the cluster say it. */
   readonly issuer: string
+  readonly trustDomain: string | undefined
   /** The cluster's, the current one first: its keys lie under them. */
   readonly secrets: readonly string[]
 }
@@ -118,6 +119,7 @@ export function planNode(parts: PlanParts): NodePlan {
     callsPerSecond: config.iam.callsPerSecond,
     tokens: {
       issuer: config.iam.issuer ?? `urn:plasma:${config.cluster.name}`,
+      trustDomain: config.iam.trustDomain,
       secrets: [config.cluster.secret].flat(),
     },
     nodeHttp2: config.debug.nodeHttp2,

@@ -2,10 +2,15 @@
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { after, before, describe, it, mock } from 'node:test'
 import { type ClientDuplexStream, status } from '@grpc/grpc-js'
 import { Status } from '../../src/api/grpc/status.ts'
 import { SESSION_MS } from '../../src/api/tokens/sessions.ts'
+import { keepLogin } from '../../src/cli/iam/login-file.ts'
+import { renewedTokenOf } from '../../src/cli/who.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { assertionBy, newKeyFile, publicKeyOf } from '../../src/client/key-file.ts'
 import { AuthDefinition } from '../../src/wire/proto/etcdserverpb/auth.ts'
@@ -272,5 +277,23 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     } finally {
       client.close()
     }
+  })
+
+  it('R1 a command renews its login once while it runs', async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'plasma-login-'))
+    t.after(() => rmSync(directory, { recursive: true }))
+    process.env.XDG_CONFIG_HOME = directory
+    const { access, refresh = '' } = must(
+      await door.tokens.desk.forGuest(user(await newUser()), ''),
+    )
+    const login = { accessToken: access.token, refreshToken: refresh, keyFile: '' }
+    keepLogin(door.endpoint, { ...login, expiresMs: Date.now() + HOUR_MS / 4 })
+    const source = (await renewedTokenOf({ endpoints: door.endpoint })) as () => Promise<string>
+    assert.equal(await source(), access.token)
+    const { now } = Date
+    t.mock.method(Date, 'now', () => now() + HOUR_MS)
+    const [first, second] = await Promise.all([source(), source()])
+    assert.notEqual(first, access.token)
+    assert.equal(first, second)
   })
 })

@@ -1,7 +1,7 @@
 /** Who is who on real nodes: by the command line, by etcdctl, over HTTP; and after all nodes died at once. */
 
 import assert from 'node:assert/strict'
-import { readFileSync, statSync } from 'node:fs'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
@@ -10,6 +10,7 @@ import { type TestCluster, until } from '../support/cluster.ts'
 import { startGuarded } from '../support/guarded-cluster.ts'
 import { CLIENT, OidcIssuer } from '../support/oidc-issuer.ts'
 import { account, binding, changeOf, creating, user } from '../support/policy-requests.ts'
+import { freePorts } from '../support/ports.ts'
 import { PLASMA } from '../support/program.ts'
 
 describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
@@ -95,6 +96,19 @@ describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
       await fetch(await outside.browse(link, 'eve'))
       assert.equal((await login.exit).code, 0, login.output)
       assert.match(await told('whoami'), /^federated\/corp#eve by token/)
+      const file = join(cluster.directory, 'id-token')
+      writeFileSync(file, `${await outside.idToken('auth0|a/b')}\n`)
+      await told('login', '--id-token-file', file)
+      assert.match(await told('whoami'), /^federated\/corp#auth0\|a\/b by token/)
+      const [port] = await freePorts(1)
+      const redirect = `http://127.0.0.1:${port}/callback`
+      const options = ['--redirect-uri', redirect, '--issuer-scope', 'groups']
+      const fixed = new Child(process.execPath, [...argv, ...options], { env: environment() })
+      const asked = new URL(await fixed.line(/^http:/, 60_000))
+      await fetch(await outside.browse(asked.href, 'eve'))
+      assert.equal((await fixed.exit).code, 0, fixed.output)
+      assert.equal(asked.searchParams.get('redirect_uri'), redirect)
+      assert.equal(asked.searchParams.get('scope'), 'openid groups')
       await told('issuer', 'rm', 'corp', '--token', apiKey)
       await until(
         10_000,

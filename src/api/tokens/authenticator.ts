@@ -50,7 +50,10 @@ interface Verified {
 }
 
 export interface AuthenticatorParts
-  extends Pick<TokenParts, 'bootstrap' | 'catchUp' | 'clock' | 'issuer' | 'meter' | 'policy'> {
+  extends Pick<
+    TokenParts,
+    'bootstrap' | 'catchUp' | 'clock' | 'issuer' | 'meter' | 'policy' | 'trustDomain'
+  > {
   readonly reader: AccessReader
   readonly credentials: Credentials
 }
@@ -148,7 +151,7 @@ export class TokenAuthenticator implements Authenticator {
   }
 
   #certified(certificate: X509Certificate | undefined): Caller | Status | undefined {
-    const principal = certificate && principalOf(certificate)
+    const principal = certificate && principalOf(certificate, this.#parts.trustDomain)
     if (principal === undefined || !this.#parts.policy.isActive(principal)) return undefined
     const caller = remembered(
       this.#byCertificate,
@@ -189,10 +192,16 @@ const ceilingOf = (scope: string): readonly Permission[] | undefined =>
   scope === '' ? undefined : permissionsIn(scope)
 
 /** By `spiffe://any/user/ada` among its names, where only the CA can have put it. Common names are for people. */
-export function principalOf({ subjectAltName = '' }: X509Certificate): PrincipalRef | undefined {
-  // A name with a comma in it stands in quotes, and could look like two.
-  if (subjectAltName.includes('"')) return undefined
-  const uris = subjectAltName.split(', ').filter((name) => name.startsWith('URI:'))
-  const [, subject] = /^URI:spiffe:\/\/[^/]+\/(.+)$/.exec(uris[0] ?? '') ?? []
-  return uris.length === 1 && subject !== undefined ? principalIn(subject) : undefined
+export function principalOf(
+  { subjectAltName = '' }: X509Certificate,
+  trustDomain?: string,
+): PrincipalRef | undefined {
+  // Node writes a name with special characters as a JSON string, which may contain the separator.
+  const names = subjectAltName.match(/(?:"(?:[^"\\]|\\.)*"|[^,"])+/g) ?? []
+  const [id = '', ...others] = names
+    .map((name) => name.trim())
+    .filter((name) => /^URI:"?spiffe:/i.test(name))
+  const [, domain, subject] = /^URI:spiffe:\/\/([^/]+)\/([^?#]+)$/.exec(id) ?? []
+  if (subject === undefined || others.length > 0) return undefined
+  return trustDomain === undefined || domain === trustDomain ? principalIn(subject) : undefined
 }

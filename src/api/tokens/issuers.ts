@@ -3,10 +3,11 @@
 import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
 import type { IssuerRecord, TokenChange } from '../../core/iam/token/records.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
-import { keyOfToken, tokenRow } from '../../wire/tokens/records.ts'
+import { keyOfToken, tokenChange, tokenRow } from '../../wire/tokens/records.ts'
 import type { TokenParts } from './parts.ts'
 
 type Parts = Pick<TokenParts, 'ledger' | 'book'>
+type IssuerChange = Extract<TokenChange, { readonly of: 'issuer' }>
 
 export class Issuers {
   readonly #parts: Parts
@@ -32,15 +33,24 @@ export class Issuers {
     return this.#write({ of: 'issuer', id, now: undefined }, note)
   }
 
-  async #write(change: TokenChange, note: AdminNote): Promise<Outcome<undefined>> {
-    const key = keyOfToken(change.of, change.id)
-    const changed = await this.#parts.ledger.change([key], (found) =>
-      change.now === undefined && !found.has(key)
-        ? bad('not-found', `there is no issuer ${change.id}`, 'id')
-        : good({ rows: [tokenRow(change)], value: undefined, note }),
-    )
+  async #write(change: IssuerChange, note: AdminNote): Promise<Outcome<undefined>> {
+    const { id, now } = change
+    const key = keyOfToken('issuer', id)
+    const changed = await this.#parts.ledger.change([key], (found) => {
+      const before = tokenChange(key, found.get(key)?.value)?.now as IssuerRecord | undefined
+      if (now === undefined && before === undefined)
+        return bad('not-found', `there is no issuer ${id}`, 'id')
+      const changes: TokenChange[] = [change]
+      // The same subjects may now be other people, so earlier logins must not act as them.
+      if (before && (before.issuer !== now?.issuer || before.subjectClaim !== now.subjectClaim)) {
+        // `iat` has whole seconds: a login right after this change must stay valid.
+        const untilMs = Math.max(0, note.atMs - 1000)
+        changes.push({ of: 'cut', id: `federated/${id}#`, now: { untilMs } })
+      }
+      return good({ rows: changes.map(tokenRow), value: changes, note })
+    })
     if (!changed.ok) return changed
-    this.#parts.book.take(change)
+    for (const each of changed.value.value) this.#parts.book.take(each)
     return good(undefined)
   }
 }

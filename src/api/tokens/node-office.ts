@@ -17,7 +17,10 @@ import { TokenOffice } from './office.ts'
 import type { TokenParts, TokenPolicy } from './parts.ts'
 
 export interface OfficeParts
-  extends Pick<TokenParts, 'clock' | 'draw' | 'fetch' | 'issuer' | 'meter' | 'secrets'> {
+  extends Pick<
+    TokenParts,
+    'clock' | 'draw' | 'fetch' | 'issuer' | 'meter' | 'secrets' | 'trustDomain'
+  > {
   readonly policy: PolicyFace
   /** Absent where everybody may do everything. */
   readonly audit: Audit | undefined

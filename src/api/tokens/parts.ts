@@ -22,6 +22,8 @@ export interface TokenParts {
   readonly draw: RandomBytes
   /** Who issues tokens, as they say it, and whom they are for unless somebody else is named. */
   readonly issuer: string
+  /** The SPIFFE trust domain that a client certificate must have to name a principal. Undefined: any. */
+  readonly trustDomain?: string | undefined
   /** The cluster's: the current one first. */
   readonly secrets: readonly string[]
   /** The way in while nobody may administer the system; undefined: it is not that credential. */

@@ -24,6 +24,10 @@ interface LoginFlags extends ClusterFlags {
   readonly issuer?: string
   readonly client?: string
   readonly scope?: string
+  readonly idTokenFile?: string
+  readonly issuerScope: string
+  readonly redirectUri: string
+  readonly clientSecretFile?: string
 }
 
 export function addLoginCommands(iam: Command): void {
@@ -35,6 +39,14 @@ export function addLoginCommands(iam: Command): void {
     )
     .option('--issuer <url>', 'log in there, with a browser')
     .option('--client <id>', 'the id that this cluster has at the issuer', 'plasma')
+    .option('--issuer-scope <scopes>', 'OIDC scopes to request, like "openid groups"', 'openid')
+    .option(
+      '--redirect-uri <url>',
+      'as registered at the issuer; without a port, a free one',
+      'http://127.0.0.1/callback',
+    )
+    .option('--client-secret-file <file>', 'for issuers that require a secret from native clients')
+    .option('--id-token-file <file>', 'an ID token that you already have; - reads it from stdin')
     .option('--scope <scope>', 'may do no more than this, like "chainfire:kv:read@key/app/*"')
     .action(login)
   withClusterFlags(
@@ -63,17 +75,26 @@ async function login(flags: LoginFlags): Promise<void> {
 }
 
 async function proofOf(flags: LoginFlags): Promise<IssueTokenRequest['proof']> {
-  const { keyFile, secretFile, issuer, client = '' } = flags
+  const { keyFile, secretFile, idTokenFile, issuer, client = '', clientSecretFile } = flags
   if (keyFile !== undefined) {
     return { $case: 'assertion', value: await assertionBy(readKeyFile(keyFile)) }
   }
   if (secretFile !== undefined) return { $case: 'secret', value: secretIn(secretFile) }
+  if (idTokenFile !== undefined) return { $case: 'outsideToken', value: secretIn(idTokenFile) }
   if (issuer !== undefined) {
     const { idTokenOf } = await import('./outside-login.ts')
     const show = (link: string) => console.error(`open this in a browser:\n${colors.cyan(link)}`)
-    return { $case: 'outsideToken', value: await idTokenOf(issuer, client, show) }
+    const secret = clientSecretFile === undefined ? undefined : secretIn(clientSecretFile)
+    const request = {
+      issuer,
+      client,
+      secret,
+      scope: flags.issuerScope,
+      redirectUri: flags.redirectUri,
+    }
+    return { $case: 'outsideToken', value: await idTokenOf(request, show) }
   }
-  throw new NodeRefused('say who you are by --key-file, --secret-file or --issuer')
+  throw new NodeRefused('say who you are by --key-file, --secret-file, --id-token-file or --issuer')
 }
 
 function secretIn(file: string): string {

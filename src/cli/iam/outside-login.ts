@@ -3,6 +3,7 @@
  * is sent back to. What comes of it is an ID token, for the cluster to judge.
  */
 
+import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import * as openid from 'openid-client'
@@ -10,24 +11,34 @@ import { NodeRefused } from '../../node/refused.ts'
 
 const PATIENCE_MS = 300_000
 
+export interface BrowserLogin {
+  readonly issuer: string
+  readonly client: string
+  /** Google requires one even from native clients. */
+  readonly secret: string | undefined
+  /** Dex and Okta put groups into the ID token only on request. */
+  readonly scope: string
+  /** Cognito, Auth0 and Okta compare it exactly, port included. */
+  readonly redirectUri: string
+}
+
 /** `show` is given the link that a browser must open. */
 export async function idTokenOf(
-  issuer: string,
-  client: string,
+  login: BrowserLogin,
   show: (link: string) => void,
 ): Promise<string> {
-  const there = await discovered(issuer, client)
+  const { issuer } = login
+  const there = await discovered(login)
   const verifier = openid.randomPKCECodeVerifier()
   const state = openid.randomState()
   const nonce = openid.randomNonce()
   const server = createServer()
-  await new Promise<void>((done) => server.listen(0, '127.0.0.1', done))
-  const here = `http://127.0.0.1:${(server.address() as AddressInfo).port}/callback`
+  const here = await listen(server, login.redirectUri)
   try {
     const back = comesBack(server, here)
     const link = openid.buildAuthorizationUrl(there, {
       redirect_uri: here,
-      scope: 'openid',
+      scope: [...new Set(['openid', ...login.scope.split(/[ ,]+/)])].join(' '),
       code_challenge: await openid.calculatePKCECodeChallenge(verifier),
       code_challenge_method: 'S256',
       state,
@@ -49,14 +60,35 @@ export async function idTokenOf(
   }
 }
 
-async function discovered(issuer: string, client: string): Promise<openid.Configuration> {
+const LOOPBACK = ['127.0.0.1', 'localhost', '[::1]']
+
+/** Listens at the redirect URI, and returns it with the port that was bound. */
+async function listen(server: Server, redirectUri: string): Promise<string> {
+  const url = URL.parse(redirectUri)
+  if (url?.protocol !== 'http:' || !LOOPBACK.includes(url.hostname)) {
+    throw new NodeRefused(
+      `--redirect-uri ${redirectUri} must be like http://localhost:8000/callback`,
+    )
+  }
+  server.listen(Number(url.port), url.hostname === '[::1]' ? '::1' : '127.0.0.1')
+  await once(server, 'listening').catch(({ code }: NodeJS.ErrnoException) => {
+    throw new NodeRefused(
+      `cannot listen at ${redirectUri} (${code}); free the port, or use another`,
+    )
+  })
+  url.port = String((server.address() as AddressInfo).port)
+  return url.href
+}
+
+async function discovered({ issuer, client, secret }: BrowserLogin): Promise<openid.Configuration> {
   const url = URL.canParse(issuer) ? new URL(issuer) : undefined
   if (url === undefined) throw new NodeRefused(`${issuer} is no address; write https://...`)
   // What does not leave this machine may be in plain text.
-  const isHere = ['127.0.0.1', 'localhost', '[::1]'].includes(url.hostname)
+  const isHere = LOOPBACK.includes(url.hostname)
   const options = isHere ? { execute: [openid.allowInsecureRequests] } : {}
   try {
-    return await openid.discovery(url, client, undefined, openid.None(), options)
+    const authentication = secret === undefined ? openid.None() : openid.ClientSecretPost(secret)
+    return await openid.discovery(url, client, undefined, authentication, options)
   } catch (error) {
     const why = error instanceof Error ? error.message : error
     throw new NodeRefused(`${issuer} does not tell how to log in there: ${why}`)
@@ -69,7 +101,7 @@ function comesBack(server: Server, here: string): Promise<URL> {
     const late = setTimeout(() => fail(new NodeRefused('nobody came back in time')), PATIENCE_MS)
     server.on('request', (request, response) => {
       const url = new URL(request.url ?? '/', here)
-      if (url.pathname !== '/callback') {
+      if (url.pathname !== new URL(here).pathname) {
         response.writeHead(404).end()
         return
       }

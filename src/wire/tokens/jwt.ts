@@ -6,11 +6,12 @@
 
 import {
   type CryptoKey,
-  decodeJwt,
   decodeProtectedHeader,
   errors,
   type JWTPayload,
   jwtVerify,
+  type KeyObject,
+  type ProtectedHeaderParameters,
   SignJWT,
 } from 'jose'
 import { hasTwinKeys } from './twin-keys.ts'
@@ -27,7 +28,7 @@ export interface SigningKey {
 
 /** A public key, and the algorithms that it may be used with: never chosen by a token. */
 export interface VerifyingKey {
-  readonly key: CryptoKey
+  readonly key: CryptoKey | KeyObject
   readonly algorithms: readonly string[]
 }
 
@@ -71,19 +72,34 @@ export function signJwt(claims: object, type: string, signer: SigningKey): Promi
   return new SignJWT(claims as JWTPayload).setProtectedHeader(header).sign(signer.key)
 }
 
-/** Never rejects for what a token is. */
+/** Reads a token of this cluster or of a registered key pair. Never rejects for what a token is. */
 export async function readJwt(
   token: string,
   keyOf: KeyLookup,
-  { type, issuer, audience, claims, nowMs, allowExpired }: Expected,
+  expected: Expected,
 ): Promise<Read<JWTPayload>> {
-  const kid = keyNameIn(token)
-  if (kid === undefined) return unread('malformed')
+  const kid = headerOf(token, TOKEN_MAX)?.kid
+  // The IDs of these keys are base64url thumbprints.
+  if (typeof kid !== 'string' || !/^[\w.~=+-]{1,128}$/.test(kid)) return unread('malformed')
   const found = await keyOf(kid)
   if (found === undefined) return unread('unknown-key')
+  const read = await verifyJwt(token, found, expected)
+  if (!read.ok) return read
+  // One audience alone: a token for several is good for each of them against the others.
+  const [aud, ...others] = [read.claims.aud ?? []].flat()
+  if (aud === undefined || others.length > 0) return unread('unfit')
+  return { ok: true, claims: { ...read.claims, aud } }
+}
+
+/** Checks the signature and the standard claims. */
+export async function verifyJwt(
+  token: string,
+  { key, algorithms }: VerifyingKey,
+  { type, issuer, audience, claims, nowMs, allowExpired }: Expected,
+): Promise<Read<JWTPayload>> {
   try {
-    const { payload } = await jwtVerify(token, found.key, {
-      algorithms: [...found.algorithms],
+    const { payload } = await jwtVerify(token, key, {
+      algorithms: [...algorithms],
       ...(issuer !== undefined && { issuer }),
       ...(audience !== undefined && { audience }),
       ...(type !== undefined && { typ: type }),
@@ -92,31 +108,24 @@ export async function readJwt(
       currentDate: new Date(nowMs),
     })
     const early = typeof payload.iat === 'number' && payload.iat > nowMs / 1000 + SKEW_SECONDS
-    // One audience alone: a token for several is good for each of them against the others.
-    const [aud, ...others] = [payload.aud ?? []].flat()
-    if (early || aud === undefined || others.length > 0) return unread('unfit')
-    return { ok: true, claims: { ...payload, aud } }
+    return early ? unread('unfit') : { ok: true, claims: payload }
   } catch (error) {
     return unread(faultOf(error))
   }
 }
 
-/** Undefined: it is no signed token, or names its key in no way that a key is named here. */
-function keyNameIn(token: string): string | undefined {
-  if (token.length > TOKEN_MAX) return undefined
+/** Undefined: it is not a signed token, is longer than `maxLength` characters, or repeats a JSON key. */
+export function headerOf(token: string, maxLength: number): ProtectedHeaderParameters | undefined {
+  if (token.length > maxLength) return undefined
   const parts = token.split('.')
   if (parts.length !== 3) return undefined
   try {
     const twins = parts.slice(0, 2).some((part) => hasTwinKeys(textIn(part)))
-    const { kid } = decodeProtectedHeader(token)
-    return !twins && typeof kid === 'string' && isKeyName(kid) ? kid : undefined
+    return twins ? undefined : decodeProtectedHeader(token)
   } catch {
     return undefined
   }
 }
-
-/** A name to look up, never a path or a question. */
-export const isKeyName = (kid: string): boolean => /^[\w.~=+-]{1,128}$/.test(kid)
 
 function textIn(part: string): string {
   const text = Buffer.from(part, 'base64url').toString('utf8')
@@ -137,14 +146,3 @@ function faultOf(error: unknown): TokenFault {
 
 /** Whether a text could be one at all. */
 export const looksLikeJwt = (text: string): boolean => text.startsWith('eyJ')
-
-/** Who says to have issued it: to find out whose keys would prove that. */
-export function issuerIn(token: string): string | undefined {
-  if (token.length > TOKEN_MAX) return undefined
-  try {
-    const { iss } = decodeJwt(token)
-    return typeof iss === 'string' ? iss : undefined
-  } catch {
-    return undefined
-  }
-}

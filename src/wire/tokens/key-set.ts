@@ -1,43 +1,57 @@
-/** Key sets of outside issuers (JWKS). Each key is for one algorithm, by what it is; secrets that are shared are none. */
+/** The signature keys in an external issuer's JWK Set (RFC 7517). Symmetric, encryption and unknown keys are skipped. */
 
-import { importJWK, type JWK } from 'jose'
-import { isKeyName, type VerifyingKey } from './jwt.ts'
+import { createPublicKey, type JsonWebKey, type KeyObject, X509Certificate } from 'node:crypto'
+import type { VerifyingKey } from './jwt.ts'
 
-export type KeySet = ReadonlyMap<string, VerifyingKey>
-
-const KEYS_MAX = 64
-
-/** By kind and curve, where the key itself does not say. */
-const USUAL: Readonly<Record<string, readonly string[]>> = {
-  RSA: ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
-  'EC P-256': ['ES256'],
-  'EC P-384': ['ES384'],
-  'EC P-521': ['ES512'],
-  'OKP Ed25519': ['EdDSA', 'Ed25519'],
+export interface IssuerKey extends VerifyingKey {
+  /** Any string. It is optional, and need not be unique. */
+  readonly kid: string | undefined
 }
 
-/** What is no key for signatures is left out. */
-export async function keySetIn(page: unknown): Promise<KeySet> {
+export type KeySet = readonly IssuerKey[]
+
+/** Bounds the work of importing a set. Skipped entries do not count. */
+const KEYS_MAX = 256
+
+/** By key type or curve. */
+const ALGORITHMS: Readonly<Record<string, readonly string[]>> = {
+  rsa: ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
+  prime256v1: ['ES256'],
+  secp384r1: ['ES384'],
+  secp521r1: ['ES512'],
+  ed25519: ['EdDSA', 'Ed25519'],
+}
+
+export function keySetIn(page: unknown): KeySet {
   const { keys } = (page ?? {}) as { readonly keys?: unknown }
-  const found = new Map<string, VerifyingKey>()
-  if (!Array.isArray(keys)) return found
-  for (const jwk of keys.slice(0, KEYS_MAX) as readonly JWK[]) {
-    const key = await keyIn(jwk)
-    if (key !== undefined) found.set(jwk.kid as string, key)
+  const found: IssuerKey[] = []
+  for (const jwk of Array.isArray(keys) ? keys : []) {
+    const key = keyIn(jwk ?? {})
+    if (key !== undefined && found.push(key) === KEYS_MAX) break
   }
   return found
 }
 
-async function keyIn(jwk: JWK): Promise<VerifyingKey | undefined> {
-  const { kty, crv, alg, use, kid } = jwk ?? {}
-  const fitting = USUAL[crv === undefined ? `${kty}` : `${kty} ${crv}`] ?? []
-  const algorithm = alg ?? fitting[0]
-  const isNamed = typeof kid === 'string' && isKeyName(kid)
-  if (!isNamed || (use ?? 'sig') !== 'sig' || !fitting.includes(algorithm ?? '')) return undefined
+function keyIn(jwk: JsonWebKey): IssuerKey | undefined {
+  const { kid, alg, use, key_ops: operations } = jwk
+  if (use && use !== 'sig') return undefined
+  if (Array.isArray(operations) && operations.length > 0 && !operations.includes('verify'))
+    return undefined
+  const key = imported(jwk)
+  if (key === undefined) return undefined
+  const usable =
+    ALGORITHMS[key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? ''] ?? []
+  const algorithms = alg ? usable.filter((each) => each === alg) : usable
+  if (algorithms.length === 0) return undefined
+  return { kid: typeof kid === 'string' && kid !== '' ? kid : undefined, key, algorithms }
+}
+
+/** Some issuers publish only a certificate. It is a container here: the key is trusted because the issuer serves it. */
+function imported(jwk: JsonWebKey): KeyObject | undefined {
   try {
-    const { d: _secret, ...open } = jwk
-    const key = await importJWK(open, algorithm)
-    return key instanceof Uint8Array ? undefined : { key, algorithms: [algorithm as string] }
+    return !jwk.n && !jwk.x && Array.isArray(jwk.x5c)
+      ? new X509Certificate(Buffer.from(jwk.x5c[0], 'base64')).publicKey
+      : createPublicKey({ key: jwk, format: 'jwk' })
   } catch {
     return undefined
   }

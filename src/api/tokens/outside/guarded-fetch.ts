@@ -27,13 +27,18 @@ export const fetchJson: FetchJson = async (text, origins) => {
   refusePlain(url, isOpened)
   const host = url.hostname.replace(/^\[|\]$/g, '')
   // Nobody is asked for the address of what is one.
-  if (isIP(host) !== 0 && isForbidden(host, isOpened)) throw forbidden(url, host)
+  if (isIP(host) !== 0 && isForbidden(host, isOpened)) throw forbidden(url)
   const response = await get(url, { lookup: guardedLookup(url, isOpened) })
   if (response.statusCode !== 200) {
     response.destroy()
     throw new FetchRefused(`${url.origin} answered ${response.statusCode}; only 200 will do`)
   }
-  return JSON.parse(await textOf(response)) as unknown
+  try {
+    return JSON.parse(await textOf(response)) as unknown
+  } catch (error) {
+    if (error instanceof SyntaxError) throw new FetchRefused(`${url.origin} did not return JSON`)
+    throw refused(url, error as Error)
+  }
 }
 
 /** Plain text is for what does not leave this machine. */
@@ -51,23 +56,23 @@ const guardedLookup =
     resolve(host, { ...options, all: true }, (error, found) => {
       if (error) return done(error, [])
       const bad = found.find(({ address }) => isForbidden(address, isOpened))
-      if (bad !== undefined) return done(forbidden(url, bad.address), [])
+      if (bad !== undefined) return done(forbidden(url), [])
       const [first] = found
       if (options.all === true) done(null, found)
       else done(null, first?.address ?? '', first?.family)
     })
   }
 
-const forbidden = ({ origin }: URL, address: string): FetchRefused =>
-  new FetchRefused(
-    `${origin} is at ${address}, inside the house: name it among the issuer's origins`,
-  )
+/** Callers that are not authenticated see these messages, so they contain no resolved address. */
+const forbidden = ({ origin }: URL): FetchRefused =>
+  new FetchRefused(`${origin} has a private address; add it to the issuer with --origin`)
 
 function get(url: URL, options: RequestOptions): Promise<IncomingMessage> {
   return new Promise((done, fail) => {
     const request = url.protocol === 'https:' ? requestSecure : requestPlain
     const signal = AbortSignal.timeout(PATIENCE_MS)
-    const headers = { accept: 'application/json' }
+    // Kubernetes serves its keys only as the second type, and some firewalls block requests without a user agent.
+    const headers = { accept: 'application/json, application/jwk-set+json', 'user-agent': 'plasma' }
     request(url, { ...options, headers, signal, agent: false }, done)
       .on('error', (error) => fail(refused(url, error)))
       .end()
@@ -82,8 +87,9 @@ async function textOf(response: IncomingMessage): Promise<string> {
     if (bytes > BYTES_MAX) throw new FetchRefused(`the page is larger than ${BYTES_MAX} bytes`)
     chunks.push(chunk)
   }
-  return Buffer.concat(chunks).toString('utf8')
+  // Unlike `toString`, this drops a byte order mark.
+  return new TextDecoder().decode(Buffer.concat(chunks))
 }
 
-const refused = ({ origin }: URL, error: Error): FetchRefused =>
-  error instanceof FetchRefused ? error : new FetchRefused(`${origin}: ${error.message}`)
+const refused = ({ origin }: URL, error: NodeJS.ErrnoException): FetchRefused =>
+  error instanceof FetchRefused ? error : new FetchRefused(`${origin}: ${error.code ?? error.name}`)

@@ -1,13 +1,13 @@
 /** Whom outside issuers vouch for: their ID tokens, read by the record of each issuer, as principals of ours. */
 
-import { bad, good, type Outcome } from '../../../core/iam/outcome.ts'
-import type { IssuerRecord, RequiredClaim } from '../../../core/iam/token/records.ts'
+import { bad, type Outcome } from '../../../core/iam/outcome.ts'
+import { federatedPrincipal } from '../../../core/iam/token/federation.ts'
+import type { IssuerRecord } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
-import { issuerIn, readJwt } from '../../../wire/tokens/jwt.ts'
+import { ID_TOKEN_MAX, issuerIn, readIdToken } from '../../../wire/tokens/id-token.ts'
+import type { TokenFault } from '../../../wire/tokens/jwt.ts'
 import type { TokenParts } from '../parts.ts'
 import { IssuerKeys } from './issuer-keys.ts'
-
-const CLAIMS = ['iss', 'aud', 'exp', 'iat', 'sub']
 
 type Parts = Pick<TokenParts, 'book' | 'catchUp' | 'clock' | 'fetch'>
 
@@ -21,23 +21,33 @@ export class Guests {
   }
 
   /** The same subject of another issuer is somebody else. */
-  async known(token: string): Promise<Outcome<PrincipalRef>> {
+  async known(text: string): Promise<Outcome<PrincipalRef>> {
     const { book, catchUp, clock } = this.#parts
+    // A token that was read from a file often ends with a newline.
+    const token = text.trim()
     const named = issuerIn(token)
-    if (named === undefined) return STRANGE
+    if (named === undefined) return bad('denied', `the token ${FAULTS.malformed}`)
     // Another node may have been told of it a moment ago.
     if (book.issuerOf(named) === undefined) await catchUp()
-    const [id, record] = book.issuerOf(named) ?? []
-    if (record === undefined) return STRANGE
-    const { issuer, audience, subjectClaim, required } = record
+    const found = book.issuerOf(named)
+    if (found === undefined) return UNKNOWN_ISSUER
+    const [id, record] = found
     const keys = this.#keysOf(record)
-    const expected = { type: undefined, issuer, audience, claims: CLAIMS, nowMs: clock.wallMs() }
-    const read = await readJwt(token, (kid) => keys.find(kid), expected)
-    if (!read.ok) return bad('denied', `the token of ${issuer} is not good: ${read.fault}`)
-    const subject = read.claims[subjectClaim]
-    if (typeof subject !== 'string' || subject === '') return NAMELESS
-    if (!required.every((each) => has(read.claims, each))) return UNWANTED
-    return good({ kind: 'federated', id: `${id}#${subject}` })
+    const expected = { audience: record.audience, nowMs: clock.wallMs() }
+    const held = await keys.current(true)
+    let read = await readIdToken(token, held, expected)
+    // A new key can also appear under the old ID, or under none.
+    if (!read.ok && (read.fault === 'unknown-key' || read.fault === 'forged')) {
+      const latest = await keys.current(false)
+      if (latest !== held) read = await readIdToken(token, latest, expected)
+    }
+    if (read.ok) return federatedPrincipal(id, record, read.claims)
+    const { failure } = keys
+    const cause =
+      read.fault === 'unknown-key' && failure !== undefined
+        ? `; fetching its keys failed: ${failure}`
+        : ''
+    return bad('denied', `the token of ${record.issuer} ${FAULTS[read.fault]}${cause}`)
   }
 
   #keysOf(record: IssuerRecord): IssuerKeys {
@@ -50,12 +60,15 @@ export class Guests {
   }
 }
 
-/** A claim may be one value or a list of them. */
-const has = (
-  claims: Readonly<Record<string, unknown>>,
-  { claim, values }: RequiredClaim,
-): boolean => [claims[claim]].flat().some((value) => values.includes(String(value)))
+const FAULTS: Readonly<Record<TokenFault, string>> = {
+  malformed: `is not a signed JWT with an issuer, or is longer than ${ID_TOKEN_MAX} characters`,
+  'unknown-key': 'is signed with an unknown key',
+  forged: 'has an invalid signature, or one by an algorithm that its key does not allow',
+  expired: 'has expired',
+  unfit: 'is for another audience, is not valid yet, or is not an ID token',
+}
 
-const STRANGE = bad('denied', 'no issuer of this token is known here')
-const NAMELESS = bad('denied', 'the token does not say who its subject is')
-const UNWANTED = bad('denied', 'the token lacks a claim that its issuer must give')
+const UNKNOWN_ISSUER = bad(
+  'denied',
+  "the token's issuer is not registered; its URL must equal the iss claim exactly, including any trailing slash",
+)

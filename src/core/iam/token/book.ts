@@ -74,7 +74,12 @@ export class TokenBook implements Revocations {
   }
 
   voidUntil(subject: string): number {
-    return this.#now.cuts.get(subject) ?? 0
+    const { cuts } = this.#now
+    // A record for `federated/corp#` covers every subject of that issuer.
+    const issuer = subject.startsWith('federated/')
+      ? cuts.get(subject.slice(0, subject.indexOf('#') + 1))
+      : 0
+    return Math.max(cuts.get(subject) ?? 0, issuer ?? 0)
   }
 
   /** Revocations, at most so many, of what is over by itself: their records can go. */

@@ -1,0 +1,88 @@
+/** Maps the verified claims of an external issuer's token to a principal. */
+
+import { bad, good, type Outcome } from '../outcome.ts'
+import type { PrincipalRef } from '../types.ts'
+import type { IssuerRecord } from './records.ts'
+
+type Claims = Readonly<Record<string, unknown>>
+
+/** OpenID Connect allows 255. With `federated/`, the issuer's id and `#`, this fits the 512 of a stored name. */
+const SUBJECT_MAX = 460
+/** Control characters, and what decoding or storing would merge: unpaired surrogates and U+FFFD. */
+const AMBIGUOUS = /[\p{Cc}\p{Cs}\uFFFD]/u
+
+/** The subject is kept exactly as it is, so two subjects never share a principal. `id` names the issuer. */
+export function federatedPrincipal(
+  id: string,
+  record: IssuerRecord,
+  claims: Claims,
+): Outcome<PrincipalRef> {
+  const { audience, subjectClaim, required } = record
+  const { aud, azp, email_verified: verified = true } = claims
+  const isShared = Array.isArray(aud) && aud.length > 1
+  if (
+    isShared &&
+    azp !== undefined &&
+    azp !== audience &&
+    !required.some(({ claim }) => claim === 'azp')
+  ) {
+    return bad(
+      'denied',
+      'the token was issued to another client; to accept that client, require its azp',
+    )
+  }
+  const [subject, ...others] = claimAt(claims, subjectClaim)
+  if (typeof subject !== 'string' || subject === '' || others.length > 0) {
+    return bad(
+      'denied',
+      `the token's claim ${subjectClaim} must be one string that names the subject`,
+    )
+  }
+  if (subject.length > SUBJECT_MAX || AMBIGUOUS.test(subject)) {
+    return bad(
+      'denied',
+      `the token's subject must be printable text of at most ${SUBJECT_MAX} characters`,
+    )
+  }
+  // Cognito sends the flag as a string.
+  if (subjectClaim === 'email' && verified !== true && verified !== 'true') {
+    return bad('denied', "the token's email address is not verified")
+  }
+  const missing = required.find(
+    ({ claim, values }) =>
+      !claimAt(claims, claim)
+        .flatMap(valuesOf)
+        .some((value) => values.includes(value)),
+  )
+  if (missing !== undefined) {
+    return bad('denied', `the token's claim ${missing.claim} has none of the required values`)
+  }
+  return good({ kind: 'federated', id: `${id}#${subject}` })
+}
+
+const isObject = (value: unknown): value is Claims => typeof value === 'object' && value !== null
+
+/**
+ * The values at a claim name or a dotted path such as `realm_access.roles`. Names may contain dots themselves
+ * (`kubernetes.io`, URLs), so the longest name wins at each level. A path continues into every element of an array.
+ */
+function claimAt(from: unknown, path: string): readonly unknown[] {
+  if (Array.isArray(from))
+    return from.flatMap((each) => (Array.isArray(each) ? [] : claimAt(each, path)))
+  if (!isObject(from)) return []
+  if (Object.hasOwn(from, path)) return [from[path]]
+  for (let dot = path.lastIndexOf('.'); dot > 0; dot = path.lastIndexOf('.', dot - 1)) {
+    const name = path.slice(0, dot)
+    if (Object.hasOwn(from, name)) return claimAt(from[name], path.slice(dot + 1))
+  }
+  return []
+}
+
+/** A claim is one value or an array of them. An object stands for its keys, as Zitadel's roles do. */
+const valuesOf = (claim: unknown): readonly string[] =>
+  [claim].flat().flatMap((value) => {
+    if (typeof value === 'string') return [value]
+    if (typeof value === 'boolean' || Number.isSafeInteger(value)) return [String(value)]
+    if (!isObject(value) || Array.isArray(value)) return []
+    return Object.keys(value).filter((key) => value[key] === true || isObject(value[key]))
+  })
