@@ -8,6 +8,7 @@ import { collect } from './collect.ts'
 import type { Shell } from './completion.ts'
 import { withCredentialFlags } from './credentials.ts'
 import { initCluster } from './init.ts'
+import { addSkipEntryCommand } from './skip-entry.ts'
 import { versionOfPackage } from './version.ts'
 import { withWhoFlag } from './who-flags.ts'
 
@@ -88,6 +89,8 @@ withCredentialFlags(withWhoFlag(status)).action(async (place: string, options) =
   const { runStatus } = await import('./status.ts')
   process.exitCode = await runStatus(place, { ...options, json: options.json === true })
 })
+
+addSkipEntryCommand(program)
 
 program
   .command('config')

@@ -141,7 +141,7 @@ function readShape(keys: GroupKeys, value: Bytes): Shape {
   return checked(key, () => shapeSchema.decode(unpack(payload)))
 }
 
-function readApplied(keys: GroupKeys, value: Bytes): Omit<ReplicaMeta, keyof Shape> {
+export function readApplied(keys: GroupKeys, value: Bytes): Omit<ReplicaMeta, keyof Shape> {
   const payload = openRecord(keys.applied(), value)
   if (payload.length !== APPLIED_BYTES) {
     throw new CorruptRecord("a region's applied state of the wrong size")

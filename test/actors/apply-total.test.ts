@@ -3,10 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { NodeName } from '../../src/base/ids.ts'
+import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { Command, RequestOp } from '../../src/core/kv/types.ts'
+import { address } from '../../src/runtime/address.ts'
+import { CODEC } from '../../src/wire/codec.ts'
 import { acceptedCommand } from '../core/kv/arbitraries.ts'
-import { opPut, opRange, opTxn, txn } from '../core/kv/store.ts'
+import { opPut, opRange, opTxn, put as putRequest, txn } from '../core/kv/store.ts'
 import { ErrorLog } from '../support/error-log.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
 import { put, range, watchFrom } from '../support/requests.ts'
@@ -60,4 +62,19 @@ test('P2 a command that members could not decode never reaches the log', async (
   assert.equal(await write(txnOf(...Array(4097).fill(opRange('a')))), 'too-large')
   assert.equal(await write(put('after', 'v')), true)
   assert.equal(log.text, '')
+})
+
+test('P1 the events and the result of deleting over a million keys can cross threads', () => {
+  const kv = { ...putRequest('k'), createRevision: 2, modRevision: 2, version: 1 }
+  const many = <T>(one: T): T[] => Array(2 ** 20 + 1).fill(one)
+  const events = many({ type: 'delete', kv, previousRevision: 2 })
+  const status = { revision: 3, compactRevision: -1, term: 1 }
+  const result = { op: 'delete-range', response: { deleted: events.length, prevKvs: many(kv) } }
+  const to = address(nodeName('n1'), 'watch-door', '1')
+  for (const message of [
+    { kind: 'watch.applied', revisions: [{ revision: 3, events }], status, compacted: false },
+    { kind: 'kv.write-done', header: status, result },
+  ]) {
+    CODEC.decode(CODEC.encode({ to, from: to, message }))
+  }
 })

@@ -14,6 +14,7 @@ import { commandsOf, isBundle } from '../../wire/command-bundle.ts'
 import type { KvBundled } from '../../wire/messages/group.ts'
 import type { LeaseEvents } from '../../wire/messages/lease.ts'
 import type { AppliedRevision, WatchApplied } from '../../wire/messages/watch.ts'
+import { reportingFailure } from '../consensus/apply-failure.ts'
 import type { Membership } from './membership.ts'
 import type { Replica } from './replica.ts'
 import type { Values } from './values.ts'
@@ -41,6 +42,10 @@ export class Applier {
   }
 
   apply(entries: readonly Entry[], context: Context): void {
+    reportingFailure(this.#replica.group, entries, context, () => this.#apply(entries, context))
+  }
+
+  #apply(entries: readonly Entry[], context: Context): void {
     const { kv } = this.#replica
     const rows: KvWrite[] = []
     const read = this.#values.reader(context, rows)

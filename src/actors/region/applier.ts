@@ -14,8 +14,9 @@ import { openVersions, packedPuts } from '../../storage/packed-versions.ts'
 import { regionOp, replicaOps } from '../../storage/region-rows.ts'
 import type { PackedOps, Row, StoreOp } from '../../storage/store.ts'
 import { decodeRegionEntry } from '../../wire/region-entry.ts'
+import { reportingFailure } from '../consensus/apply-failure.ts'
 import { ABSORB_TAG, Absorption } from './absorption.ts'
-import type { Replica } from './replica.ts'
+import { type Replica, regionGroup } from './replica.ts'
 
 export interface ApplierHooks {
   /** What became of an entry: whoever waits for it here is told. */
@@ -37,7 +38,7 @@ export class Applier {
   }
 
   apply(entries: readonly Entry[], context: Context): void {
-    this.#apply(entries, undefined, context)
+    this.#reporting(entries, context, () => this.#apply(entries, undefined, context))
   }
 
   ownsTag(tag: string): boolean {
@@ -50,8 +51,12 @@ export class Applier {
     const source = paused.absorption.page(rows, more, context)
     if (source === undefined) return false
     this.#paused = undefined
-    this.#apply(paused.rest, source, context)
+    this.#reporting(paused.rest, context, () => this.#apply(paused.rest, source, context))
     return true
+  }
+
+  #reporting(entries: readonly Entry[], context: Context, apply: () => void): void {
+    reportingFailure(regionGroup(this.#replica.id), entries, context, apply)
   }
 
   /** `source`: of the first entry. */

@@ -32,12 +32,15 @@ import type {
 export class RaftMachine implements Raft {
   /** The whole state: for the audit and for tests, which only look. */
   readonly core: Core
+  /** Entries up to here were on disk at the start. They are applied singly, so that a failure names its entry. */
+  readonly #restoredIndex: number
   #toldRole: string
   #toldConfiguration = ''
 
   constructor(config: RaftConfig, restored: RestoredState) {
     assert(config.electionTicks > config.heartbeatTicks, 'elections take longer than heartbeats')
     this.core = new Core(config, restored)
+    this.#restoredIndex = this.core.log.lastIndex
     this.#toldRole = this.#roleKey()
   }
 
@@ -154,7 +157,8 @@ export class RaftMachine implements Raft {
     const to = Math.min(core.commit, core.durability.persisted)
     if (to <= core.applied) return
     const { maxApplyBytes, maxApplyEntries } = core.config
-    const entries = core.log.slice(core.applied + 1, to, maxApplyBytes, maxApplyEntries)
+    const most = core.applied < this.#restoredIndex ? 1 : maxApplyEntries
+    const entries = core.log.slice(core.applied + 1, to, maxApplyBytes, most)
     assert(entries !== undefined && entries.length > 0, 'what is not applied is in memory')
     core.applying = core.applied + entries.length
     effects.push({ type: 'apply', entries })

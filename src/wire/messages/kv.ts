@@ -36,7 +36,7 @@ import {
 /** A request is at most 1.5 MiB (the door refuses more); this is the cap for any one part of it. */
 const REQUEST_BYTES = 2 * 1024 * 1024
 /** Answers are split by their makers; a single huge transaction's result still has to fit. */
-const ANSWER_ROWS = 1 << 20
+const ANSWER_ROWS = 1 << 24
 const TXN_OPS = 4096
 /** As deep as etcd's default of 128 operations allows. */
 const TXN_DEPTH = 128

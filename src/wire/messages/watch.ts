@@ -31,7 +31,8 @@ import { header } from './group.ts'
 import { event, key, keyValue } from './kv.ts'
 import type { MessageShapes } from './shapes.ts'
 
-const EVENTS = 1 << 20
+/** One revision is never split, and it can delete every key. The index, a `Map`, holds at most so many. */
+const EVENTS = 1 << 24
 const REVISIONS = 1 << 16
 const RANGES = 1 << 16
 const STREAMS = 1 << 16
