@@ -145,6 +145,7 @@ function rowsOf({ id, hash }: Request, user: string, nowMs: number) {
         scope: {},
         effect: 'allow',
         expiresAt: expiresMs,
+        breakGlass: true,
       },
     },
   ]

@@ -30,6 +30,7 @@ export interface PolicyChange {
 export interface By {
   readonly principal: PrincipalRef
   readonly ceiling: readonly Permission[] | undefined
+  readonly sourceIp?: string | undefined
 }
 
 export interface PolicyChanged {

@@ -131,6 +131,7 @@ function recordsOf(expiresAt: number): readonly PolicyRecord[] {
         scope: {},
         effect: 'allow',
         expiresAt,
+        breakGlass: true,
       },
     },
   ]

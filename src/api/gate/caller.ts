@@ -12,6 +12,8 @@ export interface Caller {
   readonly ceiling: readonly Permission[] | undefined
   /** Milliseconds since 1970 from which on the proof is none. */
   readonly expiresMs: number
+  /** Of an access token: when the key or session that it was issued for expires. */
+  readonly credentialExpiresMs?: number
   readonly method: 'token' | 'api-key' | 'certificate' | 'bootstrap'
 }
 

@@ -78,7 +78,7 @@ export function adminService(policy: PolicyFace): readonly Method[] {
         const done = await policy.change({
           operations: asked,
           note: noteOf(request, asked, call),
-          by: call.caller,
+          by: call.caller && { ...call.caller, sourceIp: call.peer.address },
         })
         if (!done.ok) return refusalOf(done)
         const records = done.draft.changes.flatMap(({ now }) =>

@@ -106,7 +106,7 @@ export function authzService(policy: PolicyFace): readonly Method[] {
         if (!asking.every((place) => asker.mayAsk(place))) return NOT_ABOUT_OTHERS
         const tried = policy.try(
           eachIn('operations', operations, operationOf),
-          call.caller,
+          call.caller && { ...call.caller, sourceIp: call.peer.address },
           Date.now(),
         )
         if (!tried.ok) return refusalOf(tried)

@@ -4,14 +4,19 @@
  */
 
 import type { PolicyFace } from '../../actors/iam/policy-face.ts'
-import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
-import { allOf, notHeld } from '../../core/iam/policy/holding.ts'
-import { subjectOf } from '../../core/iam/token/claims.ts'
-import type { PrincipalRef } from '../../core/iam/types.ts'
+import { good, type Outcome } from '../../core/iam/outcome.ts'
+import {
+  checkIssuer,
+  checkNewCredential,
+  checkRevocation,
+} from '../../core/iam/policy/credentials.ts'
+import type { Giver } from '../../core/iam/policy/holding.ts'
+import type { Records } from '../../core/iam/policy/policy.ts'
 import {
   type CreateCredentialRequest,
   IamCredentialsDefinition,
 } from '../../wire/proto/iam/v1/token.ts'
+import type { Caller } from '../gate/caller.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
 import type { Created } from '../tokens/credentials.ts'
@@ -29,6 +34,10 @@ import { naming, statusOf } from './statuses.ts'
 
 export function credentialService(office: TokenOffice, policy: PolicyFace): readonly Method[] {
   const { credentials, issuers, revoker } = office
+  const mayRevoke = (principal: string, action: string, call: Call) =>
+    permitted(call, policy, (records, giver) =>
+      checkRevocation(records, giver, subjectIn(principal), action),
+    )
   return service(IamCredentialsDefinition, {
     createCredential: (request, call) =>
       naming(async () => {
@@ -46,18 +55,26 @@ export function credentialService(office: TokenOffice, policy: PolicyFace): read
 
     deleteCredential: ({ principal, id }, call) =>
       naming(async () => {
+        const may = await mayRevoke(principal, 'iam:credential:delete', call)
+        if (!may.ok) return statusOf(may.problem)
         const note = noteOf('iam:credential:delete', principal, call)
         return empty(await credentials.remove(subjectIn(principal), id, note))
       }),
 
     revokeAll: ({ principal }, call) =>
       naming(async () => {
+        const may = await mayRevoke(principal, 'iam:token:revoke-all', call)
+        if (!may.ok) return statusOf(may.problem)
         const note = noteOf('iam:token:revoke-all', principal, call)
         return empty(await revoker.cut(subjectIn(principal), note))
       }),
 
     putIssuer: (request, call) =>
       naming(async () => {
+        const may = await permitted(call, policy, (records, giver) =>
+          checkIssuer(records, giver, request.id),
+        )
+        if (!may.ok) return statusOf(may.problem)
         const note = noteOf('iam:issuer:update', `issuer/${request.id}`, call)
         return empty(await issuers.put(request.id, issuerIn(request), note))
       }),
@@ -85,28 +102,34 @@ async function create(
   const principal = subjectIn(subject)
   const scope = scopeIn(request.scope)
   const publicKey = await publicKeyIn(request.publicKey)
-  const held = await holdsAll(call, principal, policy)
+  const wanted = { principal, scope, expiresMs: Number(request.expiresMs) }
+  const held = await permitted(call, policy, (records, giver) =>
+    checkNewCredential(records, giver, wanted, presentedUntil(giver)),
+  )
   if (!held.ok) return held
   const note = noteOf('iam:credential:create', subject, call)
   const times = { createdMs: note.atMs, expiresMs: Number(request.expiresMs) }
   return credentials.create({ principal, scope, label, publicKey, ...times }, note)
 }
 
-/** Whoever has a principal's key has all its rights. */
-async function holdsAll(
-  { caller }: Call,
-  principal: PrincipalRef,
+/** Runs a check of the caller against the newest policy. With `access: open` there is no caller to check. */
+async function permitted(
+  { caller, peer }: Call,
   policy: PolicyFace,
+  check: (records: Records, giver: Giver & Caller) => Outcome<undefined>,
 ): Promise<Outcome<undefined>> {
   const known = await policy.newest()
   if (!known.ok) return known
   if (caller === undefined) return good(undefined)
-  const giver = { ...caller, snapshot: known.value, nowMs: Date.now() }
-  for (const opened of allOf(known.value, principal)) {
-    const missing = notHeld(giver, opened)
-    if (missing !== undefined) {
-      return bad('denied', `${subjectOf(principal)} may ${missing}, and you may not`, 'principal')
-    }
-  }
-  return good(undefined)
+  const { book } = policy
+  return check(book, {
+    ...caller,
+    snapshot: book.snapshot,
+    nowMs: Date.now(),
+    sourceIp: peer.address,
+  })
 }
+
+/** The bootstrap user's keys need no bound: they stop working when its binding does. */
+const presentedUntil = ({ method, expiresMs, credentialExpiresMs }: Caller): number =>
+  method === 'bootstrap' ? Number.POSITIVE_INFINITY : (credentialExpiresMs ?? expiresMs)

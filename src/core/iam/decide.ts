@@ -9,8 +9,11 @@
  *
  * So a deny wins wherever it stands, and what is not granted is refused. Of a range of keys, all must be allowed and nothing
  * forbidden. A decision is an object that was ready before.
+ *
+ * One exception: for IAM's own actions, steps 1 and 2 skip what a lower level imposed (`levels.ts`).
  */
 
+import { isIamAction } from './levels.ts'
 import { markPath, newMarks } from './mark.ts'
 import { isAction, isResource } from './pattern.ts'
 import { deniesOn, guardrailsOn } from './range.ts'
@@ -26,12 +29,18 @@ const marks = newMarks()
 export function decide(snapshot: Snapshot, asked: Asked): Decision {
   if (!isAction(asked.action) || !isResource(asked.resource)) return snapshot.malformed
   const isRange = asked.resource.end !== undefined
-  const rail = isRange ? forbiddingPart(snapshot, asked) : forbidding(snapshot, asked)
+  // The fast path knows neither ranges nor exemptions.
+  let rail = isRange ? forbiddingPart(snapshot, asked) : forbidding(snapshot, asked)
+  if (rail !== undefined && !isRange && isIamAction(asked.action)) {
+    rail = forbiddingPart(snapshot, asked)
+  }
   if (rail !== undefined) return rail.decision(snapshot.revision)
   const { rows, revision } = snapshot
   const held = snapshot.rowsOf(asked.principal)
   markPath(asked.resource, marks)
-  const deny = isRange ? denyingPart(snapshot, asked) : rows.fitting(held, 'deny', marks, asked)
+  let deny = isRange ? denyingPart(snapshot, asked) : rows.fitting(held, 'deny', marks, asked)
+  if (deny !== undefined && !isRange && isIamAction(asked.action))
+    deny = denyingPart(snapshot, asked)
   if (deny !== undefined) return deny.decision(revision)
   if (asked.ceiling !== undefined && !ceilingOf(asked.ceiling).fit(asked, false)) {
     return snapshot.tokenCeiling
@@ -44,9 +53,7 @@ const forbiddingPart = (snapshot: Snapshot, asked: Asked): CompiledGuardrail | u
   guardrailsOn(snapshot, asked).find(({ rule, asked: about }) => rule.forbids(about))?.rule
 
 const denyingPart = (snapshot: Snapshot, asked: Asked): Grant | undefined =>
-  deniesOn(snapshot.rightsOf(asked.principal).denies, asked).find(({ rule, asked: about }) =>
-    rule.fits(about),
-  )?.rule
+  deniesOn(snapshot, asked).find(({ rule, asked: about }) => rule.fits(about))?.rule
 
 function forbidding(snapshot: Snapshot, asked: Asked): CompiledGuardrail | undefined {
   if (snapshot.guarded.isEmpty) return undefined

@@ -44,10 +44,10 @@ const PARTS_TOLD = 10
 export function explain(snapshot: Snapshot, asked: Asked): Explanation {
   const decision = decide(snapshot, asked)
   if (decision.reason === 'malformed') return { decision, considered: [], changes: [] }
-  const { allows, denies } = snapshot.rightsOf(asked.principal)
+  const { allows } = snapshot.rightsOf(asked.principal)
   const considered = [
     ...onceEach(guardrailsOn(snapshot, asked).map(guardrailOn)),
-    ...onceEach(deniesOn(denies, asked).map(({ rule, asked: about }) => grantOn(rule, about))),
+    ...onceEach(deniesOn(snapshot, asked).map(({ rule, asked: about }) => grantOn(rule, about))),
     ...ceilingAt(asked),
     ...grantsAbove(allows, asked.resource).map((grant) => grantOn(grant, asked)),
   ]

@@ -3,6 +3,7 @@
  * whoever may read a range may read every key in it.
  */
 
+import { allowingLevel, isExempt, isIamAction, type Restriction } from './levels.ts'
 import { isWithin } from './mark.ts'
 import { isBefore } from './pattern.ts'
 import { grantsAbove } from './rights.ts'
@@ -19,7 +20,26 @@ export interface Concerned<Rule> {
 }
 
 /** From the system down; of one resource, those that hold there. */
-export function guardrailsOn({ guarded }: Snapshot, asked: Asked): Concerned<CompiledGuardrail>[] {
+export const guardrailsOn = (snapshot: Snapshot, asked: Asked): Concerned<CompiledGuardrail>[] =>
+  withoutExempt(guardrailsAt(snapshot, asked), (rule) => rule.guardrail, snapshot, asked)
+
+export function deniesOn(snapshot: Snapshot, asked: Asked): Concerned<Grant>[] {
+  const { denies } = snapshot.rightsOf(asked.principal)
+  return withoutExempt(deniesAt(denies, asked), (rule) => rule.binding, snapshot, asked)
+}
+
+function withoutExempt<Rule>(
+  rules: Concerned<Rule>[],
+  recordOf: (rule: Rule) => Restriction,
+  snapshot: Snapshot,
+  asked: Asked,
+): Concerned<Rule>[] {
+  if (rules.length === 0 || !isIamAction(asked.action)) return rules
+  const level = allowingLevel(snapshot, asked)
+  return rules.filter(({ rule }) => !isExempt(recordOf(rule), asked.action, level))
+}
+
+function guardrailsAt({ guarded }: Snapshot, asked: Asked): Concerned<CompiledGuardrail>[] {
   const path: Place[] = []
   const onPath = (about: Asked, from: number): Concerned<CompiledGuardrail>[] => {
     guarded.path(about.resource, path)
@@ -38,7 +58,7 @@ export function guardrailsOn({ guarded }: Snapshot, asked: Asked): Concerned<Com
   return found
 }
 
-export function deniesOn(denies: readonly Grant[], asked: Asked): Concerned<Grant>[] {
+function deniesAt(denies: readonly Grant[], asked: Asked): Concerned<Grant>[] {
   if (denies.length === 0) return []
   if (asked.resource.end === undefined) {
     return grantsAbove(denies, asked.resource).map((rule) => ({ rule, asked }))

@@ -68,7 +68,13 @@ export interface Role {
 
 export type Effect = 'allow' | 'deny'
 
-export interface Binding {
+/** Of a deny binding, a guardrail or a disabled account. The server sets it and ignores it in requests. */
+export interface Imposed {
+  /** The level of the administrator who wrote it, if that is above the record's own scope. */
+  readonly imposedBy?: 'system' | 'org'
+}
+
+export interface Binding extends Imposed {
   readonly id: string
   readonly principal: PrincipalRef
   readonly role: string
@@ -77,6 +83,8 @@ export interface Binding {
   readonly condition?: Condition
   /** Milliseconds since 1970; from then on it is none. */
   readonly expiresAt?: number
+  /** Set only by bootstrap and `iam recover`. The binding outranks every restriction and can grant beyond its expiry. */
+  readonly breakGlass?: true
 }
 
 export interface Group {
@@ -85,7 +93,7 @@ export interface Group {
 }
 
 /** What nobody below a scope may do, whatever is bound there: `deny` forbids what fits, `ceiling` all else. */
-export interface Guardrail {
+export interface Guardrail extends Imposed {
   readonly id: string
   readonly scope: Scope
   readonly kind: 'deny' | 'ceiling'

@@ -4,7 +4,13 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import { isRecordKind, type PolicyRecord, type RecordKind } from '../../core/iam/policy/records.ts'
+import {
+  type AccountRecord,
+  isRecordKind,
+  type PolicyRecord,
+  type RecordKind,
+} from '../../core/iam/policy/records.ts'
+import type { Imposed } from '../../core/iam/types.ts'
 import { FOLLOWED } from '../iam-ledger.ts'
 import * as wire from '../proto/iam/v1/iam.ts'
 import {
@@ -52,9 +58,9 @@ function read(given: Given): PolicyRecord {
     case 'project':
       return { of: 'project', record: given.value }
     case 'user':
-      return { of: 'user', record: given.value }
+      return { of: 'user', record: accountOf(given.value) }
     case 'serviceAccount':
-      return { of: 'service-account', record: given.value }
+      return { of: 'service-account', record: accountOf(given.value) }
     case 'group': {
       const members = eachIn('members', given.value.members, principalOf)
       return { of: 'group', record: { ...given.value, members } }
@@ -73,10 +79,19 @@ function read(given: Given): PolicyRecord {
         scope: inField('scope', () => scopeOf(given.value.scope)),
         kind: ceiling ? 'ceiling' : 'deny',
         permissions: eachIn('permissions', permissions, permissionOf),
+        ...imposedOf(given.value),
       } as const
       return { of: 'guardrail', record }
     }
   }
+}
+
+const imposedOf = ({ imposedBy }: { readonly imposedBy?: string | undefined }): Imposed =>
+  imposedBy === 'system' || imposedBy === 'org' ? { imposedBy } : {}
+
+function accountOf(given: wire.User): AccountRecord {
+  const { id, title, disabled, deleted } = given
+  return { id, title, disabled, deleted, ...imposedOf(given) }
 }
 
 function bindingOf(given: wire.Binding) {
@@ -89,6 +104,8 @@ function bindingOf(given: wire.Binding) {
     effect: effect === wire.Effect.DENY ? 'deny' : 'allow',
     ...(condition && { condition: inField('condition', () => conditionOf(condition)) }),
     ...(expiresAtMs > 0n && { expiresAt: Number(expiresAtMs) }),
+    ...imposedOf(given),
+    ...(given.breakGlass && { breakGlass: true as const }),
   } as const
 }
 
@@ -127,9 +144,9 @@ function written(given: PolicyRecord, builtIn: boolean): Given {
       return { $case: 'binding', value }
     }
     case 'guardrail': {
-      const { id, scope, kind, permissions } = given.record
+      const { scope, kind, permissions, ...plain } = given.record
       const value = {
-        id,
+        ...plain,
         scope: wireScope(scope),
         ceiling: kind === 'ceiling',
         permissions: permissions.map(wirePermission),

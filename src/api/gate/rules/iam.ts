@@ -49,12 +49,11 @@ export const IAM_RULES = [
   }),
   ...rulesFor(IamAdminDefinition, {
     get: ({ kind, id }) => [{ action: `iam:${kind}:get`, resource: resourceOf(kind, id) }],
-    list: ({ kind, within }) => [
-      {
-        action: `iam:${kind}:list`,
-        resource: resourceOf(kind, within === '' ? 'any' : `${within}/any`),
-      },
-    ],
+    list: ({ kind, within }) => {
+      // No record can be named `*`, so only a permission for the whole listed scope matches.
+      const id = within === '' ? '*' : `${within}/*`
+      return [{ action: `iam:${kind}:list`, resource: { kind, id, ...homeOf(id) } }]
+    },
     change: ({ operations }) => operations.flatMap(wantedBy),
   }),
 ]

@@ -23,6 +23,8 @@ export class PolicyBook implements Records {
   #revision = 0
   readonly #compiled = new CompiledRecords(this)
   #tenancy: Tenancy | undefined
+  /** Results of `all`: one change can ask for them in each of its operations. */
+  readonly #lists = new Map<RecordKind, readonly unknown[]>()
 
   get revision(): number {
     return this.#revision
@@ -56,7 +58,10 @@ export class PolicyBook implements Records {
   }
 
   all<K extends RecordKind>(kind: K): readonly RecordTypes[K][] {
+    const known = this.#lists.get(kind)
+    if (known !== undefined) return known as readonly RecordTypes[K][]
     const found: RecordTypes[K][] = []
+    this.#lists.set(kind, found)
     this.walk(kind, '', ({ record }) => {
       found.push(record)
       return true
@@ -95,6 +100,7 @@ export class PolicyBook implements Records {
     revision: number,
   ): void {
     this.#compiled.changed(kind, id, this.get(kind, id), now)
+    this.#lists.delete(kind)
     if (kind === 'project') this.#tenancy = undefined
     this.reached(revision)
   }

@@ -3,15 +3,17 @@
  * the whole for what it would break. Pure: what comes out is for others to write, if nothing has changed meanwhile.
  */
 
+import { imposedAt } from '../levels.ts'
 import type { Problem } from '../outcome.ts'
+import type { Binding } from '../types.ts'
 import type { PolicyBook } from './book.ts'
 import { GRANTING, isBuiltIn } from './built-in.ts'
 import { check } from './checks.ts'
 import { Draft } from './draft.ts'
-import { type Giver, holdsByName, notHeld, type Opened } from './holding.ts'
+import { type Giver, Holdings } from './holding.ts'
 import { demandAdministrator } from './lock-out.ts'
 import { openedBy } from './opened.ts'
-import type { PolicyRecord, RecordKind } from './records.ts'
+import { homeOf, type PolicyRecord, type RecordKind } from './records.ts'
 import { demandUnused } from './uses.ts'
 import { Refused } from './wrong.ts'
 
@@ -38,9 +40,10 @@ export function change(
   giver: Giver | undefined,
 ): ChangeOutcome {
   const draft = new Draft(book)
+  const holdings = giver && new Holdings(giver, book)
   let at: number | undefined = 0
   try {
-    for (; at < operations.length; at++) perform(operations[at] as Operation, book, draft, giver)
+    for (; at < operations.length; at++) perform(operations[at] as Operation, book, draft, holdings)
     at = undefined
     demandUnused(draft)
     demandAdministrator(book, draft)
@@ -55,17 +58,22 @@ function perform(
   operation: Operation,
   book: PolicyBook,
   draft: Draft,
-  giver: Giver | undefined,
+  holdings: Holdings | undefined,
 ): void {
-  const after = operation.does === 'delete' ? undefined : living(operation.record)
+  const after =
+    operation.does === 'delete'
+      ? undefined
+      : withOwner(living(operation.record), operation.does, holdings)
   const of = operation.does === 'delete' ? operation.of : operation.record.of
   const id = operation.does === 'delete' ? operation.id : operation.record.record.id
   const before = stored(draft, of, id)
   demandRight(operation, of, id, before, book)
   if (after !== undefined) check(after, draft)
-  if (giver !== undefined) {
-    for (const opened of openedBy(before, after, draft, giver.snapshot))
-      demandHeld(giver, opened, of)
+  if (holdings !== undefined) {
+    const unless = of === 'role' ? GRANTING.escalate : GRANTING.bind
+    for (const opened of openedBy(before, after, { records: draft, nowMs: holdings.nowMs })) {
+      holdings.demand(opened, unless)
+    }
   }
   if (after !== undefined) draft.put(after)
   else if (before !== undefined && 'deleted' in before.record) draft.put(buried(before))
@@ -82,6 +90,27 @@ const living = (given: PolicyRecord): PolicyRecord =>
   'deleted' in given.record
     ? ({ of: given.of, record: { ...given.record, deleted: false } } as PolicyRecord)
     : given
+
+/** Replaces the fields that only the server sets. A restriction belongs to the level that allows the caller to write it. */
+function withOwner(
+  given: PolicyRecord,
+  verb: string,
+  holdings: Holdings | undefined,
+): PolicyRecord {
+  const { of } = given
+  const { imposedBy: _owner, breakGlass: _flag, ...record } = given.record as Binding
+  const home = homeOf(record.id)
+  const level = restricts(given)
+    ? holdings?.levelFor(`iam:${of}:${verb}`, { kind: of, id: record.id, ...home })
+    : undefined
+  const owner = level === undefined ? {} : imposedAt(level, home)
+  return { of, record: { ...record, ...owner } } as PolicyRecord
+}
+
+const restricts = ({ of, record }: PolicyRecord): boolean =>
+  of === 'guardrail' ||
+  ('effect' in record && record.effect === 'deny') ||
+  ('disabled' in record && record.disabled)
 
 /** Its id stays taken, with nothing behind it. */
 function buried({ of, record }: PolicyRecord): PolicyRecord {
@@ -111,15 +140,4 @@ function demandRight(
     const text = `${of} ${id} was changed at revision ${revision}: read it again`
     throw new Refused('conflict', text, 'revision')
   }
-}
-
-/** Who may bind or write what he does not hold was told so by name. */
-function demandHeld(giver: Giver, opened: Opened, of: RecordKind): void {
-  const missing = notHeld(giver, opened)
-  if (missing === undefined) return
-  const special = of === 'role' ? GRANTING.escalate : GRANTING.bind
-  if (holdsByName(giver, special, opened.scope)) return
-  const { org, project } = opened.scope
-  const place = project !== undefined ? `${org}/${project}` : (org ?? 'the system')
-  throw new Refused('denied', `it gives ${missing} at ${place}, which you do not hold yourself`)
 }

@@ -1,15 +1,20 @@
 /**
- * Whether somebody holds what he is about to give away: nobody grants more than he has. What he has only under a
- * condition he does not hold; what he is denied anywhere near he does not hold either.
+ * Whether a caller holds what it is about to give away, for as long as it gives it. A permission is not held if it has
+ * a condition, or if a restriction that the caller cannot remove takes any part of it away.
  */
 
-import { ActionPattern, ResourcePattern } from '../pattern.ts'
+import { decide } from '../decide.ts'
+import { allowingLevel, grantLevel, ownerLevel, type Restriction } from '../levels.ts'
 import { grantsAbove } from '../rights.ts'
 import { type CompiledPermission, compilePermission, type Grant } from '../rule.ts'
 import type { Snapshot } from '../snapshot.ts'
-import type { Permission, PrincipalRef, Scope } from '../types.ts'
+import type { Asked, Binding, Permission, PrincipalRef, ResourceRef, Scope } from '../types.ts'
 import { idOf } from '../written-id.ts'
-import { GRANTING } from './built-in.ts'
+import { covers, meets } from './coverage.ts'
+import type { Records } from './policy.ts'
+import { testsPrincipal, truthFor } from './principal-conditions.ts'
+import { homeOf } from './records.ts'
+import { Refused } from './wrong.ts'
 
 /** Who gives, as the snapshot of now knows him. */
 export interface Giver {
@@ -17,55 +22,151 @@ export interface Giver {
   readonly principal: PrincipalRef
   readonly ceiling: readonly Permission[] | undefined
   readonly nowMs: number
+  readonly sourceIp?: string | undefined
 }
 
 /** Permissions that somebody would have, or get back, at a scope. */
 export interface Opened {
   readonly permissions: readonly Permission[]
   readonly scope: Scope
+  /** They must be held until then, in milliseconds since 1970. 0: only now. */
+  readonly untilMs: number
+  /** If set, only bindings of this level or a higher one count (`levels.ts`). */
+  readonly level?: number
+  /** Replaces the default error message. */
+  readonly error?: string
 }
 
-/** The first permission that the giver does not hold there; undefined: he holds them all. */
-export function notHeld(giver: Giver, { permissions, scope }: Opened): string | undefined {
-  const rights = giver.snapshot.rightsOf(giver.principal)
-  const held = grantsAbove(rights.allows, { ...scope, ...placeOf(scope) })
-  const bounds = held.filter((grant) => isPlain(grant, giver.nowMs)).flatMap(permissionsOf)
-  const denies = rights.denies.filter((grant) => !grant.isOver(giver.nowMs))
-  const ceiling = giver.ceiling?.map(compilePermission)
-  for (const permission of permissions) {
-    for (const action of permission.actions) {
-      for (const resource of permission.resources) {
-        const covered = (by: readonly CompiledPermission[]): boolean =>
-          by.some((each) => covers(each, action, resource))
-        const denied = denies.some((grant) => meets(grant, scope, action, resource))
-        if (!covered(bounds) || denied || (ceiling !== undefined && !covered(ceiling))) {
-          return resource === '*' ? action : `${action} on ${resource}`
+/** How long a binding counts when permissions are given away. Break-glass access exists to appoint administrators. */
+export const endOf = ({ expiresAt, breakGlass }: Binding): number =>
+  breakGlass || expiresAt === undefined ? Number.POSITIVE_INFINITY : expiresAt
+
+/** A restriction that applies to the caller but might not apply to another principal. */
+interface Limit {
+  readonly restriction: Restriction
+  readonly restricts: (action: string, resource: string) => boolean
+}
+
+export class Holdings {
+  readonly #giver: Giver
+  readonly #allows: readonly Grant[]
+  readonly #limits: readonly Limit[]
+  readonly #ceiling: readonly CompiledPermission[] | undefined
+
+  /** `records` are those that the giver's snapshot was compiled from. */
+  constructor(giver: Giver, records: Records) {
+    const { allows, denies } = giver.snapshot.rightsOf(giver.principal)
+    const isLive = (grant: Grant): boolean => !grant.isOver(giver.nowMs)
+    this.#giver = giver
+    this.#allows = allows.filter((grant) => isLive(grant) && grant.condition === undefined)
+    this.#ceiling = giver.ceiling?.map(compilePermission)
+    this.#limits = [
+      ...denies.filter(isLive).map(({ binding, role }) => ({
+        restriction: binding,
+        restricts: (action: string, resource: string) =>
+          meets(role.permissions.all, action, resource),
+      })),
+      ...guardrailLimits(records, giver.principal),
+    ]
+  }
+
+  get nowMs(): number {
+    return this.#giver.nowMs
+  }
+
+  /** Throws `Refused` unless the caller holds `opened`, or holds the action `unless` in its place. */
+  demand(opened: Opened, unless?: string): void {
+    const missing = this.#missing(opened)
+    if (missing === undefined) return
+    const instead = unless === undefined ? [] : [{ ...opened, permissions: only(unless, '*') }]
+    if (instead.some((each) => this.#missing(each) === undefined)) return
+    const { org, project } = opened.scope
+    const place = project !== undefined ? `${org}/${project}` : (org ?? 'the system')
+    const isHeldNow = [opened, ...instead].some(
+      (each) => this.#missing({ ...each, untilMs: 0 }) === undefined,
+    )
+    const text = isHeldNow
+      ? `it gives ${missing} at ${place} for longer than you hold it: set an expiry no later than that of your own binding, or ask a permanent administrator`
+      : `it gives ${missing} at ${place}, which you do not hold yourself`
+    throw new Refused('denied', opened.error ?? text)
+  }
+
+  /** The level at which the caller is allowed this request now. */
+  levelFor(action: string, resource: ResourceRef): number {
+    return allowingLevel(this.#giver.snapshot, this.#asked(action, resource))
+  }
+
+  /** The first permission that is not held. */
+  #missing({ permissions, scope, untilMs, level }: Opened): string | undefined {
+    const held = this.#granted(scope, untilMs, level)
+    const limits = this.#limits.filter(
+      ({ restriction }) =>
+        areInLine(restriction.scope, scope) && !this.#canRemove(restriction, untilMs),
+    )
+    for (const { actions, resources } of permissions) {
+      for (const action of actions) {
+        for (const resource of resources) {
+          const isHeld =
+            covers(held, action, resource) &&
+            (this.#ceiling === undefined || covers(this.#ceiling, action, resource)) &&
+            !limits.some(({ restricts }) => restricts(action, resource))
+          if (!isHeld) return resource === '*' ? action : `${action} on ${resource}`
         }
       }
     }
+    return undefined
   }
-  return undefined
+
+  #granted(scope: Scope, untilMs: number, level = Number.POSITIVE_INFINITY) {
+    return grantsAbove(this.#allows, { ...scope, ...placeOf(scope) })
+      .filter(({ binding }) => endOf(binding) >= untilMs && grantLevel(binding) <= level)
+      .flatMap(({ role }) => role.permissions.all)
+      .filter(({ condition }) => condition === undefined)
+  }
+
+  /** A guardrail yields to its own level. A deny binding yields only to a higher one, or it would bind no administrator. */
+  #canRemove(restriction: Restriction, untilMs: number): boolean {
+    const { id } = restriction
+    const kind = kindOf(restriction)
+    const level = ownerLevel(restriction) - (kind === 'binding' ? 1 : 0)
+    const action = `iam:${kind}:delete`
+    return (
+      covers(this.#granted(homeOf(id), untilMs, level), action, `${kind}/${id}`) &&
+      decide(this.#giver.snapshot, this.#asked(action, { kind, id, ...homeOf(id) })).allowed
+    )
+  }
+
+  #asked(action: string, resource: ResourceRef): Asked {
+    const { principal, ceiling, nowMs, sourceIp } = this.#giver
+    const context = { nowMs, ...(sourceIp !== undefined && { sourceIp }) }
+    return { principal, action, resource, context, ...(ceiling && { ceiling }) }
+  }
 }
 
-/** Whether a right that no star includes was given by its name, at the scope or above. */
-export function holdsByName(giver: Giver, action: string, scope: Scope): boolean {
-  return (
-    notHeld(giver, { permissions: [{ actions: [action], resources: ['*'] }], scope }) === undefined
-  )
+export const kindOf = (restriction: Restriction): 'binding' | 'guardrail' =>
+  'kind' in restriction ? 'guardrail' : 'binding'
+
+export const only = (action: string, resource: string): readonly Permission[] => [
+  { actions: [action], resources: [resource] },
+]
+
+/** Most guardrails bind the receiver as they bind the giver. One that tests the principal can be evaded by giving. */
+function guardrailLimits(records: Records, principal: PrincipalRef): readonly Limit[] {
+  return records.all('guardrail').flatMap((restriction) => {
+    const { kind, permissions } = restriction
+    const passes = kind === 'deny' ? 'false' : 'true'
+    const personal = permissions
+      .filter(({ condition: it }) => it && testsPrincipal(it) && truthFor(it, principal) !== passes)
+      .map(compilePermission)
+    if (personal.length === 0) return []
+    const common = permissions
+      .filter(({ condition }) => kind === 'ceiling' && condition === undefined)
+      .map(compilePermission)
+    const restricts = (action: string, resource: string): boolean =>
+      meets(personal, action, resource) && !covers(common, action, resource)
+    return [{ restriction, restricts }]
+  })
 }
-
-/** All that a principal holds, itself and by its groups: what whoever gets its place gets. */
-export const allOf = (snapshot: Snapshot, principal: PrincipalRef): readonly Opened[] =>
-  openedBy(snapshot.rightsOf(principal).allows)
-
-export const deniedTo = (snapshot: Snapshot, principal: PrincipalRef): readonly Opened[] =>
-  openedBy(snapshot.rightsOf(principal).denies)
-
-const openedBy = (grants: readonly Grant[]): readonly Opened[] =>
-  grants.map(({ binding, role }) => ({
-    permissions: role.permissions.all.map(({ source }) => source),
-    scope: binding.scope,
-  }))
 
 /** A range is never bound at: so what holds above it is what holds at its place. */
 const NO_RESOURCE = { kind: 'org', id: '', end: '' }
@@ -74,32 +175,7 @@ const placeOf = ({ resource }: Scope) =>
     ? NO_RESOURCE
     : { kind: resource.kind, id: idOf(resource.kind, resource.id) }
 
-const isPlain = (grant: Grant, nowMs: number): boolean =>
-  grant.condition === undefined && !grant.isOver(nowMs)
-
-const permissionsOf = ({ role }: Grant): readonly CompiledPermission[] =>
-  role.permissions.all.filter(({ condition }) => condition === undefined)
-
-const BY_NAME: readonly string[] = Object.values(GRANTING)
-
-function covers(by: CompiledPermission, action: string, resource: string): boolean {
-  const named = BY_NAME.includes(action)
-    ? by.source.actions.includes(action)
-    : by.actions.some((pattern) => pattern.covers(new ActionPattern(action)))
-  return named && by.resources.some((pattern) => pattern.covers(new ResourcePattern(resource)))
-}
-
-/** Whether a deny takes away some of it: at the scope, above it or below. */
-function meets({ binding, role }: Grant, scope: Scope, action: string, resource: string): boolean {
-  if (!areInLine(binding.scope, scope)) return false
-  const [actions, resources] = [new ActionPattern(action), new ResourcePattern(resource)]
-  return role.permissions.all.some(
-    (each) =>
-      each.actions.some((pattern) => pattern.meets(actions)) &&
-      each.resources.some((pattern) => pattern.meets(resources)),
-  )
-}
-
-const areInLine = (a: Scope, b: Scope): boolean =>
+/** Whether one scope contains the other. */
+export const areInLine = (a: Scope, b: Scope): boolean =>
   (a.org === undefined || b.org === undefined || a.org === b.org) &&
   (a.project === undefined || b.project === undefined || a.project === b.project)

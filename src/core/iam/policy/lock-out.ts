@@ -1,21 +1,23 @@
 /**
- * A system that has somebody who may do everything must not lose the last one: neither his binding nor his account, and
- * not by a deny either. Only what stands at the system itself is looked at, which is little however many tenants there are.
+ * The system must keep one permanent administrator whom no system-owned restriction can stop, at any time or from any
+ * address. Restrictions that tenants own need no check here: they never apply to that administrator (`levels.ts`).
  */
 
-import { decide } from '../decide.ts'
-import { whoCan } from '../reverse.ts'
-import { Snapshot } from '../snapshot.ts'
-import type { Group, PrincipalRef, Scope } from '../types.ts'
+import { ownerLevel } from '../levels.ts'
+import { depthOf } from '../rights.ts'
+import { compilePermission } from '../rule.ts'
+import type { Condition, Guardrail, Permission, PrincipalRef } from '../types.ts'
 import type { PolicyBook } from './book.ts'
-import { BUILT_IN_ROLES, SYSTEM_ADMIN } from './built-in.ts'
+import { SYSTEM_ADMIN } from './built-in.ts'
+import { covers, meets } from './coverage.ts'
 import type { Draft } from './draft.ts'
-import { isActive, type Records, roleIn } from './policy.ts'
+import { isActive, permissionsOf, type Records } from './policy.ts'
+import { truthFor } from './principal-conditions.ts'
 import { Refused } from './wrong.ts'
 
 export function demandAdministrator(before: PolicyBook, draft: Draft): void {
   if (!draft.changes.some(({ of }) => TOUCHING.has(of))) return
-  if (hasAdministrator(before) && !hasAdministrator(draft)) {
+  if (!hasAdministrator(draft) && hasAdministrator(before)) {
     const text = 'nobody would be left who may administer the system: give that to somebody first'
     throw new Refused('in-use', text)
   }
@@ -25,59 +27,70 @@ const TOUCHING: ReadonlySet<string> = new Set([
   'binding',
   'group',
   'guardrail',
+  'role',
   'user',
   'service-account',
 ])
 
-const isOfSystem = ({ org, project, resource }: Scope): boolean =>
-  org === undefined && project === undefined && resource === undefined
+/** With these an administrator can undo any other restriction. */
+const ESSENTIAL = [
+  ['iam:binding:create', 'binding/*'],
+  ['iam:binding:delete', 'binding/*'],
+  ['iam:guardrail:delete', 'guardrail/*'],
+] as const
 
-/** Somebody whose right has neither end nor condition, and who can still bind others. */
+/** Whether an account has `SystemAdmin` without expiry or condition, and can always use its essential permissions. */
 export function hasAdministrator(records: Records): boolean {
-  const bindings = records
-    .all('binding')
-    .filter(
-      ({ scope, effect, role, condition, expiresAt, principal }) =>
-        isOfSystem(scope) &&
-        (effect === 'deny' ||
-          (role === SYSTEM_ADMIN && condition === undefined && expiresAt === undefined)) &&
-        isActive(records, principal),
-    )
-  if (!bindings.some(({ effect }) => effect === 'allow')) return false
-  const custom = bindings.flatMap(({ role }) => records.get('role', role) ?? [])
-  const snapshot = new Snapshot({
-    revision: 0,
-    roles: [...custom.map(roleIn), ...BUILT_IN_ROLES],
-    groups: groupsFrom(
-      bindings.map(({ principal }) => principal),
-      records,
-    ),
-    bindings,
-    guardrails: records.all('guardrail').filter(({ scope }) => isOfSystem(scope)),
-  })
-  const resource = { kind: 'binding', id: 'any' }
-  const context = { nowMs: 0 }
-  const { principals } = whoCan(
-    snapshot,
-    { action: 'iam:binding:create', resource, context },
-    { limit: 16 },
-  )
-  return principals.some(
-    (principal) =>
-      decide(snapshot, { principal, action: 'iam:binding:delete', resource, context }).allowed,
+  const bindings = records.all('binding')
+  const guardrails = records.all('guardrail').filter(({ scope }) => depthOf(scope) === 0)
+  const denies = bindings
+    .filter((binding) => binding.effect === 'deny' && ownerLevel(binding) === 0)
+    .filter(({ role }) => touchesEssential(permissionsOf(records, role)))
+    .map((binding) => ({ ...binding, accounts: accountsIn(binding.principal, records) }))
+  const isFree = ([name, account]: readonly [string, PrincipalRef]): boolean =>
+    !guardrails.some((guardrail) => mayStop(guardrail, account)) &&
+    !denies.some(({ accounts, condition }) => accounts.has(name) && mayHold(condition, account))
+  return bindings.some(
+    ({ scope, effect, role, condition, expiresAt, principal }) =>
+      role === SYSTEM_ADMIN &&
+      effect === 'allow' &&
+      depthOf(scope) === 0 &&
+      condition === undefined &&
+      expiresAt === undefined &&
+      [...accountsIn(principal, records)].some(isFree),
   )
 }
 
-/** Those that are named, and all within them. */
-function groupsFrom(named: readonly PrincipalRef[], records: Records): readonly Group[] {
-  const groups = new Map<string, Group>()
-  const take = ({ kind, id }: PrincipalRef): void => {
-    const record = kind === 'group' && !groups.has(id) ? records.get('group', id) : undefined
-    if (record === undefined) return
-    const members = record.members.filter((member) => isActive(records, member))
-    groups.set(id, { id, members })
-    for (const member of members) take(member)
+const mayHold = (condition: Condition | undefined, account: PrincipalRef): boolean =>
+  condition === undefined || truthFor(condition, account) !== 'false'
+
+function touchesEssential(permissions: readonly Permission[]): boolean {
+  const compiled = permissions.map(compilePermission)
+  return ESSENTIAL.some(([action, resource]) => meets(compiled, action, resource))
+}
+
+function mayStop({ kind, permissions }: Guardrail, account: PrincipalRef): boolean {
+  if (kind === 'deny') {
+    return touchesEssential(permissions.filter(({ condition }) => mayHold(condition, account)))
   }
-  for (const principal of named) take(principal)
-  return [...groups.values()]
+  const certain = permissions
+    .filter(({ condition }) => condition === undefined || truthFor(condition, account) === 'true')
+    .map(compilePermission)
+  return !ESSENTIAL.every(([action, resource]) => covers(certain, action, resource))
+}
+
+/** The active accounts that a principal stands for, by subject: itself, or the members of a group at any depth. */
+function accountsIn(principal: PrincipalRef, records: Records): ReadonlyMap<string, PrincipalRef> {
+  const accounts = new Map<string, PrincipalRef>()
+  const groups = new Set<string>()
+  const take = (each: PrincipalRef): void => {
+    if (!isActive(records, each)) return
+    if (each.kind !== 'group') accounts.set(`${each.kind}/${each.id}`, each)
+    else if (!groups.has(each.id)) {
+      groups.add(each.id)
+      for (const member of records.get('group', each.id)?.members ?? []) take(member)
+    }
+  }
+  take(principal)
+  return accounts
 }

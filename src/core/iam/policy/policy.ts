@@ -3,8 +3,8 @@
  * nothing, and neither do built-in roles' namesakes.
  */
 
-import type { Policy, PrincipalRef, Role } from '../types.ts'
-import { BUILT_IN_ROLES } from './built-in.ts'
+import type { Binding, Permission, Policy, PrincipalRef, Role } from '../types.ts'
+import { BUILT_IN, BUILT_IN_ROLES } from './built-in.ts'
 import type { RecordKind, RecordTypes, RoleRecord } from './records.ts'
 
 export interface Records {
@@ -18,6 +18,24 @@ export function isActive(records: Records, { kind, id }: PrincipalRef): boolean 
   if (kind === 'group') return records.get(kind, id)?.deleted === false
   const account = records.get(kind, id)
   return account !== undefined && !account.disabled && !account.deleted
+}
+
+export const permissionsOf = (records: Records, role: string): readonly Permission[] =>
+  (BUILT_IN.find(({ id }) => id === role) ?? records.get('role', role))?.permissions ?? []
+
+/** Bindings of the matching principals and of their groups. Unlike a snapshot, it includes disabled accounts. */
+export function bindingsOf(
+  records: Records,
+  matches: (principal: PrincipalRef) => boolean,
+): readonly Binding[] {
+  const all = records.all('group')
+  const groups = new Set<string>()
+  const isIn = (it: PrincipalRef) => matches(it) || (it.kind === 'group' && groups.has(it.id))
+  for (let known = -1; known < groups.size; ) {
+    known = groups.size
+    for (const { id, members } of all) if (!groups.has(id) && members.some(isIn)) groups.add(id)
+  }
+  return records.all('binding').filter(({ principal }) => isIn(principal))
 }
 
 export const roleIn = ({ id, permissions }: RoleRecord): Role => ({ name: id, permissions })

@@ -3,7 +3,7 @@
  * where its record lives: `ada` is the system's, `acme/ci` org acme's, `acme/shop/deployer` project shop's.
  */
 
-import type { Binding, Group, Guardrail, Permission, Policy, Scope } from '../types.ts'
+import type { Binding, Group, Guardrail, Imposed, Permission, Policy, Scope } from '../types.ts'
 
 export interface OrgRecord {
   readonly id: string
@@ -19,7 +19,7 @@ export interface ProjectRecord {
 }
 
 /** Deleted ones stay, so that nobody else gets their id and with it what was bound to them. */
-export interface AccountRecord {
+export interface AccountRecord extends Imposed {
   readonly id: string
   readonly title: string
   readonly disabled: boolean

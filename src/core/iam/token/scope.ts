@@ -7,7 +7,8 @@
  */
 
 import { MalformedPolicy } from '../pattern.ts'
-import { type CompiledPermission, compilePermission } from '../rule.ts'
+import { covers } from '../policy/coverage.ts'
+import { compilePermission } from '../rule.ts'
 import type { Permission } from '../types.ts'
 
 const WORDS_MAX = 64
@@ -31,22 +32,11 @@ export const scopeOf = (permissions: readonly Permission[]): string =>
 
 /** Whether whoever is held to `inner` can do nothing that `outer` would not let through. Conditions are refused. */
 export function isWithin(inner: readonly Permission[], outer: readonly Permission[]): boolean {
-  const bounds = outer.map(compilePermission)
-  return inner
-    .map(compilePermission)
-    .every((each) => each.condition === undefined && isCovered(each, bounds))
-}
-
-function isCovered(inner: CompiledPermission, bounds: readonly CompiledPermission[]): boolean {
-  return inner.actions.every((action) =>
-    inner.resources.every((resource) =>
-      bounds.some(
-        (bound) =>
-          bound.condition === undefined &&
-          bound.actions.some((pattern) => pattern.covers(action)) &&
-          bound.resources.some((pattern) => pattern.covers(resource)),
-      ),
-    ),
+  const bounds = outer.filter(({ condition }) => condition === undefined).map(compilePermission)
+  return inner.every(
+    ({ actions, resources, condition }) =>
+      condition === undefined &&
+      actions.every((action) => resources.every((resource) => covers(bounds, action, resource))),
   )
 }
 

@@ -303,6 +303,8 @@ export interface User {
   readonly disabled: boolean;
   /** It is gone, and its id is never used again. */
   readonly deleted: boolean;
+  /** Of a disabled account. See `Guardrail.imposed_by`. */
+  readonly imposedBy?: string | undefined;
 }
 
 export interface ServiceAccount {
@@ -310,6 +312,8 @@ export interface ServiceAccount {
   readonly title: string;
   readonly disabled: boolean;
   readonly deleted: boolean;
+  /** Of a disabled account. See `Guardrail.imposed_by`. */
+  readonly imposedBy?: string | undefined;
 }
 
 export interface Group {
@@ -343,6 +347,12 @@ export interface Binding {
     | undefined;
   /** Milliseconds since 1970; 0: never. */
   readonly expiresAtMs: bigint;
+  /** Of a deny. See `Guardrail.imposed_by`. */
+  readonly imposedBy?:
+    | string
+    | undefined;
+  /** Output only. Made by bootstrap or `iam recover`: it outranks every restriction and can grant beyond its expiry. */
+  readonly breakGlass?: boolean | undefined;
 }
 
 /** What nobody below a scope may do, whatever is bound there. */
@@ -354,6 +364,11 @@ export interface Guardrail {
   /** Forbids all but what is permitted here; without, forbids what is. */
   readonly ceiling: boolean;
   readonly permissions: readonly Permission[];
+  /**
+   * Output only. `system` or `org`: an administrator of that level, above the record's scope, wrote it. Lower levels
+   * cannot change or remove it.
+   */
+  readonly imposedBy?: string | undefined;
 }
 
 export interface Record {
@@ -2779,7 +2794,7 @@ export const Project: MessageFns<Project> = {
 };
 
 function createBaseUser(): User {
-  return { id: "", title: "", disabled: false, deleted: false };
+  return { id: "", title: "", disabled: false, deleted: false, imposedBy: undefined };
 }
 
 export const User: MessageFns<User> = {
@@ -2795,6 +2810,9 @@ export const User: MessageFns<User> = {
     }
     if (message.deleted !== false) {
       writer.uint32(32).bool(message.deleted);
+    }
+    if (message.imposedBy !== undefined) {
+      writer.uint32(42).string(message.imposedBy);
     }
     return writer;
   },
@@ -2844,6 +2862,14 @@ export const User: MessageFns<User> = {
             message.deleted = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.imposedBy = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2858,7 +2884,7 @@ export const User: MessageFns<User> = {
 };
 
 function createBaseServiceAccount(): ServiceAccount {
-  return { id: "", title: "", disabled: false, deleted: false };
+  return { id: "", title: "", disabled: false, deleted: false, imposedBy: undefined };
 }
 
 export const ServiceAccount: MessageFns<ServiceAccount> = {
@@ -2874,6 +2900,9 @@ export const ServiceAccount: MessageFns<ServiceAccount> = {
     }
     if (message.deleted !== false) {
       writer.uint32(32).bool(message.deleted);
+    }
+    if (message.imposedBy !== undefined) {
+      writer.uint32(42).string(message.imposedBy);
     }
     return writer;
   },
@@ -2921,6 +2950,14 @@ export const ServiceAccount: MessageFns<ServiceAccount> = {
             }
 
             message.deleted = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.imposedBy = reader.string();
             continue;
           }
         }
@@ -3095,7 +3132,17 @@ export const Role: MessageFns<Role> = {
 };
 
 function createBaseBinding(): Binding {
-  return { id: "", principal: undefined, role: "", scope: undefined, effect: 0, condition: undefined, expiresAtMs: 0n };
+  return {
+    id: "",
+    principal: undefined,
+    role: "",
+    scope: undefined,
+    effect: 0,
+    condition: undefined,
+    expiresAtMs: 0n,
+    imposedBy: undefined,
+    breakGlass: undefined,
+  };
 }
 
 export const Binding: MessageFns<Binding> = {
@@ -3123,6 +3170,12 @@ export const Binding: MessageFns<Binding> = {
         throw new globalThis.Error("value provided for field message.expiresAtMs of type uint64 too large");
       }
       writer.uint32(56).uint64(message.expiresAtMs);
+    }
+    if (message.imposedBy !== undefined) {
+      writer.uint32(66).string(message.imposedBy);
+    }
+    if (message.breakGlass !== undefined) {
+      writer.uint32(72).bool(message.breakGlass);
     }
     return writer;
   },
@@ -3196,6 +3249,22 @@ export const Binding: MessageFns<Binding> = {
             message.expiresAtMs = reader.uint64() as bigint;
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.imposedBy = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.breakGlass = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3210,7 +3279,7 @@ export const Binding: MessageFns<Binding> = {
 };
 
 function createBaseGuardrail(): Guardrail {
-  return { id: "", scope: undefined, ceiling: false, permissions: [] };
+  return { id: "", scope: undefined, ceiling: false, permissions: [], imposedBy: undefined };
 }
 
 export const Guardrail: MessageFns<Guardrail> = {
@@ -3226,6 +3295,9 @@ export const Guardrail: MessageFns<Guardrail> = {
     }
     for (const v of message.permissions) {
       Permission.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.imposedBy !== undefined) {
+      writer.uint32(42).string(message.imposedBy);
     }
     return writer;
   },
@@ -3273,6 +3345,14 @@ export const Guardrail: MessageFns<Guardrail> = {
             }
 
             message.permissions.push(Permission.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.imposedBy = reader.string();
             continue;
           }
         }
