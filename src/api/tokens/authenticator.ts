@@ -6,7 +6,7 @@
  */
 
 import type { X509Certificate } from 'node:crypto'
-import { type AccessClaims, principalIn } from '../../core/iam/token/claims.ts'
+import { type AccessClaims, principalIn, streamEndMs } from '../../core/iam/token/claims.ts'
 import type { CredentialRecord } from '../../core/iam/token/records.ts'
 import { permissionsIn } from '../../core/iam/token/scope.ts'
 import type { Permission, PrincipalRef } from '../../core/iam/types.ts'
@@ -123,6 +123,7 @@ export class TokenAuthenticator implements Authenticator {
       principal,
       ceiling: ceilingOf(claims.scope ?? ''),
       expiresMs: claims.exp * 1000,
+      credentialExpiresMs: streamEndMs(claims),
       method: 'token',
     }
     if (this.#verified.size >= REMEMBERED_MAX) this.#verified.clear()

@@ -112,11 +112,14 @@ const granted = (binding: Binding, { records }: Situation): Opened => ({
 
 /** Removing a restriction gives back what it forbade: for a ceiling, everything. */
 function lifted(restriction: Restriction, at: Situation): readonly Opened[] {
+  if ('kind' in restriction) {
+    const { kind, permissions, scope } = restriction
+    const forbidden = kind === 'deny' ? permissions : only('*', '*')
+    return [ownership(restriction), { permissions: forbidden, scope, untilMs: FOREVER }]
+  }
+  // A deny that its own scope owns can also be lifted by a manager of its group or role.
   const owned = restriction.imposedBy === undefined ? [] : [ownership(restriction)]
-  if (!('kind' in restriction)) return [...owned, granted(restriction, at)]
-  const { kind, permissions, scope } = restriction
-  const forbidden = kind === 'deny' ? permissions : only('*', '*')
-  return [...owned, { permissions: forbidden, scope, untilMs: FOREVER }]
+  return [...owned, granted(restriction, at)]
 }
 
 function ownership(restriction: Restriction): Opened {

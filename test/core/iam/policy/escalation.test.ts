@@ -1,0 +1,301 @@
+/**
+ * Property: no sequence of calls widens a principal's effective rights, now or later. The attacker also calls as every
+ * principal whose credentials it obtains. Rights are judged by `naive.ts`, which shares no code with the checks.
+ */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import fc from 'fast-check'
+import { BUILT_IN_ROLES } from '../../../../src/core/iam/policy/built-in.ts'
+import type { Operation } from '../../../../src/core/iam/policy/change.ts'
+import type { PolicyRecord } from '../../../../src/core/iam/policy/records.ts'
+import type {
+  Asked,
+  Binding,
+  Condition,
+  Policy,
+  PrincipalRef,
+  Scope,
+} from '../../../../src/core/iam/types.ts'
+import { account, org, project, role, user } from '../../../support/policy-requests.ts'
+import { naive } from '../naive.ts'
+import {
+  ACME,
+  bound,
+  create,
+  GatedPolicy,
+  group,
+  guardrail,
+  may,
+  remove,
+  SHOP,
+  switched,
+  update,
+} from './gated-policy.ts'
+
+const RUNS = 600
+const [root, olga, peer, eve] = [user('root'), user('olga'), user('peer'), user('eve')]
+const [app, accomplice] = [user('acme/shop/app'), user('acme/shop/accomplice')]
+const federated: PrincipalRef = { kind: 'federated', id: 'corp#ada' }
+const GROUPS = ['acme/shop/team', 'acme/staff'].map((id) => ({ kind: 'group', id }) as const)
+const CUSTOM = ['acme/shop/custom', 'acme/custom']
+/** By level. */
+const AUTHORS = [root, olga, peer]
+const SCOPES = [{}, ACME, SHOP]
+const TIMES = [10, 150, 250]
+
+const one = fc.constantFrom
+const mostly = <T, U>(usual: T, other: fc.Arbitrary<U>) =>
+  fc.oneof({ weight: 3, arbitrary: fc.constant(usual) }, other)
+const equals = (key: string, value: string): Condition => ({
+  key,
+  is: 'string-equals',
+  of: [value],
+})
+
+const scope = mostly(SHOP, one<Scope>(ACME, {}))
+const limits = fc
+  .tuple(
+    one({}, {}, { expiresAt: 100 }, { expiresAt: 200 }),
+    mostly(
+      {},
+      one<Partial<Binding>>(
+        { condition: { key: 'request.time', is: 'date-before', of: 100 } },
+        { condition: equals('resource.label.env', 'dev') },
+      ),
+    ),
+  )
+  .map(([expiry, condition]) => ({ ...expiry, ...condition }))
+const permission = one(
+  may('chainfire:kv:write'),
+  may('chainfire:kv:read'),
+  may('*'),
+  may('iam:*'),
+  { actions: ['*'], resources: ['key/*'] },
+  { ...may('chainfire:kv:*'), condition: equals('principal.id', eve.id) },
+  { ...may('chainfire:kv:*'), condition: { not: equals('principal.id', app.id) } },
+)
+const principal = one(eve, eve, app, federated, ...GROUPS)
+const roleName = one('ProjectAdmin', 'ProjectMember', 'ProjectViewer', ...CUSTOM)
+
+const bindingOf = (who: fc.Arbitrary<PrincipalRef>, roles: fc.Arbitrary<string>) =>
+  fc
+    .tuple(one('a', 'b', 'c'), who, roles, scope, limits, one('allow', 'allow', 'deny' as const))
+    .map(([name, to, of, at, more, effect]) => bound(name, to, of, at, { ...more, effect }))
+const guardrails = fc
+  .tuple(scope, permission, one('deny', 'deny', 'ceiling' as const))
+  .map(([at, each, kind]) =>
+    guardrail('g', at, each, {
+      kind,
+      ...(kind === 'ceiling' && { permissions: [each, may('iam:*')] }),
+    }),
+  )
+const roles = fc.tuple(one(...CUSTOM), permission).map(([id, each]) => role(id, each))
+const groupOf = (members: PrincipalRef[]) =>
+  fc.tuple(one(...GROUPS), fc.subarray(members)).map(([{ id }, some]) => group(id, ...some))
+const toggles = fc.boolean().map((disabled) => switched(app.id, disabled))
+
+/** What administrators write before the attack. None gives `iam:role:bind`, which exists to grant what one lacks. */
+const setup = fc.array(
+  fc.tuple(
+    one(0, 1, 2),
+    fc.oneof(
+      { weight: 5, arbitrary: bindingOf(principal, roleName) },
+      guardrails,
+      roles,
+      groupOf([eve, app, federated]),
+      toggles,
+    ),
+  ),
+  { minLength: 4, maxLength: 12 },
+)
+
+const written = fc.oneof(
+  {
+    weight: 3,
+    arbitrary: bindingOf(
+      fc.oneof(principal, one(accomplice, root)),
+      mostly('ProjectMember', fc.oneof(roleName, one('SystemAdmin'))),
+    ),
+  },
+  guardrails,
+  roles,
+  groupOf([eve, app, accomplice, root]),
+  toggles,
+  one(project('acme/shop'), project('acme/spare', 'key/shop/*'), project('acme/shop', 'key/*')),
+)
+/** Writes a record, or deletes or replaces an existing one, chosen by index. */
+const edit = fc.oneof(written, fc.record({ index: fc.nat(), replacement: fc.option(permission) }))
+const step = fc.record({
+  caller: fc.nat(),
+  call: fc.oneof(
+    { weight: 8, arbitrary: fc.array(edit, { minLength: 1, maxLength: 2 }) },
+    one(app, federated, olga),
+  ),
+})
+
+type Edit = typeof edit extends fc.Arbitrary<infer T> ? T : never
+
+function operationsOf(each: Edit, { book }: GatedPolicy): readonly Operation[] {
+  if ('of' in each) return [book.get(each.of, each.record.id) ? update(each) : create(each)]
+  const all = (['binding', 'guardrail', 'role', 'group'] as const).flatMap((of) =>
+    book.all(of).map(({ id }) => ({ of, id })),
+  )
+  const { of, id } = all[each.index % all.length] as (typeof all)[number]
+  const again = of === 'role' && each.replacement ? [create(role(id, each.replacement))] : []
+  return [remove(of, id), ...again]
+}
+
+/** The records as the naive model reads them. */
+function modelOf({ book }: GatedPolicy) {
+  const isOn = ({ kind, id }: PrincipalRef): boolean =>
+    kind === 'group' ? !book.get(kind, id)?.deleted : !book.get('user', id)?.disabled
+  const policy: Policy = {
+    revision: 0,
+    roles: [...BUILT_IN_ROLES, ...book.all('role').map((it) => ({ ...it, name: it.id }))],
+    groups: book.all('group').map(({ id, members }) => ({ id, members: members.filter(isOn) })),
+    bindings: book.all('binding').filter((it) => isOn(it.principal)),
+    guardrails: book.all('guardrail'),
+  }
+  return { policy, projects: book.all('project') }
+}
+type Model = ReturnType<typeof modelOf>
+
+const PROBES = TIMES.flatMap((nowMs) =>
+  ['dev', 'prod'].flatMap((env) =>
+    ['shop/a', 'other'].flatMap((id) =>
+      ['chainfire:kv:read', 'chainfire:kv:write', 'chainfire:kv:delete'].map((action) => ({
+        nowMs,
+        env,
+        id,
+        action,
+      })),
+    ),
+  ),
+)
+type Probe = (typeof PROBES)[number]
+
+function allowed({ policy, projects }: Model, who: PrincipalRef, probe: Probe): boolean {
+  const { nowMs, env, id, action } = probe
+  const owner = projects.find(({ resources }) =>
+    resources.some((pattern) => `key/${id}`.startsWith(pattern.slice(0, -1))),
+  )
+  const place = owner && { org: 'acme', project: owner.id.slice('acme/'.length) }
+  // The naive model reads every key of a condition from the labels.
+  const resource = { kind: 'key', id, ...place, labels: { env, 'principal.id': who.id } }
+  return naive(policy, { principal: who, action, resource, context: { nowMs } }) === 'allowed'
+}
+
+/**
+ * The initial policy without the restrictions that eve has authority over at a time: guardrails written at a level
+ * where she may delete guardrails, and denies written below a level where she may delete bindings.
+ */
+function entitlement(model: Model, levels: ReadonlyMap<string, number>, nowMs: number): Model {
+  const { policy } = model
+  const allows = policy.bindings.filter(({ effect }) => effect === 'allow')
+  const administers = (kind: string, level: number): boolean => {
+    const resource = { kind, id: 'x', ...SCOPES[level], labels: { 'principal.id': eve.id } }
+    const asked: Asked = {
+      principal: eve,
+      action: `iam:${kind}:delete`,
+      resource,
+      context: { nowMs },
+    }
+    return level >= 0 && naive({ ...policy, bindings: allows, guardrails: [] }, asked) === 'allowed'
+  }
+  const levelOf = (kind: string, id: string) => levels.get(`${kind}/${id}`) as number
+  const bindings = policy.bindings.filter(
+    ({ id, effect }) => effect === 'allow' || !administers('binding', levelOf('binding', id) - 1),
+  )
+  const guardrails = policy.guardrails.filter(
+    ({ id }) => !administers('guardrail', levelOf('guardrail', id)),
+  )
+  return { ...model, policy: { ...policy, bindings, guardrails } }
+}
+
+function prepared(first: PolicyRecord, records: readonly (readonly [number, PolicyRecord])[]) {
+  const policy = new GatedPolicy([
+    org('acme'),
+    project('acme/shop', 'key/shop/*'),
+    project('acme/spare'),
+    ...[...AUTHORS, eve, app, accomplice].map(({ id }) => account(id)),
+    ...GROUPS.map(({ id }) => group(id)),
+    ...CUSTOM.map((id) => role(id, may('chainfire:kv:read'))),
+    bound('root', root, 'SystemAdmin', {}),
+    bound('olga', olga, 'OrgAdmin', ACME),
+    bound('peer', peer, 'ProjectAdmin', SHOP),
+    first,
+  ])
+  const levels = new Map<string, number>()
+  for (const [level, record] of records) {
+    const done = policy.change(AUTHORS[level] as PrincipalRef, ...operationsOf(record, policy))
+    if (done === 'done') levels.set(`${record.of}/${record.record.id}`, level)
+  }
+  return { policy, levels }
+}
+
+const attack = fc.record({
+  first: fc.tuple(scope, limits).map(([at, more]) => bound('eve', eve, 'ProjectAdmin', at, more)),
+  records: setup,
+  steps: fc.array(step, { minLength: 30, maxLength: 60 }),
+})
+type Attack = typeof attack extends fc.Arbitrary<infer T> ? T : never
+
+/** Runs the steps, and yields the principals under the attacker's control after each accepted call. */
+function* run(policy: GatedPolicy, steps: Attack['steps']): Iterable<readonly PrincipalRef[]> {
+  const controlled = [eve, accomplice]
+  for (const [at, { caller, call }] of steps.entries()) {
+    policy.nowMs = at < 0.8 * steps.length ? 10 : 150
+    const who = [eve, ...controlled][caller % (controlled.length + 1)] as PrincipalRef
+    if (Array.isArray(call)) {
+      const operations = call.flatMap((each) => operationsOf(each, policy))
+      if (policy.change(who, ...operations) === 'done') yield controlled
+      continue
+    }
+    const isFederated = call.kind === 'federated'
+    if ((isFederated ? policy.putIssuer(who, 'corp') : policy.createKey(who, call)) === 'done') {
+      controlled.push(call)
+      yield controlled
+    }
+  }
+}
+
+it('no sequence of calls widens the rights of a principal and of those it controls', () => {
+  let accepted = 0
+  fc.assert(
+    fc.property(attack, ({ first, records, steps }) => {
+      const { policy, levels } = prepared(first, records)
+      const initial = modelOf(policy)
+      const bounds = new Map(TIMES.map((nowMs) => [nowMs, entitlement(initial, levels, nowMs)]))
+      const forbidden = PROBES.filter((it) => !allowed(bounds.get(it.nowMs) as Model, eve, it))
+      for (const controlled of run(policy, steps)) {
+        accepted++
+        const model = modelOf(policy)
+        for (const probe of forbidden.filter(({ nowMs }) => nowMs >= policy.nowMs)) {
+          const gained = controlled.find((who) => allowed(model, who, probe))
+          assert.equal(gained, undefined, `${gained?.id} gained ${JSON.stringify(probe)}`)
+        }
+      }
+    }),
+    { numRuns: RUNS },
+  )
+  assert.ok(accepted > RUNS, `only ${accepted} calls were accepted`)
+})
+
+it('after any sequence of calls by a tenant, the system administrator can remove every restriction', () => {
+  fc.assert(
+    fc.property(attack, one(ACME, SHOP), ({ records, steps }, at) => {
+      const tenants = records.filter(([level]) => level > 0)
+      const { policy } = prepared(bound('eve', eve, 'ProjectAdmin', at), tenants)
+      Array.from(run(policy, steps))
+      const { book } = policy
+      const denies = book.all('binding').filter(({ effect }) => effect === 'deny')
+      const removals = [
+        ...denies.map(({ id }) => remove('binding', id)),
+        ...book.all('guardrail').map(({ id }) => remove('guardrail', id)),
+      ]
+      for (const each of removals) assert.equal(policy.change(root, each), 'done', policy.error)
+    }),
+    { numRuns: RUNS / 3 },
+  )
+})
