@@ -285,6 +285,46 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     await assert.rejects(batches.next(), denied)
   })
 
+  it('does not let the administrator of a tenant named "any" list other tenants', async () => {
+    const records = [
+      org('any'),
+      project('acme/any'),
+      account('mal'),
+      binding('any/mal', user('mal'), 'OrgAdmin', { org: 'any' }),
+      binding('acme/any/mal', user('mal'), 'ProjectAdmin', { org: 'acme', project: 'any' }),
+    ]
+    await root?.iam.change(changeOf(...records.map(creating)))
+    const { iam } = door.as('mal')
+    await assert.rejects(iam.list({ kind: 'org', within: '', ...PAGE }), /may not/)
+    await assert.rejects(iam.list({ kind: 'project', within: 'acme', ...PAGE }), /may not/)
+    await iam.list({ kind: 'project', within: 'any', ...PAGE })
+  })
+
+  it('checks revocations and issuers against the principals that they affect', async () => {
+    const boss = user('acme/shop/boss')
+    const records = [
+      ...[boss.id, 'pia'].map(account),
+      role('issuers', { actions: ['iam:issuer:*'], resources: ['*'] }),
+      binding('issuers', user('pia'), 'issuers'),
+      binding('acme/shop/pia', user('pia'), 'ProjectAdmin', SHOP),
+      binding('acme/boss', boss, 'OrgAdmin', ACME),
+      binding('acme/sso', { kind: 'federated', id: 'corp#boss' }, 'OrgAdmin', ACME),
+    ]
+    await root?.iam.change(changeOf(...records.map(creating)))
+    const { tokens } = door.as('pia')
+    const principal = `user/${boss.id}`
+    await assert.rejects(tokens.revokeAll(principal), /administers the org/)
+    await assert.rejects(tokens.deleteCredential({ principal, id: 'x' }), /administers the org/)
+    const issuer = {
+      issuer: 'https://a.test',
+      audience: 'a',
+      subjectClaim: '',
+      required: [],
+      origins: [],
+    }
+    await assert.rejects(tokens.putIssuer({ ...issuer, id: 'corp' }), /users of issuer corp/)
+  })
+
   it('has a rule for every method that there is', () => {
     assert.deepEqual(
       RPCS.filter((name) => !RULES.has(name)),

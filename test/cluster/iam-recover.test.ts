@@ -61,6 +61,9 @@ describe('plasma iam recover', { timeout: 240_000 }, () => {
       finish(process.execPath, [PLASMA, 'iam', ...args], { env, timeoutMs: 60_000 })
     const key = await plasma('key', 'create', 'user/root')
     assert.equal(await whoIs(key.stdout.trim()), 'user/root', key.stderr)
+    // The recovery user expires, but the administrator that it appoints does not.
+    const bound = await plasma('bind', 'user/root', 'SystemAdmin')
+    assert.equal(bound.code, 0, bound.stderr)
     const noted = await plasma('audit', 'export', '--node', 'admin')
     assert.match(noted.stdout, /"resource":"user\/recovery-\w+".*"reason":"Ada left"/)
   })

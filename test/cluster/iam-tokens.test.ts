@@ -85,6 +85,19 @@ describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
     assert.equal((await plasma('whoami')).code, 1)
   })
 
+  it('an expiring key, or a token issued for it, cannot create a permanent key for its principal', async () => {
+    const { tokens } = clientOf(apiKey)
+    const key = { principal: 'user/ada', label: '', scope: '', publicKey: new Uint8Array(0) }
+    const expiresMs = BigInt(Date.now() + 86_400_000)
+    const { secret } = await tokens.createCredential({ ...key, expiresMs })
+    const issued = await tokens.issue({ proof: { $case: 'secret', value: secret }, scope: '' })
+    for (const credential of [secret, issued.accessToken]) {
+      const limited = clientOf(credential).tokens
+      await assert.rejects(limited.createCredential({ ...key, expiresMs: 0n }), /must be at most/)
+      await limited.createCredential({ ...key, expiresMs: expiresMs - 1_000n })
+    }
+  })
+
   it('somebody of an outside issuer logs in there with a browser', async () => {
     const outside = await OidcIssuer.open()
     try {

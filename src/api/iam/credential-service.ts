@@ -104,7 +104,7 @@ async function create(
   const publicKey = await publicKeyIn(request.publicKey)
   const wanted = { principal, scope, expiresMs: Number(request.expiresMs) }
   const held = await permitted(call, policy, (records, giver) =>
-    checkNewCredential(records, giver, wanted, presentedUntil(giver)),
+    checkNewCredential(records, giver, wanted, giver.credentialExpiresMs ?? giver.expiresMs),
   )
   if (!held.ok) return held
   const note = noteOf('iam:credential:create', subject, call)
@@ -129,7 +129,3 @@ async function permitted(
     sourceIp: peer.address,
   })
 }
-
-/** The bootstrap user's keys need no bound: they stop working when its binding does. */
-const presentedUntil = ({ method, expiresMs, credentialExpiresMs }: Caller): number =>
-  method === 'bootstrap' ? Number.POSITIVE_INFINITY : (credentialExpiresMs ?? expiresMs)

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { RPCS } from '../../support/rpcs.ts'
 
 const POINTS = 32
 const TESTS = new URL('../../', import.meta.url)
@@ -51,6 +52,15 @@ test('each point has tests with its number, and the page names each file of them
   }
   assert.deepEqual(
     [...files.keys()].filter((point) => !stated.has(point)),
+    [],
+  )
+})
+
+test('the page says what every RPC of IAM requires', () => {
+  const methods = RPCS.filter((name) => name.startsWith('iam.v1.'))
+  assert.ok(methods.length > 0)
+  assert.deepEqual(
+    methods.filter((name) => !page.includes(`\`${name.slice('iam.v1.'.length)}\``)),
     [],
   )
 })

@@ -40,6 +40,8 @@ export function checkNewCredential(
     if (giver.ceiling !== undefined && !isWithin(wanted, giver.ceiling)) {
       throw new Refused('denied', 'must be within the scope of the credential you use', 'scope')
     }
+    // A break-glass user's key is useless once its binding has expired.
+    if (giver.snapshot.rightsOf(principal).allows.some(({ binding }) => binding.breakGlass)) return
     if ((expiresMs || Number.POSITIVE_INFINITY) > presentedUntilMs) {
       const text = `must be at most ${presentedUntilMs}, when the credential you use expires; another administrator can create a key that lasts longer`
       throw new Refused('denied', text, 'expires_ms')

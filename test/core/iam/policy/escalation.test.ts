@@ -33,7 +33,7 @@ import {
   update,
 } from './gated-policy.ts'
 
-const RUNS = 600
+const RUNS = 1_200
 const [root, olga, peer, eve] = [user('root'), user('olga'), user('peer'), user('eve')]
 const [app, accomplice] = [user('acme/shop/app'), user('acme/shop/accomplice')]
 const federated: PrincipalRef = { kind: 'federated', id: 'corp#ada' }
@@ -213,7 +213,10 @@ function entitlement(model: Model, levels: ReadonlyMap<string, number>, nowMs: n
   return { ...model, policy: { ...policy, bindings, guardrails } }
 }
 
-function prepared(first: PolicyRecord, records: readonly (readonly [number, PolicyRecord])[]) {
+function prepared(
+  own: readonly PolicyRecord[],
+  records: readonly (readonly [number, PolicyRecord])[],
+) {
   const policy = new GatedPolicy([
     org('acme'),
     project('acme/shop', 'key/shop/*'),
@@ -224,7 +227,7 @@ function prepared(first: PolicyRecord, records: readonly (readonly [number, Poli
     bound('root', root, 'SystemAdmin', {}),
     bound('olga', olga, 'OrgAdmin', ACME),
     bound('peer', peer, 'ProjectAdmin', SHOP),
-    first,
+    ...own,
   ])
   const levels = new Map<string, number>()
   for (const [level, record] of records) {
@@ -235,7 +238,13 @@ function prepared(first: PolicyRecord, records: readonly (readonly [number, Poli
 }
 
 const attack = fc.record({
-  first: fc.tuple(scope, limits).map(([at, more]) => bound('eve', eve, 'ProjectAdmin', at, more)),
+  // An administrator, often for a limited time, who also has a permanent and usually weaker role.
+  own: fc
+    .tuple(scope, limits, one('OrgMember', 'ProjectMember', 'acme/shop/custom'))
+    .map(([at, more, weaker]) => [
+      bound('eve', eve, 'ProjectAdmin', at, more),
+      bound('lasting', eve, weaker, SHOP),
+    ]),
   records: setup,
   steps: fc.array(step, { minLength: 30, maxLength: 60 }),
 })
@@ -263,8 +272,8 @@ function* run(policy: GatedPolicy, steps: Attack['steps']): Iterable<readonly Pr
 it('no sequence of calls widens the rights of a principal and of those it controls', () => {
   let accepted = 0
   fc.assert(
-    fc.property(attack, ({ first, records, steps }) => {
-      const { policy, levels } = prepared(first, records)
+    fc.property(attack, ({ own, records, steps }) => {
+      const { policy, levels } = prepared(own, records)
       const initial = modelOf(policy)
       const bounds = new Map(TIMES.map((nowMs) => [nowMs, entitlement(initial, levels, nowMs)]))
       const forbidden = PROBES.filter((it) => !allowed(bounds.get(it.nowMs) as Model, eve, it))
@@ -286,7 +295,7 @@ it('after any sequence of calls by a tenant, the system administrator can remove
   fc.assert(
     fc.property(attack, one(ACME, SHOP), ({ records, steps }, at) => {
       const tenants = records.filter(([level]) => level > 0)
-      const { policy } = prepared(bound('eve', eve, 'ProjectAdmin', at), tenants)
+      const { policy } = prepared([bound('eve', eve, 'ProjectAdmin', at)], tenants)
       Array.from(run(policy, steps))
       const { book } = policy
       const denies = book.all('binding').filter(({ effect }) => effect === 'deny')
@@ -296,6 +305,6 @@ it('after any sequence of calls by a tenant, the system administrator can remove
       ]
       for (const each of removals) assert.equal(policy.change(root, each), 'done', policy.error)
     }),
-    { numRuns: RUNS / 3 },
+    { numRuns: RUNS / 4 },
   )
 })
