@@ -67,6 +67,12 @@ describe('a node that cannot start says why in one line', () => {
     socket.close()
   })
 
+  it('for a listen host that does not resolve', async () => {
+    // An empty label fails without asking a DNS server.
+    const line = await start('access=iam', 'http.host=a..invalid')
+    assert.match(line, /http\.host: cannot resolve a\.\.invalid/)
+  })
+
   it('for a data directory that cannot be written', async () => {
     // Not even root makes a directory there.
     assert.match(await start('data=/sys/plasma'), /data directory \/sys\/plasma cannot be used/)

@@ -131,6 +131,11 @@ describe('a wrong config names line and fix', () => {
       GOOD.replace('8081', '2379'),
       'n1.yaml:8: http.port: port 2379 is used twice in this file; give client, http and links ports of their own',
     ],
+    ...['[::1]:24791', 'n2:0', 'n2:99999'].map((entry): [string, string, string] => [
+      `the bootstrap entry ${entry}`,
+      GOOD.replace(/bootstrap: .*/, `bootstrap: ["${entry}"]`),
+      `n1.yaml:12: links.bootstrap: ${entry} is not a link address; use an IPv4 address or a host name, and a port from 1 to 65535`,
+    ]),
     [
       'bulk before clients',
       GOOD.concat('limits: { bulkLevelZeroFiles: 12 }\n'),

@@ -1,0 +1,16 @@
+/** A log that keeps its records for assertions. */
+
+import type { Log, LogLevel } from '../../src/base/ports/log.ts'
+
+export interface LogRecord extends Readonly<Record<string, unknown>> {
+  readonly level: LogLevel
+  readonly msg: string
+}
+
+export function recordingLog(): Log & { readonly records: LogRecord[] } {
+  const records: LogRecord[] = []
+  const at = (level: LogLevel) => (fields: object, msg: string) => {
+    records.push({ ...fields, level, msg })
+  }
+  return { records, debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+}
