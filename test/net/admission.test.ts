@@ -178,7 +178,7 @@ describe('admission to links', () => {
     withNodes(
       () => openCluster(1),
       async (node) => {
-        const { dht } = await openEndpoint(HOST, 0, [])
+        const { dht } = await openEndpoint(HOST, 0, async () => [])
         const caller = new Caller(dht)
         try {
           const keys = raftKeys(createIdentity().seed)
@@ -206,7 +206,7 @@ describe('admission to links', () => {
     withNodes(
       () => openCluster(1),
       async (node) => {
-        const { dht } = await openEndpoint(HOST, 0, [])
+        const { dht } = await openEndpoint(HOST, 0, async () => [])
         const caller = new Caller(dht)
         try {
           const { links, options } = node as SwarmNode

@@ -7,8 +7,8 @@ import { openEndpoint } from '../../src/net/swarm/endpoint.ts'
 import type { SecretStream } from '../../src/net/swarm/stack.ts'
 
 export async function streamPair(t: TestContext): Promise<[SecretStream, SecretStream]> {
-  const here = await openEndpoint('127.0.0.1', 0, [])
-  const there = await openEndpoint('127.0.0.1', 0, [here.address])
+  const here = await openEndpoint('127.0.0.1', 0, async () => [])
+  const there = await openEndpoint('127.0.0.1', 0, async () => [here.address])
   t.after(() => Promise.all([here, there].map(({ dht }) => dht.destroy({ force: true }))))
   const keys = DHT.keyPair(randomBytes(32))
   const server = there.dht.createServer()

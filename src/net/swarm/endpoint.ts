@@ -18,16 +18,19 @@ export interface OpenEndpoint {
 
 const ANY = '0.0.0.0'
 
-/** Fails with one sentence when the port is occupied or the host is not this machine's. */
+/**
+ * Fails with one sentence when the port is occupied or the host is not this machine's. `bootstrap` is called
+ * after the host was resolved, which would otherwise queue behind slow lookups of bootstrap names.
+ */
 export async function openEndpoint(
   host: string,
   port: number,
-  bootstrap: readonly Endpoint[],
+  bootstrap: () => Promise<readonly Endpoint[]>,
 ): Promise<OpenEndpoint> {
   try {
     const ip = (await lookup(host, { family: 4 })).address
     const address = { host: ip, port: await probe(ip, port) }
-    return { dht: await openDht(address, bootstrap), address }
+    return { dht: await openDht(address, await bootstrap()), address }
   } catch (error) {
     throw new Error(explain(error, host, port), { cause: error })
   }

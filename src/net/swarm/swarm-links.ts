@@ -44,10 +44,11 @@ export async function openSwarmLinks(options: SwarmOptions): Promise<SwarmLinks>
   assert(options.secrets.length > 0, 'links need at least one cluster secret')
   const bootstrap = options.bootstrap.map(parseEndpoint)
   const addresses = new BootstrapAddresses(bootstrap, options.log, options.lookup)
-  await addresses.start()
   try {
-    const known = bootstrap.flatMap((entry) => addresses.of(entry))
-    const { dht, address } = await openEndpoint(options.host, options.port, known)
+    const { dht, address } = await openEndpoint(options.host, options.port, async () => {
+      await addresses.start()
+      return bootstrap.flatMap((entry) => addresses.of(entry))
+    })
     const links = new HyperswarmLinks(options, dht, address, addresses)
     links.start(bootstrap)
     return links
