@@ -20,6 +20,9 @@ import { frame } from '../support/raw-grpc.ts'
 import { recordingLog } from '../support/recording-log.ts'
 import { runDoor } from '../support/running-door.ts'
 
+const certificates = await TestCertificates.make()
+after(() => certificates.remove())
+
 const LIMIT = 16
 const times = <T>(count: number, make: () => T): T[] => Array.from({ length: count }, make)
 
@@ -118,9 +121,6 @@ const IDLE_CLIENTS = [
   'GET / HTTP/1.1\r\nhost: a\r\n\r\n',
   'POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 9\r\n\r\n',
 ]
-
-const certificates = await TestCertificates.make()
-after(() => certificates.remove())
 
 for (const [Door, secure] of [
   [FrameDoor, false],

@@ -69,7 +69,11 @@ describe('a node that cannot start says why in one line', () => {
 
   it('for a listen host that does not resolve', async () => {
     // An empty label fails without asking a DNS server.
-    const line = await start('access=iam', 'http.host=a..invalid')
+    const line = await start(
+      'access=iam',
+      'http.host=a..invalid',
+      `data=${join(cluster.directory, 'unused')}`,
+    )
     assert.match(line, /http\.host: cannot resolve a\.\.invalid/)
   })
 

@@ -47,7 +47,8 @@ export class Segment {
     return new Promise((resolve, reject) => {
       const done = (error: Error | null, written: number): void => {
         if (error) reject(error)
-        else if (written < record.length) reject(new Error(`${this.#path} takes no more`))
+        else if (written < record.length)
+          reject(new Error(`short write to ${this.#path}; free some disk space`))
         else {
           this.#end = end
           this.#length = Math.max(this.#length, at + written)
