@@ -7,11 +7,10 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
-import { HealthDefinition } from '../../src/wire/proto/grpc/health/v1/health.ts'
 import { Child } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
-import { GrpcCaller } from '../support/grpc-caller.ts'
 import { PLASMA } from '../support/program.ts'
+import { frame, RawGrpc } from '../support/raw-grpc.ts'
 
 const WAIT_MS = 60_000
 const OPEN_FILES = 256
@@ -121,11 +120,13 @@ describe('nodes in a failing environment', { skip }, () => {
   for (const [i, role] of ['a founder', 'a store'].entries()) {
     it(`E5 ${role} without disk space is not ready, and recovers`, async (context) => {
       const { endpoint } = cluster.node(i)
-      const caller = new GrpcCaller(endpoint)
+      const caller = new RawGrpc(Number(endpoint.split(':')[1]))
       context.after(() => caller.close())
-      const { fullName, methods } = HealthDefinition
-      const grpc = async (service: string) =>
-        (await caller.call(fullName, methods.check, { service })).status
+      // Request and response have one field each: the service's name, and its status.
+      const grpc = async (service: string) => {
+        const request = frame(Buffer.from([0x0a, service.length, ...Buffer.from(service)]))
+        return (await caller.call('/grpc.health.v1.Health/Check', [request])).body.at(-1)
+      }
       const canPut = () =>
         client.kv.put('key', 'value').then(
           () => true,
