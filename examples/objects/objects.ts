@@ -86,7 +86,7 @@ export class Objects<T> {
     return { ...object, resourceVersion: await written.catch(throwConflict(name)) }
   }
 
-  #objectOf({ key, value, version }: Row): Stored<T> {
+  #objectOf({ key, value, version }: Pick<Row, 'key' | 'value' | 'version'>): Stored<T> {
     const name = textOf(key).slice(this.#prefix.length)
     return { name, resourceVersion: version, ...JSON.parse(textOf(value)) }
   }

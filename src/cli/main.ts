@@ -145,6 +145,12 @@ program
   })
 
 try {
+  // Node has already replaced the bytes of an argument that are not UTF-8.
+  const damaged = process.argv.slice(2).findIndex((argument) => argument.includes('\ufffd'))
+  if (damaged >= 0) {
+    const fix = 'give such keys and values with --hex'
+    throw new NodeRefused(`argument ${damaged + 1} is not valid UTF-8, or contains U+FFFD; ${fix}`)
+  }
   await program.parseAsync()
 } catch (error) {
   // At once: what had started before it failed, threads above all, would keep the process.

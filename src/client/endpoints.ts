@@ -17,12 +17,13 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js'
+import { type Encoder, encodeMessage } from '../wire/protobuf.ts'
 import { CallFailed, failureOf } from './failure.ts'
 
 /** A method of a generated service definition. */
 export interface UnaryMethod<Request, Response> {
   readonly name: string
-  readonly requestType: { encode(message: Request): { finish(): Uint8Array } }
+  readonly requestType: Encoder<Request>
   readonly responseType: { decode(bytes: Uint8Array): Response }
 }
 
@@ -159,9 +160,9 @@ export class Endpoints {
     const at = this.current()
     const stream = at.client.makeServerStreamRequest(
       `/${service}/${method.name}`,
-      (message: Request) => Buffer.from(method.requestType.encode(message).finish()),
+      (bytes: Buffer) => bytes,
       (bytes: Buffer) => method.responseType.decode(bytes),
-      request,
+      encoded(at, method, request),
     )
     const leave = (): void => {
       if (at === this.current()) this.rotate()
@@ -291,9 +292,23 @@ function connected(at: Connection, deadline: number): Promise<void> {
   })
 }
 
+/** Left to gRPC, a failure here would be INTERNAL, after which a write counts as possibly done. */
+function encoded<Request>(
+  at: Connection,
+  method: UnaryMethod<Request, unknown>,
+  request: Request,
+): Buffer {
+  try {
+    return Buffer.from(encodeMessage(method.requestType, request))
+  } catch (error) {
+    const text = `the ${method.name} request is invalid: ${(error as Error).message}`
+    throw new CallFailed(at.endpoint, status.INVALID_ARGUMENT, text, 'refused')
+  }
+}
+
 function unary<Request, Response>(
   at: Connection,
-  { path, method: { requestType, responseType }, request, options }: Call<Request, Response>,
+  { path, method, request, options }: Call<Request, Response>,
   deadline: number,
 ): Promise<Response> {
   const { heading } = options
@@ -302,9 +317,9 @@ function unary<Request, Response>(
   return new Promise((resolve, reject) => {
     const call = at.client.makeUnaryRequest(
       path,
-      (message: Request) => Buffer.from(requestType.encode(message).finish()),
-      (bytes: Buffer) => responseType.decode(bytes),
-      request,
+      (bytes: Buffer) => bytes,
+      (bytes: Buffer) => method.responseType.decode(bytes),
+      encoded(at, method, request),
       metadata,
       { deadline },
       (error: ServiceError | null, response?: Response) => {

@@ -2,8 +2,9 @@
 
 import { type Bytes, prefixEnd } from '../base/bytes.ts'
 import type { KeyValue as KeyValueMessage } from '../wire/proto/mvccpb/kv.ts'
+import { encodeUtf8 } from '../wire/protobuf.ts'
 
-/** Text is sent as UTF-8. */
+/** Text is sent as UTF-8. An unpaired surrogate throws. */
 export type Text = string | Bytes
 
 export interface KeyValue {
@@ -15,10 +16,10 @@ export interface KeyValue {
   readonly lease: bigint
 }
 
-export const bytesOf = (text: Text): Bytes =>
-  typeof text === 'string' ? new TextEncoder().encode(text) : text
+export const bytesOf = (text: Text): Bytes => (typeof text === 'string' ? encodeUtf8(text) : text)
 
-export const textOf = (bytes: Bytes): string => new TextDecoder().decode(bytes)
+export const textOf = (bytes: Bytes): string =>
+  new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
 
 export function keyValueOf(message: KeyValueMessage): KeyValue {
   return {

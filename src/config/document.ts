@@ -1,5 +1,6 @@
 /** A YAML file as plain values that know their lines; broken YAML is a `ConfigError` that names them. */
 
+import { isUtf8 } from 'node:buffer'
 import {
   type Document,
   isMap,
@@ -26,6 +27,15 @@ export interface ReadOptions {
   replace?(text: string, where: string): string
 }
 
+/** Throws `ConfigError` for bytes that decoding would replace. */
+export function utf8Of(file: string, bytes: Buffer): string {
+  if (isUtf8(bytes)) return bytes.toString()
+  const lines = bytes.toString('latin1').split('\n')
+  const line = lines.findIndex((text) => !isUtf8(Buffer.from(text, 'latin1'))) + 1
+  const problem = { where: `${file}:${line}`, path: '', what: 'not valid UTF-8' }
+  throw new ConfigError([{ ...problem, fix: 'save the file as UTF-8' }])
+}
+
 export function readDocument(file: string, text: string, options: ReadOptions = {}): ReadDocument {
   const lines = new LineCounter()
   const document = parseDocument(text, { lineCounter: lines })
@@ -46,8 +56,18 @@ export function readDocument(file: string, text: string, options: ReadOptions = 
     })
   }
   return {
-    values: document.toJS() as unknown,
+    values: valuesOf(file, document),
     whereIs: (path) => at(offsetOf(document, path)),
+  }
+}
+
+/** An alias without an anchor, or too many aliases, show only here. */
+function valuesOf(file: string, document: Document): unknown {
+  try {
+    return document.toJS()
+  } catch (error) {
+    const what = `not valid YAML: ${(error as Error).message}`
+    throw new ConfigError([{ where: file, path: '', what }])
   }
 }
 

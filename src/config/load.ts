@@ -5,6 +5,7 @@
 
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
+import { utf8Of } from './document.ts'
 import { type BrokenRule, ConfigError, type ConfigProblem, nearest } from './problem.ts'
 import { brokenRules } from './rules.ts'
 import { configSchema, keysBelow, type NodeConfig } from './schema.ts'
@@ -19,7 +20,12 @@ export interface LoadOptions {
 
 /** Reads a file and finds the files that it names in order; paths in the result are absolute. */
 export function loadConfig({ file, environment, sets }: LoadOptions): NodeConfig {
-  const { config, merged } = parseConfig({ file, text: readText(file), environment, sets })
+  const { config, merged } = parseConfig({
+    file,
+    text: utf8Of(file, readBytes(file)),
+    environment,
+    sets,
+  })
   if (config.tls !== undefined) refuse(readTlsFiles(config.tls).problems, merged)
   return config
 }
@@ -67,9 +73,9 @@ function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
   return { ...config, data, tls }
 }
 
-function readText(file: string): string {
+function readBytes(file: string): Buffer {
   try {
-    return readFileSync(file, 'utf8')
+    return readFileSync(file)
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? String(error.code) : ''
     const what = code === 'ENOENT' ? 'there is no such file' : `cannot be read (${code})`

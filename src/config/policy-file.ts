@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { z } from 'zod'
 import type { Condition, Policy, PrincipalRef } from '../core/iam/types.ts'
-import { readDocument } from './document.ts'
+import { readDocument, utf8Of } from './document.ts'
 import { ConfigError, type ConfigProblem } from './problem.ts'
 
 const KINDS = ['user', 'service-account', 'group', 'federated'] as const
@@ -21,7 +21,8 @@ const principal = z
   .transform(parsePrincipal)
 
 const values = z.union([z.string().transform((one) => [one]), z.array(z.string()).min(1)])
-const number = z.number()
+/** Larger integers are rounded when they are read. */
+const number = z.number().min(Number.MIN_SAFE_INTEGER).max(Number.MAX_SAFE_INTEGER)
 const test = <Name extends string, Of extends z.ZodType>(is: Name, of: Of) =>
   z.strictObject({ key: name, is: z.literal(is), of })
 
@@ -45,7 +46,7 @@ const condition: z.ZodType<Condition> = z.lazy(() =>
       z.strictObject({
         key: z.literal('request.time'),
         is: z.literal('time-of-day'),
-        of: z.strictObject({ from: number, to: number, east: number }),
+        of: z.strictObject({ from: z.int(), to: z.int(), east: z.int() }),
       }),
     ],
     { error: 'must be all, any, not, or a test: a key, what it is, and of what' },
@@ -76,7 +77,7 @@ const schema = z.strictObject({
         scope: scope.default({}),
         effect: z.enum(['allow', 'deny'], { error: 'must be allow or deny' }).default('allow'),
         condition: condition.optional(),
-        expiresAt: number.optional(),
+        expiresAt: z.int().positive().optional(),
       }),
     )
     .default([]),
@@ -94,7 +95,7 @@ const schema = z.strictObject({
 
 /** Throws `ConfigError`, a line for each problem. */
 export function loadPolicy(file: string): Policy {
-  const { values: given, whereIs } = readDocument(file, readText(file))
+  const { values: given, whereIs } = readDocument(file, utf8Of(file, readBytes(file)))
   const parsed = schema.safeParse(given)
   if (parsed.success) return { revision: 0, ...parsed.data } as Policy
   throw new ConfigError(
@@ -119,9 +120,9 @@ export function parsePrincipal(text: string): PrincipalRef {
   return { kind, id: text.slice(slash + 1) }
 }
 
-function readText(file: string): string {
+function readBytes(file: string): Buffer {
   try {
-    return readFileSync(file, 'utf8')
+    return readFileSync(file)
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? String(error.code) : ''
     const what = code === 'ENOENT' ? 'there is no such file' : `cannot be read (${code})`

@@ -20,7 +20,7 @@ import {
   text,
 } from './schema.ts'
 
-/** Longer texts are cut by whoever notes a record. */
+/** `fitted` cuts longer texts. */
 export const AUDIT_TEXT = 1024
 const FACTS = 64
 
@@ -100,6 +100,26 @@ export const auditRecord: Schema<AuditRecord> = grown(
     details: facts(scalar),
   }),
 )
+
+/**
+ * The record with its texts cut to what the format holds. They come from requests, and one record that
+ * cannot be stored would take all records that are sent with it along.
+ */
+export const fitted = (record: AuditRecord): AuditRecord => cut(record) as AuditRecord
+
+/** Copies only what changes. */
+function cut(value: unknown): unknown {
+  if (typeof value === 'string') {
+    return value.length > AUDIT_TEXT ? `${value.slice(0, AUDIT_TEXT - 1)}…`.toWellFormed() : value
+  }
+  if (typeof value !== 'object' || value === null) return value
+  let result = value as Record<string, unknown>
+  for (const name in value) {
+    const fitting = cut(result[name])
+    if (fitting !== result[name]) result = { ...result, [name]: fitting }
+  }
+  return result
+}
 
 const auditRecordShape: RecordShape<AuditRecord> = recordOf(auditRecord)
 

@@ -74,6 +74,12 @@ export class Codec implements MessageCodec {
     ]
   }
 
+  /** Throws `MalformedMessage` if a receiver would. */
+  check(message: Message): void {
+    const shape = must(this.#byKind.get(message.kind), `no message of kind ${message.kind}`)
+    shape.schema.decode(shape.schema.encode(message))
+  }
+
   decode(tuple: unknown): Envelope {
     if (!Array.isArray(tuple) || tuple.length !== ENVELOPE_WIDTH) {
       throw new MalformedMessage('', `a tuple of ${ENVELOPE_WIDTH}`)

@@ -2,8 +2,8 @@
  * Lists of rows as one byte string: a message with a thousand rows is one tuple with one field, and not thousands
  * of tuples that are made, packed, walked and unpacked one by one.
  *
- *     rows (4) | each: key, sized | value, sized | version (8)
- *     writes (4) | each: flags (1) | key, sized | value, sized | time to live (8) | expected version (8), both if flagged
+ *     rows (4) | each: key, sized | value, sized | version (8) | expiry (8)
+ *     writes (4) | each: flags (1) | key, sized | value, sized | time to live (8) | expected version (8) | expiry (8), each if flagged
  *
  * Promises what a schema promises: bounds are checked on the way in, and decoded byte strings lie in the list's.
  */
@@ -36,11 +36,13 @@ interface Packing<T extends Item> {
 const COUNT_BYTES = 4
 const SIZES_BYTES = 8
 const VERSION_BYTES = 8
+const EXPIRY_BYTES = 8
 
 const DELETE = 0x01
 const HAS_TTL = 0x02
 const HAS_EXPECT = 0x04
-const FLAGS_KNOWN = DELETE | HAS_TTL | HAS_EXPECT
+const HAS_EXPIRY = 0x08
+const FLAGS_KNOWN = DELETE | HAS_TTL | HAS_EXPECT | HAS_EXPIRY
 
 const block = bytes(Number.MAX_SAFE_INTEGER)
 /** They live until the frame that carries them is packed. */
@@ -79,29 +81,38 @@ function checked<T extends Item>(item: T, { keyBytes, valueBytes }: ListLimits):
 }
 
 const FOUND_ROW: Packing<FoundRow> = {
-  extraBytes: () => VERSION_BYTES,
-  write(into, { key, value, version }) {
+  extraBytes: () => VERSION_BYTES + EXPIRY_BYTES,
+  write(into, { key, value, version, expiryMs }) {
     into.sized(key)
     into.sized(value)
     into.uint64(version)
+    into.count(expiryMs)
   },
   read(from) {
-    return { key: from.sized(), value: from.sized(), version: timestamp(from.uint64()) }
+    return {
+      key: from.sized(),
+      value: from.sized(),
+      version: timestamp(from.uint64()),
+      expiryMs: from.count(),
+    }
   },
 }
 
 const WRITE_OP: Packing<WriteOp> = {
-  extraBytes: ({ ttlMs, expect }) => 1 + (ttlMs === 0 ? 0 : 8) + (expect === undefined ? 0 : 8),
-  write(into, { key, action, value, ttlMs, expect }) {
+  extraBytes: ({ ttlMs, expect, expiryMs }) =>
+    1 + (ttlMs === 0 ? 0 : 8) + (expect === undefined ? 0 : 8) + (expiryMs ? EXPIRY_BYTES : 0),
+  write(into, { key, action, value, ttlMs, expect, expiryMs }) {
     into.byte(
       (action === 'delete' ? DELETE : 0) |
         (ttlMs === 0 ? 0 : HAS_TTL) |
-        (expect === undefined ? 0 : HAS_EXPECT),
+        (expect === undefined ? 0 : HAS_EXPECT) |
+        (expiryMs ? HAS_EXPIRY : 0),
     )
     into.sized(key)
     into.sized(value)
     if (ttlMs !== 0) into.count(ttlMs)
     if (expect !== undefined) into.uint64(expect)
+    if (expiryMs) into.count(expiryMs)
   },
   read(from) {
     const flags = from.byte()
@@ -112,6 +123,7 @@ const WRITE_OP: Packing<WriteOp> = {
       value: from.sized(),
       ttlMs: (flags & HAS_TTL) === 0 ? 0 : from.count(),
       expect: (flags & HAS_EXPECT) === 0 ? undefined : timestamp(from.uint64()),
+      ...((flags & HAS_EXPIRY) !== 0 && { expiryMs: from.count() }),
     }
   },
 }

@@ -8,6 +8,7 @@ import { MemberListResponse } from '../../src/wire/proto/etcdserverpb/cluster.ts
 import { RangeResponse, TxnResponse } from '../../src/wire/proto/etcdserverpb/kv.ts'
 import { WatchResponse } from '../../src/wire/proto/etcdserverpb/watch.ts'
 import { HealthCheckResponse } from '../../src/wire/proto/grpc/health/v1/health.ts'
+import { Test } from '../../src/wire/proto/iam/v1/iam.ts'
 
 interface Codec<T> {
   encode(message: T, writer?: never): { finish(): Uint8Array }
@@ -114,4 +115,12 @@ describe('the message writer', () => {
     writer.start().uint32(10).fork().uint32(1)
     same(RangeResponse, message)
   })
+})
+
+it('doubles and signed numbers, as conditions of IAM have them', () => {
+  const blank = { key: '', is: '', texts: [], flag: false }
+  const property = fc.property(fc.double({ noNaN: true }), fc.integer(), (number, east) =>
+    same(Test, { ...blank, number, minutes: { from: 0, to: 0, east } }),
+  )
+  fc.assert(property)
 })

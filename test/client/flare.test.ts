@@ -44,6 +44,20 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     await door.close()
   })
 
+  it('rejects what it would have to change, and does not call that undetermined', async () => {
+    const ns = db.namespace()
+    const invalid = { name: 'FlareError', reason: 'invalid' }
+    await assert.rejects(ns.put('unsent', 'a\ud800'), /unpaired surrogate/)
+    await assert.rejects(db.namespace('a\ud800').put('unsent', 'v'), invalid)
+    await assert.rejects(ns.put('unsent', 'v', { ttlMs: -1 }), invalid)
+    await assert.rejects(ns.cas('unsent', 'v', 2n ** 64n), invalid)
+    await assert.rejects(ns.page({ limit: 1.5 }), invalid)
+    await assert.rejects(some(ns.watch({ holdMs: 2 ** 32 }), 1), invalid)
+    await assert.rejects(db.admin.createNamespace('typo', 'eventaul' as never), invalid)
+    assert.equal(await ns.get('unsent'), undefined)
+    assert.equal(textOf(Buffer.from('\ufeffa')), '\ufeffa')
+  })
+
   it('gets what it put, at the version it was told', async () => {
     const ns = db.namespace()
     const version = await ns.put('a', 'one')

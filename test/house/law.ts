@@ -98,6 +98,7 @@ export const PACKAGES: Readonly<Record<string, string>> = {
   yaml: 'src/config',
   zod: 'src/config',
   commander: 'src/cli',
+  'csv-parse': 'src/cli',
   'openid-client': 'src/cli',
   'cli-table3': 'src/cli',
   picocolors: 'src/cli',

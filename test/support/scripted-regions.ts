@@ -373,7 +373,7 @@ export class ScriptedRegions implements OutsideGate {
     for (const { key: at, action, value } of command.ops) {
       const previous = this.rows.get(text(at))
       this.changes.push({ key: at, action, value, version, expiryMs: 0, previous })
-      if (action === 'put') this.rows.set(text(at), { key: at, value, version })
+      if (action === 'put') this.rows.set(text(at), { key: at, value, version, expiryMs: 0 })
       else this.rows.delete(text(at))
     }
     return { op: 'written', version }

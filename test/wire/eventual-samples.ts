@@ -19,8 +19,8 @@ export const EVENTUAL_SAMPLES: readonly EventualMessage[] = [
     kind: 'eventual.write',
     epoch,
     ops: [
-      { key, action: 'put', value, ttlMs: 1000 },
-      { key: EMPTY, action: 'delete', value: EMPTY, ttlMs: 0 },
+      { key, action: 'put', value, ttlMs: 1000, expiryMs: 7 },
+      { key: EMPTY, action: 'delete', value: EMPTY, ttlMs: 0, expiryMs: undefined },
     ],
     after: at,
     look: true,
@@ -36,7 +36,7 @@ export const EVENTUAL_SAMPLES: readonly EventualMessage[] = [
   { kind: 'eventual.read', epoch, query: { op: 'checksum', from: EMPTY, to: EMPTY } },
   {
     kind: 'eventual.read-done',
-    answer: { op: 'get', rows: [{ key, value, version: at }], looked: 2 },
+    answer: { op: 'get', rows: [{ key, value, version: at, expiryMs: 7 }], looked: 2 },
   },
   { kind: 'eventual.push', block: value, onward: true },
   { kind: 'eventual.pushed' },

@@ -13,7 +13,7 @@ const value = fc.uint8Array({ maxLength: LIMITS.valueBytes })
 const stamp = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map(timestamp)
 
 const row: fc.Arbitrary<FoundRow> = fc.record(
-  { key, value, version: stamp },
+  { key, value, version: stamp, expiryMs: fc.maxSafeNat() },
   { noNullPrototype: true },
 )
 const write: fc.Arbitrary<WriteOp> = fc.record(
@@ -23,8 +23,9 @@ const write: fc.Arbitrary<WriteOp> = fc.record(
     value,
     ttlMs: fc.nat(),
     expect: fc.option(stamp, { nil: undefined }),
+    expiryMs: fc.integer({ min: 1 }),
   },
-  { noNullPrototype: true },
+  { noNullPrototype: true, requiredKeys: ['key', 'action', 'value', 'ttlMs', 'expect'] },
 )
 
 const bytesOf = (tuple: unknown): Uint8Array => {
@@ -64,10 +65,15 @@ test('a packed list keeps to its limits', () => {
   const wide = { key: new Uint8Array(LIMITS.keyBytes + 1), value: new Uint8Array(0) }
   const long = { key: new Uint8Array(0), value: new Uint8Array(LIMITS.valueBytes + 1) }
   for (const item of [wide, long]) {
-    const encoded = rows.encode([{ ...item, version: timestamp(1n) }])
+    const encoded = rows.encode([{ ...item, version: timestamp(1n), expiryMs: 0 }])
     assert.throws(() => rows.decode(encoded), MalformedMessage)
   }
-  const one = { key: new Uint8Array(0), value: new Uint8Array(0), version: timestamp(1n) }
+  const one = {
+    key: new Uint8Array(0),
+    value: new Uint8Array(0),
+    version: timestamp(1n),
+    expiryMs: 0,
+  }
   const many = rows.encode(new Array(LIMITS.items + 1).fill(one))
   assert.throws(() => rows.decode(many), MalformedMessage)
   const claims = bytesOf(rows.encode([one])).slice()

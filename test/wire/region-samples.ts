@@ -66,7 +66,7 @@ const change: Change = {
   value,
   version: at,
   expiryMs: 1_700_000_000_000,
-  previous: { key, value, version: at },
+  previous: { key, value, version: at, expiryMs: 7 },
 }
 const deleted: Change = { ...change, action: 'delete', value: EMPTY, previous: none }
 
@@ -87,8 +87,8 @@ const queries: readonly RegionQuery[] = [
   { op: 'changes', ...wish },
 ]
 const answers: readonly RegionAnswer[] = [
-  { op: 'get', rows: [{ key, value, version: at }], looked: 2 },
-  { op: 'scan', rows: packRows([{ key, value, version: at }]), next: key },
+  { op: 'get', rows: [{ key, value, version: at, expiryMs: 7 }], looked: 2 },
+  { op: 'scan', rows: packRows([{ key, value, version: at, expiryMs: 7 }]), next: key },
   { op: 'scan', rows: packRows([]), next: none },
   { op: 'checksum', rows: 3, bytes: 2 ** 40, hash: 2n ** 64n - 1n, next: none },
   { op: 'locked', locks: [lock] },

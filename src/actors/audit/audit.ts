@@ -11,7 +11,7 @@ import { bad, type Done, good } from '../../core/iam/outcome.ts'
 import type { AskOutcome } from '../../runtime/actor.ts'
 import { type Address, address } from '../../runtime/address.ts'
 import type { Outside } from '../../runtime/outside.ts'
-import { checkpointShape, NODE_CHAINS } from '../../wire/audit-records.ts'
+import { checkpointShape, fitted, NODE_CHAINS } from '../../wire/audit-records.ts'
 import {
   type AuditNote,
   type AuditPage,
@@ -64,20 +64,20 @@ export class Audit {
 
   /** A call may go on, as far as policy goes. False: there is no room for a record of it, so it may not. */
   allowed(make: () => AuditRecord): boolean {
-    const mayGoOn = this.#desk.allowed(make)
+    const mayGoOn = this.#desk.allowed(() => fitted(make()))
     this.#soon()
     return mayGoOn
   }
 
   /** A call ends here. */
   denied(record: AuditRecord): void {
-    this.#desk.denied(record, this.#outside.nowMs())
+    this.#desk.denied(fitted(record), this.#outside.nowMs())
     this.#soon()
   }
 
   /** Calls back with true once the record is on disk; false: perhaps it is not, and nobody may be told that it happened. */
   happened(record: AuditRecord, done: (noted: boolean) => void): void {
-    this.#note([record], (outcome) => done(isNoted(outcome)))
+    this.#note([fitted(record)], (outcome) => done(isNoted(outcome)))
   }
 
   /** No more will be decided: all that waits goes to the chain now. */

@@ -8,7 +8,9 @@ import type { AskOutcome } from '../../runtime/actor.ts'
 import { type Address, address } from '../../runtime/address.ts'
 import type { Message } from '../../runtime/message.ts'
 import type { Outside } from '../../runtime/outside.ts'
+import { CODEC } from '../../wire/codec.ts'
 import type { DriverRefusalReason, DriverRefused } from '../../wire/messages/driver.ts'
+import { MalformedMessage } from '../../wire/schema.ts'
 import { SYSTEM } from '../flare-options.ts'
 import type { Attempt } from './attempt.ts'
 import { bad, type Done, good, type Outcome, type ProblemReason } from './outcome.ts'
@@ -34,6 +36,11 @@ export class DriverCalls {
   }
 
   #ask<M>(message: Message, repeatable: boolean, attempt: Attempt, done: Done<M>): void {
+    const invalid = invalidIn(message)
+    if (invalid !== undefined) {
+      done(invalid)
+      return
+    }
     const timeoutMs = repeatable ? Math.min(TRY_MS, attempt.leftMs) : attempt.leftMs
     this.#outside.askThen(this.#driver, message, timeoutMs, (outcome) => {
       const told = outcomeOf<M>(outcome, repeatable)
@@ -44,6 +51,17 @@ export class DriverCalls {
       const retry = () => this.#ask(message, repeatable, attempt, done)
       attempt.again(0, told.problem, retry, (problem) => done({ ok: false, problem }))
     })
+  }
+}
+
+/** Names come from clients. Another node would drop a message with an over-long one, unanswered. */
+function invalidIn(message: Message): Outcome<never> | undefined {
+  try {
+    CODEC.check(message)
+    return undefined
+  } catch (error) {
+    if (!(error instanceof MalformedMessage)) throw error
+    return bad('invalid', `${error.path} must be ${error.expected}`)
   }
 }
 

@@ -5,6 +5,8 @@
 
 import {
   type Compare,
+  Compare_CompareResult,
+  Compare_CompareTarget,
   type DeleteRangeRequest,
   type PutRequest,
   type RangeRequest,
@@ -14,11 +16,18 @@ import {
   type TxnRequest,
 } from '../../wire/proto/etcdserverpb/kv.ts'
 import type { Call } from '../grpc/service.ts'
-import type { Status } from '../grpc/status.ts'
+import { Code, Status } from '../grpc/status.ts'
 import { REFUSALS } from './errors.ts'
 
 const SORT_ORDERS: ReadonlySet<number> = new Set(Object.values(RangeRequest_SortOrder))
 const SORT_TARGETS: ReadonlySet<number> = new Set(Object.values(RangeRequest_SortTarget))
+const COMPARE_RESULTS: ReadonlySet<number> = new Set(Object.values(Compare_CompareResult))
+const COMPARE_TARGETS: ReadonlySet<number> = new Set(Object.values(Compare_CompareTarget))
+/** etcd runs a branch all the same, so a guard that it does not understand lets the writes pass. */
+const UNKNOWN_COMPARE = new Status(
+  Code.INVALID_ARGUMENT,
+  'etcdserver: unknown compare result or target',
+)
 /** What etcd's log entry holds besides the request itself. */
 const ENTRY_BYTES = 18
 
@@ -58,7 +67,9 @@ export function checkTxn(request: TxnRequest, budget: number): Verdict {
 }
 
 function checkCompare(compare: Compare): Verdict {
-  return compare.key.length === 0 ? REFUSALS.emptyKey : undefined
+  if (compare.key.length === 0) return REFUSALS.emptyKey
+  const isKnown = COMPARE_RESULTS.has(compare.result) && COMPARE_TARGETS.has(compare.target)
+  return isKnown ? undefined : UNKNOWN_COMPARE
 }
 
 function checkOp({ request }: RequestOp, budget: number): Verdict {

@@ -19,6 +19,8 @@ import type { ServiceParts } from './services.ts'
 import { WatchFrames } from './watch-frames.ts'
 
 const ZERO_BYTE = Uint8Array.of(0)
+/** Its responses would carry another ID. */
+const ID_TOO_LARGE = 'watch_id must be between -(2^53 - 1) and 2^53 - 1'
 
 /** Rejections that fail one watch and leave the others on its stream running, with the names that Go prints. */
 const PER_WATCH: Partial<Record<CodeNumber, string>> = {
@@ -73,11 +75,18 @@ function watchHandler({
       waiting = 0
       if (taken > 0) stream.consumed(taken)
     }
+    const reject = (request: WatchCreateRequest, cancelReason: string): void => {
+      permissions.pending.push({ cancelReason })
+      // A negative revision always fails, and the failure keeps its place among the other responses.
+      stream.create({ ...createFrom(request), startRevision: -1 })
+    }
     return {
       message({ requestUnion: request }) {
         if (request?.$case === 'createRequest') {
-          permissions.pending.push({ drop: call.retain() })
-          stream.create(createFrom(request.value))
+          if (Number.isSafeInteger(Number(request.value.watchId))) {
+            permissions.pending.push({ drop: call.retain() })
+            stream.create(createFrom(request.value))
+          } else reject(request.value, ID_TOO_LARGE)
         } else if (request?.$case === 'cancelRequest')
           stream.cancel(toNumber(request.value.watchId))
         else if (request?.$case === 'progressRequest') stream.progress()
@@ -85,9 +94,7 @@ function watchHandler({
       rejected({ requestUnion: request }, { code, message }) {
         const name = PER_WATCH[code]
         if (request?.$case !== 'createRequest' || name === undefined) return false
-        permissions.pending.push({ cancelReason: `rpc error: code = ${name} desc = ${message}` })
-        // A negative revision always fails, and the failure keeps its place among the other responses.
-        stream.create({ ...createFrom(request.value), startRevision: -1 })
+        reject(request.value, `rpc error: code = ${name} desc = ${message}`)
         return true
       },
       // A client that asks for nothing more still listens.

@@ -6,13 +6,13 @@ import { MAX_STAMPS } from '../../core/oracle/oracle.ts'
 import { DEFAULT_NAMESPACE } from '../../core/placement/namespaces.ts'
 import type { RegionAction } from '../../core/placement/types.ts'
 import { type RegionId, regionId } from '../../core/region/types.ts'
-import { AdminDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import { AdminDefinition, NamespaceMode, StoreState } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import { toNumber } from '../etcd/kv-requests.ts'
 import type { Gate } from '../gate/gate.ts'
 import { SET_LIMITS } from '../gate/rules/flare.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
-import { checkCount, checkKey } from './checks.ts'
+import { checkCount, checkEnum, checkKey } from './checks.ts'
 import { digestsOf } from './digest-shapes.ts'
 import { REGIONS_MAX, SCAN_DEFAULT, SPLIT_KEYS_MAX } from './limits.ts'
 import { within } from './patience.ts'
@@ -34,6 +34,8 @@ export function adminService(flare: Flare, gate: Gate): readonly Method[] {
     async createNamespace({ name, mode }, call) {
       if (!NAME.test(name))
         return invalid(`a namespace cannot be named ${JSON.stringify(name)}: ${NAMES}`)
+      const refused = checkEnum('mode', mode, NamespaceMode)
+      if (refused) return refused
       const made = await within(flare, call).createNamespace(name, modeOf(mode))
       return made.ok ? { namespace: namespaceOf(made.value) } : statusOf(made.problem)
     },
@@ -122,6 +124,8 @@ export function adminService(flare: Flare, gate: Gate): readonly Method[] {
     },
 
     async setStore({ name, state }, call) {
+      const refused = checkEnum('state', state, StoreState)
+      if (refused) return refused
       return doneOr(await within(flare, call).setStore(nodeName(name), stateOf(state)))
     },
 

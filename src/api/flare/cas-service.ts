@@ -4,10 +4,9 @@ import type { Flare } from '../../actors/flare/flare.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { timestamp, type WriteOp } from '../../core/region/types.ts'
 import { KvCasDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
-import { toNumber } from '../etcd/kv-requests.ts'
 import { type Method, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
-import { checkKey, checkWrites } from './checks.ts'
+import { checkKey, checkLifetime, checkSession, checkWrites } from './checks.ts'
 import { get, scanPage } from './kv-service.ts'
 import { within } from './patience.ts'
 import { listsOf, sessionOf } from './shapes.ts'
@@ -16,10 +15,11 @@ import { invalid, statusOf } from './statuses.ts'
 export function casService(flare: Flare): readonly Method[] {
   return service(KvCasDefinition, {
     async compareAndSwap({ namespace, key, value, expectedVersion, ttlMs, session }, call) {
-      const refused = checkWrites('writes', [{ key, value }], 1)
+      const refused =
+        checkWrites('writes', [{ key, value }], 1) ?? checkLifetime(ttlMs) ?? checkSession(session)
       if (refused) return refused
       const expect = timestamp(expectedVersion)
-      const op: WriteOp = { key, action: 'put', value, ttlMs: toNumber(ttlMs), expect }
+      const op: WriteOp = { key, action: 'put', value, ttlMs: Number(ttlMs), expect }
       const written = await within(flare, call).write(namespace, op, sessionOf(session))
       if (!written.ok) return statusOf(written.problem)
       return written.value.type === 'written'
@@ -48,7 +48,7 @@ export function casService(flare: Flare): readonly Method[] {
     },
 
     async delete({ namespace, key, expectedVersion, session }, call) {
-      const refused = checkKey(key)
+      const refused = checkKey(key) ?? checkSession(session)
       if (refused) return refused
       if (expectedVersion === 0n) {
         return invalid('expected_version is 0: give the version that the key has, or use Kv.Delete')

@@ -2,12 +2,19 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import { keyText } from '../../core/mvcc/key-text.ts'
+import { EXPIRY_MS_MAX, TTL_MS_MAX } from '../../core/region/expiry.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX, WRITE_BYTES_MAX } from '../../core/region/limits.ts'
+import type { RawOp, Session } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import type { Status } from '../grpc/status.ts'
 import { SCAN_DEFAULT, SCAN_MAX } from './limits.ts'
 import { invalid } from './statuses.ts'
 
 type Verdict = Status | undefined
+
+/** The key after a longest key, which a page returns as `next_key`, has one byte more. */
+const BOUND_BYTES_MAX = KEY_BYTES_MAX + 1
+/** Regions store the successor of a sequence as a safe integer. */
+const SEQUENCE_MAX = Number.MAX_SAFE_INTEGER - 1
 
 export function checkKey(key: Bytes): Verdict {
   if (key.length === 0) return invalid('the key is empty; give one of 1 to 8192 bytes')
@@ -33,8 +40,41 @@ export function checkValue(value: Bytes): Verdict {
 /** The ends of a range, which may be open. */
 export function checkRange(from: Bytes, to: Bytes): Verdict {
   const longest = Math.max(from.length, to.length)
-  if (longest <= KEY_BYTES_MAX) return undefined
-  return invalid(`an end of the range has ${longest} bytes; ${KEY_BYTES_MAX} at most`)
+  if (longest <= BOUND_BYTES_MAX) return undefined
+  return invalid(`an end of the range has ${longest} bytes; ${BOUND_BYTES_MAX} at most`)
+}
+
+export function checkLifetime(ttlMs: bigint, expiresMs = 0n): Verdict {
+  if (ttlMs > TTL_MS_MAX) return invalid(`ttl_ms is ${ttlMs}; ${TTL_MS_MAX} (285 years) at most`)
+  if (expiresMs > EXPIRY_MS_MAX) {
+    return invalid(`expires_ms is ${expiresMs}; ${EXPIRY_MS_MAX} (the year 9999) at most`)
+  }
+  return ttlMs === 0n || expiresMs === 0n
+    ? undefined
+    : invalid('set ttl_ms or expires_ms, not both')
+}
+
+export function checkLifetimes(ops: readonly RawOp[]): Verdict {
+  for (const { ttlMs, expiresMs } of ops) {
+    const refused = checkLifetime(ttlMs, expiresMs)
+    if (refused) return refused
+  }
+  return undefined
+}
+
+export function checkSession(session: Session | undefined): Verdict {
+  if (session === undefined) return undefined
+  const { sequence, answeredBelow } = session
+  if (session.session === 0n) return invalid('session is 0; use a timestamp, or send no session')
+  if (sequence > SEQUENCE_MAX) return invalid(`sequence is ${sequence}; ${SEQUENCE_MAX} at most`)
+  if (answeredBelow <= sequence) return undefined
+  return invalid(`answered_below is ${answeredBelow}; it must not exceed sequence, ${sequence}`)
+}
+
+/** Protobuf's enums are open: a number without a name must not be taken for the default. */
+export function checkEnum(field: string, value: number, names: Record<string, number>): Verdict {
+  if (Object.values(names).includes(value)) return undefined
+  return invalid(`${field} is ${value}; use one of ${Object.keys(names).join(', ')}`)
 }
 
 export function checkCount(what: string, count: number, most: number): Verdict {

@@ -18,13 +18,22 @@ import {
   type ScanResponse,
   type WriteOp,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
-import { toNumber } from '../etcd/kv-requests.ts'
 import { type Method, PartlyEncoded, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
-import { checkCount, checkKey, checkKeys, checkRange, checkWrites, scanLimit } from './checks.ts'
+import {
+  checkCount,
+  checkKey,
+  checkKeys,
+  checkLifetime,
+  checkLifetimes,
+  checkRange,
+  checkSession,
+  checkWrites,
+  scanLimit,
+} from './checks.ts'
 import { BATCH_MAX, DELETE_RANGE_MAX, GET_MAX } from './limits.ts'
 import { within } from './patience.ts'
-import { atOf, rowOf, sessionOf } from './shapes.ts'
+import { atOf, lifetimeOf, rowOf, sessionOf } from './shapes.ts'
 import { invalid, statusOf } from './statuses.ts'
 import { watchHandler } from './watch.ts'
 
@@ -36,14 +45,15 @@ export function kvService(flare: Flare): readonly Method[] {
     scan: (request, call) => scan(within(flare, call), request),
 
     async put({ namespace, key, value, ttlMs, session }, call) {
-      const refused = checkWrites('writes', [{ key, value }], 1)
+      const refused =
+        checkWrites('writes', [{ key, value }], 1) ?? checkLifetime(ttlMs) ?? checkSession(session)
       if (refused) return refused
-      const op: Op = { key, action: 'put', value, ttlMs: toNumber(ttlMs), expect: undefined }
+      const op: Op = { key, action: 'put', value, ttlMs: Number(ttlMs), expect: undefined }
       return versionOf(await within(flare, call).write(namespace, op, sessionOf(session)))
     },
 
     async delete({ namespace, key, session }, call) {
-      const refused = checkKey(key)
+      const refused = checkKey(key) ?? checkSession(session)
       if (refused) return refused
       const op: Op = { key, action: 'delete', value: EMPTY, ttlMs: 0, expect: undefined }
       return versionOf(await within(flare, call).write(namespace, op, sessionOf(session)))
@@ -56,7 +66,8 @@ export function kvService(flare: Flare): readonly Method[] {
         if (op === undefined) return invalid('an operation neither puts nor deletes')
         ops.push(op)
       }
-      const refused = checkWrites('operations', ops, BATCH_MAX)
+      const refused =
+        checkWrites('operations', ops, BATCH_MAX) ?? checkLifetimes(wanted) ?? checkSession(session)
       if (refused) return refused
       const done = await within(flare, call).batch(namespace, ops, sessionOf(session))
       return done.ok ? { parts: done.value.map(partOf) } : statusOf(done.problem)
@@ -128,10 +139,11 @@ function versionOf(written: Written): { readonly version: bigint } | Status {
   return { version: written.value.type === 'written' ? written.value.version : 0n }
 }
 
-function opOf({ key, action, ttlMs, expectedVersion }: WriteOp): Op | undefined {
+function opOf(op: WriteOp): Op | undefined {
+  const { key, action, expectedVersion } = op
   const expect = expectedVersion === undefined ? undefined : timestamp(expectedVersion)
   if (action?.$case === 'put') {
-    return { key, action: 'put', value: action.value, ttlMs: toNumber(ttlMs), expect }
+    return { key, action: 'put', value: action.value, ...lifetimeOf(op), expect }
   }
   if (action?.$case !== 'delete' || !action.value) return undefined
   return { key, action: 'delete', value: EMPTY, ttlMs: 0, expect }

@@ -9,13 +9,21 @@ import {
   type RawBatchPart,
   type RawOp,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
-import { toNumber } from '../etcd/kv-requests.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
-import { checkCount, checkKey, checkKeys, checkRange, checkWrites, scanLimit } from './checks.ts'
+import {
+  checkCount,
+  checkKey,
+  checkKeys,
+  checkLifetime,
+  checkLifetimes,
+  checkRange,
+  checkWrites,
+  scanLimit,
+} from './checks.ts'
 import { BATCH_MAX, GET_MAX } from './limits.ts'
 import { within } from './patience.ts'
-import { atOf, listsOf, rowOf } from './shapes.ts'
+import { atOf, lifetimeOf, listsOf, rowOf } from './shapes.ts'
 import { invalid, statusOf } from './statuses.ts'
 
 interface Written {
@@ -39,9 +47,9 @@ export function rawService(flare: Flare): readonly Method[] {
   }
   return service(KvRawDefinition, {
     async rawPut({ namespace, key, value, ttlMs, after }, call) {
-      const refused = checkWrites('writes', [{ key, value }], 1)
+      const refused = checkWrites('writes', [{ key, value }], 1) ?? checkLifetime(ttlMs)
       if (refused) return refused
-      const op: EventualOp = { key, action: 'put', value, ttlMs: toNumber(ttlMs) }
+      const op: EventualOp = { key, action: 'put', value, ttlMs: Number(ttlMs) }
       const done = await one(namespace, op, after, false, call)
       return done instanceof Status ? done : { success: true, version: done.version }
     },
@@ -86,7 +94,7 @@ export function rawService(flare: Flare): readonly Method[] {
     async rawBatchWrite({ namespace, ops: wanted, after }, call) {
       const ops = wanted.flatMap(opOf)
       if (ops.length < wanted.length) return invalid('an operation neither puts nor deletes')
-      const refused = checkWrites('operations', ops, BATCH_MAX)
+      const refused = checkWrites('operations', ops, BATCH_MAX) ?? checkLifetimes(wanted)
       if (refused) return refused
       const batch = { ops, after: atOf(after), look: false }
       const done = await within(flare, call).rawBatch(namespace, batch)
@@ -95,9 +103,10 @@ export function rawService(flare: Flare): readonly Method[] {
   })
 }
 
-function opOf({ key, action, ttlMs }: RawOp): readonly EventualOp[] {
+function opOf(op: RawOp): readonly EventualOp[] {
+  const { key, action } = op
   if (action?.$case === 'put') {
-    return [{ key, action: 'put', value: action.value, ttlMs: toNumber(ttlMs) }]
+    return [{ key, action: 'put', value: action.value, ...lifetimeOf(op) }]
   }
   if (action?.$case !== 'delete' || !action.value) return []
   return [{ key, action: 'delete', value: EMPTY, ttlMs: 0 }]

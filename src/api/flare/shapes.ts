@@ -9,6 +9,7 @@ import type {
   RegionView,
   StoreView,
 } from '../../core/placement/types.ts'
+import type { Lifetime } from '../../core/region/expiry.ts'
 import { unpackRows } from '../../core/region/packed-rows.ts'
 import type { Namespace as NamespaceShape } from '../../core/region/types.ts'
 import {
@@ -22,6 +23,7 @@ import {
   type Namespace,
   NamespaceMode,
   type NamespaceModeInfo,
+  type RawOp,
   type Region,
   type Row,
   type Session,
@@ -33,7 +35,12 @@ import { toNumber } from '../etcd/kv-requests.ts'
 /** 0 stands for no timestamp. */
 export const atOf = (at: bigint): Timestamp | undefined => (at === 0n ? undefined : timestamp(at))
 
-export const rowOf = ({ key, value, version }: FoundRow): Row => ({ key, value, version })
+export const rowOf = ({ key, value, version, expiryMs }: FoundRow): Row => ({
+  key,
+  value,
+  version,
+  expiresMs: BigInt(expiryMs),
+})
 
 /** A page of rows as three lists. */
 export function listsOf({ rows: packed, next }: ScanPage) {
@@ -42,10 +49,17 @@ export function listsOf({ rows: packed, next }: ScanPage) {
     keys: rows.map(({ key }) => key),
     values: rows.map(({ value }) => value),
     versions: rows.map(({ version }) => version),
+    expiresMs: rows.map(({ expiryMs }) => BigInt(expiryMs)),
     hasMore: next !== undefined,
     nextKey: next ?? EMPTY,
   }
 }
+
+/** The lifetime of a put that `checkLifetime` accepted. */
+export const lifetimeOf = ({ ttlMs, expiresMs }: RawOp): Lifetime => ({
+  ttlMs: Number(ttlMs),
+  expiryMs: expiresMs ? Number(expiresMs) : undefined,
+})
 
 export function sessionOf(session: Session | undefined): SessionMark | undefined {
   if (session === undefined) return undefined

@@ -1,12 +1,18 @@
 /** `flaredb.v1.Txn`: snapshot isolation. The server keeps nothing of a transaction before its commit. */
 
+import { nameOf } from '../../actors/flare/admin-calls.ts'
 import type { Committed, Flare, NamedMutation } from '../../actors/flare/flare.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { timestamp } from '../../core/region/types.ts'
-import { type Aborted, type Mutation, TxnDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import {
+  type Aborted,
+  type Mutation,
+  Mutation_Action,
+  TxnDefinition,
+} from '../../wire/proto/flaredb/v1/flaredb.ts'
 import { type Method, service } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
-import { checkCount, checkWrites } from './checks.ts'
+import { checkCount, checkEnum, checkWrites } from './checks.ts'
 import { get, scan } from './kv-service.ts'
 import { BATCH_MAX } from './limits.ts'
 import { within } from './patience.ts'
@@ -29,6 +35,10 @@ export function txnService(flare: Flare): readonly Method[] {
 
     async commit({ start, mutations: wanted }, call) {
       if (start === 0n) return NO_START
+      for (const { action } of wanted) {
+        const unknown = checkEnum('action', action, Mutation_Action)
+        if (unknown) return unknown
+      }
       const mutations = wanted.map(mutationOf)
       const refused =
         checkCount('mutations', mutations.length, BATCH_MAX) ?? checkMutations(mutations)
@@ -47,13 +57,13 @@ const NO_START = invalid('the start is 0: give that of the transaction, as Begin
 const ACTIONS = ['put', 'insert', 'delete', 'lock'] as const
 
 const mutationOf = ({ namespace, key, action, value }: Mutation): NamedMutation => {
-  const named = ACTIONS[action] ?? 'put'
+  const named = ACTIONS[action]
   const writes = named === 'put' || named === 'insert'
   return { namespace, key, action: named, value: writes ? value : EMPTY }
 }
 
 function checkMutations(mutations: readonly NamedMutation[]): Status | undefined {
-  for (const own of Map.groupBy(mutations, ({ namespace }) => namespace).values()) {
+  for (const own of Map.groupBy(mutations, ({ namespace }) => nameOf(namespace)).values()) {
     const refused = checkWrites('mutations', own, BATCH_MAX)
     if (refused) return refused
   }

@@ -2,6 +2,7 @@
 
 import type { Log } from '../../base/ports/log.ts'
 import type { Meter } from '../../base/ports/meter.ts'
+import { InvalidMessage } from '../../wire/protobuf.ts'
 import type { ConnectionSlots } from '../connection-slots.ts'
 import type { Fields } from '../door.ts'
 import type { Gate } from '../gate/gate.ts'
@@ -98,5 +99,6 @@ export function statusOfBug(context: CallContext, method: Method, error: unknown
 /** The request could not be decoded. */
 export function statusOfMalformed(error: unknown): Status {
   const text = error instanceof Error ? error.message : String(error)
+  if (error instanceof InvalidMessage) return new Status(Code.INVALID_ARGUMENT, text)
   return new Status(Code.INTERNAL, `grpc: error unmarshalling request: ${text}`)
 }

@@ -79,6 +79,16 @@ export class MessageWriter {
     return this.int64(BigInt(value))
   }
 
+  sint32(value: number): this {
+    return this.uint32((value << 1) ^ (value >> 31))
+  }
+
+  double(value: number): this {
+    this.#room(8)
+    this.#at = this.#scratch.writeDoubleLE(value, this.#at)
+    return this
+  }
+
   int64(value: bigint): this {
     return this.#varint64(value)
   }

@@ -4,6 +4,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import { decodeMessage } from '../../wire/protobuf.ts'
 import type { Fields } from '../door.ts'
 import type { Caller } from '../gate/caller.ts'
 import type { Peer } from '../peer.ts'
@@ -150,7 +151,7 @@ export function service<D extends ServiceDefinition>(
       name: method.name,
       labels,
       started: `grpc_server_started_total{${labels}}`,
-      decode: (bytes) => method.requestType.decode(bytes),
+      decode: (bytes) => decodeMessage(method.requestType, bytes),
       encode: encoderOf(method),
       run: runOf(method, handlers[key as keyof D['methods']]),
     }

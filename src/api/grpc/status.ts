@@ -33,7 +33,7 @@ export class Status {
 
   constructor(code: CodeNumber, message: string) {
     this.code = code
-    this.message = message
+    this.message = shortened(message)
   }
 
   /** After headers were sent. */
@@ -50,6 +50,15 @@ export class Status {
     this.#headersAlone ??= { ...HEADERS, ...this.trailers() }
     return this.#headersAlone
   }
+}
+
+/** Clients drop a response with more than 8 KiB of metadata, and with it the status. */
+const ENCODED_TEXT_MAX = 4096
+
+/** A text is long because it quotes the request: its start and end say what is wrong. */
+function shortened(text: string): string {
+  const fits = text.length <= ENCODED_TEXT_MAX && percentEncode(text).length <= ENCODED_TEXT_MAX
+  return fits ? text : `${text.slice(0, 250)}...${text.slice(-200)}`.toWellFormed()
 }
 
 export const HEADERS: Fields = { ':status': '200', 'content-type': 'application/grpc' }

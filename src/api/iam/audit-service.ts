@@ -5,7 +5,7 @@ import { nodeName } from '../../base/ids.ts'
 import type { Checkpoint } from '../../core/audit/checkpoint.ts'
 import { ANY_RECORD, type AuditFilter } from '../../core/audit/filter.ts'
 import type { AuditKind, AuditOutcome, AuditRecord } from '../../core/audit/record.ts'
-import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
+import { bad, good, type Outcome, type Problem } from '../../core/iam/outcome.ts'
 import { ActionPattern, MalformedPolicy } from '../../core/iam/pattern.ts'
 import { type AuditPage, type AuditRead, PAGE_MAX } from '../../wire/messages/audit.ts'
 import {
@@ -24,10 +24,20 @@ const USUAL = 100
 /** No node's chain. */
 const ADMIN = 'admin'
 const NAME_MAX = 256
+const NODE_NAME_MAX = 64
 const KINDS: readonly AuditKind[] = ['authn', 'authz', 'token', 'admin', 'audit']
 const OUTCOMES: readonly AuditOutcome[] = ['allowed', 'denied', 'failed']
 
 export function auditService(audit: Audit): readonly Method[] {
+  const chains = () => new Promise<Outcome<readonly Checkpoint[]>>((done) => audit.chains(done))
+
+  /** A client would retry a misspelt name until its deadline if it were reported as unavailable. */
+  async function whyNot(node: string, problem: Problem): Promise<Problem> {
+    const known = await chains()
+    if (!known.ok || known.value.some((it) => chainOf(it).node === node)) return problem
+    return { reason: 'not-found', text: `no node named ${node} has an audit chain`, field: 'node' }
+  }
+
   return service(IamAuditDefinition, {
     async listAudit(request) {
       const read = readOf(request)
@@ -37,7 +47,8 @@ export function auditService(audit: Audit): readonly Method[] {
         if (node === ADMIN) audit.readAdmin(read.value, done)
         else audit.read(node, read.value, done)
       })
-      if (!page.ok) return statusOf(page.problem)
+      if (!page.ok)
+        return statusOf(node === ADMIN ? page.problem : await whyNot(node, page.problem))
       const { records, damaged, next = 0 } = page.value
       return {
         records: records.map(([number, record]) => toldOf(number, record)),
@@ -48,7 +59,7 @@ export function auditService(audit: Audit): readonly Method[] {
     },
 
     async listChains(): Promise<{ chains: AuditChain[] } | Status> {
-      const told = await new Promise<Outcome<readonly Checkpoint[]>>((done) => audit.chains(done))
+      const told = await chains()
       if (!told.ok) return statusOf(told.problem)
       return { chains: told.value.map(chainOf) }
     },
@@ -59,6 +70,7 @@ function readOf(request: ListAuditRequest): Outcome<AuditRead> {
   const { filter, newestFirst, from, limit } = request
   const asked = filter === undefined ? good(ANY_RECORD) : filterOf(filter)
   if (!asked.ok) return asked
+  if (request.node.length > NODE_NAME_MAX) return bad('invalid', 'no name is so long', 'node')
   if (limit > PAGE_MAX) return bad('invalid', `${PAGE_MAX} at most`, 'limit')
   return good({
     kind: 'audit.read',

@@ -12,6 +12,7 @@ import {
 } from '../../core/iam/policy/credentials.ts'
 import type { Giver } from '../../core/iam/policy/holding.ts'
 import type { Records } from '../../core/iam/policy/policy.ts'
+import { timeOf } from '../../wire/iam/shapes.ts'
 import {
   type CreateCredentialRequest,
   IamCredentialsDefinition,
@@ -102,13 +103,13 @@ async function create(
   const principal = subjectIn(subject)
   const scope = scopeIn(request.scope)
   const publicKey = await publicKeyIn(request.publicKey)
-  const wanted = { principal, scope, expiresMs: Number(request.expiresMs) }
+  const wanted = { principal, scope, expiresMs: timeOf('expires_ms', request.expiresMs) }
   const held = await permitted(call, policy, (records, giver) =>
     checkNewCredential(records, giver, wanted, giver.credentialExpiresMs ?? giver.expiresMs),
   )
   if (!held.ok) return held
   const note = noteOf('iam:credential:create', subject, call)
-  const times = { createdMs: note.atMs, expiresMs: Number(request.expiresMs) }
+  const times = { createdMs: note.atMs, expiresMs: wanted.expiresMs }
   return credentials.create({ principal, scope, label, publicKey, ...times }, note)
 }
 

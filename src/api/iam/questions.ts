@@ -14,7 +14,7 @@ import type {
   Scalar,
 } from '../../core/iam/types.ts'
 import { comparable } from '../../core/iam/written-id.ts'
-import { eachIn, inField, principalOf, WrongField } from '../../wire/iam/shapes.ts'
+import { eachIn, inField, principalOf, timeOf, WrongField } from '../../wire/iam/shapes.ts'
 import type * as wire from '../../wire/proto/iam/v1/iam.ts'
 import type { Call } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
@@ -117,7 +117,7 @@ export function contextOf(
   if (given === undefined) return { nowMs: Date.now(), sourceIp: peer.address }
   const { sourceIp, timestamp, httpMethod, requestPath, metadata } = given
   return {
-    nowMs: timestamp === 0n ? Date.now() : Number(timestamp) * 1000,
+    nowMs: timestamp === 0n ? Date.now() : timeOf('context.timestamp', timestamp * 1000n),
     ...(sourceIp !== '' && { sourceIp }),
     attributes: {
       ...metadata,

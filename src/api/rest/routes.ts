@@ -150,6 +150,9 @@ function recordIn(kind: string, { id, body, revision }: Visited): Fields {
   if (typeof record !== 'object' || record === null) {
     throw new WrongField(name, `is missing: the body is {"${name}": {…}}`)
   }
+  // A condition or an expiry time beside the record, not in it, must not be dropped.
+  const stray = Object.keys(body).find((field) => field !== name && field !== 'revision')
+  if (stray !== undefined) throw new WrongField(stray, `is unknown: the body is {"${name}": {…}}`)
   if (id === '') return { [name]: record }
   if ('id' in record && record.id !== id) throw otherId(`${name}.id`, id)
   return { [name]: { ...record, id }, revision: revision ?? body.revision ?? '0' }

@@ -1,7 +1,9 @@
 /** A request over HTTP, taken apart: what routes make requests of gRPC from. */
 
+import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
 import type { Visit } from '../../admin/page.ts'
+import { jsonMembers } from '../../base/json-members.ts'
 import { WrongField } from '../../wire/iam/shapes.ts'
 import type { Fields } from '../../wire/message-json.ts'
 import { bodyOf } from '../body.ts'
@@ -26,15 +28,24 @@ export async function visitedBy(
   if (revision === undefined && match !== '*') {
     throw new WrongField('If-Match', 'must be an ETag as it was given, like "17"')
   }
-  const query = Object.fromEntries(url.searchParams)
-  return { id: decoded(id), query, body: await jsonIn(request, most), revision }
+  const query = queryOf(url)
+  return { id: decoded('id', id), query, body: await jsonIn(request, most), revision }
 }
 
-function decoded(id: string): string {
+function queryOf({ search, searchParams }: URL): Fields {
+  // `searchParams` replaces bytes that are not UTF-8.
+  decoded('query', search)
+  for (const name of searchParams.keys()) {
+    if (searchParams.getAll(name).length > 1) throw new WrongField(name, 'appears twice')
+  }
+  return Object.fromEntries(searchParams)
+}
+
+function decoded(field: string, text: string): string {
   try {
-    return decodeURIComponent(id)
+    return decodeURIComponent(text)
   } catch {
-    throw new WrongField('id', 'has a percent sign that stands for nothing')
+    throw new WrongField(field, 'has a percent sign that stands for nothing')
   }
 }
 
@@ -46,7 +57,12 @@ async function jsonIn(request: IncomingMessage, most: number): Promise<Fields> {
   if (!/^application\/json\b/i.test(request.headers['content-type'] ?? '')) {
     throw new WrongField('Content-Type', 'must be application/json')
   }
-  const value = parsed(body.toString('utf8'))
+  if (!isUtf8(body)) throw new WrongField('body', 'is not valid UTF-8')
+  const text = body.toString('utf8')
+  const value = parsed(text)
+  for (const { name, isDuplicate } of jsonMembers(text)) {
+    if (isDuplicate) throw new WrongField(name, 'appears twice')
+  }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Fields
   throw new WrongField('body', 'must be an object in JSON')
 }

@@ -1,13 +1,11 @@
 /** `batch`: many writes in one call, atomic within each region. */
 
-import { readFileSync } from 'node:fs'
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import { type BatchOp, VersionMismatch } from '../../client/flare/index.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { type JsonLine, jsonLines } from './json-lines.ts'
 import type { PlacePart } from './place.ts'
-import { bytesIn, objectIn } from './records.ts'
-import { EXIT, runs, type Session, wholeOf } from './run.ts'
+import { EXIT, runs, type Session } from './run.ts'
 
 const PARTS = [
   ['operations', 'left'],
@@ -28,7 +26,9 @@ export function addBatchCommand(flare: Command): void {
 }
 
 async function batch({ place, out }: Session, file: string) {
-  const parts = await place.batch(opsIn(textOfFile(file)))
+  const ops: BatchOp[] = []
+  for await (const line of jsonLines(file, ['op', 'expect', 'expires'])) ops.push(opIn(line))
+  const parts = await place.batch(ops)
   const objects = parts.map(({ ops, version, error }) => ({
     ops,
     ...(version === undefined ? {} : { version }),
@@ -55,28 +55,10 @@ function codeOf(parts: readonly PlacePart[]): number {
   return errors.some(({ reason }) => reason === 'unavailable') ? EXIT.unavailable : EXIT.refused
 }
 
-export function opsIn(text: string): BatchOp[] {
-  return text.split('\n').flatMap((line, i) => (line.trim() === '' ? [] : opIn(line, i + 1)))
-}
-
-function opIn(text: string, line: number): BatchOp {
-  const object = objectIn(text, line)
-  const key = bytesIn(object, 'key')
-  if (key === undefined) throw new NodeRefused(`line ${line}: it needs key or key64`)
-  const { op = 'put', expect } = object
-  const expected = expect === undefined ? {} : { expect: wholeOf('expect', `${expect}`) }
-  if (op === 'delete') return { op, key, ...expected }
-  const value = bytesIn(object, 'value')
-  if (op !== 'put') throw new NodeRefused(`line ${line}: op is put or delete, not ${op}`)
-  if (value === undefined) throw new NodeRefused(`line ${line}: a put needs value or value64`)
-  return { op, key, value, ...expected }
-}
-
-/** `-` is standard input. */
-export function textOfFile(file: string): string {
-  try {
-    return readFileSync(file === '-' ? 0 : file, 'utf8')
-  } catch (error) {
-    throw new NodeRefused(`${file} cannot be read: ${(error as Error).message}`)
-  }
+function opIn(line: JsonLine): BatchOp {
+  const op = line.operation(['put', 'delete'], ['put'])
+  const expect = line.expect()
+  const target = { key: line.key, ...(expect !== undefined && { expect }) }
+  if (op === 'delete') return { op, ...target }
+  return { op, ...target, value: line.value as Uint8Array, expiresMs: line.expiresMs() }
 }

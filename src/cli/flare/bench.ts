@@ -1,9 +1,10 @@
 /** `bench`: how fast this cluster is, from here, right now. */
 
 import type { Command } from 'commander'
+import { VALUE_BYTES_MAX } from '../../client/flare/index.ts'
 import type { Place } from './place.ts'
 import { Progress } from './progress.ts'
-import { EXIT, numberOf, runs, type Session } from './run.ts'
+import { countOf, EXIT, numberOf, runs, type Session } from './run.ts'
 
 const COLUMNS = [
   ['operation', 'left'],
@@ -42,12 +43,12 @@ async function bench({ place, out, options }: Session, operation: string) {
     out.error('invalid', `bench knows ${OPERATIONS.join(', ')}, not ${operation}`)
     return EXIT.refused
   }
-  const clients = numberOf('--clients', `${options.clients}`)
+  const clients = countOf('--clients', `${options.clients}`, 100_000)
   const seconds = numberOf('--seconds', `${options.seconds}`)
   const load: Load = {
     place,
-    keys: numberOf('--keys', `${options.keys}`),
-    value: 'v'.repeat(numberOf('--size', `${options.size}`)),
+    keys: countOf('--keys', `${options.keys}`),
+    value: 'v'.repeat(countOf('--size', `${options.size}`, VALUE_BYTES_MAX)),
   }
   const progress = new Progress(operation, { quiet: out.json })
   const took: number[] = []

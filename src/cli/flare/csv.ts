@@ -1,61 +1,74 @@
-/** Comma-separated values as RFC 4180 has them, piece by piece: quotes, line breaks within quotes, CRLF. */
+/** The records of a CSV file (RFC 4180) as bytes, with the line on which each begins. */
 
-const QUOTE = '"'
+import { pipeline } from 'node:stream'
+import { CsvError, parse } from 'csv-parse'
+import { NodeRefused } from '../../node/refused.ts'
+import { chunksOf, LINE_BYTES_MAX, type Position, rejection } from './input.ts'
 
-export class CsvReader {
-  readonly #separator: string
-  #row: string[] = []
-  #cell = ''
-  #quoted = false
-  /** A quote within quotes: the end of them, or half of a doubled one. */
-  #pending = false
-  #line = 1
-  #rowLine = 1
+export interface CsvRecord {
+  readonly at: Position
+  /** Bytes of the file up to the end of this record. */
+  readonly offset: number
+  readonly cells: readonly Buffer[]
+}
 
-  constructor(separator = ',') {
-    this.#separator = separator
+const LF = 0x0a
+const CR = 0x0d
+
+const PROBLEMS: Readonly<Record<string, string>> = {
+  CSV_QUOTE_NOT_CLOSED: 'a quote is opened and never closed',
+  CSV_INVALID_CLOSING_QUOTE: 'text follows a closing quote; write a quote inside a field as ""',
+  INVALID_OPENING_QUOTE: 'a quote in an unquoted field; quote the field, and write the quote as ""',
+  CSV_MAX_RECORD_SIZE: `a field has more than ${LINE_BYTES_MAX} bytes; is a quote left open?`,
+}
+
+/** Skips empty lines. Throws `NodeRefused`. */
+export async function* csvRecords(
+  file: string,
+  separator: string,
+): AsyncGenerator<CsvRecord, void, void> {
+  if (!/^[^"\r\n]+$/.test(separator)) {
+    throw new NodeRefused('--separator must not be empty, a quote or a line break')
   }
-
-  /** The rows that this piece of text completes, with the numbers of their first lines. */
-  *read(text: string): Generator<{ readonly cells: readonly string[]; readonly line: number }> {
-    for (const sign of text) {
-      if (sign === '\n') this.#line++
-      if (this.#pending) {
-        this.#pending = false
-        if (sign === QUOTE) {
-          this.#cell += QUOTE
-          continue
-        }
-        this.#quoted = false
-      }
-      if (this.#quoted) {
-        if (sign === QUOTE) this.#pending = true
-        else this.#cell += sign
-      } else if (sign === QUOTE && this.#cell === '') this.#quoted = true
-      else if (sign === this.#separator) this.#endCell()
-      else if (sign === '\n') yield* this.#endRow()
-      else if (sign !== '\r') this.#cell += sign
-    }
+  // Counted here, because the parser takes a quoted CRLF for two lines.
+  let line = 1
+  let recordBytes = 0
+  const parser = parse({
+    encoding: null,
+    delimiter: separator,
+    record_delimiter: ['\r\n', '\n'],
+    relax_column_count: true,
+    max_record_size: LINE_BYTES_MAX,
+    cast(field, { quoting }) {
+      const cell = field as unknown as Buffer
+      recordBytes += cell.length + FIELD_OVERHEAD_BYTES
+      if (recordBytes > LINE_BYTES_MAX) throw rejection({ file, line }, 'the record is too long')
+      if (quoting || !cell.includes(CR)) return cell
+      throw rejection({ file, line }, 'a bare CR; end lines with LF or CRLF, or quote the field')
+    },
+    on_record(record, { bytes }) {
+      const cells = record as unknown as Buffer[]
+      const at = { file, line }
+      line += cells.reduce((sum, cell) => sum + lineFeedsIn(cell), 1)
+      recordBytes = 0
+      const isEmpty = cells.length === 1 && cells[0]?.length === 0
+      return isEmpty ? null : ({ at, offset: bytes, cells } satisfies CsvRecord as never)
+    },
+  })
+  try {
+    // The iterator reports the errors of both streams.
+    yield* pipeline(chunksOf(file), parser, () => {})
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error
+    throw rejection({ file, line }, PROBLEMS[error.code] ?? error.message)
   }
+}
 
-  /** The last row, when no line break ends it. Throws where quotes are left open. */
-  *end(): Generator<{ readonly cells: readonly string[]; readonly line: number }> {
-    if (this.#quoted && !this.#pending) {
-      throw new Error(`line ${this.#rowLine}: a quote is opened and never closed`)
-    }
-    if (this.#cell !== '' || this.#row.length > 0) yield* this.#endRow()
-  }
+/** Bounds the memory of a record that consists of separators. */
+const FIELD_OVERHEAD_BYTES = 64
 
-  #endCell(): void {
-    this.#row.push(this.#cell)
-    this.#cell = ''
-  }
-
-  *#endRow(): Generator<{ readonly cells: readonly string[]; readonly line: number }> {
-    this.#endCell()
-    const [cells, line] = [this.#row, this.#rowLine]
-    this.#row = []
-    this.#rowLine = this.#line
-    if (cells.length > 1 || cells[0] !== '') yield { cells, line }
-  }
+function lineFeedsIn(cell: Buffer): number {
+  let count = 0
+  for (let at = cell.indexOf(LF); at >= 0; at = cell.indexOf(LF, at + 1)) count++
+  return count
 }

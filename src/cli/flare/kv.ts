@@ -1,15 +1,14 @@
 /** `put`, `get`, `del`, `cas`, `scan`: keys and ranges. */
 
 import type { Command } from 'commander'
-import { type PageOptions, type Range, VersionMismatch } from '../../client/flare/index.ts'
-import { dateOf, field } from './output.ts'
-import { EXIT, note, numberOf, runs, type Session, wholeOf } from './run.ts'
-
-interface Row {
-  readonly key: Uint8Array
-  readonly value: Uint8Array
-  readonly version: bigint
-}
+import {
+  type PageOptions,
+  type Range,
+  type Row,
+  VersionMismatch,
+} from '../../client/flare/index.ts'
+import { dateOf, expiryField, field } from './output.ts'
+import { countOf, EXIT, millisecondsOf, note, runs, type Session, wholeOf } from './run.ts'
 
 export const ROW = [
   ['key', 'left'],
@@ -126,7 +125,7 @@ async function cas(
 }
 
 async function scan({ place, out, options }: Session, prefix: string | undefined) {
-  const limit = options.all ? Number.POSITIVE_INFINITY : numberOf('--limit', `${options.limit}`)
+  const limit = options.all ? Number.POSITIVE_INFINITY : countOf('--limit', `${options.limit}`)
   const asked: PageOptions = {
     ...(rangeOf(out, options, prefix) ?? {}),
     ...atOf(options),
@@ -156,10 +155,11 @@ async function scan({ place, out, options }: Session, prefix: string | undefined
   return EXIT.ok
 }
 
-export const rowOf = ({ key, value, version }: Row): object => ({
+export const rowOf = ({ key, value, version, expiresMs }: Row): object => ({
   ...field('key', key),
   ...field('value', value),
   version,
+  ...expiryField(expiresMs),
 })
 
 const keyOf = ({ key, version }: Row): object => ({ ...field('key', key), version })
@@ -183,7 +183,7 @@ export function rangeOf(
 }
 
 const ttlOf = ({ ttl }: Session['options']) =>
-  ttl === undefined ? {} : { ttlMs: Math.ceil(1000 * numberOf('--ttl', `${ttl}`)) }
+  ttl === undefined ? {} : { ttlMs: millisecondsOf('--ttl', `${ttl}`) }
 
 const atOf = ({ at }: Session['options']) =>
   at === undefined ? {} : { at: wholeOf('--at', `${at}`) }

@@ -1,17 +1,20 @@
 /** `load`, `import`, `export`: many keys between files and a namespace, with progress. */
 
 import { once } from 'node:events'
-import type { Writable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
 import type { Command } from 'commander'
 import { type BatchOp, FlareError, Undetermined } from '../../client/flare/index.ts'
+import { NodeRefused } from '../../node/refused.ts'
 import { createPrivateWriteStream } from '../private-file.ts'
 import { rangeOf } from './kv.ts'
 import type { Place } from './place.ts'
 import { Progress } from './progress.ts'
 import { bytesOfFile, type FileRow, formatOf, lineOf, recordsOf } from './records.ts'
-import { EXIT, numberOf, runs, type Session, wholeOf } from './run.ts'
+import { countOf, EXIT, note, runs, type Session, wholeOf } from './run.ts'
 
 const BATCH_BYTES = 512 * 1024
+const BATCH_ROWS_MAX = 10_240
+const PARALLEL_MAX = 1024
 const RETRIES = 20
 
 export function addFileCommands(flare: Command): void {
@@ -51,33 +54,45 @@ async function load({ place, out, options }: Session, file: string) {
     value: options.valueColumn as string | undefined,
     separator: `${options.separator}`,
   }
-  const most = numberOf('--batch', `${options.batch}`)
-  const lanes = numberOf('--parallel', `${options.parallel}`)
+  const most = countOf('--batch', `${options.batch}`, BATCH_ROWS_MAX)
+  const lanes = countOf('--parallel', `${options.parallel}`, PARALLEL_MAX)
   const totalBytes = bytesOfFile(file)
   const progress = new Progress('written', {
     ...(totalBytes === undefined ? {} : { totalBytes }),
     quiet: out.json,
   })
+  let expired = 0
+  const isLive = ({ expiresMs }: FileRow): boolean => {
+    const isOver = expiresMs !== 0n && expiresMs <= Date.now()
+    if (isOver) expired++
+    return !isOver
+  }
   const batches = batchesOf(recordsOf(file, format, columns), most)
   progress.start()
   let doneBytes = 0
+  /** The last batch in flight that writes each key: a later row of that key waits for it. */
+  const writers = new Map<string, Promise<void>>()
   const lane = async (): Promise<void> => {
-    for (;;) {
-      const next = await batches.next()
-      if (next.done) return
-      const records = next.value
-      await putAll(place, records)
+    for await (const batch of batches) {
+      const keys = [...batch.keys()]
+      const records = [...batch.values()]
+      const live = records.filter(isLive)
+      const earlier = Promise.all(keys.flatMap((key) => writers.get(key) ?? []))
+      const written = earlier.then(() => putAll(place, live))
+      for (const key of keys) writers.set(key, written)
+      await written
+      for (const key of keys) if (writers.get(key) === written) writers.delete(key)
       const bytes = (records.at(-1) as FileRow).bytes
-      progress.add(records.length, Math.max(0, bytes - doneBytes))
+      progress.add(live.length, Math.max(0, bytes - doneBytes))
       doneBytes = Math.max(doneBytes, bytes)
     }
   }
-  try {
-    await Promise.all(Array.from({ length: lanes }, lane))
-  } finally {
-    progress.stop()
-  }
-  if (out.json) out.line({ rows: progress.rows, seconds: progress.seconds })
+  // After an error, batches in flight still end before the connections close.
+  const ends = await Promise.allSettled(Array.from({ length: lanes }, lane))
+  progress.stop()
+  for (const end of ends) if (end.status === 'rejected') throw end.reason
+  if (out.json) out.line({ rows: progress.rows, expired, seconds: progress.seconds })
+  else if (expired > 0) note(`${expired} rows had expired and were skipped`)
   return EXIT.ok
 }
 
@@ -85,26 +100,26 @@ async function load({ place, out, options }: Session, file: string) {
 async function* batchesOf(
   records: AsyncIterable<FileRow>,
   most: number,
-): AsyncGenerator<readonly FileRow[], void, void> {
+): AsyncGenerator<ReadonlyMap<string, FileRow>, void, void> {
   let batch = new Map<string, FileRow>()
   let bytes = 0
   for await (const record of records) {
     const size = record.key.length + record.value.length
     if (batch.size > 0 && (batch.size >= most || bytes + size > BATCH_BYTES)) {
-      yield [...batch.values()]
+      yield batch
       batch = new Map()
       bytes = 0
     }
     batch.set(Buffer.from(record.key).toString('latin1'), record)
     bytes += size
   }
-  if (batch.size > 0) yield [...batch.values()]
+  if (batch.size > 0) yield batch
 }
 
 /** Puts do no harm twice: what failed for a while, or may have been done, goes again. */
 async function putAll(place: Place, records: readonly FileRow[]): Promise<void> {
-  let ops: readonly BatchOp[] = records.map(({ key, value }) => ({ op: 'put', key, value }))
-  for (let retry = 0; ; retry++) {
+  let ops: readonly BatchOp[] = records.map((record) => ({ op: 'put', ...record }))
+  for (let retry = 0; ops.length > 0; retry++) {
     const failed = await failedOf(place, ops)
     if (failed.error === undefined) return
     if (retry === RETRIES || !PASSING.has(failed.error.reason)) throw failed.error
@@ -140,20 +155,26 @@ async function exportAll({ db, place, out, options }: Session, file: string) {
   const given = options.at === undefined ? undefined : wholeOf('--at', `${options.at}`)
   const at = given ?? (await db.timestamp())
   const range = rangeOf(out, options, undefined) ?? {}
-  const target: Writable = file === '-' ? process.stdout : createPrivateWriteStream(file)
   const progress = new Progress('exported', { quiet: out.json || file === '-' })
-  progress.start()
-  try {
-    const rows = given === undefined ? place.scanOf(range, at) : place.scan({ ...range, at })
+  const rows = given === undefined ? place.scanOf(range, at) : place.scan({ ...range, at })
+  async function* lines(): AsyncGenerator<string, void, void> {
     for await (const row of rows) {
       const line = lineOf(row)
-      if (!target.write(line)) await once(target, 'drain')
       progress.add(1, line.length)
+      yield line
     }
-    if (target !== process.stdout) {
-      target.end()
-      await once(target, 'finish')
+  }
+  progress.start()
+  try {
+    if (file === '-') await pipeline(lines, process.stdout, { end: false })
+    else {
+      const target = createPrivateWriteStream(file)
+      await once(target, 'ready')
+      await pipeline(lines, target)
     }
+  } catch (error) {
+    if (!(error instanceof Error && 'syscall' in error)) throw error
+    throw new NodeRefused(`${file} cannot be written: ${error.message}`)
   } finally {
     progress.stop()
   }

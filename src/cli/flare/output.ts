@@ -87,6 +87,10 @@ export function field(name: string, bytes: Uint8Array): Readonly<Record<string, 
     : { [name]: text }
 }
 
+/** `expires` in RFC 3339; nothing for a key that never expires. */
+export const expiryField = (expiresMs: bigint): { readonly expires?: string } =>
+  expiresMs === 0n ? {} : { expires: new Date(Number(expiresMs)).toISOString() }
+
 /** Signs of a table's cell. */
 const CELL = 64
 

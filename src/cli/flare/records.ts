@@ -1,16 +1,17 @@
 /**
  * Keys and values in files. CSV: a column for the key and one for the value. JSON lines: `key` and `value`, or
- * `key64` and `value64` in base64 where they are no text; a value that is no text in JSON goes as its JSON.
+ * `key64` and `value64` in base64, and optionally `expires`.
  */
 
-import { createReadStream, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
+import type { Row } from '../../client/flare/index.ts'
 import { NodeRefused } from '../../node/refused.ts'
-import { CsvReader } from './csv.ts'
-import { field } from './output.ts'
+import { type CsvRecord, csvRecords } from './csv.ts'
+import { checkSizes, rejection } from './input.ts'
+import { jsonLines } from './json-lines.ts'
+import { expiryField, field } from './output.ts'
 
-export interface FileRow {
-  readonly key: Uint8Array
-  readonly value: Uint8Array
+export interface FileRow extends Omit<Row, 'version'> {
   /** Of the file, up to and with this record: for progress. */
   readonly bytes: number
 }
@@ -44,108 +45,60 @@ export function bytesOfFile(file: string): number | undefined {
   return found.size
 }
 
-export async function* recordsOf(
+export const recordsOf = (
   file: string,
   format: Format,
   columns: CsvColumns,
-): AsyncGenerator<FileRow, void, void> {
-  const input = file === '-' ? process.stdin : createReadStream(file)
-  input.setEncoding('utf8')
-  yield* format === 'csv' ? csvRecords(input, columns) : jsonRecords(input)
-}
+): AsyncIterable<FileRow> => (format === 'csv' ? csvRows(file, columns) : jsonRows(file))
 
-async function* csvRecords(
-  input: AsyncIterable<string>,
-  columns: CsvColumns,
-): AsyncGenerator<FileRow, void, void> {
-  const reader = new CsvReader(columns.separator)
-  let places: { readonly key: number; readonly value: number } | undefined
-  let bytes = 0
-  const take = function* (rows: ReturnType<CsvReader['read']>): Generator<FileRow> {
-    for (const { cells, line } of rows) {
-      if (places === undefined) {
-        const named = placesIn(cells, columns)
-        places = named.places
-        if (named.isHeader) continue
-      }
-      const [key, value] = [cells[places.key], cells[places.value]]
-      if (key === undefined || value === undefined) {
-        throw new NodeRefused(`line ${line}: it has ${cells.length} columns, too few`)
-      }
-      yield { key: Buffer.from(key), value: Buffer.from(value), bytes }
+async function* csvRows(file: string, columns: CsvColumns): AsyncGenerator<FileRow, void, void> {
+  let layout: Layout | undefined
+  for await (const record of csvRecords(file, columns.separator)) {
+    if (layout === undefined) {
+      const header = headerIn(record, columns)
+      layout = header ?? { key: 0, value: 1, width: 2 }
+      if (header !== undefined) continue
     }
-  }
-  try {
-    for await (const piece of input) {
-      bytes += Buffer.byteLength(piece)
-      yield* take(reader.read(piece))
+    const { at, cells, offset } = record
+    // An extra column is most often the rest of a value with an unquoted separator.
+    if (cells.length !== layout.width) {
+      const fix = 'quote fields that contain the separator, and name further columns in a header'
+      throw rejection(at, `it has ${cells.length} columns, not ${layout.width}; ${fix}`)
     }
-    yield* take(reader.end())
-  } catch (error) {
-    throw error instanceof NodeRefused ? error : new NodeRefused((error as Error).message)
+    const [key, value] = [cells[layout.key] as Buffer, cells[layout.value] as Buffer]
+    checkSizes(at, key, value)
+    yield { key, value, expiresMs: 0n, bytes: offset }
   }
 }
 
-/** The first line is a header if it has the columns that are named, or `key` and `value`. */
-function placesIn(cells: readonly string[], { key, value }: CsvColumns) {
-  const at = (name: string): number => cells.findIndex((cell) => cell.trim() === name)
-  const found = { key: at(key ?? 'key'), value: at(value ?? 'value') }
-  if (found.key >= 0 && found.value >= 0) return { places: found, isHeader: true }
-  if (key !== undefined || value !== undefined) {
-    throw new NodeRefused(
-      `the first line has no columns ${key ?? 'key'} and ${value ?? 'value'}: ${cells.join(', ')}`,
-    )
+interface Layout {
+  readonly key: number
+  readonly value: number
+  readonly width: number
+}
+
+/** The first record is a header if it has the columns that are named, or `key` and `value`. */
+function headerIn({ at, cells }: CsvRecord, columns: CsvColumns): Layout | undefined {
+  const names = cells.map((cell) => cell.toString().trim())
+  const wanted = [columns.key ?? 'key', columns.value ?? 'value']
+  const [key = -1, value = -1] = wanted.map((name) => names.indexOf(name))
+  if (key < 0 || value < 0) {
+    if (columns.key === undefined && columns.value === undefined) return undefined
+    throw rejection(at, `the header lacks ${wanted.join(' or ')}: ${names.join(', ')}`)
   }
-  return { places: { key: 0, value: 1 }, isHeader: false }
+  const repeated = wanted.find((name) => names.indexOf(name) !== names.lastIndexOf(name))
+  if (repeated !== undefined) throw rejection(at, `the column ${repeated} appears twice`)
+  return { key, value, width: cells.length }
 }
 
-async function* jsonRecords(input: AsyncIterable<string>): AsyncGenerator<FileRow, void, void> {
-  let rest = ''
-  let line = 0
-  let bytes = 0
-  for await (const piece of input) {
-    bytes += Buffer.byteLength(piece)
-    const lines = (rest + piece).split('\n')
-    rest = lines.pop() ?? ''
-    for (const text of lines) {
-      line++
-      if (text.trim() !== '') yield { ...recordIn(text, line), bytes }
-    }
+async function* jsonRows(file: string): AsyncGenerator<FileRow, void, void> {
+  // `scan --json` prints a version. It cannot be restored: every write gets a new one.
+  for await (const line of jsonLines(file, ['expires', 'version'])) {
+    const { key, value, offset } = line
+    if (value === undefined) throw line.rejection('it needs value or value64')
+    yield { key, value, expiresMs: line.expiresMs(), bytes: offset }
   }
-  if (rest.trim() !== '') yield { ...recordIn(rest, line + 1), bytes }
 }
 
-function recordIn(text: string, line: number): Omit<FileRow, 'bytes'> {
-  const object = objectIn(text, line)
-  const key = bytesIn(object, 'key')
-  const value = bytesIn(object, 'value')
-  if (key !== undefined && value !== undefined) return { key, value }
-  throw new NodeRefused(`line ${line}: it needs key and value, or key64 and value64`)
-}
-
-/** The object on a line of JSON. */
-export function objectIn(text: string, line: number): Readonly<Record<string, unknown>> {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch (error) {
-    throw new NodeRefused(`line ${line}: no JSON: ${(error as Error).message}`)
-  }
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as never
-  throw new NodeRefused(`line ${line}: an object is needed, like {"key":"a","value":"1"}`)
-}
-
-/** What stands under a name as text, as other JSON, or in base64. */
-export function bytesIn(
-  object: Readonly<Record<string, unknown>>,
-  name: string,
-): Uint8Array | undefined {
-  const coded = object[`${name}64`]
-  if (typeof coded === 'string') return Buffer.from(coded, 'base64')
-  const plain = object[name]
-  if (plain === undefined) return undefined
-  return Buffer.from(typeof plain === 'string' ? plain : JSON.stringify(plain))
-}
-
-export const lineOf = (row: { readonly key: Uint8Array; readonly value: Uint8Array }): string =>
-  `${JSON.stringify({ ...field('key', row.key), ...field('value', row.value) })}\n`
+export const lineOf = ({ key, value, expiresMs }: Row): string =>
+  `${JSON.stringify({ ...field('key', key), ...field('value', value), ...expiryField(expiresMs) })}\n`

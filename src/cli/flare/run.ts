@@ -28,6 +28,9 @@ export const EXIT = {
   damaged: 6,
 }
 
+/** Node's timers take at most 2^31 - 1 ms. */
+const TIMEOUT_SECONDS_MAX = 2_000_000
+
 export interface Session {
   readonly db: FlareClient
   /** Of `--namespace`. */
@@ -81,7 +84,7 @@ export const runs =
     const db = connect({
       endpoints: endpointsIn(options),
       token: await renewedTokenOf(options),
-      timeoutMs: 1000 * numberOf('--timeout', options.timeout),
+      timeoutMs: millisecondsOf('--timeout', options.timeout, TIMEOUT_SECONDS_MAX),
       sessions: false,
       tls: credentialsOf(options),
     })
@@ -119,17 +122,28 @@ function explain(error: unknown, out: Output): number {
   }
 }
 
-/** A positive number from the command line. */
-export function numberOf(what: string, text: string): number {
-  const number = Number(text)
-  if (!Number.isFinite(number) || number <= 0) {
-    throw new NodeRefused(`${what} ${text} is no number above 0`)
-  }
+/** A positive decimal number from the command line. */
+export function numberOf(what: string, text: string, most = Number.MAX_SAFE_INTEGER): number {
+  const number = /^(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) ? Number(text) : 0
+  if (number === 0) throw new NodeRefused(`${what} ${text} is no number above 0`)
+  if (number > most) throw new NodeRefused(`${what} ${text} is too large; ${most} at most`)
   return number
 }
 
+/** A positive integer from the command line. */
+export function countOf(what: string, text: string, most?: number): number {
+  const number = numberOf(what, text, most)
+  if (!Number.isInteger(number)) throw new NodeRefused(`${what} ${text} is not an integer`)
+  return number
+}
+
+/** Reads seconds. The result is never 0, which would mean no limit. */
+export const millisecondsOf = (what: string, text: string, mostSeconds?: number): number =>
+  Math.max(1, Math.round(1000 * numberOf(what, text, mostSeconds)))
+
 export function wholeOf(what: string, text: string): bigint {
   if (!/^\d{1,20}$/.test(text)) throw new NodeRefused(`${what} ${text} is no whole number`)
+  if (BigInt(text) >= 2n ** 64n) throw new NodeRefused(`${what} ${text} does not fit in 64 bits`)
   return BigInt(text)
 }
 

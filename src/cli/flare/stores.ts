@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { StoreInfo, StoreStateName } from '../../client/flare/index.ts'
 import { dateOf, sizeOf } from './output.ts'
-import { EXIT, numberOf, runs, type Session } from './run.ts'
+import { countOf, EXIT, runs, type Session } from './run.ts'
 
 const COLUMNS = [
   ['store', 'left'],
@@ -60,7 +60,7 @@ async function set({ db, out }: Session, name: string, state: StoreStateName) {
 }
 
 async function draw({ db, out }: Session, count: string) {
-  const drawn = await db.timestamps(numberOf('count', count))
+  const drawn = await db.timestamps(countOf('count', count))
   if (out.json) out.line({ ...drawn, date: dateOf(drawn.first) })
   else out.say(`${drawn.first}  ${colors.dim(dateOf(drawn.first))}`)
   return EXIT.ok

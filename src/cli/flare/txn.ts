@@ -2,11 +2,9 @@
 
 import type { Command } from 'commander'
 import { Conflict, type Row, type TxnNamespace } from '../../client/flare/index.ts'
-import { NodeRefused } from '../../node/refused.ts'
-import { textOfFile } from './batch.ts'
+import { type JsonLine, jsonLines } from './json-lines.ts'
 import { columnsOf, ROW, rowOf } from './kv.ts'
-import { bytesIn, objectIn } from './records.ts'
-import { EXIT, runs, type Session, wholeOf } from './run.ts'
+import { EXIT, runs, type Session } from './run.ts'
 
 const OPERATIONS = ['get', 'put', 'insert', 'delete', 'lock'] as const
 
@@ -27,13 +25,14 @@ export function addTxnCommand(flare: Command): void {
     .action(runs(txn))
 }
 
-async function txn({ db, namespace, out }: Session, file: string) {
-  const steps = stepsIn(textOfFile(file))
+async function txn({ db, namespace, place, out }: Session, file: string) {
+  const steps: Step[] = []
+  for await (const line of jsonLines(file, ['op', 'expect'])) steps.push(stepIn(line))
   const { value: rows, version } = await db.transact(async (transaction) => {
     const room = transaction.namespace(namespace.name)
     const found: Row[] = []
     for (const step of steps) found.push(...(await take(step, room)))
-    return found
+    return await place.inLocalTime(found)
   })
   if (out.json) out.line({ version, rows: rows.map(rowOf) })
   else {
@@ -67,22 +66,10 @@ async function take(step: Step, room: TxnNamespace): Promise<readonly Row[]> {
   return []
 }
 
-function stepsIn(text: string): Step[] {
-  return text.split('\n').flatMap((line, i) => (line.trim() === '' ? [] : stepIn(line, i + 1)))
-}
-
-function stepIn(text: string, line: number): Step {
-  const object = objectIn(text, line)
-  const op = OPERATIONS.find((name) => name === (object.op ?? 'put'))
-  if (op === undefined) {
-    throw new NodeRefused(`line ${line}: op is ${OPERATIONS.join(', ')}, not ${object.op}`)
-  }
-  const key = bytesIn(object, 'key')
-  if (key === undefined) throw new NodeRefused(`line ${line}: it needs key or key64`)
-  const value = bytesIn(object, 'value')
-  if ((op === 'put' || op === 'insert') && value === undefined) {
-    throw new NodeRefused(`line ${line}: ${op} needs value or value64`)
-  }
-  const expect = object.expect === undefined ? undefined : wholeOf('expect', `${object.expect}`)
-  return { op, key, value, expect, line }
-}
+const stepIn = (line: JsonLine): Step => ({
+  op: line.operation(OPERATIONS, ['put', 'insert']),
+  key: line.key,
+  value: line.value,
+  expect: line.expect(),
+  line: line.at.line,
+})

@@ -6,7 +6,7 @@ import type { Change } from '../../client/flare/index.ts'
 import { onWishToEnd } from '../signals.ts'
 import { rangeOf } from './kv.ts'
 import { dateOf, field, jsonOf } from './output.ts'
-import { EXIT, note, numberOf, runs, type Session, wholeOf } from './run.ts'
+import { countOf, EXIT, millisecondsOf, note, runs, type Session, wholeOf } from './run.ts'
 
 export function addWatchCommand(flare: Command): void {
   flare
@@ -26,7 +26,7 @@ export function addWatchCommand(flare: Command): void {
 
 async function watch({ namespace, out, options }: Session, prefix: string | undefined) {
   const json = out.json || !process.stdout.isTTY
-  const limit = options.limit === undefined ? Infinity : numberOf('--limit', `${options.limit}`)
+  const limit = options.limit === undefined ? Infinity : countOf('--limit', `${options.limit}`)
   const ending = new AbortController()
   onWishToEnd(() => ending.abort())
   const watching = namespace.watch({
@@ -35,7 +35,7 @@ async function watch({ namespace, out, options }: Session, prefix: string | unde
     previous: options.prev === true,
     keysOnly: options.keysOnly === true,
     signal: ending.signal,
-    ...(options.hold === undefined ? {} : { holdMs: 1000 * numberOf('--hold', `${options.hold}`) }),
+    ...(options.hold === undefined ? {} : { holdMs: millisecondsOf('--hold', `${options.hold}`) }),
   })
   const resolvedToo = json && options.resolved === true
   let shown = 0

@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { parsePrincipal } from '../../config/policy-file.ts'
 import type { Scope } from '../../core/iam/types.ts'
 import { NodeRefused } from '../../node/refused.ts'
+import { parseTime } from '../time.ts'
 import {
   asSomebody,
   type ChangeFlags,
@@ -40,8 +41,10 @@ async function bind(
   principal = '',
   role = '',
 ): Promise<void> {
-  const expiresAt = until === undefined ? undefined : Date.parse(until)
-  if (Number.isNaN(expiresAt)) throw new NodeRefused(`--until ${until} is no time`)
+  const expiresAt = until === undefined ? undefined : parseTime(until)
+  if (expiresAt !== undefined && !(expiresAt > 0)) {
+    throw new NodeRefused(`--until ${until} is no time after 1970; write 2026-12-24T12:00Z`)
+  }
   const binding = {
     id,
     principal: parsePrincipal(principal),
@@ -57,7 +60,9 @@ async function bind(
 
 function placeIn(text: string | undefined): Scope {
   const [org, project, ...more] = text?.split('/') ?? []
-  if (more.length > 0) throw new NodeRefused(`--at ${text} is no place; write acme or acme/shop`)
+  // An empty name would widen the binding to the org or to the system.
+  if (more.length > 0 || org === '' || project === '')
+    throw new NodeRefused(`--at ${text} is no place; write acme or acme/shop`)
   return { ...(org !== undefined && { org }), ...(project !== undefined && { project }) }
 }
 

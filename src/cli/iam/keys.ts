@@ -34,13 +34,16 @@ export function addKeyCommands(iam: Command): void {
   add('rm <principal> <id>', 'end a key, and all tokens that it gave').action(asSomebody(remove))
 }
 
+const DAYS_MAX = 100_000
+
 async function create(
   { client, out }: IamSession,
   { label = '', scope = '', days, pair }: CreateFlags,
   principal = '',
 ): Promise<void> {
   const file = pair && (await newKeyFile(principal, (await client.tokens.whoAmI()).issuer))
-  const lastsMs = days === undefined ? 0 : Date.now() + 86_400_000 * numberOf('--days', days)
+  const lastsMs =
+    days === undefined ? 0 : Date.now() + 86_400_000 * numberOf('--days', days, DAYS_MAX)
   const { id, secret } = await client.tokens.createCredential({
     principal,
     label,

@@ -5,6 +5,7 @@ import { afterPrefix } from '../../core/iam/pattern.ts'
 import type { RequestContext, ResourceRef, Scalar } from '../../core/iam/types.ts'
 import { idOf, writtenId } from '../../core/iam/written-id.ts'
 import { NodeRefused } from '../../node/refused.ts'
+import { parseTime } from '../time.ts'
 
 export interface QuestionFlags {
   readonly policy?: string
@@ -67,7 +68,7 @@ const endOf = (kind: string, id: string): string =>
   writtenId(kind, afterPrefix(kind, idOf(kind, id)) ?? '')
 
 export function contextOf({ ip, at, attribute = [] }: QuestionFlags): RequestContext {
-  const nowMs = at === undefined ? Date.now() : Date.parse(at)
+  const nowMs = at === undefined ? Date.now() : parseTime(at)
   if (Number.isNaN(nowMs)) throw new NodeRefused(`--at ${at} is no time; write 2026-11-24T12:00Z`)
   const attributes = Object.fromEntries(
     attribute.map(pairOf).map(([name, value]): [string, Scalar] => [name, scalarOf(value)]),
@@ -84,5 +85,7 @@ function pairOf(text: string): [string, string] {
 function scalarOf(text: string): Scalar {
   if (text === 'true' || text === 'false') return text === 'true'
   const number = Number(text)
-  return text !== '' && Number.isFinite(number) ? number : text
+  // `007`, `0x10` and long ids stay text: as numbers they would be other values.
+  const isNumber = /^-?(0|[1-9]\d*)(\.\d+)?$/.test(text)
+  return isNumber && Math.abs(number) <= Number.MAX_SAFE_INTEGER ? number : text
 }

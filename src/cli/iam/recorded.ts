@@ -6,6 +6,7 @@ import type { PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { EXIT } from '../flare/run.ts'
+import { parseTime } from '../time.ts'
 import type { ClusterFlags } from './cluster.ts'
 
 export interface RecordedFlags extends ClusterFlags {
@@ -87,7 +88,7 @@ const UNITS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_40
 function timeOf(flag: string, text: string): bigint {
   const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? []
   const ago = Number(count) * (UNITS[unit] ?? 0) * 1000
-  const ms = count === undefined ? Date.parse(text) : Date.now() - ago
+  const ms = count === undefined ? parseTime(text) : Date.now() - ago
   if (Number.isNaN(ms)) {
     throw new NodeRefused(`${flag} ${text} is no time; write 2026-11-24T12:00Z, or 90m, 12h, 7d`)
   }

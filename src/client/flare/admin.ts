@@ -54,7 +54,7 @@ export class Admin {
   }
 
   async createNamespace(name: string, mode: ModeName = 'strong'): Promise<NamespaceInfo> {
-    const request = { name, mode: mode === 'eventual' ? Mode.EVENTUAL : Mode.STRONG }
+    const request = { name, mode: MODES.indexOf(mode) as Mode }
     const made = await this.#calls.write(SERVICE, METHODS.createNamespace, request)
     return infoOf(made.namespace as NamespaceMessage)
   }
@@ -143,6 +143,7 @@ export class Admin {
 }
 
 /** In the order of their numbers. */
+const MODES = ['strong', 'eventual'] as const satisfies readonly ModeName[]
 const STATES = ['up', 'draining', 'gone'] as const satisfies readonly StoreStateName[]
 
 const bigOf = (number: number | bigint | undefined) =>

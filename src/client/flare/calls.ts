@@ -73,7 +73,11 @@ export class Calls {
     method: UnaryMethod<Request, Response>,
     request: Request,
   ): AnswerStream<Response> {
-    return this.#endpoints.stream(service, method, request)
+    try {
+      return this.#endpoints.stream(service, method, request)
+    } catch (error) {
+      throw flareErrorOf(error, false)
+    }
   }
 
   close(): void {

@@ -44,7 +44,14 @@ export interface EventualPage {
 }
 
 export type EventualOp =
-  | { readonly op: 'put'; readonly key: Text; readonly value: Text; readonly ttlMs?: number }
+  | {
+      readonly op: 'put'
+      readonly key: Text
+      readonly value: Text
+      readonly ttlMs?: number
+      /** Instead of `ttlMs`: milliseconds since 1970, as a row has it. */
+      readonly expiresMs?: bigint
+    }
   | { readonly op: 'delete'; readonly key: Text }
 
 /** What became of the operations that one region held. */
@@ -116,7 +123,7 @@ export class EventualNamespace {
     const told = await this.#calls.read(SERVICE, METHODS.rawScan, request, options)
     const rows = told.keys.map((key, i): Row => {
       const value = told.values[i] ?? new Uint8Array(0)
-      return { key, value, version: told.versions[i] ?? 0n }
+      return { key, value, version: told.versions[i] ?? 0n, expiresMs: told.expiresMs[i] ?? 0n }
     })
     if (!told.hasMore) return { rows, next: undefined }
     const rest = reverse ? { to: told.nextKey } : { from: told.nextKey }
@@ -158,7 +165,12 @@ function opOf(op: EventualOp): RawOp {
   const key = bytesOf(op.key)
   if (op.op === 'delete') return { key, action: { $case: 'delete', value: true }, ttlMs: 0n }
   const value = bytesOf(op.value)
-  return { key, action: { $case: 'put', value }, ttlMs: BigInt(op.ttlMs ?? 0) }
+  return {
+    key,
+    action: { $case: 'put', value },
+    ttlMs: BigInt(op.ttlMs ?? 0),
+    expiresMs: op.expiresMs,
+  }
 }
 
 function partOf({ ops, outcome }: RawBatchPart): EventualPart {

@@ -1,5 +1,7 @@
 /** What the package offers as `plasma/flare`. */
 
+export { EXPIRY_MS_MAX } from '../../core/region/expiry.ts'
+export { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../core/region/limits.ts'
 export type {
   DigestResponse,
   Region,

@@ -48,6 +48,8 @@ export type BatchOp =
       readonly key: Text
       readonly value: Text
       readonly ttlMs?: number
+      /** Instead of `ttlMs`: milliseconds since 1970, as a row has it. */
+      readonly expiresMs?: bigint
       readonly expect?: bigint
     }
   | { readonly op: 'delete'; readonly key: Text; readonly expect?: bigint }
@@ -245,7 +247,13 @@ function opOf(op: BatchOp): WriteOpMessage {
     return { key, action: { $case: 'delete', value: true }, ttlMs: 0n, expectedVersion }
   }
   const value = bytesOf(op.value)
-  return { key, action: { $case: 'put', value }, ttlMs: BigInt(op.ttlMs ?? 0), expectedVersion }
+  return {
+    key,
+    action: { $case: 'put', value },
+    ttlMs: BigInt(op.ttlMs ?? 0),
+    expiresMs: op.expiresMs,
+    expectedVersion,
+  }
 }
 
 function partOf(part: BatchPartMessage, batch: readonly BatchOp[], lost: boolean): BatchPart {

@@ -140,7 +140,7 @@ export class TxnNamespace {
 }
 
 const rowsOf = ({ key, action, value }: Mutation): readonly Row[] =>
-  action === Action.DELETE ? [] : [{ key, value, version: NO_VERSION }]
+  action === Action.DELETE ? [] : [{ key, value, version: NO_VERSION, expiresMs: 0n }]
 
 /** The same for the same bytes. */
 const nameOf = (key: Bytes): string => Buffer.from(key).toString('latin1')

@@ -49,6 +49,8 @@ export interface EventualOp {
   readonly value: Bytes
   /** Of a put: gone this long after its stamp; 0: never. */
   readonly ttlMs: number
+  /** Instead of a TTL: milliseconds since 1970. */
+  readonly expiryMs?: number | undefined
 }
 
 export type EventualQuery =

@@ -71,6 +71,8 @@ export interface FoundRow {
   readonly key: Bytes
   readonly value: Bytes
   readonly version: Timestamp
+  /** Milliseconds since 1970; 0: never. */
+  readonly expiryMs: number
 }
 
 /** Many rows as bytes: `packed-rows.ts`. */
@@ -175,6 +177,8 @@ export interface WriteOp {
   readonly value: Bytes
   /** Of a put: gone this long after its commit; 0: never. */
   readonly ttlMs: number
+  /** Instead of a TTL: milliseconds since 1970. */
+  readonly expiryMs?: number | undefined
   /** Done only if the key's version is this; 0: only if there is none. Undefined: in any case. */
   readonly expect: Timestamp | undefined
 }

@@ -20,6 +20,7 @@ import {
   permissionOf,
   principalOf,
   scopeOf,
+  timeOf,
   WrongField,
   wireCondition,
   wirePermission,
@@ -101,12 +102,18 @@ function bindingOf(given: wire.Binding) {
     principal: inField('principal', () => principalOf(given.principal)),
     role,
     scope: inField('scope', () => scopeOf(given.scope)),
-    effect: effect === wire.Effect.DENY ? 'deny' : 'allow',
+    effect: effectOf(effect),
     ...(condition && { condition: inField('condition', () => conditionOf(condition)) }),
-    ...(expiresAtMs > 0n && { expiresAt: Number(expiresAtMs) }),
+    ...(expiresAtMs > 0n && { expiresAt: timeOf('expires_at_ms', expiresAtMs) }),
     ...imposedOf(given),
     ...(given.breakGlass && { breakGlass: true as const }),
   } as const
+}
+
+function effectOf(effect: number): 'allow' | 'deny' {
+  if (effect === wire.Effect.DENY) return 'deny'
+  if (effect === wire.Effect.ALLOW || effect === wire.Effect.EFFECT_UNSPECIFIED) return 'allow'
+  throw new WrongField('effect', `is ${effect}; use ALLOW or DENY`)
 }
 
 export function wireRecord(given: PolicyRecord, revision: number, builtIn = false): wire.Record {

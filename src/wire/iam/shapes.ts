@@ -11,6 +11,7 @@ import type {
   Scope,
   Test,
 } from '../../core/iam/types.ts'
+import { EXPIRY_MS_MAX } from '../../core/region/expiry.ts'
 import type * as wire from '../proto/iam/v1/iam.ts'
 
 export class WrongField extends Error {
@@ -45,6 +46,12 @@ export const eachIn = <T, U>(field: string, from: readonly T[], read: (it: T) =>
 function seenFrom(field: string, error: unknown): unknown {
   if (!(error instanceof WrongField)) return error
   return new WrongField(error.field === '' ? field : `${field}.${error.field}`, error.message)
+}
+
+/** Milliseconds since 1970. Later times would be rounded, or could not be shown as a date. */
+export function timeOf(field: string, ms: bigint): number {
+  if (ms <= EXPIRY_MS_MAX) return Number(ms)
+  throw new WrongField(field, 'must be a time before the year 10000')
 }
 
 /** In the order of their numbers, from 1 on. */

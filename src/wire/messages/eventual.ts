@@ -191,11 +191,12 @@ export const regionMode: Schema<RegionMode> = struct({ mode, epoch: count, seale
 
 const stamp: Schema<Stamp> = struct({ ms: count, counter: count, writer: count })
 
-const op: Schema<EventualOp> = struct({
+const op: Schema<EventualOp> = struct<EventualOp>({
   key,
   action: oneOf('put', 'delete'),
   value: bytes(VALUE_BYTES),
   ttlMs: count,
+  expiryMs: optional(count),
 })
 
 const query: Schema<EventualQuery> = union('op', {

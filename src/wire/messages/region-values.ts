@@ -95,7 +95,7 @@ export const lock: Schema<Lock> = struct({
   ttlMs: count,
 })
 
-const foundRow: Schema<FoundRow> = struct({ key, value, version: timestamp })
+const foundRow: Schema<FoundRow> = struct({ key, value, version: timestamp, expiryMs: count })
 const PACKED = { items: ROWS, keyBytes: KEY_BYTES, valueBytes: VALUE_BYTES }
 const foundRows = packedRows(PACKED)
 const pageRows: Schema<PackedRows> = struct({ count, parts: list(bytes(PAGE_BYTES), 1) })

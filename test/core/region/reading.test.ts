@@ -170,7 +170,9 @@ describe('Readers of a region', () => {
     const answer = answerOf(disk, scan(at, { keysOnly: true }), at, 9, range)
     assert.ok(answer.op === 'scan')
     const version = timestamp(MS)
-    assert.deepEqual(unpackRows(answer.rows), [{ key: bytesOf('b'), value: EMPTY, version }])
+    assert.deepEqual(unpackRows(answer.rows), [
+      { key: bytesOf('b'), value: EMPTY, version, expiryMs: 0 },
+    ])
   })
 
   it('leap over what is too new or superseded instead of reading it all', () => {

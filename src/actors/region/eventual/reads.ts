@@ -150,9 +150,9 @@ export class EventualReads {
     return undefined
   }
 
-  #take(reading: Reading, { key, value, stamp }: EventualRow, withValue: boolean): void {
+  #take(reading: Reading, { key, value, stamp, expiryMs }: EventualRow, withValue: boolean): void {
     reading.count += 1
-    const found = { key, value, version: versionOf(stamp) }
+    const found = { key, value, version: versionOf(stamp), expiryMs }
     if (reading.query.op === 'checksum') {
       reading.bytes += key.length + value.length
       reading.hash.add(found)

@@ -7,6 +7,7 @@ import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import { isShown } from '../../../core/eventual/rows.ts'
 import { stampOf, versionOf } from '../../../core/eventual/stamp.ts'
 import type { EventualOp, EventualRow } from '../../../core/eventual/types.ts'
+import { expiryOf } from '../../../core/region/expiry.ts'
 import type { Context, Question } from '../../../runtime/actor.ts'
 import { readEventualRow } from '../../../storage/eventual-rows.ts'
 import { keyName } from '../../../storage/key-name.ts'
@@ -105,12 +106,10 @@ export class Writes {
   }
 }
 
-function rowOf(
-  { key, action, value, ttlMs }: EventualOp,
-  stamp: EventualRow['stamp'],
-): EventualRow {
+function rowOf(op: EventualOp, stamp: EventualRow['stamp']): EventualRow {
+  const { key, action, value } = op
   if (action === 'delete') return { key, stamp, kind: 'tombstone', expiryMs: 0, value: EMPTY }
-  return { key, stamp, kind: 'put', expiryMs: ttlMs === 0 ? 0 : stamp.ms + ttlMs, value }
+  return { key, stamp, kind: 'put', expiryMs: expiryOf(op, stamp.ms), value }
 }
 
 /** One stamp can be of only one row of a key. */

@@ -2,6 +2,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { KeyText } from '../../mvcc/key-text.ts'
+import { expiryOf } from '../expiry.ts'
 import { toldLock } from '../lock-table.ts'
 import { newVersion, type RegionWrite } from '../rows.ts'
 import { NEVER, physicalMs } from '../timestamps.ts'
@@ -75,7 +76,8 @@ function versionFound(key: Bytes, text: KeyText, { knowledge, stamp }: Scene): T
   return expired ? NEVER : live.version
 }
 
-function writeRow({ key, action, value, ttlMs }: WriteOp, commit: Timestamp): RegionWrite {
-  const expiryMs = action === 'put' && ttlMs > 0 ? physicalMs(commit) + ttlMs : 0
+function writeRow(op: WriteOp, commit: Timestamp): RegionWrite {
+  const { key, action, value } = op
+  const expiryMs = action === 'put' ? expiryOf(op, physicalMs(commit)) : 0
   return { row: 'version', version: newVersion({ key, commit, kind: action, expiryMs, value }) }
 }

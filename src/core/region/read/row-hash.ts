@@ -14,7 +14,7 @@ export class RowHash {
   }
 
   /** Key, value and version. */
-  add({ key, value, version }: FoundRow): void {
+  add({ key, value, version }: Omit<FoundRow, 'expiryMs'>): void {
     const versionLow = Number(BigInt.asUintN(32, version))
     const versionHigh = Number(version >> 32n)
     const low = finish(mix(mix(mix(0x9e3779b9, key), value) ^ versionLow, key))

@@ -141,7 +141,7 @@ export class VisibleScan {
   #emit(row: VersionRow): void {
     if (!isVisible(row, this.#wish.nowMs)) return
     const value = this.#wish.keysOnly ? EMPTY : row.value
-    this.#rows.push({ key: row.key, value, version: row.commit })
+    this.#rows.push({ key: row.key, value, version: row.commit, expiryMs: row.expiryMs })
     this.#bytes += row.key.length + value.length
   }
 

@@ -9,6 +9,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
  *
  * Keys are byte strings of 1 to 8192 bytes, values of at most 1 MiB. An empty namespace is `default`. Timestamps and
  * versions are 48 bits of milliseconds since 1970 and 16 bits of counter; a key's version is the timestamp of its commit.
+ * A TTL is at most 9000000000000 ms (285 years, as for etcd's leases). An expiry time lies before the year 10000.
  * Every status has the text `flaredb: REASON: sentence`. Only after the reason `undetermined` a write may have been done.
  */
 
@@ -69,6 +70,8 @@ export interface Row {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly version: bigint;
+  /** When the key expires, in milliseconds since 1970; 0: never. */
+  readonly expiresMs: bigint;
 }
 
 export interface RawPutRequest {
@@ -117,6 +120,8 @@ export interface RawScanResponse {
   /** The start_key to go on with; of a reverse scan the end_key. */
   readonly nextKey: Uint8Array;
   readonly versions: readonly bigint[];
+  /** When each key expires, in milliseconds since 1970; 0: never. */
+  readonly expiresMs: readonly bigint[];
 }
 
 export interface RawDeleteRequest {
@@ -150,6 +155,8 @@ export interface RawOp {
     readonly value: boolean;
   } | undefined;
   readonly ttlMs: bigint;
+  /** Instead of ttl_ms: when the key expires, as a read returned it. */
+  readonly expiresMs?: bigint | undefined;
 }
 
 export interface RawBatchWriteRequest {
@@ -281,7 +288,11 @@ export interface WriteOp {
   } | undefined;
   readonly ttlMs: bigint;
   /** Done only if the key has this version; 0: only if there is no such key. */
-  readonly expectedVersion?: bigint | undefined;
+  readonly expectedVersion?:
+    | bigint
+    | undefined;
+  /** Instead of ttl_ms: when the key expires, as a read returned it. */
+  readonly expiresMs?: bigint | undefined;
 }
 
 /** Atomic within each region, not beyond: transactions are. */
@@ -811,7 +822,7 @@ export const Session: MessageFns<Session> = {
 };
 
 function createBaseRow(): Row {
-  return { key: NO_BYTES, value: NO_BYTES, version: 0n };
+  return { key: NO_BYTES, value: NO_BYTES, version: 0n, expiresMs: 0n };
 }
 
 export const Row: MessageFns<Row> = {
@@ -827,6 +838,12 @@ export const Row: MessageFns<Row> = {
         throw new globalThis.Error("value provided for field message.version of type uint64 too large");
       }
       writer.uint32(24).uint64(message.version);
+    }
+    if (message.expiresMs !== 0n) {
+      if (BigInt.asUintN(64, message.expiresMs) !== message.expiresMs) {
+        throw new globalThis.Error("value provided for field message.expiresMs of type uint64 too large");
+      }
+      writer.uint32(32).uint64(message.expiresMs);
     }
     return writer;
   },
@@ -866,6 +883,14 @@ export const Row: MessageFns<Row> = {
             }
 
             message.version = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.expiresMs = reader.uint64() as bigint;
             continue;
           }
         }
@@ -1274,7 +1299,7 @@ export const RawScanRequest: MessageFns<RawScanRequest> = {
 };
 
 function createBaseRawScanResponse(): RawScanResponse {
-  return { keys: [], values: [], hasMore: false, nextKey: NO_BYTES, versions: [] };
+  return { keys: [], values: [], hasMore: false, nextKey: NO_BYTES, versions: [], expiresMs: [] };
 }
 
 export const RawScanResponse: MessageFns<RawScanResponse> = {
@@ -1296,6 +1321,16 @@ export const RawScanResponse: MessageFns<RawScanResponse> = {
       for (const v of message.versions) {
         if (BigInt.asUintN(64, v) !== v) {
           throw new globalThis.Error("a value provided in array field versions of type uint64 is too large");
+        }
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.expiresMs.length !== 0) {
+      writer.uint32(90).fork();
+      for (const v of message.expiresMs) {
+        if (BigInt.asUintN(64, v) !== v) {
+          throw new globalThis.Error("a value provided in array field expiresMs of type uint64 is too large");
         }
         writer.uint64(v);
       }
@@ -1360,6 +1395,24 @@ export const RawScanResponse: MessageFns<RawScanResponse> = {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
                 message.versions.push(reader.uint64() as bigint);
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 11: {
+            if (tag === 88) {
+              message.expiresMs.push(reader.uint64() as bigint);
+
+              continue;
+            }
+
+            if (tag === 90) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.expiresMs.push(reader.uint64() as bigint);
               }
 
               continue;
@@ -1626,7 +1679,7 @@ export const RawBatchGetResponse: MessageFns<RawBatchGetResponse> = {
 };
 
 function createBaseRawOp(): RawOp {
-  return { key: NO_BYTES, action: undefined, ttlMs: 0n };
+  return { key: NO_BYTES, action: undefined, ttlMs: 0n, expiresMs: undefined };
 }
 
 export const RawOp: MessageFns<RawOp> = {
@@ -1647,6 +1700,12 @@ export const RawOp: MessageFns<RawOp> = {
         throw new globalThis.Error("value provided for field message.ttlMs of type uint64 too large");
       }
       writer.uint32(32).uint64(message.ttlMs);
+    }
+    if (message.expiresMs !== undefined) {
+      if (BigInt.asUintN(64, message.expiresMs) !== message.expiresMs) {
+        throw new globalThis.Error("value provided for field message.expiresMs of type uint64 too large");
+      }
+      writer.uint32(40).uint64(message.expiresMs);
     }
     return writer;
   },
@@ -1694,6 +1753,14 @@ export const RawOp: MessageFns<RawOp> = {
             }
 
             message.ttlMs = reader.uint64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.expiresMs = reader.uint64() as bigint;
             continue;
           }
         }
@@ -2931,7 +2998,7 @@ export const DeleteResponse: MessageFns<DeleteResponse> = {
 };
 
 function createBaseWriteOp(): WriteOp {
-  return { key: NO_BYTES, action: undefined, ttlMs: 0n, expectedVersion: undefined };
+  return { key: NO_BYTES, action: undefined, ttlMs: 0n, expectedVersion: undefined, expiresMs: undefined };
 }
 
 export const WriteOp: MessageFns<WriteOp> = {
@@ -2958,6 +3025,12 @@ export const WriteOp: MessageFns<WriteOp> = {
         throw new globalThis.Error("value provided for field message.expectedVersion of type uint64 too large");
       }
       writer.uint32(40).uint64(message.expectedVersion);
+    }
+    if (message.expiresMs !== undefined) {
+      if (BigInt.asUintN(64, message.expiresMs) !== message.expiresMs) {
+        throw new globalThis.Error("value provided for field message.expiresMs of type uint64 too large");
+      }
+      writer.uint32(48).uint64(message.expiresMs);
     }
     return writer;
   },
@@ -3013,6 +3086,14 @@ export const WriteOp: MessageFns<WriteOp> = {
             }
 
             message.expectedVersion = reader.uint64() as bigint;
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.expiresMs = reader.uint64() as bigint;
             continue;
           }
         }

@@ -1,0 +1,148 @@
+/** Files with one JSON object on each line, read without changing or ignoring anything. */
+
+import { jsonMembers } from '../../base/json-members.ts'
+import type { NodeRefused } from '../../node/refused.ts'
+import { parseTime } from '../time.ts'
+import { checkSizes, chunksOf, LINE_BYTES_MAX, type Position, rejection } from './input.ts'
+import { textIn } from './output.ts'
+
+const LF = 0x0a
+const ENTRY_FIELDS = ['key', 'key64', 'value', 'value64']
+
+/** Skips blank lines. `fields` are allowed besides the key and the value. Throws `NodeRefused`. */
+export async function* jsonLines(
+  file: string,
+  fields: readonly string[],
+): AsyncGenerator<JsonLine, void, void> {
+  const allowed = [...ENTRY_FIELDS, ...fields]
+  let line = 1
+  let pieces: Buffer[] = []
+  let length = 0
+  let offset = 0
+  for await (const chunk of terminated(chunksOf(file))) {
+    for (let start = 0; start < chunk.length; ) {
+      const end = chunk.indexOf(LF, start) + 1 || chunk.length
+      pieces.push(chunk.subarray(start, end))
+      length += end - start
+      start = end
+      const at = { file, line }
+      if (length > LINE_BYTES_MAX) throw rejection(at, `it has more than ${LINE_BYTES_MAX} bytes`)
+      if (chunk[end - 1] !== LF) continue
+      const text = textIn(Buffer.concat(pieces))
+      if (text === undefined) {
+        throw rejection(at, 'it is not valid UTF-8; put other bytes in key64 or value64, in base64')
+      }
+      offset += length
+      if (text.trim() !== '') yield new JsonLine(at, offset, membersOf(at, text, allowed))
+      line++
+      pieces = []
+      length = 0
+    }
+  }
+}
+
+async function* terminated(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, void> {
+  yield* chunks
+  yield Buffer.of(LF)
+}
+
+function membersOf(at: Position, text: string, allowed: readonly string[]): Map<string, string> {
+  try {
+    JSON.parse(text)
+  } catch (error) {
+    throw rejection(at, `no JSON: ${(error as Error).message.replace(/\s+/g, ' ')}`)
+  }
+  if (!text.trimStart().startsWith('{')) {
+    throw rejection(at, 'an object is needed, like {"key":"a","value":"1"}')
+  }
+  const members = new Map<string, string>()
+  for (const { name, source, depth, isDuplicate } of jsonMembers(text)) {
+    if (depth > 1) continue
+    if (!allowed.includes(name)) {
+      const shown = JSON.stringify(name.slice(0, 64))
+      throw rejection(at, `unknown field ${shown}; the fields are ${allowed.join(', ')}`)
+    }
+    if (isDuplicate) throw rejection(at, `the field ${name} appears twice`)
+    members.set(name, source)
+  }
+  return members
+}
+
+/** Every method throws `NodeRefused` with the position. */
+export class JsonLine {
+  readonly at: Position
+  /** Bytes of the file up to the end of this line. */
+  readonly offset: number
+  readonly key: Uint8Array
+  readonly value: Uint8Array | undefined
+  /** Each value as it is written. */
+  readonly #members: ReadonlyMap<string, string>
+
+  constructor(at: Position, offset: number, members: ReadonlyMap<string, string>) {
+    this.at = at
+    this.offset = offset
+    this.#members = members
+    const key = this.#bytes('key')
+    if (key === undefined) throw this.rejection('it needs key or key64')
+    this.key = key
+    this.value = this.#bytes('value')
+    checkSizes(at, key, this.value)
+  }
+
+  rejection(text: string): NodeRefused {
+    return rejection(this.at, text)
+  }
+
+  /** The content of a string. Any other value as it is written, so that no number is rounded. */
+  text(name: string): string | undefined {
+    const source = this.#members.get(name)
+    if (!source?.startsWith('"')) return source
+    const text: string = JSON.parse(source)
+    if (text.isWellFormed()) return text
+    throw this.rejection(`${name} has an unpaired surrogate, which UTF-8 cannot represent`)
+  }
+
+  /** `op`, which is `put` by default. Only the operations in `writing` have a value. */
+  operation<Op extends string>(all: readonly Op[], writing: readonly Op[]): Op {
+    const given = this.text('op') ?? 'put'
+    const op = all.find((it) => it === given)
+    if (op === undefined) throw this.rejection(`op is one of ${all.join(', ')}, not ${given}`)
+    if (writing.includes(op)) {
+      if (this.value === undefined)
+        throw this.rejection(`${op === 'insert' ? 'an' : 'a'} ${op} needs value or value64`)
+    } else if (this.value !== undefined || this.#members.has('expires')) {
+      throw this.rejection(`a ${op} takes no value and no expiry time`)
+    }
+    return op
+  }
+
+  /** `expect`: a version, as a string or a number. */
+  expect(): bigint | undefined {
+    const text = this.text('expect')
+    if (text === undefined) return undefined
+    if (/^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n) return BigInt(text)
+    throw this.rejection(`expect ${text} is not a version`)
+  }
+
+  /** `expires`, in milliseconds since 1970; 0 without it. */
+  expiresMs(): bigint {
+    const text = this.text('expires')
+    if (text === undefined) return 0n
+    const ms = parseTime(text)
+    if (ms > 0) return BigInt(ms)
+    throw this.rejection(`expires ${text} is not a time after 1970, like 2026-11-24T12:00:00Z`)
+  }
+
+  #bytes(name: string): Uint8Array | undefined {
+    const [text, coded] = [this.text(name), this.text(`${name}64`)]
+    if (coded === undefined) return text === undefined ? undefined : Buffer.from(text)
+    if (text !== undefined) throw this.rejection(`it has both ${name} and ${name}64`)
+    // Node's decoder skips what it does not understand, so only encoding again shows a loss.
+    const bytes = Buffer.from(coded, 'base64')
+    const padded = coded.padEnd(4 * Math.ceil(coded.length / 4), '=')
+    const standard = padded.replaceAll('-', '+').replaceAll('_', '/')
+    const isString = this.#members.get(`${name}64`)?.startsWith('"')
+    if (isString && standard === bytes.toString('base64')) return bytes
+    throw this.rejection(`${name}64 is not a string in base64 (RFC 4648)`)
+  }
+}

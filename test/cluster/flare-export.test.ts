@@ -1,0 +1,64 @@
+/** `export`, `import` and `load` against a real node. */
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { connect, type FlareClient, textOf } from '../../src/client/flare/index.ts'
+import { finish } from '../support/child.ts'
+import { TestCluster } from '../support/cluster.ts'
+import { FLAREDB } from '../support/program.ts'
+
+describe('files of FlareDB', { timeout: 120_000 }, () => {
+  let cluster: TestCluster
+  let db: FlareClient
+  before(async () => {
+    cluster = await TestCluster.start({ nodes: 1 })
+    db = connect({ endpoints: cluster.endpoints, timeoutMs: 30_000 })
+    await db.namespace().put('lasting', Uint8Array.of(0xff, 0))
+  })
+  after(async () => {
+    db.close()
+    await cluster.stop()
+  })
+
+  const flaredb = (args: string, input = '') =>
+    finish(process.execPath, [FLAREDB, ...args.split(' ')], {
+      env: { PLASMA_ENDPOINTS: cluster.endpoints.join(), NO_COLOR: '1' },
+      input,
+    })
+
+  it('export and import preserve bytes and expiry, from strong to eventual and back', async () => {
+    await db.namespace().put(new Uint8Array(8192).fill(0xfe), '\ufeff\r\n', { ttlMs: 3_600_000 })
+    const { stdout: original } = await flaredb('export')
+    assert.match(original, /^\{"key":"lasting","value64":"\/wA="\}\n.*"expires":"[^"]+Z"\}\n$/)
+    const expired = '{"key":"gone","value":"","expires":"2001-01-01T00:00:00Z"}\n'
+    for (const mode of ['eventual', 'strong'] as const) {
+      await db.admin.createNamespace(mode, mode)
+      const done = await flaredb(`import - --format jsonl --json -n ${mode}`, original + expired)
+      assert.match(done.stdout, /"rows":2,"expired":1,/, done.stderr)
+      assert.equal((await flaredb(`export -n ${mode}`)).stdout, original)
+    }
+  })
+
+  it('the last row of a key wins, however many batches are in flight', async () => {
+    const rows = Array.from({ length: 200 }, (_, i) => `k${i % 2},${i}\n`).join('')
+    assert.equal((await flaredb('load - --format csv --batch 1 --parallel 200', rows)).code, 0)
+    const found = await db.namespace().getMany(['k0', 'k1'])
+    assert.deepEqual(
+      found.map(({ value }) => textOf(value)),
+      ['198', '199'],
+    )
+  })
+
+  it('a mistake is one line, and writes nothing', async () => {
+    for (const [args, input, why] of [
+      ['put unsent caf\ufffd', '', /argument \d is not valid UTF-8/],
+      ['txn', '{"key":"unsent","value":"1","expct":"1"}', /line 1: unknown field "expct"/],
+      ['export /no/such/directory', '', /cannot be written/],
+    ] as const) {
+      const { code, stderr } = await flaredb(args, input)
+      assert.deepEqual([code, stderr.trimEnd().split('\n').length], [1, 1], stderr)
+      assert.match(stderr, why)
+    }
+    assert.equal(await db.namespace().get('unsent'), undefined)
+  })
+})

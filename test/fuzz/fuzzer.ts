@@ -1,0 +1,97 @@
+/** Runs attempts against a `Target` and collects what they show to be wrong. */
+
+import { SeededRandom } from '../../src/runtime/inline/seeded-random.ts'
+import { populate } from './seeds.ts'
+import { type Access, type State, Target } from './target.ts'
+
+const IS_HUNT = process.env.PLASMA_HUNT === '1'
+/** Chooses the samples and combinations. `PLASMA_SEED` repeats a run. */
+export const SEED = Number(process.env.PLASMA_SEED ?? (IS_HUNT ? Date.now() % 2 ** 31 : 1))
+
+/** Sends one request, and throws if the reply is wrong. Returns the prefix of what it may have changed. */
+export type Send = () => Promise<string | undefined>
+
+/** Reading the state after every request is cheap only while it is small. */
+const ENTRIES_MAX = 150
+const FINDINGS_MAX = 10
+
+export class Fuzzer {
+  readonly #random = new SeededRandom(SEED)
+  readonly access: Access
+  readonly #findings: string[] = []
+  #target: Target | undefined
+  #unique = 0
+  #hasWritten = false
+
+  constructor(access: Access) {
+    this.access = access
+  }
+
+  /** `count` of the items, or in a hunt up to `hunted`. */
+  sample<T>(items: readonly T[], count: number, hunted = Number.POSITIVE_INFINITY): T[] {
+    const left = [...items]
+    const length = Math.min(left.length, IS_HUNT ? hunted : count)
+    return Array.from({ length }, () => left.splice(this.#random.below(left.length), 1)[0] as T)
+  }
+
+  /** `prepare` may write what the request needs. */
+  async attempt(
+    label: string,
+    prepare: (target: Target, unique: number) => Promise<Send>,
+  ): Promise<void> {
+    if (this.#findings.length >= FINDINGS_MAX) return
+    try {
+      const target = this.#target ?? (await this.#start())
+      const send = await prepare(target, ++this.#unique)
+      const before = await target.state()
+      const allowed = await send()
+      const after = await target.state()
+      const changed = changesOf(before, after)
+      this.#hasWritten ||= changed.length > 0
+      const [unintended] = changed.filter((it) => allowed === undefined || !it.startsWith(allowed))
+      if (unintended !== undefined) throw new Error(`unintended write: ${unintended.slice(0, 80)}`)
+      if (target.errors.length > 0) throw new Error('an error was logged')
+      // A change of mode or of a store goes on in the background.
+      const isMoving = changed.some(
+        (it) => it.startsWith('placement/') && before.has(it) && after.has(it),
+      )
+      if (isMoving || after.size > ENTRIES_MAX) await this.#stop(label)
+    } catch (error) {
+      this.#findings.push(`${label}: ${(error as Error).message.slice(0, 300)}`)
+      await this.#stop(label)
+    }
+  }
+
+  /** Throws the findings since the last call. The next attempt gets unchanged data. */
+  async finish(): Promise<void> {
+    if (this.#hasWritten) await this.#stop('at the end')
+    const findings = this.#findings.splice(0)
+    if (findings.length > 0) throw new Error(findings.map((it) => `\n  - ${it}`).join(''))
+  }
+
+  async close(): Promise<void> {
+    await this.#stop('at the end')
+    await this.finish()
+  }
+
+  async #start(): Promise<Target> {
+    this.#target = await Target.start(this.access)
+    await populate(this.#target)
+    return this.#target
+  }
+
+  async #stop(label: string): Promise<void> {
+    const target = this.#target
+    this.#target = undefined
+    this.#hasWritten = false
+    await target?.close()
+    const [error] = target?.errors ?? []
+    if (error !== undefined) this.#findings.push(`${label}: logged: ${error.slice(0, 500)}`)
+  }
+}
+
+function changesOf(before: State, after: State): string[] {
+  const hasExpired = (name: string) => !after.has(name) && before.get(name)?.endsWith('~')
+  const names = new Set([...before.keys(), ...after.keys()])
+  return [...names].filter((name) => before.get(name) !== after.get(name) && !hasExpired(name))
+}

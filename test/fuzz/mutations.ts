@@ -1,0 +1,198 @@
+/** Every single-field change of a valid request that its descriptor suggests. */
+
+import { inspect } from 'node:util'
+import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf'
+import type { Tree, Value } from './messages.ts'
+
+export interface Mutation {
+  /** The path of the field and its new value, for reports. */
+  readonly label: string
+  /** The value has no meaning under the schema, so the request must not write. */
+  readonly isMeaningless: boolean
+  /** One of the few values that every run tries in every field. */
+  readonly isExtreme: boolean
+  apply(tree: Tree): Tree
+}
+
+const INT64 = [0n, 1n, -1n, 2n ** 32n, 9n * 10n ** 9n, 2n ** 48n, 2n ** 53n - 1n, 2n ** 53n + 1n]
+const NOT_UTF8 = Uint8Array.of(0x61, 0xff)
+const filled = (length: number, byte = 0xff): Uint8Array => new Uint8Array(length).fill(byte)
+
+const LONGEST_KEY = filled(8192)
+const LONG_TEXT = 'a'.repeat(20_000)
+
+const SCALARS: Partial<Record<ScalarType, readonly Value[]>> = {
+  [ScalarType.BOOL]: [false, true],
+  [ScalarType.INT32]: [0, 1, -1, 2 ** 31 - 1, -(2 ** 31)],
+  [ScalarType.SINT32]: [0, 1, -1, 2 ** 31 - 1, -(2 ** 31)],
+  [ScalarType.UINT32]: [0, 1, 1000, 10_240, 2 ** 31, 2 ** 32 - 1],
+  [ScalarType.INT64]: [...INT64, 2n ** 63n - 1n, -(2n ** 63n)],
+  [ScalarType.UINT64]: [...INT64, 2n ** 63n],
+  [ScalarType.DOUBLE]: [-0, 0.5, -1e308, Number.NaN, Number.POSITIVE_INFINITY],
+  [ScalarType.BYTES]: [
+    ...[0, 1, 32, 8193, 8194, 70_000, 2 ** 20, 2 ** 20 + 1].map((length) => filled(length)),
+    LONGEST_KEY,
+    filled(1, 0),
+    filled(8192, 0),
+  ],
+  [ScalarType.STRING]: [
+    ...['', '*', '/', 'a/', 'a\0b', '"\n%\\', '__proto__', 'constructor', '\u{1F600}', NOT_UTF8],
+    ...[64, 65, 257, 2 ** 20].map((length) => 'a'.repeat(length)),
+    LONG_TEXT,
+    '\u20ac'.repeat(1000),
+  ],
+}
+
+const EXTREMES = new Set<Value>([
+  2n ** 53n - 1n,
+  -1n,
+  2 ** 32 - 1,
+  LONG_TEXT,
+  LONGEST_KEY,
+  'eventual',
+])
+
+const LIST_LENGTHS = [0, 2, 129, 201, 1025, 10_241]
+const DEPTHS = [5, 20, 49, 98, 500]
+
+/** Fields that `tree` lacks are tried too, `reach` messages deep. */
+export function mutationsOf(type: DescMessage, tree: Tree, reach = 1): Mutation[] {
+  return type.fields.flatMap((field) =>
+    changesOf(type, field, tree[field.name], reach).map(({ label, change, ...marks }) => ({
+      label: `${field.name}${label}`,
+      ...marks,
+      apply: (it: Tree): Tree => ({
+        ...it,
+        ...Object.fromEntries((field.oneof?.fields ?? []).map(({ name }) => [name, undefined])),
+        [field.name]: change(it[field.name]),
+      }),
+    })),
+  )
+}
+
+interface Change extends Omit<Mutation, 'apply'> {
+  change(value: Value | undefined): Value | undefined
+}
+
+const change = (label: string, change: Change['change'], marks: Partial<Change> = {}): Change => ({
+  isMeaningless: false,
+  isExtreme: false,
+  ...marks,
+  label,
+  change,
+})
+
+const replace = (value: Value, marks: Partial<Change> = {}): Change =>
+  change(` = ${shown(value)}`, () => value, {
+    isMeaningless: value === NOT_UTF8,
+    isExtreme: EXTREMES.has(value),
+    ...marks,
+  })
+
+const shown = (value: Value): string =>
+  value instanceof Uint8Array
+    ? `${value.length} bytes of ${value.at(-1)}`
+    : inspect(value, { maxStringLength: 8 })
+
+function changesOf(
+  parent: DescMessage,
+  field: DescField,
+  value: Value | undefined,
+  reach: number,
+): Change[] {
+  if (field.fieldKind !== 'list' && field.fieldKind !== 'map') {
+    const unset = value === undefined ? [] : [change(' unset', () => undefined)]
+    return [...unset, ...itemChanges(parent, field, value, reach)]
+  }
+  const listOf = (it: Value | undefined) => (it ?? []) as readonly Value[]
+  const blank = field.message ? {} : field.enum ? 0 : ''
+  if (field.fieldKind === 'map') {
+    const keys = (SCALARS[field.mapKey] ?? []).map((key) =>
+      change(`[${shown(key)}]`, () => [{ key, value: blank }]),
+    )
+    const values = itemChanges(parent, field, undefined, reach).map((item) => ({
+      ...item,
+      change: () => [{ key: 'k', value: item.change(undefined) }],
+    }))
+    return [...keys, ...values]
+  }
+  const lengths = LIST_LENGTHS.map((length) =>
+    change(` repeated ${length} times`, (it) => new Array(length).fill(listOf(it)[0] ?? blank)),
+  )
+  const firsts = itemChanges(parent, field, listOf(value)[0], reach).map((item) =>
+    change(
+      `[0]${item.label}`,
+      (it) => [item.change(listOf(it)[0]) as Value, ...listOf(it).slice(1)],
+      item,
+    ),
+  )
+  const distinct = LIST_LENGTHS.slice(1).map((length) =>
+    change(` with ${length - 1} distinct items`, (it) =>
+      Array.from({ length: length - 1 }, (_, i) => numbered(listOf(it)[0] ?? blank, i)),
+    ),
+  )
+  return [...lengths, ...distinct, ...firsts]
+}
+
+/** The value with `n` appended to its keys and ids, which a list must not repeat. */
+function numbered(value: Value, n: number, name = 'key'): Value {
+  if (typeof value === 'string') return name === 'key' || name === 'id' ? `${value}x${n}` : value
+  if (typeof value !== 'object' || Array.isArray(value) || value instanceof Uint8Array) return value
+  const fields = Object.entries(value as Tree)
+  return Object.fromEntries(fields.map(([field, it]) => [field, it && numbered(it, n, field)]))
+}
+
+function itemChanges(
+  parent: DescMessage,
+  field: DescField,
+  value: Value | undefined,
+  reach: number,
+): Change[] {
+  if (field.enum !== undefined) {
+    const known = field.enum.values.map(({ number }) => number)
+    const unknown = [-1, Math.max(...known) + 1, 2 ** 31 - 1]
+    return [
+      ...known.map((it) => replace(it)),
+      ...unknown.map((it) => replace(it, { isMeaningless: true, isExtreme: it === -1 })),
+    ]
+  }
+  const { message, scalar } = field
+  if (message === undefined) {
+    const values = SCALARS[scalar as ScalarType]
+    if (values === undefined) throw new Error(`add boundary values for the type of ${field}`)
+    const modes = ['namespace', 'mode'].includes(field.name)
+      ? ['strong', 'eventual', 'default']
+      : []
+    return [...values, ...modes].map((it) => replace(it))
+  }
+  const left = value === undefined ? reach - 1 : reach
+  const inner = left < 0 ? [] : mutationsOf(message, (value ?? {}) as Tree, left)
+  return [
+    replace({}),
+    ...inner.map((it) => change(`.${it.label}`, (tree) => it.apply((tree ?? {}) as Tree), it)),
+    ...(value === undefined || message === parent ? [] : nestings(message)),
+  ]
+}
+
+/** For a message that can contain itself, directly or through one other message. */
+function nestings(type: DescMessage): Change[] {
+  const put = (field: DescField, tree: Tree): Tree => ({
+    [field.name]: field.fieldKind === 'list' ? [tree] : tree,
+  })
+  return type.fields.flatMap((outer) => {
+    const inner = outer.message?.fields.find(({ message }) => message === type)
+    if (inner === undefined) return []
+    const wrap = (tree: Tree) => put(outer, outer.message === type ? tree : put(inner, tree))
+    return DEPTHS.map((depth) =>
+      change(
+        ` nested ${depth} deep in ${outer.name}`,
+        (value) => {
+          let tree = (value ?? {}) as Tree
+          for (let i = 0; i < depth; i++) tree = wrap(tree)
+          return tree
+        },
+        { isExtreme: depth >= 49 },
+      ),
+    )
+  })
+}

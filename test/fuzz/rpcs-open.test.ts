@@ -1,0 +1,3 @@
+import { fuzzRpcs } from './rpcs.ts'
+
+fuzzRpcs('open')

@@ -1,0 +1,123 @@
+/**
+ * Fuzzes every RPC of `proto` from its descriptor: a valid request, then that request with one field
+ * or several changed. A request must be answered with a meaningful status, no actor or handler may
+ * throw, and only an accepted write may change data, and only in its own area.
+ */
+
+import assert from 'node:assert/strict'
+import { after, describe, it } from 'node:test'
+import { type DescMethod, fromBinary } from '@bufbuild/protobuf'
+import { Code } from '../../src/api/grpc/status.ts'
+import { Fuzzer, SEED } from './fuzzer.ts'
+import { encode, METHODS, sizeOf, type Tree, type Value } from './messages.ts'
+import { type Mutation, mutationsOf } from './mutations.ts'
+import { defaultsOf, SEEDS, type Seed } from './seeds.ts'
+import type { Access, Reply, Target } from './target.ts'
+
+/** The cluster is healthy, so a timeout means that a request was lost or retried in vain. */
+const FAILURES = new Set<number | undefined>([
+  undefined,
+  Code.UNKNOWN,
+  Code.INTERNAL,
+  Code.UNAVAILABLE,
+  Code.DEADLINE_EXCEEDED,
+  Code.DATA_LOSS,
+])
+
+/** Where a response says to continue, and the field of the request that takes it. */
+const CONTINUATIONS = { nextKey: 'start_key', nextPageToken: 'page_token', next: 'from' }
+
+/** Mutations of each seed besides the extreme ones. A hunt tries all. */
+const SAMPLE = 4
+/** A long value in a long list would take gigabytes. The server's limit is lower than this. */
+const REQUEST_BYTES_MAX = 4 * 1024 * 1024
+
+export function fuzzRpcs(access: Access): void {
+  describe(`every RPC with access: ${access}, PLASMA_SEED=${SEED}`, () => {
+    const fuzzer = new Fuzzer(access)
+    after(() => fuzzer.close())
+    for (const name of METHODS.keys()) {
+      it(name, async () => {
+        for (const seed of SEEDS[name] ?? [{}]) await fuzz(fuzzer, name, seed)
+        await fuzzer.finish()
+      })
+    }
+  })
+}
+
+async function fuzz(fuzzer: Fuzzer, name: string, seed: Seed): Promise<void> {
+  const method = METHODS.get(name) as DescMethod
+  let example: Tree | undefined
+  const attempt = (mutations: readonly Mutation[]) =>
+    fuzzer.attempt(mutations.map(({ label }) => label).join(', '), async (target, unique) => {
+      const valid = { ...defaultsOf(method.input), ...(await seed.request?.(target, unique)) }
+      const request = mutations.reduce((tree, { apply }) => apply(tree), valid)
+      return async () => {
+        if (sizeOf(request) > REQUEST_BYTES_MAX) return undefined
+        const reply = await send(target, method, request, valid)
+        if (reply.code === Code.UNIMPLEMENTED) return undefined
+        if (mutations.length === 0) {
+          example = valid
+          assert.ok(
+            reply.code === Code.OK || seed.rejected,
+            `fix its entry in SEEDS: ${reply.text}`,
+          )
+        }
+        if (reply.code !== Code.OK) return undefined
+        const response: Record<string, unknown> =
+          reply.message === undefined ? {} : fromBinary(method.output, reply.message)
+        await continueFrom(target, method, request, response)
+        const isRejected = response.success === false || response.committed === false
+        // A later mutation may overwrite an earlier one.
+        if (isRejected || mutations.at(-1)?.isMeaningless) return undefined
+        return seed.writes === 'rows/' && request.namespace
+          ? `rows/${request.namespace}/`
+          : seed.writes
+      }
+    })
+  await attempt([])
+  if (example === undefined) return
+  const all = mutationsOf(method.input, example)
+  const { extreme = [], other = [] } = Object.groupBy(all, (it) =>
+    it.isExtreme ? 'extreme' : 'other',
+  )
+  // For time: IAM's own services get every extreme value only with `access: iam`.
+  const isSampled = fuzzer.access === 'open' && name.startsWith('iam.')
+  const chosen = fuzzer.sample(extreme, isSampled ? SAMPLE : extreme.length)
+  for (const mutation of [...chosen, ...fuzzer.sample(other, SAMPLE)]) await attempt([mutation])
+  for (const first of fuzzer.sample(all, 2, 30)) await attempt([first, ...fuzzer.sample(all, 1, 1)])
+}
+
+async function send(
+  target: Target,
+  method: DescMethod,
+  request: Tree,
+  valid: Tree,
+): Promise<Reply> {
+  const { input, methodKind, parent, name } = method
+  // A stream may ignore a message. The valid one after it shows that the stream still works.
+  const trees = methodKind === 'bidi_streaming' ? [request, valid] : [request]
+  const messages = trees.map((tree) => encode(input, tree))
+  const reply = await target.call(`${parent.typeName}/${name}`, messages, methodKind !== 'unary')
+  // Mutations can repeat a sequence that their session has acknowledged: its outcome is unknown.
+  const isReplay = request.session !== undefined && reply.text.includes('no longer known')
+  assert.ok(isReplay || !FAILURES.has(reply.code), `status ${reply.code}: ${reply.text}`)
+  // gRPC's clients accept 8 KiB of metadata by default.
+  assert.ok(reply.text.length < 7 * 1024, `a status text of ${reply.text.length} bytes`)
+  return reply
+}
+
+async function continueFrom(
+  target: Target,
+  method: DescMethod,
+  request: Tree,
+  response: Record<string, unknown>,
+): Promise<void> {
+  for (const [from, to] of Object.entries(CONTINUATIONS)) {
+    const position = response[from] as Value | undefined
+    if (!position || (position instanceof Uint8Array && position.length === 0)) continue
+    const next = { ...request, [request.reverse ? 'end_key' : to]: position }
+    const reply = await send(target, method, next, next)
+    assert.equal(reply.code, Code.OK, `its ${from} is not accepted: ${reply.text}`)
+  }
+}

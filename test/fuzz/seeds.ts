@@ -1,0 +1,278 @@
+/**
+ * Valid requests for the fuzzer to start from, and the objects that they refer to. An RPC without an
+ * entry starts from `defaultsOf`, and must not write.
+ */
+
+import assert from 'node:assert/strict'
+import {
+  type DescMessage,
+  type DescMethod,
+  fromBinary,
+  ScalarType,
+  toJson,
+} from '@bufbuild/protobuf'
+import { encode, METHODS, type Tree } from './messages.ts'
+import type { Target } from './target.ts'
+
+export interface Seed {
+  /** The prefix of the entries of `State` that an accepted request may change. */
+  readonly writes?: string
+  /** The request is rejected even when it is unchanged; this says why. */
+  readonly rejected?: string
+  /** Fields beyond the defaults. `unique` differs in each call. */
+  request?(target: Target, unique: number): Tree | Promise<Tree>
+}
+
+export const STRONG = 'strong'
+export const EVENTUAL = 'eventual'
+const LEASE = 7n
+const LONGEST_KEY = new Uint8Array(8192).fill(0x62)
+
+/** Sends a request that must succeed. Returns the response in protobuf's JSON mapping. */
+// biome-ignore lint/suspicious/noExplicitAny: the shape depends on the method
+export async function must(target: Target, name: string, request: Tree = {}): Promise<any> {
+  const { input, output } = METHODS.get(name) as DescMethod
+  const reply = await target.call(name, [encode(input, request)])
+  assert.equal(reply.code, 0, `${name}: ${reply.text}`)
+  return toJson(output, fromBinary(output, reply.message as Uint8Array))
+}
+
+const create = (target: Target, ...records: Tree[]) =>
+  must(target, 'iam.v1.IamAdmin/Change', { operations: records.map((it) => ({ create: it })) })
+
+const CI = { kind: 2, id: 'acme/ci' }
+const SUBJECT = 'service-account/acme/ci'
+const CONDITION = { test: { key: 'request.ip', is: 'ip-in', texts: ['10.0.0.0/8'] } }
+const PERMISSION = { actions: ['compute:vm:*'], resources: ['vm/*'], condition: CONDITION }
+const VM = { kind: 'vm', id: 'web', org_id: 'acme', project_id: 'shop' }
+const QUESTION = { principal: CI, action: 'compute:vm:start', resource: VM }
+
+export async function populate(target: Target): Promise<void> {
+  await must(target, 'etcdserverpb.Lease/LeaseGrant', { ID: LEASE, TTL: 1_000_000n })
+  await must(target, 'etcdserverpb.KV/Put', { key: 'k', value: 'v' })
+  // The first use creates the namespace `default`.
+  await must(target, 'flaredb.v1.Kv/Put', { key: 'k' })
+  await must(target, 'flaredb.v1.Admin/CreateNamespace', { name: STRONG })
+  await must(target, 'flaredb.v1.Admin/CreateNamespace', { name: EVENTUAL, mode: 1 })
+  const ops = [LONGEST_KEY, 'k', 'l'].map((key) => ({ key, put: 'v' }))
+  await must(target, 'flaredb.v1.Kv/Batch', { namespace: STRONG, ops })
+  await must(target, 'flaredb.v1.KvRaw/RawBatchWrite', { namespace: EVENTUAL, ops })
+  await create(
+    target,
+    { org: { id: 'acme' } },
+    { project: { id: 'acme/shop' } },
+    { service_account: { id: 'acme/ci' } },
+    { user: { id: 'ada' } },
+    { role: { id: 'acme/operator', permissions: [{ actions: ['compute:vm:*'] }] } },
+    { binding: { id: 'acme/b', principal: CI, role: 'acme/operator', scope: { org: 'acme' } } },
+  )
+}
+
+const DEFAULTS: Tree = {
+  key: 'k',
+  value: 'v',
+  keys: ['k'],
+  start_key: 'a',
+  end_key: 'z',
+  namespace: STRONG,
+}
+
+/** Valid values for the field names that many requests share. */
+export function defaultsOf(type: DescMessage): Tree {
+  const usable = type.fields.filter(
+    (field) => field.name in DEFAULTS && field.scalar !== ScalarType.BOOL,
+  )
+  return Object.fromEntries(usable.map(({ name }) => [name, DEFAULTS[name]]))
+}
+
+const timestamp = async (target: Target): Promise<bigint> =>
+  BigInt((await must(target, 'flaredb.v1.Txn/Begin')).start)
+
+const session = async (target: Target): Promise<Tree> => ({
+  session: { session: await timestamp(target), sequence: 1n, answered_below: 1n },
+})
+
+const version = async (target: Target, key: string): Promise<bigint> =>
+  BigInt((await must(target, 'flaredb.v1.Kv/Put', { namespace: STRONG, key })).version)
+
+async function region(target: Target): Promise<Tree> {
+  const { regions } = await must(target, 'flaredb.v1.Admin/Regions', { namespace: STRONG })
+  return { region: BigInt(regions[0].id) }
+}
+
+export const accessToken = async (target: Target): Promise<string> =>
+  (await must(target, 'iam.v1.IamToken/IssueToken', { secret: target.secret })).accessToken
+
+const reads = (...requests: Tree[]): Seed[] => requests.map((it) => ({ request: () => it }))
+const writes = (area: string, ...requests: NonNullable<Seed['request']>[]): Seed[] =>
+  requests.map((request) => ({ writes: area, request }))
+
+const ISSUER = {
+  id: 'corp',
+  issuer: 'https://login.example',
+  audience: 'plasma',
+  required: [{ claim: 'groups', values: ['ops'] }],
+  origins: ['https://login.example'],
+}
+
+/** One new record of each kind. */
+export const recordsOf = (n: number): readonly Tree[] => [
+  { org: { id: `o${n}` } },
+  { project: { id: `acme/p${n}`, resources: [`key/p${n}/*`] } },
+  { user: { id: `u${n}` } },
+  { service_account: { id: `acme/s${n}` } },
+  { group: { id: `acme/g${n}`, members: [CI] } },
+  { role: { id: `acme/r${n}`, permissions: [PERMISSION] } },
+  {
+    binding: {
+      principal: CI,
+      role: 'acme/operator',
+      scope: { org: 'acme', project: 'shop', resource: { kind: 'vm', id: 'web' } },
+      condition: { test: { key: 'request.time', is: 'time-of-day', minutes: { from: 1, to: 2 } } },
+    },
+  },
+  {
+    guardrail: {
+      id: `acme/x${n}`,
+      scope: { org: 'acme' },
+      permissions: [
+        {
+          ...PERMISSION,
+          condition: { test: { key: 'request.time', is: 'date-after', number: 1 } },
+        },
+      ],
+    },
+  },
+]
+
+const KEYS = 'etcd/key/'
+const ROWS = 'rows/'
+const RAW = { namespace: EVENTUAL }
+const PUT = { key: 'k', put: 'v' }
+const COMPARE = { key: 'k', target: 0, result: 1, version: -1n }
+
+export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
+  'etcdserverpb.KV/Put': writes(KEYS, () => ({ lease: LEASE })),
+  'etcdserverpb.KV/DeleteRange': writes(KEYS, () => ({})),
+  'etcdserverpb.KV/Txn': writes(KEYS, () => ({
+    compare: [COMPARE],
+    success: [{ request_put: { key: 'k', value: 'v' } }, { request_range: { key: 'k' } }],
+    failure: [{ request_delete_range: { key: 'k' } }],
+  })),
+  'etcdserverpb.KV/Compact': writes(KEYS, async (target) => ({
+    revision: BigInt((await must(target, 'etcdserverpb.KV/Put', { key: 'k' })).header.revision),
+  })),
+  'etcdserverpb.Watch/Watch': reads({ create_request: { key: 'k' } }),
+  'etcdserverpb.Lease/LeaseGrant': writes('etcd/lease/', () => ({ TTL: 100n })),
+  'etcdserverpb.Lease/LeaseRevoke': writes('etcd/', async (target) => ({
+    ID: BigInt((await must(target, 'etcdserverpb.Lease/LeaseGrant', { TTL: 100n })).ID),
+  })),
+  'etcdserverpb.Lease/LeaseKeepAlive': reads({ ID: LEASE }),
+  'etcdserverpb.Lease/LeaseTimeToLive': reads({ ID: LEASE }),
+  'etcdserverpb.Auth/Authenticate': [
+    {
+      rejected: 'with open access, authentication is not enabled',
+      request: ({ secret }) => ({ name: 'root', password: secret }),
+    },
+  ],
+
+  'flaredb.v1.KvRaw/RawPut': writes(ROWS, () => RAW),
+  'flaredb.v1.KvRaw/RawGet': reads(RAW),
+  'flaredb.v1.KvRaw/RawScan': reads({ ...RAW, limit: 1 }, { ...RAW, limit: 1, reverse: true }),
+  'flaredb.v1.KvRaw/RawDelete': writes(ROWS, () => RAW),
+  'flaredb.v1.KvRaw/RawBatchGet': reads(RAW),
+  'flaredb.v1.KvRaw/RawBatchWrite': writes(ROWS, () => ({ ...RAW, ops: [PUT] })),
+  'flaredb.v1.KvCas/CompareAndSwap': writes(ROWS, async (target) => ({
+    ...(await session(target)),
+    expected_version: await version(target, 'k'),
+  })),
+  'flaredb.v1.KvCas/Scan': reads({ limit: 1 }),
+  'flaredb.v1.KvCas/Delete': writes(ROWS, async (target) => ({
+    ...(await session(target)),
+    expected_version: await version(target, 'k'),
+  })),
+  'flaredb.v1.Kv/Put': writes(ROWS, session),
+  'flaredb.v1.Kv/Delete': writes(ROWS, session),
+  'flaredb.v1.Kv/Batch': writes(ROWS, async (target) => ({
+    ...(await session(target)),
+    ops: [PUT],
+  })),
+  'flaredb.v1.Kv/Scan': reads({ limit: 1 }, { limit: 1, reverse: true }),
+  'flaredb.v1.Kv/DeleteRange': writes(ROWS, async (target) => {
+    const ops = [LONGEST_KEY, 'k'].map((key) => ({ key, put: 'v' }))
+    await must(target, 'flaredb.v1.Kv/Batch', { namespace: STRONG, ops })
+    return { limit: 1 }
+  }),
+  'flaredb.v1.Txn/Get': [{ request: async (target) => ({ at: await timestamp(target) }) }],
+  'flaredb.v1.Txn/Scan': [{ request: async (it) => ({ at: await timestamp(it), limit: 1 }) }],
+  'flaredb.v1.Txn/Commit': writes(ROWS, async (target) => ({
+    start: await timestamp(target),
+    mutations: [STRONG, ''].map((namespace) => ({ namespace, key: 'k', value: 'v' })),
+  })),
+  'flaredb.v1.Admin/CreateNamespace': writes('placement/', (_, n) => ({ name: `n${n}` })),
+  'flaredb.v1.Admin/DropNamespace': writes('placement/', async (target, n) => {
+    await must(target, 'flaredb.v1.Admin/CreateNamespace', { name: `n${n}` })
+    return { name: `n${n}` }
+  }),
+  'flaredb.v1.Admin/LimitNamespace': writes('placement/', () => ({ name: STRONG })),
+  'flaredb.v1.Admin/UpdateNamespaceMode': writes('', () => ({ mode: 'strong' })),
+  'flaredb.v1.Admin/Regions': reads({ namespace: undefined, limit: 1 }),
+  'flaredb.v1.Admin/Split': [{ request: region }],
+  'flaredb.v1.Admin/Transfer': [{ request: async (it) => ({ ...(await region(it)), to: 'n2' }) }],
+  'flaredb.v1.Admin/Move': [
+    {
+      rejected: 'every store has a replica already',
+      request: async (target) => ({ ...(await region(target)), from: 'n1', to: 'n2' }),
+    },
+  ],
+  'flaredb.v1.Admin/Merge': [
+    {
+      rejected: 'the regions are of two namespaces',
+      request: async (target) => ({ ...(await region(target)), into: 1n }),
+    },
+  ],
+  'flaredb.v1.Admin/Explain': [{ request: region }],
+  'flaredb.v1.Admin/Digest': [{ request: region }],
+  'flaredb.v1.Admin/SetStore': writes('placement/', () => ({ name: 'n3' })),
+
+  'iam.v1.IamAuthz/Authorize': reads(QUESTION),
+  'iam.v1.IamAuthz/BatchAuthorize': reads({ requests: [QUESTION] }),
+  'iam.v1.IamAuthz/Explain': reads(QUESTION),
+  'iam.v1.IamAuthz/WhoCan': reads({ action: QUESTION.action, resource: VM, page_size: 1 }),
+  'iam.v1.IamAuthz/WhatCan': reads({ principal: CI, resource: VM, page_size: 1 }),
+  'iam.v1.IamAuthz/Simulate': reads({
+    operations: [{ create: { role: { id: 'acme/tried', permissions: [PERMISSION] } } }],
+    questions: [QUESTION],
+  }),
+  'iam.v1.IamAdmin/Get': reads({ kind: 'org', id: 'acme' }),
+  'iam.v1.IamAdmin/List': reads({ kind: 'user', page_size: 1 }),
+  'iam.v1.IamAdmin/Change': writes(
+    'iam/',
+    ...recordsOf(0).map((_, kind) => (_: Target, n: number) => ({
+      operations: [{ create: recordsOf(n)[kind] }],
+    })),
+    () => ({ operations: [{ update: { project: { id: 'acme/shop' } } }] }),
+    async (target, n) => {
+      await create(target, { org: { id: `o${n}` } })
+      return { operations: [{ delete: { kind: 'org', id: `o${n}` } }] }
+    },
+  ),
+  'iam.v1.IamToken/IssueToken': [{ request: ({ secret }) => ({ secret, scope: 'compute:vm:*' }) }],
+  'iam.v1.IamToken/RevokeToken': writes('iam/', async (it) => ({ token: await accessToken(it) })),
+  'iam.v1.IamCredentials/CreateCredential': writes('iam/', () => ({ principal: SUBJECT })),
+  'iam.v1.IamCredentials/ListCredentials': reads({ principal: SUBJECT }),
+  'iam.v1.IamCredentials/DeleteCredential': writes('iam/', async (target) => {
+    const principal = { principal: SUBJECT }
+    const { id } = await must(target, 'iam.v1.IamCredentials/CreateCredential', principal)
+    return { ...principal, id }
+  }),
+  'iam.v1.IamCredentials/RevokeAll': writes('iam/', () => ({ principal: SUBJECT })),
+  'iam.v1.IamCredentials/PutIssuer': writes('iam/', () => ISSUER),
+  'iam.v1.IamCredentials/DeleteIssuer': writes('iam/', async (target) => {
+    await must(target, 'iam.v1.IamCredentials/PutIssuer', ISSUER)
+    return { id: ISSUER.id }
+  }),
+  'iam.v1.IamAudit/ListAudit': reads({ node: 'admin', limit: 1 }, { limit: 1 }),
+
+  'grpc.reflection.v1.ServerReflection/ServerReflectionInfo': reads({ list_services: '' }),
+}

@@ -1,0 +1,248 @@
+/**
+ * What the fuzzer attacks: three inline nodes with all actors, behind the real gRPC and HTTP
+ * servers. Virtual time passes only while a request is pending.
+ */
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:http'
+import { type ClientHttp2Session, connect, constants } from 'node:http2'
+import type { AddressInfo } from 'node:net'
+import { setTimeout } from 'node:timers/promises'
+import { inspect } from 'node:util'
+import type { Chainfire } from '../../src/actors/chainfire.ts'
+import type { Flare } from '../../src/actors/flare/flare.ts'
+import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flare-options.ts'
+import { serve } from '../../src/admin/page.ts'
+import type { ClientDoor } from '../../src/api/client-door.ts'
+import { OPEN_GATE } from '../../src/api/gate/open-gate.ts'
+import { iamServices } from '../../src/api/iam/services.ts'
+import { oauthRoutes } from '../../src/api/oauth/routes.ts'
+import { restPages } from '../../src/api/rest/pages.ts'
+import { EMPTY } from '../../src/base/bytes.ts'
+import { nodeName } from '../../src/base/ids.ts'
+import { type Log, SILENT } from '../../src/base/ports/log.ts'
+import { UNMETERED } from '../../src/base/ports/meter.ts'
+import { unpackRows } from '../../src/core/region/packed-rows.ts'
+import { flareOf } from '../../src/node/faces.ts'
+import { type Guard, guardOf } from '../../src/node/guard.ts'
+import { REAL_CLOCK } from '../../src/runtime/threads/real-clock.ts'
+import { FOLLOWED } from '../../src/wire/iam-ledger.ts'
+import { InlineCluster } from '../support/inline-cluster.ts'
+import { planOf } from '../support/node-plan.ts'
+import { account, binding, user } from '../support/policy-requests.ts'
+import { frame } from '../support/raw-grpc.ts'
+import { range } from '../support/requests.ts'
+import { openDoorOver } from '../support/running-door.ts'
+
+export type Access = 'open' | 'iam'
+
+export interface Reply {
+  /** Undefined: the stream was reset without a status. */
+  readonly code: number | undefined
+  readonly text: string
+  /** The first response message. */
+  readonly message: Uint8Array | undefined
+}
+
+/** Every stored object by `area/name`, with its version. A version that ends in `~` may expire. */
+export type State = ReadonlyMap<string, string>
+
+const N1 = nodeName('n1')
+const HANG_MS = 60_000
+const NOTE = { atMs: 1, actor: 'test', action: 'iam:policy:change', target: '', source: '' }
+
+export class Target {
+  /** Error records of all logs: an actor or handler that threw, a message without a wire form. */
+  readonly errors: string[] = []
+  readonly access: Access
+  /** The administrator's API key. */
+  secret = ''
+  readonly #cluster: InlineCluster
+  readonly #log: Log
+  readonly #guard: Guard
+  readonly #flare: Flare
+  #door!: ClientDoor
+  #http!: Server
+  #session!: ClientHttp2Session
+
+  private constructor(access: Access) {
+    this.access = access
+    const error = (fields: object, text: string) =>
+      this.errors.push(`${text} ${JSON.stringify(fields, errorsAsText)}`)
+    this.#log = { ...SILENT, error }
+    const cluster = { name: 'test', secret: 'a secret of this test', nodes: ['n1', 'n2', 'n3'] }
+    const plan = planOf({ access, cluster, audit: { allows: 1 } })
+    const audit = plan.tree.audit && { ...plan.tree.audit, signingSeed: new Uint8Array(32) }
+    const options = { nodes: 3, flare: FLARE_OPTIONS, log: this.#log }
+    this.#cluster = new InlineCluster({ ...options, ...(audit && { audit }) })
+    const outside = this.#cluster.node(N1).outside(1)
+    this.#guard = guardOf(plan, { outside, meter: UNMETERED, clock: REAL_CLOCK })
+    this.#flare = flareOf(plan, outside)
+  }
+
+  static async start(access: Access): Promise<Target> {
+    const target = new Target(access)
+    await target.#open()
+    return target
+  }
+
+  async #open(): Promise<void> {
+    await this.#cluster.leader()
+    await this.#cluster.leader(20_000, SYSTEM)
+    const { policy, tokens, audit, gate = OPEN_GATE } = this.#guard
+    const note = { ...NOTE, reason: '' }
+    const records = [account('root'), binding('root', user('root'), 'SystemAdmin')]
+    const operations = records.map((record) => ({ does: 'create', record }) as const)
+    assert.ok((await this.wait(policy.change({ operations, note, by: undefined }))).ok)
+    const times = { createdMs: Date.now(), expiresMs: 0 }
+    const key = { principal: user('root'), scope: '', label: '', publicKey: undefined, ...times }
+    this.secret = (await this.#value(tokens.credentials.create(key, note))).secret as string
+    await this.wait(tokens.keyring.failure(Date.now()))
+    const parts = { policy, tokens, audit, gate, isGuarded: this.access === 'iam', log: this.#log }
+    this.#door = await openDoorOver(this.#cluster.face(N1), { ...parts, flare: this.#flare })
+    const rest = restPages({ gate, services: iamServices(parts), maxRequestBytes: 1536 * 1024 })
+    this.#http = createServer(serve({ ...oauthRoutes(tokens), ...rest }, this.#log))
+    await once(this.#http.listen(0, '127.0.0.1'), 'listening')
+    this.#connect()
+  }
+
+  #connect(): void {
+    this.#session = connect(`http://127.0.0.1:${this.#door.port}`)
+    this.#session.on('error', () => {})
+  }
+
+  /** Runs the actors until the promise settles. Throws after `HANG_MS` of virtual time. */
+  async wait<T>(pending: Promise<T>): Promise<T> {
+    let isDone = false
+    const done = () => {
+      isDone = true
+    }
+    pending.then(done, done)
+    const { world } = this.#cluster
+    for (let i = 0; i < 8 && !isDone; i++) await world.settled()
+    for (let waitedMs = 0; !isDone; waitedMs += 20) {
+      assert.ok(waitedMs < HANG_MS, `no answer within ${HANG_MS} ms`)
+      await world.advance(20)
+      if (!isDone) await setTimeout(1)
+    }
+    return pending
+  }
+
+  advance(ms: number): Promise<void> {
+    return this.#cluster.world.advance(ms)
+  }
+
+  async #value<T>(call: Promise<{ ok: true; value: T } | { ok: false }>): Promise<T> {
+    const outcome = await this.wait(call)
+    assert.ok(outcome.ok, inspect(outcome))
+    return outcome.value
+  }
+
+  /** A response stream is cancelled after its first message, and then counts as OK. */
+  call(method: string, messages: readonly Uint8Array[], isStream = false): Promise<Reply> {
+    if (this.#session.destroyed) this.#connect()
+    const stream = this.#session.request({
+      ':method': 'POST',
+      ':path': `/${method}`,
+      'content-type': 'application/grpc',
+      te: 'trailers',
+      ...(this.access === 'iam' && { authorization: `Bearer ${this.secret}` }),
+    })
+    const fields: Record<string, unknown> = {}
+    const chunks: Buffer[] = []
+    stream.on('response', (it) => Object.assign(fields, it))
+    stream.on('trailers', (it) => Object.assign(fields, it))
+    stream.on('error', (error) => Object.assign(fields, { 'grpc-message': error.message }))
+    stream.on('data', (chunk: Buffer) => {
+      chunks.push(chunk)
+      if (!isStream) return
+      fields['grpc-status'] ??= '0'
+      stream.close(constants.NGHTTP2_CANCEL)
+    })
+    stream.end(Buffer.concat(messages.map((message) => frame(message))))
+    const closed = new Promise((resolve) => stream.on('close', resolve))
+    return this.wait(closed).then(() => ({
+      code: fields['grpc-status'] === undefined ? undefined : Number(fields['grpc-status']),
+      text: String(fields['grpc-message']),
+      message: firstMessageIn(Buffer.concat(chunks)),
+    }))
+  }
+
+  http(path: string, init: RequestInit): Promise<{ status: number; text: string }> {
+    const { port } = this.#http.address() as AddressInfo
+    const answer = fetch(`http://127.0.0.1:${port}${path}`, init)
+    return this.wait(answer.then(async (it) => ({ status: it.status, text: await it.text() })))
+  }
+
+  /** Read past the API, so that it works whatever a request did to the policy. */
+  async state(): Promise<State> {
+    const chainfire = this.#cluster.face(N1)
+    const parts = await Promise.all([
+      this.#keys('etcd/key/', chainfire, '\0', '\0'),
+      this.#keys('', this.#cluster.face(N1, SYSTEM), FOLLOWED.from, FOLLOWED.to),
+      this.#value(chainfire.leases()).then((ids) => ids.map((id) => [`etcd/lease/${id}`, '~'])),
+      this.#value(this.#flare.stores()).then(({ stores }) =>
+        stores.map(({ name, state }) => [`placement/${name}`, state]),
+      ),
+      this.#rows(),
+      // Fails if a stored record cannot be read back.
+      this.#value(this.#guard.policy.newest()).then(() => []),
+    ])
+    return new Map(parts.flat() as [string, string][])
+  }
+
+  async #keys(area: string, group: Chainfire, from: string, to: string): Promise<string[][]> {
+    const request = range(from, { rangeEnd: Buffer.from(to), keysOnly: true })
+    const { kvs } = await this.#value(group.range(request))
+    return kvs.map(({ key, modRevision, lease }) => [
+      `${area}${textOf(key)}`,
+      `${modRevision}${lease === 0n ? '' : '~'}`,
+    ])
+  }
+
+  async #rows(): Promise<string[][]> {
+    const views = await this.#value(this.#flare.namespaces(undefined))
+    const all = { from: EMPTY, to: EMPTY, limit: 1000, reverse: false, keysOnly: true }
+    const parts = views.map(async ({ namespace: { id, name, mode, to }, quota }) => {
+      const own = [`placement/namespace/${name}`, inspect([id, to ?? mode, quota])]
+      const page = await this.wait(
+        mode === 'strong'
+          ? this.#flare.scan(name, { ...all, at: undefined })
+          : this.#flare.rawScan(name, all),
+      )
+      // A change of mode can overtake the list of namespaces.
+      if (!page.ok && page.problem.reason === 'namespace-mode') return [own]
+      assert.ok(page.ok, inspect(page))
+      const rows = unpackRows(page.value.rows).map(({ key, version, expiryMs }) => [
+        `rows/${name}/${textOf(key)}`,
+        `${version}${expiryMs === 0 ? '' : '~'}`,
+      ])
+      return [own, ...rows]
+    })
+    return (await Promise.all(parts)).flat()
+  }
+
+  /** Restarts the other nodes, so that they decode what was logged, and lets timers fire. */
+  async close(): Promise<void> {
+    try {
+      for (const name of this.#cluster.names.slice(1)) this.#cluster.start(name)
+      await this.advance(1500)
+    } finally {
+      this.#session.destroy()
+      this.#http.closeAllConnections()
+      this.#http.close()
+      await this.#door.close()
+      for (const name of this.#cluster.names) this.#cluster.crash(name)
+    }
+  }
+}
+
+function firstMessageIn(body: Buffer): Buffer | undefined {
+  const end = body.length < 5 ? Number.POSITIVE_INFINITY : 5 + body.readUInt32BE(1)
+  return end <= body.length ? body.subarray(5, end) : undefined
+}
+
+const errorsAsText = (_: string, value: unknown) => (value instanceof Error ? value.stack : value)
+
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')

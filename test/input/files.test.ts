@@ -1,0 +1,223 @@
+/** Files, numbers and times are read exactly, or rejected with their place. */
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import fc from 'fast-check'
+import { jsonMembers } from '../../src/base/json-members.ts'
+import { Place } from '../../src/cli/flare/place.ts'
+import { type FileRow, formatOf, lineOf, recordsOf } from '../../src/cli/flare/records.ts'
+import { countOf, millisecondsOf, numberOf, wholeOf } from '../../src/cli/flare/run.ts'
+import { parseTime } from '../../src/cli/time.ts'
+import { type BatchOp, EXPIRY_MS_MAX, type FlareClient } from '../../src/client/flare/index.ts'
+import { loadPolicy } from '../../src/config/policy-file.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'plasma-input-'))
+after(() => rmSync(directory, { recursive: true }))
+
+/** Each character of `content` is one byte. */
+function write(name: string, content: string): string {
+  writeFileSync(join(directory, name), content, 'latin1')
+  return join(directory, name)
+}
+
+async function read(name: string, content: string): Promise<FileRow[]> {
+  const columns = { key: undefined, value: undefined, separator: ',' }
+  const rows: FileRow[] = []
+  for await (const row of recordsOf(write(name, content), formatOf(name, undefined), columns)) {
+    rows.push(row)
+  }
+  return rows
+}
+
+const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
+const pairs = async (name: string, content: string) =>
+  (await read(name, content)).map(({ key, value }) => `${latin1(key)}=${latin1(value)}`)
+const rejected = (name: string, content: string, line: number, why: RegExp) =>
+  assert.rejects(read(name, content), (error: Error) => {
+    assert.equal(error.name, 'NodeRefused')
+    assert.ok(error.message.startsWith(`${join(directory, name)}: line ${line}: `), error.message)
+    assert.match(error.message, why)
+    return true
+  })
+const utf16 = (text: string) => Buffer.from(text, 'utf16le')
+const BOM = '\xef\xbb\xbf'
+
+describe('CSV', () => {
+  it('keeps every byte of a field', async () => {
+    assert.deepEqual(
+      await pairs('a.csv', `${BOM}key,value\r\na,caf\xe9\n\nb,\r\n c ,"x\r\n""y\r"`),
+      ['a=caf\xe9', 'b=', ' c =x\r\n"y\r'],
+    )
+    assert.deepEqual(await pairs('a.csv', `${BOM}"a",1\nb,${BOM}`), ['a=1', `b=${BOM}`])
+    assert.deepEqual(await pairs('a.csv', 'a,'), ['a='])
+    assert.deepEqual(await pairs('a.csv', ''), [])
+  })
+
+  it('reads any quoted bytes back', async () => {
+    const unit = fc.constantFrom(...'a,"\r\n\0\xff \xc3')
+    const row = fc.tuple(fc.string({ unit, minLength: 1 }), fc.string({ unit }))
+    const quoted = (text: string) => `"${text.replaceAll('"', '""')}"`
+    const property = fc.asyncProperty(fc.array(row), async (rows) => {
+      const content = ['key,value', ...rows.map((it) => it.map(quoted).join())].join('\r\n')
+      assert.deepEqual(
+        await pairs('a.csv', content),
+        rows.map((it) => it.join('=')),
+      )
+    })
+    await fc.assert(property)
+  })
+
+  it('names the line on which a bad record begins', async () => {
+    const good = 'key,value\r\na,"1\r\n2"\r\n\r\n'
+    for (const [bad, why] of [
+      ['b,x\ry\n', /bare CR/],
+      ['b,1,2\n', /3 columns, not 2/],
+      ['b\n', /1 columns, not 2/],
+      ['b,"1\n\n', /never closed/],
+      ['b,"1"2\n', /follows a closing quote/],
+      ['b,5" disk\n', /unquoted field/],
+      [',1\n', /key has 0 bytes/],
+      [`${'k'.repeat(8193)},1\n`, /key has 8193 bytes/],
+      [`b,${'v'.repeat(2 ** 20 + 1)}\n`, /value has 1048577 bytes/],
+      [`b${','.repeat(140_000)}`, /too long/],
+    ] as const) {
+      await rejected('a.csv', good + bad, 5, why)
+    }
+    await rejected('a.csv', 'a,1\rb,2\r', 1, /bare CR/)
+    await rejected('a.csv', 'a,hello, world\n', 1, /3 columns/)
+    await rejected('a.csv', 'key,value,value\n', 1, /value appears twice/)
+  })
+
+  it('rejects UTF-16, with or without a byte order mark', async () => {
+    for (const text of ['\ufeffa,1\n', 'a,1\n']) {
+      await rejected('a.csv', latin1(utf16(text)), 1, /UTF-16/)
+      await rejected('a.jsonl', latin1(utf16(text).swap16()), 1, /UTF-16/)
+    }
+  })
+})
+
+describe('JSON lines', () => {
+  it('stores a value that is not a string as it is written', async () => {
+    for (const value of [
+      '9007199254740993',
+      '1e999',
+      '-0',
+      'null',
+      '{"2":1.10, "1":[1E2,"\\u0041\\"}"],"1":"\\ud800","key":{}}',
+    ]) {
+      const content = `${BOM}{"value" : ${value} ,"key":12345678901234567890}\r\n\n`
+      assert.deepEqual(await pairs('a.jsonl', content), [`12345678901234567890=${value}`])
+    }
+    assert.deepEqual(await pairs('a.jsonl', '{"key64":"_wA","value64":""}'), ['\xff\0='])
+  })
+
+  it('finds the members of any object', () => {
+    const property = fc.property(fc.dictionary(fc.string(), fc.jsonValue()), (object) => {
+      const members = [...jsonMembers(JSON.stringify(object, null, 1))]
+      assert.ok(members.every(({ isDuplicate }) => !isDuplicate))
+      assert.deepEqual(
+        members.filter(({ depth }) => depth === 1).map((it) => [it.name, JSON.parse(it.source)]),
+        JSON.parse(JSON.stringify(Object.entries(object))),
+      )
+    })
+    fc.assert(property)
+  })
+
+  it('names the line of what it would have to change or ignore', async () => {
+    for (const [bad, why] of [
+      ['{"key":"b","value":"caf\xe9"}', /not valid UTF-8/],
+      ['{"key":"b","value":"\\ud800"}', /unpaired surrogate/],
+      ['{"key":"b","value":"1","v\\u0061lue":"2"}', /value appears twice/],
+      ['{"key":"b","value":"1","value64":"Mg=="}', /both value and value64/],
+      ['{"key":"b","value":"1","ttl":5}', /unknown field "ttl"/],
+      ['{"key":"b","value":"1","expires":"2030-02-30T00:00:00Z"}', /not a time/],
+      ['{"key":"b","value":"1","expires":0}', /not a time/],
+      ['{"key":"","value":"1"}', /key has 0 bytes/],
+      ['{"key":"b"}', /needs value/],
+      ['[]', /an object is needed/],
+      [`${BOM}{"key":"b","value":"1"}`, /no JSON/],
+      [' '.repeat(9 * 2 ** 20), /more than 8388608 bytes/],
+      ...['"not*base64"', '"QQ==QQ=="', '"Q"', '"QR=="', '"QQ Q"', '1234', 'null'].map(
+        (coded) => [`{"key":"b","value64":${coded}}`, /not a string in base64/] as const,
+      ),
+    ] as const) {
+      await rejected('a.jsonl', `{"key":"a","value":"1"}\n\n${bad}\n`, 3, why)
+    }
+  })
+
+  it('reads back what export writes', async () => {
+    const text = fc.string({ unit: 'binary', minLength: 1 }).map((it) => Buffer.from(it))
+    const bytes = fc.oneof(
+      text,
+      fc.uint8Array({ minLength: 1 }).map((it) => Buffer.from(it)),
+    )
+    const expiresMs = fc.bigInt(0n, BigInt(EXPIRY_MS_MAX))
+    const longest = { key: Buffer.alloc(8192, 1), value: Buffer.alloc(2 ** 20, 1), expiresMs: 0n }
+    const rows = fc.array(fc.record({ key: bytes, value: bytes, expiresMs }))
+    const property = fc.asyncProperty(rows, async (given) => {
+      const lines = given.map((row) => lineOf({ ...row, version: 1n })).join('')
+      const found = await read('a.jsonl', latin1(Buffer.from(lines)))
+      assert.deepEqual(
+        found.map(({ bytes: _, ...row }) => row),
+        given.map((row) => ({ ...row })),
+      )
+    })
+    await fc.assert(property, { examples: [[[longest]]] })
+  })
+})
+
+it('expiry times leave the lead of the oracle behind, and take it on again', async (context) => {
+  context.mock.timers.enable({ apis: ['Date'], now: 1_000_000 })
+  const day = 86_400_000n
+  const written: BatchOp[] = []
+  const rows = [{ expiresMs: 1_060_000n + day }, { expiresMs: 0n }]
+  const db = {
+    timestamp: async () => (1_000_000n + day) << 16n,
+    eventual: () => ({}),
+    namespace: () => ({
+      page: async () => ({ rows }),
+      batch: async (ops: BatchOp[]) => written.push(...ops) && [],
+    }),
+  }
+  const place = new Place(db as unknown as FlareClient, 'default')
+  assert.deepEqual((await place.page({})).rows, [{ expiresMs: 1_060_000n }, { expiresMs: 0n }])
+  const put = { op: 'put', key: 'k', value: 'v' } as const
+  await place.batch([1_060_000n, 0n].map((expiresMs) => ({ ...put, expiresMs })))
+  assert.deepEqual(
+    written,
+    rows.map((row) => ({ ...put, ...row })),
+  )
+})
+
+it('numbers and times on the command line', () => {
+  for (const text of ['', ' 1', '0x10', '-1', '0', '1e999', '9007199254740993', '5s']) {
+    assert.throws(() => numberOf('--n', text), { name: 'NodeRefused' }, text)
+  }
+  assert.throws(() => countOf('--parallel', '0.5'), /not an integer/)
+  assert.throws(() => wholeOf('--at', `${2n ** 64n}`), /64 bits/)
+  assert.deepEqual(
+    ['1.1', '0.0001'].map((text) => millisecondsOf('--ttl', text)),
+    [1100, 1],
+  )
+  for (const text of ['5', '12/01/2030', '2030-02-30', '2030-13-01', '2030-01-01T25:00Z']) {
+    assert.ok(Number.isNaN(parseTime(text)), text)
+  }
+  assert.equal(parseTime('2030-01-01T01:00+01:00'), Date.UTC(2030, 0))
+})
+
+it('a policy file is not changed on its way in', () => {
+  const binding = (more: string) =>
+    `bindings:\n  - { id: b, principal: user/a, role: r, ${more} }\n`
+  for (const [content, why] of [
+    [binding('scope: { org: caf\xe9 }'), /p\.yaml:2.*not valid UTF-8/],
+    [binding('expiresAt: 0'), /p\.yaml:2.*expiresAt/],
+    [binding('expiresAt: 1.5'), /p\.yaml:2.*expiresAt/],
+    [binding('condition: { key: k, is: number-equals, of: 9007199254740993 }'), /p\.yaml:2/],
+    [binding('scope: *nowhere'), /p\.yaml.*not valid YAML/],
+  ] as const) {
+    assert.throws(() => loadPolicy(write('p.yaml', content)), { name: 'ConfigError', message: why })
+  }
+})
