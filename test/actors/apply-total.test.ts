@@ -57,8 +57,8 @@ test('P2 a command that members could not decode never reaches the log', async (
   const nested = (depth: number): RequestOp =>
     depth === 0 ? opPut('deep') : opTxn([], [nested(depth - 1)])
 
-  assert.equal(await write(txnOf(nested(128))), true)
-  assert.equal(await write(txnOf(nested(129))), 'too-large')
+  assert.equal(await write(txnOf(nested(64))), true)
+  assert.equal(await write(txnOf(nested(65))), 'too-large')
   assert.equal(await write(txnOf(...Array(4097).fill(opRange('a')))), 'too-large')
   assert.equal(await write(put('after', 'v')), true)
   assert.equal(log.text, '')

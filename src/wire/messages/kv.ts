@@ -38,8 +38,7 @@ const REQUEST_BYTES = 2 * 1024 * 1024
 /** Answers are split by their makers; a single huge transaction's result still has to fit. */
 const ANSWER_ROWS = 1 << 24
 const TXN_OPS = 4096
-/** As deep as etcd's default of 128 operations allows. */
-const TXN_DEPTH = 128
+const TXN_DEPTH = 64
 
 export const key = bytes(REQUEST_BYTES)
 export const value = bytes(REQUEST_BYTES)
