@@ -77,6 +77,8 @@ export interface Context {
   readonly nowMs: number
   /** What this node believes the date to be, in milliseconds since 1970; the same throughout one turn. */
   readonly wallMs: number
+  /** How long this shard's write batch has been in flight, in milliseconds; 0 if there is none. */
+  readonly diskWaitMs: number
   readonly log: Log
   readonly meter: Meter
 

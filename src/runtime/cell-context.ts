@@ -19,6 +19,7 @@ import { type Ops, unpacked } from './ops.ts'
 export interface ContextServices {
   readonly nowMs: number
   readonly wallMs: number
+  readonly diskWaitMs: number
   readonly log: Log
   readonly meter: Meter
   stopwatchUs(): number
@@ -70,6 +71,10 @@ export class CellContext implements Context {
 
   get wallMs(): number {
     return this.#services.wallMs
+  }
+
+  get diskWaitMs(): number {
+    return this.#services.diskWaitMs
   }
 
   get log(): Log {

@@ -30,6 +30,7 @@ export interface DiskQueueParts {
   readonly lazyBytes: number
   /** The last batch number on disk. */
   readonly lastBatch: number
+  nowMs(): number
   stopwatchUs(): number
   landed(landing: Landing): void
   failed(reason: string): void
@@ -46,6 +47,7 @@ export class DiskQueue {
   #lastUrgentGroup: WriteGroup | undefined
   #lastLazyGroup: WriteGroup | undefined
   #inFlight: readonly WriteGroup[] | undefined
+  #inFlightSinceMs = 0
   #sequence = 0
   #lastUrgent = 0
   #landedUrgent = 0
@@ -88,6 +90,11 @@ export class DiskQueue {
     return this.#inFlight === undefined && this.#urgent.size === 0
   }
 
+  /** Age of the batch in flight, in milliseconds; 0 if there is none. */
+  waitMs(nowMs: number): number {
+    return this.#inFlight === undefined ? 0 : Math.max(0, nowMs - this.#inFlightSinceMs)
+  }
+
   /** Queues what one receive wrote; all its writes of one urgency land together. */
   write(ops: Ops, lazy: boolean, receive: number): number {
     const sequence = ++this.#sequence
@@ -121,6 +128,7 @@ export class DiskQueue {
     const groups = takeBatch(queues, this.#parts.batchBytes)
     if (this.#lazy.size === 0) this.#flushing = false
     this.#inFlight = groups
+    this.#inFlightSinceMs = this.#parts.nowMs()
     this.#commit(groups)
   }
 

@@ -4,9 +4,9 @@ import type { Bytes } from '../base/bytes.ts'
 import type { Log } from '../base/ports/log.ts'
 import type { Meter } from '../base/ports/meter.ts'
 import type { ContextServices } from './cell-context.ts'
+import type { DiskQueue } from './disk-queue.ts'
 import type { Host } from './host.ts'
 import type { MessageCodec } from './message.ts'
-import type { Overlay } from './overlay.ts'
 import { readThrough } from './reads.ts'
 
 export class Services implements ContextServices {
@@ -16,15 +16,15 @@ export class Services implements ContextServices {
   readonly meter: Meter
   readonly #host: Host
   readonly #codec: MessageCodec
-  readonly #overlay: Overlay
+  readonly #disk: DiskQueue
   readonly #fatal: (reason: string) => never
 
-  constructor(host: Host, codec: MessageCodec, overlay: Overlay, fatal: (reason: string) => never) {
+  constructor(host: Host, codec: MessageCodec, disk: DiskQueue, fatal: (reason: string) => never) {
     this.log = host.log
     this.meter = host.meter
     this.#host = host
     this.#codec = codec
-    this.#overlay = overlay
+    this.#disk = disk
     this.#fatal = fatal
   }
 
@@ -32,6 +32,10 @@ export class Services implements ContextServices {
   readTime(): void {
     this.nowMs = this.#host.clock.monotonicMs()
     this.wallMs = this.#host.clock.wallMs()
+  }
+
+  get diskWaitMs(): number {
+    return this.#disk.waitMs(this.nowMs)
   }
 
   stopwatchUs(): number {
@@ -47,7 +51,7 @@ export class Services implements ContextServices {
   }
 
   read(key: Bytes): Bytes | undefined {
-    return readThrough(this.#overlay, this.#host.store, key)
+    return readThrough(this.#disk.overlay, this.#host.store, key)
   }
 
   mark(name: string): void {

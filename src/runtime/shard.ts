@@ -80,9 +80,7 @@ export class Shard {
     const ring = readRing(program.ring, host.store, host.shard)
     this.#ringGap = ring.ok ? undefined : ring.gap
     this.#disk = this.#openDisk(program.ring, ring.ok ? ring.last : 0)
-    this.#services = new Services(host, program.codec, this.#disk.overlay, (reason) =>
-      this.#fatal(reason),
-    )
+    this.#services = new Services(host, program.codec, this.#disk, (reason) => this.#fatal(reason))
     this.#post = this.#openPost(program)
     this.outside = new Outside(this.#post.gate)
     this.#residents = this.#openResidents(program.kinds)
@@ -343,6 +341,7 @@ export class Shard {
       lastBatch,
       batchBytes: this.#limits.batchBytes,
       lazyBytes: this.#limits.lazyBytes,
+      nowMs: () => this.#host.clock.monotonicMs(),
       stopwatchUs: () => this.#host.stopwatchUs(),
       landed: (landing) => this.#landed(landing),
       failed: (reason) => {

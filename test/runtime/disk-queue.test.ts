@@ -23,6 +23,7 @@ function queueOver(store: SlowStore, landed: () => void = () => {}): DiskQueue {
     lastBatch: 0,
     batchBytes: BATCH_BYTES,
     lazyBytes: BATCH_BYTES,
+    nowMs: () => 0,
     stopwatchUs: () => 0,
     landed,
     failed: (reason) => assert.fail(reason),
@@ -46,6 +47,7 @@ test('R-8 a landing says what the batch held and how long it took to be on disk'
     lastBatch: 4,
     batchBytes: BATCH_BYTES,
     lazyBytes: BATCH_BYTES,
+    nowMs: () => 0,
     stopwatchUs: () => nowUs,
     landed: (landing) => landings.push(landing),
     failed: (reason) => assert.fail(reason),
@@ -350,6 +352,7 @@ test('R-11 a batch that fails is reported with its number and shard', () => {
     lastBatch: 41,
     batchBytes: BATCH_BYTES,
     lazyBytes: BATCH_BYTES,
+    nowMs: () => 0,
     stopwatchUs: () => 0,
     landed: () => assert.fail('it did not land'),
     failed: (why) => {

@@ -48,6 +48,8 @@ export class InlineCluster {
   readonly #options: ClusterOptions
   readonly #stores = new Map<NodeName, MemoryStore>()
   readonly #nodes = new Map<NodeName, InlineNode>()
+  /** Commits that wait for a stalled disk. */
+  readonly #stalled = new Map<NodeName, (() => void)[]>()
 
   constructor(options: ClusterOptions) {
     this.#options = options
@@ -112,13 +114,28 @@ export class InlineCluster {
     return {
       commit: (ops, done) => {
         const lost = this.onCommit?.(name, ops) === false
-        if (!lost) store.commit(ops, done)
+        if (lost) return
+        const waiting = this.#stalled.get(name)
+        if (waiting) waiting.push(() => store.commit(ops, done))
+        else store.commit(ops, done)
       },
       get: (key) => store.get(key),
       getMany: (keys, done) => store.getMany(keys, done),
       scan: (range, limit, done) => store.scan(range, limit, done),
       compact: (range, done) => store.compact(range, done),
       stats: () => store.stats(),
+    }
+  }
+
+  /** No write of the node completes until the returned function is called. */
+  stallDisk(name: NodeName): () => void {
+    const waiting: (() => void)[] = []
+    this.#stalled.set(name, waiting)
+    this.node(name).diskStalled = true
+    return () => {
+      this.#stalled.delete(name)
+      this.node(name).diskStalled = false
+      for (const commit of waiting) commit()
     }
   }
 

@@ -2,11 +2,13 @@
  * The actor that owns the deadlines of one group's leases. Every node has one; the one beside the leader
  * counts time. It answers a keep-alive or time-to-live only after a read index, asked for since the
  * request came in, has confirmed its term; elsewhere it hands the request to the leader's expirer, once.
+ * Expiry waits for the same confirmation, so a leader that cannot serve renewals revokes nothing.
  */
 
 import type { NodeName } from '../../base/ids.ts'
 import type { LeaseEvent } from '../../core/kv/applied.ts'
 import { LeaseClock, type LeaseEffect } from '../../core/lease/clock.ts'
+import { ServingTime } from '../../core/lease/serving-time.ts'
 import type { Actor, ActorKind, AskOutcome, Context, Input, Question } from '../../runtime/actor.ts'
 import { type Address, address } from '../../runtime/address.ts'
 import type { Message } from '../../runtime/message.ts'
@@ -30,6 +32,7 @@ class LeaseExpirer implements Actor {
   readonly #group: Address
   readonly #options: TreeOptions
   readonly #clock: LeaseClock
+  readonly #time = new ServingTime()
   readonly #questions: LeaseQuestions
   #leader: NodeName | undefined
 
@@ -38,8 +41,12 @@ class LeaseExpirer implements Actor {
     this.#options = options
     const { electionTicks, tickMs } = options.limits
     this.#clock = new LeaseClock({ electionTimeoutMs: electionTicks * tickMs })
-    this.#questions = new LeaseQuestions(this.#group, options, this.#clock, (effects, context) =>
-      this.#perform(effects, context),
+    this.#questions = new LeaseQuestions(
+      this.#group,
+      options,
+      this.#clock,
+      this.#time,
+      (effects, context) => this.#perform(effects, context),
     )
   }
 
@@ -51,7 +58,7 @@ class LeaseExpirer implements Actor {
         return
       case 'timer':
         context.setTimer('tick', TICK_MS)
-        this.#perform(this.#clock.tick(context.nowMs), context)
+        if (this.#clock.hasDue(this.#time.at(context.nowMs))) this.#questions.expire(context)
         return
       case 'missed':
         context.sendNow(this.#group, { kind: 'lease.hello' })
@@ -77,10 +84,14 @@ class LeaseExpirer implements Actor {
   #told(message: Message, context: Context): void {
     switch (message.kind) {
       case 'lease.loaded':
-        this.#perform(this.#clock.load((message as LeaseLoaded).leases, context.nowMs), context)
+        this.#perform(
+          this.#clock.load((message as LeaseLoaded).leases, this.#time.at(context.nowMs)),
+          context,
+        )
         return
       case 'group.leadership':
         this.#leadership(message as GroupLeadership, context)
+        this.#reroute(message as GroupLeadership, context)
         return
       case 'lease.events':
         for (const event of (message as LeaseEvents).events) this.#applied(event, context)
@@ -94,17 +105,28 @@ class LeaseExpirer implements Actor {
     this.#leader = told.leader
     if (told.leads && this.#clock.term === told.term) return
     if (this.#clock.term !== undefined) this.#perform(this.#clock.demote(), context)
-    if (told.leads) this.#perform(this.#clock.promote(told.term, context.nowMs), context)
+    if (told.leads)
+      this.#perform(this.#clock.promote(told.term, this.#time.at(context.nowMs)), context)
+  }
+
+  /** The former leader may never answer, and a lease must not expire while its renewal waits for it. */
+  #reroute({ leads, leader }: GroupLeadership, context: Context): void {
+    const serving = leader !== undefined && (leads || leader !== context.self.node)
+    const recalled = [
+      ...(leads ? [] : this.#questions.recallUnconfirmed()),
+      ...(serving ? this.#questions.recallForwarded(leader) : []),
+    ]
+    for (const { message, question } of recalled) this.#asked(message, question, context)
   }
 
   #applied(event: LeaseEvent, context: Context): void {
     const clock = this.#clock
     switch (event.type) {
       case 'granted':
-        clock.granted(event.lease, context.nowMs)
+        clock.granted(event.lease, this.#time.at(context.nowMs))
         return
       case 'revoked':
-        this.#perform(clock.revoked(event.id, context.nowMs), context)
+        this.#perform(clock.revoked(event.id, this.#time.at(context.nowMs)), context)
         return
       case 'checkpointed':
         this.#perform(clock.checkpointed(event.id, event.remaining), context)
@@ -147,6 +169,6 @@ class LeaseExpirer implements Actor {
   #revokeAnswered(tag: string, outcome: AskOutcome, context: Context): void {
     if (outcome.ok && outcome.message.kind === 'kv.write-done') return
     const id = BigInt(tag.slice(REVOKE_TAG.length))
-    this.#perform(this.#clock.revokeFailed(id, context.nowMs), context)
+    this.#perform(this.#clock.revokeFailed(id, this.#time.at(context.nowMs)), context)
   }
 }

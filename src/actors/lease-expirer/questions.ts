@@ -4,7 +4,9 @@
  * a revoke that is under way.
  */
 
+import type { NodeName } from '../../base/ids.ts'
 import type { LeaseClock, LeaseEffect } from '../../core/lease/clock.ts'
+import type { ServingTime } from '../../core/lease/serving-time.ts'
 import type { AskOutcome, Context, Question } from '../../runtime/actor.ts'
 import type { Address } from '../../runtime/address.ts'
 import type { Message } from '../../runtime/message.ts'
@@ -33,11 +35,14 @@ export class LeaseQuestions {
   readonly #group: Address
   readonly #options: TreeOptions
   readonly #clock: LeaseClock
+  readonly #time: ServingTime
   readonly #perform: (effects: readonly LeaseEffect[], context: Context) => void
   #waiting: Asked[] = []
   /** What the confirmation under way is for; undefined when none is. */
   #confirming: readonly Asked[] | undefined
-  readonly #handedOn = new Map<string, Question>()
+  /** Due leases are revoked when the next confirmation arrives. */
+  #expiring = false
+  readonly #handedOn = new Map<string, Asked & { readonly to: NodeName }>()
   readonly #tickets = new Map<
     number,
     { readonly question: Question; readonly header: RevisionHeader }
@@ -49,11 +54,13 @@ export class LeaseQuestions {
     group: Address,
     options: TreeOptions,
     clock: LeaseClock,
+    time: ServingTime,
     perform: (effects: readonly LeaseEffect[], context: Context) => void,
   ) {
     this.#group = group
     this.#options = options
     this.#clock = clock
+    this.#time = time
     this.#perform = perform
   }
 
@@ -62,15 +69,44 @@ export class LeaseQuestions {
       this.#list(question, context)
       return
     }
+    if (message.kind === 'lease.keep-alive') {
+      const nowMs = this.#time.at(context.nowMs)
+      for (const { id, owner } of (message as LeaseKeepAlive).leases) {
+        if (this.#mayRenew(id, owner)) this.#clock.postpone(id, nowMs)
+      }
+    }
     this.#waiting.push({ message, question })
+    this.#confirm(context)
+  }
+
+  /** Revokes the leases that are due, after the term is confirmed and waiting renewals are served. */
+  expire(context: Context): void {
+    this.#expiring = true
     this.#confirm(context)
   }
 
   handOn(leader: Address, message: Message, question: Question, context: Context): void {
     const tag = this.#tag('handed-on')
-    this.#handedOn.set(tag, question)
+    this.#handedOn.set(tag, { message, question, to: leader.node })
     const forwarded = { ...message, forwarded: true }
-    context.ask(leader, forwarded, { tag, timeoutMs: this.#options.limits.requestTimeoutMs })
+    // Renewals depend on no write of this node, so they pass through it while its disk is stalled.
+    const timeoutMs = this.#options.limits.requestTimeoutMs
+    context.ask(leader, forwarded, { tag, timeoutMs, now: true })
+  }
+
+  /** Takes back the requests that wait for a confirmation of a term that is over. */
+  recallUnconfirmed(): readonly Asked[] {
+    const recalled = [...(this.#confirming ?? []), ...this.#waiting]
+    this.#confirming &&= []
+    this.#waiting = []
+    return recalled
+  }
+
+  /** Takes back the requests that were forwarded to a node other than `leader`. */
+  recallForwarded(leader: NodeName): readonly Asked[] {
+    const recalled = [...this.#handedOn].filter(([, { to }]) => to !== leader)
+    for (const [tag] of recalled) this.#handedOn.delete(tag)
+    return recalled.map(([, asked]) => asked)
   }
 
   answered(tag: string, outcome: AskOutcome, context: Context): void {
@@ -98,11 +134,12 @@ export class LeaseQuestions {
     context: Context,
   ): void {
     const renewed: LeaseRenewed = { kind: 'lease.renewed', header, ttls }
-    context.answer(question, renewed)
+    context.answerNow(question, renewed)
   }
 
   #confirm(context: Context): void {
-    if (this.#confirming !== undefined || this.#waiting.length === 0) return
+    if (this.#confirming !== undefined || (this.#waiting.length === 0 && !this.#expiring)) return
+    this.#time.blocked(context.nowMs)
     this.#confirming = this.#waiting
     this.#waiting = []
     const { requestTimeoutMs } = this.#options.limits
@@ -115,12 +152,16 @@ export class LeaseQuestions {
 
   #confirmed(outcome: AskOutcome, context: Context): void {
     const asked = this.#confirming ?? []
+    const expiring = this.#expiring
     this.#confirming = undefined
+    this.#expiring = false
+    this.#time.unblocked(context.nowMs)
     const confirmed = outcome.ok ? (outcome.message as GroupConfirmed) : undefined
     const { term } = this.#clock
     if (term !== undefined && confirmed?.kind === 'group.confirmed' && confirmed.term === term) {
       const header = { revision: confirmed.revision, term }
       for (const one of asked) this.#serve(one, header, context)
+      if (expiring) this.#perform(this.#clock.tick(this.#time.at(context.nowMs)), context)
     } else {
       for (const { question } of asked) refuse(question, reasonOf(outcome), context)
     }
@@ -133,17 +174,17 @@ export class LeaseQuestions {
       return
     }
     const { id, keys } = message as LeaseTimeToLiveAsk
-    const found = this.#clock.timeToLive(id, context.nowMs)
+    const found = this.#clock.timeToLive(id, this.#time.at(context.nowMs))
     const owner = this.#clock.ownerOf(id) ?? ''
     const known = { kind: 'lease.time-to-live-is', header, owner } as const
     const gone: LeaseTimeToLiveIs = { ...known, ttl: -1, grantedTtl: 0, keys: [] }
     if (found === undefined || !keys) {
-      context.answer(question, found === undefined ? gone : { ...gone, ...found })
+      context.answerNow(question, found === undefined ? gone : { ...gone, ...found })
       return
     }
     this.#askKeys(id, question, context, (are, later) => {
       const is: LeaseTimeToLiveIs = { ...known, ...found, keys: are.keys }
-      later.answer(question, is)
+      later.answerNow(question, is)
     })
   }
 
@@ -155,9 +196,9 @@ export class LeaseQuestions {
     context: Context,
   ): void {
     const ttls = leases.map(({ id, owner }) => {
-      if (owner !== undefined && owner !== this.#clock.ownerOf(id)) return 0
+      if (!this.#mayRenew(id, owner)) return 0
       const ticket = ++this.#number
-      const effects = this.#clock.keepAlive(id, ticket, context.nowMs)
+      const effects = this.#clock.keepAlive(id, ticket, this.#time.at(context.nowMs))
       const [first] = effects
       if (first?.type === 'renewed') return first.ttl
       if (leases.length === 1) this.#tickets.set(ticket, { question, header })
@@ -166,6 +207,10 @@ export class LeaseQuestions {
     })
     if (leases.length === 1 && ttls[0] === undefined) return
     this.#answerRenewed(question, header, ttls, context)
+  }
+
+  #mayRenew(id: bigint, owner: string | undefined): boolean {
+    return owner === undefined || owner === this.#clock.ownerOf(id)
   }
 
   #list(question: Question, context: Context): void {
@@ -195,10 +240,10 @@ export class LeaseQuestions {
   }
 
   #handedBack(tag: string, outcome: AskOutcome, context: Context): void {
-    const question = this.#handedOn.get(tag)
+    const question = this.#handedOn.get(tag)?.question
     this.#handedOn.delete(tag)
     if (question === undefined) return
-    if (outcome.ok) context.answer(question, outcome.message)
+    if (outcome.ok) context.answerNow(question, outcome.message)
     else refuse(question, reasonOf(outcome), context)
   }
 

@@ -13,6 +13,7 @@ import type { GroupJoin, GroupStranger } from '../../wire/messages/group.ts'
 import type { PulseTold } from '../../wire/messages/pulse.ts'
 import type { RaftCarrier } from '../../wire/messages/raft.ts'
 import { Candidacy } from '../consensus/candidacy.ts'
+import { raftTick } from '../consensus/tick.ts'
 import { refuseToStart } from './newcomer.ts'
 import { take } from './questions.ts'
 import { Rooms, type RoomsParts } from './rooms.ts'
@@ -174,7 +175,8 @@ export class RunningGroup {
   #tick(context: Context): void {
     this.#ticking = false
     this.#ticks += 1
-    if (!this.#rooms.effects.quiet) this.#rooms.replica.raft.step({ type: 'tick' })
+    const { raft, options } = this.#rooms.replica
+    if (!this.#rooms.effects.quiet) raft.step(raftTick(context, options.limits.tickMs))
     this.#candidacy.again()
     this.#rooms.writes.expire(context)
     this.#rooms.reads.expire(context)

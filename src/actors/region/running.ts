@@ -22,6 +22,7 @@ import type {
 } from '../../wire/messages/region.ts'
 import type { RegionDigest, RegionDigestBegin } from '../../wire/messages/region-status.ts'
 import { Candidacy } from '../consensus/candidacy.ts'
+import { raftTick } from '../consensus/tick.ts'
 import { isDropped } from './fence.ts'
 import { refuseEventual } from './mode.ts'
 import { Rooms, type RoomsParts } from './rooms.ts'
@@ -351,7 +352,7 @@ export class RunningRegion {
   #tick(context: Context): void {
     this.#ticking = false
     const { effects, replica, commands, reads, leadership, splits, members, children } = this.rooms
-    if (!effects.quiet) replica.raft.step({ type: 'tick' })
+    if (!effects.quiet) replica.raft.step(raftTick(context, replica.options.limits.tickMs))
     commands.tick(context)
     reads.expire(context)
     leadership.advance(context)

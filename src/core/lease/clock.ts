@@ -148,6 +148,14 @@ export class LeaseClock {
     return this.#dismissAll()
   }
 
+  /** A keep-alive arrived in time: the lease does not expire while it waits for confirmation. */
+  postpone(id: bigint, nowMs: number): void {
+    const entry = this.#entries.get(id)
+    if (entry === undefined || nowMs >= entry.deadline) return
+    const { ttl } = entry.lease
+    this.#extend(entry, Math.max(entry.deadline, nowMs + ttl * 1000))
+  }
+
   /** Only after this term was confirmed by read-index since the request came in. */
   keepAlive(id: bigint, ticket: number, nowMs: number): readonly LeaseEffect[] {
     if (this.#term === undefined) return [{ type: 'renewed', ticket, ttl: undefined }]
@@ -158,7 +166,7 @@ export class LeaseClock {
       return []
     }
     const { granted, ttl, remaining } = entry.lease
-    this.#extend(entry, Math.max(entry.deadline, nowMs + ttl * 1000))
+    this.postpone(id, nowMs)
     if (remaining === 0 && !entry.checkpointing) return [{ type: 'renewed', ticket, ttl }]
     entry.clearing = [...entry.clearing, ticket]
     return [{ type: 'checkpoint', term: this.#term, remaining: [{ id, granted, seconds: 0 }] }]
@@ -187,7 +195,12 @@ export class LeaseClock {
     return entries.map((entry) => entry.lease.id)
   }
 
-  /** Every 500 ms. */
+  /** Whether `tick` may have something to propose. */
+  hasDue(nowMs: number): boolean {
+    return this.#due.hasDue(nowMs) || this.#checkpoints.hasDue(nowMs)
+  }
+
+  /** At most every 500 ms. */
   tick(nowMs: number): readonly LeaseEffect[] {
     const effects: LeaseEffect[] = []
     if (this.#term === undefined) return effects

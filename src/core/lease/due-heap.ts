@@ -30,6 +30,10 @@ export class DueHeap<T> {
     }
   }
 
+  hasDue(now: number): boolean {
+    return (this.#times[0] ?? Number.POSITIVE_INFINITY) <= now
+  }
+
   /** Takes the first whose recorded time has come; undefined when there is none. */
   pop(now: number): T | undefined {
     const first = this.#times[0]

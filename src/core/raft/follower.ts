@@ -28,7 +28,10 @@ export function tickFollower(core: Core): void {
   if (core.leader !== undefined) {
     for (const id of retry) core.send(core.leader, { kind: 'read-index', id })
   }
-  if (++core.elapsed >= core.timeout) campaignCarefully(core)
+  if (++core.elapsed < core.timeout) return
+  // A learner cannot campaign, but it must stop reporting a leader that it no longer hears.
+  if (core.isEligible) campaignCarefully(core)
+  else if (core.leader !== undefined && !core.installing) becomeFollower(core, core.term, undefined)
 }
 
 export function onAppend(core: Core, append: Append): void {
@@ -74,7 +77,10 @@ export function onHeartbeat(core: Core, heartbeat: Heartbeat): void {
   commitAcknowledged(core, heartbeat.from, heartbeat.commit)
   core.sendNow(heartbeat.from, { kind: 'heartbeat-answer', round: heartbeat.round })
   const settled = core.commit === heartbeat.commit && core.commit === core.log.lastIndex
-  if (heartbeat.quiesce && settled && core.forwarded.isIdle && !core.installing) fallQuiet(core)
+  // The failure detector does not report a peer twice: nothing would wake this one if the leader died.
+  const monitored = !core.down.has(heartbeat.from)
+  const idle = settled && core.forwarded.isIdle && !core.installing
+  if (heartbeat.quiesce && idle && monitored) fallQuiet(core)
 }
 
 export function onCommit(core: Core, message: Commit): void {

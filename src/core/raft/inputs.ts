@@ -23,7 +23,7 @@ type Handlers = {
 }
 
 const HANDLERS: Handlers = {
-  tick,
+  tick: (core, input) => tick(core, input.diskWaitTicks ?? 0),
   message: (core, input) => receive(core, input.message),
   'read-index': (core, input) => readIndex(core, input.token),
   persisted: (core, input) => persisted(core, input.batch),
@@ -51,9 +51,9 @@ export function receiveInput(core: Core, input: RaftInput): void {
   handle(core, input)
 }
 
-function tick(core: Core): void {
+function tick(core: Core, diskWaitTicks: number): void {
   if (core.quiescent) return
-  if (core.role === 'leader') tickLeader(core)
+  if (core.role === 'leader') tickLeader(core, diskWaitTicks)
   else tickFollower(core)
 }
 

@@ -93,8 +93,18 @@ function followMembers(core: Core, leadership: Leadership, active: boolean): voi
   leadership.recount = true
 }
 
-export function tickLeader(core: Core): void {
+/**
+ * A disk counts as stalled after this many election timeouts. It is longer than the failure detector's
+ * timeout, so peers that share the stall are already known to be down and the leader stays.
+ */
+const STALL_TIMEOUTS = 2
+
+export function tickLeader(core: Core, diskWaitTicks: number): void {
   const leadership = leadershipOf(core)
+  const stalled = diskWaitTicks >= STALL_TIMEOUTS * core.config.electionTicks
+  if (stalled && yieldToHealthyQuorum(core, leadership)) return
+  // A quiescent leader does not tick, so it would not notice that a slow write became a stall.
+  if (diskWaitTicks > 0) core.idleTicks = 0
   for (const progress of leadership.progress.values()) progress.tick()
   if (++core.elapsed >= core.config.electionTicks) {
     core.elapsed = 0
@@ -105,6 +115,20 @@ export function tickLeader(core: Core): void {
   if (++core.heartbeatElapsed >= core.config.heartbeatTicks) {
     broadcastHeartbeat(core, leadership, false)
   }
+}
+
+/**
+ * Heartbeats do not wait for the disk, so a leader that can apply nothing would otherwise keep its
+ * followers from electing another. It steps down only if they form a quorum without it.
+ */
+function yieldToHealthyQuorum(core: Core, leadership: Leadership): boolean {
+  const healthy = (peer: PeerId): boolean => peer !== core.self && !core.down.has(peer)
+  if (!isQuorum(core.configuration, healthy)) return false
+  core.mark('raft.disk-stalled')
+  const successor = bestSuccessor(core, leadership)
+  if (successor !== undefined) core.sendNow(successor, { kind: 'timeout-now' })
+  becomeFollower(core, core.term, undefined)
+  return true
 }
 
 /** A leader that no quorum has answered for an election timeout may have been replaced (6.2). */

@@ -4,6 +4,7 @@
  * down does not keep the group awake, as long as a quorum is reachable.
  */
 
+import type { PeerId } from '../../base/ids.ts'
 import type { Core, Leadership } from './core.ts'
 import type { RaftMessage } from './messages.ts'
 import { isQuorum } from './quorum.ts'
@@ -32,7 +33,13 @@ function isIdle(core: Core, leadership: Leadership): boolean {
     if (core.down.has(progress.peer)) continue
     if (progress.state !== 'replicate' || progress.match !== lastIndex) return false
   }
-  return isQuorum(core.configuration, (peer) => peer === core.self || !core.down.has(peer))
+  return reachesQuorum(core)
+}
+
+/** Whether the peers not known to be down form a quorum; `lost` counts as down. */
+function reachesQuorum(core: Core, lost?: PeerId): boolean {
+  const isUp = (peer: PeerId): boolean => peer !== lost && !core.down.has(peer)
+  return isQuorum(core.configuration, (peer) => peer === core.self || isUp(peer))
 }
 
 export function fallQuiet(core: Core): void {
@@ -42,8 +49,8 @@ export function fallQuiet(core: Core): void {
 }
 
 /**
- * Wakes a quiet peer. A leader says so at once, and gives everybody a full period to be heard
- * from.
+ * Wakes a quiet peer. A leader says so at once, and gives every peer that is not known to be down
+ * a full period to be heard from.
  */
 export function wake(core: Core): void {
   core.idleTicks = 0
@@ -53,7 +60,9 @@ export function wake(core: Core): void {
   const { leadership } = core
   if (!leadership) return
   core.elapsed = 0
-  for (const progress of leadership.progress.values()) progress.active = true
+  for (const progress of leadership.progress.values()) {
+    progress.active = !core.down.has(progress.peer)
+  }
   broadcastHeartbeat(core, leadership, false)
 }
 
@@ -83,7 +92,7 @@ function stirs(core: Core, input: RaftInput): boolean {
     case 'peer-up':
       return core.role === 'leader'
     case 'peer-down':
-      return input.peer === core.leader
+      return core.role === 'leader' ? !reachesQuorum(core, input.peer) : input.peer === core.leader
     default:
       return false
   }

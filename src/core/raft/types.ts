@@ -109,7 +109,8 @@ export interface FollowerStatus {
 // ------------------------------------------------------------------------------------------ inputs
 
 export type RaftInput =
-  | { readonly type: 'tick' }
+  /** `diskWaitTicks`: how long the write in flight has been waiting for this peer's disk; 0 if omitted. */
+  | { readonly type: 'tick'; readonly diskWaitTicks?: number }
   | { readonly type: 'message'; readonly message: RaftMessage }
   /** Wants a `read-state` (or `read-refused`) with this token. */
   | { readonly type: 'read-index'; readonly token: number }
@@ -228,6 +229,7 @@ export type RaftMark =
   | 'raft.pre-vote-refused'
   | 'raft.quorum-lost'
   | 'raft.log-lost'
+  | 'raft.disk-stalled'
   | 'raft.conflict-truncated'
   | 'raft.snapshot-installed'
   | 'raft.learner-promoted'

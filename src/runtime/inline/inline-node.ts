@@ -33,6 +33,8 @@ export class InlineNode {
   readonly events: ActorEvent[] = []
   /** Why the node ended; empty while it runs. */
   fatalReason = ''
+  /** Its store completes no write, so time passes without waiting for this node. */
+  diskStalled = false
   readonly #world: InlineWorld
   readonly #program: ShardProgram
   readonly #options: InlineNodeOptions
@@ -70,7 +72,7 @@ export class InlineNode {
   }
 
   get idle(): boolean {
-    return this.#shards.every(({ shard }) => shard.ended || shard.idle)
+    return this.diskStalled || this.#shards.every(({ shard }) => shard.ended || shard.idle)
   }
 
   get ended(): boolean {
