@@ -1,21 +1,31 @@
 /** What FlareDB's actors of a node are told when they are made: plain data, the same on all its shards. */
 
 import { type GroupId, groupId } from '../base/ids.ts'
+import { STEP_AFTER_MS } from '../core/clock/step-filter.ts'
 import { PLACEMENT_LIMITS, type PlacementLimits } from '../core/placement/limits.ts'
 import type { StoreLabel } from '../core/placement/types.ts'
 
 /** The second group of Chainfire: what driver and oracle keep lies in it, and no client of etcd sees it. */
 export const SYSTEM: GroupId = groupId('system')
 
+export const CLOCK = 'clock'
 export const TIMESTAMP_ORACLE = 'timestamp-oracle'
 export const PLACEMENT_DRIVER = 'placement-driver'
 
 export interface FlareOptions {
   /** The failure domains in which this node's store lies. */
   readonly labels: readonly StoreLabel[]
+  readonly clock: ClockOptions
   readonly oracle: OracleOptions
   readonly placement: PlacementLimits
   readonly region: RegionOptions
+}
+
+export interface ClockOptions {
+  /** How long a step of the system date must last before it is followed. */
+  readonly stepAfterMs: number
+  /** How long the last known date of a silent node counts towards the median. */
+  readonly sampleLifeMs: number
 }
 
 export interface OracleOptions {
@@ -48,6 +58,7 @@ const MIB = 1024 * 1024
 
 export const FLARE_OPTIONS: FlareOptions = {
   labels: [],
+  clock: { stepAfterMs: STEP_AFTER_MS, sampleLifeMs: 24 * 60 * 60 * 1000 },
   oracle: { windowMs: 3000 },
   placement: PLACEMENT_LIMITS,
   region: {

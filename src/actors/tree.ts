@@ -4,7 +4,14 @@ import type { ActorKind } from '../runtime/actor.ts'
 import type { ChildSpec, RestartPolicy, SupervisionTree } from '../runtime/supervision.ts'
 import { auditKind } from './audit/behavior.ts'
 import { AUDIT } from './audit/options.ts'
-import { type FlareOptions, PLACEMENT_DRIVER, SYSTEM, TIMESTAMP_ORACLE } from './flare-options.ts'
+import { clockKind } from './clock/behavior.ts'
+import {
+  CLOCK,
+  type FlareOptions,
+  PLACEMENT_DRIVER,
+  SYSTEM,
+  TIMESTAMP_ORACLE,
+} from './flare-options.ts'
 import { leaseExpirerKind } from './lease-expirer/behavior.ts'
 import type { TreeOptions, TreePorts } from './options.ts'
 import { placementDriverKind } from './placement-driver/behavior.ts'
@@ -39,6 +46,7 @@ export function supervisionTree(options: TreeOptions): SupervisionTree {
     ...(flare === undefined
       ? []
       : [
+          child(CLOCK, { placement: 'each-shard', keys: [] }),
           child(TIMESTAMP_ORACLE, { placement: 'key', keys: system }),
           child(PLACEMENT_DRIVER, { placement: 'key', keys: system }),
         ]),
@@ -77,6 +85,7 @@ function flareKinds(
   flare: FlareOptions,
 ): readonly ActorKind[] {
   return [
+    clockKind(options, flare.clock),
     timestampOracleKind(options, flare.oracle),
     placementDriverKind(options, flare),
     storeKind(options, flare, ports),

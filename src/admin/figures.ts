@@ -205,6 +205,7 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_store_leaders: 'Regions led by this node.',
   plasma_store_region_bytes: 'Bytes of all versions of the regions on this node, about.',
   plasma_tso_timestamps_total: 'Timestamps given by this node while its oracle leads.',
+  plasma_clock_offset_seconds: "This node's system date minus cluster time.",
   plasma_tso_extensions_total: 'Times the oracle moved the end of its window on disk.',
   plasma_audit_records_total: 'Records noted in this node’s audit.',
   plasma_audit_refused_total: 'Records that found no room on disk when they came; they come again.',

@@ -75,8 +75,15 @@ export interface Context {
   readonly life: number
   /** Monotonic milliseconds, the same throughout one turn. */
   readonly nowMs: number
-  /** What this node believes the date to be, in milliseconds since 1970; the same throughout one turn. */
+  /**
+   * The shard's date in milliseconds since 1970, the same throughout one turn: the system date until
+   * `setWallMs` is called, and from then on that date advanced by the monotonic clock.
+   */
   readonly wallMs: number
+  /** `wallMs` was set but has not been compared with other nodes yet. */
+  readonly wallUnverified: boolean
+  /** The operating system's date in milliseconds since 1970. It may jump either way. */
+  readonly systemMs: number
   /** How long this shard's write batch has been in flight, in milliseconds; 0 if there is none. */
   readonly diskWaitMs: number
   readonly log: Log
@@ -86,6 +93,9 @@ export interface Context {
   stopwatchUs(): number
   /** A whole number, 0 <= n < bound. */
   random(bound: number): number
+
+  /** Sets `wallMs` for all actors of the shard, from the next turn on. A throw does not undo it. */
+  setWallMs(wallMs: number, verified: boolean): void
 
   /** Leaves once this turn's batch, and all batches before it, have landed. */
   send(to: Address, message: Message): void

@@ -19,11 +19,14 @@ import { type Ops, unpacked } from './ops.ts'
 export interface ContextServices {
   readonly nowMs: number
   readonly wallMs: number
+  readonly wallUnverified: boolean
+  readonly systemMs: number
   readonly diskWaitMs: number
   readonly log: Log
   readonly meter: Meter
   stopwatchUs(): number
   random(bound: number): number
+  setWallMs(wallMs: number, verified: boolean): void
   /** Throws for a message kind that no schema declares. */
   mustKnow(kind: string): void
   read(key: Bytes): Bytes | undefined
@@ -71,6 +74,18 @@ export class CellContext implements Context {
 
   get wallMs(): number {
     return this.#services.wallMs
+  }
+
+  get wallUnverified(): boolean {
+    return this.#services.wallUnverified
+  }
+
+  get systemMs(): number {
+    return this.#services.systemMs
+  }
+
+  setWallMs(wallMs: number, verified: boolean): void {
+    this.#services.setWallMs(wallMs, verified)
   }
 
   get diskWaitMs(): number {

@@ -12,12 +12,16 @@ import { readThrough } from './reads.ts'
 export class Services implements ContextServices {
   nowMs = 0
   wallMs = 0
+  wallUnverified = false
+  systemMs = 0
   readonly log: Log
   readonly meter: Meter
   readonly #host: Host
   readonly #codec: MessageCodec
   readonly #disk: DiskQueue
   readonly #fatal: (reason: string) => never
+  /** The date that an actor has set, as its offset from monotonic time. */
+  #wall: { readonly offsetMs: number; readonly verified: boolean } | undefined
 
   constructor(host: Host, codec: MessageCodec, disk: DiskQueue, fatal: (reason: string) => never) {
     this.log = host.log
@@ -31,7 +35,13 @@ export class Services implements ContextServices {
   /** A turn begins: its time is read once. */
   readTime(): void {
     this.nowMs = this.#host.clock.monotonicMs()
-    this.wallMs = this.#host.clock.wallMs()
+    this.systemMs = this.#host.clock.wallMs()
+    this.wallMs = this.#wall === undefined ? this.systemMs : this.nowMs + this.#wall.offsetMs
+    this.wallUnverified = this.#wall?.verified === false
+  }
+
+  setWallMs(wallMs: number, verified: boolean): void {
+    this.#wall = { offsetMs: wallMs - this.nowMs, verified }
   }
 
   get diskWaitMs(): number {

@@ -9,6 +9,7 @@ import { assert, must } from '../base/assert.ts'
 import type { Address } from '../runtime/address.ts'
 import type { Delivery, Envelope, Message, MessageCodec } from '../runtime/message.ts'
 import { AUDIT_MESSAGES } from './messages/audit.ts'
+import { CLOCK_MESSAGES } from './messages/clock.ts'
 import { DRIVER_MESSAGES } from './messages/driver.ts'
 import { DRIVER_STORE_MESSAGES } from './messages/driver-stores.ts'
 import { EVENTUAL_MESSAGES } from './messages/eventual.ts'
@@ -139,6 +140,7 @@ export const CODEC: Codec = new Codec(
   STORE_MESSAGES,
   KEEPER_MESSAGES,
   ORACLE_MESSAGES,
+  CLOCK_MESSAGES,
   DRIVER_MESSAGES,
   DRIVER_STORE_MESSAGES,
   EVENTUAL_MESSAGES,

@@ -89,9 +89,16 @@ export function recordOf<T>(schema: Schema<T>): RecordShape<T> {
   }
 }
 
-/** Milliseconds since 1970: timestamps below it may have been given. */
-export const windowRecord: RecordShape<{ readonly endMs: number }> = recordOf(
-  struct({ endMs: count }),
+/** Both in milliseconds since 1970. */
+export interface WindowRecord {
+  /** Timestamps below it may have been given. */
+  readonly endMs: number
+  /** Cluster time when the record was written: the floor of cluster time after a restart. */
+  readonly timeMs: number
+}
+
+export const windowRecord: RecordShape<WindowRecord> = recordOf(
+  struct({ endMs: count, timeMs: count }),
 )
 
 /** All of it lies here, in this range. */

@@ -12,6 +12,7 @@ import { RegionCluster } from '../support/region-cluster.ts'
 
 /** Which key of a kind is made to throw. A kind of the tree that is missing here fails the test below. */
 const VICTIMS: Readonly<Record<string, (victim: NodeName) => string>> = {
+  clock: () => '1',
   'timestamp-oracle': () => SYSTEM,
   'placement-driver': () => SYSTEM,
   store: (victim) => victim,

@@ -24,12 +24,13 @@ const WALL = 1_700_000_000_000
 /** Keeps what is asked, for the test to answer. */
 class Asking {
   readonly oracle = new Oracle(1000)
-  readonly window = new Window(SELF, this.oracle, 1000)
+  readonly window = new Window(SELF, 0, this.oracle, 1000)
   pausing = false
   readonly asked: { readonly message: Message; readonly tag: string }[] = []
   readonly context = {
     wallMs: WALL,
     meter: UNMETERED,
+    sendNow: () => {},
     setTimer: () => {
       this.pausing = true
     },
@@ -88,7 +89,7 @@ function written(succeeded: boolean): Message {
 const found = (endMs: number, revision: number) =>
   view(
     [row('flare/epoch', epochBytes(2), 5)],
-    [row('flare/tso', windowRecord.encode({ endMs }), revision)],
+    [row('flare/tso', windowRecord.encode({ endMs, timeMs: endMs - 1000 }), revision)],
   )
 
 test('the claim holds only while neither epoch nor window changed since they were read', () => {

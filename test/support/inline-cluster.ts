@@ -43,6 +43,8 @@ export class InlineCluster {
   readonly world = new InlineWorld()
   readonly names: readonly NodeName[]
   readonly marks = new Map<string, number>()
+  /** Milliseconds by which a node's system date is ahead. It outlasts restarts. */
+  readonly skews = new Map<NodeName, number>()
   /** Sees every batch before the store does; false loses it. */
   onCommit: ((name: NodeName, ops: readonly StoreOp[]) => boolean) | undefined
   readonly #options: ClusterOptions
@@ -95,6 +97,7 @@ export class InlineCluster {
       { ...program, local: this.#options.local ?? 'encode' },
       {
         ...(this.#options.log === undefined ? {} : { log: this.#options.log }),
+        skewMs: () => this.skews.get(name) ?? 0,
         onMark: (mark) => this.marks.set(mark, (this.marks.get(mark) ?? 0) + 1),
       },
     )

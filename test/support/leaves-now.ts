@@ -14,7 +14,7 @@ export function listed(name: string, heading: string): Set<string> {
   return new Set([...section.matchAll(/`([a-z]+[.:][a-z-]+)`/g)].map((match) => match[1] as string))
 }
 
-const EACH_SHARD = new Set(['pulse', 'watch-door', 'region-keeper'])
+const EACH_SHARD = new Set(['pulse', 'clock', 'watch-door', 'region-keeper'])
 const MAIN = new Set(['store', 'snapshot-gate'])
 
 /** An actor's shard; outsiders are never on it. */

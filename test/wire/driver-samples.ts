@@ -3,6 +3,7 @@
 import { EMPTY } from '../../src/base/bytes.ts'
 import { nodeName, peerId } from '../../src/base/ids.ts'
 import { namespaceId, regionId, timestamp } from '../../src/core/region/types.ts'
+import type { ClockMessage } from '../../src/wire/messages/clock.ts'
 import type { DriverMessage } from '../../src/wire/messages/driver.ts'
 import type { DriverStoreMessage } from '../../src/wire/messages/driver-stores.ts'
 import type { OracleMessage } from '../../src/wire/messages/oracle.ts'
@@ -44,7 +45,10 @@ const region = {
   doing: 'moves a replica from n1 to n4: the learner catches up',
 }
 
-const oracle: readonly OracleMessage[] = [
+const oracle: readonly (OracleMessage | ClockMessage)[] = [
+  { kind: 'clock.poll', sentMs: 5, floorMs: 0 },
+  { kind: 'clock.sample', sentMs: 5, dateMs: 1_700_000_000_000, floorMs: 1_600_000_000_000 },
+  { kind: 'clock.floor', floorMs: 1_700_000_000_000 },
   { kind: 'oracle.stamps', count: 1000 },
   { kind: 'oracle.flush' },
   { kind: 'oracle.stamps-are', first: timestamp(2n ** 63n - 1n), count: 1000 },

@@ -156,10 +156,10 @@ class Audit implements Actor {
   }
 }
 
-const ofItself = (action: string, { wallMs }: Context): AuditRecord => ({
+const ofItself = (action: string, { systemMs }: Context): AuditRecord => ({
   ...PLAIN_RECORD,
-  atMs: wallMs,
-  untilMs: wallMs,
+  atMs: systemMs,
+  untilMs: systemMs,
   kind: 'audit',
   action,
   outcome: 'allowed',

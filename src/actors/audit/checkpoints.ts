@@ -52,7 +52,7 @@ export class Checkpoints {
     const known = this.#published === head.seq && this.#signed === head.seq
     if (known || this.#asked !== undefined) return
     const { seq, hash } = head
-    const unsigned = { kind: 'reached', chain, seq, hash, atMs: context.wallMs } as const
+    const unsigned = { kind: 'reached', chain, seq, hash, atMs: context.systemMs } as const
     const checkpoint = signCheckpoint(unsigned, this.#signer)
     context.write([checkpointOp(checkpoint)])
     this.#signed = seq

@@ -93,7 +93,7 @@ export class Countersigner {
   }
 
   #sign({ seq, hash }: Head, revision: number, context: Context): void {
-    const unsigned = { kind: 'reached', chain: 'admin', seq, hash, atMs: context.wallMs } as const
+    const unsigned = { kind: 'reached', chain: 'admin', seq, hash, atMs: context.systemMs } as const
     const checkpoint = signCheckpoint(unsigned, this.#signer)
     context.write([changesWordOp({ checkpoint, revision })])
     this.#head = checkpoint

@@ -54,7 +54,7 @@ export class Retention {
     const link = last && readLinkRow(last).link
     if (link === undefined) return
     const { chain } = this.#writer
-    const begin = { kind: 'begins', chain, ...headOf(link), atMs: context.wallMs } as const
+    const begin = { kind: 'begins', chain, ...headOf(link), atMs: context.systemMs } as const
     const deletes = removed.map(([key]): StoreOp => ({ type: 'delete', key }))
     context.writeLazily([checkpointOp(signCheckpoint(begin, this.#signer)), ...deletes])
     context.compact(linkRange(this.#first, begin.seq))

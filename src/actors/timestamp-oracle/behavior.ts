@@ -12,7 +12,7 @@ import { MAX_STAMPS, Oracle } from '../../core/oracle/oracle.ts'
 import { TimestampRateLimit } from '../../core/oracle/rate-limit.ts'
 import { type Timestamp, timestamp } from '../../core/region/types.ts'
 import type { Actor, ActorKind, AskOutcome, Context, Input, Question } from '../../runtime/actor.ts'
-import { type Address, address } from '../../runtime/address.ts'
+import { type Address, address, shardOfKey } from '../../runtime/address.ts'
 import type { Message } from '../../runtime/message.ts'
 import type { GroupLeadership } from '../../wire/messages/group.ts'
 import type { OracleStamps, OracleStampsAre } from '../../wire/messages/oracle.ts'
@@ -67,7 +67,8 @@ class TimestampOracle implements Actor {
     this.#options = options
     this.#group = address(self.node, 'raft-group', self.key)
     this.#oracle = new Oracle(oracle.windowMs)
-    this.#window = new Window(self, this.#oracle, options.limits.requestTimeoutMs)
+    const shard = shardOfKey(self.key, options.workers)
+    this.#window = new Window(self, shard, this.#oracle, options.limits.requestTimeoutMs)
     this.#reach = new Reach(options)
     this.#confirm = new Confirm(this.#group, ASK_MS)
   }

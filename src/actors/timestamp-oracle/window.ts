@@ -13,6 +13,9 @@ import {
   WINDOW_KEY,
   windowRecord,
 } from '../../wire/driver-records.ts'
+import type { ClockFloor } from '../../wire/messages/clock.ts'
+import { DateVerification } from '../clock/verification.ts'
+import { CLOCK } from '../flare-options.ts'
 import {
   holds,
   putOf,
@@ -33,7 +36,9 @@ const AGAIN_MS = 50
 export class Window {
   readonly #oracle: Oracle
   readonly #group: Address
+  readonly #clock: Address
   readonly #timeoutMs: number
+  #verification = new DateVerification()
   /** What is being asked of the group; answers to anything older are not ours. */
   #asking:
     | { readonly tag: string; readonly then: (outcome: AskOutcome, context: Context) => void }
@@ -44,7 +49,9 @@ export class Window {
   /** The leadership to take over. */
   #term: number | undefined
 
-  constructor(self: Address, oracle: Oracle, timeoutMs: number) {
+  /** `shard` is the one on which the oracle runs. */
+  constructor(self: Address, shard: number, oracle: Oracle, timeoutMs: number) {
+    this.#clock = address(self.node, CLOCK, String(shard))
     this.#oracle = oracle
     this.#group = address(self.node, 'raft-group', self.key)
     this.#timeoutMs = timeoutMs
@@ -54,6 +61,7 @@ export class Window {
   takeOver(term: number, context: Context): void {
     this.resign()
     this.#term = term
+    this.#verification = new DateVerification()
     this.#read(term, context)
   }
 
@@ -70,7 +78,7 @@ export class Window {
     const endMs = this.#oracle.extension(context.wallMs)
     if (term === undefined || endMs === undefined || this.#busy) return
     const fence = holds(EPOCH_KEY, epochBytes(term))
-    const put = putOf(WINDOW_KEY, windowRecord.encode({ endMs }))
+    const put = this.#record(endMs, context.wallMs, context)
     this.#ask(writeOf([fence], [put]), context, (outcome, later) => {
       const written = writtenIs(outcome)
       if (written === 'written') {
@@ -96,7 +104,19 @@ export class Window {
     then(outcome, context)
   }
 
+  /** The put of a window. Cluster time never goes back below the time that is stored with it. */
+  #record(endMs: number, timeMs: number, context: Context): ReturnType<typeof putOf> {
+    const floor: ClockFloor = { kind: 'clock.floor', floorMs: timeMs }
+    context.sendNow(this.#clock, floor)
+    return putOf(WINDOW_KEY, windowRecord.encode({ endMs, timeMs }))
+  }
+
   #read(term: number, context: Context): void {
+    // A window in the future can never be taken back.
+    if (this.#verification.isPending(context)) {
+      this.#again(context)
+      return
+    }
     this.#ask(viewOf(rangeOf(EPOCH_KEY), rangeOf(WINDOW_KEY)), context, (outcome, later) => {
       const found = viewIs(outcome)
       if (found === undefined) {
@@ -106,7 +126,8 @@ export class Window {
       const [[epoch] = [], [window] = []] = found
       // Whoever wrote a higher one leads: the word of it is under way.
       if (epoch !== undefined && epochIn(epoch.value) > term) return
-      const foundMs = window === undefined ? 0 : windowRecord.decode(window.value).endMs
+      const stored = window && windowRecord.decode(window.value)
+      const foundMs = stored?.endMs ?? 0
       const endMs = this.#oracle.endFor(later.wallMs, foundMs)
       const compare = [
         unchanged(EPOCH_KEY, epoch?.modRevision ?? 0),
@@ -114,7 +135,7 @@ export class Window {
       ]
       const puts = [
         putOf(EPOCH_KEY, epochBytes(term)),
-        putOf(WINDOW_KEY, windowRecord.encode({ endMs })),
+        this.#record(endMs, Math.max(later.wallMs, stored?.timeMs ?? 0), later),
       ]
       this.#ask(writeOf(compare, puts), later, (written, last) => {
         if (writtenIs(written) === 'written') this.#oracle.reign(term, foundMs, endMs)

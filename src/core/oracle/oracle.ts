@@ -1,6 +1,6 @@
 /**
  * The timestamp oracle's machine: gives ranges of timestamps below a window that lies on disk. Pure; it is
- * told the wall clock and trusts it only as far as time going on: a clock that falls back or stands still
+ * told cluster time and trusts it only as far as time going on: a clock that falls back or stands still
  * makes the counter run on, a clock that jumps ahead takes the timestamps with it.
  *
  * ORACLE-I1: every timestamp is greater than all given before it in this leadership. ORACLE-I2: none is at

@@ -16,6 +16,8 @@ export interface InlineNodeOptions {
   readonly random?: Random
   readonly log?: Log
   readonly meter?: Meter
+  /** Milliseconds by which this node's date is ahead of the world's. */
+  skewMs?(): number
   onMark?(name: string): void
   onEvent?(event: ActorEvent): void
 }
@@ -153,7 +155,10 @@ export class InlineNode {
       node: name,
       shard: number,
       workers,
-      clock: world.clock,
+      clock: {
+        monotonicMs: () => world.clock.monotonicMs(),
+        wallMs: () => world.clock.wallMs() + (this.#options.skewMs?.() ?? 0),
+      },
       random: this.#random,
       store,
       log: this.#options.log ?? SILENT,

@@ -64,9 +64,7 @@ test('a replica that comes back with its date set back gives later versions all 
   assert.ok(again.version > version)
   await cluster.world.advance(1000)
   assert.equal(await cluster.readAt(n1, 'k'), 'second')
-  assert.equal(await cluster.readAt(n2, 'k'), 'first', 'refused by clocks that lie so far behind')
-  cluster.world.clock.jumpWall(60_000)
-  await cluster.alike(undefined, 60_000)
+  await cluster.alike()
   assert.equal(await cluster.readAt(n2, 'k'), 'second')
 })
 

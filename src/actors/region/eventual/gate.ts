@@ -8,6 +8,7 @@ import { WRITE_BYTES_MAX } from '../../../core/region/limits.ts'
 import type { RegionEpoch, RegionRefusal } from '../../../core/region/types.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import type { EventualWrite } from '../../../wire/messages/eventual.ts'
+import { DateVerification } from '../../clock/verification.ts'
 import type { Admission } from '../admission.ts'
 import { refusedByMode } from '../mode.ts'
 import { epochRefusal, staleEpoch } from '../refuse.ts'
@@ -18,6 +19,7 @@ export class Gate {
   readonly #replica: Replica
   readonly #shelf: Shelf
   readonly #admission: Admission
+  readonly #verification = new DateVerification()
 
   constructor(replica: Replica, shelf: Shelf, admission: Admission) {
     this.#replica = replica
@@ -26,9 +28,11 @@ export class Gate {
   }
 
   /** Undefined: it may be read here. */
-  reading(epoch: RegionEpoch): RegionRefusal | undefined {
+  reading(epoch: RegionEpoch, context: Context): RegionRefusal | undefined {
     const { open, state } = this.#replica
     if (!open || !this.#shelf.synced) return { reason: 'not-ready' }
+    // Stamps and expiry depend on the date.
+    if (this.#verification.isPending(context)) return { reason: 'not-ready' }
     return (
       refusedByMode(state.mode, 'eventual', 'read') ?? epochRefusal(this.#replica, epoch, 'data')
     )
@@ -36,7 +40,7 @@ export class Gate {
 
   /** Undefined: it may be written here. */
   writing(message: EventualWrite, context: Context): RegionRefusal | undefined {
-    const refusal = this.open(message.epoch)
+    const refusal = this.open(message.epoch, context)
     if (refusal !== undefined) return refusal
     const { ops, after } = message
     if (ops.length > OPS_MAX || bytesOf(ops) > WRITE_BYTES_MAX) return { reason: 'too-large' }
@@ -50,8 +54,10 @@ export class Gate {
   }
 
   /** Undefined: writes are taken under this epoch. */
-  open(epoch: RegionEpoch): RegionRefusal | undefined {
-    return this.reading(epoch) ?? refusedByMode(this.#replica.state.mode, 'eventual', 'write')
+  open(epoch: RegionEpoch, context: Context): RegionRefusal | undefined {
+    return (
+      this.reading(epoch, context) ?? refusedByMode(this.#replica.state.mode, 'eventual', 'write')
+    )
   }
 }
 

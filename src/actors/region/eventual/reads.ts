@@ -66,7 +66,7 @@ export class EventualReads {
 
   take({ query, epoch }: EventualRead, question: Question, context: Context): void {
     const { limits } = this.#replica.options
-    const refusal = this.#gate.reading(epoch)
+    const refusal = this.#gate.reading(epoch, context)
     if (refusal !== undefined) refuse(question, refusal, context)
     else if (this.#reading.size >= limits.maxWaiting) {
       refuse(question, { reason: 'busy', retryMs: 50 }, context)
@@ -184,7 +184,7 @@ export class EventualReads {
 
   #answer(tag: string, reading: Reading, answer: EventualAnswer, context: Context): void {
     this.#reading.delete(tag)
-    const refusal = this.#gate.reading(reading.epoch)
+    const refusal = this.#gate.reading(reading.epoch, context)
     if (refusal !== undefined) {
       refuse(reading.question, refusal, context)
       return

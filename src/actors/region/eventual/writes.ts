@@ -59,7 +59,7 @@ export class Writes {
     if (looking === undefined) return
     this.#looking.delete(tag)
     const { message, question } = looking
-    const refusal = this.#gate.open(message.epoch)
+    const refusal = this.#gate.open(message.epoch, context)
     if (refusal !== undefined) {
       refuse(question, refusal, context)
       return
