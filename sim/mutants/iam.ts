@@ -121,9 +121,9 @@ export const IAM_MUTANTS: readonly Mutant[] = [
     'revocations-cleared-early',
     'a revocation is kept for as long as what it takes back could be used',
     edit(
-      'core/iam/token/book.ts',
-      'if (untilMs <= nowMs) needless',
-      'if (untilMs > nowMs) needless',
+      'api/tokens/revoker.ts',
+      'this.#agedRevocations(), clock.wallMs(), CLEARED',
+      'book.revokedIds(), Infinity, CLEARED',
     ),
   ),
 ]

@@ -156,6 +156,7 @@ function rowsOf({ id, hash }: Request, user: string, nowMs: number) {
     proof: new Uint8Array(Buffer.from(hash, 'hex')),
     scope: '',
     createdMs: nowMs,
+    cut: 0,
     expiresMs,
   } as const
   return [

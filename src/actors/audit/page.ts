@@ -26,12 +26,13 @@ export function pageOf(
   const page = { kind: 'audit.page', records, damaged } as const
   for (const { seq, record } of entries) {
     if (record === undefined) damaged.push(seq)
-    else if (isBeyond(filter, order, record)) return { ...page, next: undefined }
     else if (fits(record)) records.push([seq, record])
     if (records.length === limit) return { ...page, next: seq + step || undefined }
   }
+  // A few records with a wrong date must not hide those behind them: it takes a whole page to end the search.
+  const isOver = entries.every(({ record }) => record && isBeyond(filter, order, record))
   const last = entries.at(-1)
-  return { ...page, next: more && last !== undefined ? last.seq + step : undefined }
+  return { ...page, next: more && !isOver && last !== undefined ? last.seq + step : undefined }
 }
 
 /** Nothing further on can lie within the time that was asked for. */

@@ -33,7 +33,9 @@ export class AccessReader {
 
   /** What may have changed since a token was read. */
   isStillGood(claims: AccessClaims): boolean {
-    return this.#isValid(claims, claims.exp * 1000)
+    // A token that was verified while the date was ahead must not last until that date.
+    const early = (claims.iat - SKEW_SECONDS) * 1000 > this.#parts.clock.wallMs()
+    return !early && this.#isValid(claims, claims.exp * 1000)
   }
 
   /** Whether a stream that was opened with this token may continue. */

@@ -15,7 +15,7 @@ import { keyOfToken, tokenChange, tokenRow } from '../../wire/tokens/records.ts'
 import type { TokenParts } from './parts.ts'
 import type { Revoker } from './revoker.ts'
 
-export interface NewCredential extends Omit<CredentialRecord, 'kind' | 'proof'> {
+export interface NewCredential extends Omit<CredentialRecord, 'kind' | 'proof' | 'cut'> {
   /** Of a key pair, whose private half its owner keeps; an API key is made without. */
   readonly publicKey: { readonly kid: string; readonly bytes: Bytes } | undefined
 }
@@ -42,7 +42,8 @@ export class Credentials {
     const made = publicKey === undefined ? newApiKey(this.#parts.draw) : undefined
     const id = made?.id ?? (publicKey?.kid as string)
     const proof = made?.hash ?? (publicKey?.bytes as Bytes)
-    const now: CredentialRecord = { ...rest, kind: made ? 'api-key' : 'key-pair', proof }
+    const cut = this.#parts.book.voidUntil(subjectOf(rest.principal))
+    const now: CredentialRecord = { ...rest, cut, kind: made ? 'api-key' : 'key-pair', proof }
     const key = keyOfToken('credential', id)
     const changed = await this.#parts.ledger.change([key], (found) =>
       found.has(key)
@@ -61,8 +62,8 @@ export class Credentials {
     return [...book.credentials]
       .filter(([, record]) => isOf(record, principal))
       .map(([id, record]) => {
-        const { createdMs, expiresMs } = record
-        const isCut = createdMs <= voidMs && (expiresMs === 0 || expiresMs > voidMs)
+        const { cut, expiresMs } = record
+        const isCut = cut < voidMs && (expiresMs === 0 || expiresMs > voidMs)
         return [id, isCut ? { ...record, expiresMs: voidMs } : record]
       })
   }
@@ -93,10 +94,10 @@ export class Credentials {
     return found?.kind === 'key-pair' && this.isGood(found, nowMs) ? found : undefined
   }
 
-  isGood({ principal, createdMs, expiresMs }: CredentialRecord, nowMs: number): boolean {
+  isGood({ principal, cut, expiresMs }: CredentialRecord, nowMs: number): boolean {
     const { book, policy } = this.#parts
     const isOver = expiresMs !== 0 && nowMs >= expiresMs
-    return !isOver && createdMs > book.voidUntil(subjectOf(principal)) && policy.isActive(principal)
+    return !isOver && cut >= book.voidUntil(subjectOf(principal)) && policy.isActive(principal)
   }
 }
 

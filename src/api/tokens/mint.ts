@@ -3,7 +3,7 @@
 import type { RandomBytes } from '../../base/ports/random.ts'
 import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
 import { ACCESS_SECONDS, type Actor, subjectOf } from '../../core/iam/token/claims.ts'
-import { SteadyClock } from '../../core/iam/token/steady-clock.ts'
+import { cutsOf } from '../../core/iam/token/revocation.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import { signAccess } from '../../wire/tokens/access-token.ts'
 import type { Keyring } from './keyring.ts'
@@ -35,12 +35,11 @@ export interface Issued {
 
 export const newId = (draw: RandomBytes): string => Buffer.from(draw(16)).toString('hex')
 
-type Parts = Pick<TokenParts, 'clock' | 'draw' | 'issuer' | 'policy'>
+type Parts = Pick<TokenParts, 'book' | 'clock' | 'draw' | 'issuer' | 'policy'>
 
 export class Mint {
   readonly #parts: Parts
   readonly #keyring: Keyring
-  readonly #date = new SteadyClock()
 
   constructor(parts: Parts, keyring: Keyring) {
     this.#parts = parts
@@ -50,17 +49,16 @@ export class Mint {
   /** The date by which tokens are made, if this node may: it must know who is who, and what was taken back. */
   now(): Outcome<number> {
     const { clock, policy } = this.#parts
-    if (!policy.isKnown) return UNKNOWN
-    const nowMs = this.#date.now(clock.wallMs(), clock.monotonicMs())
-    return nowMs === undefined ? JUMPED : good(nowMs)
+    return policy.isKnown ? good(clock.wallMs()) : UNKNOWN
   }
 
   async issue(wanted: Wanted): Promise<Outcome<Issued>> {
     const { principal, client, scope, session, actor, notAfter = Infinity, streamEndMs } = wanted
-    const { draw, issuer, policy } = this.#parts
+    const { book, draw, issuer, policy } = this.#parts
     const now = this.now()
     if (!now.ok) return now
     if (!policy.isActive(principal)) return GONE
+    const cuts = cutsOf(book, subjectOf(principal), actor)
     const signer = await this.#keyring.signer(now.value)
     if (!signer.ok) return signer
     const iat = Math.floor(now.value / 1000)
@@ -80,13 +78,13 @@ export class Mint {
       }),
       ...(scope !== undefined && { scope }),
       ...(actor !== undefined && { act: actor }),
+      ...(cuts.some((cut) => cut > 0) && { cuts }),
     }
     const token = await signAccess(claims, signer.value)
     return good({ principal, token, id, seconds: exp - iat, scope })
   }
 }
 
-const JUMPED = bad('unavailable', "this node's date jumped back: no token is issued by it")
 export const UNKNOWN = bad(
   'unavailable',
   'this node has not heard of the policy for too long: ask another one',

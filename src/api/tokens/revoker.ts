@@ -6,11 +6,11 @@
 import type { Decided, LedgerRows } from '../../actors/iam/ledger.ts'
 import { good, type Outcome } from '../../core/iam/outcome.ts'
 import { type AccessClaims, subjectOf } from '../../core/iam/token/claims.ts'
-import type { TokenChange } from '../../core/iam/token/records.ts'
+import type { CutRecord, TokenChange } from '../../core/iam/token/records.ts'
 import { REVOCATION_KEPT_MS } from '../../core/iam/token/revocation.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
-import { tokenRow } from '../../wire/tokens/records.ts'
+import { keyOfToken, tokenChange, tokenRow } from '../../wire/tokens/records.ts'
 import type { TokenParts } from './parts.ts'
 
 type Parts = Pick<TokenParts, 'ledger' | 'book' | 'clock'>
@@ -21,6 +21,8 @@ const CLEARED = 16
 
 export class Revoker {
   readonly #parts: Parts
+  #aging = { sinceMs: Number.NEGATIVE_INFINITY, ids: [] as readonly string[] }
+  #aged: readonly string[] = []
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -40,7 +42,7 @@ export class Revoker {
     const { book, clock } = this.#parts
     const untilMs = clock.wallMs() + REVOCATION_KEPT_MS
     const cleared = book
-      .needlessRevocations(clock.wallMs(), CLEARED)
+      .needlessRevocations(this.#agedRevocations(), clock.wallMs(), CLEARED)
       .map((old): TokenChange => ({ of: 'revoked', id: old, now: undefined }))
     const changes: readonly TokenChange[] = [...cleared, { of: 'revoked', id, now: { untilMs } }]
     const rows = changes.map(tokenRow)
@@ -53,9 +55,33 @@ export class Revoker {
   }
 
   /** Everything that the principal was given until now: tokens, sessions, API keys and key pairs. */
-  cut(principal: PrincipalRef, note: AdminNote): Promise<Outcome<undefined>> {
-    const change = { of: 'cut', id: subjectOf(principal), now: { untilMs: note.atMs } } as const
-    return this.#write([change], [], () => good({ rows: [tokenRow(change)], note }))
+  async cut(principal: PrincipalRef, note: AdminNote): Promise<Outcome<undefined>> {
+    const { ledger, book } = this.#parts
+    const id = subjectOf(principal)
+    const key = keyOfToken('cut', id)
+    const changed = await ledger.change([key], (found) => {
+      const before = tokenChange(key, found.get(key)?.value)?.now as CutRecord | undefined
+      const untilMs = Math.max(note.atMs, (before?.untilMs ?? 0) + 1)
+      const change = { of: 'cut', id, now: { untilMs } } as const
+      return good({ rows: [tokenRow(change)], note, value: change })
+    })
+    if (!changed.ok) return changed
+    book.take(changed.value.value)
+    return good(undefined)
+  }
+
+  /**
+   * Revocations that this thread has known for `REVOCATION_KEPT_MS` of monotonic time. Only these may be deleted: going
+   * by the date alone, a clock that is briefly ahead would make revoked tokens valid again.
+   */
+  #agedRevocations(): readonly string[] {
+    const { book, clock } = this.#parts
+    const nowMs = clock.monotonicMs()
+    if (nowMs - this.#aging.sinceMs >= REVOCATION_KEPT_MS) {
+      this.#aged = this.#aging.ids
+      this.#aging = { sinceMs: nowMs, ids: book.revokedIds() }
+    }
+    return this.#aged
   }
 
   async #write(

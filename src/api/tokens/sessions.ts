@@ -49,12 +49,14 @@ export class Sessions {
   }
 
   async begin(begun: Begun, nowMs: number): Promise<Outcome<Carried>> {
+    const cut = this.#parts.book.voidUntil(subjectOf(begun.principal))
     const root = await this.#parts.keyring.root(nowMs)
     if (!root.ok) return root
     const id = newId(this.#parts.draw)
     const session: Session = {
       ...begun,
       createdMs: nowMs,
+      cut,
       expiresMs: nowMs + SESSION_MS,
       generation: 1,
       rotatedMs: nowMs,
@@ -91,7 +93,7 @@ export class Sessions {
       return ended.ok ? OVER : ended
     }
     const voidMs = book.voidUntil(subjectOf(session.principal))
-    if (is === 'over' || session.createdMs <= voidMs) return OVER
+    if (is === 'over' || session.cut < voidMs) return OVER
     const { generation } = session
     const successor = writeRefresh({ session: token.session, generation }, root.value)
     return good({ id: token.session, session, token: successor })

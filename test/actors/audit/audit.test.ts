@@ -127,6 +127,16 @@ const named = ({ findings }: ChainVerdict): string[] =>
   findings.map(({ fault, seq, to }) => `${fault} ${seq}${to === seq ? '' : `-${to}`}`)
 
 describe('the audit of a node', () => {
+  it('K4 finds records by date behind one with a wrong date', async () => {
+    const world = new AuditWorld()
+    const [day, now] = [86_400_000, world.cluster.world.clock.wallMs()]
+    await world.note(...[now, now + day, now - day, now + 1].map((at) => denial(at, 'eve')))
+    for (const order of ['oldest', 'newest'] as const) {
+      const filter = { principal: 'user/eve', fromMs: now, toMs: now + 2 }
+      assert.equal((await world.read(filter, { order })).records.length, 2, order)
+    }
+  })
+
   it('keeps what it answered for, in order, and finds it again', async () => {
     const world = new AuditWorld()
     assert.equal(await world.note(denial(10, 'eve'), denial(20, 'mallory')), 3)

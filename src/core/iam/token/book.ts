@@ -82,11 +82,17 @@ export class TokenBook implements Revocations {
     return Math.max(cuts.get(subject) ?? 0, issuer ?? 0)
   }
 
+  revokedIds(): readonly string[] {
+    return [...this.#now.revoked.keys()]
+  }
+
   /** Revocations, at most so many, of what is over by itself: their records can go. */
-  needlessRevocations(nowMs: number, most: number): readonly string[] {
+  needlessRevocations(among: readonly string[], nowMs: number, most: number): readonly string[] {
     const needless: string[] = []
-    for (const [id, untilMs] of this.#now.revoked) {
+    for (const id of among) {
       if (needless.length === most) break
+      const untilMs = this.#now.revoked.get(id)
+      if (untilMs === undefined) continue
       if (untilMs <= nowMs) needless.push(id)
     }
     return needless

@@ -27,6 +27,8 @@ export interface AccessClaims {
   readonly scope?: string
   /** Who acts for `sub`, the last one outermost. */
   readonly act?: Actor
+  /** The latest revoke-all of `sub` and of each actor when the token was issued. Absent: there was none. */
+  readonly cuts?: readonly number[]
 }
 
 export interface Actor {

@@ -53,7 +53,8 @@ export function keysDue<K extends KeyTimes>(
   function makeFrom(): number | undefined {
     // Nobody has a key set of which this one could be missing.
     if (signer === undefined) return nowMs
-    const hasNext = at < ordered.length - 1
+    // A key that was made while the date was far ahead must not hold up rotation until then.
+    const hasNext = (ordered[at + 1]?.signsFromMs ?? Infinity) <= nowMs + periodMs
     const aheadMs = 2 * keptMs
     const isDue = nowMs >= signer.signsFromMs + periodMs - aheadMs
     return isDue && !hasNext ? nowMs + aheadMs : undefined

@@ -36,6 +36,8 @@ export interface CredentialRecord {
   /** What it is narrowed to, as `scope` writes it; empty: nothing. */
   readonly scope: string
   readonly createdMs: number
+  /** The principal's latest revoke-all at creation (`Revocations.voidUntil`). */
+  readonly cut: number
   /** 0: never. */
   readonly expiresMs: number
 }

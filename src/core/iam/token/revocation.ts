@@ -14,18 +14,27 @@ export const REVOCATION_KEPT_MS = 2 * 3_600_000
 export interface Revocations {
   /** A token by its `jti`, or a session by its `sid`. */
   isRevoked(id: string): boolean
-  /** Milliseconds since 1970: what the principal was given until then is void. 0: nothing is. */
+  /**
+   * Identifies the principal's latest revoke-all; 0 if there was none. It is the date of that call, and grows with
+   * every call. Tokens, sessions and credentials store the value at their creation and are void once it has grown, so
+   * no dates of different clocks are compared.
+   */
   voidUntil(subject: string): number
 }
 
 /** Whether a token that is good by itself is none any more; its actors count as much as its subject. */
 export function isVoid(revocations: Revocations, claims: AccessClaims): boolean {
-  const { jti, sid, iat, sub, act } = claims
+  const { jti, sid, sub, act, cuts } = claims
   if (revocations.isRevoked(jti) || (sid !== undefined && revocations.isRevoked(sid))) return true
-  // `iat` has whole seconds: what was issued in the very second of the cut is void too.
-  const issuedMs = iat * 1000
-  return [sub, ...subjectsOf(act)].some((subject) => issuedMs <= revocations.voidUntil(subject))
+  return cutsOf(revocations, sub, act).some((latest, i) => latest > (cuts?.[i] ?? 0))
 }
+
+/** The claim `cuts` of a token that is issued now. */
+export const cutsOf = (
+  revocations: Revocations,
+  subject: string,
+  actor: Actor | undefined,
+): readonly number[] => [subject, ...subjectsOf(actor)].map((each) => revocations.voidUntil(each))
 
 const subjectsOf = (actor: Actor | undefined): readonly string[] =>
   actor === undefined ? [] : [actor.sub, ...subjectsOf(actor.act)]

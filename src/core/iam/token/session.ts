@@ -13,6 +13,8 @@ export interface Session {
   /** What its tokens are narrowed to, as `scope` writes it; empty: nothing. */
   readonly scope: string
   readonly createdMs: number
+  /** The principal's latest revoke-all at login (`Revocations.voidUntil`). */
+  readonly cut: number
   readonly expiresMs: number
   /** Of the refresh token that is good now. */
   readonly generation: number

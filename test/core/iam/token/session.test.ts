@@ -9,6 +9,7 @@ const session: Session = {
   client: 'user/ada',
   scope: '',
   createdMs: 1_000,
+  cut: 0,
   expiresMs: 1_000_000,
   generation: 1,
   rotatedMs: 1_000,

@@ -19,7 +19,6 @@ import {
 } from '../../../../src/core/iam/token/key-set-cache.ts'
 import type { TokenChange } from '../../../../src/core/iam/token/records.ts'
 import { isVoid } from '../../../../src/core/iam/token/revocation.ts'
-import { JUMP_MS, SteadyClock } from '../../../../src/core/iam/token/steady-clock.ts'
 
 const claims: AccessClaims = {
   iss: 'here',
@@ -85,7 +84,7 @@ describe('security 6: revocation', () => {
     assert.ok(!isVoid(session, claims))
     assert.ok(isVoid(session, { ...claims, sid: 's1' }))
     assert.ok(isVoid(bookOf(cut('user/ada', 1_000_000)), claims))
-    assert.ok(!isVoid(bookOf(cut('user/ada', 1_000_999)), { ...claims, iat: 1_001 }))
+    assert.ok(!isVoid(bookOf(cut('user/ada', 1_000_999)), { ...claims, cuts: [1_000_999] }))
     assert.ok(!isVoid(bookOf(cut('user/bob', 1_000_999)), claims))
   })
   it('of one who acts for another ends that too', () => {
@@ -114,16 +113,6 @@ describe('security 6: revocation', () => {
   })
 })
 
-describe('security 4: a date that jumped back issues nothing', () => {
-  it('until it has caught up; small corrections are none', () => {
-    const clock = new SteadyClock()
-    assert.equal(clock.now(1_000_000, 0), 1_000_000)
-    assert.equal(clock.now(1_010_000 - JUMP_MS, 10_000), 1_010_000 - JUMP_MS)
-    assert.equal(clock.now(900_000, 20_000), undefined)
-    assert.equal(clock.now(1_030_000, 30_000), 1_030_000)
-  })
-})
-
 describe('security 5: signing keys', () => {
   const { periodMs, keptMs, tokenMs } = KEY_LIFE
   const first = { kid: 'a', signsFromMs: 1_000 }
@@ -146,6 +135,10 @@ describe('security 5: signing keys', () => {
       makeFromMs: undefined,
     })
     assert.equal(keysDue([next, first], next.signsFromMs).signer, next)
+  })
+  it('K4 a key dated far ahead does not hold up rotation', () => {
+    const stray = { kid: 'b', signsFromMs: 100 * periodMs }
+    assert.notEqual(keysDue([first, stray], 1_000 + periodMs).makeFromMs, undefined)
   })
   it('the old stays until its last token is over', () => {
     const next = { kid: 'b', signsFromMs: 5_000 }
