@@ -15,6 +15,7 @@ const SPAN_US = 24 * SECOND
 /** The first namespace is made before faults begin. */
 const BEGIN_US = 5 * SECOND
 const OPERATIONS = 1200
+const DAY_MS = 24 * 60 * 60_000
 const NEVER_DEAD_MS = 30 * 60_000
 
 export function generateFlareSchedule(seed: number, operations = OPERATIONS): Schedule {
@@ -24,7 +25,11 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
   const newcomers = draw.below(2)
   const cluster = { ...base.cluster, newcomers, flare: drawShape(draw) }
   const steps = drawTimeline(randomness, cluster).filter(({ fault }) => fits(fault))
-  const own = [...drawActions(randomness), ...drawStores(draw, cluster.nodes, newcomers)]
+  const own = [
+    ...drawActions(randomness),
+    ...drawStores(draw, cluster.nodes, newcomers),
+    ...drawWrongDate(randomness.stream('fault', 'wrong-date')),
+  ]
   const timeline = [...steps.map((step) => retargeted(step, draw)), ...own]
     .map((step) => ({ ...step, atUs: step.atUs + BEGIN_US }))
     .sort((a, b) => a.atUs - b.atUs)
@@ -66,6 +71,14 @@ function retargeted(step: Step, draw: Stream): Step {
 }
 
 const FLARE_ACTORS = ['timestamp-oracle', 'placement-driver', 'store']
+
+/** In a third of the runs the date is a day off for a while, on one node or on all. */
+function drawWrongDate(draw: Stream): Step[] {
+  if (draw.below(3) !== 0) return []
+  const node = draw.pick(['leader', 'all', 'all'])
+  const fault = { kind: 'clock', node, jumpMs: draw.pick([DAY_MS, -DAY_MS]), driftPpm: 0 } as const
+  return [{ atUs: draw.below(SPAN_US / 2), forUs: draw.between(SECOND, 10 * SECOND), fault }]
+}
 
 function drawActions(randomness: Randomness): Step[] {
   return REGION_ACTIONS.flatMap((action) => {

@@ -78,7 +78,20 @@ export function drawTimeline(randomness: Randomness, cluster: ClusterShape): Ste
       steps.push({ atUs, ...make(draw, cluster) })
     }
   }
+  steps.push(...idlePartitions(steps, randomness.stream('fault', 'idle-partition')))
   return safeTogether(steps).sort((a, b) => a.atUs - b.atUs)
+}
+
+/** In half of the long lulls the leader is cut off once its group has had time to become quiescent. */
+function idlePartitions(steps: readonly Step[], draw: Stream): Step[] {
+  return steps
+    .filter(({ fault, forUs }) => fault.kind === 'lull' && forUs > 10 * SECOND)
+    .filter(() => draw.below(2) === 0)
+    .map(({ atUs }) => {
+      const [from, to] = draw.below(2) === 0 ? ['leader', 'rest'] : ['rest', 'leader']
+      const fault = { kind: 'partition', from, to, oneWay: draw.below(2) === 0 } as const
+      return { atUs: atUs + 4 * SECOND, forUs: 7 * SECOND, fault }
+    })
 }
 
 /** A lost disk and fewer voters would together lose what was acknowledged, and rightly. */
@@ -98,6 +111,7 @@ const OFTEN: Readonly<Record<string, number>> = {
   wipe: 0,
   misconfigure: 0,
   'full-disk': 0,
+  'stall-disk': 0,
   lull: 1,
 }
 
@@ -193,6 +207,10 @@ export const DRAWN_FAULTS: Readonly<Record<string, Make>> = {
       syncUs: [draw.between(2000, 60_000), draw.between(80_000, 2_500_000)],
     },
     forUs: draw.between(500_000, 6 * SECOND),
+  }),
+  'stall-disk': (draw, cluster) => ({
+    fault: { kind: 'stall-disk', node: someone(draw, cluster) },
+    forUs: draw.between(300_000, 9 * SECOND),
   }),
   'full-disk': (draw, cluster) => ({
     fault: {

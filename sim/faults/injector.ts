@@ -111,10 +111,13 @@ export class Injector {
         this.#weather(fault, forUs)
         return
       case 'clock':
-        this.#each(fault.node, (node) => this.#clock(node, fault))
+        this.#each(fault.node, (node) => this.#clock(node, fault, forUs))
         return
       case 'slow-disk':
         this.#each(fault.node, (node) => this.#slowDisk(node, fault, forUs))
+        return
+      case 'stall-disk':
+        this.#each(fault.node, (node) => this.#stallDisk(node, forUs))
         return
       case 'full-disk':
         this.#each(fault.node, (node) => this.#fullDisk(node, fault, forUs))
@@ -255,10 +258,17 @@ export class Injector {
     this.#lasts(forUs, 'links', () => Object.assign(weather, CALM))
   }
 
-  #clock(node: SimNode, fault: Of<'clock'>): void {
+  #clock(node: SimNode, fault: Of<'clock'>, forUs: number): void {
     node.setup.clock.jump(fault.jumpMs)
     node.setup.clock.setDrift(fault.driftPpm)
     this.#hit('clock', [node])
+    if (forUs > 0) this.#lasts(forUs, node.name, () => node.setup.clock.jump(-fault.jumpMs))
+  }
+
+  #stallDisk(node: SimNode, forUs: number): void {
+    node.setup.disk.stall(true)
+    this.#hit('stall-disk', [node])
+    this.#lasts(forUs, node.name, () => node.setup.disk.stall(false))
   }
 
   #slowDisk(node: SimNode, fault: Of<'slow-disk'>, forUs: number): void {

@@ -227,6 +227,7 @@ const FAULTS: Readonly<Record<Fault['kind'], Read>> = {
     node: target(fields, 'node', names),
     syncUs: fields.durations('sync'),
   }),
+  'stall-disk': (fields, names) => ({ kind: 'stall-disk', node: target(fields, 'node', names) }),
   'full-disk': (fields, names) => ({
     kind: 'full-disk',
     node: target(fields, 'node', names),

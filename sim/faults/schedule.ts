@@ -164,6 +164,7 @@ export type Fault =
       readonly node: Target
       readonly syncUs: readonly [low: number, high: number]
     }
+  | { readonly kind: 'stall-disk'; readonly node: Target }
   | { readonly kind: 'full-disk'; readonly node: Target; readonly freeBytes: number }
   | {
       readonly kind: 'wipe'

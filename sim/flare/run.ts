@@ -36,6 +36,7 @@ import { Operator } from './operator.ts'
 import { FlareRecovery } from './recovery.ts'
 import { Setup } from './setup.ts'
 import { StaleTargets } from './stale-targets.ts'
+import { TimeRuns } from './time-runs.ts'
 import { TurningPart } from './turning.ts'
 
 /** A run that has not had its calls by then is healed and judged all the same. */
@@ -146,7 +147,14 @@ export class FlareRun {
     await this.#until(recovery.deadlineUs, () => recovery.done)
     if (!this.#broken()) this.#findings.push(...recovery.missing())
     this.#feed.stop()
+    if (this.#schedule.timeline.some(({ fault }) => fault.kind === 'clock')) await this.#checkTime()
     await this.#stopAll()
+  }
+
+  async #checkTime(): Promise<void> {
+    const time = new TimeRuns(this.#world)
+    await this.#until(time.deadlineUs, () => time.done)
+    if (!time.done) this.#say('liveness.time', "the oracle's time stands still")
   }
 
   get #finished(): boolean {

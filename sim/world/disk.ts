@@ -50,6 +50,9 @@ export class SimDisk {
   #syncing: Batch[] = []
   #awaited: { readonly point: string; readonly act: () => void }[] = []
   #bytes = 0
+  #stalled = false
+  /** Completes the sync that a stall holds back. */
+  #resume: (() => void) | undefined
   /** Syncs so far, for counts. */
   syncs = 0
   /** Microseconds of one sync, drawn between these. */
@@ -72,6 +75,19 @@ export class SimDisk {
   } {
     const session: Session = { open: true, run }
     return { store: new OpenStore(this, session), close: () => this.#crash(session) }
+  }
+
+  /** While stalled, no sync completes. Reads still do. */
+  stall(stalled: boolean): void {
+    this.#stalled = stalled
+    if (stalled) return
+    const resume = this.#resume
+    this.#resume = undefined
+    resume?.()
+  }
+
+  get stalled(): boolean {
+    return this.#stalled
   }
 
   /** Everything is gone, as on a new machine. */
@@ -138,6 +154,10 @@ export class SimDisk {
 
   #landed(group: readonly Batch[], size: number): void {
     if (group !== this.#syncing) return
+    if (this.#stalled) {
+      this.#resume = () => this.#landed(group, size)
+      return
+    }
     this.syncs++
     const full = size > this.freeBytes
     for (const batch of group) {

@@ -60,6 +60,8 @@ export interface Weather {
 export const CALM: Weather = { dropPpm: 0, reorderPpm: 0, latencyUs: [40, 4000] }
 
 export class Fabric {
+  /** How often a direction of a link was blocked or opened. */
+  blockChanges = 0
   readonly #kernel: Kernel
   readonly #pairs: Pair[] = []
   readonly #ports = new Map<NodeName, Port>()
@@ -128,6 +130,7 @@ export class Fabric {
     const way = pair.ways[side]
     if (way.blocked === blocked) return
     way.blocked = blocked
+    this.blockChanges++
     way.silentSinceUs = this.#kernel.nowUs
     if (blocked) {
       this.#expectSilence(pair, other(side))

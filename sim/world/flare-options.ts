@@ -11,6 +11,7 @@ export function flareOptions(shape: FlareShape, cluster: ClusterShape): FlareOpt
   const { splitBytes, deadMs, keepVersionsMs, windowMs, merge, tombstonesMs } = shape
   return {
     ...FLARE_OPTIONS,
+    clock: { stepAfterMs: 2000, sampleLifeMs: 2000 },
     oracle: { windowMs },
     placement: {
       ...FLARE_OPTIONS.placement,

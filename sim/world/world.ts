@@ -20,6 +20,7 @@ import { FlareCheck } from '../checkers/flare/flare-check.ts'
 import { regionOn } from '../checkers/flare/regions-at-work.ts'
 import { GroupsCheck, type Member, memberOn } from '../checkers/groups.ts'
 import { KnownDisks } from '../checkers/known-disks.ts'
+import { LeadershipCheck } from '../checkers/leadership.ts'
 import { nodeNames, type Schedule } from '../faults/schedule.ts'
 import { auditOptions } from '../iam/audit-options.ts'
 import { NodeClock } from './clock.ts'
@@ -68,6 +69,7 @@ export class World {
   /** What broke by itself, beside what checkers find. */
   readonly findings: Finding[] = []
   readonly #nodes = new Map<string, SimNode>()
+  readonly #leadership = new LeadershipCheck(this)
   readonly #schedule: Schedule
   readonly #watching: Watching
   readonly #log: Log
@@ -98,8 +100,9 @@ export class World {
     for (const name of names) this.#nodes.set(name, this.#makeNode(name))
   }
 
+  /** The latest cluster time among the node's shards. */
   #wallMs(name: string): number {
-    return this.#nodes.get(name)?.setup.clock.wallMs() ?? 0
+    return Math.max(0, ...this.node(name).shards.map((shard) => shard?.wallMs ?? 0))
   }
 
   get nodes(): readonly SimNode[] {
@@ -208,6 +211,7 @@ export class World {
     const { nowUs } = this.kernel
     this.groups.look(node, shard, [this.group], nowUs)
     this.flare?.look(node, shard, nowUs)
+    this.#leadership.check()
   }
 
   #program(

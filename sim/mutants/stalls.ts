@@ -1,0 +1,24 @@
+/** Mutants of the handling of stalled disks, idle partitions and wrong dates. */
+
+import { edit, type Mutant } from './mutant.ts'
+
+export const STALL_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'stalled-leader-stays',
+    breaks: 'a leader whose disk stalls steps down',
+    edits: [edit('core/raft/leader.ts', 'const STALL_TIMEOUTS = 2', 'const STALL_TIMEOUTS = 200')],
+  },
+  {
+    name: 'idle-leader-stays',
+    breaks: 'a quiescent leader wakes when it loses its quorum',
+    edits: [edit('core/raft/quiescence.ts', '!reachesQuorum(core, input.peer)', 'false')],
+  },
+  {
+    name: 'time-stands-still',
+    breaks: 'cluster time keeps running after a date that was ahead is corrected',
+    edits: [
+      edit('core/clock/cluster-time.ts', 'Math.max(medianMs, this.floorMs(nowMs))', 'medianMs'),
+    ],
+    suite: 'flare',
+  },
+]

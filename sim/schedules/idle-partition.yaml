@@ -1,0 +1,14 @@
+# A quiescent leader stops hearing its followers: it steps down although no client calls.
+schedule: 1
+name: an idle leader that is cut off
+seed: 26
+cluster: { nodes: 3 }
+workload: { clients: 1, watchers: 0, keys: 2, operations: 20, pace: 300ms }
+timeline:
+  - at: 1s
+    for: 16s
+    lull: {}
+  - at: 8s
+    for: 8s
+    partition: { from: rest, to: leader, direction: one-way }
+expect: { marks: [raft.quiesced, raft.quorum-lost] }
