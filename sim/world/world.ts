@@ -3,7 +3,8 @@
  * outside – who leads, who is up, what is wrong.
  */
 
-import { type FlareOptions, SYSTEM } from '../../src/actors/flare-options.ts'
+import type { ClockInspection } from '../../src/actors/clock/behavior.ts'
+import { CLOCK, type FlareOptions, SYSTEM } from '../../src/actors/flare-options.ts'
 import { GROUP_LIMITS, type GroupLimits } from '../../src/actors/options.ts'
 import type { RegionInspection } from '../../src/actors/region/status.ts'
 import { actorKinds, supervisionTree } from '../../src/actors/tree.ts'
@@ -102,7 +103,11 @@ export class World {
 
   /** The latest cluster time among the node's shards. */
   #wallMs(name: string): number {
-    return Math.max(0, ...this.node(name).shards.map((shard) => shard?.wallMs ?? 0))
+    const { shards, setup } = this.node(name)
+    const clocks = shards.map((shard, i) => shard?.actor(CLOCK, String(i))?.inspect?.())
+    const origins = clocks.flatMap((clock) => (clock ? [(clock as ClockInspection).originMs] : []))
+    const nowMs = setup.clock.monotonicMs()
+    return origins.length === 0 ? setup.clock.wallMs() : nowMs + Math.max(...origins)
   }
 
   get nodes(): readonly SimNode[] {

@@ -146,10 +146,6 @@ export class Shard {
     return this.#run.size === 0 && this.#post.heldSize === 0 && this.#disk.resting
   }
 
-  get wallMs(): number {
-    return this.#services.wallMs
-  }
-
   /** A living actor's own object, for audits and tests; never to be changed. */
   actor(kind: string, key: string): Actor | undefined {
     return this.#residents.find(kind, key)?.actor

@@ -20,6 +20,12 @@ const ROUND_TRIP_MS_MAX = 500
 /** A system date further than this from cluster time is logged. */
 const WARN_MS = 5000
 
+export interface ClockInspection {
+  /** Cluster time minus the shard's monotonic time. */
+  readonly originMs: number
+  readonly verified: boolean
+}
+
 export function clockKind(options: TreeOptions, clock: ClockOptions): ActorKind {
   return { kind: CLOCK, create: () => new ClockActor(options, clock) }
 }
@@ -31,6 +37,7 @@ class ClockActor implements Actor {
   readonly #time: ClusterTime
   #verified = false
   #warned = false
+  #originMs = 0
 
   constructor({ node, founders }: TreeOptions, { stepAfterMs, sampleLifeMs }: ClockOptions) {
     this.#founders = founders
@@ -42,6 +49,10 @@ class ClockActor implements Actor {
   receive(input: Input, context: Context): void {
     if (input.type === 'message') this.#message(input.message as ClockMessage, input.from, context)
     else if (input.type === 'start' || input.type === 'timer') this.#poll(context)
+  }
+
+  inspect(): ClockInspection {
+    return { originMs: this.#originMs, verified: this.#verified }
   }
 
   #poll(context: Context): void {
@@ -76,7 +87,9 @@ class ClockActor implements Actor {
   #adjust(context: Context): void {
     const heard = this.#founders.filter((name) => this.#time.hasSample(name))
     this.#verified ||= heard.length * 2 > this.#founders.length
-    context.setWallMs(this.#time.read(context.nowMs) ?? context.wallMs, this.#verified)
+    const wallMs = this.#time.read(context.nowMs) ?? context.wallMs
+    this.#originMs = wallMs - context.nowMs
+    context.setWallMs(wallMs, this.#verified)
   }
 
   #report({ systemMs, wallMs, meter, log }: Context): void {
