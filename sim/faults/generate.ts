@@ -88,7 +88,7 @@ function idlePartitions(steps: readonly Step[], draw: Stream): Step[] {
     .filter(({ fault, forUs }) => fault.kind === 'lull' && forUs > 10 * SECOND)
     .filter(() => draw.below(2) === 0)
     .map(({ atUs }) => {
-      const [from, to] = draw.below(2) === 0 ? ['leader', 'rest'] : ['rest', 'leader']
+      const [from, to] = draw.below(2) === 0 ? ['leader', 'rest'] : ['all', 'leader']
       const fault = { kind: 'partition', from, to, oneWay: draw.below(2) === 0 } as const
       return { atUs: atUs + 4 * SECOND, forUs: 7 * SECOND, fault }
     })

@@ -133,6 +133,7 @@ export class FlareRun {
     this.#turning?.stop()
     this.#operator.end()
     this.#injector.heal()
+    const time = new TimeRuns(this.#world)
     const recovery = new FlareRecovery(
       this.#world,
       this.#clients,
@@ -142,19 +143,13 @@ export class FlareRun {
         ...(this.#eventual?.lacking() ?? []),
         ...(this.#turning?.lacking() ?? []),
         ...this.#feed.lacking(),
+        ...(time.done ? [] : ["the oracle's time stands still"]),
       ],
     )
     await this.#until(recovery.deadlineUs, () => recovery.done)
     if (!this.#broken()) this.#findings.push(...recovery.missing())
     this.#feed.stop()
-    if (this.#schedule.timeline.some(({ fault }) => fault.kind === 'clock')) await this.#checkTime()
     await this.#stopAll()
-  }
-
-  async #checkTime(): Promise<void> {
-    const time = new TimeRuns(this.#world)
-    await this.#until(time.deadlineUs, () => time.done)
-    if (!time.done) this.#say('liveness.time', "the oracle's time stands still")
   }
 
   get #finished(): boolean {

@@ -7,11 +7,8 @@ import type { OracleStamps, OracleStampsAre } from '../../src/wire/messages/orac
 import type { World } from '../world/world.ts'
 
 const INTERVAL_MS = 500
-/** After several quick changes of leader, timestamps are some windows ahead and wait for the time. */
-const DEADLINE_US = 60_000_000
 
 export class TimeRuns {
-  readonly deadlineUs: number
   /** Two timestamps were as far apart as the requests for them, roughly. */
   done = false
   readonly #world: World
@@ -19,7 +16,6 @@ export class TimeRuns {
 
   constructor(world: World) {
     this.#world = world
-    this.deadlineUs = world.kernel.nowUs + DEADLINE_US
     this.#ask()
   }
 

@@ -10,5 +10,5 @@ timeline:
     lull: {}
   - at: 8s
     for: 8s
-    partition: { from: rest, to: leader, direction: one-way }
+    partition: { from: all, to: leader, direction: one-way }
 expect: { marks: [raft.quiesced, raft.quorum-lost] }
