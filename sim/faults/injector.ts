@@ -6,10 +6,10 @@
 import { address } from '../../src/runtime/address.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import type { GroupChange, GroupChangeStep, GroupTransfer } from '../../src/wire/messages/group.ts'
-import { USUAL_FREE_BYTES, USUAL_SYNC_US } from '../world/disk.ts'
 import { CALM } from '../world/fabric.ts'
 import type { SimNode } from '../world/node.ts'
 import type { World } from '../world/world.ts'
+import { type DiskFault, impairDisk } from './disk-faults.ts'
 import { MisconfiguredProcess, runsBeside } from './misconfigured.ts'
 import type { Fault, Moment, PersistPoint, Schedule, Step } from './schedule.ts'
 import { Targets } from './targets.ts'
@@ -114,13 +114,9 @@ export class Injector {
         this.#each(fault.node, (node) => this.#clock(node, fault, forUs))
         return
       case 'slow-disk':
-        this.#each(fault.node, (node) => this.#slowDisk(node, fault, forUs))
-        return
       case 'stall-disk':
-        this.#each(fault.node, (node) => this.#stallDisk(node, forUs))
-        return
       case 'full-disk':
-        this.#each(fault.node, (node) => this.#fullDisk(node, fault, forUs))
+        this.#each(fault.node, (node) => this.#disk(node, fault, forUs))
         return
       case 'wipe':
         this.#each(fault.node, (node) => this.#wipe(node, fault))
@@ -265,28 +261,10 @@ export class Injector {
     if (forUs > 0) this.#lasts(forUs, node.name, () => node.setup.clock.jump(-fault.jumpMs))
   }
 
-  #stallDisk(node: SimNode, forUs: number): void {
-    node.setup.disk.stall(true)
-    this.#hit('stall-disk', [node])
-    this.#lasts(forUs, node.name, () => node.setup.disk.stall(false))
-  }
-
-  #slowDisk(node: SimNode, fault: Of<'slow-disk'>, forUs: number): void {
-    const { disk } = node.setup
-    disk.syncUs = fault.syncUs
-    this.#hit('slow-disk', [node])
-    this.#lasts(forUs, node.name, () => {
-      disk.syncUs = USUAL_SYNC_US
-    })
-  }
-
-  #fullDisk(node: SimNode, fault: Of<'full-disk'>, forUs: number): void {
-    const { disk } = node.setup
-    disk.freeBytes = fault.freeBytes
-    this.#hit('full-disk', [node])
-    this.#lasts(forUs, node.name, () => {
-      disk.freeBytes = USUAL_FREE_BYTES
-    })
+  #disk(node: SimNode, fault: DiskFault, forUs: number): void {
+    const undo = impairDisk(node.setup.disk, fault)
+    this.#hit(fault.kind, [node])
+    this.#lasts(forUs, node.name, undo)
   }
 
   /** One disk of a run at most: two lost disks of three lose what was acknowledged, rightly. */
