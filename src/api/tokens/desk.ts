@@ -162,7 +162,7 @@ export class TokenDesk {
   }
 
   async #ofSession(
-    { id, session: { principal, client, expiresMs }, token }: Carried,
+    { id, session: { principal, client, expiresMs, cut }, token }: Carried,
     scope: string | undefined,
   ): Promise<Outcome<Grant>> {
     const access = await this.#parts.mint.issue({
@@ -170,6 +170,7 @@ export class TokenDesk {
       client,
       scope,
       session: id,
+      cut,
       streamEndMs: expiresMs,
     })
     return access.ok ? good({ access: access.value, refresh: token }) : access

@@ -18,6 +18,8 @@ export interface Wanted {
   /** The cluster itself without. */
   readonly audience?: string | undefined
   readonly session?: string | undefined
+  /** The revoke-all that the session was created after. This node may not have heard of it yet. */
+  readonly cut?: number | undefined
   readonly actor?: Actor | undefined
   /** Seconds since 1970; it never lasts longer than usual. */
   readonly notAfter?: number | undefined
@@ -49,7 +51,8 @@ export class Mint {
   /** The date by which tokens are made, if this node may: it must know who is who, and what was taken back. */
   now(): Outcome<number> {
     const { clock, policy } = this.#parts
-    return policy.isKnown ? good(clock.wallMs()) : UNKNOWN
+    if (!policy.isKnown) return UNKNOWN
+    return good(clock.wallMs())
   }
 
   async issue(wanted: Wanted): Promise<Outcome<Issued>> {
@@ -58,7 +61,8 @@ export class Mint {
     const now = this.now()
     if (!now.ok) return now
     if (!policy.isActive(principal)) return GONE
-    const cuts = cutsOf(book, subjectOf(principal), actor)
+    const [known = 0, ...ofActors] = cutsOf(book, subjectOf(principal), actor)
+    const cuts = [Math.max(known, wanted.cut ?? 0), ...ofActors]
     const signer = await this.#keyring.signer(now.value)
     if (!signer.ok) return signer
     const iat = Math.floor(now.value / 1000)
