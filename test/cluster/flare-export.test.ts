@@ -53,6 +53,7 @@ describe('files of FlareDB', { timeout: 120_000 }, () => {
     for (const [args, input, why] of [
       ['put unsent caf\ufffd', '', /argument \d is not valid UTF-8/],
       ['txn', '{"key":"unsent","value":"1","expct":"1"}', /line 1: unknown field "expct"/],
+      ['batch', '{"key":"unsent","value":1}\n'.repeat(2), /line 2: line 1 writes the same key/],
       ['export /no/such/directory', '', /cannot be written/],
     ] as const) {
       const { code, stderr } = await flaredb(args, input)

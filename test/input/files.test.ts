@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import fc from 'fast-check'
 import { jsonMembers } from '../../src/base/json-members.ts'
-import { Place } from '../../src/cli/flare/place.ts'
+import { ExpiryTimes } from '../../src/cli/flare/expiry-times.ts'
 import { type FileRow, formatOf, lineOf, recordsOf } from '../../src/cli/flare/records.ts'
 import { countOf, millisecondsOf, numberOf, wholeOf } from '../../src/cli/flare/run.ts'
 import { parseTime } from '../../src/cli/time.ts'
-import { type BatchOp, EXPIRY_MS_MAX, type FlareClient } from '../../src/client/flare/index.ts'
+import { EXPIRY_MS_MAX } from '../../src/client/flare/index.ts'
 import { loadPolicy } from '../../src/config/policy-file.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-input-'))
@@ -169,27 +169,15 @@ describe('JSON lines', () => {
   })
 })
 
-it('expiry times leave the lead of the oracle behind, and take it on again', async (context) => {
+it('expiry times in files do not carry the lead of the cluster', async (context) => {
   context.mock.timers.enable({ apis: ['Date'], now: 1_000_000 })
+  const aheadBy = (ms: bigint) =>
+    new ExpiryTimes({ timestamp: async () => (1_000_000n + ms) << 16n })
   const day = 86_400_000n
-  const written: BatchOp[] = []
-  const rows = [{ expiresMs: 1_060_000n + day }, { expiresMs: 0n }]
-  const db = {
-    timestamp: async () => (1_000_000n + day) << 16n,
-    eventual: () => ({}),
-    namespace: () => ({
-      page: async () => ({ rows }),
-      batch: async (ops: BatchOp[]) => written.push(...ops) && [],
-    }),
-  }
-  const place = new Place(db as unknown as FlareClient, 'default')
-  assert.deepEqual((await place.page({})).rows, [{ expiresMs: 1_060_000n }, { expiresMs: 0n }])
-  const put = { op: 'put', key: 'k', value: 'v' } as const
-  await place.batch([1_060_000n, 0n].map((expiresMs) => ({ ...put, expiresMs })))
-  assert.deepEqual(
-    written,
-    rows.map((row) => ({ ...put, ...row })),
-  )
+  assert.equal(await aheadBy(day).toFile(1_060_000n + day), 1_060_000n)
+  assert.equal(await aheadBy(day).toCluster(1_060_000n), 1_060_000n + day)
+  assert.equal(await aheadBy(day).toCluster(0n), 0n)
+  assert.equal(await aheadBy(3000n).toFile(1_060_000n), 1_060_000n)
 })
 
 it('numbers and times on the command line', () => {

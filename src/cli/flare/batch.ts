@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import { type BatchOp, VersionMismatch } from '../../client/flare/index.ts'
+import { ExpiryTimes } from './expiry-times.ts'
 import { type JsonLine, jsonLines } from './json-lines.ts'
 import type { PlacePart } from './place.ts'
 import { EXIT, runs, type Session } from './run.ts'
@@ -25,9 +26,17 @@ export function addBatchCommand(flare: Command): void {
     .action(runs(batch))
 }
 
-async function batch({ place, out }: Session, file: string) {
+async function batch({ db, place, out }: Session, file: string) {
   const ops: BatchOp[] = []
-  for await (const line of jsonLines(file, ['op', 'expect', 'expires'])) ops.push(opIn(line))
+  const times = new ExpiryTimes(db)
+  const lineOfKey = new Map<string, number>()
+  for await (const line of jsonLines(file, ['op', 'expect', 'expires'])) {
+    const key = Buffer.from(line.key).toString('latin1')
+    const earlier = lineOfKey.get(key)
+    if (earlier !== undefined) throw line.rejection(`line ${earlier} writes the same key`)
+    lineOfKey.set(key, line.at.line)
+    ops.push(opIn(line, await times.toCluster(line.expiresMs())))
+  }
   const parts = await place.batch(ops)
   const objects = parts.map(({ ops, version, error }) => ({
     ops,
@@ -55,10 +64,10 @@ function codeOf(parts: readonly PlacePart[]): number {
   return errors.some(({ reason }) => reason === 'unavailable') ? EXIT.unavailable : EXIT.refused
 }
 
-function opIn(line: JsonLine): BatchOp {
+function opIn(line: JsonLine, expiresMs: bigint): BatchOp {
   const op = line.operation(['put', 'delete'], ['put'])
   const expect = line.expect()
   const target = { key: line.key, ...(expect !== undefined && { expect }) }
   if (op === 'delete') return { op, ...target }
-  return { op, ...target, value: line.value as Uint8Array, expiresMs: line.expiresMs() }
+  return { op, ...target, value: line.value as Uint8Array, expiresMs }
 }

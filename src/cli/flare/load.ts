@@ -6,6 +6,7 @@ import type { Command } from 'commander'
 import { type BatchOp, FlareError, Undetermined } from '../../client/flare/index.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { createPrivateWriteStream } from '../private-file.ts'
+import { ExpiryTimes } from './expiry-times.ts'
 import { rangeOf } from './kv.ts'
 import type { Place } from './place.ts'
 import { Progress } from './progress.ts'
@@ -47,7 +48,7 @@ const LOADERS = [
   ['import', 'write what export has written'],
 ] as const
 
-async function load({ place, out, options }: Session, file: string) {
+async function load({ db, place, out, options }: Session, file: string) {
   const format = formatOf(file, options.format as string | undefined)
   const columns = {
     key: options.keyColumn as string | undefined,
@@ -61,6 +62,18 @@ async function load({ place, out, options }: Session, file: string) {
     ...(totalBytes === undefined ? {} : { totalBytes }),
     quiet: out.json,
   })
+  const times = new ExpiryTimes(db)
+  const write = async (rows: readonly FileRow[]): Promise<void> => {
+    const ops = rows.map(
+      async ({ key, value, expiresMs }): Promise<BatchOp> => ({
+        op: 'put',
+        key,
+        value,
+        expiresMs: await times.toCluster(expiresMs),
+      }),
+    )
+    await putAll(place, await Promise.all(ops))
+  }
   let expired = 0
   const isLive = ({ expiresMs }: FileRow): boolean => {
     const isOver = expiresMs !== 0n && expiresMs <= Date.now()
@@ -78,7 +91,7 @@ async function load({ place, out, options }: Session, file: string) {
       const records = [...batch.values()]
       const live = records.filter(isLive)
       const earlier = Promise.all(keys.flatMap((key) => writers.get(key) ?? []))
-      const written = earlier.then(() => putAll(place, live))
+      const written = earlier.then(() => write(live))
       for (const key of keys) writers.set(key, written)
       await written
       for (const key of keys) if (writers.get(key) === written) writers.delete(key)
@@ -117,8 +130,8 @@ async function* batchesOf(
 }
 
 /** Puts do no harm twice: what failed for a while, or may have been done, goes again. */
-async function putAll(place: Place, records: readonly FileRow[]): Promise<void> {
-  let ops: readonly BatchOp[] = records.map((record) => ({ op: 'put', ...record }))
+async function putAll(place: Place, puts: readonly BatchOp[]): Promise<void> {
+  let ops = puts
   for (let retry = 0; ops.length > 0; retry++) {
     const failed = await failedOf(place, ops)
     if (failed.error === undefined) return
@@ -157,9 +170,10 @@ async function exportAll({ db, place, out, options }: Session, file: string) {
   const range = rangeOf(out, options, undefined) ?? {}
   const progress = new Progress('exported', { quiet: out.json || file === '-' })
   const rows = given === undefined ? place.scanOf(range, at) : place.scan({ ...range, at })
+  const times = new ExpiryTimes(db)
   async function* lines(): AsyncGenerator<string, void, void> {
     for await (const row of rows) {
-      const line = lineOf(row)
+      const line = lineOf({ ...row, expiresMs: await times.toFile(row.expiresMs) })
       progress.add(1, line.length)
       yield line
     }

@@ -7,7 +7,6 @@ import {
   type BatchOp,
   type EventualNamespace,
   type EventualOp,
-  EXPIRY_MS_MAX,
   type FlareClient,
   type FlareError,
   type Namespace,
@@ -31,12 +30,9 @@ export interface PlacePart {
 export class Place {
   readonly #strong: Namespace
   readonly #eventual: EventualNamespace
-  readonly #db: FlareClient
   #isEventual = false
-  #leadMs: Promise<bigint> | undefined
 
   constructor(db: FlareClient, name: string) {
-    this.#db = db
     this.#strong = db.namespace(name)
     this.#eventual = db.eventual(name)
   }
@@ -50,7 +46,7 @@ export class Place {
 
   get(key: Text, options: ReadOptions = {}): Promise<Row | undefined> {
     return this.#either(
-      async () => (await this.inLocalTime(await this.#strong.getMany([key], options)))[0],
+      () => this.#strong.get(key, options),
       options.at === undefined ? () => this.#eventual.get(key, options) : undefined,
     )
   }
@@ -73,7 +69,7 @@ export class Place {
   async batch(ops: readonly BatchOp[]): Promise<readonly PlacePart[]> {
     const plain = ops.every(({ expect }) => expect === undefined)
     const parts = await this.#either<readonly PlacePart[]>(
-      async () => unlessAllOfOtherMode(await this.#strong.batch(await this.#inOracleTime(ops))),
+      async () => unlessAllOfOtherMode(await this.#strong.batch(ops)),
       plain
         ? async () => unlessAllOfOtherMode(await this.#eventual.batch(ops as readonly EventualOp[]))
         : undefined,
@@ -84,7 +80,7 @@ export class Place {
 
   page(options: PageOptions): Promise<Page> {
     return this.#either<Page>(
-      () => this.#strongPage(options),
+      () => this.#strong.page(options),
       options.at === undefined ? () => this.#eventual.page(options) : undefined,
     )
   }
@@ -92,7 +88,7 @@ export class Place {
   /** Of one snapshot where there are any; of an eventual one what is there when it is read. */
   pageOf(options: PageOptions, snapshot: bigint): Promise<Page> {
     return this.#either<Page>(
-      () => this.#strongPage({ ...options, at: snapshot }),
+      () => this.#strong.page({ ...options, at: snapshot }),
       () => this.#eventual.page(options),
     )
   }
@@ -103,46 +99,6 @@ export class Place {
 
   scanOf(options: PageOptions, snapshot: bigint): AsyncGenerator<Row, void, void> {
     return rowsOf(options, ({ at: _, ...asked }) => this.pageOf(asked, snapshot))
-  }
-
-  /** Rows of a strong namespace, with expiry times by this machine's clock. */
-  async inLocalTime(rows: readonly Row[]): Promise<readonly Row[]> {
-    if (rows.every(({ expiresMs }) => expiresMs === 0n)) return rows
-    const leadMs = await this.#oracleLeadMs()
-    return rows.map((row) => ({ ...row, expiresMs: shifted(row.expiresMs, -leadMs) }))
-  }
-
-  async #inOracleTime(ops: readonly BatchOp[]): Promise<readonly BatchOp[]> {
-    if (!ops.some((it) => it.op === 'put' && it.expiresMs)) return ops
-    const leadMs = await this.#oracleLeadMs()
-    return ops.map((it) =>
-      it.op === 'put' ? { ...it, expiresMs: shifted(it.expiresMs ?? 0n, leadMs) } : it,
-    )
-  }
-
-  /**
-   * Keys of strong namespaces expire by the oracle's clock, which stays ahead after a wall clock was
-   * set back. A file must not carry that lead into another cluster, or into an eventual namespace.
-   */
-  #oracleLeadMs(): Promise<bigint> {
-    this.#leadMs ??= this.#measureLead().catch((error: unknown) => {
-      this.#leadMs = undefined
-      throw error
-    })
-    return this.#leadMs
-  }
-
-  async #measureLead(): Promise<bigint> {
-    const before = Date.now()
-    const oracleMs = Number((await this.#db.timestamp()) >> 16n)
-    const after = Date.now()
-    const agrees = oracleMs > before - CLOCK_TOLERANCE_MS && oracleMs < after + CLOCK_TOLERANCE_MS
-    return agrees ? 0n : BigInt(oracleMs - after)
-  }
-
-  async #strongPage(options: PageOptions): Promise<Page> {
-    const page = await this.#strong.page(options)
-    return { ...page, rows: await this.inLocalTime(page.rows) }
   }
 
   async #either<T>(strong: () => Promise<T>, eventual: (() => Promise<T>) | undefined): Promise<T> {
@@ -159,13 +115,6 @@ export class Place {
     }
   }
 }
-
-/** Within this, the clocks count as equal, and expiry times are copied exactly. */
-const CLOCK_TOLERANCE_MS = 5000
-
-/** 0 stands for never. */
-const shifted = (ms: bigint, byMs: bigint): bigint =>
-  ms === 0n ? 0n : BigInt(Math.min(Math.max(Number(ms + byMs), 1), EXPIRY_MS_MAX))
 
 const TRIES = 3
 const MODE = 'namespace-mode'

@@ -25,14 +25,14 @@ export function addTxnCommand(flare: Command): void {
     .action(runs(txn))
 }
 
-async function txn({ db, namespace, place, out }: Session, file: string) {
+async function txn({ db, namespace, out }: Session, file: string) {
   const steps: Step[] = []
   for await (const line of jsonLines(file, ['op', 'expect'])) steps.push(stepIn(line))
   const { value: rows, version } = await db.transact(async (transaction) => {
     const room = transaction.namespace(namespace.name)
     const found: Row[] = []
     for (const step of steps) found.push(...(await take(step, room)))
-    return await place.inLocalTime(found)
+    return found
   })
   if (out.json) out.line({ version, rows: rows.map(rowOf) })
   else {
