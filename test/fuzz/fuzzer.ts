@@ -56,6 +56,7 @@ export class Fuzzer {
         (it) => it.startsWith('placement/') && before.has(it) && after.has(it),
       )
       if (isMoving || after.size > ENTRIES_MAX) await this.#stop(label)
+      else await target.removeGuardrails()
     } catch (error) {
       this.#findings.push(`${label}: ${(error as Error).message.slice(0, 300)}`)
       await this.#stop(label)

@@ -50,7 +50,14 @@ export type State = ReadonlyMap<string, string>
 
 const N1 = nodeName('n1')
 const HANG_MS = 60_000
-const NOTE = { atMs: 1, actor: 'test', action: 'iam:policy:change', target: '', source: '' }
+const NOTE = {
+  atMs: 1,
+  actor: 'test',
+  action: 'iam:policy:change',
+  target: '',
+  source: '',
+  reason: '',
+}
 
 export class Target {
   /** Error records of all logs: an actor or handler that threw, a message without a wire form. */
@@ -91,13 +98,12 @@ export class Target {
     await this.#cluster.leader()
     await this.#cluster.leader(20_000, SYSTEM)
     const { policy, tokens, audit, gate = OPEN_GATE } = this.#guard
-    const note = { ...NOTE, reason: '' }
     const records = [account('root'), binding('root', user('root'), 'SystemAdmin')]
     const operations = records.map((record) => ({ does: 'create', record }) as const)
-    assert.ok((await this.wait(policy.change({ operations, note, by: undefined }))).ok)
+    assert.ok((await this.wait(policy.change({ operations, note: NOTE, by: undefined }))).ok)
     const times = { createdMs: Date.now(), expiresMs: 0 }
     const key = { principal: user('root'), scope: '', label: '', publicKey: undefined, ...times }
-    this.secret = (await this.#value(tokens.credentials.create(key, note))).secret as string
+    this.secret = (await this.#value(tokens.credentials.create(key, NOTE))).secret as string
     await this.wait(tokens.keyring.failure(Date.now()))
     const parts = { policy, tokens, audit, gate, isGuarded: this.access === 'iam', log: this.#log }
     this.#door = await openDoorOver(this.#cluster.face(N1), { ...parts, flare: this.#flare })
@@ -127,6 +133,17 @@ export class Target {
       if (!isDone) await setTimeout(1)
     }
     return pending
+  }
+
+  /** A mutated guardrail can deny the administrator's later requests, which would then test nothing. */
+  async removeGuardrails(): Promise<void> {
+    const { policy } = this.#guard
+    const operations = policy.book
+      .all('guardrail')
+      .map(({ id }) => ({ does: 'delete', of: 'guardrail', id, revision: 0 }) as const)
+    if (operations.length === 0) return
+    const done = await this.wait(policy.change({ operations, note: NOTE, by: undefined }))
+    assert.ok(done.ok, inspect(done))
   }
 
   advance(ms: number): Promise<void> {
