@@ -40,12 +40,14 @@ describe('files of FlareDB', { timeout: 120_000 }, () => {
   })
 
   it('the last row of a key wins, however many batches are in flight', async () => {
-    const rows = Array.from({ length: 200 }, (_, i) => `k${i % 2},${i}\n`).join('')
-    assert.equal((await flaredb('load - --format csv --batch 1 --parallel 200', rows)).code, 0)
-    const found = await db.namespace().getMany(['k0', 'k1'])
+    // The short row would overtake the long one.
+    const keys = ['k0', 'k1', 'k2', 'k3']
+    const rows = keys.map((key) => `${key},${'x'.repeat(1_000_000)}\n${key},last\n`).join('')
+    assert.equal((await flaredb('load - --format csv --batch 1', rows)).code, 0)
+    const found = await db.namespace().getMany(keys)
     assert.deepEqual(
-      found.map(({ value }) => textOf(value)),
-      ['198', '199'],
+      found.map(({ value }) => textOf(value).slice(0, 4)),
+      keys.map(() => 'last'),
     )
   })
 
