@@ -23,12 +23,12 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
   const draw = randomness.stream('flare', '')
   const base = generateSchedule(seed, operations)
   const newcomers = draw.below(2)
-  const cluster = { ...base.cluster, newcomers, flare: drawShape(draw) }
+  const cluster = { ...base.cluster, newcomers, flare: drawShape(draw, seed) }
   const steps = drawTimeline(randomness, cluster).filter(({ fault }) => fits(fault))
   const own = [
     ...drawActions(randomness),
     ...drawStores(draw, cluster.nodes, newcomers),
-    ...drawWrongDate(randomness.stream('fault', 'wrong-date')),
+    ...(cluster.flare.clusterTime ? drawWrongDate(randomness.stream('fault', 'wrong-date')) : []),
   ]
   const timeline = [...steps.map((step) => retargeted(step, draw)), ...own]
     .map((step) => ({ ...step, atUs: step.atUs + BEGIN_US }))
@@ -42,12 +42,13 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
   }
 }
 
-function drawShape(draw: Stream): FlareShape {
+function drawShape(draw: Stream, seed: number): FlareShape {
   return {
     splitBytes: draw.pick([3, 5, 8, 16]) * 1024,
     deadMs: draw.below(3) === 0 ? 4000 : NEVER_DEAD_MS,
     keepVersionsMs: draw.pick([6000, 15_000, 600_000]),
     windowMs: draw.pick([300, 1000, 3000]),
+    clusterTime: seed % 4 === 0 || seed % 4 === 3,
     merge: draw.below(4) === 0,
     tombstonesMs: 0,
     turns: false,
@@ -72,9 +73,9 @@ function retargeted(step: Step, draw: Stream): Step {
 
 const FLARE_ACTORS = ['timestamp-oracle', 'placement-driver', 'store']
 
-/** In a third of the runs the date is a day off for a while, on one node or on all. */
+/** In half of the runs with cluster time the date is a day off for a while, on one node or on all. */
 function drawWrongDate(draw: Stream): Step[] {
-  if (draw.below(3) !== 0) return []
+  if (draw.below(2) === 0) return []
   const node = draw.pick(['leader', 'all', 'all'])
   const fault = { kind: 'clock', node, jumpMs: draw.pick([DAY_MS, -DAY_MS]), driftPpm: 0 } as const
   return [{ atUs: draw.below(SPAN_US / 2), forUs: draw.between(SECOND, 10 * SECOND), fault }]

@@ -125,6 +125,7 @@ function shapeOf(base: ClusterShape, draw: Stream): ClusterShape {
     tombstonesMs: 0,
     turns: false,
     listeners: 0,
+    clusterTime: true,
   }
   return { ...base, nodes: 3, newcomers: draw.below(4) === 0 ? 1 : 0, flare }
 }

@@ -69,6 +69,7 @@ function readFlare(fields: Fields): FlareShape {
     windowMs: fields.duration('window', 3_000_000) / 1000,
     merge: fields.flag('merge', false),
     tombstonesMs: fields.duration('tombstones', 0) / 1000,
+    clusterTime: true,
     turns: fields.flag('turns', false),
     listeners: fields.whole('listeners', 0, 16, 0),
   }

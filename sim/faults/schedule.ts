@@ -47,6 +47,8 @@ export interface FlareShape {
   readonly keepVersionsMs: number
   /** How far ahead timestamps are reserved. */
   readonly windowMs: number
+  /** False: every node goes by its own system date, as if cluster time failed. Safety must not depend on it. */
+  readonly clusterTime: boolean
   /** Small neighbours merge by themselves. */
   readonly merge: boolean
   /** How long deletes are remembered in the eventual namespace that there is beside the other; 0: there is none. */

@@ -133,7 +133,7 @@ export class FlareRun {
     this.#turning?.stop()
     this.#operator.end()
     this.#injector.heal()
-    const time = new TimeRuns(this.#world)
+    const time = this.#schedule.cluster.flare?.clusterTime ? new TimeRuns(this.#world) : undefined
     const recovery = new FlareRecovery(
       this.#world,
       this.#clients,
@@ -143,7 +143,7 @@ export class FlareRun {
         ...(this.#eventual?.lacking() ?? []),
         ...(this.#turning?.lacking() ?? []),
         ...this.#feed.lacking(),
-        ...(time.done ? [] : ["the oracle's time stands still"]),
+        ...(time?.done === false ? ["the oracle's time stands still"] : []),
       ],
     )
     await this.#until(recovery.deadlineUs, () => recovery.done)

@@ -11,6 +11,7 @@ import { actorKinds, supervisionTree } from '../../src/actors/tree.ts'
 import { must } from '../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
 import { type Log, SILENT } from '../../src/base/ports/log.ts'
+import type { ActorKind } from '../../src/runtime/actor.ts'
 import type { Shard, ShardProgram } from '../../src/runtime/shard.ts'
 import { BATCH_RING } from '../../src/storage/batch-ring.ts'
 import type { Store } from '../../src/storage/store.ts'
@@ -45,6 +46,8 @@ const NARROW: Partial<GroupLimits> = {
   watchResponseBytes: 400,
   watchProgressMs: 5000,
 }
+
+const NO_CLOCK: ActorKind = { kind: CLOCK, create: () => ({ receive: () => {} }) }
 
 export interface Watching {
   /** A node's process, or one shard of it, is gone. */
@@ -238,7 +241,9 @@ export class World {
       ...(cluster.iam && { audit: auditOptions(name) }),
     }
     return {
-      kinds: actorKinds(options, { disk: () => process.store.stats() }),
+      kinds: actorKinds(options, { disk: () => process.store.stats() }).map((kind) =>
+        kind.kind === CLOCK && cluster.flare?.clusterTime === false ? NO_CLOCK : kind,
+      ),
       tree: supervisionTree(options),
       codec: CODEC,
       ring: BATCH_RING,
