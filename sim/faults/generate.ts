@@ -40,7 +40,10 @@ export function generateSchedule(seed: number, operations = 2000): Schedule {
       paceUs: Math.floor((clients * SPAN_US) / operations),
       valueBytes: 0,
     },
-    timeline: drawTimeline(randomness, cluster),
+    timeline:
+      seed % 20 === 13
+        ? undisturbed(randomness.stream('fault', 'undisturbed'))
+        : drawTimeline(randomness, cluster),
     marks: [],
   }
 }
@@ -80,6 +83,24 @@ export function drawTimeline(randomness: Randomness, cluster: ClusterShape): Ste
   }
   steps.push(...idlePartitions(steps, randomness.stream('fault', 'idle-partition')))
   return safeTogether(steps).sort((a, b) => a.atUs - b.atUs)
+}
+
+/** One seed in twenty has only these faults: any other one would replace the leader and hide that it stays. */
+function undisturbed(draw: Stream): Step[] {
+  const oneWay = draw.below(2) === 0
+  return [
+    {
+      atUs: draw.between(2 * SECOND, 4 * SECOND),
+      forUs: 8 * SECOND,
+      fault: { kind: 'stall-disk', node: 'leader' },
+    },
+    { atUs: 14 * SECOND, forUs: 30 * SECOND, fault: { kind: 'lull' } },
+    {
+      atUs: 35 * SECOND,
+      forUs: 8 * SECOND,
+      fault: { kind: 'partition', from: 'all', to: 'leader', oneWay },
+    },
+  ]
 }
 
 /** In half of the long lulls the leader is cut off once its group has had time to become quiescent. */
