@@ -203,6 +203,19 @@ describe('flaredb', { timeout: 120_000 }, () => {
     rmSync(directory, { recursive: true })
   })
 
+  it('load: a retried row does not overwrite a later row of its key', async () => {
+    let failures = 2
+    door.cluster.meddle = (_, message) => {
+      const { command } = message as { command?: { ops?: { value: Uint8Array }[] } }
+      const isFirst = command?.ops?.some(({ value }) => Buffer.from(value).toString() === 'first')
+      return isFirst && failures-- > 0 ? 'failed' : undefined
+    }
+    const rows = 'twice,first\ntwice,last\n'
+    assert.match(await told('load - --format csv --batch 1', rows), /^0\n/)
+    door.cluster.meddle = () => undefined
+    assert.equal(await told('get twice --raw'), '0\nlast')
+  })
+
   it('what is wrong is named: namespace, endpoint, command, argument', async () => {
     assert.match(
       await told('get a -n nope'),

@@ -1,8 +1,8 @@
-/** `export`, `import` and `load` against a real node. */
+/** `export`, `import` and bad input against a real node. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { connect, type FlareClient, textOf } from '../../src/client/flare/index.ts'
+import { connect, type FlareClient } from '../../src/client/flare/index.ts'
 import { finish } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { FLAREDB } from '../support/program.ts'
@@ -37,18 +37,6 @@ describe('files of FlareDB', { timeout: 120_000 }, () => {
       assert.match(done.stdout, /"rows":2,"expired":1,/, done.stderr)
       assert.equal((await flaredb(`export -n ${mode}`)).stdout, original)
     }
-  })
-
-  it('the last row of a key wins, however many batches are in flight', async () => {
-    // The short row would overtake the long one.
-    const keys = ['k0', 'k1', 'k2', 'k3']
-    const rows = keys.map((key) => `${key},${'x'.repeat(1_000_000)}\n${key},last\n`).join('')
-    assert.equal((await flaredb('load - --format csv --batch 1', rows)).code, 0)
-    const found = await db.namespace().getMany(keys)
-    assert.deepEqual(
-      found.map(({ value }) => textOf(value).slice(0, 4)),
-      keys.map(() => 'last'),
-    )
   })
 
   it('a mistake is one line, and writes nothing', async () => {
