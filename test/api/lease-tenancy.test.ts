@@ -8,7 +8,7 @@ import { KVDefinition, PutRequest, type RequestOp } from '../../src/wire/proto/e
 import { LeaseDefinition } from '../../src/wire/proto/etcdserverpb/lease.ts'
 import { GrpcCaller } from '../support/grpc-caller.ts'
 import type { GuardedDoor } from '../support/guarded-door.ts'
-import { account, binding, role, user } from '../support/policy-requests.ts'
+import { account, binding, project, role, user } from '../support/policy-requests.ts'
 import { inProject, runTwoTenants } from '../support/two-tenants.ts'
 
 const DENIED = /PERMISSION_DENIED/
@@ -29,6 +29,17 @@ describe('leases with IAM', { timeout: 120_000 }, () => {
       }),
       inProject('shop', 'restricted', 'ProjectMember'),
       inProject('shop', 'restricted', 'secrets', 'deny'),
+      ...['moved', 'crowded'].flatMap((who) => [
+        account(who),
+        inProject('shop', who, 'ProjectMember'),
+      ]),
+      inProject('bank', 'moved', 'ProjectMember'),
+      account('squatter'),
+      ...Array.from({ length: 16 }, (_, i) => `a${i}`).flatMap((name) => [
+        project(`acme/${name}`),
+        inProject(name, 'squatter', 'ProjectAdmin'),
+        inProject(name, 'crowded', 'ProjectMember'),
+      ]),
       role('leases', { actions: ['chainfire:lease:*'], resources: ['*'] }),
       binding('all-leases', user('all-leases'), 'leases'),
     )
@@ -125,6 +136,24 @@ describe('leases with IAM', { timeout: 120_000 }, () => {
       await as(creator).revoke(id)
     })
   }
+
+  it('a tenant cannot end a foreign lease by unbinding its creator', async () => {
+    const creator = as('moved')
+    const id = await creator.grant()
+    await node.as('bank-admin').iam.remove('binding', 'acme/bank/moved-allow')
+    await creator.put('shop/kept', { lease: id })
+    assert.deepEqual(await creator.renew(id), [600n])
+    assert.equal(await creator.lists(id), true)
+    await node.as('shop-admin').iam.remove('binding', 'acme/shop/moved-allow')
+    await assert.rejects(creator.renew(id), DENIED)
+  })
+
+  it('a tenant cannot take over a foreign lease by binding its creator in many projects', async () => {
+    const id = await as('crowded').grant()
+    assert.deepEqual(await as('squatter').renew(id), [0n])
+    await assert.rejects(as('squatter').revoke(id), DENIED)
+    await as('crowded').revoke(id)
+  })
 
   it('a missing lease gets the answers of etcd', async () => {
     await assert.rejects(shop.put('shop/x', { lease: 404n }), /requested lease not found/)

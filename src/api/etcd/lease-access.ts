@@ -1,15 +1,19 @@
 /**
  * Lease operations on behalf of one call. With `access: iam` a lease is owned by the scopes in which its creator was
- * allowed to grant it, and using it takes the permission in each of them (docs/security.md).
+ * allowed to grant it, and using it takes the permission in each of them (docs/security.md). Its creator needs the
+ * permission in only one scope: any tenant can bind it, and so become an owner, and then remove that binding.
  *
  * The owner is replicated state and can change between the check and the operation, because an ID can be granted again.
  * So every operation names the owner that it was authorized for, and Chainfire compares it atomically. The first attempt
- * assumes the caller's own scopes, which saves a lookup in the common case.
+ * assumes that the caller created the lease, which saves a lookup in the common case.
  */
 
+import { hash } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import type { Chainfire, LeaseTimeToLive, ListedLease, Outcome } from '../../actors/chainfire.ts'
+import { must } from '../../base/assert.ts'
 import { type Bytes, EMPTY, prefixEnd } from '../../base/bytes.ts'
+import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { Scope } from '../../core/iam/types.ts'
 import type {
   CommandResult,
@@ -20,6 +24,7 @@ import type {
 } from '../../core/kv/types.ts'
 import { spanContains, spanOf } from '../../core/mvcc/key-span.ts'
 import { keyText } from '../../core/mvcc/key-text.ts'
+import type { Caller } from '../gate/caller.ts'
 import type { Asking, Authorizer, Gate, Verdict } from '../gate/gate.ts'
 import { ALL, type Keys, type LeaseVerb, onKeys, onLease } from '../gate/rules/etcd.ts'
 import type { Wanted } from '../gate/rules/rule.ts'
@@ -61,24 +66,26 @@ const ATTEMPTS = 4
 /** Decisions between two turns of the event loop. */
 const SLICE = 1000
 
-/** `acme/bank acme/shop`; the empty string is the system. */
-const ownerOf = (scopes: readonly Scope[]): string =>
-  scopes
-    .map(({ org, project }) => [org, project].filter(Boolean).join('/'))
-    .sort()
-    .slice(0, OWNER_SCOPES_MAX)
-    .join(' ')
+/**
+ * `acme/bank acme/shop|HASH`: the scopes, then the creator. No scope is the system. It also takes a lease with too many
+ * scopes, since a subset could consist of another tenant's alone.
+ */
+function ownerOf(scopes: readonly Scope[], creator: string): string {
+  const names = (scopes.length > OWNER_SCOPES_MAX ? [] : scopes).map(({ org, project }) =>
+    [org, project].filter(Boolean).join('/'),
+  )
+  return `${names.sort().join(' ')}|${creator}`
+}
 
-const wantedOf = (verb: LeaseVerb, id: bigint, owner: string): readonly Wanted[] =>
-  owner.split(' ').map((scope) => {
-    const [org, project] = scope.split('/')
-    return onLease(verb, id, { ...(org && { org }), ...(project && { project }) })
-  })
+/** A subject can be long and contain any character, so a lease stores 132 bits of its hash. */
+const creatorOf = (caller: Caller): string =>
+  hash('sha256', subjectOf(caller.principal), 'base64url').slice(0, 22)
 
 class OwnedLeases implements LeaseAccess {
   readonly #chainfire: Chainfire
   readonly #authorizer: Authorizer
   readonly #call: Asking
+  #creatorHash: string | undefined
 
   constructor(chainfire: Chainfire, authorizer: Authorizer, call: Asking) {
     this.#chainfire = chainfire
@@ -138,7 +145,8 @@ class OwnedLeases implements LeaseAccess {
     const value: ListedLease[] = []
     for (const [i, lease] of all.value.entries()) {
       if (i % SLICE === SLICE - 1) await setImmediate()
-      if (wantedOf('read', lease.id, lease.owner).every((it) => this.#allows(it))) value.push(lease)
+      if (this.#wanted('read', lease.id, lease.owner).every((it) => this.#allows(it)))
+        value.push(lease)
     }
     return { ...all, value }
   }
@@ -173,14 +181,31 @@ class OwnedLeases implements LeaseAccess {
   #ownScopes(verb: LeaseVerb, id: bigint): string | Status {
     const wanted = onLease(verb, id)
     const scopes = this.#authorizer.scopesOf(this.#call, wanted)
-    return (scopes.length === 0 ? this.#require([wanted]) : undefined) ?? ownerOf(scopes)
+    return (
+      (scopes.length === 0 ? this.#require([wanted]) : undefined) ?? ownerOf(scopes, this.#creator)
+    )
+  }
+
+  #wanted(verb: LeaseVerb, id: bigint, owner: string): readonly Wanted[] {
+    const [scopes = '', creator] = owner.split('|')
+    if (creator === this.#creator) return [{ ...onLease(verb, id), inAnyScope: true }]
+    return scopes.split(' ').map((scope) => {
+      const [org, project] = scope.split('/')
+      return onLease(verb, id, { ...(org && { org }), ...(project && { project }) })
+    })
+  }
+
+  /** Computed on first use: most transactions name no lease. */
+  get #creator(): string {
+    this.#creatorHash ??= creatorOf(must(this.#call.caller, 'an admitted call has a caller'))
+    return this.#creatorHash
   }
 
   /** Reads the lease at the leader and, if it exists, authorizes `verb` against its owner. */
   async #lookUp(verb: LeaseVerb, id: bigint, keys: boolean): Result<LeaseTimeToLive> {
     const found = await this.#chainfire.timeToLive(id, keys)
     if (!found.ok || found.value.ttl < 0) return found
-    return this.#require(wantedOf(verb, id, found.value.owner)) ?? found
+    return this.#require(this.#wanted(verb, id, found.value.owner)) ?? found
   }
 
   /**
