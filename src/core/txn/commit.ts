@@ -33,6 +33,8 @@ export class TxnCommit {
   readonly #locking: Locking
   /** What is locked, once all of it is. */
   #locked: readonly Batch[] = []
+  /** Unanswered commits in namespaces other than the primary's. */
+  #awaited = 0
   #ended = false
 
   constructor(spec: TxnSpec) {
@@ -103,8 +105,9 @@ export class TxnCommit {
 
   #answered(batch: Batch, result: RegionResult, { commit, tries }: Sending): void {
     if (result.op === 'committed') {
-      this.#end({ type: 'committed', at: commit })
-      for (const rest of this.#locked) if (rest !== batch) this.#commitRest(rest, commit)
+      const rest = this.#locked.filter((it) => it !== batch)
+      if (!rest.some((it) => this.#isForeign(it))) this.#end({ type: 'committed', at: commit })
+      for (const each of rest) this.#commitRest(each, commit)
     } else if (result.op !== 'conflict') {
       this.#end({ type: 'undetermined' })
     } else if (result.reason === 'commit-too-low') {
@@ -132,17 +135,31 @@ export class TxnCommit {
     else this.#end({ type: 'undetermined' })
   }
 
-  /** Whoever meets what is left of it finds its primary committed. */
+  /**
+   * Whoever meets what is left of it finds its primary committed. But the primary's namespace can be dropped, so the
+   * commit is acknowledged only once the keys of other namespaces no longer depend on it.
+   */
   #commitRest(batch: Batch, commit: Timestamp): void {
     const { namespace, keys, mutations } = batch
     const command = { op: 'commit', start: this.#start, commit, keys } as const
+    if (this.#isForeign(batch)) this.#awaited++
+    const finish = (ok: boolean): void => {
+      if (!this.#isForeign(batch)) return
+      if (!ok) this.#end({ type: 'undetermined' })
+      else if (--this.#awaited === 0) this.#end({ type: 'committed', at: commit })
+    }
+    const again = (parts: readonly Batch[]): void => {
+      for (const part of parts) this.#commitRest(part, commit)
+      finish(true)
+    }
     this.#asking.command(namespace, keys, command, (answer) => {
-      if (answer.type !== 'moved') return
-      const again = (parts: readonly Batch[]): void => {
-        for (const part of parts) this.#commitRest(part, commit)
-      }
-      this.#asking.group(mutations, again, () => {})
+      if (answer.type === 'moved') this.#asking.group(mutations, again, () => finish(false))
+      else finish(answer.type === 'result' && answer.result.op === 'committed')
     })
+  }
+
+  #isForeign({ namespace }: Batch): boolean {
+    return namespace !== this.#primary.namespace
   }
 
   /** Sure once what may be locked is taken back; or where nothing can have committed it in one phase. */

@@ -155,6 +155,22 @@ describe('Committing a transaction', () => {
     assert.deepEqual(outcome, { type: 'undetermined' })
   })
 
+  it('is acknowledged only when no other namespace depends on the primary', () => {
+    const DONE = result({ op: 'committed' })
+    const rest = (...answers: readonly TxnAnswer[]) =>
+      commit(['x', 'a'], to('commit', [DONE, ...answers])).outcome.type
+    assert.equal(rest(MOVED_LOST), 'committed')
+    assert.equal(rest({ type: 'unknown' }), 'undetermined')
+    assert.equal(rest(MOVED_LOST, FAILED), 'undetermined')
+    const failing = to('commit', [DONE, FAILED])
+    const oneNamespace = commit(['x', 'y'], (ask) =>
+      ask.type === 'group'
+        ? { type: 'grouped', parts: ask.mutations.map((it) => [it]) }
+        : failing(ask),
+    )
+    assert.equal(oneNamespace.outcome.type, 'committed')
+  })
+
   it('is undetermined when its one phase is not answered', () => {
     const { outcome } = commit(['a'], to('prewrite', [{ type: 'unknown' }]))
     assert.deepEqual(outcome, { type: 'undetermined' })
