@@ -112,6 +112,12 @@ describe('two tenants', { timeout: 120_000 }, () => {
     }
   })
 
+  it('a tenant lists alarms, as a health check does, but does not change them', async () => {
+    const alarm = (action: number) =>
+      admits('shop-admin', 'etcdserverpb.Maintenance/Alarm', { action })
+    assert.deepEqual([await alarm(0), await alarm(1), await alarm(2)], [true, false, false])
+  })
+
   it('resource patterns do not move leases into a project', async () => {
     const { id } = await node.as('root').lease.grant(600)
     await assert.rejects(node.as('greedy').lease.revoke(id), /permission denied/)

@@ -16,7 +16,10 @@ import {
   type TxnRequest,
 } from '../../../wire/proto/etcdserverpb/kv.ts'
 import { LeaseDefinition } from '../../../wire/proto/etcdserverpb/lease.ts'
-import { MaintenanceDefinition } from '../../../wire/proto/etcdserverpb/maintenance.ts'
+import {
+  AlarmRequest_AlarmAction,
+  MaintenanceDefinition,
+} from '../../../wire/proto/etcdserverpb/maintenance.ts'
 import { type WatchCreateRequest, WatchDefinition } from '../../../wire/proto/etcdserverpb/watch.ts'
 import { ElectionDefinition } from '../../../wire/proto/v3electionpb/v3election.ts'
 import { LockDefinition } from '../../../wire/proto/v3lockpb/v3lock.ts'
@@ -133,7 +136,8 @@ export const ETCD_RULES = [
     memberPromote: members,
   }),
   ...rulesFor(MaintenanceDefinition, {
-    alarm: operate,
+    // `etcdctl endpoint health` lists the alarms.
+    alarm: (request) => (request.action === AlarmRequest_AlarmAction.GET ? [] : operate(request)),
     status: PROVEN,
     defragment: operate,
     hash: onSystem('chainfire:server:read'),
