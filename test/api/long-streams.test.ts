@@ -125,6 +125,27 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     await door.policy.newest()
   }
 
+  it('a token is bounded by its expiring key when it creates keys, but not by its session', async () => {
+    const id = `u${++count}`
+    await root.iam.change(
+      changeOf(creating(account(id)), creating(binding(id, user(id), 'OrgAdmin'))),
+    )
+    await root.iam.change(changeOf(creating(account('spare'))))
+    const createKey = (token = '') =>
+      door.as(token).tokens.createCredential({
+        principal: 'user/spare',
+        label: '',
+        scope: '',
+        expiresMs: 0n,
+        publicKey: NOTHING,
+      })
+    const expiring = await credential(id, clock.wallMs() + HOUR_MS)
+    await assert.rejects(createKey(expiring.secret), /must be at most/)
+    await assert.rejects(createKey(await login(id, expiring.secret)), /must be at most/)
+    await createKey(await login(id, (await credential(id)).secret))
+    await createKey(must(await door.tokens.desk.forGuest(user(id), '')).access.token)
+  })
+
   it('R1 continues on every streaming method after its token expires, until its API key is removed', async () => {
     const id = await newUser()
     const key = await credential(id)

@@ -14,6 +14,8 @@ export interface Caller {
   readonly expiresMs: number
   /** Of an access token: when the key or session that it was issued for expires. */
   readonly credentialExpiresMs?: number
+  /** Of an access token that is not delegated: the ID of that key or session. */
+  readonly credentialId?: string | undefined
   readonly method: 'token' | 'api-key' | 'certificate' | 'bootstrap'
 }
 

@@ -9,6 +9,7 @@ import {
   checkIssuer,
   checkNewCredential,
   checkRevocation,
+  type Presented,
 } from '../../core/iam/policy/credentials.ts'
 import type { Giver } from '../../core/iam/policy/holding.ts'
 import type { Records } from '../../core/iam/policy/policy.ts'
@@ -20,7 +21,7 @@ import {
 import type { Caller } from '../gate/caller.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
-import type { Created } from '../tokens/credentials.ts'
+import type { Created, Credentials } from '../tokens/credentials.ts'
 import type { TokenOffice } from '../tokens/office.ts'
 import {
   credentialOf,
@@ -105,12 +106,22 @@ async function create(
   const publicKey = await publicKeyIn(request.publicKey)
   const wanted = { principal, scope, expiresMs: timeOf('expires_ms', request.expiresMs) }
   const held = await permitted(call, policy, (records, giver) =>
-    checkNewCredential(records, giver, wanted, giver.credentialExpiresMs ?? giver.expiresMs),
+    checkNewCredential(records, giver, wanted, presentedBy(giver, credentials)),
   )
   if (!held.ok) return held
   const note = noteOf('iam:credential:create', subject, call)
   const times = { createdMs: note.atMs, expiresMs: wanted.expiresMs }
   return credentials.create({ principal, scope, label, publicKey, ...times }, note)
+}
+
+function presentedBy(caller: Caller, credentials: Credentials): Presented {
+  const { principal, method, credentialId, credentialExpiresMs, expiresMs } = caller
+  const isSession =
+    credentialId !== undefined && !credentials.of(principal).some(([id]) => id === credentialId)
+  return {
+    untilMs: credentialExpiresMs ?? expiresMs,
+    isRenewable: isSession || method === 'certificate',
+  }
 }
 
 /** Runs a check of the caller against the newest policy. With `access: open` there is no caller to check. */

@@ -124,6 +124,7 @@ export class TokenAuthenticator implements Authenticator {
       ceiling: ceilingOf(claims.scope ?? ''),
       expiresMs: claims.exp * 1000,
       credentialExpiresMs: streamEndMs(claims),
+      credentialId: claims.act === undefined ? claims.sid : undefined,
       method: 'token',
     }
     if (this.#verified.size >= REMEMBERED_MAX) this.#verified.clear()

@@ -5,6 +5,7 @@
 
 import { decide } from '../decide.ts'
 import { allowingLevel, grantLevel, ownerLevel, type Restriction } from '../levels.ts'
+import { guardrailsOn } from '../range.ts'
 import { grantsAbove } from '../rights.ts'
 import { type CompiledPermission, compilePermission, type Grant } from '../rule.ts'
 import type { Snapshot } from '../snapshot.ts'
@@ -33,6 +34,8 @@ export interface Opened {
   readonly untilMs: number
   /** If set, only bindings of this level or a higher one count (`levels.ts`). */
   readonly level?: number
+  /** The accounts that get them now. Absent: any account. */
+  readonly receivers?: (() => readonly PrincipalRef[]) | undefined
   /** Replaces the default error message. */
   readonly error?: string
 }
@@ -45,6 +48,8 @@ export const endOf = ({ expiresAt, breakGlass }: Binding): number =>
 interface Limit {
   readonly restriction: Restriction
   readonly restricts: (action: string, resource: string) => boolean
+  /** Whether it certainly applies to this account, too. */
+  readonly binds?: (account: PrincipalRef) => boolean
 }
 
 export class Holdings {
@@ -78,17 +83,27 @@ export class Holdings {
   demand(opened: Opened, unless?: string): void {
     const missing = this.#missing(opened)
     if (missing === undefined) return
-    const instead = unless === undefined ? [] : [{ ...opened, permissions: only(unless, '*') }]
-    if (instead.some((each) => this.#missing(each) === undefined)) return
+    const holdsInstead = (it: Opened) => unless !== undefined && this.holdsGranting(unless, it)
+    if (holdsInstead(opened)) return
     const { org, project } = opened.scope
     const place = project !== undefined ? `${org}/${project}` : (org ?? 'the system')
-    const isHeldNow = [opened, ...instead].some(
-      (each) => this.#missing({ ...each, untilMs: 0 }) === undefined,
-    )
+    const now = { ...opened, untilMs: 0 }
+    const isHeldNow = this.#missing(now) === undefined || holdsInstead(now)
     const text = isHeldNow
       ? `it gives ${missing} at ${place} for longer than you hold it: set an expiry no later than that of your own binding, or ask a permanent administrator`
       : `it gives ${missing} at ${place}, which you do not hold yourself`
     throw new Refused('denied', opened.error ?? text)
+  }
+
+  /** Whether the caller may use an action of `GRANTING`. No request asks for those, so guardrails are applied here. */
+  holdsGranting(action: string, where: Pick<Opened, 'scope' | 'untilMs' | 'level'>): boolean {
+    const wanted = { ...where, permissions: only(action, '*'), receivers: undefined }
+    if (this.#missing(wanted) !== undefined) return false
+    const { resource: _one, ...place } = where.scope
+    const asked = this.#asked(action, { kind: 'role', id: '*', ...place })
+    return guardrailsOn(this.#giver.snapshot, asked).every(
+      ({ rule }) => !rule.forbids(asked) || this.#canRemove(rule.guardrail, where.untilMs),
+    )
   }
 
   /** The level at which the caller is allowed this request now. */
@@ -97,11 +112,13 @@ export class Holdings {
   }
 
   /** The first permission that is not held. */
-  #missing({ permissions, scope, untilMs, level }: Opened): string | undefined {
+  #missing({ permissions, scope, untilMs, level, receivers }: Opened): string | undefined {
     const held = this.#granted(scope, untilMs, level)
     const limits = this.#limits.filter(
-      ({ restriction }) =>
-        areInLine(restriction.scope, scope) && !this.#canRemove(restriction, untilMs),
+      ({ restriction, binds }) =>
+        areInLine(restriction.scope, scope) &&
+        !this.#canRemove(restriction, untilMs) &&
+        !(binds && receivers?.().every(binds)),
     )
     for (const { actions, resources } of permissions) {
       for (const action of actions) {
@@ -154,17 +171,21 @@ export const only = (action: string, resource: string): readonly Permission[] =>
 function guardrailLimits(records: Records, principal: PrincipalRef): readonly Limit[] {
   return records.all('guardrail').flatMap((restriction) => {
     const { kind, permissions } = restriction
-    const passes = kind === 'deny' ? 'false' : 'true'
-    const personal = permissions
-      .filter(({ condition: it }) => it && testsPrincipal(it) && truthFor(it, principal) !== passes)
-      .map(compilePermission)
-    if (personal.length === 0) return []
+    const [passes, stops] = kind === 'deny' ? ['false', 'true'] : ['true', 'false']
     const common = permissions
       .filter(({ condition }) => kind === 'ceiling' && condition === undefined)
       .map(compilePermission)
-    const restricts = (action: string, resource: string): boolean =>
-      meets(personal, action, resource) && !covers(common, action, resource)
-    return [{ restriction, restricts }]
+    return permissions.flatMap((permission) => {
+      const { condition } = permission
+      if (!condition || !testsPrincipal(condition) || truthFor(condition, principal) === passes) {
+        return []
+      }
+      const personal = [compilePermission(permission)]
+      const restricts = (action: string, resource: string): boolean =>
+        meets(personal, action, resource) && !covers(common, action, resource)
+      const binds = (account: PrincipalRef): boolean => truthFor(condition, account) === stops
+      return [{ restriction, restricts, binds }]
+    })
   })
 }
 

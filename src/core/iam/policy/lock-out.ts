@@ -11,7 +11,7 @@ import type { PolicyBook } from './book.ts'
 import { SYSTEM_ADMIN } from './built-in.ts'
 import { covers, meets } from './coverage.ts'
 import type { Draft } from './draft.ts'
-import { isActive, permissionsOf, type Records } from './policy.ts'
+import { accountsIn, permissionsOf, type Records } from './policy.ts'
 import { truthFor } from './principal-conditions.ts'
 import { Refused } from './wrong.ts'
 
@@ -77,20 +77,4 @@ function mayStop({ kind, permissions }: Guardrail, account: PrincipalRef): boole
     .filter(({ condition }) => condition === undefined || truthFor(condition, account) === 'true')
     .map(compilePermission)
   return !ESSENTIAL.every(([action, resource]) => covers(certain, action, resource))
-}
-
-/** The active accounts that a principal stands for, by subject: itself, or the members of a group at any depth. */
-function accountsIn(principal: PrincipalRef, records: Records): ReadonlyMap<string, PrincipalRef> {
-  const accounts = new Map<string, PrincipalRef>()
-  const groups = new Set<string>()
-  const take = (each: PrincipalRef): void => {
-    if (!isActive(records, each)) return
-    if (each.kind !== 'group') accounts.set(`${each.kind}/${each.id}`, each)
-    else if (!groups.has(each.id)) {
-      groups.add(each.id)
-      for (const member of records.get('group', each.id)?.members ?? []) take(member)
-    }
-  }
-  take(principal)
-  return accounts
 }

@@ -10,7 +10,7 @@ import type { Binding, Imposed, PrincipalRef, Scope } from '../types.ts'
 import { idOf } from '../written-id.ts'
 import { meets } from './coverage.ts'
 import { areInLine, endOf, kindOf, type Opened, only } from './holding.ts'
-import { bindingsOf, permissionsOf, type Records } from './policy.ts'
+import { accountsIn, bindingsOf, permissionsOf, type Records } from './policy.ts'
 import { homeOf, type PolicyRecord, type RecordTypes } from './records.ts'
 
 const FOREVER = Number.POSITIVE_INFINITY
@@ -59,8 +59,21 @@ export function openedBy(
 }
 
 /** Everything that the matching principals are allowed, whether or not their accounts are enabled. */
-export const heldBy = (matches: (it: PrincipalRef) => boolean, at: Situation): readonly Opened[] =>
-  liveBindings(matches, 'allow', at).map((binding) => granted(binding, at))
+export const heldBy = (
+  matches: (it: PrincipalRef) => boolean,
+  at: Situation,
+  receivers?: readonly PrincipalRef[],
+): readonly Opened[] =>
+  liveBindings(matches, 'allow', at).map((binding) => ({
+    ...granted(binding, at),
+    receivers: receivers && accountsOf(receivers, at),
+  }))
+
+/** Disabled members of a group are left out: enabling one is checked like a grant. */
+const accountsOf =
+  (principals: readonly PrincipalRef[], { records }: Situation) =>
+  () =>
+    principals.flatMap((it) => (it.kind === 'group' ? [...accountsIn(it, records).values()] : [it]))
 
 /**
  * What it takes to end a principal's access by `action`. An account that lives in a tenant but administers a scope
@@ -104,8 +117,9 @@ const liveBindings = (
 
 const nameOf = (level: number): string => ['the system', 'the org', 'the project'][level] as string
 
-const granted = (binding: Binding, { records }: Situation): Opened => ({
-  permissions: permissionsOf(records, binding.role),
+const granted = (binding: Binding, at: Situation): Opened => ({
+  permissions: permissionsOf(at.records, binding.role),
+  receivers: accountsOf([binding.principal], at),
   scope: binding.scope,
   untilMs: endOf(binding),
 })
@@ -153,13 +167,14 @@ function ofGroup(
   // Nothing can name a group before it exists.
   if (before === undefined) return []
   const [was, now] = [before.members, after?.members ?? []]
-  const joins = now.some((each) => !was.some(isSame(each)))
+  const joining = now.filter((each) => !was.some(isSame(each)))
+  const joins = joining.length > 0
   const leaves = was.some((each) => !now.some(isSame(each)))
   if (!joins && !leaves) return []
   const self = isSame({ kind: 'group', id: before.id })
   const denies = liveBindings(self, 'deny', at)
   return [
-    ...(joins ? heldBy(self, at) : []),
+    ...(joins ? heldBy(self, at, joining) : []),
     ...(joins ? denies.filter(({ imposedBy }) => imposedBy !== undefined).map(ownership) : []),
     ...(leaves ? denies.flatMap((deny) => lifted(deny, at)) : []),
   ]
@@ -174,18 +189,23 @@ function ofRole(
 ): readonly Opened[] {
   const scope = homeOf(id)
   const [was, now] = [before?.permissions ?? [], after?.permissions ?? []]
-  const written = { permissions: after === undefined ? [] : [...was, ...now], scope, untilMs: 0 }
+  const written = {
+    permissions: after === undefined ? [] : [...was, ...now],
+    scope,
+    untilMs: 0,
+    receivers: () => [],
+  }
   if (JSON.stringify(was) === JSON.stringify(now)) return [written]
   const bindings = at.records.all('binding').filter((each) => each.role === id && isLive(each, at))
   const known = new Set(was.map((each) => JSON.stringify(each)))
   const added = now.filter((each) => !known.has(JSON.stringify(each)))
-  const untilMs = bindings
-    .filter(({ effect }) => effect === 'allow')
-    .reduce((end, binding) => Math.max(end, endOf(binding)), 0)
+  const allows = bindings.filter(({ effect }) => effect === 'allow')
+  const untilMs = allows.reduce((end, binding) => Math.max(end, endOf(binding)), 0)
+  const holders = allows.map(({ principal }) => principal)
   const denies = bindings.filter(({ effect }) => effect === 'deny')
   return [
     written,
-    { permissions: added, scope, untilMs },
+    { permissions: added, scope, untilMs, receivers: accountsOf(holders, at) },
     ...denies.flatMap((it) => lifted(it, at)),
   ]
 }
@@ -231,6 +251,6 @@ function ofAccount(
   const disabled = { ...before, scope: homeOf(id) }
   return [
     ...(before.imposedBy === undefined ? [] : [owning(kind, disabled, update)]),
-    ...(after.disabled ? [] : heldBy(isSame(principal), at)),
+    ...(after.disabled ? [] : heldBy(isSame(principal), at, [principal])),
   ]
 }

@@ -38,6 +38,25 @@ export function bindingsOf(
   return records.all('binding').filter(({ principal }) => isIn(principal))
 }
 
+/** The active accounts that a principal stands for, by subject: itself, or the members of a group at any depth. */
+export function accountsIn(
+  principal: PrincipalRef,
+  records: Records,
+): ReadonlyMap<string, PrincipalRef> {
+  const accounts = new Map<string, PrincipalRef>()
+  const groups = new Set<string>()
+  const take = (each: PrincipalRef): void => {
+    if (!isActive(records, each)) return
+    if (each.kind !== 'group') accounts.set(`${each.kind}/${each.id}`, each)
+    else if (!groups.has(each.id)) {
+      groups.add(each.id)
+      for (const member of records.get('group', each.id)?.members ?? []) take(member)
+    }
+  }
+  take(principal)
+  return accounts
+}
+
 export const roleIn = ({ id, permissions }: RoleRecord): Role => ({ name: id, permissions })
 
 export function policyOf(

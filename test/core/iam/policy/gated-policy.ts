@@ -121,7 +121,10 @@ export class GatedPolicy {
   createKey(caller: PrincipalRef, principal: PrincipalRef): string {
     const key = { principal, scope: '', expiresMs: this.nowMs + 1 }
     return this.#gated(caller, 'iam:credential:create', principal, (giver) =>
-      checkNewCredential(this.book, giver, key, Number.POSITIVE_INFINITY),
+      checkNewCredential(this.book, giver, key, {
+        untilMs: Number.POSITIVE_INFINITY,
+        isRenewable: false,
+      }),
     )
   }
 

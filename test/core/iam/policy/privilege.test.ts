@@ -189,6 +189,52 @@ describe('a restriction that a higher level placed on a project', () => {
     }
   })
 
+  it('does not stop grants to accounts that it restricts too', () => {
+    const policy = policyWith()
+    accepts(
+      policy,
+      root,
+      create(guardrail('only-app', {}, { ...WRITE, condition: { not: is(app) } })),
+    )
+    accepts(policy, pia, create(bound('b', temp, 'ProjectMember', SHOP)))
+    accepts(policy, pia, create(bound('t', team, 'acme/shop/custom', SHOP)))
+    accepts(policy, pia, update(group(team.id, temp)))
+    accepts(policy, pia, update(role('acme/shop/custom', WRITE)))
+    const worker = user('acme/shop/worker')
+    accepts(policy, pia, create(account(worker.id)), update(group(team.id, worker)))
+    assert.equal(policy.createKey(pia, worker), 'done')
+
+    const inner = { kind: 'group', id: 'acme/shop/inner' } as const
+    accepts(policy, pia, create(group(inner.id, app)))
+    const reader = role('acme/shop/reader', may('chainfire:kv:read'))
+    accepts(policy, pia, create(reader), create(bound('r', inner, reader.record.id, SHOP)))
+    for (const evasion of [
+      create(bound('c', app, 'ProjectMember', SHOP)),
+      create(bound('c', inner, 'ProjectMember', SHOP)),
+      update(group(team.id, app)),
+      update(group(team.id, inner)),
+      update(role(reader.record.id, WRITE)),
+    ]) {
+      assert.equal(policy.change(pia, evasion), 'denied', JSON.stringify(evasion))
+    }
+  })
+
+  it('can forbid iam:role:bind', () => {
+    const grant = create(bound('b', pia, 'OrgAdmin', ACME))
+    const security = bound('security', app, 'SecurityAdmin', ACME)
+    const bind = may('iam:role:bind')
+    for (const permission of [bind, { ...bind, condition: { not: is(olga) } }]) {
+      const policy = policyWith(security)
+      accepts(policy, root, create(guardrail('rail', ACME, permission)))
+      assert.equal(policy.change(app, grant), 'denied')
+      accepts(policy, root, remove('guardrail', 'acme/rail'))
+      accepts(policy, app, grant)
+    }
+    const own = policyWith(security)
+    accepts(own, app, create(guardrail('freeze', SHOP, may('*'))))
+    accepts(own, app, remove('guardrail', 'acme/shop/freeze'))
+  })
+
   it('has the owner that the server determines, whatever the request says', () => {
     const policy = policyWith()
     accepts(policy, pia, create(guardrail('rail', SHOP, WRITE, { imposedBy: 'system' })))
@@ -296,7 +342,7 @@ describe('a credential', () => {
         policy.book,
         giver,
         { principal: root, scope, expiresMs },
-        50,
+        { untilMs: 50, isRenewable: true },
       )
       return checked.ok ? undefined : checked.problem.field
     }
@@ -304,6 +350,20 @@ describe('a credential', () => {
     assert.equal(rejected('', 50), 'scope')
     assert.equal(rejected('iam:*', 51), 'expires_ms')
     assert.equal(rejected('iam:*', 0), 'expires_ms')
+  })
+
+  it('that is an expiring key creates no longer key for another account', () => {
+    const policy = policyWith(bound('app', app, 'ProjectAdmin', SHOP))
+    const creates = (caller: PrincipalRef, expiresMs: number, isRenewable = false) => {
+      const key = { principal: app, scope: '', expiresMs }
+      return checkNewCredential(policy.book, policy.giver(caller), key, {
+        untilMs: 50,
+        isRenewable,
+      }).ok
+    }
+    assert.deepEqual([creates(pia, 50), creates(pia, 51), creates(pia, 0)], [true, false, false])
+    assert.ok(creates(pia, 0, true), 'after an OIDC login')
+    assert.ok(creates(root, 0), 'with iam:role:bind')
   })
 
   it('with a wildcard scope is not exchanged for one that names iam:role:bind', () => {
