@@ -128,3 +128,14 @@ test('a lock whose primary key was in a dropped namespace does not stop the safe
   assert.ok((is as DriverSafePointIs).safePoint > start)
   assert.deepEqual(await world.read(['a']), ['1'])
 })
+
+test("an acknowledged transaction survives the drop of its primary key's namespace", async () => {
+  const world = new FlareWorld()
+  const flare = world.flare()
+  await world.put('a', '1')
+  await world.value(flare.createNamespace('doomed', 'strong'))
+  const mutations = [{ ...mutationOf('p', '1'), namespace: 'doomed' }, mutationOf('a', '2')]
+  await world.value(flare.commit(await world.stamp(), mutations))
+  await world.value(flare.dropNamespace('doomed', false))
+  assert.deepEqual(await world.read(['a']), ['2'])
+})

@@ -42,7 +42,7 @@ async function skewed<T>(ms: number, run: () => Promise<T>): Promise<T> {
   return result
 }
 
-it('K4 after a date that was ahead, tokens are issued and those dated ahead are rejected', async () => {
+it('security 4: K4 after a date that was ahead, tokens are issued and those dated ahead are rejected', async () => {
   const { issue, accepts } = await office()
   const earlier = await issue()
   const ahead = await skewed(DAY_MS, async () => {
