@@ -43,7 +43,7 @@ class ClockActor implements Actor {
     this.#founders = founders
     this.#polled = [...new Set([node, ...founders])].map((name) => address(name, CLOCK, '0'))
     this.#ownDate = new StepFilter(stepAfterMs)
-    this.#time = new ClusterTime(sampleLifeMs)
+    this.#time = new ClusterTime(this.#polled.length, sampleLifeMs)
   }
 
   receive(input: Input, context: Context): void {

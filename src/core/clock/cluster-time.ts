@@ -18,12 +18,14 @@ interface Sample {
 }
 
 export class ClusterTime {
+  readonly #majority: number
   readonly #sampleLifeMs: number
   readonly #samples = new Map<string, Sample>()
   #floor: Sample | undefined
 
-  /** The date of a node that is silent keeps counting for `sampleLifeMs`. */
-  constructor(sampleLifeMs: number) {
+  /** `nodes` are polled. The date of one that is silent keeps counting for `sampleLifeMs`. */
+  constructor(nodes: number, sampleLifeMs: number) {
+    this.#majority = (nodes >> 1) + 1
     this.#sampleLifeMs = sampleLifeMs
   }
 
@@ -53,8 +55,9 @@ export class ClusterTime {
       if (nowMs - atMs > this.#sampleLifeMs) this.#samples.delete(node)
       else dates.push(dateMs + nowMs - atMs)
     }
-    // Of two middle values the earlier: late expiry is harmless, early expiry loses data.
-    const medianMs = dates.sort((a, b) => a - b)[(dates.length - 1) >> 1]
+    // The latest date that a majority of all nodes has reached, so a node without a sample counts as
+    // behind: late expiry is harmless, early expiry loses data.
+    const medianMs = dates.sort((a, b) => a - b)[Math.max(0, dates.length - this.#majority)]
     return medianMs === undefined ? undefined : Math.max(medianMs, this.floorMs(nowMs))
   }
 }

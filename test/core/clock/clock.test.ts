@@ -23,7 +23,7 @@ for (const step of [DAY, -DAY]) {
 }
 
 test('K3 cluster time is the median date, and the earlier of two', () => {
-  const time = new ClusterTime(1000)
+  const time = new ClusterTime(3, 1000)
   assert.equal(time.read(0), undefined)
   time.sample('a', DATE + DAY, 0)
   time.sample('b', DATE, 0)
@@ -33,8 +33,18 @@ test('K3 cluster time is the median date, and the earlier of two', () => {
   assert.equal(time.read(1010), DATE - DAY + 1000, 'old samples are dropped')
 })
 
+test('K3 two of five dates that are ahead have no effect, even if they are heard first', () => {
+  const time = new ClusterTime(5, DAY)
+  time.sample('a', DATE + DAY, 0)
+  time.sample('b', DATE + DAY, 0)
+  for (const node of ['c', 'd', 'e']) {
+    time.sample(node, DATE, 0)
+    assert.equal(time.read(0), DATE, node)
+  }
+})
+
 test('K3 above the date, cluster time keeps running from the floor', () => {
-  const time = new ClusterTime(DAY)
+  const time = new ClusterTime(1, DAY)
   time.sample('a', DATE, 0)
   time.raiseFloor(DATE + DAY, 0)
   time.raiseFloor(DATE, 500)
