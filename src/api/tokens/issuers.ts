@@ -5,6 +5,7 @@ import type { IssuerRecord, TokenChange } from '../../core/iam/token/records.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
 import { keyOfToken, tokenChange, tokenRow } from '../../wire/tokens/records.ts'
 import type { TokenParts } from './parts.ts'
+import { nextCut } from './revoker.ts'
 
 type Parts = Pick<TokenParts, 'ledger' | 'book'>
 type IssuerChange = Extract<TokenChange, { readonly of: 'issuer' }>
@@ -36,16 +37,16 @@ export class Issuers {
   async #write(change: IssuerChange, note: AdminNote): Promise<Outcome<undefined>> {
     const { id, now } = change
     const key = keyOfToken('issuer', id)
-    const changed = await this.#parts.ledger.change([key], (found) => {
+    const subjects = `federated/${id}#`
+    const keys = [key, keyOfToken('cut', subjects)]
+    const changed = await this.#parts.ledger.change(keys, (found) => {
       const before = tokenChange(key, found.get(key)?.value)?.now as IssuerRecord | undefined
       if (now === undefined && before === undefined)
         return bad('not-found', `there is no issuer ${id}`, 'id')
       const changes: TokenChange[] = [change]
       // The same subjects may now be other people, so earlier logins must not act as them.
       if (before && (before.issuer !== now?.issuer || before.subjectClaim !== now.subjectClaim)) {
-        // `iat` has whole seconds: a login right after this change must stay valid.
-        const untilMs = Math.max(0, note.atMs - 1000)
-        changes.push({ of: 'cut', id: `federated/${id}#`, now: { untilMs } })
+        changes.push(nextCut(subjects, note.atMs, found))
       }
       return good({ rows: changes.map(tokenRow), value: changes, note })
     })

@@ -19,6 +19,13 @@ type Others = Omit<Decided<undefined>, 'value'>
 /** Old revocations that go with a new one: more than one, so that they never pile up. */
 const CLEARED = 16
 
+/** The revoke-all of `id` at `atMs`. Its value exceeds the one in `found`, whatever the date. */
+export function nextCut(id: string, atMs: number, found: LedgerRows): TokenChange {
+  const key = keyOfToken('cut', id)
+  const before = tokenChange(key, found.get(key)?.value)?.now as CutRecord | undefined
+  return { of: 'cut', id, now: { untilMs: Math.max(atMs, (before?.untilMs ?? 0) + 1) } }
+}
+
 export class Revoker {
   readonly #parts: Parts
   #aging = { sinceMs: Number.NEGATIVE_INFINITY, ids: [] as readonly string[] }
@@ -58,11 +65,8 @@ export class Revoker {
   async cut(principal: PrincipalRef, note: AdminNote): Promise<Outcome<undefined>> {
     const { ledger, book } = this.#parts
     const id = subjectOf(principal)
-    const key = keyOfToken('cut', id)
-    const changed = await ledger.change([key], (found) => {
-      const before = tokenChange(key, found.get(key)?.value)?.now as CutRecord | undefined
-      const untilMs = Math.max(note.atMs, (before?.untilMs ?? 0) + 1)
-      const change = { of: 'cut', id, now: { untilMs } } as const
+    const changed = await ledger.change([keyOfToken('cut', id)], (found) => {
+      const change = nextCut(id, note.atMs, found)
       return good({ rows: [tokenRow(change)], note, value: change })
     })
     if (!changed.ok) return changed

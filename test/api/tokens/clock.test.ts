@@ -82,3 +82,25 @@ for (const skewMs of [DAY_MS, -DAY_MS]) {
     must(await node.desk.refresh(later.refresh as string, ''))
   })
 }
+
+for (const skewMs of [DAY_MS, -DAY_MS]) {
+  it(`K4 a change of an issuer and a revoke-all both end logins, after either had a date off by ${skewMs} ms`, async () => {
+    const { node, accepts } = await office()
+    const id = skewMs > 0 ? 'ahead' : 'behind'
+    const guest = { kind: 'federated', id: `${id}#u1` } as const
+    const record = { audience: 'plasma', subjectClaim: 'sub', required: [], origins: [] }
+    let urls = 0
+    const changeIssuer = (atMs: number) =>
+      node.issuers.put(id, { ...record, issuer: `https://${id}/${urls++}` }, { ...NOTE, atMs })
+    const revokeAll = (atMs: number) => node.revoker.cut(guest, { ...NOTE, atMs })
+    must(await changeIssuer(clock.wall))
+    for (const offsetMs of [skewMs, 0]) {
+      for (const end of [changeIssuer, revokeAll, changeIssuer]) {
+        const { token } = must(await node.desk.forGuest(guest, '')).access
+        assert.ok(await accepts(token))
+        must(await end(clock.wall + offsetMs))
+        assert.equal(await accepts(token), false, `${end.name} at ${offsetMs}`)
+      }
+    }
+  })
+}

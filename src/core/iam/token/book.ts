@@ -79,7 +79,8 @@ export class TokenBook implements Revocations {
     const issuer = subject.startsWith('federated/')
       ? cuts.get(subject.slice(0, subject.indexOf('#') + 1))
       : 0
-    return Math.max(cuts.get(subject) ?? 0, issuer ?? 0)
+    // A sum grows with either record, whichever has the later date.
+    return (cuts.get(subject) ?? 0) + (issuer ?? 0)
   }
 
   revokedIds(): readonly string[] {

@@ -17,7 +17,7 @@ export interface Revocations {
   /**
    * Identifies the principal's latest revoke-all; 0 if there was none. It is the date of that call, and grows with
    * every call. Tokens, sessions and credentials store the value at their creation and are void once it has grown, so
-   * no dates of different clocks are compared.
+   * no dates of different clocks are compared. For a federated principal, the value of its issuer is added.
    */
   voidUntil(subject: string): number
 }
