@@ -1,6 +1,29 @@
 /** Output files that hold stored data. */
 
-import { createWriteStream, fchmodSync, fstatSync, type WriteStream } from 'node:fs'
+import { once } from 'node:events'
+import { createWriteStream, fchmodSync, fstatSync, lstatSync, type WriteStream } from 'node:fs'
+import { rename, rm } from 'node:fs/promises'
+import { pipeline } from 'node:stream/promises'
+
+/**
+ * Writes a file that only its owner can read. If `content` throws, an existing file is kept and no partial one is
+ * left. A device, pipe or symbolic link is written in place.
+ */
+export async function writePrivateFile(
+  path: string,
+  content: AsyncIterable<string>,
+): Promise<void> {
+  const isFile = lstatSync(path, { throwIfNoEntry: false })?.isFile() ?? true
+  const written = isFile ? `${path}.${process.pid}.part` : path
+  const stream = createPrivateWriteStream(written)
+  await once(stream, 'ready')
+  try {
+    await pipeline(content, stream)
+    if (isFile) await rename(written, path)
+  } finally {
+    if (isFile) await rm(written, { force: true })
+  }
+}
 
 /** Creates or truncates a file that only its owner can read. A device or pipe keeps its mode. */
 export function createPrivateWriteStream(path: string): WriteStream {

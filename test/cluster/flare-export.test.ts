@@ -1,6 +1,9 @@
 /** `export`, `import` and bad input against a real node. */
 
 import assert from 'node:assert/strict'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect, type FlareClient } from '../../src/client/flare/index.ts'
 import { finish } from '../support/child.ts'
@@ -37,6 +40,16 @@ describe('files of FlareDB', { timeout: 120_000 }, () => {
       assert.match(done.stdout, /"rows":2,"expired":1,/, done.stderr)
       assert.equal((await flaredb(`export -n ${mode}`)).stdout, original)
     }
+  })
+
+  it('a failed export keeps the previous file', async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'plasma-export-'))
+    t.after(() => rmSync(directory, { recursive: true }))
+    const file = join(directory, 'backup.jsonl')
+    assert.equal((await flaredb(`export ${file}`)).code, 0)
+    assert.match((await flaredb(`export ${file} -n mistyped`)).stderr, /no namespace mistyped/)
+    assert.match(readFileSync(file, 'utf8'), /"key":"lasting"/)
+    assert.deepEqual(readdirSync(directory), ['backup.jsonl'])
   })
 
   it('a mistake is one line, and writes nothing', async () => {

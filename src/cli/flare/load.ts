@@ -1,11 +1,10 @@
 /** `load`, `import`, `export`: many keys between files and a namespace, with progress. */
 
-import { once } from 'node:events'
 import { pipeline } from 'node:stream/promises'
 import type { Command } from 'commander'
 import { type BatchOp, FlareError, Undetermined } from '../../client/flare/index.ts'
 import { NodeRefused } from '../../node/refused.ts'
-import { createPrivateWriteStream } from '../private-file.ts'
+import { writePrivateFile } from '../private-file.ts'
 import { ExpiryTimes } from './expiry-times.ts'
 import { rangeOf } from './kv.ts'
 import type { Place } from './place.ts'
@@ -181,11 +180,7 @@ async function exportAll({ db, place, out, options }: Session, file: string) {
   progress.start()
   try {
     if (file === '-') await pipeline(lines, process.stdout, { end: false })
-    else {
-      const target = createPrivateWriteStream(file)
-      await once(target, 'ready')
-      await pipeline(lines, target)
-    }
+    else await writePrivateFile(file, lines())
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error
     throw new NodeRefused(`${file} cannot be written: ${error.message}`)
