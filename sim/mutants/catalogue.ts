@@ -251,7 +251,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'foreign-cluster-linked',
     breaks: 'nodes of different clusters are never linked',
-    edits: [edit('core/cluster/admission.ts', 'ours.id !== peer.cluster.id', 'false')],
+    edits: [edit('core/cluster/admission.ts', 'ours.id === cluster.id', 'true')],
   },
   {
     name: 'outdated-directory-linked',

@@ -40,7 +40,8 @@ export class MemberBook {
 function readUrls(path: string): ClientUrls {
   if (!existsSync(path)) return {}
   try {
-    return JSON.parse(readFileSync(path, 'utf8')) as ClientUrls
+    const entries = Object.entries(JSON.parse(readFileSync(path, 'utf8')))
+    return Object.fromEntries(entries.filter(([, url]) => typeof url === 'string')) as ClientUrls
   } catch {
     return {}
   }

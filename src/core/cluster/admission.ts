@@ -4,6 +4,7 @@
  *
  * Two nodes are linked only if both have the same cluster ID and settings, so no message crosses between
  * clusters. A peer can make a node exit only while that node is starting: an established node rejects the peer.
+ * The exception is a sole member whose config describes another cluster.
  */
 
 import {
@@ -67,6 +68,8 @@ export class PeerAdmission {
   readonly #met = new Map<string, { readonly profile: NodeProfile; readonly atMs: number }>()
   /** Configured members that belong to another cluster or have other settings. */
   readonly #disagreeing = new Set<string>()
+  /** For a sole member: peers of another cluster whose members are those of `configuredMembers`. */
+  readonly #configuredCluster = new Set<string>()
   /** By peer: the other process that it knows under this node's name, and since when. */
   readonly #rivals = new Map<string, { readonly start: string; readonly sinceMs: number }>()
   #cluster: ClusterIdentity | undefined
@@ -74,6 +77,8 @@ export class PeerAdmission {
   #established = false
   #majoritySinceMs: number | undefined
   #outvotedSinceMs: number | undefined
+  /** Until then another process of this name goes first. */
+  #yieldsUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(options: AdmissionOptions) {
     this.#options = options
@@ -119,6 +124,8 @@ export class PeerAdmission {
 
   /** Judges a peer that has proved the cluster secret. May bootstrap or join the cluster. */
   meet(peer: NodeProfile, nowMs: number): Decision {
+    const split = this.#secondHistory(peer)
+    if (split !== undefined) return split
     const decision = this.#decide(peer, nowMs)
     if (decision.type === 'exit' && this.#isEstablished(nowMs)) return reject(decision.reason)
     if (decision.type !== 'accept') return decision
@@ -142,8 +149,29 @@ export class PeerAdmission {
     this.#countMajority(nowMs)
   }
 
+  /**
+   * A sole member needs no peer, so it would serve its own data beside the other nodes of an edited `cluster.nodes`.
+   * One of them keeps it from starting. Once it serves, only a cluster that matches its config and has a quorum ends it.
+   */
+  #secondHistory(peer: NodeProfile): Decision | undefined {
+    const { configuredMembers, self } = this.#options
+    const listed = peer.name !== self.name && configuredMembers.includes(peer.name)
+    const foreign = this.#otherCluster(peer)
+    if (!this.isSoleMember || !listed || foreign === undefined) return undefined
+    if (peer.config.members.join() === configuredMembers.join()) {
+      this.#configuredCluster.add(peer.name)
+    }
+    if (this.#running && this.#configuredCluster.size < majorityOf(configuredMembers)) {
+      return undefined
+    }
+    return {
+      type: 'exit',
+      reason: `${foreign.what}; editing cluster.nodes does not merge clusters, so set it back to [${self.name}], or ${foreign.fix}`,
+    }
+  }
+
   #decide(peer: NodeProfile, nowMs: number): Decision {
-    if (peer.name === this.#options.self.name) return this.#sameName(peer)
+    if (peer.name === this.#options.self.name) return this.#sameName(peer, nowMs)
     const disagreement = this.#disagreement(peer)
     if (disagreement !== undefined) return this.#disagree(peer, disagreement, nowMs)
     this.#disagreeing.delete(peer.name)
@@ -153,24 +181,39 @@ export class PeerAdmission {
     }
     const fault = this.#duplicate(peer, nowMs) ?? this.#outdated(peer, nowMs)
     if (fault !== undefined) return fault
+    if (nowMs < this.#yieldsUntilMs && this.#linked.size === 0 && !this.#isEstablished(nowMs)) {
+      return wait(`another process named ${this.#options.self.name} is starting`)
+    }
     if (this.#cluster === undefined) return this.#initialize(peer, nowMs)
     return peer.cluster === undefined ? wait(`${peer.name} has not joined yet`) : ACCEPT
   }
 
-  #sameName(peer: NodeProfile): Decision {
+  #sameName(peer: NodeProfile, nowMs: number): Decision {
+    // Being established in another cluster says nothing about this one. Its members decide, if it has any.
+    const unrelated = this.#otherCluster(peer) !== undefined && !this.isSoleMember
     const senior = peer.established || (peer.cluster !== undefined && this.#cluster === undefined)
-    return senior ? duplicate(peer) : reject(`another process is also named ${peer.name}`)
+    if (senior && !unrelated) return duplicate(peer)
+    // Otherwise each of two equals could win a part of the peers.
+    if (peer.cluster?.id === this.#cluster?.id && peer.start < this.#options.self.start) {
+      this.#yieldsUntilMs = nowMs + PRESENT_MS
+    }
+    return reject(`another process is also named ${peer.name}`)
+  }
+
+  #otherCluster({ name, cluster }: NodeProfile): Disagreement | undefined {
+    const ours = this.#cluster
+    if (ours === undefined || cluster === undefined || ours.id === cluster.id) return undefined
+    return {
+      what: `this node's data directory belongs to cluster ${ours.id}, but ${name} belongs to cluster ${cluster.id}`,
+      fix: "set data to this node's own directory, correct links.bootstrap, or start with --rejoin to join that cluster empty",
+    }
   }
 
   /** Why this node and the peer are not of one cluster, and what to do if this node is at fault. */
   #disagreement(peer: NodeProfile): Disagreement | undefined {
+    const foreign = this.#otherCluster(peer)
+    if (foreign !== undefined) return foreign
     const ours = this.#cluster
-    if (ours !== undefined && peer.cluster !== undefined && ours.id !== peer.cluster.id) {
-      return {
-        what: `this node's data directory belongs to cluster ${ours.id}, but ${peer.name} belongs to cluster ${peer.cluster.id}`,
-        fix: "set data to this node's own directory, correct links.bootstrap, or start with --rejoin to join that cluster empty",
-      }
-    }
     const difference = configDifference(this.#options.config, peer.config)
     if (difference === undefined) return undefined
     const { key, theirs } = difference
@@ -197,7 +240,7 @@ export class PeerAdmission {
       return reject(what)
     }
     this.#outvotedSinceMs ??= nowMs
-    return this.isSoleMember || nowMs - this.#outvotedSinceMs >= OUTVOTED_MS ? exit : reject(what)
+    return nowMs - this.#outvotedSinceMs >= OUTVOTED_MS ? exit : reject(what)
   }
 
   /** The peer is linked with another process of this name: one that has just died, or the real one. */

@@ -20,6 +20,8 @@ interface Disk {
 interface Setup {
   readonly disk?: Disk
   readonly members?: readonly string[]
+  /** `cluster.nodes`, if it was edited after the bootstrap. */
+  readonly configured?: readonly string[]
   readonly access?: string
   readonly address?: string
   readonly rejoin?: boolean
@@ -43,7 +45,7 @@ class Process {
     this.admission = new PeerAdmission({
       self: { name, incarnation: disk.incarnation, start, address },
       config: { members, settings: [['access', access]] },
-      configuredMembers: members,
+      configuredMembers: setup.configured ?? members,
       cluster: disk.cluster,
       rejoin,
       starts: new Set(disk.starts),
@@ -213,7 +215,77 @@ describe('a misconfigured process exits, and the cluster keeps its links', () =>
   }
 })
 
+describe('two processes of one name that start together', () => {
+  for (const order of ['older first', 'newer first']) {
+    /** Each of the two meets another peer first. */
+    const race = (twins: Process[], [a, b]: [Process, Process]): void => {
+      const [one, other] = (order === 'older first' ? twins : twins.toReversed()) as [
+        Process,
+        Process,
+      ]
+      handshake(one, other)
+      // Both learn of both peers before any link is made.
+      for (const twin of twins)
+        for (const peer of [a, b])
+          twin.admission.meet({ ...peer.admission.profile(0), running: false }, 0)
+      handshake(one, a)
+      handshake(other, b)
+      mingle([...twins, a, b], 1000, 15)
+      const left = [...twins, a, b].filter(({ exit }) => exit === undefined)
+      assert.deepEqual(
+        left.map((it) => linksOf(it).length),
+        [2, 2, 2],
+      )
+    }
+
+    it(`bootstrap one cluster, ${order}`, () => {
+      race([start('n1'), start('n1', { address: 'other' })], [start('n2'), start('n3')])
+    })
+
+    it(`do not divide the peers between two copies of a directory, ${order}`, () => {
+      const [n1, n2, n3] = formed()
+      const copy = start('n2', { disk: structuredClone(n2.disk), address: 'other' })
+      const again = ({ name, disk }: Process): Process => start(name, { disk })
+      race([copy, again(n2)], [again(n1), again(n3)])
+    })
+  }
+})
+
+describe('the directory of a one-node cluster under a longer cluster.nodes', () => {
+  const edited = (name: string): Process => {
+    const { disk } = start(name, { members: [name] })
+    return new Process(name, { disk, members: [name], configured: MEMBERS })
+  }
+
+  it('does not start beside a listed node with other data', () => {
+    const [first, second] = [edited('n1'), edited('n2')]
+    first.admission.run()
+    handshake(first, second)
+    assert.match(second.exit ?? '', /belongs to cluster.*does not merge clusters/)
+    handshake(first, edited('n3'))
+    assert.equal(first.exit, undefined)
+  })
+
+  it('stops serving once the cluster of its config has a majority', () => {
+    const [n1, , n3] = formed()
+    const wrong = edited('n2')
+    wrong.admission.run()
+    mingle([wrong, n1], ESTABLISHED_MS)
+    assert.equal(wrong.exit, undefined)
+    mingle([wrong, n1, n3], 2 * ESTABLISHED_MS)
+    assert.match(wrong.exit ?? '', /belongs to cluster/)
+    assert.deepEqual([n1.exit, n3.exit], [undefined, undefined])
+  })
+})
+
 describe('a healthy node', () => {
+  it('is not stopped at its restart by an established node of its name in another cluster', () => {
+    const [n1, n2] = formed()
+    const again = start('n2', { disk: n2.disk })
+    handshake(again, start('n2', { members: ['n2'], address: 'other' }))
+    assert.ok(handshake(again, n1))
+  })
+
   it('replaces its old link at once after a restart at the same address', () => {
     const [n1, n2] = formed()
     assert.ok(handshake(start('n2', { disk: n2.disk }), n1))
