@@ -36,6 +36,28 @@ describe('meeting', () => {
     )
   })
 
+  it('1.3 finds them on wildcard addresses, where no node stores DHT records', {
+    timeout: 60_000,
+  }, async () => {
+    const [port = 0] = await freePorts(1)
+    const answered = new Set<string>()
+    // A wildcard node that reaches no bootstrap address at its start stays an ephemeral DHT node.
+    const open = (name: string) =>
+      openNode(name, name === 'n1' ? port : 0, [], {
+        host: '0.0.0.0',
+        bootstrap: [`seed.test:${port}`],
+        lookup: async () => {
+          if (answered.has(name)) return [HOST]
+          answered.add(name)
+          return []
+        },
+      })
+    await withNodes(
+      () => Promise.all(['n1', 'n2', 'n3'].map(open)),
+      async (...nodes) => allConnected(nodes),
+    )
+  })
+
   it('1.4 comes back by what it remembers, without any bootstrap address', async () => {
     let remembered: readonly RememberedPeer[] = []
     const identity = createIdentity()

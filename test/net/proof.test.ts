@@ -38,6 +38,7 @@ const introduction: Introduction = {
   port: 1,
   bulkKey: 'd'.repeat(64),
   callKeySignature: new Uint8Array(64),
+  peers: [],
   ticket: '',
 }
 

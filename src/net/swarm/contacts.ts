@@ -5,6 +5,7 @@
 
 import type { NodeName } from '../../base/ids.ts'
 import type { Random } from '../../base/ports/random.ts'
+import { sameEndpoint } from './endpoint.ts'
 import type { Endpoint } from './stack.ts'
 
 /** A sighting of a node: its key, and where it might be reached. */
@@ -71,6 +72,13 @@ export class Contacts {
     const addresses = contact.addresses.length > 0 ? contact.addresses : known.addresses
     entry.contact = { ...known, ...contact, addresses }
     if (entry.timer === undefined) this.#plan(entry, this.#courtesy(contact.publicKey))
+  }
+
+  /** Adds an address that a third node reports. It may be stale, so the first known address stays first. */
+  suggest(publicKey: string, address: Endpoint): void {
+    if (this.#dialling.connected(publicKey)) return
+    const [first = address] = this.#entries.get(publicKey)?.contact.addresses ?? []
+    this.learn({ publicKey, addresses: sameEndpoint(first, address) ? [first] : [first, address] })
   }
 
   /** The link to this node is gone: dial it again, and at once if it had `lived`. */

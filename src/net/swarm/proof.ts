@@ -44,7 +44,17 @@ export interface Introduction {
   readonly ticket: string
   /** See `SwarmOptions.greeting`. */
   readonly greeting: Bytes
+  /** Other nodes that the sender has met. At most `MAX_KNOWN_PEERS`. */
+  readonly peers: readonly KnownPeer[]
 }
+
+export interface KnownPeer {
+  readonly publicKey: string
+  readonly host: string
+  readonly port: number
+}
+
+export const MAX_KNOWN_PEERS = 1024
 
 /**
  * Third message: whether the speaker takes the other as its link. `later` means that this connection is
@@ -85,6 +95,10 @@ const introduction: StructSchema<Introduction> = struct<Introduction>({
   callKeySignature: bytes(64),
   ticket: hexText(64),
   greeting: bytes(MAX_GREETING_BYTES),
+  peers: list(
+    struct<KnownPeer>({ publicKey: hexText(32), host: text(256), port: count }),
+    MAX_KNOWN_PEERS,
+  ),
 })
 
 const signed = struct<{ introduction: Introduction; mac: Bytes }>({

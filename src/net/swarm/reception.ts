@@ -10,7 +10,7 @@ import type { Contact, DialOutcome } from './contacts.ts'
 import { agree, HANDSHAKE_MS, type Meeting, meet, type Partner, type Party } from './handshake.ts'
 import { isCallKeyOf } from './identity.ts'
 import type { Lane } from './lane.ts'
-import type { Purpose, RefusalCause, Verdict } from './proof.ts'
+import type { KnownPeer, Purpose, RefusalCause, Verdict } from './proof.ts'
 import { Session, type SessionEvents } from './session.ts'
 import type { Sessions } from './sessions.ts'
 import type { Endpoint } from './stack.ts'
@@ -20,6 +20,9 @@ export interface ReceptionParts {
   readonly party: Party
   readonly sessions: Sessions
   readonly greeting: () => Bytes
+  readonly knownPeers: () => readonly KnownPeer[]
+  /** A peer that was not rejected knows this node. */
+  readonly suggested: (peer: KnownPeer) => void
   readonly admit: (peer: PeerIdentity) => Admission
   readonly now: () => number
   /** What sessions report to. */
@@ -86,7 +89,8 @@ export class Reception {
   async #meet(lane: Lane, purpose: Purpose | undefined, ticket = ''): Promise<Meeting> {
     const { secrets, versions, introduction: self } = this.#parts.party
     const greeting = this.#parts.greeting()
-    const party = { secrets, versions, introduction: { ...self, ticket, greeting } }
+    const peers = this.#parts.knownPeers()
+    const party = { secrets, versions, introduction: { ...self, ticket, greeting, peers } }
     const meeting = await meet(lane, party, purpose)
     if (!meeting.met) {
       lane.finish(meeting.reason)
@@ -108,8 +112,10 @@ export class Reception {
     }
     const peer = identify(meeting.partner)
     const admission = this.#parts.admit(peer)
-    if (admission.type !== 'reject') this.#parts.learnt(contactOf(lane, meeting.partner))
-    else {
+    if (admission.type !== 'reject') {
+      this.#parts.learnt(contactOf(lane, meeting.partner))
+      for (const known of meeting.partner.introduction.peers) this.#parts.suggested(known)
+    } else {
       this.#parts.unwanted(publicKey)
       if (meeting.partner.purpose === 'door') {
         this.#tell(lane, 'identity', admission.reason, false, peer)

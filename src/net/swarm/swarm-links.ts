@@ -21,7 +21,7 @@ import { bulkKeys, createCallKeys, doorKeys, raftKeys, signCallKey, topicOf } fr
 import { Lane } from './lane.ts'
 import { Ledger } from './ledger.ts'
 import { MeetingPlaces } from './meeting-places.ts'
-import type { Introduction } from './proof.ts'
+import { type Introduction, MAX_KNOWN_PEERS } from './proof.ts'
 import { Reception } from './reception.ts'
 import { Servers } from './servers.ts'
 import type { Session, SessionEvents } from './session.ts'
@@ -194,6 +194,8 @@ class HyperswarmLinks implements SwarmLinks {
       party: { secrets, versions: versions ?? WIRE_VERSIONS, introduction: this.#introduce() },
       sessions: this.#sessions,
       greeting,
+      knownPeers: () => this.#metPeers().slice(-MAX_KNOWN_PEERS),
+      suggested: ({ publicKey, host, port }) => this.#contacts.suggest(publicKey, { host, port }),
       admit,
       now: () => clock.monotonicMs(),
       events: this.#sessionEvents(),
@@ -223,6 +225,7 @@ class HyperswarmLinks implements SwarmLinks {
       callKeySignature: signCallKey(identity.seed, this.#callKeys),
       ticket: '',
       greeting: EMPTY,
+      peers: [],
     }
   }
 
@@ -271,11 +274,15 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   #remember(): void {
+    this.#options.remembered?.save(this.#metPeers())
+  }
+
+  #metPeers(): RememberedPeer[] {
     const peers: RememberedPeer[] = []
     for (const { name, publicKey, addresses } of this.#contacts.all()) {
       const at = addresses[0]
       if (name !== undefined && at) peers.push({ name, publicKey, ...at })
     }
-    this.#options.remembered?.save(peers)
+    return peers
   }
 }
