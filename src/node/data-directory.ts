@@ -28,7 +28,7 @@ export interface Identity {
   readonly publicKey: string
   /** 128 random bits in hex, generated with the directory. */
   readonly incarnation: string
-  /** The directory was created by `--rejoin`: its node asks for a new place in its groups. */
+  /** The directory was created by `--rejoin`: its node asks for a new place in its groups. Cleared by a change of settings. */
   readonly rejoined: boolean
   /** Absent until the node has bootstrapped or joined a cluster. */
   readonly cluster?: StoredCluster

@@ -59,7 +59,7 @@ export function tuningSettings({ raft, limits, flare, unsafe, debug }: NodeConfi
 }
 
 export class NodeMembership {
-  readonly directory: DataDirectory
+  directory: DataDirectory
   /** The config, with `cluster.nodes` as the cluster was bootstrapped. */
   readonly config: NodeConfig
   readonly admission: PeerAdmission
@@ -132,6 +132,11 @@ export class NodeMembership {
         `${key} is ${ours} in the config, but ${theirs} in the cluster that ${this.directory.path} belongs to; ` +
           'change it back, or stop all nodes, change it on each and start them once with --update-settings',
       )
+    }
+    // The change may create the system group, which needs a majority of initial members. Groups on disk ignore the flag.
+    this.directory = {
+      ...this.directory,
+      identity: { ...this.directory.identity, rejoined: false },
     }
     this.#save(stored)
     this.#log.warn({ keys: changed.map(({ key }) => key) }, 'cluster settings updated')

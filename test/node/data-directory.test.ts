@@ -90,6 +90,16 @@ describe('a config that contradicts the data directory', () => {
     })
   }
 
+  it('makes a member that once rejoined an initial member of groups that new settings create', () => {
+    const data = used()
+    const format = JSON.parse(readFileSync(join(data, 'FORMAT'), 'utf8'))
+    writeFileSync(join(data, 'FORMAT'), JSON.stringify({ ...format, rejoined: true }))
+    const rejoined = (...args: Parameters<typeof open>) => open(...args).directory.identity.rejoined
+    assert.equal(rejoined(data, {}, { updateSettings: true }), true)
+    assert.equal(rejoined(data, { access: 'open' }, { updateSettings: true }), false)
+    assert.equal(rejoined(data, { access: 'open' }), false)
+  })
+
   it('is accepted while the node has not joined any cluster', () => {
     const data = mkdtempSync(join(root, 'data-'))
     open(data, { cluster: { ...cluster, name: 'typo', nodes: ['n1', 'nx'] }, access: 'open' })
