@@ -28,6 +28,7 @@ export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerA
   files.starts.push(start)
   const admission = new PeerAdmission({
     self: { name, incarnation: files.incarnation, start, address },
+    listed: address === name,
     config,
     configuredMembers: config.members,
     cluster: files.cluster,

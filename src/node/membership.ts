@@ -89,6 +89,7 @@ export class NodeMembership {
     const address = reachable ? `${links.host}:${links.port}` : ''
     this.admission = new PeerAdmission({
       self: { name: node, incarnation, start: this.#start, address },
+      listed: links.bootstrap.includes(address),
       config: this.#clusterConfig,
       configuredMembers,
       cluster: stored && { id: stored.id, incarnations: stored.incarnations },

@@ -31,6 +31,7 @@ const greeting = struct<Greeting>({
     cluster: optional(struct<ClusterIdentity>({ id: word, incarnations: list(word, 64) })),
     running: bool,
     established: bool,
+    listed: bool,
     linked: list(struct<NodeProcess>({ ...start, address: word }), MAX_PEERS),
     lastStarts: list(struct<NodeStart>(start), MAX_PEERS),
   }),

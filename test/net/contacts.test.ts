@@ -27,3 +27,18 @@ test('1.4 who is forgotten is not dialled, until it is learnt of anew', async ()
   assert.equal(dialled.at(-1), 'removed')
   contacts.close()
 })
+
+test('1.3 a suggested address takes turns with the known one', async () => {
+  const dialled: string[] = []
+  const done = Promise.withResolvers<void>()
+  const dial = async ({ addresses }: Contact) => {
+    if (dialled.push(addresses.map(({ host }) => host).join()) === 3) done.resolve()
+    return 'failed' as const
+  }
+  const contacts = new Contacts('a', { below: () => 0 }, { dial, connected: () => false })
+  contacts.learn({ publicKey: 'moved', addresses: [{ host: 'old', port: 1 }] })
+  contacts.suggest('moved', { host: 'new', port: 1 })
+  await done.promise
+  contacts.close()
+  assert.deepEqual(dialled, ['old', 'new', 'old'])
+})

@@ -27,6 +27,8 @@ export type Decision =
 
 export interface AdmissionOptions {
   readonly self: NodeProcess
+  /** See `NodeProfile.listed`. */
+  readonly listed: boolean
   /** From the data directory if it belongs to a cluster, otherwise from the config file. */
   readonly config: ClusterConfig
   /** `cluster.nodes` as the config file has it now. */
@@ -111,6 +113,7 @@ export class PeerAdmission {
       cluster: this.#cluster,
       running: this.#running,
       established: this.#isEstablished(nowMs),
+      listed: this.#options.listed,
       linked: [...this.#linked.values()].slice(0, MAX_PEERS),
       lastStarts: [...this.#lastStarts.values()],
     }
@@ -155,9 +158,9 @@ export class PeerAdmission {
    */
   #secondHistory(peer: NodeProfile): Decision | undefined {
     const { configuredMembers, self } = this.#options
-    const listed = peer.name !== self.name && configuredMembers.includes(peer.name)
+    const configured = peer.name !== self.name && configuredMembers.includes(peer.name)
     const foreign = this.#otherCluster(peer)
-    if (!this.isSoleMember || !listed || foreign === undefined) return undefined
+    if (!this.isSoleMember || !configured || foreign === undefined) return undefined
     if (peer.config.members.join() === configuredMembers.join()) {
       this.#configuredCluster.add(peer.name)
     }
@@ -194,9 +197,10 @@ export class PeerAdmission {
     const senior = peer.established || (peer.cluster !== undefined && this.#cluster === undefined)
     if (senior && !unrelated) return duplicate(peer)
     // Otherwise each of two equals could win a part of the peers.
-    if (peer.cluster?.id === this.#cluster?.id && peer.start < this.#options.self.start) {
+    const { self, listed } = this.#options
+    const goesFirst = peer.listed === listed ? peer.start < self.start : peer.listed
+    if (goesFirst && peer.cluster?.id === this.#cluster?.id)
       this.#yieldsUntilMs = nowMs + PRESENT_MS
-    }
     return reject(`another process is also named ${peer.name}`)
   }
 

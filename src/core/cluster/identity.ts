@@ -42,6 +42,8 @@ export interface NodeProfile extends NodeProcess {
   readonly running: boolean
   /** Whether it has been part of a majority for so long that no peer can make it exit. */
   readonly established: boolean
+  /** Whether its address is in its `links.bootstrap`, which is rarely true of a copy on another machine. */
+  readonly listed: boolean
   /** The processes that it is linked with now. */
   readonly linked: readonly NodeProcess[]
   /** The last start of each node that it was ever linked with. */

@@ -5,7 +5,6 @@
 
 import type { NodeName } from '../../base/ids.ts'
 import type { Random } from '../../base/ports/random.ts'
-import { sameEndpoint } from './endpoint.ts'
 import type { Endpoint } from './stack.ts'
 
 /** A sighting of a node: its key, and where it might be reached. */
@@ -39,6 +38,8 @@ interface Entry {
   failures: number
   dialling: boolean
   timer: NodeJS.Timeout | undefined
+  /** Where a third node last met it. */
+  suggested?: Endpoint
 }
 
 export class Contacts {
@@ -74,11 +75,11 @@ export class Contacts {
     if (entry.timer === undefined) this.#plan(entry, this.#courtesy(contact.publicKey))
   }
 
-  /** Adds an address that a third node reports. It may be stale, so the first known address stays first. */
+  /** Adds an address that a third node reports. It may be stale, so it gets only every second attempt. */
   suggest(publicKey: string, address: Endpoint): void {
-    if (this.#dialling.connected(publicKey)) return
-    const [first = address] = this.#entries.get(publicKey)?.contact.addresses ?? []
-    this.learn({ publicKey, addresses: sameEndpoint(first, address) ? [first] : [first, address] })
+    const entry = this.#entries.get(publicKey)
+    if (entry === undefined) this.learn({ publicKey, addresses: [address] })
+    else entry.suggested = address
   }
 
   /** The link to this node is gone: dial it again, and at once if it had `lived`. */
@@ -132,7 +133,10 @@ export class Contacts {
     const { publicKey } = entry.contact
     if (this.#closed || this.#dialling.connected(publicKey)) return
     entry.dialling = true
-    const outcome = await this.#dialling.dial(entry.contact)
+    // One address per attempt: hyperdht tries them in turn, and a dead one uses up the time of the call.
+    const { contact, suggested, failures } = entry
+    const addresses = suggested && failures % 2 === 1 ? [suggested] : contact.addresses
+    const outcome = await this.#dialling.dial({ ...contact, addresses })
     entry.dialling = false
     if (this.#entries.get(publicKey) !== entry) return
     if (this.#dialling.connected(publicKey)) return

@@ -44,6 +44,7 @@ class Process {
     this.disk = disk
     this.admission = new PeerAdmission({
       self: { name, incarnation: disk.incarnation, start, address },
+      listed: address === name,
       config: { members, settings: [['access', access]] },
       configuredMembers: setup.configured ?? members,
       cluster: disk.cluster,
@@ -239,7 +240,10 @@ describe('two processes of one name that start together', () => {
     }
 
     it(`bootstrap one cluster, ${order}`, () => {
-      race([start('n1'), start('n1', { address: 'other' })], [start('n2'), start('n3')])
+      race(
+        [start('n1', { address: 'one' }), start('n1', { address: 'other' })],
+        [start('n2'), start('n3')],
+      )
     })
 
     it(`do not divide the peers between two copies of a directory, ${order}`, () => {
@@ -247,6 +251,7 @@ describe('two processes of one name that start together', () => {
       const copy = start('n2', { disk: structuredClone(n2.disk), address: 'other' })
       const again = ({ name, disk }: Process): Process => start(name, { disk })
       race([copy, again(n2)], [again(n1), again(n3)])
+      assert.match(copy.exit ?? '', /already running/)
     })
   }
 })
