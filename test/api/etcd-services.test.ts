@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { status } from '@grpc/grpc-js'
+import type { Chainfire } from '../../src/actors/chainfire.ts'
 import { memberId } from '../../src/api/etcd/ids.ts'
 import { MeterBook } from '../../src/base/meter-book.ts'
 import { AuthDefinition } from '../../src/wire/proto/etcdserverpb/auth.ts'
@@ -73,6 +74,28 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
         [77n, 100n],
       ],
     )
+  })
+
+  it('K1 a keep-alive stream outlasts an election', async (context: TestContext) => {
+    const failures = ['leader-changed', 'no-leader', 'no-leader'] as const
+    let calls = 0
+    const keepAlive: Chainfire['keepAlive'] = async (id) => {
+      const unavailable = failures[calls++]
+      return unavailable ? { ok: false, unavailable } : door.chainfire.keepAlive(id)
+    }
+    const electing = await openDoorOver({ ...door.chainfire, keepAlive })
+    const other = new GrpcCaller(`127.0.0.1:${electing.port}`)
+    context.after(async () => {
+      other.close()
+      await electing.close()
+    })
+    const { fullName, methods } = LeaseDefinition
+    const { ID } = await caller.call(fullName, methods.leaseGrant, { TTL: 100n, ID: 0n })
+    const stream = other.stream(fullName, methods.leaseKeepAlive)
+    stream.end({ ID })
+    const ttls: bigint[] = []
+    for await (const { TTL } of stream) ttls.push(TTL)
+    assert.deepEqual(ttls, [100n])
   })
 
   it('a watch survives its client’s half-close, and passes cancels by id', async () => {

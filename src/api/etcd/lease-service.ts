@@ -1,5 +1,6 @@
 /** `etcdserverpb.Lease`: granting, revoking, keeping alive, asking for the time left. */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '../../base/ports/random.ts'
 import {
   LeaseDefinition,
@@ -19,6 +20,9 @@ import type { ServiceParts } from './services.ts'
 const MAX_TTL_SECONDS = 9_000_000_000n
 /** Keep-alives of one stream under way at once. */
 const KEEP_ALIVES = 256
+/** A keep-alive waits 3 s for an election: an error would end the stream, and all renewals on it. */
+const LEADER_RETRIES = 30
+const LEADER_RETRY_MS = 100
 
 export function leaseService(parts: ServiceParts): readonly Method[] {
   const { membership, random, limits, leaders } = parts
@@ -80,8 +84,18 @@ function keepAliveHandler(
     let answered: Promise<void> = Promise.resolve()
     let underWay = 0
     let closed = false
+    let gone = false
+    const renew = async (id: bigint) => {
+      for (let retry = 0; ; retry++) {
+        const outcome = await leases.keepAlive(id)
+        const reason = 'unavailable' in outcome && outcome.unavailable
+        const isElecting = reason === 'no-leader' || reason === 'leader-changed'
+        if (!isElecting || gone || retry === LEADER_RETRIES) return outcome
+        await sleep(LEADER_RETRY_MS, undefined, { ref: false })
+      }
+    }
     const answer = async ({ ID }: LeaseKeepAliveRequest, earlier: Promise<void>): Promise<void> => {
-      const outcome = await leases.keepAlive(ID)
+      const outcome = await renew(ID)
       await earlier
       underWay--
       call.hold(underWay >= KEEP_ALIVES)
@@ -104,7 +118,9 @@ function keepAliveHandler(
         if (underWay === 0) call.finish()
       },
       drained() {},
-      gone() {},
+      gone() {
+        gone = true
+      },
     }
   }
 }
