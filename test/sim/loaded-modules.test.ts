@@ -19,6 +19,10 @@ const REPLACED = [
   'src/runtime/threads/',
   'src/wire/proto/',
   'src/wire/message-json.ts',
+  'src/wire/protobuf.ts',
+  // Only IAM's request handlers call these.
+  'src/core/iam/reverse.ts',
+  'src/core/iam/policy/credentials.ts',
 ]
 const NODE_ENTRIES = ['src/node/start.ts', 'src/node/worker.ts']
 
