@@ -192,7 +192,7 @@ interface Lock {
 function takeLock(path: string, node: string): void {
   const file = join(path, 'lock')
   const holder = existsSync(file) && (parseJson(readFileSync(file, 'utf8')) as Lock | undefined)
-  if (holder && holder.pid !== process.pid && isRunning(holder)) {
+  if (holder && Number.isInteger(holder.pid) && holder.pid !== process.pid && isRunning(holder)) {
     throw new NodeRefused(
       `${path} is in use by process ${holder.pid} (node ${holder.node}); stop that one first`,
     )

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 import type { NodeName } from '../../src/base/ids.ts'
+import { SILENT } from '../../src/base/ports/log.ts'
 import type { Message } from '../../src/runtime/message.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
 import { put, range, text } from '../support/requests.ts'
@@ -174,7 +175,9 @@ for (const [writes, by] of [
   [60, 'a snapshot'],
 ] as const) {
   test(`a follower whose disk was rolled back under the same leader catches up by ${by}`, async () => {
-    const cluster = new InlineCluster({ nodes: 3, limits: LIMITS })
+    const warnings: string[] = []
+    const log = { ...SILENT, warn: (_: object, message: string) => warnings.push(message) }
+    const cluster = new InlineCluster({ nodes: 3, limits: LIMITS, log })
     const leader = await cluster.leader()
     const follower = cluster.names.find((name) => name !== leader) as NodeName
     await write(cluster, leader, 'key', 'old')
@@ -186,6 +189,7 @@ for (const [writes, by] of [
     await cluster.world.advance(5000)
     assert.equal(await cluster.leader(), leader)
     assert.equal(await read(cluster, follower, 'key'), 'new')
+    assert.match(warnings.join(), /acknowledged entries are missing/)
     same(cluster, leader, follower)
   })
 }

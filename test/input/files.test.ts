@@ -134,6 +134,7 @@ describe('JSON lines', () => {
       ['{"key":"b","value":"1","value64":"Mg=="}', /both value and value64/],
       ['{"key":"b","value":"1","ttl":5}', /unknown field "ttl"/],
       ['{"key":"b","value":"1","expires":"2030-02-30T00:00:00Z"}', /not a time/],
+      ['{"key":"b","value":"1","expires":"9999-12-31T23:59:59-05:00"}', /not a time/],
       ['{"key":"b","value":"1","expires":0}', /not a time/],
       ['{"key":"","value":"1"}', /key has 0 bytes/],
       ['{"key":"b"}', /needs value/],

@@ -108,6 +108,12 @@ describe('a config that contradicts the data directory', () => {
   })
 })
 
+it('a damaged lock file is replaced', () => {
+  const data = used()
+  writeFileSync(join(data, 'lock'), '{"pid":"x"}')
+  open(data)
+})
+
 describe('--rejoin', () => {
   it('is rejected where it could never complete', () => {
     assert.throws(() => open(used(), {}, { rejoin: true }), /needs a majority/)

@@ -4,6 +4,7 @@ import { unreachable } from '../../base/assert.ts'
 import type { Entry, RaftEffect } from '../../core/raft/types.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { CommitWord } from '../consensus/commit-word.ts'
+import { reportMark } from '../consensus/marks.ts'
 import type { Thrift } from '../consensus/thrift.ts'
 import type { Applier } from './applier.ts'
 import type { Neighbours } from './neighbours.ts'
@@ -92,7 +93,7 @@ export class EffectRunner {
         this.#quiet = effect.type === 'quiesce'
         return
       case 'mark':
-        context.mark(effect.name)
+        reportMark(effect.name, context)
         return
       case 'config-changed':
         context.log.info({ ...effect }, 'the members of the group changed')

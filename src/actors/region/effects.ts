@@ -4,6 +4,7 @@ import { unreachable } from '../../base/assert.ts'
 import type { RaftEffect } from '../../core/raft/types.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { CommitWord } from '../consensus/commit-word.ts'
+import { reportMark } from '../consensus/marks.ts'
 import type { Applier } from './applier.ts'
 import type { Reads } from './reads.ts'
 import type { Replica } from './replica.ts'
@@ -87,7 +88,7 @@ export class EffectRunner {
         this.#quiet = effect.type === 'quiesce'
         return
       case 'mark':
-        context.mark(effect.name)
+        reportMark(effect.name, context)
         return
       case 'config-changed':
         return

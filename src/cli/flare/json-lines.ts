@@ -1,6 +1,7 @@
 /** Files with one JSON object on each line, read without changing or ignoring anything. */
 
 import { jsonMembers } from '../../base/json-members.ts'
+import { EXPIRY_MS_MAX } from '../../client/flare/index.ts'
 import type { NodeRefused } from '../../node/refused.ts'
 import { parseTime } from '../time.ts'
 import { checkSizes, chunksOf, LINE_BYTES_MAX, type Position, rejection } from './input.ts'
@@ -129,8 +130,10 @@ export class JsonLine {
     const text = this.text('expires')
     if (text === undefined) return 0n
     const ms = parseTime(text)
-    if (ms > 0) return BigInt(ms)
-    throw this.rejection(`expires ${text} is not a time after 1970, like 2026-11-24T12:00:00Z`)
+    if (ms > 0 && ms <= EXPIRY_MS_MAX) return BigInt(ms)
+    throw this.rejection(
+      `expires ${text} is not a time between 1970 and 9999, like 2026-11-24T12:00:00Z`,
+    )
   }
 
   #bytes(name: string): Uint8Array | undefined {
