@@ -63,7 +63,9 @@ export class MisconfiguredProcess {
     for (const peer of nodes) {
       if (this.#stopped) return
       const reachable = peer === this.#node || !fabric.blocked(name, peer.name)
-      if (reachable && peer.up && !peer.paused) this.#handshake(peer)
+      // A wiped node cannot know which of two clusters is its own.
+      const initialized = peer.files.cluster !== undefined
+      if (reachable && initialized && peer.up && !peer.paused) this.#handshake(peer)
     }
     kernel.after(HANDSHAKE_EVERY_US, { node: name, kind: 'misconfigured' }, () =>
       this.#handshakes(),
