@@ -136,7 +136,7 @@ export class TxnCommit {
   }
 
   /**
-   * Whoever meets what is left of it finds its primary committed. But the primary's namespace can be dropped, so the
+   * A reader that meets a remaining lock finds its primary committed. But the primary's namespace can be dropped, so the
    * commit is acknowledged only once the keys of other namespaces no longer depend on it.
    */
   #commitRest(batch: Batch, commit: Timestamp): void {

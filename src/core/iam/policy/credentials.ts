@@ -36,7 +36,7 @@ export function checkNewCredential(
 ): Outcome<undefined> {
   return outcomeOf(() => {
     const name = subjectOf(principal)
-    // Otherwise the key would wait for whoever is given this id later.
+    // Otherwise the key would authenticate an account created later under this ID.
     if (!isActive(records, principal)) {
       throw new Refused('not-found', `${name} does not exist or is disabled`, 'principal')
     }
