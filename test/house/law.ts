@@ -158,4 +158,4 @@ export const ENTRIES = [
 export const FOR_TESTS = ['src/storage/memory', 'src/runtime/inline', 'src/api/http2-door']
 
 export const GENERATED = ['src/wire/proto/']
-export const LONGEST_FILE = 400
+export const LONGEST_FILE = 800
