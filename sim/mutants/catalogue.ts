@@ -64,18 +64,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'stale-read',
     breaks: 'a linearizable read waits until a quorum has confirmed the leader',
-    edits: [
-      edit(
-        'core/raft/flush.ts',
-        'reads.confirmed(round, core.commit)',
-        'reads.confirmed(reads.latest, core.commit)',
-      ),
-    ],
-  },
-  {
-    name: 'read-behind-a-follower',
-    breaks: 'a leader reads no less than a follower may have told its client',
-    edits: [edit('core/raft/flush.ts', 'Math.max(core.commit, leadership.near)', 'core.commit')],
+    edits: [edit('core/raft/flush.ts', 'reads.confirmed(round)', 'reads.confirmed(reads.latest)')],
   },
   {
     name: 'read-before-apply',

@@ -34,7 +34,6 @@ export const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'overlay-missed': 2,
   'parent-keeps-locks': 2,
   'policy-of-any-age': 2,
-  'read-behind-a-follower': 7,
   'read-passes-the-log': 2,
   'reads-leave-no-trace': 8,
   'refresh-twice': 2,

@@ -61,7 +61,6 @@ const raft: readonly RaftMessage[] = [
   { kind: 'append', ...carried, prevIndex: 9, prevTerm: 4, commit: 8, entries },
   { kind: 'append-answer', ...carried, accepted: true, index: 9, hintIndex: 0, hintTerm: 0 },
   { kind: 'commit', ...carried, commit: 9 },
-  { kind: 'near-commit', ...carried, index: 10 },
   { kind: 'heartbeat', ...carried, commit: 9, round: 3, quiesce: true },
   { kind: 'heartbeat-answer', ...carried, round: 3 },
   { kind: 'read-index', ...carried, id: 5 },

@@ -3,9 +3,7 @@
 import { unreachable } from '../../base/assert.ts'
 import type { Entry, RaftEffect } from '../../core/raft/types.ts'
 import type { Context } from '../../runtime/actor.ts'
-import type { CommitWord } from '../consensus/commit-word.ts'
 import { reportMark } from '../consensus/marks.ts'
-import type { Thrift } from '../consensus/thrift.ts'
 import type { Applier } from './applier.ts'
 import type { Neighbours } from './neighbours.ts'
 import type { Reads } from './reads.ts'
@@ -21,8 +19,6 @@ export interface EffectRooms {
   readonly neighbours: Neighbours
   readonly snapshots: Snapshots
   readonly reclaim: Reclaim
-  readonly commitWord: CommitWord
-  readonly thrift: Thrift
 }
 
 type Of<T extends RaftEffect['type']> = Extract<RaftEffect, { readonly type: T }>
@@ -110,8 +106,6 @@ export class EffectRunner {
   }
 
   #send(effect: Of<'send'>, context: Context): void {
-    const { commitWord, thrift } = this.#rooms
-    if (commitWord.holds(effect.message, context) || thrift.takes(effect.message, context)) return
     const to = this.#replica.actorOf(effect.to)
     if (to === undefined) return
     const carrier = this.#replica.carry(effect.message)
@@ -147,7 +141,6 @@ export class EffectRunner {
     }
     context.log.info({ role: effect.role, term: effect.term, leader: effect.leader }, 'role')
     if (before.leader === effect.leader && before.term === effect.term) return
-    this.#rooms.commitWord.forget()
     this.#rooms.writes.leaderChanged(context)
     this.#rooms.snapshots.leaderChanged(context)
     this.#rooms.neighbours.leadership(context)

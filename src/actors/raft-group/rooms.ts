@@ -5,8 +5,6 @@ import { RaftMachine } from '../../core/raft/machine.ts'
 import { RAFT_DEFAULTS, type RaftConfig } from '../../core/raft/types.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { GroupKeys } from '../../storage/keyspace.ts'
-import { CommitWord } from '../consensus/commit-word.ts'
-import { Thrift } from '../consensus/thrift.ts'
 import type { TreeOptions, TreePorts } from '../options.ts'
 import { Admission } from './admission.ts'
 import { Applier } from './applier.ts'
@@ -46,8 +44,6 @@ export class Rooms {
   readonly admission: Admission
   readonly reclaim: Reclaim
   readonly retention: Retention
-  readonly commitWord: CommitWord
-  readonly thrift: Thrift
   readonly scrubber: Scrubber
   readonly effects: EffectRunner
 
@@ -57,8 +53,6 @@ export class Rooms {
     const replica = new Replica({ ...parts, ...recovered, raft })
     this.replica = replica
     this.values = new Values(replica, options.limits.valueCacheBytes)
-    this.commitWord = new CommitWord(replica)
-    this.thrift = new Thrift(replica)
     this.writes = new Writes(replica)
     this.reads = new Reads(replica, this.values)
     this.membership = new Membership(replica)
@@ -80,8 +74,6 @@ export class Rooms {
       neighbours: this.neighbours,
       snapshots: this.snapshots,
       reclaim: this.reclaim,
-      commitWord: this.commitWord,
-      thrift: this.thrift,
     })
   }
 

@@ -83,12 +83,10 @@ export class RunningGroup {
   }
 
   #timer(name: string, context: Context): void {
-    const { commitWord, reclaim, scrubber, thrift } = this.#rooms
+    const { reclaim, scrubber } = this.#rooms
     if (name === 'tick') this.#tick(context)
     else if (scrubber.ownsTimer(name)) scrubber.step(context)
     else if (reclaim.ownsTimer(name)) reclaim.run(context)
-    else if (commitWord.ownsTimer(name)) commitWord.release(context)
-    else if (thrift.ownsTimer(name)) thrift.release(context)
   }
 
   #message(

@@ -9,12 +9,11 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import { peerId } from '../../base/ids.ts'
 import { PassingMap } from '../../base/passing-map.ts'
 import type { CommandResult } from '../../core/kv/types.ts'
 import type { AskOutcome, Context, Question } from '../../runtime/actor.ts'
 import type { Message } from '../../runtime/message.ts'
-import { entryData, type Origin, originOf } from '../../wire/command.ts'
+import { entryData, type Origin } from '../../wire/command.ts'
 import type {
   GroupForward,
   GroupForwarded,
@@ -116,7 +115,7 @@ export class Writes {
     let reason = this.#replica.leads ? this.#refusal() : 'no-leader'
     for (const data of message.entries) {
       if (reason !== undefined) break
-      const outcome = this.#replica.raft.propose(data, peerId(originOf(data).peer))
+      const outcome = this.#replica.raft.propose(data)
       if (outcome.ok) proposed += 1
       else reason = outcome.reason === 'overloaded' ? 'overloaded' : 'no-leader'
     }

@@ -3,7 +3,6 @@
 import { unreachable } from '../../base/assert.ts'
 import type { RaftEffect } from '../../core/raft/types.ts'
 import type { Context } from '../../runtime/actor.ts'
-import type { CommitWord } from '../consensus/commit-word.ts'
 import { reportMark } from '../consensus/marks.ts'
 import type { Applier } from './applier.ts'
 import type { Reads } from './reads.ts'
@@ -15,7 +14,6 @@ type Of<T extends RaftEffect['type']> = Extract<RaftEffect, { readonly type: T }
 export interface EffectRooms {
   readonly applier: Applier
   readonly reads: Reads
-  readonly commitWord: CommitWord
   /** More is applied. */
   applied(context: Context): void
   leaderChanged(context: Context): void
@@ -60,7 +58,7 @@ export class EffectRunner {
         disk.persist(effect, context)
         return
       case 'send':
-        if (!this.#rooms.commitWord.holds(effect.message, context)) this.#send(effect, context)
+        this.#send(effect, context)
         return
       case 'apply':
         this.#rooms.applier.apply(effect.entries, context)
@@ -129,7 +127,6 @@ export class EffectRunner {
     const { role } = effect
     context.log.debug({ role, term: effect.term, leader: effect.leader }, 'role')
     if (leader === effect.leader && term === effect.term) return
-    this.#rooms.commitWord.forget()
     this.#rooms.leaderChanged(context)
   }
 }

@@ -8,7 +8,6 @@ import type { RegionId } from '../../core/region/types.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { GroupKeys } from '../../storage/keyspace.ts'
 import type { StoreOp } from '../../storage/store.ts'
-import { CommitWord, UNHURRIED_MS } from '../consensus/commit-word.ts'
 import { RaftDisk } from '../consensus/raft-disk.ts'
 import type { RegionOptions } from '../flare-options.ts'
 import type { TreeOptions, TreePorts } from '../options.ts'
@@ -69,7 +68,6 @@ export class Rooms {
   readonly collector: Collector
   readonly resolver: Resolver
   readonly fence: Fence
-  readonly commitWord: CommitWord
   readonly effects: EffectRunner
   readonly modeChange: ModeChange
   /** Of a region in that mode. */
@@ -101,7 +99,6 @@ export class Rooms {
     this.neighbours = new Neighbours(this.replica)
     this.reports = new Reports(this.replica, this.commands, this.reads, context.nowMs)
     this.fence = new Fence(this.replica)
-    this.commitWord = new CommitWord(this.replica, UNHURRIED_MS)
     this.snapshots = new Snapshots(this.replica, this.admission, {
       interrupted: (at) => {
         this.eventual?.interrupted(at)
@@ -115,7 +112,6 @@ export class Rooms {
     this.effects = new EffectRunner(this.replica, {
       applier: this.applier,
       reads: this.reads,
-      commitWord: this.commitWord,
       applied: (at) => this.applied(at),
       leaderChanged: (at) => this.#leaderChanged(at),
       snapshot: (effect, at) => this.snapshots.perform(effect, at),

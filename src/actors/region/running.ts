@@ -72,7 +72,7 @@ export class RunningRegion {
       this.#act(context)
       return
     }
-    const { commitWord, eventual } = this.rooms
+    const { eventual } = this.rooms
     if (eventual?.takes(input, context)) {
       this.rooms.reports.advance(context)
       this.#keepTicking(context)
@@ -89,7 +89,6 @@ export class RunningRegion {
       case 'timer':
         if (input.name === 'tick') this.#tick(context)
         else if (input.name === CAMPAIGN_TIMER) this.#campaignAgain(context)
-        else if (commitWord.ownsTimer(input.name)) commitWord.release(context)
         else if (this.rooms.feed.ownsTimer(input.name)) this.rooms.feed.expire(context)
         break
       case 'answer':

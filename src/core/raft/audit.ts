@@ -101,14 +101,11 @@ function auditLeader(core: Core, leadership: Leadership, demand: Demand): void {
     const { match, next, inflight, commitTold } = progress
     demand(match < next && next <= log.lastIndex + 1, 'RAFT-I10: match < next <= last + 1')
     demand(inflight <= config.maxInflight, 'RAFT-I10: no more appends under way than allowed')
-    demand(
-      commitTold <= Math.max(core.commit, leadership.near),
-      'RAFT-I10: no follower is told of more than is committed, or nearly',
-    )
+    demand(commitTold <= core.commit, 'RAFT-I10: no follower is told of more than is committed')
   }
   for (const round of leadership.reads.underWay) {
     demand(
-      round.index >= leadership.start && round.index <= Math.max(core.commit, leadership.near),
+      round.index >= leadership.start && round.index <= core.commit,
       'RAFT-I11: reads wait at an index committed in this term',
     )
   }

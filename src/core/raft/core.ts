@@ -40,8 +40,6 @@ export interface Leadership {
   readonly reads: ReadRounds
   transferee: PeerId | undefined
   uncommittedBytes: number
-  /** Highest index that a follower may know to be committed before this leader does. */
-  near: number
   /** Something a commit depends on has changed. */
   recount: boolean
 }
@@ -90,8 +88,6 @@ export class Core {
   /** A snapshot accepted and not installed yet; appends are ignored meanwhile. */
   installing: SnapshotMeta | undefined
   installAnnounced = false
-  /** In this term, what is committed as soon as it is on disk here. */
-  near = 0
   /** Highest index to acknowledge to the leader at the end of this turn. */
   acknowledge: number | undefined
 

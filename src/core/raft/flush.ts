@@ -6,7 +6,6 @@
 
 import { encodeConfiguration, isJoint } from './configuration.ts'
 import type { Core, Leadership } from './core.ts'
-import { commitNear } from './follower.ts'
 import { appendOwn, bestSuccessor } from './leader.ts'
 import { leaveJoint } from './membership.ts'
 import { isQuorum, quorumValue } from './quorum.ts'
@@ -22,7 +21,7 @@ export function flush(core: Core): void {
 function flushLeader(core: Core, leadership: Leadership): void {
   if (leadership.recount) countCommit(core, leadership)
   settleConfiguration(core, leadership)
-  for (const progress of leadership.progress.values()) replicate(core, leadership, progress)
+  for (const progress of leadership.progress.values()) replicate(core, progress)
   if (isDismissed(core)) resign(core, leadership)
   else flushReads(core, leadership)
 }
@@ -36,10 +35,7 @@ function countCommit(core: Core, leadership: Leadership): void {
   const index = quorumValue(core.configuration, (peer) =>
     peer === core.self ? core.durability.persisted : (leadership.progress.get(peer)?.match ?? 0),
   )
-  if (index > core.commit && core.log.matches(index, core.term)) {
-    core.commitTo(index)
-    for (const progress of leadership.progress.values()) progress.prompt = progress.match >= index
-  }
+  if (index > core.commit && core.log.matches(index, core.term)) core.commitTo(index)
 }
 
 /** Leaves a committed joint configuration by itself (4.3), if it was entered so. */
@@ -68,7 +64,7 @@ function resign(core: Core, leadership: Leadership): void {
 function flushReads(core: Core, leadership: Leadership): void {
   const { reads } = leadership
   if (reads.hasWaiting && core.commit >= leadership.start) {
-    reads.begin(Math.max(core.commit, leadership.near))
+    reads.begin(core.commit)
     if (!isQuorum(core.configuration, (peer) => peer === core.self)) {
       broadcastHeartbeat(core, leadership, false)
     }
@@ -77,7 +73,7 @@ function flushReads(core: Core, leadership: Leadership): void {
   const round = quorumValue(core.configuration, (peer) =>
     peer === core.self ? reads.latest : (leadership.progress.get(peer)?.round ?? 0),
   )
-  for (const confirmed of reads.confirmed(round, core.commit)) {
+  for (const confirmed of reads.confirmed(round)) {
     for (const reader of confirmed.readers) serve(core, reader, confirmed.index)
   }
 }
@@ -93,7 +89,6 @@ function flushFollower(core: Core): void {
     refuseForwarded(core, core.forwarded.abandon())
     return
   }
-  commitNear(core)
   if (acknowledge !== undefined) {
     const answer = { accepted: true, index: acknowledge, hintIndex: 0, hintTerm: 0 }
     core.send(leader, { kind: 'append-answer', ...answer })

@@ -10,7 +10,6 @@ import type {
   Append,
   Commit,
   Heartbeat,
-  NearCommit,
   RaftMessage,
   ReadIndexAnswer,
   TimeoutNow,
@@ -96,20 +95,6 @@ function commitAcknowledged(core: Core, leader: PeerId, commit: number): void {
   }
   core.mark('raft.log-lost')
   core.sendNow(leader, { kind: 'log-lost' })
-}
-
-export function onNearCommit(core: Core, { from, index }: NearCommit): void {
-  heedLeader(core, from)
-  core.near = Math.max(core.near, index)
-}
-
-/**
- * What a quorum but for this peer has, and now this peer too. As for a leader, only an entry of this very term proves
- * it (3.6.2), and that this log is the leader's up to there.
- */
-export function commitNear(core: Core): void {
-  const index = Math.min(core.near, core.durability.persisted)
-  if (index > core.commit && core.log.matches(index, core.term)) core.commitTo(index)
 }
 
 export function onReadIndexAnswer(core: Core, answer: ReadIndexAnswer): void {

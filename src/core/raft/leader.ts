@@ -40,7 +40,6 @@ export function becomeLeader(core: Core): void {
     reads: new ReadRounds(),
     transferee: undefined,
     uncommittedBytes: uncommittedBytes(core),
-    near: 0,
     recount: false,
   }
   core.leadership = leadership
@@ -72,14 +71,6 @@ export function appendOwn(
   leadership.uncommittedBytes += entryBytes(entry)
   if (kind === 'config') followMembers(core, leadership, true)
   return entry
-}
-
-/** A client of that follower waits until this index is committed. */
-export function awaitedBy(leadership: Leadership, follower: PeerId, index: number): void {
-  const progress = leadership.progress.get(follower)
-  if (!progress) return
-  progress.awaited = index
-  progress.askedAt = index
 }
 
 /** Keeps one progress for every other member of the configuration in force. */
@@ -192,8 +183,6 @@ export function onLogLost(core: Core, { from }: LogLost): void {
  */
 export function onReadIndex(core: Core, request: ReadIndexRequest): void {
   core.idleTicks = 0
-  const progress = leadershipOf(core).progress.get(request.from)
-  if (progress) progress.askedAt = core.log.lastIndex
   leadershipOf(core).reads.wait({ at: 'peer', peer: request.from, id: request.id })
 }
 

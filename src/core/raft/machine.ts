@@ -10,10 +10,9 @@ import { changeMembership } from './change.ts'
 import { Core } from './core.ts'
 import { flush } from './flush.ts'
 import { receiveInput } from './inputs.ts'
-import { appendOwn, awaitedBy } from './leader.ts'
+import { appendOwn } from './leader.ts'
 import { stir, wake } from './quiescence.ts'
 import { snapshotAt } from './snapshots.ts'
-import { isSpare } from './spare.ts'
 import { transferTo } from './transfer.ts'
 import type {
   ChangeOutcome,
@@ -50,7 +49,7 @@ export class RaftMachine implements Raft {
     receiveInput(core, input)
   }
 
-  propose(data: Bytes, asker?: PeerId): ProposeOutcome {
+  propose(data: Bytes): ProposeOutcome {
     const { core } = this
     const { leadership, leader } = core
     if (!leadership) return { ok: false, reason: 'not-leader', leader }
@@ -60,7 +59,6 @@ export class RaftMachine implements Raft {
     }
     wake(core)
     const { term, index } = appendOwn(core, leadership, 'data', data)
-    if (asker !== undefined) awaitedBy(leadership, asker, index)
     return { ok: true, term, index }
   }
 
@@ -72,10 +70,6 @@ export class RaftMachine implements Raft {
     const outcome = transferTo(this.core, to)
     if (outcome.ok) wake(this.core)
     return outcome
-  }
-
-  isSpare(follower: PeerId): boolean {
-    return isSpare(this.core, follower)
   }
 
   snapshotAt(index: number): SnapshotMeta {

@@ -65,16 +65,6 @@ export interface Commit extends Carried {
   readonly commit: number
 }
 
-/**
- * Tells a follower whose clients wait that only its own disk is missing: what the others hold of the log makes
- * a quorum with it. It need not tell the leader first, and hear of the commit from there. Not answered.
- */
-export interface NearCommit extends Carried {
-  readonly kind: 'near-commit'
-  /** Committed as soon as the receiver has it on disk. */
-  readonly index: number
-}
-
 export interface Heartbeat extends Carried {
   readonly kind: 'heartbeat'
   /** Never beyond what the leader knows to match. */
@@ -123,7 +113,6 @@ export type RaftMessage =
   | Append
   | AppendAnswer
   | Commit
-  | NearCommit
   | Heartbeat
   | HeartbeatAnswer
   | LogLost

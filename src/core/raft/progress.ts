@@ -43,14 +43,8 @@ export class Progress {
   active: boolean
   /** Probing, and the one append of it is under way. */
   probing = false
-  /** Highest index this follower was told to be committed, or nearly. */
+  /** Highest commit index sent to this follower. */
   commitTold = 0
-  /** Up to which index clients of this follower wait for word. */
-  awaited = 0
-  /** The leader's last index when a client of this follower last wrote or read. */
-  askedAt: number | undefined
-  /** It was of the quorum that made the last commit. */
-  prompt = false
   /** Latest read round it confirmed. */
   round = 0
   /** The fetch from disk under way for it. */

@@ -47,11 +47,10 @@ export class ReadRounds {
     this.#waiting = []
   }
 
-  /** A quorum has confirmed rounds up to this one; those are served whose index is committed by now. */
-  confirmed(round: number, commit: number): readonly Round[] {
-    const isDone = (it: Round | undefined) => it && it.round <= round && it.index <= commit
+  /** Removes and returns the rounds up to `round`, which a quorum has confirmed. */
+  confirmed(round: number): readonly Round[] {
     let done = 0
-    while (isDone(this.#rounds[done])) done++
+    while (done < this.#rounds.length && (this.#rounds[done] as Round).round <= round) done++
     return done === 0 ? [] : this.#rounds.splice(0, done)
   }
 

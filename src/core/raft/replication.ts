@@ -7,16 +7,13 @@
 import type { Core, Leadership } from './core.ts'
 import { entriesBytes } from './log.ts'
 import type { Progress } from './progress.ts'
-import { quorumValue } from './quorum.ts'
 import type { Entry } from './types.ts'
 
-/** Sends a follower all that its window allows, and news of what is committed, or nearly. */
-export function replicate(core: Core, leadership: Leadership, progress: Progress): void {
+/** Sends a follower the entries that fit its window, or else a new commit index. */
+export function replicate(core: Core, progress: Progress): void {
   let sent = false
   while (mayAppend(core, progress) && appendNext(core, progress)) sent = true
-  if (progress.state !== 'replicate') return
-  if (progress.awaited > progress.commitTold) tellNearCommit(core, leadership, progress)
-  if (!sent) tellCommit(core, progress)
+  if (!sent && progress.state === 'replicate') tellCommit(core, progress)
 }
 
 function mayAppend(core: Core, progress: Progress): boolean {
@@ -66,19 +63,6 @@ function tellCommit(core: Core, progress: Progress): void {
   if (commit <= progress.commitTold) return
   progress.commitTold = commit
   core.sendNow(progress.peer, { kind: 'commit', commit })
-}
-
-/** As if all that was sent to this follower were on its disk. */
-function tellNearCommit(core: Core, leadership: Leadership, follower: Progress): void {
-  const index = quorumValue(core.configuration, (peer) => {
-    if (peer === core.self) return core.durability.persisted
-    if (peer === follower.peer) return follower.next - 1
-    return leadership.progress.get(peer)?.match ?? 0
-  })
-  if (index <= follower.commitTold) return
-  follower.commitTold = index
-  leadership.near = Math.max(leadership.near, index)
-  core.sendNow(follower.peer, { kind: 'near-commit', index })
 }
 
 function fetch(core: Core, progress: Progress): void {

@@ -20,7 +20,6 @@ export function becomeFollower(core: Core, term: number, leader: PeerId | undefi
   core.leadership = undefined
   core.campaign = undefined
   core.acknowledge = undefined
-  core.near = 0
   core.resetElection()
 }
 

@@ -11,7 +11,6 @@ import {
   onAppend,
   onCommit,
   onHeartbeat,
-  onNearCommit,
   onReadIndexAnswer,
   onTimeoutNow,
 } from './follower.ts'
@@ -48,7 +47,6 @@ const FOLLOWER: Row = {
   append: onAppend,
   'append-answer': ignore,
   commit: onCommit,
-  'near-commit': onNearCommit,
   heartbeat: onHeartbeat,
   'heartbeat-answer': ignore,
   'log-lost': ignore,
@@ -62,7 +60,6 @@ const PRE_CANDIDATE: Row = {
   'pre-vote-answer': onPreVoteAnswer,
   append: concede(onAppend),
   commit: concede(onCommit),
-  'near-commit': concede(onNearCommit),
   heartbeat: concede(onHeartbeat),
 }
 
@@ -71,7 +68,6 @@ const CANDIDATE: Row = {
   'vote-answer': onVoteAnswer,
   append: concede(onAppend),
   commit: concede(onCommit),
-  'near-commit': concede(onNearCommit),
   heartbeat: concede(onHeartbeat),
   'timeout-now': ignore,
 }
@@ -84,7 +80,6 @@ const LEADER: Row = {
   append: impossible,
   'append-answer': onAppendAnswer,
   commit: impossible,
-  'near-commit': impossible,
   heartbeat: impossible,
   'heartbeat-answer': onHeartbeatAnswer,
   'log-lost': onLogLost,
@@ -130,7 +125,6 @@ function adoptTerm(core: Core, message: RaftMessage): boolean {
       return true
     case 'append':
     case 'commit':
-    case 'near-commit':
     case 'heartbeat':
     case 'timeout-now':
       becomeFollower(core, message.term, message.from)

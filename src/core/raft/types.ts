@@ -300,14 +300,11 @@ export interface Raft {
   step(input: RaftInput): void
   /**
    * Proposes one entry of kind `data`; kept, not copied. Many in one turn share a persist and an
-   * append. `asker` is the follower whose client waits for it, if there is one: it may know of the commit before the
-   * leader does.
+   * append.
    */
-  propose(data: Bytes, asker?: PeerId): ProposeOutcome
+  propose(data: Bytes): ProposeOutcome
   change(change: MembershipChange): ChangeOutcome
   transfer(to: PeerId): TransferOutcome
-  /** Whether this peer leads, and nobody is likely to wait for what it sends that follower. */
-  isSpare(follower: PeerId): boolean
   /**
    * The effects of all steps since the last call, to be interpreted in order. Once a turn, or
    * oftener.

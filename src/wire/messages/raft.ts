@@ -93,7 +93,6 @@ export const raftMessage: Schema<RaftMessage> = union('kind', {
     hintTerm: count,
   }),
   commit: struct({ ...carried, commit: count }),
-  'near-commit': struct({ ...carried, index: count }),
   heartbeat: struct({ ...carried, commit: count, round: count, quiesce: bool }),
   'heartbeat-answer': struct({ ...carried, round: count }),
   'read-index': struct({ ...carried, id: count }),

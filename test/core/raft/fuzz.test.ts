@@ -113,7 +113,7 @@ class Fuzz {
     if (this.network.down.has(at.id)) return
     const count = 1 + this.#below(4)
     for (let i = 0; i < count; i++) {
-      at.machine.propose(textBytes(`w${++this.#written}`), peerId(peer.id))
+      at.machine.propose(textBytes(`w${++this.#written}`))
     }
     at.turn()
   }

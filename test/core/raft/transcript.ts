@@ -110,8 +110,6 @@ function describeBody(message: RaftMessage): string {
     }
     case 'commit':
       return `commit ${message.commit}`
-    case 'near-commit':
-      return `${message.index} with yours`
     case 'heartbeat': {
       const { commit, round, quiesce } = message
       return `commit ${commit}, round ${round}${quiesce ? ', be quiet' : ''}`
