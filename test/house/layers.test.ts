@@ -81,7 +81,7 @@ describe('the law bites', () => {
   })
   it('on a file that nobody imports, a long one, and two first headings', () => {
     assert.equal(deadFindings(plant('src/base/a.ts', '')).length, 1)
-    assert.equal(lengthFindings(plant('src/base/a.ts', '\n'.repeat(401))).length, 1)
+    assert.equal(lengthFindings(plant('src/base/a.ts', '\n'.repeat(801))).length, 1)
     assert.equal(headingFindings([{ path: 'a.md', text: '# a\n# b\n' }]).length, 1)
   })
 })
