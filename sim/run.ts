@@ -6,7 +6,6 @@
 import { chainfireFace } from '../src/actors/chainfire-face.ts'
 import { type Log, SILENT } from '../src/base/ports/log.ts'
 import type { Shard } from '../src/runtime/shard.ts'
-import { packShort } from '../src/wire/command-bundle.ts'
 import type { Finding } from './checkers/findings.ts'
 import { checkLeases } from './checkers/lease.ts'
 import { checkLinearizable } from './checkers/linearizable.ts'
@@ -281,7 +280,6 @@ class Run {
         group: GROUP,
         shard: number,
         timeoutMs: FACE_TIMEOUT_MS,
-        pack: packShort,
       }
       connection = { node: node.name, shard: number, chainfire: chainfireFace(outside, options) }
       this.#faces.set(shard, connection)

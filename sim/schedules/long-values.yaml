@@ -1,4 +1,4 @@
-# Values that are compressed on their way through log, links and disks, while a follower falls behind, catches up from
+# Large values pass through the log, the links and the disks while a follower falls behind, catches up from
 # the log and by snapshot, and the leader loses power.
 schedule: 1
 name: long values

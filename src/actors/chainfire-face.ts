@@ -6,6 +6,7 @@
  * the same with promises.
  */
 
+import type { Bytes } from '../base/bytes.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type {
   Command,
@@ -20,9 +21,7 @@ import type { AskOutcome } from '../runtime/actor.ts'
 import { type Address, address } from '../runtime/address.ts'
 import type { Message } from '../runtime/message.ts'
 import type { Outside } from '../runtime/outside.ts'
-import { type Packer, type Passenger, passenger, passengerBytes } from '../wire/command-bundle.ts'
-import { fitTogether } from '../wire/compressed-puts.ts'
-import { LONGEST_COMMAND } from '../wire/long-command.ts'
+import { bundleOf, encodeCommand } from '../wire/command.ts'
 import type {
   GroupStatusIs,
   KvBundleDone,
@@ -62,18 +61,13 @@ export interface FaceOptions {
   readonly shard: number
   /** What a call may take at most; a little more than the group's own limit. */
   readonly timeoutMs: number
-  /** Writes travel, and are kept, as this makes them. */
-  readonly pack: Packer
 }
 
 type Done<T> = (outcome: Outcome<T>) => void
 type KeptAlive = Done<{ readonly ttl: number }>
 
-/**
- * An entry stays small, so that followers, turns and the log's tail are measured out finely. Long values fill what is
- * compressed together.
- */
-const writesFit: Fit = (items, bytes) => items <= 128 && fitTogether(items, bytes)
+/** Small entries keep replication, turns and the in-memory log fine-grained. A larger command gets its own entry. */
+const writesFit: Fit = (items, bytes) => items <= 128 && bytes <= 64 * 1024
 const keepAlivesFit: Fit = (items) => items <= 1024
 const ID_BYTES = 8
 
@@ -88,7 +82,7 @@ export class ChainfireCalls {
   readonly #options: FaceOptions
   readonly #group: Address
   readonly #expirer: Address
-  readonly #writes: Gatherer<Passenger, Done<CommandResult>>
+  readonly #writes: Gatherer<Bytes, Done<CommandResult>>
   readonly #keepAlives: Gatherer<LeaseRenewal, KeptAlive>
   readonly #watches: WatchLine
 
@@ -123,7 +117,7 @@ export class ChainfireCalls {
   write(command: Command, done: Done<CommandResult>): void {
     const one = encodable(command)
     if (one === undefined) done({ ok: false, unavailable: 'too-large' })
-    else if (BUNDLED.has(command.op)) this.#writes.add(one, passengerBytes(one), done)
+    else if (BUNDLED.has(command.op)) this.#writes.add(one, one.length, done)
     else this.#write({ items: [one], done: [done] })
   }
 
@@ -175,13 +169,13 @@ export class ChainfireCalls {
     })
   }
 
-  #write({ items, done }: Gathered<Passenger, Done<CommandResult>>): void {
-    this.#options.pack(items, (command) => {
-      const ask: KvWrite = { kind: 'kv.write', command }
-      if (done.length > 1) this.#askForAll(ask, done)
-      else
-        this.#ask(this.#group, ask, done[0] as Done<CommandResult>, (it: KvWriteDone) => it.result)
-    })
+  #write({ items, done }: Gathered<Bytes, Done<CommandResult>>): void {
+    if (items.length > 1) {
+      this.#askForAll({ kind: 'kv.write', command: bundleOf(items) }, done)
+      return
+    }
+    const ask: KvWrite = { kind: 'kv.write', command: items[0] as Bytes }
+    this.#ask(this.#group, ask, done[0] as Done<CommandResult>, (it: KvWriteDone) => it.result)
   }
 
   #askForAll(ask: KvWrite, done: readonly Done<CommandResult>[]): void {
@@ -223,10 +217,9 @@ export class ChainfireCalls {
 }
 
 /** Undefined if the command exceeds a limit of the log format: its size, its operation count or its nesting depth. */
-function encodable(command: Command): Passenger | undefined {
+function encodable(command: Command): Bytes | undefined {
   try {
-    const one = passenger(command)
-    return passengerBytes(one) > LONGEST_COMMAND ? undefined : one
+    return encodeCommand(command)
   } catch (error) {
     if (error instanceof MalformedMessage) return undefined
     throw error

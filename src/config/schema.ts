@@ -60,7 +60,7 @@ const links = z
       .boolean()
       .default(true)
       .describe(
-        'Whether long writes, and what is long on its way to others, are compressed where that makes them shorter',
+        'Whether large frames sent to other nodes are compressed',
       ),
   })
   .describe('The encrypted links between nodes')

@@ -3,10 +3,9 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { Command, RequestOp } from '../core/kv/types.ts'
 import type { RegionWrite } from '../core/region/rows.ts'
-import { openVersions } from '../storage/packed-versions.ts'
 import { formatKey } from '../storage/record.ts'
 import { commandIn, noteOf } from '../wire/command.ts'
-import { commandsOf } from '../wire/command-bundle.ts'
+import { commandsOf } from '../wire/command.ts'
 import { decodeRegionEntry } from '../wire/region-entry.ts'
 
 const MAX_LINES = 200
@@ -53,8 +52,7 @@ function commandLines(command: Command | RequestOp): string[] {
 function regionLines(data: Bytes): string[] {
   const entry = decodeRegionEntry(data)
   if (entry.type !== 'data') return [entry.type]
-  const versions = entry.packed === undefined ? [] : openVersions(entry.packed)
-  return [...versions, ...entry.writes].map(writeLine)
+  return entry.writes.map(writeLine)
 }
 
 function writeLine(write: RegionWrite): string {

@@ -7,22 +7,19 @@ import type { Flare } from '../actors/flare/flare.ts'
 import { PolicyFace } from '../actors/iam/policy-face.ts'
 import type { GroupId } from '../base/ids.ts'
 import type { Outside } from '../runtime/outside.ts'
-import { packWhole } from '../wire/command-bundle.ts'
-import { packAside } from './packer.ts'
 import { CHAINFIRE, type NodePlan } from './plan.ts'
 
 /** A little more than the groups' own limit, so that theirs speaks first. */
 const FACE_SLACK_MS = 500
 
 export function faceOf(
-  { tree, compressLinks }: NodePlan,
+  { tree }: NodePlan,
   shard: number,
   outside: Outside,
   group: GroupId = CHAINFIRE,
 ): Chainfire {
   const timeoutMs = tree.limits.requestTimeoutMs + FACE_SLACK_MS
-  const pack = compressLinks ? packAside : packWhole
-  return chainfireFace(outside, { node: tree.node, group, shard, timeoutMs, pack })
+  return chainfireFace(outside, { node: tree.node, group, shard, timeoutMs })
 }
 
 export function flareOf({ tree }: NodePlan, outside: Outside): Flare {

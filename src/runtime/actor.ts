@@ -7,7 +7,7 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { Log } from '../base/ports/log.ts'
 import type { Meter } from '../base/ports/meter.ts'
-import type { KeyRange, PackedOps, PageLimit, Row, StoreOp } from '../storage/store.ts'
+import type { KeyRange, PageLimit, Row, StoreOp } from '../storage/store.ts'
 import type { Address } from './address.ts'
 import type { Message } from './message.ts'
 
@@ -111,7 +111,7 @@ export interface Context {
   /** Adds to this turn's batch, which is synced before anything held in this turn leaves. */
   write(ops: readonly StoreOp[]): void
   /** Adds to the next batch that goes to disk for somebody's sake; forces none, holds nothing. */
-  writeLazily(ops: readonly (StoreOp | PackedOps)[]): void
+  writeLazily(ops: readonly StoreOp[]): void
   /** Gives the input `landed` once this turn's batch is on disk, even if it is empty. */
   whenLanded(tag: string): void
   /** Gives the input `landed` once all that this life has written so far is on disk; makes lazy writes go. */

@@ -10,20 +10,14 @@
 import { keyName } from '../storage/key-name.ts'
 import type { StoreOp } from '../storage/store.ts'
 import type { Fifo } from './fifo.ts'
-import { type Ops, unpacked } from './ops.ts'
 
 /** One call: its operations, in order. */
 export interface Write {
   readonly sequence: number
   /** Fewer than were written once later urgent writes of their keys have taken some out. */
-  ops: Ops
+  ops: readonly StoreOp[]
   /** The keys of `ops`, once somebody asked (`namesOf`). */
   names: readonly string[] | undefined
-}
-
-export interface NamedWrite extends Write {
-  ops: readonly StoreOp[]
-  names: readonly string[]
 }
 
 export interface WriteGroup {
@@ -47,16 +41,9 @@ export interface Queues {
 }
 
 /** The keys of a write, as text. */
-export const namesOf = (write: Write): readonly string[] => named(write).names
-
-/** The same write with nothing packed any more. */
-export function named(write: Write): NamedWrite {
-  if (write.names === undefined) {
-    const ops = unpacked(write.ops)
-    write.ops = ops
-    write.names = ops.map((op) => keyName(op.key))
-  }
-  return write as NamedWrite
+export function namesOf(write: Write): readonly string[] {
+  write.names ??= write.ops.map((op) => keyName(op.key))
+  return write.names
 }
 
 /** Takes the next batch out of the queues. Never empty if anything was queued. */

@@ -13,7 +13,6 @@ import type { AskOptions, Context, Question } from './actor.ts'
 import { type Address, formatAddress } from './address.ts'
 import type { Effect } from './effects.ts'
 import type { Message } from './message.ts'
-import { type Ops, unpacked } from './ops.ts'
 
 /** What a context takes from its shard at once, not as an effect. */
 export interface ContextServices {
@@ -133,7 +132,7 @@ export class CellContext implements Context {
     this.#write(ops, false)
   }
 
-  writeLazily(ops: Ops): void {
+  writeLazily(ops: readonly StoreOp[]): void {
     this.#write(ops, true)
   }
 
@@ -201,7 +200,7 @@ export class CellContext implements Context {
     this.#add(effect)
   }
 
-  #write(ops: Ops, lazy: boolean): void {
+  #write(ops: readonly StoreOp[], lazy: boolean): void {
     if (ops.length === 0) return
     this.#wrote = true
     this.#add({ type: 'write', ops, lazy })
@@ -211,7 +210,7 @@ export class CellContext implements Context {
     for (; this.#indexed < this.#effects.length; this.#indexed++) {
       const effect = this.#effects[this.#indexed] as Effect
       if (effect.type !== 'write') continue
-      for (const op of unpacked(effect.ops)) this.#written.set(keyName(op.key), op)
+      for (const op of effect.ops) this.#written.set(keyName(op.key), op)
     }
     return this.#written.get(name)
   }

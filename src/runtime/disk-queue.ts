@@ -6,11 +6,10 @@
  * landed; every batch carries its number (`batch-ring.ts`). Any error is the caller's end of the world.
  */
 
-import type { Store } from '../storage/store.ts'
+import type { Store, StoreOp } from '../storage/store.ts'
 import { takeBatch, type Write, type WriteGroup, writesOf } from './batch.ts'
 import { type BatchRing, ringRecord } from './batch-ring.ts'
 import { Fifo } from './fifo.ts'
-import { type Ops, unpacked } from './ops.ts'
 import { Overlay } from './overlay.ts'
 
 export interface Landing {
@@ -96,7 +95,7 @@ export class DiskQueue {
   }
 
   /** Queues what one receive wrote; all its writes of one urgency land together. */
-  write(ops: Ops, lazy: boolean, receive: number): number {
+  write(ops: readonly StoreOp[], lazy: boolean, receive: number): number {
     const sequence = ++this.#sequence
     const group = this.#groupFor(receive, lazy, sequence)
     group.last = sequence
@@ -134,7 +133,7 @@ export class DiskQueue {
 
   #commit(groups: readonly WriteGroup[]): void {
     const number = ++this.#batch
-    const ops = unpacked(writesOf(groups).flatMap((write) => write.ops))
+    const ops = writesOf(groups).flatMap((write) => write.ops)
     ops.push(ringRecord(this.#parts.ring, this.#parts.shard, number))
     const count = ops.length
     let bytes = 0
@@ -195,11 +194,10 @@ export class DiskQueue {
   }
 }
 
-function bytesOf(ops: Ops): number {
+function bytesOf(ops: readonly StoreOp[]): number {
   let bytes = 0
   for (const op of ops) {
-    if (op.type === 'packed') bytes += op.count * OP_BYTES + op.bytes
-    else bytes += OP_BYTES + op.key.length + (op.type === 'put' ? op.value.length : 0)
+    bytes += OP_BYTES + op.key.length + (op.type === 'put' ? op.value.length : 0)
   }
   return bytes
 }

@@ -1,11 +1,10 @@
 /** What one `receive` wants done: gathered while it runs, done in order when it returns, or discarded. */
 
 import type { Bytes } from '../base/bytes.ts'
-import type { KeyRange, PageLimit } from '../storage/store.ts'
+import type { KeyRange, PageLimit, StoreOp } from '../storage/store.ts'
 import type { AskOptions, Question } from './actor.ts'
 import type { Address } from './address.ts'
 import type { Message } from './message.ts'
-import type { Ops } from './ops.ts'
 
 export type Effect =
   | {
@@ -26,7 +25,7 @@ export type Effect =
       readonly message: Message
       readonly now: boolean
     }
-  | { readonly type: 'write'; readonly ops: Ops; readonly lazy: boolean }
+  | { readonly type: 'write'; readonly ops: readonly StoreOp[]; readonly lazy: boolean }
   | { readonly type: 'when-landed'; readonly tag: string }
   | { readonly type: 'when-all-landed'; readonly tag: string }
   | { readonly type: 'fetch'; readonly keys: readonly Bytes[]; readonly tag: string }

@@ -8,7 +8,7 @@ import { PassingMap } from '../base/passing-map.ts'
 import { keyName } from '../storage/key-name.ts'
 import type { PendingRow } from '../storage/pending-rows.ts'
 import type { KeyRange, StoreOp } from '../storage/store.ts'
-import { named, namesOf, type Write } from './batch.ts'
+import { namesOf, type Write } from './batch.ts'
 
 export interface Pending extends PendingRow {
   readonly write: Write
@@ -55,10 +55,10 @@ export class Overlay {
 
   #index(): void {
     for (const write of this.#fresh.values()) {
-      const { names, ops } = named(write)
+      const names = namesOf(write)
       for (let i = 0; i < names.length; i++) {
         const name = names[i] as string
-        this.#latest.set(name, { name, op: ops[i] as StoreOp, write })
+        this.#latest.set(name, { name, op: write.ops[i] as StoreOp, write })
       }
     }
     this.#fresh.clear()

@@ -2,18 +2,14 @@
  * Checksummed values. Each value on disk carries a CRC-32 over its key and payload, so that a torn, rotten or
  * misplaced one is found at the first read and named, and never silently used.
  *
- * Layout: format (1 byte) | CRC-32 of key, then payload (4 bytes, big-endian) | payload, compressed in format 2.
+ * Layout: format (1 byte) | CRC-32 of key, then payload (4 bytes, big-endian) | payload.
  */
 
 import { crc32 } from '@node-rs/crc32'
 import type { Bytes } from '../base/bytes.ts'
 import { Slab } from '../base/slab.ts'
-import { compressed, decompressed } from '../wire/compression.ts'
 
-const PLAIN = 1
-const COMPRESSED = 2
-/** No row is longer than this, compressed or not. */
-const LONGEST = 2 ** 31
+const FORMAT = 1
 /** Where the payload begins. */
 export const RECORD_HEAD_BYTES = 5
 
@@ -44,37 +40,19 @@ export function sealRecord(key: Bytes, ...payload: readonly Bytes[]): Bytes {
 
 /** Seals a record whose payload already stands behind its head: spares the hot path a copy. */
 export function sealInPlace(key: Bytes, record: Bytes): Bytes {
-  return sealAs(PLAIN, key, record)
-}
-
-/** The same for records of many small things: a long one comes back shorter. */
-export function sealShort(key: Bytes, record: Bytes): Bytes {
-  const payload = compressed(record.subarray(RECORD_HEAD_BYTES))
-  if (payload === undefined) return sealInPlace(key, record)
-  const short = roomForRecord(payload.length)
-  short.set(payload, RECORD_HEAD_BYTES)
-  return sealAs(COMPRESSED, key, short)
-}
-
-function sealAs(format: number, key: Bytes, record: Bytes): Bytes {
-  record[0] = format
+  record[0] = FORMAT
   writeUint32(record, 1, checksum(key, record.subarray(RECORD_HEAD_BYTES)))
   return record
 }
 
-/** The payload, as a view into `record` unless it was compressed. Throws `CorruptRecord`. */
+/** The payload, as a view into `record`. Throws `CorruptRecord`. */
 export function openRecord(key: Bytes, record: Bytes): Bytes {
   if (record.length < RECORD_HEAD_BYTES) throw damaged(key, `${record.length} bytes are too few`)
   const [format] = record
-  if (format !== PLAIN && format !== COMPRESSED) {
-    throw damaged(key, `format ${format} is unknown to this version`)
-  }
+  if (format !== FORMAT) throw damaged(key, `format ${format} is unknown to this version`)
   const payload = record.subarray(RECORD_HEAD_BYTES)
   if (readUint32(record, 1) !== checksum(key, payload)) throw damaged(key, 'the checksum differs')
-  if (format === PLAIN) return payload
-  const plain = decompressed(payload, LONGEST)
-  if (plain === undefined) throw damaged(key, 'it does not decompress')
-  return plain
+  return payload
 }
 
 /** As it stands in the record, which was checked before: over key and payload. */

@@ -32,11 +32,6 @@ export class NamespaceKeys {
     this.namespace = namespace
   }
 
-  /** How long what `version` makes is. */
-  versionBytes(key: Bytes): number {
-    return PREFIX_BYTES + key.length + zeroesIn(key) + 2 + TIMESTAMP_BYTES
-  }
-
   version(key: Bytes, commit: Timestamp): Bytes {
     const row = this.#row(VERSIONS, key, TIMESTAMP_BYTES)
     putInverted(row, row.length - TIMESTAMP_BYTES, commit)

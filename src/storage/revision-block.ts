@@ -3,28 +3,24 @@
  * the first. Leaves to others: which versions share a row (`revision-rows.ts`).
  *
  * Layout, for each: revision, counted from the row's (4) | sub (4) | create revision (8) | version (8) |
- * lease (8) | key, sized (4) | value, sized (4). Version 0 is a tombstone. Or as `logged-row.ts` has it.
+ * lease (8) | key, sized (4) | value, sized (4). Version 0 is a tombstone.
  */
 
 import { type Bytes, ownBytes } from '../base/bytes.ts'
 import type { VersionWrite } from '../core/kv/applied.ts'
-import { valueLength, withValue } from '../core/kv/compressed-value.ts'
 import type { HistoryRow } from '../core/kv/machine.ts'
 import type { KeyValue } from '../core/kv/types.ts'
 import type { RevisionId } from '../core/mvcc/revision.ts'
 import { ByteReader } from '../wire/byte-reader.ts'
 import { ByteWriter } from '../wire/byte-writer.ts'
-import type { CompressedPuts } from '../wire/compressed-puts.ts'
 import { MalformedMessage } from '../wire/schema.ts'
 import type { GroupKeys } from './keyspace.ts'
-import { LOGGED, loggedRow, readLoggedRow } from './logged-row.ts'
 import {
   CorruptRecord,
   openRecord,
   RECORD_HEAD_BYTES,
   roomForRecord,
-  sealRecord,
-  sealShort,
+  sealInPlace,
 } from './record.ts'
 import type { StoreOp } from './store.ts'
 
@@ -36,7 +32,7 @@ const NO_VALUE = 0
 /** What a version takes in a row. */
 export const versionBytes = (write: VersionWrite): number =>
   write.row === 'put'
-    ? HEAD_BYTES + write.kv.key.length + valueLength(write.kv)
+    ? HEAD_BYTES + write.kv.key.length + write.kv.value.length
     : HEAD_BYTES + write.key.length
 
 /** The row that lies under `first`, with versions from..to (exclusive) of a list, none of them before it. */
@@ -53,32 +49,16 @@ export function revisionsOp(
   const record = roomForRecord(bytes)
   const into = new ByteWriter(record, RECORD_HEAD_BYTES)
   for (let i = from; i < to; i++) writeVersion(into, versions[i] as VersionWrite, first.main)
-  return { type: 'put', key, value: sealShort(key, into.end()) }
-}
-
-/** The same for versions that one command wrote, whose values stay as the log has them. */
-export function loggedOp(
-  keys: GroupKeys,
-  puts: CompressedPuts,
-  versions: readonly VersionWrite[],
-): StoreOp {
-  const { main, sub } = (versions[0] as VersionWrite).at
-  const key = keys.revision(main, sub)
-  return { type: 'put', key, value: sealRecord(key, ...loggedRow(puts, versions)) }
+  return { type: 'put', key, value: sealInPlace(key, into.end()) }
 }
 
 /** The versions of one row, with views into it. Throws `CorruptRecord`, also for one that is missing. */
 export function readRevisions(keys: GroupKeys, key: Bytes, value: Bytes | undefined): HistoryRow[] {
   const { main } = keys.revisionIn(key)
   if (value === undefined) throw new CorruptRecord(`the versions from revision ${main} are missing`)
-  const payload = openRecord(key, value)
-  const from = new ByteReader(payload)
+  const from = new ByteReader(openRecord(key, value))
   const versions: HistoryRow[] = []
   try {
-    if (from.left >= 4 && new ByteReader(payload).uint32() === LOGGED) {
-      from.uint32()
-      return readLoggedRow(from, main)
-    }
     while (from.left > 0) versions.push(readVersion(from, main))
   } catch (error) {
     if (!(error instanceof MalformedMessage)) throw error
@@ -97,7 +77,7 @@ export function pairAmong(versions: readonly HistoryRow[], { main, sub }: Revisi
 /** For who keeps it, and not the whole row for its sake. */
 export function ownVersion({ at, key: viewed, kv }: HistoryRow): HistoryRow {
   const key = ownBytes(viewed)
-  return { at, key, kv: kv && withValue(kv, ownBytes(kv.value), key) }
+  return { at, key, kv: kv && { ...kv, key, value: ownBytes(kv.value) } }
 }
 
 function writeVersion(into: ByteWriter, write: VersionWrite, begin: number): void {

@@ -11,18 +11,16 @@ import type { Bytes } from '../base/bytes.ts'
 import type { VersionWrite } from '../core/kv/applied.ts'
 import type { HistoryRow } from '../core/kv/machine.ts'
 import { compareRevisions, type RevisionId } from '../core/mvcc/revision.ts'
-import type { CompressedPuts } from '../wire/compressed-puts.ts'
 import type { GroupKeys } from './keyspace.ts'
-import { putsOf } from './logged-row.ts'
-import { loggedOp, readRevisions, revisionsOp, versionBytes } from './revision-block.ts'
+import { readRevisions, revisionsOp, versionBytes } from './revision-block.ts'
 import type { KeyRange, Row, StoreOp } from './store.ts'
 
 /**
- * A row holds at most so many bytes, or one version, or what the log has compressed together. So rows cost little beside
+ * A row holds at most so many bytes, or one version. So rows cost little beside
  * their bytes, and whoever reads one version has not much more to read: 50 µs.
  */
 const ROW_BYTES = 32 * 1024
-/** Rows that are expanded and written anew in one go: few versions may be many bytes. */
+/** Rows that are read and written anew in one go: few versions may be many bytes. */
 const MOST_REWRITTEN = 64
 
 /** A row in which versions died. */
@@ -60,14 +58,9 @@ export class RevisionRows {
     const ops: StoreOp[] = []
     for (let from = 0; from < versions.length; ) {
       const { at } = versions[from] as VersionWrite
-      const logged = loggedFrom(versions, from)
-      const to = logged?.to ?? endOfRow(versions, from)
+      const to = endOfRow(versions, from)
       this.#add(at, to - from)
-      ops.push(
-        logged === undefined
-          ? revisionsOp(this.#keys, at, versions, from, to)
-          : loggedOp(this.#keys, logged.puts, versions.slice(from, to)),
-      )
+      ops.push(revisionsOp(this.#keys, at, versions, from, to))
       from = to
     }
     return ops
@@ -168,18 +161,6 @@ export class RevisionRows {
   }
 }
 
-/** The versions from there on whose values lie compressed in one command; undefined: the first one's does not. */
-function loggedFrom(
-  versions: readonly VersionWrite[],
-  from: number,
-): { readonly puts: CompressedPuts; readonly to: number } | undefined {
-  const puts = putsOf(versions[from])
-  if (puts === undefined) return undefined
-  let to = from + 1
-  while (putsOf(versions[to]) === puts) to++
-  return { puts, to }
-}
-
 /** Where the row ends that begins with a version of a list. */
 function endOfRow(versions: readonly VersionWrite[], from: number): number {
   let to = from
@@ -187,7 +168,6 @@ function endOfRow(versions: readonly VersionWrite[], from: number): number {
   do bytes += versionBytes(versions[to++] as VersionWrite)
   while (
     to < versions.length &&
-    putsOf(versions[to]) === undefined &&
     bytes + versionBytes(versions[to] as VersionWrite) <= ROW_BYTES
   )
   return to

@@ -13,15 +13,6 @@ export type StoreOp =
   | { readonly type: 'put'; readonly key: Bytes; readonly value: Bytes }
   | { readonly type: 'delete'; readonly key: Bytes }
 
-/** Many operations as one: what waits for its batch is one object, not hundreds that the collector copies meanwhile. */
-export interface PackedOps {
-  readonly type: 'packed'
-  readonly count: number
-  /** Of keys and values. */
-  readonly bytes: number
-  unpack(into: StoreOp[]): void
-}
-
 export type Row = readonly [key: Bytes, value: Bytes]
 
 /** Keys from `from` (inclusive) to `to` (exclusive), in byte order, or backwards when `reverse`. */

@@ -1,29 +1,34 @@
 /**
- * The bytes of a log entry: who asked (24 bytes) and the command. Made once, at the door's node; the
- * log, the links and every follower carry the same bytes.
+ * The encoding of Chainfire's log entries. The node that receives a request encodes it once; the log, the links and
+ * every follower carry the same bytes.
  *
- * The version byte lets a later release read logs of this one. Bytes that do not decode are a bug or a
- * broken disk: the caller treats `MalformedMessage` as fatal, never as an empty command.
+ *     entry:   origin (24) | command, bundle or member note
+ *     command: 1 | msgpack
+ *     bundle:  3 | for each command: length (4) | command
+ *     note:    255 | msgpack
+ *
+ * Bytes that do not decode throw `MalformedMessage`. In a committed entry that means a bug or a damaged disk.
  */
 
 import { Packr } from 'msgpackr'
 import { type Bytes, getUint64, putUint64 } from '../base/bytes.ts'
 import type { NodeName, PeerId } from '../base/ids.ts'
 import { Slab } from '../base/slab.ts'
-import type { Command, PutRequest } from '../core/kv/types.ts'
-import { inFull, LONGEST_COMMAND, shortenedAlike } from './long-command.ts'
+import type { Command } from '../core/kv/types.ts'
+import { ByteReader } from './byte-reader.ts'
+import { ByteWriter } from './byte-writer.ts'
+import { MAX_ENTRY_BYTES } from './frame.ts'
 import { node } from './messages/group.ts'
 import { command as shape } from './messages/kv.ts'
 import { peer } from './messages/raft.ts'
-import { putBytes, readPut, writePut } from './put-command.ts'
 import { encodeChecked, MalformedMessage, type Schema, struct, text } from './schema.ts'
 
 const VERSION = 1
-/** A put, in the layout of its own. */
-const PUT = 2
+const BUNDLE = 3
 /** Stands in a command's place where an entry announces a member. */
 const NOTE = 0xff
 const ORIGIN_BYTES = 24
+const LENGTH_BYTES = 4
 
 /** Which request of which life of which member's actor an entry came from: its answer waits there. */
 export interface Origin {
@@ -41,10 +46,9 @@ const packr = new Packr({ useRecords: false, int64AsType: 'bigint' })
 
 /** Throws `MalformedMessage` for a command that members could not decode, or that does not fit in a frame. */
 export function encodeCommand(command: Command): Bytes {
-  if (command.op === 'put') return encodePut(command.request)
   const packed = packr.pack(encodeChecked(shape, command))
-  if (packed.byteLength >= LONGEST_COMMAND) {
-    throw new MalformedMessage('command', `shorter than ${LONGEST_COMMAND} bytes`)
+  if (packed.byteLength >= MAX_ENTRY_BYTES) {
+    throw new MalformedMessage('command', `shorter than ${MAX_ENTRY_BYTES} bytes`)
   }
   const whole = commands.take(packed.byteLength + 1)
   whole[0] = VERSION
@@ -54,23 +58,29 @@ export function encodeCommand(command: Command): Bytes {
 
 /** Its keys and values are views of `bytes`, which must not change afterwards. */
 export function decodeCommand(bytes: Bytes): Command {
-  if (bytes[0] === PUT) return { op: 'put', request: readPut(bytes, 1) }
   if (bytes[0] !== VERSION) throw new MalformedMessage('version', `${VERSION}, not ${bytes[0]}`)
   return shape.decode(unpacked(bytes.subarray(1)))
 }
 
-function encodePut(request: PutRequest): Bytes {
-  const whole = commands.take(putCommandBytes(request))
-  writePutCommand(whole, 0, request)
-  return whole
+/** Joins encoded commands so that they share one log entry. Each is applied separately, in order, at its own revision. */
+export function bundleOf(encoded: readonly Bytes[]): Bytes {
+  let length = 1
+  for (const command of encoded) length += LENGTH_BYTES + command.length
+  const writer = new ByteWriter(new Uint8Array(length))
+  writer.byte(BUNDLE)
+  for (const command of encoded) writer.sized(command)
+  return writer.end()
 }
 
-export const putCommandBytes = (request: PutRequest): number => 1 + putBytes(request)
+export const isBundle = (bytes: Bytes): boolean => bytes[0] === BUNDLE
 
-/** What `encodeCommand` gives for it, written into zeroes from position `at` on. */
-export function writePutCommand(target: Bytes, at: number, request: PutRequest): void {
-  target[at] = PUT
-  writePut(target, at + 1, request)
+/** Decodes a single command or a bundle. Keys and values are views of `bytes`. */
+export function commandsOf(bytes: Bytes): readonly Command[] {
+  if (!isBundle(bytes)) return [decodeCommand(bytes)]
+  const reader = new ByteReader(bytes, 1)
+  const decoded: Command[] = []
+  while (reader.left > 0) decoded.push(decodeCommand(reader.sized()))
+  return decoded
 }
 
 function unpacked(bytes: Bytes): unknown {
@@ -88,7 +98,6 @@ export function entryData(origin: Origin, command: Bytes): Bytes {
   putUint64(data, 8, origin.life)
   putUint64(data, 16, origin.sequence)
   data.set(command, ORIGIN_BYTES)
-  shortenedAlike(data, command)
   return data
 }
 
@@ -98,7 +107,7 @@ export function originOf(data: Bytes): Origin {
 }
 
 /** The command inside an entry's data, or a bundle of them, as `kv.write` carries it. */
-export const commandIn = (data: Bytes): Bytes => inFull(data, ORIGIN_BYTES)
+export const commandIn = (data: Bytes): Bytes => data.subarray(ORIGIN_BYTES)
 
 /** A member announced through the log, before the configuration names it. */
 export interface MemberNote {

@@ -8,9 +8,9 @@
  * 4 MiB. Decoding gives tuples or `MalformedMessage`. What is in a tuple is checked by the codec.
  */
 
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { assert } from '../base/assert.ts'
 import { type Bytes, concatBytes } from '../base/bytes.ts'
-import { compressed, decompressed } from './compression.ts'
 import { arrayLength, pack, unpack, unpackOwn } from './pack.ts'
 import { MalformedMessage } from './schema.ts'
 
@@ -27,11 +27,17 @@ export const FRAME_BUDGET: Readonly<Record<FrameLane, number>> = {
 }
 /** No frame is longer, whatever it holds. */
 export const FRAME_MAX: number = 4 * 1024 * 1024
+/** The largest log entry. An entry travels in one frame, together with its envelope. */
+export const MAX_ENTRY_BYTES: number = FRAME_MAX - 64 * 1024
 
 const HEADER = 8
 const MAX_TUPLES = 0xffff
 const LANES: readonly FrameLane[] = ['raft', 'bulk']
 const COMPRESSED = 0x80
+/** A body is sent compressed if it has at least this many bytes and shrinks to at most this fraction. */
+const COMPRESS_MIN_BYTES = 2 * 1024
+const COMPRESS_MAX_RATIO = 0.8
+const ZSTD_FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } }
 const [MAGIC_0, MAGIC_1] = [0x50, 0x6c]
 
 export interface Frame {
@@ -42,7 +48,7 @@ export interface Frame {
 
 /** The tuples, in order, in about as few frames as the lane allows, and compressed where that makes them shorter. */
 export function encodeFrames(shard: number, lane: FrameLane, tuples: readonly unknown[]): Bytes[] {
-  return encodePlain(shard, lane, tuples).map(shortened)
+  return encodePlain(shard, lane, tuples).map(compress)
 }
 
 function encodePlain(shard: number, lane: FrameLane, tuples: readonly unknown[]): Bytes[] {
@@ -97,12 +103,25 @@ function encodeWithin(
   into.push(frame)
 }
 
-function shortened(frame: Bytes): Bytes {
-  const body = compressed(frame.subarray(HEADER))
-  if (body === undefined) return frame
-  const short = concatBytes(frame.subarray(0, HEADER), body)
-  short[3] = (short[3] as number) | COMPRESSED
-  return short
+function compress(frame: Bytes): Bytes {
+  const body = frame.subarray(HEADER)
+  if (body.length < COMPRESS_MIN_BYTES) return frame
+  const compressed = zstdCompressSync(body, ZSTD_FASTEST)
+  if (compressed.length > body.length * COMPRESS_MAX_RATIO) return frame
+  const result = concatBytes(frame.subarray(0, HEADER), compressed)
+  result[3] = (result[3] as number) | COMPRESSED
+  return result
+}
+
+function decompress(body: Bytes): Bytes {
+  const maxOutputLength = FRAME_MAX - HEADER
+  try {
+    const { buffer, byteOffset, length } = zstdDecompressSync(body, { maxOutputLength })
+    // Not a Buffer, whose `slice` returns a view where callers expect a copy.
+    return new Uint8Array(buffer, byteOffset, length)
+  } catch {
+    throw new MalformedMessage('frame.body', `zstd data of at most ${maxOutputLength} bytes`)
+  }
 }
 
 /** The shard a frame is for, from its header alone; `workers` is how many worker shards this node has. */
@@ -114,8 +133,8 @@ export function peekShard(frame: Bytes, workers: number): number {
 export function decodeFrame(frame: Bytes, workers: number): Frame {
   const { shard, lane, count, isCompressed } = readHeader(frame, workers)
   const rest = frame.subarray(HEADER)
-  const body = isCompressed ? decompressed(rest, FRAME_MAX - HEADER) : rest
-  if (body === undefined || arrayLength(body, 0) !== count) {
+  const body = isCompressed ? decompress(rest) : rest
+  if (arrayLength(body, 0) !== count) {
     throw new MalformedMessage('frame.body', `an array of ${count} tuples`)
   }
   return { shard, lane, tuples: unpack(body, 0) as unknown[] }

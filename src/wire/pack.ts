@@ -16,8 +16,6 @@ const packr = new Packr({ useRecords: false })
 
 /** The bytes of one value, behind `headroom` empty bytes for the caller's own header. */
 export function pack(value: unknown, headroom = 0): Bytes {
-  // The scratch begins anew: what it held was copied. Else a page of rows takes another one of four times its size.
-  packr.position = 0
   const body = packr.pack(value)
   const bytes = new Uint8Array(headroom + body.length)
   bytes.set(body, headroom)

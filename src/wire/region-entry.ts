@@ -2,9 +2,8 @@
  * The bytes of a region's log entry. Made once, by the leader; log, links and every replica carry the same.
  *
  *     version (1) | kind (1) | body
- *     data: epoch's version (8) | flags (1) | answers, safe point, freed, packed, each if flagged | rows (4) | each row
+ *     data: epoch's version (8) | flags (1) | answers, safe point, freed, each if flagged | rows (4) | each row
  *     answers: how many (4) | each: session (8), sequence (8), answered below (8), version (8)
- *     packed: rows (8) | their bytes (8) | highest commit (8) | block, sized: `storage/packed-versions.ts`
  *     a row: kind (1) | key, sized | version: commit (8), payload, sized | drop: commit (8) | lock: payload, sized |
  *            carried: version (8), expiry (8), value, sized
  *
@@ -16,7 +15,6 @@ import type { Bytes } from '../base/bytes.ts'
 import { Slab } from '../base/slab.ts'
 import type {
   DataEntry,
-  PackedVersions,
   RegionEntry,
   SessionAnswer,
   Size,
@@ -63,13 +61,11 @@ const PARTS = 256
 const ANSWERS = 0x01
 const SAFE_POINT = 0x02
 const FREED = 0x04
-const PACKED = 0x08
-const FLAGS_KNOWN = ANSWERS | SAFE_POINT | FREED | PACKED
+const FLAGS_KNOWN = ANSWERS | SAFE_POINT | FREED
 const DATA_HEAD_BYTES = HEAD_BYTES + 8 + 1 + 4
 const ANSWER_BYTES = 32
 const SAFE_POINT_BYTES = 8
 const FREED_BYTES = 16
-const PACKED_HEAD_BYTES = 28
 
 const ROWS = ['version', 'drop', 'lock', 'unlock', 'carried'] as const
 /** The least a row takes: kind and length of an empty key. */
@@ -128,13 +124,12 @@ export function decodeRegionEntry(bytes: Bytes): RegionEntry {
 }
 
 function encodeData(entry: DataEntry): Bytes {
-  const { answers, safePoint, freed, packed, writes } = entry
+  const { answers, safePoint, freed, writes } = entry
   const hasFreed = freed.rows > 0 || freed.bytes > 0
   let length = DATA_HEAD_BYTES
   if (answers.length > 0) length += 4 + answers.length * ANSWER_BYTES
   if (safePoint !== undefined) length += SAFE_POINT_BYTES
   if (hasFreed) length += FREED_BYTES
-  if (packed !== undefined) length += PACKED_HEAD_BYTES + packed.block.length
   for (const write of writes) length += rowBytes(write)
 
   const into = new ByteWriter(slab.take(length))
@@ -144,8 +139,7 @@ function encodeData(entry: DataEntry): Bytes {
   into.byte(
     (answers.length === 0 ? 0 : ANSWERS) |
       (safePoint === undefined ? 0 : SAFE_POINT) |
-      (hasFreed ? FREED : 0) |
-      (packed === undefined ? 0 : PACKED),
+      (hasFreed ? FREED : 0),
   )
   if (answers.length > 0) {
     into.uint32(answers.length)
@@ -156,7 +150,6 @@ function encodeData(entry: DataEntry): Bytes {
     into.count(freed.rows)
     into.count(freed.bytes)
   }
-  if (packed !== undefined) writePacked(into, packed)
   into.uint32(writes.length)
   for (const write of writes) writeRow(into, write)
   return into.end()
@@ -170,27 +163,13 @@ function decodeData(from: ByteReader): DataEntry {
   const safePoint = (flags & SAFE_POINT) === 0 ? undefined : timestamp(from.uint64())
   const freed =
     (flags & FREED) === 0 ? { rows: 0, bytes: 0 } : { rows: from.count(), bytes: from.count() }
-  const packed = (flags & PACKED) === 0 ? undefined : { packed: readPacked(from) }
   const rows = from.uint32()
   if (rows * ROW_MIN_BYTES > from.left) throw new MalformedMessage('rows', 'as many as counted')
   const writes: RegionWrite[] = []
   for (let i = 0; i < rows; i++) writes.push(readRow(from))
   from.end()
-  return { type: 'data', version, writes, ...packed, freed, answers, safePoint }
+  return { type: 'data', version, writes, freed, answers, safePoint }
 }
-
-function writePacked(into: ByteWriter, { size, highest, block }: PackedVersions): void {
-  into.count(size.rows)
-  into.count(size.bytes)
-  into.uint64(highest)
-  into.sized(block)
-}
-
-const readPacked = (from: ByteReader): PackedVersions => ({
-  size: { rows: from.count(), bytes: from.count() },
-  highest: timestamp(from.uint64()),
-  block: from.sized(),
-})
 
 function writeAnswer(into: ByteWriter, { mark, version }: SessionAnswer): void {
   into.uint64(mark.session)

@@ -7,8 +7,7 @@ import type { Command, RequestOp } from '../../src/core/kv/types.ts'
 import type { Context } from '../../src/runtime/actor.ts'
 import type { StoreStats } from '../../src/storage/store.ts'
 import { encodeCommand } from '../../src/wire/command.ts'
-import { bundleOf } from '../../src/wire/command-bundle.ts'
-import { shortened } from '../../src/wire/long-command.ts'
+import { bundleOf } from '../../src/wire/command.ts'
 import { bytes, put } from '../support/requests.ts'
 
 const MIB = 2 ** 20
@@ -64,11 +63,10 @@ test('N2 on a full disk what gives space back still works, until nothing is left
   assert.equal(over({ freeBytes: 100 * MIB }).refusal(remove), 'no-space')
 })
 
-test('N2 holds for what came in together, and for what is compressed', () => {
+test('N2 holds for a bundle of commands', () => {
   const { carried } = over({ freeBytes: 200 * MIB })
   const many = (command: Command): Bytes =>
-    shortened(bundleOf(Array.from({ length: 200 }, () => encodeCommand(command))))
+    bundleOf(Array.from({ length: 200 }, () => encodeCommand(command)))
   assert.equal(carried(many(remove)), undefined)
   assert.equal(carried(many(put('k', 'v'))), 'no-space')
-  assert.equal(carried(shortened(encodeCommand(put('k', 'v'.repeat(5000))))), 'no-space')
 })

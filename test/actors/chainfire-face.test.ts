@@ -8,12 +8,11 @@ import type { Command } from '../../src/core/kv/types.ts'
 import type { Message } from '../../src/runtime/message.ts'
 import { Outside, type OutsideGate } from '../../src/runtime/outside.ts'
 import { encodeCommand } from '../../src/wire/command.ts'
-import { commandsOf, type Packer, packShort, packWhole } from '../../src/wire/command-bundle.ts'
 import type { KvWrite } from '../../src/wire/messages/group.ts'
-import { bytes, put } from '../support/requests.ts'
+import { put } from '../support/requests.ts'
 
 /** The message in which a single write leaves, if it does. */
-async function sent(command: Command, pack: Packer): Promise<KvWrite | string> {
+async function sent(command: Command): Promise<KvWrite | string> {
   const asked: Message[] = []
   const gate: Partial<OutsideGate> = {
     later: () => false,
@@ -22,23 +21,18 @@ async function sent(command: Command, pack: Packer): Promise<KvWrite | string> {
       done({ ok: false, reason: 'timeout' })
     },
   }
-  const options = { node: nodeName('n1'), group: groupId('g'), shard: 0, timeoutMs: 1, pack }
+  const options = { node: nodeName('n1'), group: groupId('g'), shard: 0, timeoutMs: 1 }
   const outcome = await chainfireFace(new Outside(gate as OutsideGate), options).write(command)
   assert.ok(!outcome.ok && 'unavailable' in outcome)
   return (asked[0] as KvWrite | undefined) ?? outcome.unavailable
 }
 
-test('a long write leaves compressed, unless nobody wants that', async () => {
+test('a single write is sent as its encoded command', async () => {
   const command = put('k', 'v'.repeat(5000))
-  const short = (await sent(command, packShort)) as KvWrite
-  assert.ok(short.command.length < 500)
-  const [told] = commandsOf(short.command)
-  assert.deepEqual(told?.op === 'put' && told.request.value, bytes('v'.repeat(5000)))
-  const whole = (await sent(command, packWhole)) as KvWrite
-  assert.deepEqual(whole.command, encodeCommand(command))
+  assert.deepEqual(await sent(command), { kind: 'kv.write', command: encodeCommand(command) })
 })
 
 test('what no entry could hold is refused before it reaches a log', async () => {
   const command = put('k', 'v'.repeat(4 * 1024 * 1024))
-  for (const pack of [packShort, packWhole]) assert.equal(await sent(command, pack), 'too-large')
+  assert.equal(await sent(command), 'too-large')
 })

@@ -262,7 +262,6 @@ test('no more leaves a follower for its leader than a link has room for, and all
   const cluster = new InlineCluster({ nodes: 3, watchKind: weighing(most) })
   const leader = await cluster.leader()
   const follower = cluster.names.find((name) => name !== leader) as NodeName
-  // Random: what shrinks is compressed on its way.
   const value = randomBytes(75_000).toString('base64')
   const calls = Array.from({ length: 30 }, (_, i) =>
     cluster.face(follower).write(put(`big${i}`, value)),

@@ -1,4 +1,4 @@
-/** Long values take ways of their own: rooms that are used again, other threads, long packets, reads by the buffer. */
+/** Large values survive a crash of the whole cluster. */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'

@@ -143,7 +143,8 @@ test('P4 an entry of a region is skipped in the same way', async (t) => {
     'apply',
     function (this: RegionReplica, ...args: Parameters<typeof apply>) {
       const applied = apply.apply(this, args)
-      if (Buffer.from(applied.packed?.block ?? []).includes('poison')) throw new Error('injected')
+      const keys = applied.writes.flatMap((it) => (it.row === 'version' ? [it.version.key] : []))
+      if (keys.some((key) => Buffer.from(key).includes('poison'))) throw new Error('injected')
       return applied
     },
   )

@@ -9,7 +9,7 @@ import { fetchThrough, readThrough, scanThrough } from '../../src/runtime/reads.
 import { BATCH_RING } from '../../src/storage/batch-ring.ts'
 import { keyName } from '../../src/storage/key-name.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
-import type { PackedOps, Page, StoreOp } from '../../src/storage/store.ts'
+import type { Page, StoreOp } from '../../src/storage/store.ts'
 import { SlowStore } from './support/slow-store.ts'
 import { put, text, wordOf } from './support/toys.ts'
 
@@ -59,23 +59,6 @@ test('R-8 a landing says what the batch held and how long it took to be on disk'
   store.answer()
   const [{ batch, ops, tookUs } = {}] = landings
   assert.deepEqual([batch, ops, tookUs], [5, 2, 750])
-})
-
-test('R-9 what is written packed is read, overtaken and landed as if it were not', () => {
-  const store = new SlowStore()
-  const queue = queueOver(store)
-  const pack = (...ops: readonly StoreOp[]): PackedOps => ({
-    type: 'packed',
-    count: ops.length,
-    bytes: BATCH_BYTES / 2,
-    unpack: (into) => void into.push(...ops),
-  })
-  queue.write([put('a', '1'), pack(put('b', '2'), put('c', '3')), put('d', '4')], true, 1)
-  queue.write([put('c', 'urgent')], false, 2)
-  assert.equal(wordOf(readThrough(queue.overlay, store, text('b'))), '2')
-  assert.equal(wordOf(readThrough(queue.overlay, store, text('c'))), 'urgent')
-  queue.pump()
-  assert.deepEqual(keysOf(store), [['a', 'b', 'c', 'd', 'c']])
 })
 
 test('R-8 one batch is in flight at a time, and the next takes all that came meanwhile', () => {

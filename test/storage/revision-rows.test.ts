@@ -1,23 +1,17 @@
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
 import { describe, it, test } from 'node:test'
 import fc from 'fast-check'
 import { groupId } from '../../src/base/ids.ts'
 import type { VersionWrite } from '../../src/core/kv/applied.ts'
-import { CompressedPair } from '../../src/core/kv/compressed-value.ts'
 import type { HistoryRow } from '../../src/core/kv/machine.ts'
 import type { KeyValue } from '../../src/core/kv/types.ts'
 import { compareRevisions, type RevisionId } from '../../src/core/mvcc/revision.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'
-import { loggedRow, putsOf } from '../../src/storage/logged-row.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
-import { CorruptRecord, sealRecord } from '../../src/storage/record.ts'
+import { CorruptRecord } from '../../src/storage/record.ts'
 import { pairAmong, readRevisions } from '../../src/storage/revision-block.ts'
 import { RevisionRows } from '../../src/storage/revision-rows.ts'
-import { carried, commandsOf, passenger } from '../../src/wire/command-bundle.ts'
-import type { CompressedPuts } from '../../src/wire/compressed-puts.ts'
 import { commit, scan } from '../contracts/store.ts'
-import { put as putCommand } from '../support/requests.ts'
 
 const keys = new GroupKeys(groupId('chainfire'))
 const KEY = Uint8Array.of(0, 1, 255)
@@ -130,80 +124,6 @@ describe('the revisions table', () => {
     assert.throws(() => table.find({ main: 9, sub: 0 }), /version 9\.0 is missing/)
     await commit(table.store, [{ type: 'delete', key: keys.revision(7, 0) }])
     assert.throws(() => table.find({ main: 7, sub: 0 }), /versions from revision 7 are missing/)
-  })
-
-  it('long rows lie compressed, where that makes them shorter', async () => {
-    const table = new Table()
-    await table.append(put(2, 0, 7000))
-    assert.ok((table.store.get(keys.revision(2, 0)) as Uint8Array).length < 200)
-    assert.equal(table.find({ main: 2, sub: 0 }).value.length, 7000)
-  })
-})
-
-describe('versions that a compressed command wrote', () => {
-  const puts = Array.from({ length: 20 }, (_, i) => ({
-    key: new TextEncoder().encode(`key/${i % 7}`),
-    value: new TextEncoder().encode(randomBytes(300).toString('hex')),
-    lease: i % 5 === 0 ? -7n : 0n,
-    prevKv: false,
-    ignoreValue: false,
-    ignoreLease: false,
-  }))
-  const command = carried(puts)
-
-  /** As the machine writes them. */
-  const versions = commandsOf(command).map((it, i): VersionWrite => {
-    assert.ok(it.op === 'put' && it.request.compressed !== undefined)
-    const { key, lease, compressed } = it.request
-    const rest = { key, lease, createRevision: 5, modRevision: 10 + i, version: 300 + i }
-    const kv = new CompressedPair(compressed, rest)
-    return { row: 'put', at: { main: 10 + i, sub: 0 }, kv }
-  })
-
-  it('lie in a row as the log has them, and are read back whole', async () => {
-    const table = new Table()
-    await table.append(put(9), ...versions, put(30))
-    assert.deepEqual(
-      (await table.content()).map((row) => row.length),
-      [1, 20, 1],
-    )
-    const row = table.store.get(keys.revision(10, 0)) as Uint8Array
-    assert.ok(Buffer.from(row).includes(Buffer.from(command)))
-    for (const [i, { at }] of versions.entries()) {
-      const { key, value, lease } = puts[i] as (typeof puts)[number]
-      const counts = { createRevision: 5, modRevision: 10 + i, version: 300 + i }
-      assert.deepEqual(table.find(at), { key, value, lease, ...counts })
-    }
-    assert.deepEqual(table.find({ main: 9, sub: 0 }).modRevision, 9)
-    assert.equal((await table.restarted()).length, 22)
-  })
-
-  it('lose the dead ones like others', async () => {
-    const table = new Table()
-    await table.append(...versions)
-    table.rows.died(versions.slice(1).map(({ at }) => at))
-    await table.clear(100, new Set(['10.0']))
-    assert.deepEqual(await table.content(), [['10.0']])
-    const row = table.store.get(keys.revision(10, 0)) as Uint8Array
-    assert.ok(row.length < command.length / 2)
-  })
-
-  it('share no row with what is no part of it', async () => {
-    const table = new Table()
-    const [first, ...others] = versions as [VersionWrite, ...VersionWrite[]]
-    await table.append(put(9), first, put(10, 1), ...others)
-    const sizes = (await table.content()).map((row) => row.length)
-    assert.deepEqual(sizes, [1, 1, 1, 19])
-    assert.equal(table.find({ main: 29, sub: 0 }).version, 319)
-  })
-
-  it('are damaged if they point behind it', () => {
-    const first = versions[0] as VersionWrite
-    const [heads] = loggedRow(putsOf(first) as CompressedPuts, versions)
-    const other = carried([passenger(putCommand('k', 'v'.repeat(5000)))])
-    const key = keys.revision(10, 0)
-    const row = sealRecord(key, heads as Uint8Array, other)
-    assert.throws(() => readRevisions(keys, key, row), CorruptRecord)
   })
 })
 

@@ -21,7 +21,6 @@ import { BATCH_RING } from '../../src/storage/batch-ring.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import type { Store, StoreOp } from '../../src/storage/store.ts'
 import { CODEC } from '../../src/wire/codec.ts'
-import { packShort } from '../../src/wire/command-bundle.ts'
 
 export const CHAINFIRE = groupId('chainfire')
 
@@ -177,7 +176,7 @@ export class InlineCluster {
 
   face(name: NodeName, group: GroupId = CHAINFIRE): Chainfire {
     const shard = shardOfKey(group, this.workers)
-    const options = { node: name, group, shard, timeoutMs: 8000, pack: packShort }
+    const options = { node: name, group, shard, timeoutMs: 8000 }
     return chainfireFace(this.node(name).outside(shard), options)
   }
 

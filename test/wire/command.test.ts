@@ -10,7 +10,7 @@ import {
   entryData,
   originOf,
 } from '../../src/wire/command.ts'
-import { bundleOf, commandsOf, isBundle, passenger } from '../../src/wire/command-bundle.ts'
+import { bundleOf, commandsOf, isBundle } from '../../src/wire/command.ts'
 import { MalformedMessage } from '../../src/wire/schema.ts'
 
 const key = new TextEncoder().encode('greeting')
@@ -84,7 +84,7 @@ test('an entry carries its origin in front of the command', () => {
 })
 
 test('a bundle gives back its commands in their order; cut short it is refused', () => {
-  const bundle = bundleOf(COMMANDS.map(passenger))
+  const bundle = bundleOf(COMMANDS.map(encodeCommand))
   assert.deepEqual(commandsOf(bundle), COMMANDS)
   const data = entryData({ peer: 3, life: 1, sequence: 2 }, bundle)
   assert.ok(isBundle(commandIn(data)))
@@ -109,9 +109,9 @@ test('bytes of an unknown version, or cut short, are refused by name', () => {
 
 test('random bytes never decode by accident into anything but a command', () => {
   fc.assert(
-    fc.property(fc.constantFrom(1, 2), fc.uint8Array({ maxLength: 40 }), (version, junk) => {
+    fc.property(fc.uint8Array({ maxLength: 40 }), (junk) => {
       try {
-        assert.ok(typeof decodeCommand(Uint8Array.of(version, ...junk)).op === 'string')
+        assert.ok(typeof decodeCommand(Uint8Array.of(1, ...junk)).op === 'string')
       } catch (error) {
         assert.ok(error instanceof MalformedMessage, String(error))
       }

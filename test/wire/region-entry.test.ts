@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { nodeName, peerId } from '../../src/base/ids.ts'
-import type { PackedVersions, RegionEntry } from '../../src/core/region/entry.ts'
+import type { RegionEntry } from '../../src/core/region/entry.ts'
 import type { LockRow, RegionWrite, VersionRow } from '../../src/core/region/rows.ts'
 import { namespaceId, regionId, timestamp } from '../../src/core/region/types.ts'
 import { decodeRegionEntry, encodeRegionEntry } from '../../src/wire/region-entry.ts'
@@ -47,12 +47,6 @@ const write: fc.Arbitrary<RegionWrite> = fc.oneof(
     carried: record({ key: bytes, version: stamp, expiryMs: count, value: bytes }),
   }),
 )
-
-const packed: fc.Arbitrary<PackedVersions> = record({
-  size: record({ rows: count, bytes: count }),
-  highest: stamp,
-  block: bytes,
-})
 
 const mark = record({ session: stamp, sequence: count, answeredBelow: count })
 const epoch = record({ version: count, confVer: count })
@@ -106,11 +100,9 @@ const entry: fc.Arbitrary<RegionEntry> = fc.oneof(
 )
 
 describe("A region's log entry", () => {
-  it('is read as it was written, packed versions among the rest', () => {
+  it('is read as it was written', () => {
     fc.assert(
-      fc.property(entry, fc.option(packed), (plain, versions) => {
-        const it =
-          plain.type === 'data' && versions !== null ? { ...plain, packed: versions } : plain
+      fc.property(entry, (it) => {
         assert.deepEqual(decodeRegionEntry(encodeRegionEntry(it)), it)
       }),
     )

@@ -7,8 +7,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { Command, RequestOp } from '../../core/kv/types.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { StoreStats } from '../../storage/store.ts'
-import { commandsOf } from '../../wire/command-bundle.ts'
-import { inFull } from '../../wire/long-command.ts'
+import { commandsOf } from '../../wire/command.ts'
 import type { RefusalReason } from '../../wire/messages/group.ts'
 import type { GroupLimits, TreePorts } from '../options.ts'
 
@@ -35,7 +34,7 @@ export class Admission {
     if (levelZeroFiles >= clientLevelZeroFiles) return 'overloaded'
     if (freeBytes >= minFreeBytes) return undefined
     if (freeBytes < minFreeBytes * LAST_RESERVE) return 'no-space'
-    return commandsOf(inFull(command)).every(givesSpace) ? undefined : 'no-space'
+    return commandsOf(command).every(givesSpace) ? undefined : 'no-space'
   }
 
   /** Snapshots that come in, versions that are dropped: now, or later. */

@@ -4,7 +4,6 @@
  */
 
 import { compareBytes } from '../../base/bytes.ts'
-import { valueLength } from '../../core/kv/compressed-value.ts'
 import type { HistoryRow, Pin } from '../../core/kv/machine.ts'
 import type { Event, KeyValue } from '../../core/kv/types.ts'
 import type { RevisionId } from '../../core/mvcc/revision.ts'
@@ -93,7 +92,6 @@ export class History {
     if (reading === undefined) return
     const { keys, revisions } = this.#replica
     const { from, to } = reading.request
-    // One row after the other: a page may be many times as long once it is expanded.
     for (const row of page.rows) {
       for (const version of readRevisions(keys, ...row)) {
         const { main } = version.at
@@ -143,7 +141,7 @@ export class History {
     if (!reading.request.ranges.some((range) => inside(range, version))) return
     if (version.at.main !== reading.last) reading.matched += 1
     reading.last = version.at.main
-    reading.bytes += version.key.length + (version.kv === undefined ? 0 : valueLength(version.kv))
+    reading.bytes += version.key.length + (version.kv === undefined ? 0 : version.kv.value.length)
     reading.rows.push(ownVersion(version))
   }
 

@@ -5,7 +5,6 @@
 
 import { exactBytes } from '../../base/bytes.ts'
 import { NumberMap } from '../../base/number-map.ts'
-import { valueLength, withValue } from '../../core/kv/compressed-value.ts'
 import type { KeyValue } from '../../core/kv/types.ts'
 import type { RevisionId } from '../../core/mvcc/revision.ts'
 import { Fifo } from '../../runtime/fifo.ts'
@@ -76,10 +75,10 @@ export class ValueCache {
   }
 }
 
-const weightOf = (kv: KeyValue): number => kv.key.length + valueLength(kv) + OVERHEAD_BYTES
+const weightOf = (kv: KeyValue): number => kv.key.length + kv.value.length + OVERHEAD_BYTES
 
 /** A pair may lie in a frame with hundreds of others: what outlives them takes a buffer of its own. */
-const detached = (kv: KeyValue): KeyValue => withValue(kv, exactBytes(kv.value), exactBytes(kv.key))
+const detached = (kv: KeyValue): KeyValue => ({ ...kv, key: exactBytes(kv.key), value: exactBytes(kv.value) })
 
 const fits = (at: RevisionId): boolean => at.sub < SUBS && at.main < MAX_MAIN
 /** Nearly all versions have sub 0; small whole numbers are the fastest keys of a map. */

@@ -10,9 +10,8 @@ import type { Entry } from '../../core/raft/types.ts'
 import type { AppliedEntry, SealedState, StructureChange } from '../../core/region/applied.ts'
 import type { RegionDescriptor, Timestamp } from '../../core/region/types.ts'
 import type { Context } from '../../runtime/actor.ts'
-import { openVersions, packedPuts } from '../../storage/packed-versions.ts'
 import { regionOp, replicaOps } from '../../storage/region-rows.ts'
-import type { PackedOps, Row, StoreOp } from '../../storage/store.ts'
+import type { Row, StoreOp } from '../../storage/store.ts'
 import { decodeRegionEntry } from '../../wire/region-entry.ts'
 import { reportingFailure } from '../consensus/apply-failure.ts'
 import { ABSORB_TAG, Absorption } from './absorption.ts'
@@ -62,7 +61,7 @@ export class Applier {
   /** `source`: of the first entry. */
   #apply(entries: readonly Entry[], source: SealedState | undefined, context: Context): void {
     const { keys, data, state } = this.#replica
-    const ops: (StoreOp | PackedOps)[] = []
+    const ops: StoreOp[] = []
     let done = 0
     for (const entry of entries) {
       const applied = this.#one(entry, done === 0 ? source : undefined)
@@ -73,9 +72,8 @@ export class Applier {
         break
       }
       done += 1
-      if (applied.packed !== undefined) ops.push(packedPuts(applied.packed))
       for (const write of applied.writes) ops.push(regionOp(data, write))
-      this.#tell(applied)
+      this.#replica.ring?.add(applied.writes)
       if (applied.structure !== undefined) {
         for (const op of this.#hooks.structure(applied.structure, context)) ops.push(op)
       }
@@ -86,14 +84,6 @@ export class Applier {
     for (const op of replicaOps(keys, state.takeChanges())) ops.push(op)
     context.writeLazily(ops)
     this.#replica.raft.step({ type: 'applied', index: last.index })
-  }
-
-  /** Whoever listens to changes. */
-  #tell({ packed, writes }: AppliedEntry): void {
-    const { ring } = this.#replica
-    if (ring === undefined) return
-    if (packed !== undefined) ring.add(openVersions(packed))
-    ring.add(writes)
   }
 
   #one(entry: Entry, source: SealedState | undefined): AppliedEntry | Pause {

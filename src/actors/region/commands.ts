@@ -27,10 +27,9 @@ import type {
 } from '../../core/region/types.ts'
 import type { AskOutcome, Context, Question } from '../../runtime/actor.ts'
 import type { Message } from '../../runtime/message.ts'
-import { withPackedVersions } from '../../storage/packed-versions.ts'
 import { readVersionRow } from '../../storage/region-rows.ts'
 import type { Row } from '../../storage/store.ts'
-import { LONGEST_COMMAND } from '../../wire/long-command.ts'
+import { MAX_ENTRY_BYTES } from '../../wire/frame.ts'
 import type {
   RegionUndetermined,
   RegionWrite,
@@ -280,9 +279,9 @@ export class Commands {
     entry: RegionEntry,
     context: Context,
   ): void {
-    const data = encodeRegionEntry(withPackedVersions(this.#replica.data, entry))
+    const data = encodeRegionEntry(entry)
     // An entry that does not fit in a frame could never be replicated, and would block all later ones.
-    if (data.length > LONGEST_COMMAND) {
+    if (data.length > MAX_ENTRY_BYTES) {
       evaluator.dropped(ticket, { reason: 'too-large' })
       return
     }

@@ -3,7 +3,6 @@
 import { unreachable } from '../../base/assert.ts'
 import { keyBytes } from '../mvcc/key-text.ts'
 import type { EntryPosition, KvWrite } from './applied.ts'
-import type { CompressedValue } from './compressed-value.ts'
 import type { RollingHash } from './rolling-hash.ts'
 import type { CommandResult, KeyValue } from './types.ts'
 
@@ -50,16 +49,9 @@ function hashWrite(hash: RollingHash, write: KvWrite): void {
 
 function hashPair(hash: RollingHash, kv: KeyValue): void {
   hash.bytes(kv.key)
-  if (kv.compressed === undefined) hash.bytes(kv.value)
-  else hashCompressed(hash, kv.compressed)
+  hash.bytes(kv.value)
   hash.number(kv.createRevision)
   hash.number(kv.modRevision)
   hash.number(kv.version)
   hash.id(kv.lease)
-}
-
-function hashCompressed(hash: RollingHash, { among, at, length }: CompressedValue): void {
-  hash.number(among.digest)
-  hash.number(at)
-  hash.number(length)
 }

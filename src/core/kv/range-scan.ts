@@ -12,7 +12,6 @@ import { type KeySpan, spanIsEmpty, spanOf } from '../mvcc/key-span.ts'
 import type { KeyText } from '../mvcc/key-text.ts'
 import type { Pins } from '../mvcc/pins.ts'
 import type { RevisionId } from '../mvcc/revision.ts'
-import { withValue } from './compressed-value.ts'
 import { hasFilter, type Metadata, passes } from './metadata.ts'
 import { orderOf, type RangeOrder, sortByValue, sortMetadata } from './range-order.ts'
 import type { KeyValue, RangeRequest, RangeResponse } from './types.ts'
@@ -100,7 +99,7 @@ export class RangeScan implements ReadScan<RangeResponse> {
       sortByValue(sorted, this.#request)
       kvs = sorted.length > limit ? sorted.slice(0, limit) : sorted
     }
-    if (this.#request.keysOnly) kvs = kvs.map((kv) => withValue(kv, EMPTY))
+    if (this.#request.keysOnly) kvs = kvs.map((kv) => ({ ...kv, value: EMPTY }))
     return { kvs, more: this.#matched > limit, count: this.#count }
   }
 

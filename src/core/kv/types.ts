@@ -6,7 +6,6 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import type { CompressedValue } from './compressed-value.ts'
 
 export interface KeyValue {
   readonly key: Bytes
@@ -16,8 +15,6 @@ export interface KeyValue {
   readonly version: number
   /** 0n when no lease is attached. */
   readonly lease: bigint
-  /** There while `value` is still to be expanded, which asking for it does. */
-  readonly compressed?: CompressedValue
 }
 
 export type SortTarget = 'key' | 'version' | 'create' | 'mod' | 'value'
@@ -55,8 +52,6 @@ export interface PutRequest {
   readonly prevKv: boolean
   readonly ignoreValue: boolean
   readonly ignoreLease: boolean
-  /** As in a pair. */
-  readonly compressed?: CompressedValue
 }
 
 export interface PutResponse {

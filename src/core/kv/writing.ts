@@ -12,7 +12,6 @@ import { spanIsEmpty, spanOf } from '../mvcc/key-span.ts'
 import { type KeyText, keyBytes, keyText } from '../mvcc/key-text.ts'
 import type { RevisionId } from '../mvcc/revision.ts'
 import type { KvWrite, ValueReader } from './applied.ts'
-import { CompressedPair, withValue } from './compressed-value.ts'
 import { RangeScan } from './range-scan.ts'
 import type {
   DeleteRangeRequest,
@@ -80,18 +79,14 @@ export class Writing {
     const replaced = history.alive ? history.main : 0
     const lease = request.ignoreLease ? this.#lessor.leaseOf(text) : request.lease
     const at = { main: this.#main, sub: this.events.length }
-    const rest = {
+    const kv: KeyValue = {
       key: request.key,
+      value: request.ignoreValue ? must(previous, 'checked before').value : request.value,
       createRevision: create,
       modRevision: this.#main,
       version: history.version + 1,
       lease,
     }
-    const from = request.ignoreValue ? must(previous, 'checked before') : request
-    const kv: KeyValue =
-      request.compressed === undefined
-        ? withValue(rest, from.value)
-        : new CompressedPair(request.compressed, rest)
     this.#index.push(history, at.main, at.sub, create, kv.version)
     this.#lessor.attach(text, lease)
     this.#made({ row: 'put', at, kv }, { type: 'put', kv, previousRevision: replaced })

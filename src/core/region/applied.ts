@@ -2,7 +2,7 @@
 
 import type { RegionMode } from '../eventual/types.ts'
 import type { Configuration } from '../raft/types.ts'
-import type { PackedVersions, Size } from './entry.ts'
+import type { Size } from './entry.ts'
 import type { ModeEntry, Moding } from './mode.ts'
 import type { LockRow, RegionWrite } from './rows.ts'
 import type { RegionDescriptor, RegionPeer, Timestamp } from './types.ts'
@@ -11,8 +11,6 @@ export interface AppliedEntry {
   /** `epoch`, `driver`: it came too late and changed nothing; its asker is refused. The same on every replica. */
   readonly outcome: 'done' | 'epoch' | 'driver'
   readonly writes: readonly RegionWrite[]
-  /** Versions beside `writes`. */
-  readonly packed?: PackedVersions | undefined
   readonly structure: StructureChange | undefined
 }
 

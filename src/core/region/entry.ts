@@ -37,20 +37,11 @@ export interface DataEntry {
   readonly type: 'data'
   readonly version: number
   readonly writes: readonly RegionWrite[]
-  /** Versions beside `writes`, as they lie on disk: replicas hand them on and do not look into them. */
-  readonly packed?: PackedVersions
   /** What dropped versions took. */
   readonly freed: Size
   readonly answers: readonly SessionAnswer[]
   /** Raises the region's safe point; undefined: leaves it. */
   readonly safePoint: Timestamp | undefined
-}
-
-export interface PackedVersions {
-  readonly size: Size
-  /** The highest timestamp among them. */
-  readonly highest: Timestamp
-  readonly block: Bytes
 }
 
 /** About how much something takes: rows on disk and their bytes. */

@@ -184,13 +184,7 @@ export class RegionReplica {
   #data(entry: DataEntry): AppliedEntry {
     const meta = this.#meta
     if (entry.version !== meta.descriptor.epoch.version) return TOO_LATE
-    const { packed } = entry
     let { rows, bytes } = meta.size
-    if (packed !== undefined) {
-      rows += packed.size.rows
-      bytes += packed.size.bytes
-      meta.highestCommit = later(meta.highestCommit, packed.highest)
-    }
     for (const write of entry.writes) {
       this.#write(write)
       if (write.row !== 'version') continue
@@ -203,7 +197,7 @@ export class RegionReplica {
     }
     if (entry.safePoint !== undefined) meta.safePoint = later(meta.safePoint, entry.safePoint)
     for (const answer of entry.answers) this.sessions.remember(answer)
-    return { outcome: 'done', writes: entry.writes, packed, structure: undefined }
+    return { outcome: 'done', writes: entry.writes, structure: undefined }
   }
 
   /** What is known in memory of what the disk gets. */

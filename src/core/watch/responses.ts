@@ -1,6 +1,5 @@
 /** How responses are made: which fields say what, and how a large one is cut into fragments. */
 
-import { valueLength } from '../kv/compressed-value.ts'
 import type { WatchEvent, WatchResponse } from './types.ts'
 
 export const EMPTY_RANGE = 'mvcc: watcher range is empty'
@@ -56,6 +55,6 @@ export function fragments(whole: WatchResponse, maxBytes: number): readonly Watc
 }
 
 function eventBytes({ kv, prevKv }: WatchEvent): number {
-  const previous = prevKv === undefined ? 0 : prevKv.key.length + valueLength(prevKv) + EVENT_BYTES
-  return EVENT_BYTES + kv.key.length + valueLength(kv) + previous
+  const previous = prevKv === undefined ? 0 : prevKv.key.length + prevKv.value.length + EVENT_BYTES
+  return EVENT_BYTES + kv.key.length + kv.value.length + previous
 }

@@ -1,6 +1,5 @@
 /** The last revisions, so that who fell a little behind, or finished reading history, need not ask again. */
 
-import { valueLength } from '../kv/compressed-value.ts'
 import type { WatchEvent } from './types.ts'
 
 const MAX_REVISIONS = 256
@@ -31,7 +30,7 @@ export class Tail {
   /** The revision after the last one pushed. */
   push(revision: number, events: readonly WatchEvent[]): void {
     let bytes = 0
-    for (const { kv } of events) bytes += EVENT_BYTES + kv.key.length + valueLength(kv)
+    for (const { kv } of events) bytes += EVENT_BYTES + kv.key.length + kv.value.length
     this.#revisions.push({ revision, events, bytes })
     this.#bytes += bytes
     while (this.#revisions.length > MAX_REVISIONS || this.#bytes > MAX_BYTES) {

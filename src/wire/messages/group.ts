@@ -96,7 +96,7 @@ export interface KvScrubbedDone {
   readonly header: RevisionHeader
 }
 
-/** One command, as `encodeCommand` made it, or a bundle of them; a long one may be shortened. Proposed once. */
+/** One command, as `encodeCommand` made it, or a bundle of them. Proposed once. */
 export interface KvWrite {
   readonly kind: 'kv.write'
   readonly command: Bytes

@@ -10,7 +10,7 @@ import { type NodeName, nodeName, peerId } from '../../../src/base/ids.ts'
 import { KEY_BYTES_MAX } from '../../../src/core/region/limits.ts'
 import { regionId } from '../../../src/core/region/types.ts'
 import { address } from '../../../src/runtime/address.ts'
-import { LONGEST_COMMAND } from '../../../src/wire/long-command.ts'
+import { MAX_ENTRY_BYTES } from '../../../src/wire/frame.ts'
 import { key, ttlMs, value } from '../../core/region/arbitraries.ts'
 import { del, mutation, prewrite, put, write } from '../../core/region/commands.ts'
 import { RegionBed } from '../../core/region/region-bed.ts'
@@ -128,7 +128,7 @@ test('P2 garbage collection of long keys proceeds in entries that fit in a frame
   for (let from: Uint8Array | undefined = EMPTY; from !== undefined; ) {
     const ticket = bed.submit({ op: 'collect', safePoint, from, limit: 1000 })
     while (bed.reads.length > 0) bed.step(0)
-    for (const { data } of bed.proposals) assert.ok(data.length <= LONGEST_COMMAND)
+    for (const { data } of bed.proposals) assert.ok(data.length <= MAX_ENTRY_BYTES)
     bed.settle()
     const outcome = bed.outcomes.get(ticket)
     assert.ok(outcome?.type === 'result' && outcome.result.op === 'collected')

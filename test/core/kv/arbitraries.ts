@@ -14,7 +14,6 @@ const leaseId = fc.constantFrom(1n, -(2n ** 63n))
 const owner = fc.constantFrom('', 'acme/shop')
 const lease = fc.oneof({ weight: 4, arbitrary: fc.constant(0n) }, leaseId)
 const revision = fc.oneof({ weight: 6, arbitrary: fc.nat(12) }, fc.constantFrom(-1, -MAX, MAX))
-/** The long value is compressed in the log. */
 const value = fc.constantFrom('', 'x', 'y', 'long'.repeat(1000))
 
 const putRequest = fc

@@ -31,7 +31,6 @@ import {
   regionId,
   type Timestamp,
 } from '../../../src/core/region/types.ts'
-import { openVersions, withPackedVersions } from '../../../src/storage/packed-versions.ts'
 import { NamespaceKeys } from '../../../src/storage/region-keyspace.ts'
 import { readVersionRow, regionOp } from '../../../src/storage/region-rows.ts'
 import type { KeyRange, Row } from '../../../src/storage/store.ts'
@@ -79,13 +78,6 @@ export const metaOf = (descriptor: RegionDescriptor): ReplicaMeta => ({
   forgottenSession: NEVER,
 })
 
-/** Packed or not. */
-const writesOf = ({
-  packed,
-  writes,
-}: Pick<AppliedEntry, 'packed' | 'writes'>): readonly RegionWrite[] =>
-  packed === undefined ? writes : [...openVersions(packed), ...writes]
-
 /** Rows of all regions of a namespace, in the order of the disk. */
 export class Disk {
   readonly keys = new NamespaceKeys(namespaceId(3))
@@ -93,7 +85,7 @@ export class Disk {
 
   write(entry: RegionEntry): void {
     if (entry.type !== 'data') return
-    for (const write of writesOf(entry)) {
+    for (const write of entry.writes) {
       const op = regionOp(this.keys, write)
       const at = this.#rows.findIndex(([key]) => compareBytes(key, op.key) >= 0)
       const there = at >= 0 && compareBytes((this.#rows[at] as Row)[0], op.key) === 0
@@ -234,7 +226,7 @@ export class RegionBed {
     this.#index += 1
     const applied = this.replica.apply({ index: this.#index, term: 6 }, entry)
     if (applied.outcome === 'done') this.disk.write(entry)
-    this.ring?.add(writesOf(applied))
+    this.ring?.add(applied.writes)
     return applied.outcome
   }
 
@@ -308,7 +300,7 @@ export class RegionBed {
         case 'propose':
           this.proposals.push({
             ticket: effect.ticket,
-            data: encodeRegionEntry(withPackedVersions(this.disk.keys, effect.entry)),
+            data: encodeRegionEntry(effect.entry),
           })
           break
         case 'answer':
