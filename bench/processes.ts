@@ -98,19 +98,19 @@ export function memoryOf(pid: number): { now: number; peak: number } {
   return { now: field('VmRSS'), peak: field('VmHWM') }
 }
 
-/** Counts calls that wait for the disk, writes to a journal among them, while `work` runs; undefined where strace may not look. */
+/** Counts fsync and fdatasync calls while `work` runs; undefined where strace may not look. */
 export async function countSyncs(
   pids: readonly number[],
   work: () => Promise<void>,
 ): Promise<number | undefined> {
   const attach = pids.flatMap((pid) => ['-p', String(pid)])
-  const args = ['-f', '-qq', '-y', '-e', 'trace=fdatasync,fsync,pwrite64,pwritev', ...attach]
+  const args = ['-f', '-qq', '-e', 'trace=fdatasync,fsync', ...attach]
   const strace = spawn('strace', args, { stdio: ['ignore', 'ignore', 'pipe'] })
   let calls = 0
   let refused = false
   createInterface(strace.stderr).on('line', (line) => {
     // A call that another thread interrupts is printed twice; its beginning counts.
-    if (/\b(f(data)?sync\(|pwrite(v|64)\(\d+<[^>]*\.journal>)/.test(line)) calls++
+    if (/\bf(data)?sync\(/.test(line)) calls++
     if (/Operation not permitted|attach:/.test(line)) refused = true
   })
   const started = await Promise.race([

@@ -13,7 +13,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import './imports.js'
 
 const NEEDED = 24
-/** V8 lays the main thread's heap out while it starts. Left alone, the young part grows to 128 MB. */
+/** The only V8 flag that Plasma sets. Without it, the young generation of each thread grows to 128 MB. */
 const YOUNG_HEAP = '--max-semi-space-size=16'
 /** In every process and thread, before anything of ours is loaded. */
 const IMPORTS = `--import=${new URL('imports.js', import.meta.url)}`

@@ -59,9 +59,7 @@ const links = z
     compress: z
       .boolean()
       .default(true)
-      .describe(
-        'Whether large frames sent to other nodes are compressed',
-      ),
+      .describe('Whether large frames sent to other nodes are compressed'),
   })
   .describe('The encrypted links between nodes')
 

@@ -12,8 +12,8 @@ import type { ChainVerdict } from '../core/audit/verify.ts'
 import { AuditCheck } from '../storage/audit-check.ts'
 import { CHANGES_WORD_KEY, linkRange, readChangesWord } from '../storage/audit-rows.ts'
 import { checkChanges, type Witnessed } from '../storage/changes-check.ts'
-import { findDamage, replayJournal } from '../storage/journal/recovery.ts'
 import { type LevelStore, openLevelStore, StoreUnusable } from '../storage/level/level-store.ts'
+import { findLogDamage } from '../storage/level/log-check.ts'
 import { NewestRows } from '../storage/newest-rows.ts'
 import { CorruptRecord } from '../storage/record.ts'
 import type { KeyRange, Row, Store } from '../storage/store.ts'
@@ -69,12 +69,10 @@ async function open(data: string): Promise<Disk> {
     throw new NodeRefused(`${data} is no data directory of a node; give the one that data: names`)
   }
   const identity = identityOf(data)
-  const torn = findDamage(directory)
+  const torn = findLogDamage(directory)
   const damage = torn && `${join(directory, torn.file)} is damaged at byte ${torn.at}`
   try {
     const store = await openLevelStore({ directory, sync: true })
-    // The journal stays: the node's next start has to see its damage, too.
-    if (!torn?.acknowledged) await replayJournal(directory, store)
     return { data, identity, damage, store }
   } catch (error) {
     if (error instanceof StoreUnusable) throw new NodeRefused(error.message)

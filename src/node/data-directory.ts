@@ -10,10 +10,9 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { join } from 'node:path'
 import type { ClusterConfig, ClusterIdentity } from '../core/cluster/identity.ts'
 import { createIdentity, publicKeyOf } from '../net/swarm/identity.ts'
-import { syncDirectory } from '../storage/journal/files.ts'
 import { processStart } from './process-table.ts'
 import { NodeRefused } from './refused.ts'
-import { checkStoreOwner, claimStore, holdsData } from './start-history.ts'
+import { checkStoreOwner, claimStore, holdsData, syncDirectory } from './start-history.ts'
 
 /** Grows with every change of the on-disk format. A directory of another version is rejected. */
 export const DISK_VERSION = 8
@@ -55,8 +54,7 @@ export interface Expected {
 export function openDataDirectory(expected: Expected): DataDirectory {
   const { path, node } = expected
   return explained(path, () => {
-    mkdirSync(path, { recursive: true })
-    takeLock(path, node)
+    lockDirectory(path, node)
     if (existsSync(join(path, 'FORMAT'))) return readDirectory(expected)
     if (holdsData(path)) throw new NodeRefused(`${path} holds data but no FORMAT file; ${LOST}`)
     return writeDirectory(newDirectory(expected, false))
@@ -70,8 +68,7 @@ export function openDataDirectory(expected: Expected): DataDirectory {
 export function prepareRejoin(expected: Expected): DataDirectory {
   const { path, node } = expected
   return explained(path, () => {
-    mkdirSync(path, { recursive: true })
-    takeLock(path, node)
+    lockDirectory(path, node)
     return newDirectory(expected, true)
   })
 }
@@ -150,6 +147,15 @@ function readDirectory({ path, clusterName, node }: Expected): DataDirectory {
 
 /** Reads `FORMAT`. Throws `NodeRefused` if it is damaged or of another version. */
 export function identityOf(path: string): Identity {
+  const identity = readFormat(path)
+  if (identity?.diskVersion !== DISK_VERSION || !isComplete(identity)) {
+    throw new NodeRefused(`${path}/FORMAT is damaged; ${LOST}`)
+  }
+  return identity
+}
+
+/** Parses `FORMAT` without validating it. Throws `NodeRefused` if it names another version. */
+function readFormat(path: string): Identity | undefined {
   const identity = parseJson(readFileSync(join(path, 'FORMAT'), 'utf8')) as Identity | undefined
   const version = identity?.diskVersion
   if (typeof version === 'number' && version !== DISK_VERSION) {
@@ -157,9 +163,6 @@ export function identityOf(path: string): Identity {
       `${path} was written by ${version > DISK_VERSION ? 'a newer' : 'an older'} version (format ${version}, ` +
         `this one reads ${DISK_VERSION}); start that version, or use another data directory`,
     )
-  }
-  if (identity === undefined || version !== DISK_VERSION || !isComplete(identity)) {
-    throw new NodeRefused(`${path}/FORMAT is damaged; ${LOST}`)
   }
   return identity
 }
@@ -189,7 +192,10 @@ interface Lock {
   readonly started: string | undefined
 }
 
-function takeLock(path: string, node: string): void {
+/** The first write to a data directory. The version check precedes it, so a directory in another format stays untouched. */
+function lockDirectory(path: string, node: string): void {
+  if (existsSync(join(path, 'FORMAT'))) readFormat(path)
+  mkdirSync(path, { recursive: true })
   const file = join(path, 'lock')
   const holder = existsSync(file) && (parseJson(readFileSync(file, 'utf8')) as Lock | undefined)
   if (holder && Number.isInteger(holder.pid) && holder.pid !== process.pid && isRunning(holder)) {

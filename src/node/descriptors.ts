@@ -9,7 +9,7 @@ export interface ConnectionLimits {
   readonly http: number
 }
 
-/** Node itself, the links, the journal's 17 files, LevelDB's log and compactions, and files that are open briefly. */
+/** Node itself, the links, LevelDB's log and compactions, and files that are open briefly. */
 const RESERVED = 80
 /** A worker's event loop and listener, and its requests to OIDC issuers. */
 const RESERVED_PER_WORKER = 8

@@ -6,9 +6,7 @@ import { MeterBook } from '../base/meter-book.ts'
 import type { LogLevel } from '../base/ports/log.ts'
 import type { ReadyShard, ShardParts } from '../runtime/threads/parts.ts'
 import { BATCH_RING } from '../storage/batch-ring.ts'
-import { JournaledStore } from '../storage/journal/journaled-store.ts'
-import { recoverJournal } from '../storage/journal/recovery.ts'
-import { type LevelStore, openLevelStore } from '../storage/level/level-store.ts'
+import { openLevelStore } from '../storage/level/level-store.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
 import { CODEC } from '../wire/codec.ts'
 import { FRAMES, PLAIN_FRAMES } from '../wire/frame.ts'
@@ -18,7 +16,6 @@ import { FaultyStore } from './faulty-store.ts'
 import { openLogger } from './logger.ts'
 import type { NodePlan } from './plan.ts'
 import { REPORT, shardReport } from './report.ts'
-import { releaseStartMemory } from './v8.ts'
 
 /** The name under which a shard gives what its meter counted since the last time. */
 export const READINGS = 'readings'
@@ -66,7 +63,7 @@ export function makeParts(
     meter,
     disk,
     openStore: async () => {
-      const opened = await openStore(plan, shard)
+      const opened = await openLevelStore({ directory: plan.storeDirectory, sync: plan.sync })
       if (plan.faults) faulty = new FaultyStore(opened)
       store = faulty ?? opened
       return { store, close: () => opened.close() }
@@ -79,22 +76,9 @@ export function makeParts(
       ready.serve(REPORT, () => shardReport(ready, door))
       ready.serve(READINGS, () => meter.drain())
       ready.serve(CERTIFICATES, (identity) => door?.renew(identity as TlsIdentity))
-      if (shard > 0) releaseStartMemory()
       return door && (() => door.close())
     },
   }
-}
-
-/**
- * A journal is for who is alone with the store, since rows change hands between threads, and for who syncs: otherwise
- * LevelDB's tables would be ahead of it.
- */
-async function openStore(plan: NodePlan, shard: number): Promise<LevelStore | JournaledStore> {
-  const { storeDirectory: directory, sync, tree } = plan
-  const level = await openLevelStore({ directory, sync })
-  // The main thread is the first to open it, and what another start had left there is for all.
-  if (shard === 0) await recoverJournal(directory, level)
-  return tree.workers === 0 && sync ? new JournaledStore(level, directory) : level
 }
 
 function serveDiskFaults(ready: ReadyShard, store: FaultyStore): void {

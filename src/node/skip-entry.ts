@@ -11,10 +11,10 @@ import { EMPTY } from '../base/bytes.ts'
 import type { GroupId } from '../base/ids.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import type { Entry } from '../core/raft/types.ts'
-import { findDamage, recoverJournal } from '../storage/journal/recovery.ts'
 import { GroupKeys } from '../storage/keyspace.ts'
 import { readMeta } from '../storage/kvrows.ts'
 import { openLevelStore, StoreUnusable } from '../storage/level/level-store.ts'
+import { findLogDamage } from '../storage/level/log-check.ts'
 import { LogRows, readEntries } from '../storage/log-rows.ts'
 import { CorruptRecord } from '../storage/record.ts'
 import { readApplied } from '../storage/region-rows.ts'
@@ -132,13 +132,12 @@ async function rowWith(store: Store, keys: GroupKeys, index: number): Promise<re
 
 async function withStore<T>(config: NodeConfig, use: (store: Store) => Promise<T>): Promise<T> {
   const directory = join(config.data, 'store')
-  const damage = findDamage(directory, !config.unsafe.noSync)
+  const damage = config.unsafe.noSync ? undefined : findLogDamage(directory)
   if (damage?.acknowledged) {
     throw damaged(`${join(directory, damage.file)} has a damaged record at byte ${damage.at}`)
   }
   const store = await openLevelStore({ directory, sync: true })
   try {
-    await recoverJournal(directory, store)
     const result = await use(store)
     // Into a table: damage at the end of LevelDB's own log would be taken for a torn write and dropped.
     await store.flush()

@@ -8,8 +8,11 @@
 
 import {
   appendFileSync,
+  closeSync,
   existsSync,
+  fsyncSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   writeFileSync,
@@ -17,7 +20,6 @@ import {
 import { join } from 'node:path'
 import { MAX_PEERS } from '../core/cluster/admission.ts'
 import type { NodeStart } from '../core/cluster/identity.ts'
-import { syncDirectory } from '../storage/journal/files.ts'
 
 const storeOf = (data: string): string => join(data, 'store')
 const startsOf = (data: string): string => join(data, 'store', 'STARTS')
@@ -69,6 +71,16 @@ export function readPeerStarts(data: string): NodeStart[] {
 export function writePeerStarts(data: string, starts: readonly NodeStart[]): void {
   const lines = starts.map(({ name, incarnation, start }) => `${name} ${incarnation} ${start}\n`)
   writeFileSync(peerStartsOf(data), lines.join(''))
+}
+
+/** Makes the creation, renaming and removal of files in a directory durable. */
+export function syncDirectory(path: string): void {
+  const directory = openSync(path, 'r')
+  try {
+    fsyncSync(directory)
+  } finally {
+    closeSync(directory)
+  }
 }
 
 const readLines = (file: string): string[] => readFileSync(file, 'utf8').split('\n')

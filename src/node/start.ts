@@ -14,8 +14,8 @@ import { ownFile } from '../config/own-files.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import { NodeShards } from '../runtime/threads/node-shards.ts'
-import { findDamage } from '../storage/journal/recovery.ts'
 import { StoreUnusable } from '../storage/level/level-store.ts'
+import { findLogDamage } from '../storage/level/log-check.ts'
 import { CERTIFICATES, Certificates, readIdentity } from './certificates.ts'
 import { releaseDataDirectory, writeAtomically } from './data-directory.ts'
 import { connectionLimits, openFileLimit } from './descriptors.ts'
@@ -31,7 +31,6 @@ import { createPrivateFiles, restrictDataDirectory } from './permissions.ts'
 import { type NodePlan, planNode } from './plan.ts'
 import { claimPort, resolveListenHost } from './ports.ts'
 import { NodeRefused } from './refused.ts'
-import { releaseStartMemory, tuneV8 } from './v8.ts'
 
 export interface StartOptions extends JoinOptions {
   readonly version: string
@@ -50,7 +49,6 @@ const FATAL = 70
 const REFUSED = 1
 
 export async function startNode(file: NodeConfig, options: StartOptions): Promise<RunningNode> {
-  tuneV8()
   createPrivateFiles()
   const maxConnections = connectionLimits(openFileLimit(), file.shards)
   const telemetry = openTelemetry(file.log.level, file.node, 0)
@@ -157,7 +155,8 @@ async function startShards(plan: NodePlan, parts: NodeParts): Promise<NodeShards
 
 /** Before LevelDB opens its log: it would drop what is damaged and say nothing. */
 function refuseDamage({ storeDirectory: directory, sync }: NodePlan, log: Log): void {
-  const damage = findDamage(directory, sync)
+  // An unsynced log can have holes anywhere after a power cut.
+  const damage = sync ? findLogDamage(directory) : undefined
   if (damage === undefined) return
   const { file, at, acknowledged } = damage
   const what = `${join(directory, file)} has a damaged record at byte ${at}`
@@ -176,7 +175,6 @@ function announce({ data }: NodeConfig, plan: NodePlan, { address }: SwarmLinks,
   }
   const file = join(data, 'ready.json')
   tryUpdateFile(file, log, () => writeAtomically(file, `${JSON.stringify(ready)}\n`))
-  releaseStartMemory()
   if (plan.access === 'open')
     log.warn({}, 'access is open: whoever reaches a port may do everything')
   log.info(ready, 'ready')

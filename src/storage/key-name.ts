@@ -5,5 +5,3 @@ import type { Bytes } from '../base/bytes.ts'
 /** A key as text whose order is the key's byte order. */
 export const keyName = (key: Bytes): string =>
   Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
-
-export const keyNamed = (name: string): Bytes => new Uint8Array(Buffer.from(name, 'latin1'))

@@ -28,7 +28,6 @@ import { assert } from '../base/assert.ts'
 import { type Bytes, concatBytes, getUint64, prefixEnd, putUint64 } from '../base/bytes.ts'
 import type { GroupId } from '../base/ids.ts'
 import { putBigUint64 } from '../base/uint64.ts'
-import { keyNamed } from './key-name.ts'
 import type { KeyRange } from './store.ts'
 
 const encoder = new TextEncoder()
@@ -130,35 +129,14 @@ export class GroupKeys {
   }
 }
 
-/** The run of rows that follow nothing. */
-export const OTHERS = 'n'
 const GROUP_ROWS = 'g'.charCodeAt(0)
 const RING_ROWS = 'z'.charCodeAt(0)
-const SHORT_LIVED: ReadonlySet<GroupRoom | undefined> = new Set(['l', 'h', 'c', 'a'])
 
 /** The room of a group in which a key lies; undefined: it is no group's. */
 export function groupRoom(key: Bytes): GroupRoom | undefined {
   if (key[0] !== GROUP_ROWS) return undefined
   return String.fromCharCode(key[key.indexOf(0) + 1] as number) as GroupRoom
 }
-
-/**
- * With which rows one shares tables (`journal/departures.ts`), by how their keys begin: a group's revisions, of which each
- * follows the last; what stands before all groups; the rest.
- */
-export function runOf(key: Bytes, name: string): string {
-  if (isRevision(key)) return name.slice(0, key.indexOf(0) + 2)
-  return (key[0] as number) < GROUP_ROWS ? 'd' : OTHERS
-}
-
-/** A key of a run at which no row is. */
-export const gapIn = (run: string): Bytes => keyNamed(`${run}\0gap`)
-
-export const isRevision = (key: Bytes): boolean => groupRoom(key) === 'R'
-
-/** Whether the row of a key is soon deleted or overwritten: logs, and words on how far a group or a shard has come. */
-export const isShortLived = (key: Bytes): boolean =>
-  key[0] === RING_ROWS || SHORT_LIVED.has(groupRoom(key))
 
 /** The slot in which a shard's batch number is kept; `slot` goes round. */
 export function batchRingKey(shard: number, slot: number): Bytes {

@@ -12,7 +12,13 @@ import { blockBytes, entriesOf, fillBlock } from '../core/raft/entry-block.ts'
 import type { Entry, HardState, SnapshotMeta } from '../core/raft/types.ts'
 import type { GroupKeys } from './keyspace.ts'
 import { baseOp, hardStateOp } from './raftlog.ts'
-import { CorruptRecord, openRecord, RECORD_HEAD_BYTES, roomForRecord, sealInPlace } from './record.ts'
+import {
+  CorruptRecord,
+  openRecord,
+  RECORD_HEAD_BYTES,
+  roomForRecord,
+  sealInPlace,
+} from './record.ts'
 import type { KeyRange, Row, StoreOp } from './store.ts'
 
 /** A row holds at most so many bytes, or one entry: what a slow follower is sent is read by whole rows. */

@@ -1,7 +1,4 @@
-/**
- * Rows that a store does not show yet, laid over what it says: the writes of a shard that are not on disk, and what
- * stands in the journal alone.
- */
+/** Reads of a store, merged with the writes of a shard that are not durable yet. */
 
 import type { Bytes } from '../base/bytes.ts'
 import { keyName } from './key-name.ts'

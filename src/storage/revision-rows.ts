@@ -166,10 +166,7 @@ function endOfRow(versions: readonly VersionWrite[], from: number): number {
   let to = from
   let bytes = 0
   do bytes += versionBytes(versions[to++] as VersionWrite)
-  while (
-    to < versions.length &&
-    bytes + versionBytes(versions[to] as VersionWrite) <= ROW_BYTES
-  )
+  while (to < versions.length && bytes + versionBytes(versions[to] as VersionWrite) <= ROW_BYTES)
   return to
 }
 

@@ -13,12 +13,7 @@
 
 import type { Bytes } from '../base/bytes.ts'
 import { Slab } from '../base/slab.ts'
-import type {
-  DataEntry,
-  RegionEntry,
-  SessionAnswer,
-  Size,
-} from '../core/region/entry.ts'
+import type { DataEntry, RegionEntry, SessionAnswer, Size } from '../core/region/entry.ts'
 import type { RegionWrite } from '../core/region/rows.ts'
 import { timestamp } from '../core/region/types.ts'
 import { ByteReader } from './byte-reader.ts'

@@ -6,8 +6,7 @@ import type { Bytes } from '../../src/base/bytes.ts'
 import type { Command, RequestOp } from '../../src/core/kv/types.ts'
 import type { Context } from '../../src/runtime/actor.ts'
 import type { StoreStats } from '../../src/storage/store.ts'
-import { encodeCommand } from '../../src/wire/command.ts'
-import { bundleOf } from '../../src/wire/command.ts'
+import { bundleOf, encodeCommand } from '../../src/wire/command.ts'
 import { bytes, put } from '../support/requests.ts'
 
 const MIB = 2 ** 20

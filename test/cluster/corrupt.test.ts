@@ -21,7 +21,6 @@ describe('a store in which a byte has changed', () => {
     const client = connect({ endpoints: cluster.endpoints })
     for (const [i, value] of values.entries()) await client.kv.put(`key/${i}`, value)
     client.close()
-    // Whoever ends in peace leaves no journal.
     await cluster.child(0).stop('SIGKILL')
     copy(cluster.node(0).data, join(cluster.directory, 'as-written'))
   })
@@ -31,7 +30,7 @@ describe('a store in which a byte has changed', () => {
     await cluster.startNode(0)
     await cluster.leader()
     await cluster.child(0).stop()
-    // The start made tables of the journal.
+    // The start made tables of LevelDB's log.
     assert.ok(files(cluster, '.ldb').length > 0)
     copy(cluster.node(0).data, join(cluster.directory, 'as-tables'))
   })
@@ -44,10 +43,10 @@ describe('a store in which a byte has changed', () => {
     })
   }
 
-  it('names what the journal has lost', async () => {
+  it('names a damaged record in the write-ahead log', async () => {
     copy(join(cluster.directory, 'as-written'), cluster.node(0).data)
     flip(cluster, values[KEYS / 2] as Buffer)
-    assert.match(await lastWord(cluster), /00000001-\w+\.journal has a damaged record.*--rejoin/)
+    assert.match(await lastWord(cluster), /\d+\.log has a damaged record.*--rejoin/)
   })
 })
 
@@ -76,7 +75,7 @@ function files(cluster: TestCluster, end: string): string[] {
 /** Changes one bit in the middle of every place where the bytes lie. */
 function flip(cluster: TestCluster, bytes: Buffer): void {
   let flipped = 0
-  for (const file of [...files(cluster, '.ldb'), ...files(cluster, '.journal')]) {
+  for (const file of [...files(cluster, '.ldb'), ...files(cluster, '.log')]) {
     const content = readFileSync(file)
     for (let at = content.indexOf(bytes); at !== -1; at = content.indexOf(bytes, at + 1)) {
       content.writeUInt8(content.readUInt8(at + VALUE_BYTES / 2) ^ 1, at + VALUE_BYTES / 2)

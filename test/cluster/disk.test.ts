@@ -8,12 +8,10 @@ import { TestCluster } from '../support/cluster.ts'
 const MIB = 2 ** 20
 const SAMPLES = 16
 const TOTAL = 128 * MIB
-/** Its four files. */
-const JOURNAL = 64 * MIB
-/** Compactions hold rows twice. Without the journal's bound it alone would take 256 MiB, and versions 128 more. */
-const MOST = JOURNAL + 96 * MIB
+/** Compactions hold rows twice. Without compaction the log would take 128 MiB, and the versions 128 more. */
+const MOST = 96 * MIB
 /** Between two compactions, which hold rows twice: LevelDB's two buffers of 16 MiB and what is alive. */
-const LEAST = JOURNAL + 48 * MIB
+const LEAST = 48 * MIB
 
 describe('disk use under overwrites with compaction', () => {
   let cluster: TestCluster

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import { TestCluster, until } from '../support/cluster.ts'
-import { isSynced, Strace, type SyncCall, unlessTraceable } from '../support/strace.ts'
+import { Strace, type SyncCall, unlessTraceable } from '../support/strace.ts'
 
 const PUTS = 100
 const WARM_UP = 20
@@ -43,12 +43,6 @@ for (const shards of [0, 2]) {
       client.close()
     })
     after(() => cluster?.stop())
-
-    it('writes a journal, if it has one, in no other way than synced', () => {
-      for (const { pid } of cluster.nodes.map((_, i) => cluster.child(i))) {
-        assert.equal(isSynced(pid, /\.journal$/), shards === 0)
-      }
-    })
 
     it('syncs on a majority between a put’s arrival and its answer', () => {
       for (const [i, { sentMs, answeredMs }] of puts.entries()) {

@@ -39,7 +39,6 @@ test('P4 the logged command restores service', { timeout: 240_000 }, async (t) =
   await refused(/is in use by process/)
   await refused(/Give a positive integer/, '--index', '1e3')
 
-  // One leaves its journal behind.
   await Promise.all([cluster.child(0).stop('SIGTERM'), cluster.kill(1)])
   assert.match((await run(0, '--dry-run')).stdout, /cannot be decoded.*\n.*nothing was changed/)
   for (const i of [0, 1]) {

@@ -191,7 +191,6 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
     it(
       'agrees with a plain map under random batches',
       over(async ({ store }) => {
-        // Rows of a log are a case of their own for a store with a journal.
         const logRow = fc.nat(5).map((index) => LOG.entry(index))
         const key = fc.oneof(fc.uint8Array({ minLength: 1, maxLength: 3 }), logRow)
         const op = fc.oneof(

@@ -72,11 +72,7 @@ export const LAYERS: Readonly<Record<string, readonly string[]>> = {
 
 /** Folders inside an allowed folder that stay closed: adapters, which only `node` chooses. */
 export const CLOSED: readonly { readonly folder: string; readonly openTo: readonly string[] }[] = [
-  {
-    folder: 'src/storage/level',
-    openTo: ['src/storage/level', 'src/storage/journal', 'src/node'],
-  },
-  { folder: 'src/storage/journal', openTo: ['src/storage/journal', 'src/node'] },
+  { folder: 'src/storage/level', openTo: ['src/storage/level', 'src/node'] },
   { folder: 'src/net/swarm', openTo: ['src/net/swarm', 'src/node', 'bench/bare'] },
   { folder: 'src/runtime/threads', openTo: ['src/runtime/threads', 'src/node', 'bench/bare'] },
 ]

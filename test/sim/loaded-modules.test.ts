@@ -15,7 +15,6 @@ const SHARED = ['src/core', 'src/actors', 'src/wire', 'src/storage', 'src/runtim
 /** Adapters of the host, and what the doors speak to clients: the simulator stands in their place. */
 const REPLACED = [
   'src/storage/level/',
-  'src/storage/journal/',
   'src/runtime/threads/',
   'src/wire/proto/',
   'src/wire/message-json.ts',

@@ -3,34 +3,21 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { JournaledStore } from '../../src/storage/journal/journaled-store.ts'
 import { openLevelStore, StoreUnusable } from '../../src/storage/level/level-store.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
-import type { Store } from '../../src/storage/store.ts'
 import { type StoreUnderTest, storeContract } from '../contracts/store.ts'
 
 storeContract('memory', async () => ({ store: new MemoryStore(), close: async () => {} }))
 
 storeContract('classic-level', async () => openIn(await mkdtemp(join(tmpdir(), 'plasma-store-'))))
 
-storeContract('classic-level behind a journal', async () =>
-  openIn(await mkdtemp(join(tmpdir(), 'plasma-store-')), async (directory) => {
-    const level = await openLevelStore({ directory, sync: true })
-    return new JournaledStore(level, directory, 200)
-  }),
-)
-
-type Open = (directory: string) => Promise<Store & { close(): Promise<void> }>
-
-const openLevel: Open = (directory) => openLevelStore({ directory, sync: true })
-
-async function openIn(directory: string, open = openLevel): Promise<StoreUnderTest> {
-  const store = await open(directory)
+async function openIn(directory: string): Promise<StoreUnderTest> {
+  const store = await openLevelStore({ directory, sync: true })
   return {
     store,
     reopen: async () => {
       await store.close()
-      return openIn(directory, open)
+      return openIn(directory)
     },
     close: async () => {
       await store.close()

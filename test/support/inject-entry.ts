@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { groupId } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/core/raft/types.ts'
-import { recoverJournal } from '../../src/storage/journal/recovery.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'
 import { openLevelStore } from '../../src/storage/level/level-store.ts'
 import { LogRows, readEntries } from '../../src/storage/log-rows.ts'
@@ -15,7 +15,6 @@ export const GARBAGE = Buffer.from('an entry that no member can decode')
 export async function injectEntry(data: string): Promise<void> {
   const directory = join(data, 'store')
   const store = await openLevelStore({ directory, sync: true })
-  await recoverJournal(directory, store)
   const keys = new GroupKeys(groupId('chainfire'))
   const { promise, resolve } = Promise.withResolvers<Entry | undefined>()
   store.scan({ ...keys.room('l'), reverse: true }, { rows: 1, bytes: 1 }, (_, page) =>
@@ -25,9 +24,7 @@ export async function injectEntry(data: string): Promise<void> {
   assert.ok(last)
   const entry: Entry = { index: last.index + 1, term: last.term, kind: 'data', data: GARBAGE }
   const persisted = { entries: [entry], truncate: undefined, hardState: undefined }
-  await store.write(
-    new LogRows(keys).persist(persisted, (key) => store.get(key)),
-    true,
-  )
+  const ops = new LogRows(keys).persist(persisted, (key) => store.get(key))
+  await promisify(store.commit.bind(store))(ops)
   await store.close()
 }

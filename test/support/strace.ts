@@ -1,14 +1,13 @@
 /** Debian's strace on running nodes: when each thread asked for its data to be on disk, and when it was. */
 
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Child } from './child.ts'
 
 const STRACE = '/usr/bin/strace'
-/** Whoever writes to a journal waits for the disk, too (`isSynced`). */
-const SYNCED = /^(\w*sync\w*\(|pwrite(v|64)\(\d+<[^>]*\.journal>)/
+const SYNCED = /^\w*sync\w*\(/
 
 /** One call, in milliseconds of the wall clock. */
 export interface SyncCall {
@@ -32,8 +31,8 @@ export class Strace {
   private constructor(pid: number) {
     this.#directory = mkdtempSync(join(tmpdir(), 'plasma-strace-'))
     this.#file = join(this.#directory, 'calls')
-    const what = ['-e', 'trace=fsync,fdatasync,sync_file_range,msync,pwrite64,pwritev']
-    const form = ['-f', '-y', '-ttt', '-T', '-o', this.#file]
+    const what = ['-e', 'trace=fsync,fdatasync,sync_file_range,msync']
+    const form = ['-f', '-ttt', '-T', '-o', this.#file]
     this.#child = new Child(STRACE, [...form, ...what, '-p', String(pid)])
   }
 
@@ -62,15 +61,6 @@ export class Strace {
     rmSync(this.#directory, { recursive: true, force: true })
     return text
   }
-}
-
-/** Whether a process has such a file open, and always so that a write returns once it is on disk. */
-export function isSynced(pid: number, file: RegExp): boolean {
-  const open = readdirSync(`/proc/${pid}/fd`).filter((fd) =>
-    file.test(readlinkSync(`/proc/${pid}/fd/${fd}`)),
-  )
-  const flags = open.map((fd) => readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8'))
-  return open.length > 0 && flags.every((text) => /^flags:\t\d*1\d{4}$/m.test(text))
 }
 
 /** `PID 1700000000.123456 fdatasync(31) = 0 <0.000100>`, or in two halves when threads interleave. */

@@ -4,13 +4,15 @@ import fc from 'fast-check'
 import { EMPTY } from '../../src/base/bytes.ts'
 import type { Command } from '../../src/core/kv/types.ts'
 import {
+  bundleOf,
   commandIn,
+  commandsOf,
   decodeCommand,
   encodeCommand,
   entryData,
+  isBundle,
   originOf,
 } from '../../src/wire/command.ts'
-import { bundleOf, commandsOf, isBundle } from '../../src/wire/command.ts'
 import { MalformedMessage } from '../../src/wire/schema.ts'
 
 const key = new TextEncoder().encode('greeting')

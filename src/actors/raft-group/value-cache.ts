@@ -78,7 +78,11 @@ export class ValueCache {
 const weightOf = (kv: KeyValue): number => kv.key.length + kv.value.length + OVERHEAD_BYTES
 
 /** A pair may lie in a frame with hundreds of others: what outlives them takes a buffer of its own. */
-const detached = (kv: KeyValue): KeyValue => ({ ...kv, key: exactBytes(kv.key), value: exactBytes(kv.value) })
+const detached = (kv: KeyValue): KeyValue => ({
+  ...kv,
+  key: exactBytes(kv.key),
+  value: exactBytes(kv.value),
+})
 
 const fits = (at: RevisionId): boolean => at.sub < SUBS && at.main < MAX_MAIN
 /** Nearly all versions have sub 0; small whole numbers are the fastest keys of a map. */

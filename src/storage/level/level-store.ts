@@ -18,13 +18,12 @@ const TUNING = {
   cacheSize: 32 * 1024 * 1024,
   // A tenth less work for flushes and compactions than by blocks of 4 KiB.
   blockSize: 16 * 1024,
+  // Snappy, per table block. Nothing else compresses data on disk.
+  compression: true,
 } as const
 
 /** An iterator yields rows in native batches of this size: the largest pages, and the row that tells of more, in one hop. */
 const ROWS_PER_HOP = 1025
-
-/** On average. */
-const LONG_ROW_BYTES = 1024
 
 /** No table reaches there. */
 const BEHIND_ALL = new Uint8Array(8).fill(0xff)
@@ -74,11 +73,9 @@ export class LevelStore implements Store {
   }
 
   commit(ops: readonly StoreOp[], done: Done<void>): void {
-    // What it throws at once is told like what comes later.
-    new Promise<void>((resolve) => resolve(this.write(ops, this.#sync))).then(
-      () => done(undefined),
-      done,
-    )
+    this.#database
+      .batch(ops.map(operationOf), { sync: this.#sync })
+      .then(() => done(undefined), done)
   }
 
   get(key: Bytes): Bytes | undefined {
@@ -130,33 +127,10 @@ export class LevelStore implements Store {
     }
   }
 
-  /**
-   * Short rows go into a batch one by one: an array takes the binding twice as long. But such a batch keeps its copy of them
-   * until V8 collects the whole heap, and V8 knows nothing of its size; so long ones go as an array, whose copy is freed at
-   * once. Not async itself, for that would keep the rows until they are on disk.
-   */
-  write(ops: readonly StoreOp[], sync: boolean): Promise<void> {
-    if (areLong(ops)) return this.#database.batch(ops.map(operationOf), { sync })
-    const batch = this.#database.batch()
-    for (const op of ops) {
-      if (op.type === 'put') batch.put(op.key, op.value)
-      else batch.del(op.key)
-    }
-    return batch.write({ sync })
-  }
-
-  /**
-   * Makes tables, which are on disk, of all that was written. Nobody writes meanwhile, and who writes next is told of
-   * errors.
-   */
+  /** Moves everything in LevelDB's write-ahead log into tables. No write may be in flight. */
   async flush(): Promise<void> {
     // Whatever the range, LevelDB first makes a table of what it has in memory.
     await this.#database.compactRange(BEHIND_ALL, BEHIND_ALL)
-  }
-
-  /** Rejects if a flush went wrong. `gap`: a key at which no row is; the next table reaches there. */
-  async check(gap: Bytes): Promise<void> {
-    await this.write([{ type: 'delete', key: gap }], this.#sync)
   }
 
   async #page(range: KeyRange, limit: PageLimit): Promise<Page> {
@@ -186,12 +160,6 @@ export class LevelStore implements Store {
       await iterator.close()
     }
   }
-}
-
-function areLong(ops: readonly StoreOp[]): boolean {
-  let bytes = 0
-  for (const op of ops) if (op.type === 'put') bytes += op.value.length
-  return bytes > ops.length * LONG_ROW_BYTES
 }
 
 const operationOf = (op: StoreOp) =>
