@@ -1,19 +1,35 @@
 import assert from 'node:assert/strict'
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
+import { groupId } from '../../src/base/ids.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
 import { type ConfigInput, configSchema } from '../../src/config/schema.ts'
+import { verifyAudits } from '../../src/node/audit-disks.ts'
+import { DISK_VERSION } from '../../src/node/data-directory.ts'
 import { type JoinOptions, NodeMembership } from '../../src/node/membership.ts'
+import { askForRecovery } from '../../src/node/recovery.ts'
+import { skipEntry } from '../../src/node/skip-entry.ts'
+import { startNode } from '../../src/node/start.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'plasma-directory-'))
 after(() => rmSync(root, { recursive: true }))
 
 const cluster = { name: 'test', secret: 'a secret of this test', nodes: ['n1'] }
 
-function open(data: string, more: Partial<ConfigInput> = {}, options: Partial<JoinOptions> = {}) {
-  const config = configSchema.parse({
+function configOf(data: string, more: Partial<ConfigInput> = {}) {
+  return configSchema.parse({
     cluster,
     node: 'n1',
     data,
@@ -23,6 +39,10 @@ function open(data: string, more: Partial<ConfigInput> = {}, options: Partial<Jo
     access: 'iam',
     ...more,
   })
+}
+
+function open(data: string, more: Partial<ConfigInput> = {}, options: Partial<JoinOptions> = {}) {
+  const config = configOf(data, more)
   return new NodeMembership(config, { rejoin: false, updateSettings: false, ...options }, SILENT)
 }
 
@@ -62,6 +82,50 @@ describe('a data directory is rejected', () => {
       const data = used()
       damage(data)
       assert.throws(() => open(data), { name: 'NodeRefused', message })
+    })
+  }
+})
+
+describe('a data directory in another format is rejected and left untouched', () => {
+  const start = (options: Partial<JoinOptions>) => (data: string) =>
+    startNode(configOf(data, { cluster: { ...cluster, nodes: ['n1', 'n2', 'n3'] } }), {
+      rejoin: false,
+      updateSettings: false,
+      version: '0',
+      ...options,
+    })
+  const entry = { group: groupId('chainfire'), index: 1, checksum: '0', dryRun: false }
+  const commands: Record<string, (data: string) => Promise<unknown>> = {
+    'a start': start({}),
+    '--rejoin': start({ rejoin: true }),
+    '--update-settings': start({ updateSettings: true }),
+    'skip-entry': (data) => skipEntry(configOf(data), entry),
+    'administrator recovery': async (data) => askForRecovery(configOf(data), 'test'),
+    'audit verification': (data) => verifyAudits([data]),
+  }
+
+  /** The content, mode and timestamps of the directory and of everything in it. */
+  const snapshot = (data: string) =>
+    ['.', ...readdirSync(data, { recursive: true, encoding: 'utf8' }).sort()].map((name) => {
+      const stats = statSync(join(data, name), { bigint: true })
+      const { ino, mode, mtimeNs, ctimeNs } = stats
+      const content = stats.isFile() ? readFileSync(join(data, name)) : undefined
+      return { name, ino, mode, mtimeNs, ctimeNs, content }
+    })
+
+  for (const [name, run] of Object.entries(commands)) {
+    it(`by ${name}`, async () => {
+      for (const diskVersion of [DISK_VERSION - 1, DISK_VERSION + 1]) {
+        const data = used()
+        writeFileSync(join(data, 'FORMAT'), JSON.stringify({ diskVersion }))
+        rmSync(join(data, 'lock'))
+        // A successful start would restrict this mode.
+        chmodSync(data, 0o755)
+        const before = snapshot(data)
+        const message = new RegExp(`version \\(format ${diskVersion}, this one reads`)
+        await assert.rejects(run(data), { name: 'NodeRefused', message })
+        assert.deepEqual(snapshot(data), before)
+      }
     })
   }
 })
