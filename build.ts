@@ -19,7 +19,6 @@ const INSTALLED = [
   'msgpackr',
   'pino',
   'piscina',
-  'udx-native',
 ]
 /** What only benches compare with, from a clone. */
 const COMPARED = ['@cedar-policy/cedar-wasm', 'casbin']

@@ -189,9 +189,6 @@ const debug = z.strictObject({
   groups: whole(0, 1000)
     .default(0)
     .describe('Extra Raft groups g1 to gN with the same voters, for tests and benches'),
-  nodeHttp2: flag()
-    .default(false)
-    .describe("HTTP/2 of the client port by Node's own stack, to compare with; slower"),
 })
 
 const unsafe = z.strictObject({

@@ -8,7 +8,6 @@ import { CLUSTER_VERSION, ETCD_VERSION, STORAGE_VERSION } from '../api/etcd/vers
 import type { Gate } from '../api/gate/gate.ts'
 import { OPEN_GATE } from '../api/gate/open-gate.ts'
 import { FrameDoor } from '../api/h2/frame-door.ts'
-import { Http2Door } from '../api/http2-door/http2-door.ts'
 import type { ReadyShard } from '../runtime/threads/parts.ts'
 import { offerBootstrap } from './bootstrap.ts'
 import { faceOf, flareOf } from './faces.ts'
@@ -75,7 +74,7 @@ export async function openDoor(
     membership: membershipOf(plan, ready),
     random: host.random,
     gate: gateOf(plan, shard, guard, ready),
-    Door: plan.nodeHttp2 ? Http2Door : FrameDoor,
+    Door: FrameDoor,
     limits: plan.door,
     hasSpace: async () => (await health.space.run()) === undefined,
     meter,

@@ -53,8 +53,6 @@ export interface NodePlan {
   readonly tokens: NodeTokens
   /** What doors note of their decisions. */
   readonly audit: DeskOptions
-  /** The client port over Node's own HTTP/2, to compare with. */
-  readonly nodeHttp2: boolean
   /** What one client may ask. */
   readonly door: DoorLimits
   readonly logLevel: LogLevel
@@ -122,7 +120,6 @@ export function planNode(parts: PlanParts): NodePlan {
       trustDomain: config.iam.trustDomain,
       secrets: [config.cluster.secret].flat(),
     },
-    nodeHttp2: config.debug.nodeHttp2,
     door: { ...doorLimitsOf(config), maxConnections: parts.maxConnections.client },
     logLevel: config.log.level,
     faults: config.debug.faults,

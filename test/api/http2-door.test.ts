@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { Http2Door } from '../../src/api/http2-door/http2-door.ts'
 import { connect } from '../../src/client/connect.ts'
 import { doorContract } from '../contracts/door.ts'
+import { Http2Door } from '../support/node-http2/http2-door.ts'
 import { runDoor } from '../support/running-door.ts'
 
 doorContract('node:http2', (options, open) => new Http2Door(options, open))

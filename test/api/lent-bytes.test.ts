@@ -1,8 +1,6 @@
-/** Sockets are read into one buffer and long requests into rooms that are used again: nobody may see another's bytes. */
+/** Request buffers are pooled and reused: no request may see the bytes of another. */
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { test } from 'node:test'
 import { setImmediate as settled } from 'node:timers/promises'
 import fc from 'fast-check'
@@ -12,35 +10,12 @@ import { MessageDeframer } from '../../src/api/grpc/message-frames.ts'
 import type { Call, Method } from '../../src/api/grpc/service.ts'
 import { Deadlines } from '../../src/api/grpc/timeout.ts'
 import { UnaryCall } from '../../src/api/grpc/unary-call.ts'
-import { readLent } from '../../src/api/h2/lent-reads.ts'
 import type { Bytes } from '../../src/base/bytes.ts'
 import { MeterBook } from '../../src/base/meter-book.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
 import { frame } from '../support/raw-grpc.ts'
 
 const MOST = 1 << 20
-
-test('a socket is read in order, what was put back first, and then into one buffer', async (t) => {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
-  t.after(() => client.destroy())
-  const [socket] = (await once(server, 'connection')) as [Socket]
-  server.close()
-  const heard: string[] = []
-  const buffers: unknown[] = []
-  const unsaid = ['two', 'three']
-  socket.unshift(Buffer.from('one'))
-  readLent(socket, (chunk) => {
-    heard.push(String(chunk))
-    buffers.push(chunk.buffer)
-    if (unsaid.length > 0) client.write(unsaid.shift() as string)
-    else client.end()
-  })
-  await once(socket, 'end')
-  assert.deepEqual(heard, ['one', 'two', 'three'])
-  assert.ok(buffers[1] === buffers[2], 'this Node has what `lent-reads.ts` looks for')
-})
 
 test('messages are whole however they are cut, though each chunk is wiped and they are taken late', () => {
   const size = fc.oneof(fc.nat(12), fc.nat(200_000))

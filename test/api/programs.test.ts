@@ -6,9 +6,9 @@ import { writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
 import { promisify } from 'node:util'
 import { FrameDoor } from '../../src/api/h2/frame-door.ts'
-import { Http2Door } from '../../src/api/http2-door/http2-door.ts'
 import { TestCertificates } from '../support/certificates.ts'
 import { unlessInstalled } from '../support/etcd.ts'
+import { Http2Door } from '../support/node-http2/http2-door.ts'
 import { type RunningDoor, runDoor } from '../support/running-door.ts'
 
 const skip = unlessInstalled('/usr/bin/nghttp', '/usr/bin/h2load', '/usr/bin/curl')

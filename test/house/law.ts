@@ -84,7 +84,6 @@ export const PACKAGES: Readonly<Record<string, string>> = {
   '@node-rs/crc32': 'src/storage',
   hyperswarm: 'src/net/swarm',
   hyperdht: 'src/net/swarm',
-  'udx-native': 'src/net/swarm',
   msgpackr: 'src/wire',
   jose: 'src/wire/tokens',
   '@bufbuild/protobuf': 'src/wire',
@@ -134,8 +133,6 @@ export const ENTRIES = [
   'src/node/worker.ts',
   // The host that tests run actors on.
   'src/runtime/inline/inline-world.ts',
-  // The door by Node's own HTTP/2: what the frame loop is compared with.
-  'src/api/http2-door/http2-door.ts',
   // Types of packages without any; the compiler finds it.
   'src/net/swarm/hyperswarm.d.ts',
   // What the package offers as plasma/iam.
@@ -151,7 +148,7 @@ export const ENTRIES = [
 ]
 
 /** Second implementations of ports, for tests: they pass the port's contract suite beside the first. */
-export const FOR_TESTS = ['src/storage/memory', 'src/runtime/inline', 'src/api/http2-door']
+export const FOR_TESTS = ['src/storage/memory', 'src/runtime/inline']
 
 export const GENERATED = ['src/wire/proto/']
 export const LONGEST_FILE = 800

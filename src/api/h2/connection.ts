@@ -29,7 +29,6 @@ import {
   windowFrame,
 } from './frames.ts'
 import { HeaderReader } from './header-reader.ts'
-import { readLent } from './lent-reads.ts'
 import { Outbox } from './outbox.ts'
 import { Pulse } from './pulse.ts'
 import { isRequest, isTrailers } from './request-fields.ts'
@@ -80,7 +79,8 @@ export class Connection implements Carrier {
     socket.on('end', () => socket.end())
     socket.on('error', () => {})
     socket.on('close', () => this.#lost())
-    readLent(socket, (chunk) => this.#read(chunk))
+    socket.on('data', (chunk: Buffer) => this.#read(chunk))
+    socket.resume()
     this.#greet()
   }
 

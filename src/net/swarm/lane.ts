@@ -7,8 +7,6 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import { LongPackets } from './long-packets.ts'
-import { readLongByBuffer } from './long-reads.ts'
 import type { Endpoint, SecretStream } from './stack.ts'
 
 export const KEEP_ALIVE_MS = 500
@@ -33,7 +31,6 @@ export class Lane {
   #congested = false
   #waiting: Waiting | undefined
   #handler: ((message: Bytes) => void) | undefined
-  #longPackets: LongPackets | undefined
   #reason: string | undefined
   #closed = false
 
@@ -100,8 +97,6 @@ export class Lane {
   /** Ends the conversation: from here on each message goes to `handler`. */
   deliver(handler: (message: Bytes) => void): void {
     this.#handler = handler
-    readLongByBuffer(this.#stream)
-    this.#longPackets = new LongPackets(this.#stream)
     for (const message of this.#inbox.splice(0)) handler(message)
   }
 
@@ -111,7 +106,6 @@ export class Lane {
    */
   send(frame: Bytes, limit: number): boolean {
     if (this.#closed) return false
-    this.#longPackets?.probe()
     if (!this.#congested) {
       this.#congested = !this.#stream.write(frame)
       return true

@@ -17,20 +17,15 @@ export interface SecretStream {
   /** Set once `open` was emitted; the same 64 bytes at both ends, and nowhere else. */
   readonly handshakeHash: Buffer | null
   readonly rawStream: { readonly remoteHost: string; readonly remotePort: number } | null
-  /** Its own: room for the message that is arriving, if one is, and how much of that is here. */
-  readonly _message: Buffer | null
-  readonly _tmp: number
   /** False when the queue is above its mark: wait for `drain`. */
   write(message: Uint8Array): boolean
-  /** One packet beside the stream, sent once: a `message` there, or lost. */
-  trySend(message: Uint8Array): void
   end(): void
   destroy(error?: Error): void
   setKeepAlive(ms: number): void
   setTimeout(ms: number): void
   on(event: 'open' | 'close' | 'drain', listener: () => void): this
   on(event: 'error', listener: (error: Error) => void): this
-  on(event: 'data' | 'message', listener: (message: Buffer) => void): this
+  on(event: 'data', listener: (message: Buffer) => void): this
 }
 
 export interface DhtOptions {

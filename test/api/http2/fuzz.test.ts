@@ -14,9 +14,9 @@ import { type Door, ETCD_DOOR, type OpenStream } from '../../../src/api/door.ts'
 import { FrameDoor } from '../../../src/api/h2/frame-door.ts'
 import { ConnectionError, PREFACE } from '../../../src/api/h2/frames.ts'
 import { HeaderReader } from '../../../src/api/h2/header-reader.ts'
-import { Http2Door } from '../../../src/api/http2-door/http2-door.ts'
 import type { Random } from '../../../src/base/ports/random.ts'
 import { SeededRandom } from '../../../src/runtime/inline/seeded-random.ts'
+import { Http2Door } from '../../support/node-http2/http2-door.ts'
 import { answersIn, conversation } from './conversation.ts'
 
 const FRAMES = process.env.PLASMA_LONG === undefined ? 100_000 : 10_000_000

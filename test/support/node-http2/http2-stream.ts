@@ -1,10 +1,10 @@
 /** One stream of the node:http2 door: the port's calls and events over a ServerHttp2Stream. */
 
 import { constants, type ServerHttp2Stream } from 'node:http2'
-import type { Bytes } from '../../base/bytes.ts'
-import type { DoorStream, Fields, Gone, ResetCode, StreamReceiver } from '../door.ts'
-import type { Peer } from '../peer.ts'
-import type { PingGuard } from '../ping-guard.ts'
+import type { DoorStream, Fields, Gone, ResetCode, StreamReceiver } from '../../../src/api/door.ts'
+import type { Peer } from '../../../src/api/peer.ts'
+import type { PingGuard } from '../../../src/api/ping-guard.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
 
 const CODES: Readonly<Record<ResetCode, number>> = {
   'no-error': constants.NGHTTP2_NO_ERROR,
