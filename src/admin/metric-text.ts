@@ -1,30 +1,18 @@
 /**
- * Readings as Prometheus' text, through prom-client. A reading's name may carry labels, as in
- * `calls_total{method="Put"}`; readings of one name make one family.
+ * Renders meter readings in the Prometheus text format, followed by prom-client's process metrics. A reading's name may
+ * carry labels, as in `calls_total{method="Put"}`; readings with the same base name form one metric family.
  */
 
-import { collectDefaultMetrics, type Metric, Registry } from 'prom-client'
+import { collectDefaultMetrics, Registry } from 'prom-client'
 import { boundsOf, type MeterReadings } from '../base/meter-book.ts'
 
-type Labels = Readonly<Record<string, string>>
-type Kind = 'counter' | 'gauge' | 'histogram'
+type MetricType = 'counter' | 'gauge' | 'histogram'
 
-interface Value {
-  readonly metricName: string
-  readonly labels: Labels
-  readonly value: number
-}
-
-interface Family {
-  readonly name: string
-  readonly kind: Kind
-  readonly values: Value[]
-}
-
-/** Where a scrape gets its figures; asked anew each time. */
+/** Called once for each scrape. */
 export type ReadMeters = () => Promise<MeterReadings>
 
 export class MetricText {
+  readonly contentType = Registry.PROMETHEUS_CONTENT_TYPE
   readonly #process = new Registry()
   readonly #read: ReadMeters
   readonly #help: Readonly<Record<string, string>>
@@ -35,75 +23,61 @@ export class MetricText {
     collectDefaultMetrics({ register: this.#process })
   }
 
-  readonly contentType = Registry.PROMETHEUS_CONTENT_TYPE
-
   async render(): Promise<string> {
-    const registry = new Registry()
-    for (const family of familiesOf(await this.#read())) {
-      registry.registerMetric(this.#asMetric(family))
-    }
-    return `${await registry.metrics()}\n${await this.#process.metrics()}`
+    const families = this.#families(await this.#read()).map((lines) => `${lines.join('\n')}\n\n`)
+    return families.join('') + (await this.#process.metrics())
   }
 
-  /** What the registry needs of a metric: its name, and its values when asked. */
-  #asMetric({ name, kind, values }: Family): Metric {
-    const help = this.#help[name] ?? name.replaceAll('_', ' ')
-    const get = async () => ({ name, help, type: kind, aggregator: 'sum', values })
-    return { name, help, get } as unknown as Metric
+  /** The lines of each metric family. */
+  #families({ counters, gauges, histograms }: MeterReadings): string[][] {
+    const families = new Map<string, string[]>()
+    const add = (name: string, type: MetricType, ...samples: string[]): void => {
+      const help = this.#help[name] ?? name.replaceAll('_', ' ')
+      const lines = families.get(name) ?? [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`]
+      lines.push(...samples)
+      families.set(name, lines)
+    }
+    for (const [type, readings] of [
+      ['counter', counters],
+      ['gauge', gauges],
+    ] as const) {
+      for (const [series, value] of readings) {
+        const { name, labels } = parseSeries(series)
+        add(name, type, sample(name, labels, value))
+      }
+    }
+    for (const [series, { counts, sum }] of histograms) {
+      const { name, labels } = parseSeries(series)
+      add(name, 'histogram', ...histogramSamples(name, labels, counts, sum))
+    }
+    return [...families.values()]
   }
 }
 
-function familiesOf({ counters, gauges, histograms }: MeterReadings): Iterable<Family> {
-  const families = new Map<string, Family>()
-  const family = (name: string, kind: Kind): Family => {
-    let found = families.get(name)
-    if (!found) {
-      found = { name, kind, values: [] }
-      families.set(name, found)
-    }
-    return found
-  }
-  const plain = (kind: Kind) => {
-    return ([full, value]: readonly [string, number]) => {
-      const [name, labels] = splitName(full)
-      family(name, kind).values.push({ metricName: name, labels, value })
-    }
-  }
-  counters.forEach(plain('counter'))
-  gauges.forEach(plain('gauge'))
-  for (const [full, { counts, sum }] of histograms) {
-    const [name, labels] = splitName(full)
-    family(name, 'histogram').values.push(...histogramValues(name, labels, counts, sum))
-  }
-  return families.values()
-}
-
-function histogramValues(
+function histogramSamples(
   name: string,
-  labels: Labels,
+  labels: readonly string[],
   counts: readonly number[],
   sum: number,
-): Value[] {
+): string[] {
+  const bounds = boundsOf(name)
   let total = 0
-  const buckets = counts.map((count, at): Value => {
+  const buckets = counts.map((count, index) => {
     total += count
-    const bound = boundsOf(name)[at]
-    const le = bound === undefined ? '+Inf' : String(bound)
-    return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: total }
+    return sample(`${name}_bucket`, [...labels, `le="${bounds[index] ?? '+Inf'}"`], total)
   })
-  return [
-    ...buckets,
-    { metricName: `${name}_sum`, labels, value: sum },
-    { metricName: `${name}_count`, labels, value: total },
-  ]
+  return [...buckets, sample(`${name}_sum`, labels, sum), sample(`${name}_count`, labels, total)]
 }
 
-function splitName(full: string): [name: string, labels: Labels] {
-  const brace = full.indexOf('{')
-  if (brace < 0) return [full, {}]
-  const pairs = full.slice(brace + 1, -1).matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g)
-  return [
-    full.slice(0, brace),
-    Object.fromEntries([...pairs].map(([, name, value]) => [name, value])),
-  ]
+function sample(name: string, labels: readonly string[], value: number): string {
+  const series = labels.length === 0 ? name : `${name}{${labels.join(',')}}`
+  return `${series} ${String(value)
+    .replace(/^Infinity/, '+Inf')
+    .replace('-Infinity', '-Inf')}`
+}
+
+/** Splits `name{a="1",b="2"}` into its name and its well-formed `a="1"` pairs. */
+function parseSeries(series: string): { name: string; labels: readonly string[] } {
+  const [name = series] = series.split('{', 1)
+  return { name, labels: series.match(/\w+="(?:[^"\\\n]|\\.)*"/g) ?? [] }
 }

@@ -32,7 +32,7 @@ export class Caller {
         resolve(lane)
       }
       stream.on('error', () => {})
-      stream.on('open', () => settle(new Lane(stream)))
+      stream.on('open', () => settle(new Lane(stream, 'outbound')))
       stream.on('close', () => settle(undefined))
     })
   }

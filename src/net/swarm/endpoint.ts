@@ -39,16 +39,20 @@ export async function openEndpoint(
 async function openDht(address: Endpoint, bootstrap: readonly Endpoint[]): Promise<Dht> {
   const { host, port } = address
   const options = {
-    bootstrap,
+    bootstrap: bootstrap.map((node) => `${node.host}:${node.port}`),
     host,
     ephemeral: false,
     firewalled: false,
-    anyPort: false,
     connectionKeepAlive: KEEP_ALIVE_MS,
   }
   const dht = host === ANY ? new DHT({ ...options, port }) : DHT.bootstrapper(port, host, options)
-  await dht.bind()
-  return dht
+  // Only `fullyBootstrapped` reports a failure to bind, but it also waits for members that are down.
+  const listening = new Promise<void>((resolve) => dht.once('listening', resolve))
+  await Promise.race([listening, dht.fullyBootstrapped()])
+  if (dht.address().port === port) return dht
+  // hyperdht falls back to another port if a process took ours after the probe.
+  await dht.destroy({ force: true })
+  throw Object.assign(new Error(`port ${port} is in use`), { code: 'EADDRINUSE' })
 }
 
 function explain(error: unknown, host: string, port: number): string {

@@ -21,6 +21,8 @@ interface Waiting {
 }
 
 export class Lane {
+  /** True if this node dialed the connection. */
+  readonly initiator: boolean
   readonly #stream: SecretStream
   readonly #inbox: Bytes[] = []
   readonly #queue: Bytes[] = []
@@ -34,7 +36,8 @@ export class Lane {
   #reason: string | undefined
   #closed = false
 
-  constructor(stream: SecretStream) {
+  constructor(stream: SecretStream, direction: 'outbound' | 'inbound') {
+    this.initiator = direction === 'outbound'
     this.#stream = stream
     stream.setKeepAlive(KEEP_ALIVE_MS)
     stream.setTimeout(SILENCE_MS)
@@ -44,10 +47,6 @@ export class Lane {
     stream.on('close', () => this.#close())
     stream.on('data', (message) => this.#receive(message))
     stream.on('drain', () => this.#drain())
-  }
-
-  get initiator(): boolean {
-    return this.#stream.isInitiator
   }
 
   /** Public key of the other end, hex. */

@@ -50,11 +50,10 @@ export class MeetingPlaces {
   announce(swarm: Swarm, topic: Buffer): void {
     const discovery: Discovery = swarm.join(topic, { client: true, server: true })
     void this.#repeat(`topic ${topic.toString('hex')}`, LOOK_UP_MS, async () => {
-      for (const { publicKey, relayAddresses, topics } of swarm.peers.values()) {
+      for (const { publicKey, topics } of swarm.peers.values()) {
         // Callers are listed too, under keys that cannot be dialled.
         if (topics.length === 0) continue
-        const addresses = relayAddresses ?? []
-        this.#meetings.found({ publicKey: publicKey.toString('hex'), addresses })
+        this.#meetings.found({ publicKey: publicKey.toString('hex'), addresses: [] })
       }
       discovery.refresh().catch(() => {})
     })

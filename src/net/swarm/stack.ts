@@ -12,7 +12,6 @@ export interface Endpoint {
 
 /** An encrypted stream in which every write arrives as one `data`. */
 export interface SecretStream {
-  readonly isInitiator: boolean
   readonly remotePublicKey: Buffer
   /** Set once `open` was emitted; the same 64 bytes at both ends, and nowhere else. */
   readonly handshakeHash: Buffer | null
@@ -29,18 +28,20 @@ export interface SecretStream {
 }
 
 export interface DhtOptions {
-  readonly bootstrap: readonly Endpoint[]
+  readonly bootstrap: readonly string[]
   readonly host: string
   readonly port: number
   readonly ephemeral: boolean
   readonly firewalled: boolean
-  readonly anyPort: boolean
   readonly connectionKeepAlive: number
 }
 
 export interface ConnectOptions {
   readonly keyPair?: KeyPair
-  /** Asked first, before any look-up: a member's own address reaches it directly. */
+  /**
+   * DHT nodes to try before a lookup; a member's own address reaches it directly. hyperdht's README calls this option
+   * `nodes`, but `connect` reads it only under this name.
+   */
   readonly relayAddresses?: readonly Endpoint[]
 }
 
@@ -51,7 +52,9 @@ export interface DhtServer {
 }
 
 export interface Dht {
-  bind(): Promise<void>
+  once(event: 'listening', listener: () => void): this
+  fullyBootstrapped(): Promise<void>
+  address(): Endpoint
   connect(publicKey: Buffer, options: ConnectOptions): SecretStream
   createServer(): DhtServer
   destroy(options?: { force?: boolean }): Promise<void>
@@ -63,7 +66,6 @@ export interface Discovery {
 
 export interface PeerInfo {
   readonly publicKey: Buffer
-  readonly relayAddresses: readonly Endpoint[] | null
   readonly topics: readonly Buffer[]
 }
 
@@ -72,7 +74,7 @@ export interface Swarm {
   readonly peers: ReadonlyMap<string, PeerInfo>
   join(topic: Buffer, options: { client: boolean; server: boolean }): Discovery
   listen(): Promise<void>
-  destroy(options?: { force?: boolean }): Promise<void>
+  destroy(): Promise<void>
   on(event: 'connection', listener: (stream: SecretStream) => void): this
 }
 

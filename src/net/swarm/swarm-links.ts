@@ -89,7 +89,7 @@ class HyperswarmLinks implements SwarmLinks {
     this.#bulkKeys = bulkKeys(options.identity.seed)
     this.#caller = new Caller(dht)
     this.#servers = new Servers(dht, (stream, purpose) => {
-      void this.#reception.receive(new Lane(stream), purpose)
+      void this.#reception.receive(new Lane(stream, 'inbound'), purpose)
     })
     this.#sessions = new Sessions(options.clock)
     this.#contacts = new Contacts(options.identity.publicKey, options.random, {
