@@ -4,7 +4,6 @@
  */
 
 import { createHash, randomBytes, webcrypto } from 'node:crypto'
-import { isIP, SocketAddress } from 'node:net'
 import { BitString, Integer, OctetString, Utf8String } from 'asn1js'
 import {
   AttributeTypeAndValue,
@@ -17,6 +16,7 @@ import {
   GeneralNames,
   RelativeDistinguishedNames,
 } from 'pkijs'
+import { parseIp } from '../base/ip.ts'
 
 /** Both in PEM; the key in PKCS #8. */
 export interface Issued {
@@ -152,28 +152,17 @@ function keyIdentifier({ subjectPublicKeyInfo }: Certificate): OctetString {
 
 function alternativeNames({ hosts, uri }: Wish): Extension {
   const uris = uri === undefined ? [] : [new GeneralName({ type: 6, value: uri })]
-  const names = hosts.map((host) =>
-    isIP(host) === 0
-      ? new GeneralName({ type: 2, value: host })
-      : new GeneralName({ type: 7, value: new OctetString({ valueHex: addressBytes(host) }) }),
-  )
+  const names = hosts.map((host) => {
+    const address = parseIp(host)
+    if (address === undefined) return new GeneralName({ type: 2, value: host })
+    const valueHex = Uint8Array.from(address.toByteArray()).buffer
+    return new GeneralName({ type: 7, value: new OctetString({ valueHex }) })
+  })
   return extension(
     OID.alternativeNames,
     false,
     new GeneralNames({ names: [...names, ...uris] }).toSchema(),
   )
-}
-
-function addressBytes(host: string): ArrayBuffer {
-  if (isIP(host) === 4) return Uint8Array.from(host.split('.').map(Number)).buffer
-  const { address } = new SocketAddress({ address: host, family: 'ipv6' })
-  const [head = '', tail] = address.split('::')
-  const groups = (text: string): number[] =>
-    text === '' ? [] : text.split(':').map((group) => Number.parseInt(group, 16))
-  const [before, after] = [groups(head), groups(tail ?? '')]
-  const zeros = new Array<number>(8 - before.length - after.length).fill(0)
-  const words = [...before, ...zeros, ...after]
-  return Uint8Array.from(words.flatMap((word) => [word >> 8, word & 0xff])).buffer
 }
 
 async function inPem(certificate: Certificate, { privateKey }: KeyPair): Promise<Issued> {

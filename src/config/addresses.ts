@@ -2,6 +2,7 @@
 
 import { isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
+import { parseIp } from '../base/ip.ts'
 
 /** Leaves space for a scheme and a port in the 256 characters that the link handshake has for a URL. */
 const HOST_MAX = 240
@@ -19,17 +20,15 @@ export function canonicalHost(text: string): string | undefined {
     return /^[\p{L}\d_.-]+$/u.test(bare) ? URL.parse(`http://${bare}`)?.hostname : undefined
   }
   const plain = withoutZone(bare)
-  const address = new URL(`http://[${plain}]`).hostname.slice(1, -1)
-  const [, high, low = ''] = /^::ffff:(\w+):(\w+)$/.exec(address) ?? []
-  if (high !== undefined) return canonicalHost(`0x${high}${low.padStart(4, '0')}`)
-  return address + bare.slice(plain.length)
+  const address = parseIp(plain)
+  return address?.kind() === 'ipv6' ? `${address}${bare.slice(plain.length)}` : address?.toString()
 }
 
 /** These functions take canonical hosts. */
 export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'
 
 export const isLoopback = (host: string): boolean =>
-  host === 'localhost' || host === '::1' || /^127(\.\d+){3}$/.test(host)
+  host === 'localhost' || parseIp(host)?.range() === 'loopback'
 
 export const hostPort = (host: string, port: number): string =>
   `${isIPv6(host) ? `[${host}]` : host}:${port}`
@@ -57,7 +56,7 @@ export function parseAdvertised(text: string): Advertised | undefined {
 export function machineAddresses(): string[] {
   return Object.values(networkInterfaces())
     .flatMap((addresses) => addresses ?? [])
-    .filter(({ internal, address }) => !internal && !/^(fe80:|169\.254\.)/.test(address))
+    .filter(({ internal, address }) => !internal && parseIp(address)?.range() !== 'linkLocal')
     .sort((a, b) => a.family.localeCompare(b.family))
     .map(({ address }) => address)
 }

@@ -84,6 +84,7 @@ export const PACKAGES: Readonly<Record<string, string>> = {
   '@node-rs/crc32': 'src/storage',
   hyperswarm: 'src/net/swarm',
   hyperdht: 'src/net/swarm',
+  'ipaddr.js': 'src/base',
   msgpackr: 'src/wire',
   jose: 'src/wire/tokens',
   '@bufbuild/protobuf': 'src/wire',

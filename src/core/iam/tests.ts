@@ -1,6 +1,6 @@
 /** The tests of conditions, each a closure over what it compares with. A value of another type is unknown. */
 
-import { isInside, parseAddress, parseNetwork } from './address.ts'
+import { isInNetwork, parseIp, parseIpNetwork } from '../../base/ip.ts'
 import type { CompiledCondition, Truth } from './condition.ts'
 import { type Read, textReader } from './keys.ts'
 import { MalformedPolicy } from './pattern.ts'
@@ -75,12 +75,16 @@ function numbers(
 }
 
 function addresses(of: readonly string[], read: Read): CompiledCondition {
-  const networks = bounded(of).map(parseNetwork)
+  const networks = bounded(of).map((text) => {
+    const network = parseIpNetwork(text)
+    if (network !== undefined) return network
+    throw new MalformedPolicy(`${JSON.stringify(text)} is no network; write 10.0.0.0/8 or fd00::/8`)
+  })
   return (asked) => {
     const value = read(asked)
-    const address = typeof value === 'string' ? parseAddress(value) : undefined
+    const address = typeof value === 'string' ? parseIp(value) : undefined
     if (address === undefined) return 'unknown'
-    return truth(networks.some((network) => isInside(address, network)))
+    return truth(networks.some((network) => isInNetwork(address, network)))
   }
 }
 

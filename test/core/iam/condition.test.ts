@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { parseAddress } from '../../../src/core/iam/address.ts'
 import { compileCondition } from '../../../src/core/iam/condition.ts'
 import { MalformedPolicy } from '../../../src/core/iam/pattern.ts'
 import { isLike } from '../../../src/core/iam/tests.ts'
@@ -80,30 +79,6 @@ describe('conditions', () => {
     let deep: Condition = yes
     for (let i = 0; i < 20; i++) deep = { not: deep }
     assert.throws(() => compileCondition(deep), /16 deep/)
-  })
-})
-
-describe('addresses', () => {
-  it('are read in one way only', () => {
-    assert.deepEqual(parseAddress('1.2.3.4'), { bits: 32, value: 0x01020304n })
-    assert.deepEqual(parseAddress('::ffff:1.2.3.4'), { bits: 32, value: 0x01020304n })
-    assert.deepEqual(parseAddress('::1'), { bits: 128, value: 1n })
-    assert.deepEqual(parseAddress('1::'), { bits: 128, value: 1n << 112n })
-    const wrong = [
-      '',
-      '1.2.3',
-      '01.2.3.4',
-      '0x1.2.3.4',
-      '1.2.3.256',
-      '1.2.3.4.5',
-      ':::',
-      '1:2',
-      '::1%eth0',
-      'g::',
-      '1::2::3',
-      '1:2:3:4:5:6:7:8:9',
-    ]
-    for (const each of wrong) assert.equal(parseAddress(each), undefined, each)
   })
 })
 

@@ -1,58 +1,25 @@
-/** Where a node must not be sent by what others wrote: itself, its own network, and what clouds tell their machines. */
+/** Addresses that a node must not fetch from on behalf of an external issuer (server-side request forgery). */
 
-import { BlockList, isIPv6 } from 'node:net'
+import { type IpAddress, isInNetwork, parseIp, parseIpNetwork } from '../../../base/ip.ts'
 
-/** Of machines, by any name. Not even an administrator opens these. */
-const METADATA = [
-  '169.254.0.0/16',
-  '100.100.100.200/32',
-  '168.63.129.16/32',
-  'fe80::/10',
-  'fd00:ec2::/32',
-]
+/** Cloud metadata services outside the link-local ranges: Alibaba Cloud, Azure, and AWS over IPv6. */
+const METADATA = ['100.100.100.200/32', '168.63.129.16/32', 'fd00:ec2::/32']
+/** Deprecated IPv4-compatible addresses, which ipaddr.js classifies as public. */
+const IPV4_COMPATIBLE = '::/96'
 
-/** All that IANA keeps from the public. An IPv4 address inside an IPv6 one is the IPv4 address. */
-const INSIDE = [
-  '0.0.0.0/8',
-  '10.0.0.0/8',
-  '100.64.0.0/10',
-  '127.0.0.0/8',
-  '172.16.0.0/12',
-  '192.0.0.0/24',
-  '192.0.2.0/24',
-  '192.88.99.0/24',
-  '192.168.0.0/16',
-  '198.18.0.0/15',
-  '198.51.100.0/24',
-  '203.0.113.0/24',
-  '224.0.0.0/3',
-  '::/96',
-  '64:ff9b::/96',
-  '64:ff9b:1::/48',
-  '100::/64',
-  '2001::/23',
-  '2001:db8::/32',
-  '2002::/16',
-  '3fff::/20',
-  'fc00::/7',
-  'fec0::/10',
-  'ff00::/8',
-]
-
-const metadata = listOf(METADATA)
-const inside = listOf(INSIDE)
-
-/** `isOpened`: an administrator named this very place. */
-export function isForbidden(address: string, isOpened: boolean): boolean {
-  const family = isIPv6(address) ? 'ipv6' : 'ipv4'
-  return metadata.check(address, family) || (!isOpened && inside.check(address, family))
+/**
+ * Metadata services, link-local addresses and unparsable text are always forbidden. Other special-purpose ranges
+ * (loopback, private, reserved and so on) are forbidden unless an administrator has allowed the origin.
+ */
+export function isForbidden(text: string, isAllowedOrigin: boolean): boolean {
+  const address = parseIp(text)
+  if (address === undefined) return true
+  const range = address.range()
+  if (range === 'linkLocal' || METADATA.some((cidr) => isIn(address, cidr))) return true
+  return !isAllowedOrigin && (range !== 'unicast' || isIn(address, IPV4_COMPATIBLE))
 }
 
-function listOf(networks: readonly string[]): BlockList {
-  const list = new BlockList()
-  for (const network of networks) {
-    const [address = '', bits] = network.split('/')
-    list.addSubnet(address, Number(bits), isIPv6(address) ? 'ipv6' : 'ipv4')
-  }
-  return list
+function isIn(address: IpAddress, cidr: string): boolean {
+  const network = parseIpNetwork(cidr)
+  return network !== undefined && isInNetwork(address, network)
 }

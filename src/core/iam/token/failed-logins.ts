@@ -3,7 +3,7 @@
  * count for nobody here. A failure is forgotten after a while; what is remembered is bounded.
  */
 
-import { parseAddress } from '../address.ts'
+import { parseIp } from '../../../base/ip.ts'
 import { type Allowance, Spent } from '../spent.ts'
 
 export const OF_ACCOUNT: Allowance = { most: 10, eachMs: 6_000 }
@@ -38,9 +38,7 @@ function namesOf(address: string, account: string): readonly (readonly [string, 
   ]
 }
 
-/** Whoever has an IPv6 address has 2⁶⁴ of them. */
+/** IPv6 addresses are counted by /64 prefix, because one host usually controls a whole /64. */
 function networkOf(address: string): string {
-  const parsed = parseAddress(address)
-  if (parsed === undefined) return address
-  return parsed.bits === 32 ? `${parsed.value}` : `${parsed.value >> 64n}/64`
+  return parseIp(address)?.toByteArray().slice(0, 8).join('.') ?? address
 }
