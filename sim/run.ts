@@ -3,7 +3,7 @@
  * and the rest demanded, then the history judged.
  */
 
-import { chainfireFace } from '../src/actors/chainfire-face.ts'
+import { chainfireFace } from '../src/api/chainfire/router/router.ts'
 import { type Log, SILENT } from '../src/base/ports/log.ts'
 import type { Shard } from '../src/runtime/shard.ts'
 import type { Finding } from './checkers/findings.ts'

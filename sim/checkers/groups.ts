@@ -3,7 +3,7 @@
  * history (core/raft/group-audit), and equal state at equal applied index.
  */
 
-import type { GroupInspection } from '../../src/actors/raft-group/status.ts'
+import type { GroupInspection } from '../../src/actors/chainfire/group/status.ts'
 import { type PeerId, peerId } from '../../src/base/ids.ts'
 import { GroupAudit } from '../../src/core/raft/group-audit.ts'
 import { RaftMachine } from '../../src/core/raft/machine.ts'

@@ -4,7 +4,7 @@
  * when what it asks for is compacted.
  */
 
-import type { WatchEvent, WatchResponse } from '../../src/actors/chainfire.ts'
+import type { WatchEvent, WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
 import type { Event } from '../../src/core/kv/types.ts'
 import type { WatchRecord } from '../workloads/history.ts'
 import type { Finding } from './findings.ts'

@@ -1,6 +1,6 @@
 /** The eventual namespace of a run: made beside the other, used by clients of its own, judged for itself. */
 
-import type { FlareCalls } from '../../src/actors/flare/flare-calls.ts'
+import type { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { checkConverged, unlike } from '../checkers/flare/converged.ts'
 import { checkEventualCalls } from '../checkers/flare/eventual-calls.ts'

@@ -1,6 +1,6 @@
 /** What an operator has done with regions and stores: some region, drawn when the step fires, by the driver. */
 
-import type { FlareCalls } from '../../src/actors/flare/flare-calls.ts'
+import type { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import type { RegionAction } from '../../src/core/placement/types.ts'
 import { areNeighbours } from '../../src/core/region/merge.ts'

@@ -3,8 +3,8 @@
  * none left over, none too few; every call of clients ended; a scan and a write of every kind done.
  */
 
-import type { Flare } from '../../src/actors/flare/flare.ts'
-import type { RegionInspection } from '../../src/actors/region/status.ts'
+import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
+import type { Flare } from '../../src/api/flaredb/router/flare.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { told } from '../checkers/flare/regions-on-disk.ts'

@@ -3,9 +3,9 @@
  * healed and the rest demanded, then what clients were told judged by what the disks know.
  */
 
-import { flareFace } from '../../src/actors/flare/face.ts'
-import type { Flare } from '../../src/actors/flare/flare.ts'
-import { FlareCalls } from '../../src/actors/flare/flare-calls.ts'
+import { flareFace } from '../../src/api/flaredb/router/face.ts'
+import type { Flare } from '../../src/api/flaredb/router/flare.ts'
+import { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { type Log, SILENT } from '../../src/base/ports/log.ts'
 import type { Finding } from '../checkers/findings.ts'

@@ -3,7 +3,7 @@
  * step goes again until it is done; what is written is the same however often.
  */
 
-import type { FlareCalls } from '../../src/actors/flare/flare-calls.ts'
+import type { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
 import { timestamp } from '../../src/core/region/types.ts'
 import { balanceValue, bodyOf, type KeySpace, OPENING_BALANCE } from '../workloads/flare/keys.ts'
 import { bytesOf } from '../workloads/requests.ts'

@@ -1,6 +1,6 @@
 /** After wrong dates have been corrected, the oracle's time must run: TTLs, locks and the safe point go by it. */
 
-import { SYSTEM, TIMESTAMP_ORACLE } from '../../src/actors/flare-options.ts'
+import { SYSTEM, TIMESTAMP_ORACLE } from '../../src/actors/flaredb/options.ts'
 import { physicalMs } from '../../src/core/region/timestamps.ts'
 import { address } from '../../src/runtime/address.ts'
 import type { OracleStamps, OracleStampsAre } from '../../src/wire/messages/oracle.ts'

@@ -3,7 +3,7 @@
  * it has one mode, and every node shows the same, without anything that was acknowledged missing.
  */
 
-import type { FlareCalls } from '../../src/actors/flare/flare-calls.ts'
+import type { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
 import type { NamespaceMode } from '../../src/core/region/types.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { unlike } from '../checkers/flare/converged.ts'

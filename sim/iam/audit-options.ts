@@ -1,6 +1,6 @@
 /** The audit of a simulated node: small, so that a short run signs often and removes old records. */
 
-import type { AuditOptions } from '../../src/actors/audit/options.ts'
+import type { AuditOptions } from '../../src/actors/iam/audit/options.ts'
 import type { DeskOptions } from '../../src/core/audit/desk.ts'
 import { keyBytes } from '../../src/core/mvcc/key-text.ts'
 import { sha256 } from '../../src/wire/digest.ts'

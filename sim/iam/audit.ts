@@ -3,7 +3,7 @@
  * be whole by all that is known of it, and hold what was answered for, and every refusal of a thread that lived on.
  */
 
-import { AUDIT } from '../../src/actors/audit/options.ts'
+import { AUDIT } from '../../src/actors/iam/audit/options.ts'
 import { bodyOf } from '../../src/core/audit/chain.ts'
 import type { Checkpoint } from '../../src/core/audit/checkpoint.ts'
 import { type AuditRecord, PLAIN_RECORD } from '../../src/core/audit/record.ts'

@@ -3,7 +3,7 @@
  * have its record and every record its change, and on each disk they must be one whole chain, as far as anybody signed it.
  */
 
-import { SYSTEM } from '../../src/actors/flare-options.ts'
+import { SYSTEM } from '../../src/actors/flaredb/options.ts'
 import { good, type Outcome } from '../../src/core/iam/outcome.ts'
 import { address } from '../../src/runtime/address.ts'
 import { CHANGES_WORD_KEY, readChangesWord } from '../../src/storage/audit-rows.ts'

@@ -3,9 +3,9 @@
  * tokens and reads them. A thread that died is no door any more; whoever waits there hears nothing.
  */
 
-import { Audit } from '../../src/actors/audit/audit.ts'
-import { PolicyFace } from '../../src/actors/iam/policy-face.ts'
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
+import { Audit } from '../../src/api/iam/state/audit.ts'
+import { PolicyFace } from '../../src/api/iam/state/policy-face.ts'
 import { officeOf } from '../../src/api/tokens/node-office.ts'
 import type { TokenOffice } from '../../src/api/tokens/office.ts'
 import { nodeName } from '../../src/base/ids.ts'

@@ -71,7 +71,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a read waits until its index is applied here',
     edits: [
       edit(
-        'actors/raft-group/reads.ts',
+        'actors/chainfire/group/reads.ts',
         'const applied = this.#replica.kv.appliedIndex\n',
         'const applied = Number.MAX_SAFE_INTEGER\n',
       ),
@@ -153,7 +153,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a keep-alive is answered under a term that was confirmed since it came',
     edits: [
       edit(
-        'actors/raft-group/reads.ts',
+        'actors/chainfire/group/reads.ts',
         '    this.#ask(undefined, question, context)\n',
         '    this.#answerConfirm(question, this.#replica.term, context)\n',
       ),
@@ -164,12 +164,12 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a node that lost its disk is not heard under its old name',
     edits: [
       edit(
-        'actors/raft-group/fence.ts',
+        'actors/chainfire/group/fence.ts',
         'else if (pinned !== incarnation) return this.#refuse(carrier, from, context)\n',
         '',
       ),
       edit(
-        'actors/raft-group/newcomer.ts',
+        'actors/chainfire/group/newcomer.ts',
         'if ((outcome.message as GroupKnownIs).known) refuseToStart(outcome.from, context)\n',
         '',
       ),
@@ -181,12 +181,12 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a write that may be in a log is never sent again',
     edits: [
       edit(
-        'actors/raft-group/writes.ts',
+        'actors/chainfire/group/writes.ts',
         "this.#fail(waiter, timeout ? this.#timeout(waiter) : 'leader-changed', context)",
         "this.#giveBack([waiter], timeout ? 'no-leader' : 'no-leader', context)",
       ),
       edit(
-        'actors/raft-group/writes.ts',
+        'actors/chainfire/group/writes.ts',
         "if (sentTerm !== undefined && sentTerm < term) this.#fail(waiter, 'leader-changed', context)",
         'if (sentTerm !== undefined && sentTerm < term) this.#unsent.push(waiter)',
       ),
@@ -208,7 +208,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'apply sees what earlier entries of its slice wrote',
     edits: [
       edit(
-        'actors/raft-group/applier.ts',
+        'actors/chainfire/group/applier.ts',
         'this.#values.reader(context, rows)',
         'this.#values.reader(context)',
       ),
@@ -230,7 +230,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a wiped founder asks every quorum it may have promised something in',
     edits: [
       edit(
-        'actors/raft-group/newcomer.ts',
+        'actors/chainfire/group/newcomer.ts',
         'Math.min(this.#others.length, founders - majority + 1)',
         'majority - 1',
       ),
@@ -252,7 +252,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a watcher that catches up misses nothing',
     edits: [
       edit(
-        'actors/raft-group/history.ts',
+        'actors/chainfire/group/history.ts',
         'if (main < from || main > to) continue',
         'if (main <= from || main > to) continue',
       ),

@@ -14,12 +14,12 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'stale-epoch-served',
     'a region refuses what is asked under an epoch that is over (G4)',
     edit(
-      'actors/region/commands.ts',
+      'actors/flaredb/region/commands.ts',
       "return epochRefusal(this.#replica, epoch, 'data')",
       "return epoch.version < 0 ? epochRefusal(this.#replica, epoch, 'data') : undefined",
     ),
     edit(
-      'actors/region/commands.ts',
+      'actors/flaredb/region/commands.ts',
       "this.#leadership.refusal() ?? epochRefusal(this.#replica, submit.epoch, 'data')",
       'this.#leadership.refusal()',
     ),
@@ -27,7 +27,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(
     'split-does-not-freeze',
     'while a split is in the log nothing else is proposed, and epochs are checked at apply',
-    edit('actors/region/splits.ts', '    evaluator.freeze()\n', ''),
+    edit('actors/flaredb/region/splits.ts', '    evaluator.freeze()\n', ''),
     edit(
       'core/region/replica.ts',
       'if (entry.version !== meta.descriptor.epoch.version) return TOO_LATE',
@@ -52,12 +52,12 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'timestamp-before-locks',
     'a read of the newest takes its timestamp as it looks at locks, not when it comes',
     edit(
-      'actors/region/reads.ts',
+      'actors/flaredb/region/reads.ts',
       'this.#asked.push({ query, epoch, question, deadlineMs })',
       'this.#asked.push({ query, epoch, question, deadlineMs, ...this.#leadership.evaluator.beginRead(query) })',
     ),
     edit(
-      'actors/region/reads.ts',
+      'actors/flaredb/region/reads.ts',
       'const { at, wait } = evaluator.beginRead(query)',
       'evaluator.beginRead(query)\n    const { at, wait } = waiter',
     ),
@@ -66,7 +66,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'leader-serves-early',
     'a new leader serves once all of earlier terms is applied',
     edit(
-      'actors/region/leadership.ts',
+      'actors/flaredb/region/leadership.ts',
       'if (state.appliedTerm !== term || ',
       'if (state.appliedTerm > term || ',
     ),
@@ -80,7 +80,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'oracle-does-not-confirm',
     'an oracle asks whether it still leads before it answers',
     edit(
-      'actors/timestamp-oracle/behavior.ts',
+      'actors/flaredb/timestamp-oracle/behavior.ts',
       'if (this.#term !== undefined) this.#confirm.take(this.#takeWaiting(), context)\n',
       'if (this.#term !== undefined) {\n      this.#entitled.push(...this.#takeWaiting())\n      this.#serve(context)\n    }\n',
     ),
@@ -89,12 +89,12 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'tombstone-ignored',
     'a peer that is gone never comes back',
     edit(
-      'actors/store/inventory.ts',
+      'actors/flaredb/store/inventory.ts',
       'gone !== undefined && gone >= peer',
       'gone !== undefined && gone < 0',
     ),
     edit(
-      'actors/region/children.ts',
+      'actors/flaredb/region/children.ts',
       'value !== undefined && readRegionMark([key, value]).peer >= peer',
       'value !== undefined && readRegionMark([key, value]).peer < 0',
     ),
@@ -103,7 +103,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'child-starts-too-early',
     'a child starts once all that its parent wrote has landed',
     edit(
-      'actors/region/children.ts',
+      'actors/flaredb/region/children.ts',
       '    context.whenAllLanded(LANDED_TAG)\n',
       '    this.landed(context)\n',
     ),
@@ -112,7 +112,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'living-lock-resolved',
     'locks of a transaction that lives stay',
     edit(
-      'actors/flare/lock-calls.ts',
+      'api/flaredb/router/lock-calls.ts',
       "checked.value.op !== 'txn-is' || checked.value.fate === 'alive') done(good('alive'))",
       "checked.value.op !== 'txn-is') done(good('alive'))",
     ),
@@ -166,7 +166,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'snapshot-misses-locks',
     'a snapshot brings all that a region holds',
     edit(
-      'actors/region/snapshot-source.ts',
+      'actors/flaredb/region/snapshot-source.ts',
       'ranges: [data.versions(descriptor), data.locks(descriptor)]',
       'ranges: [data.versions(descriptor)]',
     ),
@@ -189,7 +189,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'rows-behind-their-index',
     'what an entry wrote goes to disk with the applied index that counts it',
     edit(
-      'actors/region/applier.ts',
+      'actors/flaredb/region/applier.ts',
       '    for (const op of replicaOps(keys, state.takeChanges())) ops.push(op)\n    context.writeLazily(ops)\n',
       '    const late = this.late ?? []\n    this.late = ops\n    context.writeLazily([...late, ...replicaOps(keys, state.takeChanges())])\n',
     ),
@@ -238,13 +238,13 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(
     'driver-epoch-not-compared',
     'what a driver writes holds only under its own epoch',
-    edit('actors/placement-driver/ledger.ts', 'writeOf([fence], ops)', 'writeOf([], ops)'),
+    edit('actors/flaredb/placement-driver/ledger.ts', 'writeOf([fence], ops)', 'writeOf([], ops)'),
   ),
   planted(
     'guest-before-its-leader-knows',
     'a store is told of a new peer only once that is a member for good',
     edit(
-      'actors/region/members.ts',
+      'actors/flaredb/region/members.ts',
       'const known = peerOf(descriptor, peer)',
       'const known = this.#replica.peer(peer)',
     ),
@@ -261,7 +261,11 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(
     'snapshot-misses-sessions',
     'a snapshot brings what was answered to sessions',
-    edit('actors/region/snapshot-source.ts', 'changed: state.sessions.records()', 'changed: []'),
+    edit(
+      'actors/flaredb/region/snapshot-source.ts',
+      'changed: state.sessions.records()',
+      'changed: []',
+    ),
   ),
   planted(
     'parent-keeps-locks',

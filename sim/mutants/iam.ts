@@ -14,7 +14,7 @@ export const IAM_MUTANTS: readonly Mutant[] = [
     'audit-answers-early',
     'what an audit has answered for is on disk',
     edit(
-      'actors/audit/behavior.ts',
+      'actors/iam/audit/behavior.ts',
       'context.answer(question, noted)',
       'context.answerNow(question, noted)',
     ),
@@ -22,18 +22,22 @@ export const IAM_MUTANTS: readonly Mutant[] = [
   planted(
     'audit-signed-early',
     'a signed word of a chain leaves once all that it speaks of is on disk',
-    edit('actors/audit/checkpoints.ts', 'context.whenLanded(PUBLISH_TAG)', 'this.landed(context)'),
+    edit(
+      'actors/iam/audit/checkpoints.ts',
+      'context.whenLanded(PUBLISH_TAG)',
+      'this.landed(context)',
+    ),
   ),
   planted(
     'record-after-change',
     'an administrative change and its record are one transaction',
     edit(
-      'actors/iam/ledger.ts',
+      'api/iam/state/ledger.ts',
       'const ops = rows.value.map((row) =>',
       "const apart = rows.value.filter(({ key }) => key.startsWith('iam-audit/'))\n    const ops = rows.value.filter((row) => !apart.includes(row)).map((row) =>",
     ),
     edit(
-      'actors/iam/ledger.ts',
+      'api/iam/state/ledger.ts',
       'if (!written.ok) done(written)',
       'if (written.ok) this.#group.write([], apart.map((row) => putOf(row.key, row.value as Bytes)), attempt, () => {})\n      if (!written.ok) done(written)',
     ),
@@ -42,12 +46,12 @@ export const IAM_MUTANTS: readonly Mutant[] = [
     'change-sent-twice',
     'a change whose answer was lost is not sent again: whoever asked would hear that it failed',
     edit(
-      'actors/iam/system-group.ts',
+      'api/iam/state/system-group.ts',
       "case 'refused':",
       "case 'refused':\n        case 'unknown':",
     ),
     edit(
-      'actors/iam/system-group.ts',
+      'api/iam/state/system-group.ts',
       "case 'unknown':\n          this.#next()\n          done(bad('undetermined', UNKNOWN))",
       "default:\n          done(bad('undetermined', UNKNOWN))",
     ),
@@ -69,7 +73,7 @@ export const IAM_MUTANTS: readonly Mutant[] = [
   planted(
     'policy-of-any-age',
     'a node that has not heard of the policy for too long decides nothing',
-    edit('actors/iam/policy-calls.ts', 'ageMs <= this.#maxStalenessMs', 'ageMs < Infinity'),
+    edit('api/iam/state/policy-calls.ts', 'ageMs <= this.#maxStalenessMs', 'ageMs < Infinity'),
   ),
   planted(
     'tokens-without-policy',

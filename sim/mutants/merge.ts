@@ -28,7 +28,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     'merge-keeps-evaluator',
     'a target draws a fresh timestamp, and forgets what it knew, before it serves what its source had',
     edit(
-      'actors/region/rooms.ts',
+      'actors/flaredb/region/rooms.ts',
       "      case 'merged':\n        this.#leadsAnew(context)\n",
       "      case 'merged':\n",
     ),
@@ -36,12 +36,16 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
   planted(
     'merge-takes-rows-along',
     'a source that was taken in leaves its rows to its target',
-    edit('actors/region/death.ts', 'const rows = absorbed ? [] : [', 'const rows = ['),
+    edit('actors/flaredb/region/death.ts', 'const rows = absorbed ? [] : [', 'const rows = ['),
   ),
   planted(
     'merge-forgets-whose-rows',
     "the tombstone of a source says for good that its rows are its target's",
-    edit('actors/region/behavior.ts', 'this.#death.goOn(context)', 'this.#death.begin(context)'),
+    edit(
+      'actors/flaredb/region/behavior.ts',
+      'this.#death.goOn(context)',
+      'this.#death.begin(context)',
+    ),
   ),
   // Driver, leader and log each see to it: one of them would do.
   planted(
@@ -59,7 +63,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
       '',
     ),
     edit(
-      'actors/region/merges.ts',
+      'actors/flaredb/region/merges.ts',
       'const problem = mergeProblem(source, descriptor)',
       'const problem = undefined',
     ),
@@ -78,7 +82,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     'merge-snapshot-beside-source',
     'a snapshot of a target is put in the place of its source, too',
     edit(
-      'actors/region/snapshots.ts',
+      'actors/flaredb/region/snapshots.ts',
       'const source = stagedSource(this.#staging, options, context)',
       'const source = undefined',
     ),

@@ -14,7 +14,7 @@ export const MODE_MUTANTS: readonly Mutant[] = [
     'seal-not-waited-for',
     'every replica is sealed, and its rows are here, before rows are carried',
     edit(
-      'actors/region/mode-change.ts',
+      'actors/flaredb/region/mode-change.ts',
       'if (without.includes(peer) || this.#isReady(peer, eventual)) continue',
       'if (without.includes(peer) || peer > 0 || this.#isReady(peer, eventual)) continue',
     ),
@@ -23,7 +23,7 @@ export const MODE_MUTANTS: readonly Mutant[] = [
     'sealed-but-not-compared',
     'the leader has all that another replica had when that was sealed',
     edit(
-      'actors/region/mode-change.ts',
+      'actors/flaredb/region/mode-change.ts',
       "return mode === 'strong' || eventual?.isSealedWith(peer, epoch) === true",
       "return mode === 'strong' || eventual !== undefined",
     ),
@@ -32,7 +32,7 @@ export const MODE_MUTANTS: readonly Mutant[] = [
     'old-mode-not-wiped',
     'what is left of an earlier time in the other mode is gone before rows are carried',
     edit(
-      'actors/region/mode-wiper.ts',
+      'actors/flaredb/region/mode-wiper.ts',
       'this.clean = (epoch === 1 && !sealed) || state.carriedAt !== undefined',
       'this.clean = epoch > 0 || (!sealed && state.carriedAt === undefined)',
     ),
@@ -41,7 +41,7 @@ export const MODE_MUTANTS: readonly Mutant[] = [
     'sealed-takes-writes',
     'a sealed replica takes no more writes',
     edit(
-      'actors/region/mode.ts',
+      'actors/flaredb/region/mode.ts',
       "return sealed && to === 'write' ? { reason: 'mode-changes' } : undefined",
       "return sealed && to === 'write' && asked === 'strong' ? { reason: 'mode-changes' } : undefined",
     ),

@@ -3,7 +3,7 @@
  * node or shard dies it has lost its connection: the call stays unanswered, and it goes elsewhere.
  */
 
-import type { Chainfire, Outcome } from '../../src/actors/chainfire.ts'
+import type { Chainfire, Outcome } from '../../src/api/chainfire/router/chainfire.ts'
 import { assert } from '../../src/base/assert.ts'
 import { checkPut, checkTxn } from '../../src/core/kv/txn-check.ts'
 import { onlyReads } from '../../src/core/kv/txn-scan.ts'

@@ -6,7 +6,7 @@ import type {
   Outcome,
   WatchCreate,
   WatchResponse,
-} from '../../src/actors/chainfire.ts'
+} from '../../src/api/chainfire/router/chainfire.ts'
 import type {
   Command,
   CommandResult,

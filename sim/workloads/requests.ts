@@ -1,6 +1,6 @@
 /** Short ways to write Chainfire's requests: every field that is not named has etcd's default. */
 
-import type { WatchCreate } from '../../src/actors/chainfire.ts'
+import type { WatchCreate } from '../../src/api/chainfire/router/chainfire.ts'
 import type { Bytes } from '../../src/base/bytes.ts'
 import type {
   Command,

@@ -3,7 +3,7 @@
  * Each stream's responses are kept as a record of their own.
  */
 
-import type { WatchResponse, WatchStream } from '../../src/actors/chainfire.ts'
+import type { WatchResponse, WatchStream } from '../../src/api/chainfire/router/chainfire.ts'
 import { watchedUpTo } from '../checkers/watch.ts'
 import type { Stream } from '../world/random.ts'
 import type { Connection, Workplace } from './client.ts'

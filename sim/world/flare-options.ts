@@ -1,6 +1,6 @@
 /** FlareDB's options in a run: the shipped ones, narrowed as the schedule says. */
 
-import { FLARE_OPTIONS, type FlareOptions } from '../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, type FlareOptions } from '../../src/actors/flaredb/options.ts'
 import type { ClusterShape, FlareShape } from '../faults/schedule.ts'
 
 /** A region at this many times its size for splitting takes no more. */

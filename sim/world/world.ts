@@ -3,10 +3,10 @@
  * outside – who leads, who is up, what is wrong.
  */
 
-import type { ClockInspection } from '../../src/actors/clock/behavior.ts'
-import { CLOCK, type FlareOptions, SYSTEM } from '../../src/actors/flare-options.ts'
+import type { ClockInspection } from '../../src/actors/flaredb/clock/behavior.ts'
+import { CLOCK, type FlareOptions, SYSTEM } from '../../src/actors/flaredb/options.ts'
+import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
 import { GROUP_LIMITS, type GroupLimits } from '../../src/actors/options.ts'
-import type { RegionInspection } from '../../src/actors/region/status.ts'
 import { actorKinds, supervisionTree } from '../../src/actors/tree.ts'
 import { must } from '../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'

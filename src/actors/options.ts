@@ -2,8 +2,8 @@
 
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { StoreStats } from '../storage/store.ts'
-import type { AuditOptions } from './audit/options.ts'
-import type { FlareOptions } from './flare-options.ts'
+import type { FlareOptions } from './flaredb/options.ts'
+import type { AuditOptions } from './iam/audit/options.ts'
 
 export interface TreeOptions {
   readonly node: NodeName

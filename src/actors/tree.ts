@@ -2,29 +2,29 @@
 
 import type { ActorKind } from '../runtime/actor.ts'
 import type { ChildSpec, RestartPolicy, SupervisionTree } from '../runtime/supervision.ts'
-import { auditKind } from './audit/behavior.ts'
-import { AUDIT } from './audit/options.ts'
-import { clockKind } from './clock/behavior.ts'
+import { raftGroupKind } from './chainfire/group/behavior.ts'
+import { leaseExpirerKind } from './chainfire/lease-expirer/behavior.ts'
+import { watchHubKind } from './chainfire/watch-hub/behavior.ts'
+import { watchDoorKind } from './chainfire/watch-server/behavior.ts'
+import { pulseKind } from './failure-detector/behavior.ts'
+import { clockKind } from './flaredb/clock/behavior.ts'
 import {
   CLOCK,
   type FlareOptions,
   PLACEMENT_DRIVER,
   SYSTEM,
   TIMESTAMP_ORACLE,
-} from './flare-options.ts'
-import { leaseExpirerKind } from './lease-expirer/behavior.ts'
+} from './flaredb/options.ts'
+import { placementDriverKind } from './flaredb/placement-driver/behavior.ts'
+import { regionKind } from './flaredb/region/behavior.ts'
+import { REGION } from './flaredb/region/replica.ts'
+import { REGION_KEEPER, regionKeeperKind } from './flaredb/region-supervisor/behavior.ts'
+import { STORE, storeKind } from './flaredb/store/behavior.ts'
+import { timestampOracleKind } from './flaredb/timestamp-oracle/behavior.ts'
+import { auditKind } from './iam/audit/behavior.ts'
+import { AUDIT } from './iam/audit/options.ts'
 import type { TreeOptions, TreePorts } from './options.ts'
-import { placementDriverKind } from './placement-driver/behavior.ts'
-import { pulseKind } from './pulse/behavior.ts'
-import { raftGroupKind } from './raft-group/behavior.ts'
-import { regionKind } from './region/behavior.ts'
-import { REGION } from './region/replica.ts'
-import { REGION_KEEPER, regionKeeperKind } from './region-keeper/behavior.ts'
-import { SENDS, SNAPSHOT_GATE, snapshotGateKind } from './snapshot-gate/behavior.ts'
-import { STORE, storeKind } from './store/behavior.ts'
-import { timestampOracleKind } from './timestamp-oracle/behavior.ts'
-import { watchDoorKind } from './watch-door/behavior.ts'
-import { watchHubKind } from './watch-hub/behavior.ts'
+import { SENDS, SNAPSHOT_GATE, snapshotGateKind } from './raft-host/snapshot-limiter/behavior.ts'
 
 const RESTART: RestartPolicy = { delayMs: 50, maxDelayMs: 5000, intensity: 10, periodMs: 60_000 }
 

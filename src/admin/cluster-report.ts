@@ -3,7 +3,7 @@
  * themselves; of the stores the placement driver tells. What is in it every node's `/status` and `/metrics` tell too.
  */
 
-import type { Flare } from '../actors/flare/flare.ts'
+import type { Flare } from '../api/flaredb/router/flare.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { StoreView } from '../core/placement/types.ts'
 import { address } from '../runtime/address.ts'

@@ -3,7 +3,7 @@
  * not: made anew for each scrape from what the node tells. Those we cannot know are left out.
  */
 
-import type { GroupStatus } from '../actors/chainfire.ts'
+import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
 import type { MeterReadings } from '../base/meter-book.ts'
 
 /** What a node knows of itself at the moment of a scrape. */

@@ -1,6 +1,6 @@
 /** `/health`, `/livez`, `/readyz`, `/ready`, `/version`, worded as etcd words them. */
 
-import type { Chainfire } from '../actors/chainfire.ts'
+import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import type { Meter } from '../base/ports/meter.ts'
 import { type Check, livezChecks, readFailure, readyzChecks, runChecks } from './health.ts'
 import { onlyMethod, type Page, type Pages, text } from './page.ts'

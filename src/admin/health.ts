@@ -1,6 +1,6 @@
 /** What makes a node healthy, live and ready: etcd's checks, each a question to Chainfire. */
 
-import type { Chainfire, Outcome } from '../actors/chainfire.ts'
+import type { Chainfire, Outcome } from '../api/chainfire/router/chainfire.ts'
 import type { RangeRequest } from '../core/kv/types.ts'
 
 export interface Check {

@@ -1,10 +1,10 @@
 /** The actors as the doors of one thread know them: with promises, and a limit on how long they wait. */
 
-import type { Chainfire } from '../actors/chainfire.ts'
-import { chainfireFace } from '../actors/chainfire-face.ts'
-import { flareFace } from '../actors/flare/face.ts'
-import type { Flare } from '../actors/flare/flare.ts'
-import { PolicyFace } from '../actors/iam/policy-face.ts'
+import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
+import { chainfireFace } from '../api/chainfire/router/router.ts'
+import { flareFace } from '../api/flaredb/router/face.ts'
+import type { Flare } from '../api/flaredb/router/flare.ts'
+import { PolicyFace } from '../api/iam/state/policy-face.ts'
 import type { GroupId } from '../base/ids.ts'
 import type { Outside } from '../runtime/outside.ts'
 import { CHAINFIRE, type NodePlan } from './plan.ts'

@@ -1,8 +1,8 @@
 /** The figures of all threads together, for `/metrics`. */
 
-import type { Chainfire } from '../actors/chainfire.ts'
 import { HELP, type NodeFigures, readingsOf } from '../admin/figures.ts'
 import { MetricText } from '../admin/metric-text.ts'
+import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { memberId } from '../api/etcd/ids.ts'
 import { CLUSTER_VERSION, ETCD_VERSION } from '../api/etcd/version.ts'
 import { MeterBook, type MeterReadings } from '../base/meter-book.ts'

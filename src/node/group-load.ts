@@ -3,8 +3,8 @@
  * reaches but Chainfire's. For tests and benches of many groups; only where the config has some, or allows faults.
  */
 
-import type { Chainfire } from '../actors/chainfire.ts'
 import { json, onlyMethod, type Page } from '../admin/page.ts'
+import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import type { GroupId } from '../base/ids.ts'
 import type { Command } from '../core/kv/types.ts'
 

@@ -1,11 +1,11 @@
 /** What a thread needs to let clients in by the policy, put together; and how it is, for readiness and figures. */
 
-import { Audit } from '../actors/audit/audit.ts'
-import type { PolicyFace } from '../actors/iam/policy-face.ts'
 import type { GuardFigures } from '../admin/figures.ts'
 import type { Check } from '../admin/health.ts'
 import { Bootstrap } from '../api/gate/bootstrap.ts'
 import { IamGate } from '../api/gate/iam-gate.ts'
+import { Audit } from '../api/iam/state/audit.ts'
+import type { PolicyFace } from '../api/iam/state/policy-face.ts'
 import { guardedFigures } from '../api/rest/figures.ts'
 import { officeOf } from '../api/tokens/node-office.ts'
 import type { TokenOffice } from '../api/tokens/office.ts'

@@ -3,7 +3,7 @@
  * that nobody has to wait for an election. A matter of courtesy: whatever fails, the node may stop.
  */
 
-import { REGION_KEEPER } from '../actors/region-keeper/behavior.ts'
+import { REGION_KEEPER } from '../actors/flaredb/region-supervisor/behavior.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { Links } from '../net/link.ts'
 import type { AskOutcome } from '../runtime/actor.ts'

@@ -1,8 +1,8 @@
 /** The health checks that depend on the node's disk and role. */
 
-import type { Flare } from '../actors/flare/flare.ts'
 import type { Check } from '../admin/health.ts'
 import { flareServes } from '../api/flare/health.ts'
+import type { Flare } from '../api/flaredb/router/flare.ts'
 import type { StoreStats } from '../storage/store.ts'
 import { CHAINFIRE, type NodePlan } from './plan.ts'
 

@@ -1,12 +1,12 @@
 /** The HTTP port's pages, put together: health, figures, reports, and what is for tests alone. */
 
-import type { Chainfire } from '../actors/chainfire.ts'
-import { SYSTEM } from '../actors/flare-options.ts'
+import { SYSTEM } from '../actors/flaredb/options.ts'
 import { type ClusterParts, clusterReport } from '../admin/cluster-report.ts'
 import { DASHBOARD } from '../admin/dashboard.ts'
 import type { Faults } from '../admin/faults-page.ts'
 import type { Pages } from '../admin/page.ts'
 import { adminPages } from '../admin/pages.ts'
+import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { iamServices } from '../api/iam/services.ts'
 import { oauthRoutes } from '../api/oauth/routes.ts'
 import { restPages } from '../api/rest/pages.ts'

@@ -3,8 +3,8 @@
  * directory and the ports that were bound, and posted to each worker.
  */
 
-import { AUDIT_DEFAULTS, type AuditOptions } from '../actors/audit/options.ts'
-import { FLARE_OPTIONS, type FlareOptions, SYSTEM } from '../actors/flare-options.ts'
+import { FLARE_OPTIONS, type FlareOptions, SYSTEM } from '../actors/flaredb/options.ts'
+import { AUDIT_DEFAULTS, type AuditOptions } from '../actors/iam/audit/options.ts'
 import { GROUP_LIMITS, type GroupLimits, type TreeOptions } from '../actors/options.ts'
 import { type DoorLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'

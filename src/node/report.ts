@@ -1,8 +1,8 @@
 /** Gathers what a node tells of itself: each shard's own part, and what the main thread knows. */
 
-import type { GroupStatus } from '../actors/chainfire.ts'
-import { REGION } from '../actors/region/replica.ts'
-import type { RegionPicture } from '../actors/region/status.ts'
+import { REGION } from '../actors/flaredb/region/replica.ts'
+import type { RegionPicture } from '../actors/flaredb/region/status.ts'
+import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
 import type { Links } from '../net/link.ts'
 import type { ActorPicture, ShardPicture } from '../runtime/inspect.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'

@@ -6,7 +6,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { entryChecksum } from '../actors/consensus/apply-failure.ts'
+import { entryChecksum } from '../actors/raft-host/apply-failure.ts'
 import { EMPTY } from '../base/bytes.ts'
 import type { GroupId } from '../base/ids.ts'
 import type { NodeConfig } from '../config/schema.ts'

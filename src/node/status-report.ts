@@ -1,7 +1,7 @@
 /** What a node tells of itself at `/status`: plain JSON, read by `plasma status`, `up` and tests. */
 
-import type { GroupStatus } from '../actors/chainfire.ts'
 import type { GuardFigures } from '../admin/figures.ts'
+import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
 import type { LinkPeer } from '../net/link.ts'
 
 export interface ShardReport {

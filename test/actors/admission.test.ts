@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Admission } from '../../src/actors/chainfire/group/admission.ts'
 import { GROUP_LIMITS } from '../../src/actors/options.ts'
-import { Admission } from '../../src/actors/raft-group/admission.ts'
 import type { Bytes } from '../../src/base/bytes.ts'
 import type { Command, RequestOp } from '../../src/core/kv/types.ts'
 import type { Context } from '../../src/runtime/actor.ts'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { chainfireFace } from '../../src/actors/chainfire-face.ts'
+import { chainfireFace } from '../../src/api/chainfire/router/router.ts'
 import { groupId, nodeName } from '../../src/base/ids.ts'
 import type { Command } from '../../src/core/kv/types.ts'
 import type { Message } from '../../src/runtime/message.ts'

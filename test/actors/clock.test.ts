@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLARE_OPTIONS, SYSTEM, TIMESTAMP_ORACLE } from '../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, SYSTEM, TIMESTAMP_ORACLE } from '../../src/actors/flaredb/options.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import { physicalMs } from '../../src/core/region/timestamps.ts'
 import type { Timestamp } from '../../src/core/region/types.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Contact } from '../../src/actors/raft-group/contact.ts'
+import { Contact } from '../../src/actors/chainfire/group/contact.ts'
 import { peerId } from '../../src/base/ids.ts'
 
 const [one, two, three] = [peerId(1), peerId(2), peerId(3)]

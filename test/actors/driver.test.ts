@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLARE_OPTIONS, PLACEMENT_DRIVER, SYSTEM } from '../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, PLACEMENT_DRIVER, SYSTEM } from '../../src/actors/flaredb/options.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flaredb/options.ts'
 import { GROUP_LIMITS } from '../../src/actors/options.ts'
 import { supervisionTree } from '../../src/actors/tree.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'

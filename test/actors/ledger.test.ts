@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { PLACEMENT_DRIVER, SYSTEM } from '../../src/actors/flare-options.ts'
-import { Ledger } from '../../src/actors/placement-driver/ledger.ts'
-import { textOf } from '../../src/actors/system/requests.ts'
+import { textOf } from '../../src/actors/chainfire/system/requests.ts'
+import { PLACEMENT_DRIVER, SYSTEM } from '../../src/actors/flaredb/options.ts'
+import { Ledger } from '../../src/actors/flaredb/placement-driver/ledger.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import type { Command } from '../../src/core/kv/types.ts'
 import type { Change } from '../../src/core/placement/records.ts'

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SYSTEM, TIMESTAMP_ORACLE } from '../../src/actors/flare-options.ts'
-import { textOf } from '../../src/actors/system/requests.ts'
-import { Window } from '../../src/actors/timestamp-oracle/window.ts'
+import { textOf } from '../../src/actors/chainfire/system/requests.ts'
+import { SYSTEM, TIMESTAMP_ORACLE } from '../../src/actors/flaredb/options.ts'
+import { Window } from '../../src/actors/flaredb/timestamp-oracle/window.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { UNMETERED } from '../../src/base/ports/meter.ts'
 import type { Command, KeyValue } from '../../src/core/kv/types.ts'

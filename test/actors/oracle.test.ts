@@ -8,7 +8,7 @@ import {
   PLACEMENT_DRIVER,
   SYSTEM,
   TIMESTAMP_ORACLE,
-} from '../../src/actors/flare-options.ts'
+} from '../../src/actors/flaredb/options.ts'
 import type { GroupLimits } from '../../src/actors/options.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { ActorKind, Input } from '../../src/runtime/actor.ts'

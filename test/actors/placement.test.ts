@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLARE_OPTIONS, PLACEMENT_DRIVER, SYSTEM } from '../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, PLACEMENT_DRIVER, SYSTEM } from '../../src/actors/flaredb/options.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { type RegionDescriptor, type RegionId, regionId } from '../../src/core/region/types.ts'
 import type { Message } from '../../src/runtime/message.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { pulseKind } from '../../src/actors/failure-detector/behavior.ts'
 import { GROUP_LIMITS } from '../../src/actors/options.ts'
-import { pulseKind } from '../../src/actors/pulse/behavior.ts'
 import { groupId, nodeName } from '../../src/base/ids.ts'
 import { MeterBook } from '../../src/base/meter-book.ts'
 import type { Context, Input } from '../../src/runtime/actor.ts'

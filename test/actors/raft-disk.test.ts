@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { RaftDisk } from '../../src/actors/consensus/raft-disk.ts'
+import { RaftDisk } from '../../src/actors/raft-host/raft-disk.ts'
 import { groupId } from '../../src/base/ids.ts'
 import type { RaftMachine } from '../../src/core/raft/machine.ts'
 import type { SnapshotMeta } from '../../src/core/raft/types.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Reclaim } from '../../src/actors/chainfire/group/reclaim.ts'
 import { GROUP_LIMITS } from '../../src/actors/options.ts'
-import { Reclaim } from '../../src/actors/raft-group/reclaim.ts'
 import { groupId } from '../../src/base/ids.ts'
 import type { RevisionId } from '../../src/core/mvcc/revision.ts'
 import type { Context } from '../../src/runtime/actor.ts'

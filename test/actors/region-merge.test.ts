@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLARE_OPTIONS } from '../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
 import { regionId, timestamp } from '../../src/core/region/types.ts'
 import { DrivenCluster, LEFT, MergeCluster } from '../support/merging.ts'

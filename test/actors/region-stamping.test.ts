@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Stamping } from '../../src/actors/region/stamping.ts'
+import { Stamping } from '../../src/actors/flaredb/region/stamping.ts'
 import type { Context } from '../../src/runtime/actor.ts'
 import { address } from '../../src/runtime/address.ts'
 import type { OracleStamps } from '../../src/wire/messages/oracle.ts'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SYSTEM } from '../../src/actors/flare-options.ts'
+import { SYSTEM } from '../../src/actors/flaredb/options.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { RegionCommand, RegionQuery, Timestamp } from '../../src/core/region/types.ts'
 import type { Message } from '../../src/runtime/message.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { gateOf, snapshotGateKind } from '../../src/actors/snapshot-gate/behavior.ts'
+import { gateOf, snapshotGateKind } from '../../src/actors/raft-host/snapshot-limiter/behavior.ts'
 import { groupId, nodeName, peerId } from '../../src/base/ids.ts'
 import type { Context, Question } from '../../src/runtime/actor.ts'
 import { address } from '../../src/runtime/address.ts'

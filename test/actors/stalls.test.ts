@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flaredb/options.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { Message } from '../../src/runtime/message.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'

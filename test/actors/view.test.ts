@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import type { Outcome } from '../../src/actors/chainfire.ts'
+import type { Outcome } from '../../src/api/chainfire/router/chainfire.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { RequestOp, TxnRequest } from '../../src/core/kv/types.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'

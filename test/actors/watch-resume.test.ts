@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { WatchResponse } from '../../src/actors/chainfire.ts'
-import { WatchResume } from '../../src/actors/watch-resume.ts'
+import type { WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
+import { WatchResume } from '../../src/api/chainfire/router/watch-resume.ts'
 import { bytes, watchFrom } from '../support/requests.ts'
 
 const response = (more: Partial<WatchResponse>): WatchResponse => ({

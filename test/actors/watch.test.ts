@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import type { WatchResponse } from '../../src/actors/chainfire.ts'
+import type { WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import { CHAINFIRE, InlineCluster } from '../support/inline-cluster.ts'
 import { bytes, put, text, watchFrom } from '../support/requests.ts'

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flaredb/options.ts'
 import { type ClusterReport, clusterReport } from '../../src/admin/cluster-report.ts'
 import {
   changesBetween,

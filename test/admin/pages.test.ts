@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
-import type { Chainfire, GroupStatus } from '../../src/actors/chainfire.ts'
 import type { Faults } from '../../src/admin/faults-page.ts'
 import { HELP, type NodeFigures, readingsOf } from '../../src/admin/figures.ts'
 import { MetricText } from '../../src/admin/metric-text.ts'
 import { serve } from '../../src/admin/page.ts'
 import { type AdminPagesParts, adminPages } from '../../src/admin/pages.ts'
+import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chainfire.ts'
 import { Listener } from '../../src/api/listener.ts'
 import { MeterBook } from '../../src/base/meter-book.ts'
 import { SILENT } from '../../src/base/ports/log.ts'

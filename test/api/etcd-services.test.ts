@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { status } from '@grpc/grpc-js'
-import type { Chainfire } from '../../src/actors/chainfire.ts'
+import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { memberId } from '../../src/api/etcd/ids.ts'
 import { MeterBook } from '../../src/base/meter-book.ts'
 import { AuthDefinition } from '../../src/wire/proto/etcdserverpb/auth.ts'

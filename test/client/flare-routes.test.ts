@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test'
-import type { Chainfire } from '../../src/actors/chainfire.ts'
-import { flareFace } from '../../src/actors/flare/face.ts'
+import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import type { ClientDoor } from '../../src/api/client-door.ts'
+import { flareFace } from '../../src/api/flaredb/router/face.ts'
 import type { Gate } from '../../src/api/gate/gate.ts'
 import { Code, Status } from '../../src/api/grpc/status.ts'
 import { connect, type FlareClient } from '../../src/client/flare/index.ts'

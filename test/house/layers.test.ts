@@ -70,7 +70,7 @@ describe('the law bites', () => {
   it('on a clock in an actor, but not in a comment or in the face', () => {
     assert.equal(bannedFindings(plant('src/actors/a.ts', 'const t = Date.now()')).length, 1)
     assert.equal(bannedFindings(plant('src/actors/a.ts', '// Date.now() is banned')).length, 0)
-    assert.equal(bannedFindings(plant('src/actors/chainfire-face.ts', 'await x')).length, 0)
+    assert.equal(bannedFindings(plant('src/api/chainfire/router/router.ts', 'await x')).length, 0)
   })
   it('on a circle', () => {
     const circle = [

@@ -9,7 +9,7 @@ import { Timeline } from '../../sim/checkers/timeline.ts'
 import { checkWatches } from '../../sim/checkers/watch.ts'
 import type { Call, WatchRecord } from '../../sim/workloads/history.ts'
 import { modIs, put, putOf, rangeOf, remove, txn, watchOf } from '../../sim/workloads/requests.ts'
-import type { WatchResponse } from '../../src/actors/chainfire.ts'
+import type { WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
 import type { Command, Event, KeyValue } from '../../src/core/kv/types.ts'
 import { type RegisterCall, searchLinearization } from './search.ts'
 

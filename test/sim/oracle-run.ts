@@ -11,7 +11,7 @@ import { Marks } from '../../sim/marks.ts'
 import type { SimNode } from '../../sim/world/node.ts'
 import type { Stream } from '../../sim/world/random.ts'
 import { World } from '../../sim/world/world.ts'
-import { FLARE_OPTIONS, SYSTEM, TIMESTAMP_ORACLE } from '../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, SYSTEM, TIMESTAMP_ORACLE } from '../../src/actors/flaredb/options.ts'
 import { address } from '../../src/runtime/address.ts'
 import type { OracleStamps, OracleStampsAre } from '../../src/wire/messages/oracle.ts'
 

@@ -1,9 +1,9 @@
 /** A client port over scripted regions: what FlareDB's services, client and commands are tested with. */
 
-import type { Chainfire } from '../../src/actors/chainfire.ts'
-import { flareFace } from '../../src/actors/flare/face.ts'
-import type { Flare } from '../../src/actors/flare/flare.ts'
+import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import type { ClientDoorParts } from '../../src/api/client-door.ts'
+import { flareFace } from '../../src/api/flaredb/router/face.ts'
+import type { Flare } from '../../src/api/flaredb/router/flare.ts'
 import { Outside } from '../../src/runtime/outside.ts'
 import { openDoorOver } from './running-door.ts'
 import { NODES, ScriptedRegions } from './scripted-regions.ts'

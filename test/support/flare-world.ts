@@ -2,8 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
-import { flareFace } from '../../src/actors/flare/face.ts'
-import type { Committed, Flare, NamedMutation, Outcome } from '../../src/actors/flare/flare.ts'
+import { flareFace } from '../../src/api/flaredb/router/face.ts'
+import type {
+  Committed,
+  Flare,
+  NamedMutation,
+  Outcome,
+} from '../../src/api/flaredb/router/flare.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import {
   type FoundRow,

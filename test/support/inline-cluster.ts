@@ -1,12 +1,12 @@
 /** Nodes with the real actors on one thread, over memory stores: small conversations for actor tests. */
 
 import { promisify } from 'node:util'
-import type { AuditOptions } from '../../src/actors/audit/options.ts'
-import type { Chainfire, GroupStatus } from '../../src/actors/chainfire.ts'
-import { chainfireFace } from '../../src/actors/chainfire-face.ts'
-import { type FlareOptions, SYSTEM } from '../../src/actors/flare-options.ts'
+import { type FlareOptions, SYSTEM } from '../../src/actors/flaredb/options.ts'
+import type { AuditOptions } from '../../src/actors/iam/audit/options.ts'
 import { GROUP_LIMITS, type GroupLimits, type TreeOptions } from '../../src/actors/options.ts'
 import { actorKinds, supervisionTree } from '../../src/actors/tree.ts'
+import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chainfire.ts'
+import { chainfireFace } from '../../src/api/chainfire/router/router.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports/log.ts'
 import type { KvMachine } from '../../src/core/kv/machine.ts'

@@ -1,6 +1,6 @@
 /** Two neighbours on inline nodes, and the orders that make one of them, as the driver would give them. */
 
-import { PLACEMENT_DRIVER, SYSTEM } from '../../src/actors/flare-options.ts'
+import { PLACEMENT_DRIVER, SYSTEM } from '../../src/actors/flaredb/options.ts'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
 import type { RegionAction } from '../../src/core/placement/types.ts'
 import {

@@ -7,8 +7,8 @@ import {
   type FlareOptions,
   PLACEMENT_DRIVER,
   SYSTEM,
-} from '../../src/actors/flare-options.ts'
-import type { RegionInspection } from '../../src/actors/region/status.ts'
+} from '../../src/actors/flaredb/options.ts'
+import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
 import { STRONG } from '../../src/core/eventual/mode.ts'

@@ -1,14 +1,14 @@
 /** A client port over one inline node: what door and client tests talk to. */
 
-import type { Chainfire } from '../../src/actors/chainfire.ts'
-import { flareFace } from '../../src/actors/flare/face.ts'
-import { PolicyFace } from '../../src/actors/iam/policy-face.ts'
+import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { type ClientDoor, type ClientDoorParts, openClientDoor } from '../../src/api/client-door.ts'
 import { memberId } from '../../src/api/etcd/ids.ts'
 import type { Membership } from '../../src/api/etcd/member-list.ts'
+import { flareFace } from '../../src/api/flaredb/router/face.ts'
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
 import { OPEN_GATE } from '../../src/api/gate/open-gate.ts'
 import { FrameDoor } from '../../src/api/h2/frame-door.ts'
+import { PolicyFace } from '../../src/api/iam/state/policy-face.ts'
 import { ETCD_LIMITS } from '../../src/api/limits.ts'
 import { officeOf } from '../../src/api/tokens/node-office.ts'
 import { fetchJson } from '../../src/api/tokens/outside/guarded-fetch.ts'

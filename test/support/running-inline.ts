@@ -1,6 +1,6 @@
 /** One inline node whose time passes by itself, so that doors and other outsiders can use it. */
 
-import type { Chainfire } from '../../src/actors/chainfire.ts'
+import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { InlineCluster } from './inline-cluster.ts'
 import { letTimePass } from './passing-time.ts'
 

@@ -4,11 +4,11 @@
  */
 
 import assert from 'node:assert/strict'
-import { SYSTEM } from '../../src/actors/flare-options.ts'
-import { Ledger } from '../../src/actors/iam/ledger.ts'
-import { LedgerFace } from '../../src/actors/iam/ledger-face.ts'
+import { SYSTEM } from '../../src/actors/flaredb/options.ts'
 import type { Caller } from '../../src/api/gate/caller.ts'
 import { Status } from '../../src/api/grpc/status.ts'
+import { Ledger } from '../../src/api/iam/state/ledger.ts'
+import { LedgerFace } from '../../src/api/iam/state/ledger-face.ts'
 import type { TokenEvent, Witness } from '../../src/api/tokens/noted-desk.ts'
 import { TokenOffice } from '../../src/api/tokens/office.ts'
 import { type FetchJson, fetchJson } from '../../src/api/tokens/outside/guarded-fetch.ts'

@@ -5,7 +5,7 @@
  * applied all that there was then.
  */
 
-import type { RegionInspection } from '../../../src/actors/region/status.ts'
+import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { holdsKey } from '../../../src/core/region/descriptor.ts'
 import type { LockTable } from '../../../src/core/region/lock-table.ts'

@@ -4,7 +4,7 @@
  * serving before all of earlier terms is applied, no guest whose addition may still be lost.
  */
 
-import type { RegionInspection } from '../../../src/actors/region/status.ts'
+import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
 import { overlaps, peerOf } from '../../../src/core/region/descriptor.ts'
 import type { RegionDescriptor } from '../../../src/core/region/types.ts'

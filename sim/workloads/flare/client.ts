@@ -3,8 +3,8 @@
  * die in the middle of any; then it comes back elsewhere, and knows nothing.
  */
 
-import { FlareCalls } from '../../../src/actors/flare/flare-calls.ts'
-import type { Outcome } from '../../../src/actors/flare/outcome.ts'
+import { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
+import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { Outside } from '../../../src/runtime/outside.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'

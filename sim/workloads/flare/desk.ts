@@ -1,7 +1,7 @@
 /** What the parts of a client share: its connection, its one open call, its draws. */
 
-import type { FlareCalls } from '../../../src/actors/flare/flare-calls.ts'
-import type { Outcome } from '../../../src/actors/flare/outcome.ts'
+import type { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
+import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
 import {
   type FoundRow,

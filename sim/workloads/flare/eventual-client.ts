@@ -3,7 +3,7 @@
  * connection of its own. An answer that does not come in time leaves the call open.
  */
 
-import type { FlareCalls } from '../../../src/actors/flare/flare-calls.ts'
+import type { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { timestamp } from '../../../src/core/region/types.ts'
 import type { Kernel } from '../../world/kernel.ts'

@@ -3,8 +3,8 @@
  * another node from what was resolved; when that is too old, it begins anew. At times it is slow to take what it is told.
  */
 
-import type { FlareCalls } from '../../../src/actors/flare/flare-calls.ts'
-import type { Watching, WatchTold } from '../../../src/actors/flare/watch-calls.ts'
+import type { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
+import type { Watching, WatchTold } from '../../../src/api/flaredb/router/watch-calls.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { Change } from '../../../src/core/region/feed/types.ts'
 import { keyText } from '../../checkers/timeline.ts'

@@ -1,6 +1,6 @@
 /** Puts, deletes and compare-and-swaps of one client, some of them marked by a session. */
 
-import type { Problem } from '../../../src/actors/flare/outcome.ts'
+import type { Problem } from '../../../src/api/flaredb/router/outcome.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { type SessionMark, type Timestamp, timestamp } from '../../../src/core/region/types.ts'
 import { bytesOf } from '../requests.ts'

@@ -1,7 +1,7 @@
 /** Reads and scans of one client, of the newest and at a timestamp, and timestamps themselves. */
 
-import type { ScanPage, Stamps } from '../../../src/actors/flare/flare.ts'
-import type { Outcome } from '../../../src/actors/flare/outcome.ts'
+import type { ScanPage, Stamps } from '../../../src/api/flaredb/router/flare.ts'
+import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { unpackRows } from '../../../src/core/region/packed-rows.ts'
 import { bytesOf } from '../requests.ts'

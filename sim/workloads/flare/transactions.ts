@@ -1,7 +1,7 @@
 /** Transactions of one client: money between two accounts, elements behind lists. */
 
-import type { NamedMutation } from '../../../src/actors/flare/flare.ts'
-import type { Outcome } from '../../../src/actors/flare/outcome.ts'
+import type { NamedMutation } from '../../../src/api/flaredb/router/flare.ts'
+import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { timestamp } from '../../../src/core/region/types.ts'
 import { bytesOf } from '../requests.ts'
 import { type Connection, type Desk, seen } from './desk.ts'

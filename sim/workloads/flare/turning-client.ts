@@ -3,9 +3,9 @@
  * one once it is refused by name. An answer that does not come in time leaves the call open.
  */
 
-import type { FlareCalls } from '../../../src/actors/flare/flare-calls.ts'
-import type { Outcome, Problem } from '../../../src/actors/flare/outcome.ts'
-import { Story } from '../../../src/actors/flare/story.ts'
+import type { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
+import type { Outcome, Problem } from '../../../src/api/flaredb/router/outcome.ts'
+import { Story } from '../../../src/api/flaredb/router/story.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { type FoundRow, type NamespaceMode, timestamp } from '../../../src/core/region/types.ts'
 import type { Kernel } from '../../world/kernel.ts'

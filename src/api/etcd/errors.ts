@@ -3,8 +3,8 @@
  * texts, so each byte counts.
  */
 
-import type { Unavailable } from '../../actors/chainfire.ts'
 import type { KvError } from '../../core/kv/types.ts'
+import type { Unavailable } from '../chainfire/router/chainfire.ts'
 import { Code, type CodeNumber, Status } from '../grpc/status.ts'
 
 const etcd = (code: CodeNumber, text: string): Status => new Status(code, `etcdserver: ${text}`)

@@ -1,11 +1,11 @@
 /** `etcdserverpb.KV`: reads, writes, transactions, compaction. */
 
-import type { Chainfire, Outcome } from '../../actors/chainfire.ts'
 import { assert } from '../../base/assert.ts'
 import { checkTxn as checkTxnKeys } from '../../core/kv/txn-check.ts'
 import { onlyReads } from '../../core/kv/txn-scan.ts'
 import type { Command, CommandResult } from '../../core/kv/types.ts'
 import { KVDefinition, type PutResponse } from '../../wire/proto/etcdserverpb/kv.ts'
+import type { Chainfire, Outcome } from '../chainfire/router/chainfire.ts'
 import { type Method, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import { checkDelete, checkPut, checkRange, checkSize, checkTxn } from './checks.ts'

@@ -3,7 +3,7 @@
  * whether there is one, and tells open streams when it has been away for three election timeouts.
  */
 
-import type { Chainfire } from '../../actors/chainfire.ts'
+import type { Chainfire } from '../chainfire/router/chainfire.ts'
 import type { StreamingHandler } from '../grpc/service.ts'
 import { REFUSALS } from './errors.ts'
 

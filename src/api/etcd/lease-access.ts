@@ -10,7 +10,6 @@
 
 import { hash } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
-import type { Chainfire, LeaseTimeToLive, ListedLease, Outcome } from '../../actors/chainfire.ts'
 import { must } from '../../base/assert.ts'
 import { type Bytes, EMPTY, prefixEnd } from '../../base/bytes.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
@@ -24,6 +23,12 @@ import type {
 } from '../../core/kv/types.ts'
 import { spanContains, spanOf } from '../../core/mvcc/key-span.ts'
 import { keyText } from '../../core/mvcc/key-text.ts'
+import type {
+  Chainfire,
+  LeaseTimeToLive,
+  ListedLease,
+  Outcome,
+} from '../chainfire/router/chainfire.ts'
 import type { Caller } from '../gate/caller.ts'
 import type { Asking, Authorizer, Gate, Verdict } from '../gate/gate.ts'
 import { ALL, type Keys, type LeaseVerb, onKeys, onLease } from '../gate/rules/etcd.ts'

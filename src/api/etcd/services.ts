@@ -1,7 +1,7 @@
 /** What every service of etcd stands on, handed to each when a door is put together. */
 
-import type { Chainfire } from '../../actors/chainfire.ts'
 import type { Random } from '../../base/ports/random.ts'
+import type { Chainfire } from '../chainfire/router/chainfire.ts'
 import type { Gate } from '../gate/gate.ts'
 import type { DoorLimits } from '../limits.ts'
 import type { TokenOffice } from '../tokens/office.ts'

@@ -1,12 +1,12 @@
 /** What watchers are told, as it leaves. Thousands may watch one key: what they hear alike is encoded once. */
 
-import type { WatchEvent, WatchResponse } from '../../actors/chainfire.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import {
   WatchDefinition,
   type WatchResponse as WatchMessage,
 } from '../../wire/proto/etcdserverpb/watch.ts'
 import { type Event, Event_EventType } from '../../wire/proto/mvccpb/kv.ts'
+import type { WatchEvent, WatchResponse } from '../chainfire/router/chainfire.ts'
 import { encoderOf } from '../grpc/service.ts'
 import { headerOf } from './header.ts'
 import { keyValueOf } from './kv-responses.ts'

@@ -3,7 +3,6 @@
  * requests go in, responses come out, and the client's pace is passed on.
  */
 
-import type { WatchCreate, WatchResponse } from '../../actors/chainfire.ts'
 import { exactBytes } from '../../base/bytes.ts'
 import {
   type WatchCreateRequest,
@@ -12,6 +11,7 @@ import {
   type WatchResponse as WatchMessage,
   type WatchRequest,
 } from '../../wire/proto/etcdserverpb/watch.ts'
+import type { WatchCreate, WatchResponse } from '../chainfire/router/chainfire.ts'
 import { type Method, type StreamingHandler, service } from '../grpc/service.ts'
 import { Code, type CodeNumber } from '../grpc/status.ts'
 import { toNumber } from './kv-requests.ts'

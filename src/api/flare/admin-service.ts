@@ -1,6 +1,5 @@
 /** `flaredb.v1.Admin`: namespaces, regions, stores and time. */
 
-import type { Flare, Outcome } from '../../actors/flare/flare.ts'
 import { nodeName } from '../../base/ids.ts'
 import { MAX_STAMPS } from '../../core/oracle/oracle.ts'
 import { DEFAULT_NAMESPACE } from '../../core/placement/namespaces.ts'
@@ -8,6 +7,7 @@ import type { RegionAction } from '../../core/placement/types.ts'
 import { type RegionId, regionId } from '../../core/region/types.ts'
 import { AdminDefinition, NamespaceMode, StoreState } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import { toNumber } from '../etcd/kv-requests.ts'
+import type { Flare, Outcome } from '../flaredb/router/flare.ts'
 import type { Gate } from '../gate/gate.ts'
 import { SET_LIMITS } from '../gate/rules/flare.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'

@@ -1,9 +1,9 @@
 /** `flaredb.v1.KvCas`: strong namespaces with compare-and-swap by version. */
 
-import type { Flare } from '../../actors/flare/flare.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { timestamp, type WriteOp } from '../../core/region/types.ts'
 import { KvCasDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type { Flare } from '../flaredb/router/flare.ts'
 import { type Method, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import { checkKey, checkLifetime, checkSession, checkWrites } from './checks.ts'

@@ -1,11 +1,11 @@
 /** What replicas found on their disks, in protobuf's shape. */
 
-import type { RegionDigests, ReplicaDigest } from '../../actors/flare/flare.ts'
 import {
   type DigestResponse,
   ReplicaState,
   type ReplicaDigest as Shape,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type { RegionDigests, ReplicaDigest } from '../flaredb/router/flare.ts'
 
 export const digestsOf = ({ index, replicas }: RegionDigests): DigestResponse => ({
   index: BigInt(index),

@@ -1,6 +1,6 @@
 /** Whether FlareDB serves: a timestamp can be had, without which nothing is written. */
 
-import type { Flare } from '../../actors/flare/flare.ts'
+import type { Flare } from '../flaredb/router/flare.ts'
 import type { Checks } from '../grpc/health-service.ts'
 import type { Method } from '../grpc/service.ts'
 

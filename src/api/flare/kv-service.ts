@@ -1,12 +1,5 @@
 /** `flaredb.v1.Kv`: all that strong namespaces can do with single keys, batches and ranges. */
 
-import type {
-  Flare,
-  Outcome,
-  PartOutcome,
-  BatchPart as PartTold,
-  ScanPage,
-} from '../../actors/flare/flare.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { type WriteOp as Op, timestamp } from '../../core/region/types.ts'
 import {
@@ -18,6 +11,13 @@ import {
   type ScanResponse,
   type WriteOp,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type {
+  Flare,
+  Outcome,
+  PartOutcome,
+  BatchPart as PartTold,
+  ScanPage,
+} from '../flaredb/router/flare.ts'
 import { type Method, PartlyEncoded, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import {

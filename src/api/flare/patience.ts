@@ -3,9 +3,9 @@
  * meets is written down from here on.
  */
 
-import type { Flare } from '../../actors/flare/flare.ts'
-import { Story } from '../../actors/flare/story.ts'
 import { ROUTES_WANTED } from '../../wire/flare-routes.ts'
+import type { Flare } from '../flaredb/router/flare.ts'
+import { Story } from '../flaredb/router/story.ts'
 import type { Call } from '../grpc/service.ts'
 import { parseTimeout } from '../grpc/timeout.ts'
 

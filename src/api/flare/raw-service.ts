@@ -1,6 +1,5 @@
 /** `flaredb.v1.KvRaw`: eventual namespaces. A strong one is refused by name, so that nobody takes its writes for linearizable. */
 
-import type { EventualPart, Flare } from '../../actors/flare/flare.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import type { EventualOp } from '../../core/eventual/types.ts'
 import type { Timestamp } from '../../core/region/types.ts'
@@ -9,6 +8,7 @@ import {
   type RawBatchPart,
   type RawOp,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type { EventualPart, Flare } from '../flaredb/router/flare.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import {

@@ -1,6 +1,6 @@
 /** FlareDB's services, in the order of their file. */
 
-import type { Flare } from '../../actors/flare/flare.ts'
+import type { Flare } from '../flaredb/router/flare.ts'
 import type { Gate } from '../gate/gate.ts'
 import type { Method } from '../grpc/service.ts'
 import { adminService } from './admin-service.ts'

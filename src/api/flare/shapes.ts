@@ -1,6 +1,5 @@
 /** Between protobuf's shapes and the domain's. */
 
-import type { ScanPage } from '../../actors/flare/flare.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { DEFAULT_NAMESPACE } from '../../core/placement/namespaces.ts'
 import type {
@@ -31,6 +30,7 @@ import {
   StoreState,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import { toNumber } from '../etcd/kv-requests.ts'
+import type { ScanPage } from '../flaredb/router/flare.ts'
 
 /** 0 stands for no timestamp. */
 export const atOf = (at: bigint): Timestamp | undefined => (at === 0n ? undefined : timestamp(at))

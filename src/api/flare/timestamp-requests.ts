@@ -3,8 +3,8 @@
  * one at a time: otherwise every transaction would wait behind all of them.
  */
 
-import type { Flare } from '../../actors/flare/flare.ts'
-import { bad } from '../../actors/flare/outcome.ts'
+import type { Flare } from '../flaredb/router/flare.ts'
+import { bad } from '../flaredb/router/outcome.ts'
 import { TIMESTAMPS_BULK_ABOVE, TIMESTAMPS_BULK_WAITING_MAX } from './limits.ts'
 
 const TOO_MANY = bad(

@@ -1,7 +1,5 @@
 /** `flaredb.v1.Txn`: snapshot isolation. The server keeps nothing of a transaction before its commit. */
 
-import { nameOf } from '../../actors/flare/admin-calls.ts'
-import type { Committed, Flare, NamedMutation } from '../../actors/flare/flare.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { timestamp } from '../../core/region/types.ts'
 import {
@@ -10,6 +8,8 @@ import {
   Mutation_Action,
   TxnDefinition,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import { nameOf } from '../flaredb/router/admin-calls.ts'
+import type { Committed, Flare, NamedMutation } from '../flaredb/router/flare.ts'
 import { type Method, service } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
 import { checkCount, checkEnum, checkWrites } from './checks.ts'

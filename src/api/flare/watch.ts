@@ -1,12 +1,5 @@
 /** `Kv.Watch`: a stream of changes, at the client's pace. */
 
-import type {
-  Flare,
-  Watching,
-  WatchListener,
-  WatchRequest,
-  WatchTold,
-} from '../../actors/flare/flare.ts'
 import type { Change } from '../../core/region/feed/types.ts'
 import {
   Change_Action,
@@ -14,6 +7,13 @@ import {
   type WatchRequest as WatchAsked,
   type WatchResponse,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type {
+  Flare,
+  Watching,
+  WatchListener,
+  WatchRequest,
+  WatchTold,
+} from '../flaredb/router/flare.ts'
 import type { StreamingCall, StreamingHandler } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import { checkRange } from './checks.ts'

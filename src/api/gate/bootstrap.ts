@@ -4,7 +4,6 @@
  */
 
 import { hash, timingSafeEqual } from 'node:crypto'
-import type { PolicyFace } from '../../actors/iam/policy-face.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Clock } from '../../base/ports/clock.ts'
 import type { RandomBytes } from '../../base/ports/random.ts'
@@ -15,6 +14,7 @@ import type { PolicyRecord } from '../../core/iam/policy/records.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import { BOOTSTRAP_KEY, type BootstrapRecord, bootstrapRecord } from '../../wire/iam/bootstrap.ts'
 import { recordBytes, recordKey } from '../../wire/iam/records.ts'
+import type { PolicyFace } from '../iam/state/policy-face.ts'
 import type { Caller } from './caller.ts'
 
 const LIFE_MS = 24 * 60 * 60 * 1000

@@ -4,7 +4,6 @@
  * allowed more than his share of calls is told to wait.
  */
 
-import type { Follower } from '../../actors/iam/follower.ts'
 import { must } from '../../base/assert.ts'
 import type { Meter } from '../../base/ports/meter.ts'
 import type { AuditRecord } from '../../core/audit/record.ts'
@@ -15,6 +14,7 @@ import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { Asked, ResourceRef, Scope } from '../../core/iam/types.ts'
 import { writtenId } from '../../core/iam/written-id.ts'
 import { Code, type CodeNumber, Status } from '../grpc/status.ts'
+import type { Follower } from '../iam/state/follower.ts'
 import type { Authenticator, Caller } from './caller.ts'
 import {
   decisionRecord,

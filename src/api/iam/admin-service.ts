@@ -1,6 +1,5 @@
 /** `iam.v1.IamAdmin`: the records that decide, read and changed. Who may do so, the gate has looked at. */
 
-import type { PolicyFace } from '../../actors/iam/policy-face.ts'
 import { BUILT_IN } from '../../core/iam/policy/built-in.ts'
 import type { Operation } from '../../core/iam/policy/change.ts'
 import { isRecordKind, type PolicyRecord } from '../../core/iam/policy/records.ts'
@@ -16,6 +15,7 @@ import { wantedBy } from '../gate/rules/iam.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
 import { operationOf, refusalOf } from './operations.ts'
 import { pageOf } from './paging.ts'
+import type { PolicyFace } from './state/policy-face.ts'
 import { invalid, naming, statusOf } from './statuses.ts'
 
 const OPERATIONS_MAX = 200

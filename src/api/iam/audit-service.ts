@@ -1,6 +1,5 @@
 /** `iam.v1.IamAudit`: who did what, read from the chains of the nodes. */
 
-import type { Audit } from '../../actors/audit/audit.ts'
 import { nodeName } from '../../base/ids.ts'
 import type { Checkpoint } from '../../core/audit/checkpoint.ts'
 import { ANY_RECORD, type AuditFilter } from '../../core/audit/filter.ts'
@@ -18,6 +17,7 @@ import {
 import { toNumber } from '../etcd/kv-requests.ts'
 import { type Method, service } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
+import type { Audit } from './state/audit.ts'
 import { statusOf } from './statuses.ts'
 
 const USUAL = 100

@@ -1,6 +1,5 @@
 /** `iam.v1.IamAuthz`: decisions, one or many, explained, the other way round, and as they would be. */
 
-import type { PolicyFace } from '../../actors/iam/policy-face.ts'
 import { decide } from '../../core/iam/decide.ts'
 import { explain } from '../../core/iam/explain.ts'
 import type { Outcome } from '../../core/iam/outcome.ts'
@@ -19,6 +18,7 @@ import { answerOf, explanationOf, heldOf } from './answers.ts'
 import { operationOf, refusalOf } from './operations.ts'
 import { pageOf } from './paging.ts'
 import { Asker, aboutWhom, contextOf, isSelf, NOT_ABOUT_OTHERS, placeOf } from './questions.ts'
+import type { PolicyFace } from './state/policy-face.ts'
 import { invalid, naming, statusOf } from './statuses.ts'
 import { watchPolicy } from './watch-policy.ts'
 

@@ -3,7 +3,6 @@
  * makes himself no way to more than he has is looked at here.
  */
 
-import type { PolicyFace } from '../../actors/iam/policy-face.ts'
 import { good, type Outcome } from '../../core/iam/outcome.ts'
 import {
   checkIssuer,
@@ -32,6 +31,7 @@ import {
   scopeIn,
   subjectIn,
 } from './credential-requests.ts'
+import type { PolicyFace } from './state/policy-face.ts'
 import { naming, statusOf } from './statuses.ts'
 
 export function credentialService(office: TokenOffice, policy: PolicyFace): readonly Method[] {

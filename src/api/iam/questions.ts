@@ -3,7 +3,6 @@
  * it may `iam:decision:ask`, as those do that guard something themselves; of others, address and time are their own.
  */
 
-import type { PolicyFace } from '../../actors/iam/policy-face.ts'
 import { decide } from '../../core/iam/decide.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import type {
@@ -18,6 +17,7 @@ import { eachIn, inField, principalOf, timeOf, WrongField } from '../../wire/iam
 import type * as wire from '../../wire/proto/iam/v1/iam.ts'
 import type { Call } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
+import type { PolicyFace } from './state/policy-face.ts'
 import { invalid, statusOf } from './statuses.ts'
 
 type Places = Pick<PolicyFace, 'located'>

@@ -1,13 +1,13 @@
 /** IAM's services, in the order of their file. */
 
-import type { Audit } from '../../actors/audit/audit.ts'
-import type { PolicyFace } from '../../actors/iam/policy-face.ts'
 import type { Method } from '../grpc/service.ts'
 import type { TokenOffice } from '../tokens/office.ts'
 import { adminService } from './admin-service.ts'
 import { auditService } from './audit-service.ts'
 import { authzService } from './authz-service.ts'
 import { credentialService } from './credential-service.ts'
+import type { Audit } from './state/audit.ts'
+import type { PolicyFace } from './state/policy-face.ts'
 import { tokenService } from './token-service.ts'
 
 export interface IamParts {

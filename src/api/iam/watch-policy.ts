@@ -1,8 +1,8 @@
 /** `WatchPolicy`: the revision of the policy now, and each later one as it comes to this node. */
 
-import type { PolicyFace } from '../../actors/iam/policy-face.ts'
 import type { WatchPolicyRequest, WatchPolicyResponse } from '../../wire/proto/iam/v1/iam.ts'
 import type { StreamingCall, StreamingHandler } from '../grpc/service.ts'
+import type { PolicyFace } from './state/policy-face.ts'
 
 type Call = StreamingCall<WatchPolicyResponse>
 

@@ -3,7 +3,6 @@
  * half is. Each is looked up on this node, where the records are followed.
  */
 
-import type { LedgerRows } from '../../actors/iam/ledger.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
@@ -12,6 +11,7 @@ import type { PrincipalRef } from '../../core/iam/types.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
 import { apiKeyParts, isSameHash, newApiKey } from '../../wire/tokens/api-key.ts'
 import { keyOfToken, tokenChange, tokenRow } from '../../wire/tokens/records.ts'
+import type { LedgerRows } from '../iam/state/ledger.ts'
 import type { TokenParts } from './parts.ts'
 import type { Revoker } from './revoker.ts'
 

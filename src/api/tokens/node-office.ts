@@ -1,7 +1,5 @@
 /** Everything about tokens on one thread of a node, over the records that this thread follows. */
 
-import type { Audit } from '../../actors/audit/audit.ts'
-import type { PolicyFace } from '../../actors/iam/policy-face.ts'
 import type { Clock } from '../../base/ports/clock.ts'
 import type { Meter } from '../../base/ports/meter.ts'
 import { PLAIN_RECORD } from '../../core/audit/record.ts'
@@ -12,6 +10,8 @@ import { TokenBook } from '../../core/iam/token/book.ts'
 import { permissionsIn } from '../../core/iam/token/scope.ts'
 import { tokenChange } from '../../wire/tokens/records.ts'
 import type { Bootstrap } from '../gate/bootstrap.ts'
+import type { Audit } from '../iam/state/audit.ts'
+import type { PolicyFace } from '../iam/state/policy-face.ts'
 import type { Witness } from './noted-desk.ts'
 import { TokenOffice } from './office.ts'
 import type { TokenParts, TokenPolicy } from './parts.ts'

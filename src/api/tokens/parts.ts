@@ -1,12 +1,12 @@
 /** What everything about tokens stands on, handed over when a thread's part of it is put together. */
 
-import type { LedgerFace } from '../../actors/iam/ledger-face.ts'
 import type { Clock } from '../../base/ports/clock.ts'
 import type { Meter } from '../../base/ports/meter.ts'
 import type { RandomBytes } from '../../base/ports/random.ts'
 import type { TokenBook } from '../../core/iam/token/book.ts'
 import type { PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
 import type { Caller } from '../gate/caller.ts'
+import type { LedgerFace } from '../iam/state/ledger-face.ts'
 import type { Witness } from './noted-desk.ts'
 import type { FetchJson } from './outside/guarded-fetch.ts'
 

@@ -3,7 +3,6 @@
  * and on the others when they have followed the record.
  */
 
-import type { Decided, LedgerRows } from '../../actors/iam/ledger.ts'
 import { good, type Outcome } from '../../core/iam/outcome.ts'
 import { type AccessClaims, subjectOf } from '../../core/iam/token/claims.ts'
 import type { CutRecord, TokenChange } from '../../core/iam/token/records.ts'
@@ -11,6 +10,7 @@ import { REVOCATION_KEPT_MS } from '../../core/iam/token/revocation.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
 import { keyOfToken, tokenChange, tokenRow } from '../../wire/tokens/records.ts'
+import type { Decided, LedgerRows } from '../iam/state/ledger.ts'
 import type { TokenParts } from './parts.ts'
 
 type Parts = Pick<TokenParts, 'ledger' | 'book' | 'clock'>

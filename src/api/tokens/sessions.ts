@@ -1,6 +1,5 @@
 /** Sessions by refresh tokens: begun by a login, carried on, ended. What is kept of one tells nobody its tokens. */
 
-import type { LedgerRows } from '../../actors/iam/ledger.ts'
 import { bad, good, type Outcome } from '../../core/iam/outcome.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import {
@@ -11,6 +10,7 @@ import {
 } from '../../core/iam/token/session.ts'
 import { SESSIONS, sessionKey, sessionRecord } from '../../wire/tokens/records.ts'
 import { type RefreshToken, readRefresh, writeRefresh } from '../../wire/tokens/refresh-token.ts'
+import type { LedgerRows } from '../iam/state/ledger.ts'
 import type { Keyring } from './keyring.ts'
 import { newId } from './mint.ts'
 import type { TokenParts } from './parts.ts'

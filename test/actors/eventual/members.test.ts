@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { PLACEMENT_DRIVER } from '../../../src/actors/flare-options.ts'
+import { PLACEMENT_DRIVER } from '../../../src/actors/flaredb/options.ts'
 import { type NodeName, nodeName, peerId } from '../../../src/base/ids.ts'
 import type { Actor, ActorKind } from '../../../src/runtime/actor.ts'
 import type { DriverRoutesAre } from '../../../src/wire/messages/driver.ts'

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { EventualPart, Outcome } from '../../../src/actors/flare/flare.ts'
-import { FlareCalls } from '../../../src/actors/flare/flare-calls.ts'
+import type { EventualPart, Outcome } from '../../../src/api/flaredb/router/flare.ts'
+import { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { EventualOp } from '../../../src/core/eventual/types.ts'
 import { Outside } from '../../../src/runtime/outside.ts'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import type { EventualPart, Outcome } from '../../../src/actors/flare/flare.ts'
+import type { EventualPart, Outcome } from '../../../src/api/flaredb/router/flare.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { EventualOp } from '../../../src/core/eventual/types.ts'

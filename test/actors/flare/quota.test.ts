@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Outcome } from '../../../src/actors/flare/flare.ts'
+import type { Outcome } from '../../../src/api/flaredb/router/flare.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { WriteOp } from '../../../src/core/region/types.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLARE_OPTIONS, PLACEMENT_DRIVER, SYSTEM } from '../../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, PLACEMENT_DRIVER, SYSTEM } from '../../../src/actors/flaredb/options.ts'
 import { holdsKey } from '../../../src/core/region/descriptor.ts'
 import {
   namespaceId,

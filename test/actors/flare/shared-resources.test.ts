@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLARE_OPTIONS, PLACEMENT_DRIVER, SYSTEM } from '../../../src/actors/flare-options.ts'
+import { FLARE_OPTIONS, PLACEMENT_DRIVER, SYSTEM } from '../../../src/actors/flaredb/options.ts'
 import { TIMESTAMPS_BULK_WAITING_MAX } from '../../../src/api/flare/limits.ts'
 import { TimestampRequests } from '../../../src/api/flare/timestamp-requests.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Problem, Watching, WatchRequest } from '../../../src/actors/flare/flare.ts'
+import type { Problem, Watching, WatchRequest } from '../../../src/api/flaredb/router/flare.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { Change } from '../../../src/core/region/feed/types.ts'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FlareCalls } from '../../../src/actors/flare/flare-calls.ts'
+import { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
 import { type SessionMark, timestamp, type WriteOp } from '../../../src/core/region/types.ts'
 import type { Message } from '../../../src/runtime/message.ts'
 import { Outside } from '../../../src/runtime/outside.ts'

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { SYSTEM } from '../../../src/actors/flare-options.ts'
-import { type Decide, Ledger } from '../../../src/actors/iam/ledger.ts'
-import { LedgerFace } from '../../../src/actors/iam/ledger-face.ts'
+import { SYSTEM } from '../../../src/actors/flaredb/options.ts'
+import { type Decide, Ledger } from '../../../src/api/iam/state/ledger.ts'
+import { LedgerFace } from '../../../src/api/iam/state/ledger-face.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import { bad, good, type Outcome } from '../../../src/core/iam/outcome.ts'
 import {

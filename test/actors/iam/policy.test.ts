@@ -2,12 +2,16 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { Attempt } from '../../../src/actors/flare/attempt.ts'
-import { SYSTEM } from '../../../src/actors/flare-options.ts'
-import type { LedgerRows } from '../../../src/actors/iam/ledger.ts'
-import { type By, PolicyCalls, type PolicyOutcome } from '../../../src/actors/iam/policy-calls.ts'
-import { SystemGroup } from '../../../src/actors/iam/system-group.ts'
-import { putOf } from '../../../src/actors/system/requests.ts'
+import { putOf } from '../../../src/actors/chainfire/system/requests.ts'
+import { SYSTEM } from '../../../src/actors/flaredb/options.ts'
+import { Attempt } from '../../../src/api/flaredb/router/attempt.ts'
+import type { LedgerRows } from '../../../src/api/iam/state/ledger.ts'
+import {
+  type By,
+  PolicyCalls,
+  type PolicyOutcome,
+} from '../../../src/api/iam/state/policy-calls.ts'
+import { SystemGroup } from '../../../src/api/iam/state/system-group.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { nodeName } from '../../../src/base/ids.ts'
