@@ -1,113 +1,131 @@
 /**
- * `npm test`: every stage after the other, cheapest first, with its time; the last line counts.
- * `npm test -- WORD` runs the stages and test files whose name contains the word.
+ * The test runner. It runs the stages of a suite in order and prints the totals on its last line.
+ *
+ *   node test/run.ts          the quick suite (`npm test`)
+ *   node test/run.ts --full   all other tests (`npm run test:full`)
+ *   node test/run.ts WORD...  from both suites, the stage named WORD or, if there is none, the files
+ *                             whose path contains WORD
  */
 
-import { cpSync, globSync, rmSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { cpSync, existsSync, globSync, mkdirSync, rmSync } from 'node:fs'
+import { basename, join, matchesGlob } from 'node:path'
 import { run } from 'node:test'
 import type { TestEvent } from 'node:test/reporters'
+import { parseArgs } from 'node:util'
 import { buildProgram } from '../build.ts'
 import { runChecks } from './house/check.ts'
-import { ROOT } from './house/tree.ts'
-import { BUILT } from './support/program.ts'
-
-interface Counts {
-  passed: number
-  failed: number
-  skipped: number
-}
+import { BUILT, DEFAULT_SHARDS, DEFAULT_SHARDS_MARKER } from './support/program.ts'
 
 interface Stage {
   readonly name: string
-  /** Patterns of test files, from the root of the repository, begun in this order: the longest are not to be the last. */
-  readonly files: readonly string[]
-  /** Test files at once. */
+  readonly suite: 'quick' | 'full'
+  /** How many test files run at once. At most 3: see `support/ports.ts`. */
   readonly concurrency: number
-  readonly timeoutMs: number
+  /** The time limit for one file. */
+  readonly timeoutMinutes: number
+  /** The tests start the program, so it is built first. The bundle starts faster than the sources. */
+  readonly needsBuild?: boolean
+  /** Files that leave `shards` at its default run twice, with 0 and with 2. */
+  readonly variesShards?: boolean
 }
 
-const MINUTE = 60_000
-/** Tests that go on for long when asked to have so many times as long. */
-const PATIENCE = process.env.PLASMA_LONG === undefined ? 1 : 30
-const SLOW_S = 10
-const CACHE = join(ROOT, 'node_modules/.cache')
-/** For every file of tests: what the launcher has for nodes, and a seed that can be repeated. */
-const PRELOADED = ['../bin/imports.js', './support/property-seed.ts'].map(
-  (path) => `--import=${new URL(path, import.meta.url)}`,
-)
-/** Asserts seconds that are promised, and has the machine for itself. */
-const TIMED = '.timed.test.ts'
-const LATER = ['house', 'scenarios', 'sim', 'cli', 'cluster', 'compat']
-/** Start the program as users do. */
-const OUTSIDE = ['cli', 'cluster', 'timed', 'compat']
+const UNITS = { name: 'units', concurrency: 3, timeoutMinutes: 2 }
+const SIM = { name: 'sim', concurrency: 2, timeoutMinutes: 4 }
+const PROCESSES = { concurrency: 2, timeoutMinutes: 5, needsBuild: true }
 
-const STAGES: readonly Stage[] = [
-  { name: 'units', files: ['test/**/*.test.ts'], concurrency: 3, timeoutMs: 2 * MINUTE },
-  {
-    name: 'scenarios',
-    files: ['test/scenarios/**/*.test.ts'],
-    concurrency: 2,
-    timeoutMs: 2 * MINUTE,
-  },
-  {
-    name: 'sim',
-    files: ['test/sim/{runs,flare}.test.ts', 'test/sim/**/*.test.ts'],
-    concurrency: 2,
-    timeoutMs: 4 * MINUTE,
-  },
-  { name: 'cli', files: ['test/cli/**/*.test.ts'], concurrency: 2, timeoutMs: 3 * MINUTE },
-  { name: 'cluster', files: ['test/cluster/*.test.ts'], concurrency: 2, timeoutMs: 5 * MINUTE },
-  { name: 'timed', files: [`test/cluster/*${TIMED}`], concurrency: 1, timeoutMs: 5 * MINUTE },
-  { name: 'compat', files: ['test/compat/**/*.test.ts'], concurrency: 1, timeoutMs: 3 * MINUTE },
+/** In running order. */
+const STAGES = {
+  units: { ...UNITS, suite: 'quick' },
+  sim: { ...SIM, suite: 'quick' },
+  quickCluster: { ...PROCESSES, name: 'cluster', suite: 'quick', variesShards: true },
+  slowUnits: { ...UNITS, suite: 'full' },
+  slowSim: { ...SIM, suite: 'full' },
+  cli: { ...PROCESSES, name: 'cli', suite: 'full' },
+  cluster: { ...PROCESSES, name: 'cluster', suite: 'full', variesShards: true },
+  // These tests assert time limits, so they must have the machine to themselves.
+  timed: { ...PROCESSES, name: 'timed', suite: 'full', variesShards: true, concurrency: 1 },
+  compat: { ...PROCESSES, name: 'compat', suite: 'full', variesShards: true, concurrency: 1 },
+} satisfies Record<string, Stage>
+
+/** The first matching pattern gives a file its stage. All other files are unit tests. */
+const PATTERNS: readonly (readonly [string, Stage])[] = [
+  ['**/*.timed.test.ts', STAGES.timed],
+  ['test/cluster/**/*.quick.test.ts', STAGES.quickCluster],
+  ['test/cluster/**', STAGES.cluster],
+  ['test/cli/**', STAGES.cli],
+  ['test/compat/**', STAGES.compat],
+  ['test/sim/**/*.slow.test.ts', STAGES.slowSim],
+  ['test/sim/**', STAGES.sim],
+  ['test/fuzz/**', STAGES.slowUnits],
+  ['**/*.slow.test.ts', STAGES.slowUnits],
 ]
 
-// Hundreds of processes load the same files: compiled once, a file of tests takes a third less.
+const ROOT = join(import.meta.dirname, '..')
+const CACHE = join(ROOT, 'node_modules/.cache')
+/** `PLASMA_LONG` makes some tests run much longer. */
+const TIMEOUT_FACTOR = process.env.PLASMA_LONG === undefined ? 1 : 30
+/** Files that take at least this long are listed after their stage. */
+const SLOW_SECONDS = 10
+/** Loaded before each test file: the launcher's import hooks and a fixed seed for property tests. */
+const PRELOADS = ['../bin/imports.js', './support/property-seed.ts'].map(
+  (path) => `--import=${new URL(path, import.meta.url)}`,
+)
+
+// Hundreds of processes load the same modules. Sharing compiled code saves a third of their time.
 process.env.NODE_COMPILE_CACHE ??= join(CACHE, 'tests')
 
-const total: Counts = { passed: 0, failed: 0, skipped: 0 }
-const words = process.argv.slice(2).filter((word) => !word.startsWith('-'))
+const { values: flags, positionals: words } = parseArgs({
+  options: { full: { type: 'boolean', default: false } },
+  allowPositionals: true,
+})
+const total = { passed: 0, failed: 0, skipped: 0 }
 const failures: string[] = []
 
-if (words.length === 0 || words.includes('check')) checkStage()
-for (const stage of STAGES) await runStage(stage)
-
-if (failures.length > 0) console.log(`\nfailed:\n${failures.map((name) => `  ${name}`).join('\n')}`)
-if (total.passed + total.failed + total.skipped === 0) {
-  console.log(`no test matches ${words.join(' ')}`)
-  total.failed = 1
+if (words.length === 0 ? !flags.full : words.includes('check')) runCheckStage()
+const allFiles = globSync('test/**/*.test.ts', { cwd: ROOT, exclude: ['test/house/**'] }).sort()
+for (const stage of Object.values<Stage>(STAGES)) {
+  const files = allFiles.filter((file) => stageOf(file) === stage && isSelected(file, stage))
+  if (files.length === 0) continue
+  if (stage.needsBuild) process.env[BUILT] ??= await buildPackage()
+  const usedDefault = await runStage(stage, files, 0)
+  if (stage.variesShards && usedDefault.length > 0) await runStage(stage, usedDefault, 2)
 }
-console.log(`\n${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`)
+
+if (total.passed + total.failed + total.skipped === 0) fail(`no test matches ${words.join(' ')}`)
+if (failures.length > 0) console.log(`\nfailed:\n${failures.map((name) => `  ${name}`).join('\n')}`)
+console.log(`\n${summary()}`)
 process.exit(total.failed === 0 ? 0 : 1)
 
-function checkStage(): void {
+function stageOf(file: string): Stage {
+  return PATTERNS.find(([pattern]) => matchesGlob(file, pattern))?.[1] ?? STAGES.units
+}
+
+function isSelected(file: string, stage: Stage): boolean {
+  if (words.length === 0) return stage.suite === (flags.full ? 'full' : 'quick')
+  const isStage = (word: string) => Object.values(STAGES).some(({ name }) => name === word)
+  return words.some((word) => (isStage(word) ? word === stage.name : file.includes(word)))
+}
+
+function fail(description: string): void {
+  total.failed++
+  failures.push(description)
+}
+
+/** Formats the counts accumulated since the snapshot `since`. */
+function summary(since = { passed: 0, failed: 0, skipped: 0 }): string {
+  const kinds = ['passed', 'failed', 'skipped'] as const
+  return kinds.map((kind) => `${total[kind] - since[kind]} ${kind}`).join(', ')
+}
+
+function runCheckStage(): void {
   console.log('— check')
   for (const { name, passed } of runChecks()) {
     if (passed) total.passed++
-    else {
-      total.failed++
-      failures.push(`check: ${name}`)
-    }
+    else fail(`check: ${name}`)
   }
 }
 
-async function runStage(stage: Stage): Promise<void> {
-  const files = filesOf(stage)
-  if (files.length === 0) return
-  console.log(`— ${stage.name}`)
-  if (OUTSIDE.includes(stage.name)) process.env[BUILT] ??= await buildPackage()
-  const started = performance.now()
-  const counts = await runFiles(stage, files)
-  const seconds = ((performance.now() - started) / 1000).toFixed(1)
-  console.log(
-    `  ${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped (${seconds} s)`,
-  )
-  total.passed += counts.passed
-  total.failed += counts.failed
-  total.skipped += counts.skipped
-}
-
-/** What `npm pack` would, without the clients: its nodes start with two thirds of the processor time that sources take. */
+/** Builds the program as `npm pack` does, without the client libraries. Returns its directory. */
 async function buildPackage(): Promise<string> {
   const directory = join(CACHE, 'package')
   rmSync(directory, { recursive: true, force: true })
@@ -118,95 +136,95 @@ async function buildPackage(): Promise<string> {
   return directory
 }
 
-function filesOf(stage: Stage): string[] {
-  const found = stage.files.flatMap((pattern) => globSync(pattern, { cwd: ROOT }).sort())
-  return [...new Set(found)].filter((path) => {
-    const later = LATER.some((room) => path.startsWith(`test/${room}/`))
-    const mine = stage.name === 'units' ? !later : path.endsWith(TIMED) === (stage.name === 'timed')
-    const asked = words.length === 0 || words.some((w) => stage.name === w || path.includes(w))
-    return mine && asked
-  })
-}
+/** Runs the files with this default for `shards`. Returns those that started a node with it. */
+async function runStage(stage: Stage, files: readonly string[], shards: number): Promise<string[]> {
+  const title = stage.variesShards ? `${stage.name}, default shards ${shards}` : stage.name
+  console.log(`— ${title}`)
+  mkdirSync(CACHE, { recursive: true })
+  const before = { ...total }
+  const stageStart = performance.now()
+  const queue = [...files]
+  const durations: { file: string; seconds: number }[] = []
+  const usedDefault: string[] = []
 
-/** Each file is a process of its own: what one leaves behind cannot touch the next. */
-async function runFiles(stage: Stage, files: readonly string[]): Promise<Counts> {
-  const counts: Counts = { passed: 0, failed: 0, skipped: 0 }
-  const waiting = [...files]
-  const seconds = new Map<string, number>()
-  const lane = async (_: unknown, number: number): Promise<void> => {
-    for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-      const started = performance.now()
-      await runOne(file, PATIENCE * stage.timeoutMs, number, counts)
-      seconds.set(file, Math.round((performance.now() - started) / 1000))
+  const runLane = async (lane: number): Promise<void> => {
+    const marker = join(CACHE, `default-shards-${process.pid}-${lane}`)
+    for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
+      const start = performance.now()
+      await runFile(file, title, TIMEOUT_FACTOR * stage.timeoutMinutes * 60_000, {
+        PLASMA_TEST_LANE: String(lane),
+        [DEFAULT_SHARDS]: String(shards),
+        [DEFAULT_SHARDS_MARKER]: marker,
+      })
+      durations.push({ file, seconds: secondsSince(start) })
+      if (existsSync(marker)) usedDefault.push(file)
+      rmSync(marker, { force: true })
     }
   }
-  await Promise.all(Array.from({ length: stage.concurrency }, lane))
-  printSlowest(seconds)
-  return counts
+  await Promise.all(Array.from({ length: stage.concurrency }, (_, lane) => runLane(lane)))
+
+  const slow = durations
+    .filter(({ seconds }) => seconds >= SLOW_SECONDS)
+    .sort((a, b) => b.seconds - a.seconds)
+    .map(({ file, seconds }) => `${basename(file)} ${seconds} s`)
+  if (slow.length > 0) console.log(`  slow: ${slow.join(', ')}`)
+  console.log(`  ${summary(before)} (${secondsSince(stageStart)} s)`)
+  return usedDefault.sort()
 }
 
-/** What to look at first when the tests take long. */
-function printSlowest(seconds: ReadonlyMap<string, number>): void {
-  const slow = [...seconds].filter(([, took]) => took >= SLOW_S).sort((a, b) => b[1] - a[1])
-  if (slow.length === 0) return
-  console.log(`  slow: ${slow.map(([file, took]) => `${basename(file)} ${took} s`).join(', ')}`)
+function secondsSince(startMs: number): number {
+  return Math.round((performance.now() - startMs) / 1000)
 }
 
-/** Ends the file's process when it does not end by itself in time, even if it spins. */
-function runOne(file: string, timeoutMs: number, lane: number, counts: Counts): Promise<void> {
-  const late = AbortSignal.timeout(timeoutMs)
+/** Runs one test file in its own process, which is killed if it exceeds the time limit. */
+function runFile(
+  file: string,
+  stageTitle: string,
+  timeoutMs: number,
+  env: NodeJS.ProcessEnv,
+): Promise<void> {
+  const timeout = AbortSignal.timeout(timeoutMs)
   const stream = run({
     files: [file],
     cwd: ROOT,
-    signal: late,
-    execArgv: PRELOADED,
-    env: { ...process.env, PLASMA_TEST_LANE: String(lane) },
+    signal: timeout,
+    execArgv: PRELOADS,
+    env: { ...process.env, ...env },
   })
-  const before = counts.failed
-  stream.on('test:pass', (event) => count(event, counts, 'passed'))
+  let hasFailed = false
+  stream.on('test:pass', (event) => {
+    if (event.details.type !== 'suite') total[isSkipped(event) ? 'skipped' : 'passed']++
+  })
   stream.on('test:fail', (event) => {
-    count(event, counts, 'failed')
-    printFailure(event)
+    const { error } = event.details
+    // The subtest that failed has already been counted.
+    if ('failureType' in error && error.failureType === 'subtestsFailed') return
+    if (isSkipped(event)) {
+      total.skipped++
+      return
+    }
+    hasFailed = true
+    const location = `${event.file ?? file}:${event.line ?? ''}`.replace(`${ROOT}/`, '')
+    fail(`${location} ${event.name} (${stageTitle})`)
+    const cause: unknown = error.cause ?? error
+    const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
+    console.log(`  ✗ ${location} ${event.name}\n${text.replace(/^/gm, '      ')}`)
   })
   stream.on('test:stderr', ({ message }) => process.stderr.write(message))
   stream.on('test:stdout', ({ message }) => process.stdout.write(message))
   return new Promise((resolve) => {
-    const end = (): void => {
-      if (late.aborted && counts.failed === before) {
-        counts.failed++
-        failures.push(`${file} did not end within ${timeoutMs / 1000} s`)
+    const finish = (): void => {
+      if (timeout.aborted && !hasFailed) {
+        fail(`${file} did not finish within ${timeoutMs / 1000} s (${stageTitle})`)
       }
       resolve()
     }
-    stream.on('end', end).on('error', end).resume()
+    stream.on('end', finish).on('error', finish).resume()
   })
 }
 
-type Verdict = Extract<TestEvent, { type: 'test:pass' | 'test:fail' }>['data']
-
-/** Suites count only by what is in them. */
-function count(event: Verdict, counts: Counts, verdict: 'passed' | 'failed'): void {
-  if (event.details.type === 'suite' && !failedByItself(event)) return
-  if (event.skip !== undefined || event.todo !== undefined) counts.skipped++
-  else counts[verdict]++
-}
-
-/** A suite whose own hook or body threw, rather than a test in it. */
-function failedByItself(event: Verdict): boolean {
-  const error = 'error' in event.details ? event.details.error : undefined
-  return error !== undefined && !isSubtestFailure(error)
-}
-
-function isSubtestFailure(error: unknown): boolean {
-  return error instanceof Error && 'failureType' in error && error.failureType === 'subtestsFailed'
-}
-
-function printFailure(event: Verdict): void {
-  const error = 'error' in event.details ? event.details.error : undefined
-  if (isSubtestFailure(error)) return
-  const where = `${event.file ?? ''}:${event.line ?? ''} ${event.name}`.replace(`${ROOT}/`, '')
-  failures.push(where)
-  const cause = error instanceof Error && error.cause !== undefined ? error.cause : error
-  const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
-  console.log(`  ✗ ${where}\n${text.replace(/^/gm, '      ')}`)
+function isSkipped(
+  event: Extract<TestEvent, { type: 'test:pass' | 'test:fail' }>['data'],
+): boolean {
+  return event.skip !== undefined || event.todo !== undefined
 }

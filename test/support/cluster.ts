@@ -8,7 +8,7 @@ import type { ClientTls } from '../../src/client/endpoints.ts'
 import { Child, type Exit, finish } from './child.ts'
 import { askPage, type PageAnswer } from './page.ts'
 import { freePorts } from './ports.ts'
-import { PLASMA } from './program.ts'
+import { defaultShards, PLASMA } from './program.ts'
 
 export interface ClusterOptions {
   /** Founders. */
@@ -49,8 +49,7 @@ export class TestCluster {
   ) {
     this.directory = directory
     this.nodes = nodes
-    // However many cores a machine has. What is about workers, or crosses between them, says so.
-    this.#sets = ['shards=0', ...sets]
+    this.#sets = sets
     this.tls = tls ? clientTls(join(directory, CERTIFICATES)) : undefined
   }
 
@@ -119,7 +118,9 @@ ${options.tls ? tlsOf(name) : ''}`,
   /** Starts a node and waits for nothing. */
   launch(i: number, ...args: readonly string[]): Child {
     const { name, file } = this.node(i)
-    const sets = this.#sets.flatMap((set) => ['--set', set])
+    // Always explicit, so that a test does not depend on the machine's core count.
+    const shards = this.#sets.some((set) => set.startsWith('shards=')) ? [] : [defaultShards()]
+    const sets = [...shards, ...this.#sets].flatMap((set) => ['--set', set])
     const argv = [PLASMA, 'node', '-c', file, ...sets, ...args]
     const child = new Child(process.execPath, argv, { tied: true })
     this.#children.set(name, child)

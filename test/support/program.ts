@@ -3,12 +3,25 @@
  * itself starts the sources.
  */
 
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** Names the directory of a package. */
 export const BUILT = 'PLASMA_BUILT'
 
+/** Environment variable: `shards` for the nodes of tests that do not set it. The default is 0. */
+export const DEFAULT_SHARDS = 'PLASMA_TEST_SHARDS'
+/** Environment variable: a file to create when that default is used, so the runner can vary it. */
+export const DEFAULT_SHARDS_MARKER = 'PLASMA_TEST_SHARDS_MARKER'
+
 const PACKAGE = process.env[BUILT] ?? join(import.meta.dirname, '../..')
 
 export const PLASMA: string = join(PACKAGE, 'bin/plasma.js')
 export const FLAREDB: string = join(PACKAGE, 'bin/flaredb.js')
+
+/** Returns the `shards` setting for a test that does not choose one, and tells the runner so. */
+export function defaultShards(): string {
+  const marker = process.env[DEFAULT_SHARDS_MARKER]
+  if (marker !== undefined) writeFileSync(marker, '')
+  return `shards=${process.env[DEFAULT_SHARDS] ?? 0}`
+}
