@@ -38,14 +38,14 @@ describe('a store in which a byte has changed', () => {
   for (const at of [0, KEYS / 2, KEYS - 1]) {
     it(`names the record, be it the ${at + 1}. of ${KEYS}`, async () => {
       copy(join(cluster.directory, 'as-tables'), cluster.node(0).data)
-      flip(cluster, values[at] as Buffer)
+      flip(files(cluster, '.ldb'), values[at] as Buffer)
       assert.match(await lastWord(cluster), /corrupt record under gchainfire\S+.*--rejoin/)
     })
   }
 
   it('names a damaged record in the write-ahead log', async () => {
     copy(join(cluster.directory, 'as-written'), cluster.node(0).data)
-    flip(cluster, values[KEYS / 2] as Buffer)
+    flip(files(cluster, '.log'), values[KEYS / 2] as Buffer)
     assert.match(await lastWord(cluster), /\d+\.log has a damaged record.*--rejoin/)
   })
 })
@@ -73,9 +73,9 @@ function files(cluster: TestCluster, end: string): string[] {
 }
 
 /** Changes one bit in the middle of every place where the bytes lie. */
-function flip(cluster: TestCluster, bytes: Buffer): void {
+function flip(paths: readonly string[], bytes: Buffer): void {
   let flipped = 0
-  for (const file of [...files(cluster, '.ldb'), ...files(cluster, '.log')]) {
+  for (const file of paths) {
     const content = readFileSync(file)
     for (let at = content.indexOf(bytes); at !== -1; at = content.indexOf(bytes, at + 1)) {
       content.writeUInt8(content.readUInt8(at + VALUE_BYTES / 2) ^ 1, at + VALUE_BYTES / 2)
