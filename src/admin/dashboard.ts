@@ -1,6 +1,6 @@
 /**
- * `/dashboard`: a page for whoever runs the cluster. Its files, in `dashboard/`, are the same for everybody and hold no figures: the
- * page asks `/cluster` and `/metrics` for them, and `/v1/iam/audit` once it is given a token. It loads nothing from elsewhere.
+ * Serves the dashboard's static files under `/dashboard`. They contain no cluster data and need no authentication: the page
+ * fetches `/cluster`, `/metrics` and `/v1/iam/audit` itself. It loads nothing from other origins.
  */
 
 import { readFileSync } from 'node:fs'
@@ -8,9 +8,15 @@ import { join } from 'node:path'
 import { ownFile } from '../config/own-files.ts'
 import { type Answer, onlyMethod, type Pages, text } from './page.ts'
 
-const FILES = ownFile('src/admin/dashboard')
+const DIRECTORY = ownFile('src/admin/dashboard')
 
-const TYPES: Readonly<Record<string, string>> = {
+/** Files served from installed packages. */
+const LIBRARIES: Readonly<Record<string, string>> = {
+  'uplot.js': 'uplot/dist/uPlot.iife.min.js',
+  'uplot.css': 'uplot/dist/uPlot.min.css',
+}
+
+const CONTENT_TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',
   css: 'text/css; charset=utf-8',
   js: 'text/javascript; charset=utf-8',
@@ -26,20 +32,24 @@ const HEADERS = {
 }
 
 export const DASHBOARD: Pages = {
-  '/dashboard': onlyMethod('GET', () => fileOf('index.html')),
+  '/dashboard': onlyMethod('GET', () => serveFile('index.html')),
   '/dashboard/': onlyMethod('GET', async ({ url }) => {
     const name = url.pathname.slice('/dashboard/'.length)
-    return name === '' ? { ...text(308, ''), headers: { location: '../dashboard' } } : fileOf(name)
+    return name === ''
+      ? { ...text(308, ''), headers: { location: '../dashboard' } }
+      : serveFile(name)
   }),
 }
 
-async function fileOf(name: string): Promise<Answer> {
-  const [, ending = ''] = /^[a-z-]+\.([a-z]+)$/.exec(name) ?? []
-  const type = TYPES[ending]
+async function serveFile(name: string): Promise<Answer> {
+  const [, extension = ''] = /^[a-z-]+\.([a-z]+)$/.exec(name) ?? []
+  const type = CONTENT_TYPES[extension]
   if (type === undefined) return NOT_FOUND
+  const library = LIBRARIES[name]
+  const path = library ? new URL(import.meta.resolve(library)) : join(DIRECTORY, name)
   try {
     // Synchronous, so that pipelined requests cannot hold a descriptor each.
-    const body = readFileSync(join(FILES, name), 'utf8')
+    const body = readFileSync(path, 'utf8')
     return { status: 200, type, body, headers: HEADERS }
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return NOT_FOUND

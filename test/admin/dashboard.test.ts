@@ -1,4 +1,4 @@
-/** The dashboard: files that a browser may run without trust in anybody else, and what it makes of a cluster's figures. */
+/** The dashboard's static files, and how it interprets cluster reports and metrics. */
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -8,13 +8,16 @@ import { setImmediate } from 'node:timers/promises'
 import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flaredb/options.ts'
 import { type ClusterReport, clusterReport } from '../../src/admin/cluster-report.ts'
 import {
-  changesBetween,
-  findingsIn,
+  eventsBetween,
+  healthNotices,
   leaderOf,
-  missingIn,
+  unreachableNodes,
 } from '../../src/admin/dashboard/cluster.js'
-import { Looks } from '../../src/admin/dashboard/looks.js'
-import { samplesIn, timeOf } from '../../src/admin/dashboard/metrics.js'
+import {
+  histogramQuantile,
+  MetricHistory,
+  parseMetrics,
+} from '../../src/admin/dashboard/metrics.js'
 import { DASHBOARD } from '../../src/admin/dashboard.ts'
 import { serve } from '../../src/admin/page.ts'
 import { Listener } from '../../src/api/listener.ts'
@@ -26,7 +29,7 @@ import { letTimePass } from '../support/passing-time.ts'
 
 const FILES = join(ROOT, 'src/admin/dashboard')
 
-describe('the files of the dashboard', () => {
+describe('dashboard files', () => {
   let server: Listener
   before(async () => {
     const pages = serve(DASHBOARD, SILENT)
@@ -42,7 +45,7 @@ describe('the files of the dashboard', () => {
   const get = (path: string): Promise<Response> =>
     fetch(`http://127.0.0.1:${server.port}${path}`, { redirect: 'manual' })
 
-  it('each has its type, and a policy that lets nothing in from elsewhere', async () => {
+  it('each has its content type and a same-origin content security policy', async () => {
     const types = {
       html: 'text/html',
       css: 'text/css',
@@ -65,7 +68,7 @@ describe('the files of the dashboard', () => {
     }
   })
 
-  it('the page has no script or style within, and whatever it names is there', async () => {
+  it('the page has no inline script or style, and every file that it references exists', async () => {
     const page = await (await get('/dashboard')).text()
     assert.doesNotMatch(page, /<script>|<style|\sstyle=|\son\w+=/)
     const named = Array.from(page.matchAll(/(?:src|href)="([^"]+)"/g), ([, path]) => `/${path}`)
@@ -73,7 +76,7 @@ describe('the files of the dashboard', () => {
     for (const path of named) assert.equal((await get(path)).status, 200, path)
   })
 
-  it('nothing else can be had that way', async () => {
+  it('no other file is served', async () => {
     const slashed = await get('/dashboard/')
     assert.deepEqual([slashed.status, slashed.headers.get('location')], [308, '../dashboard'])
     for (const path of ['tsconfig.json', 'nothing.js', '..%2fpages.ts', '%2e%2e/pages.ts']) {
@@ -82,47 +85,49 @@ describe('the files of the dashboard', () => {
   })
 })
 
-describe('what the dashboard is told', () => {
-  it('every node speaks for itself; one that is gone does not, and the page says so', async () => {
+describe('dashboard data', () => {
+  it('reports every member, and a crashed one as unreachable', async () => {
     const cluster = new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS })
     const first = await cluster.leader()
     await cluster.leader(20_000, SYSTEM)
-    const asker = cluster.names.find((name) => name !== first) ?? first
+    const reporter = cluster.names.find((name) => name !== first) ?? first
     const report = clusterReport({
-      asked: { cluster: 'demo', node: asker, version: '1', access: 'open', noSync: false },
+      asked: { cluster: 'demo', node: reporter, version: '1', access: 'open', noSync: false },
       founders: cluster.names,
       groups: [CHAINFIRE, SYSTEM],
-      outside: cluster.node(asker).outside(1),
+      outside: cluster.node(reporter).outside(1),
       flare: undefined,
     })
     const time = letTimePass(cluster)
-    const whole = await report()
+    const healthy = await report()
     assert.deepEqual(
-      whole.members.map(({ name, groups }) => [name, groups.map(({ group }) => group)]),
+      healthy.members.map(({ name, groups }) => [name, groups.map(({ group }) => group)]),
       ['n1', 'n2', 'n3'].map((name) => [name, ['chainfire', 'system']]),
     )
-    assert.equal(leaderOf(whole, 'chainfire')?.name, first)
-    assert.deepEqual(findingsIn(whole), [
-      { tone: 'good', text: `All 3 nodes are up, and ${first} leads.` },
+    assert.equal(leaderOf(healthy, 'chainfire')?.name, first)
+    assert.deepEqual(healthNotices(healthy), [
+      { severity: 'ok', text: `All 3 nodes are up. The leader is ${first}.` },
     ])
     cluster.crash(first)
     let now = await report()
-    while (missingIn(now).length === 0 || leaderOf(now, 'chainfire') === undefined) {
+    while (unreachableNodes(now).length === 0 || leaderOf(now, 'chainfire') === undefined) {
       // Virtual time passes between turns of this thread.
       await setImmediate()
       now = await report()
     }
     await time.stop()
-    assert.deepEqual(missingIn(now), [first])
+    assert.deepEqual(unreachableNodes(now), [first])
     const leader = leaderOf(now, 'chainfire')?.name
-    const text = `${first} does not answer. ${leader} leads, and writes go on.`
-    assert.deepEqual(findingsIn(now), [{ tone: 'warn', text }])
-    const changes = changesBetween(whole, now).map((change) => change.text)
-    assert.ok(changes.includes(`${first} no longer answers`))
-    assert.ok(changes.some((change) => change.startsWith(`${leader} leads chainfire, in term `)))
+    const text = `${reporter} cannot reach ${first}. The leader is ${leader}.`
+    assert.deepEqual(healthNotices(now), [{ severity: 'warning', text }])
+    const changes = eventsBetween(healthy, now).map((change) => change.text)
+    assert.ok(changes.includes(`${first} became unreachable`))
+    assert.ok(
+      changes.some((change) => change.startsWith(`${leader} became leader of chainfire in term `)),
+    )
   })
 
-  it('a leader that this node alone cannot reach is not said to be lost', () => {
+  it('a leader that only this node cannot reach is not reported as lost', () => {
     const { members, ...rest } = reportAt(1)
     const [known] = members[0]?.groups ?? []
     const seenWith = (leader: string | undefined): string | undefined => {
@@ -130,18 +135,18 @@ describe('what the dashboard is told', () => {
         name: nodeName(name),
         groups: known === undefined ? [] : [{ ...known, role: 'follower' as const, leader: leads }],
       })
-      const silent = { name: nodeName('n2'), groups: [] }
-      const each = [follows('n1', undefined), silent, follows('n3', leader)]
-      return findingsIn({ ...rest, members: each })[0]?.text
+      const unreachable = { name: nodeName('n2'), groups: [] }
+      const each = [follows('n1', undefined), unreachable, follows('n3', leader)]
+      return healthNotices({ ...rest, members: each })[0]?.text
     }
-    assert.equal(seenWith('n2'), 'n2 does not answer n1. By the word of n3 n2 leads.')
+    assert.equal(seenWith('n2'), 'n1 cannot reach n2. n3 reports that the leader is n2.')
     assert.equal(
       seenWith(undefined),
-      'n1 finds no leader: Chainfire takes no writes there. n2 does not answer n1.',
+      'n1 has no leader and cannot accept Chainfire writes. n1 cannot reach n2.',
     )
   })
 
-  it('rates and times come from what was counted between two looks', () => {
+  it('rates and latencies come from the difference between scrapes', () => {
     const text = (calls: number, quick: number) => `# TYPE x counter
 process_start_time_seconds 7
 grpc_server_handled_total{grpc_method="Put",grpc_code="OK"} ${calls}
@@ -150,29 +155,29 @@ plasma_batch_seconds_bucket{le="0.001"} ${quick}
 plasma_batch_seconds_bucket{le="0.002"} ${quick + 10}
 plasma_batch_seconds_bucket{le="+Inf"} ${quick + 10}
 `
-    const looks = new Looks()
-    const look = (atMs: number, revision: number, metrics: string) =>
-      looks.add({ atMs, report: reportAt(revision), samples: samplesIn(metrics) })
-    look(10_000, 100, text(50, 0))
-    assert.equal(looks.points.length, 0)
-    look(12_000, 140, text(60, 30))
-    const [point] = looks.points
-    assert.deepEqual([point?.writes, point?.calls, point?.callMedian], [20, 5, undefined])
-    assert.equal(point?.diskMedian, 0.0005)
-    // The node was started anew, and counts from the beginning: there is nothing to compare with.
-    look(14_000, 141, text(1, 0).replace('seconds 7', 'seconds 8'))
-    assert.equal(looks.points.length, 1)
+    const history = new MetricHistory()
+    const scrape = (timeMs: number, revision: number, metrics: string) =>
+      history.add({ timeMs, report: reportAt(revision), metrics: parseMetrics(metrics) })
+    scrape(10_000, 100, text(50, 0))
+    assert.equal(history.points.length, 0)
+    scrape(12_000, 140, text(60, 30))
+    const [point] = history.points
+    assert.deepEqual([point?.writeRate, point?.requestRate, point?.requestP50], [20, 5, undefined])
+    assert.equal(point?.diskP50, 0.0005)
+    // A restart resets the counters, so this scrape yields no point.
+    scrape(14_000, 141, text(1, 0).replace('seconds 7', 'seconds 8'))
+    assert.equal(history.points.length, 1)
   })
 
-  it('a share of what came falls within a bucket, as far in as its part of it', () => {
+  it('quantiles are interpolated linearly within a bucket', () => {
     const buckets = new Map([
       [0.001, 10],
       [0.002, 30],
       [Number.POSITIVE_INFINITY, 40],
     ])
-    assert.equal(timeOf(new Map(), buckets, 0.5), 0.0015)
-    assert.equal(timeOf(new Map(), buckets, 0.99), 0.002)
-    assert.equal(timeOf(buckets, buckets, 0.5), undefined)
+    assert.equal(histogramQuantile(0.5, new Map(), buckets), 0.0015)
+    assert.equal(histogramQuantile(0.99, new Map(), buckets), 0.002)
+    assert.equal(histogramQuantile(0.5, buckets, buckets), undefined)
   })
 })
 

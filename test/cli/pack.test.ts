@@ -83,7 +83,12 @@ describe('the packed package', () => {
     const status = await plasma('status', ready.http)
     assert.equal(status.code, 0, status.stderr)
     assert.match(status.stdout, /n1 .*leader/)
-    for (const path of ['/dashboard', '/dashboard/main.js', '/dashboard/style.css']) {
+    for (const path of [
+      '/dashboard',
+      '/dashboard/main.js',
+      '/dashboard/style.css',
+      '/dashboard/uplot.js',
+    ]) {
       const { status: code, body } = await askPage({ at: ready.http, path })
       assert.equal(code, 200, `${path}: ${body}`)
     }

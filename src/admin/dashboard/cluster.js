@@ -1,18 +1,25 @@
-/** What `/cluster` tells, judged: who leads, who is missing, what changed since the last look. */
-
-import { listText } from './words.js'
+/** Interprets the report from `/cluster`: leaders, unreachable nodes, overall health and changes between two reports. */
 
 /**
  * @typedef {import('../cluster-report.ts').ClusterReport} Report
  * @typedef {Report['members'][number]} Member
  * @typedef {Member['groups'][number]} Group
- * @typedef {{ readonly tone: 'good' | 'warn' | 'bad', readonly text: string }} Finding
+ * @typedef {NonNullable<Report['stores']>[number]} Store
+ * @typedef {{ readonly severity: 'ok' | 'warning' | 'error', readonly text: string }} Notice
  */
 
-/** As one node knows the group. @param {Member} member @param {string} name */
+/** @param {Notice['severity']} severity @param {string} text @returns {Notice} */
+const notice = (severity, text) => ({ severity, text })
+
+/** One member's view of a Raft group. @param {Member} member @param {string} name */
 export const groupOf = ({ groups }, name) => groups.find(({ group }) => group === name)
 
-/** The member that leads in the newest term. @param {Report} report @param {string} name */
+/** @param {Report} report */
+export const groupNames = ({ members }) => [
+  ...new Set(members.flatMap(({ groups }) => groups.map(({ group }) => group))),
+]
+
+/** The leader of a Raft group; if several members claim the role, the one with the highest term. @param {Report} report @param {string} name */
 export function leaderOf({ members }, name) {
   const leaders = members.flatMap((member) => {
     const group = groupOf(member, name)
@@ -21,96 +28,85 @@ export function leaderOf({ members }, name) {
   return leaders.sort((a, b) => b.group.term - a.group.term)[0]
 }
 
-/** Nodes that do not answer. @param {Report} report */
-export const missingIn = ({ members }) =>
+/** Members that did not respond to the node that made the report. @param {Report} report @returns {string[]} */
+export const unreachableNodes = ({ members }) =>
   members.filter(({ groups }) => groups.length === 0).map(({ name }) => name)
 
-/** The newest that any node has. @param {Report} report */
-export const revisionOf = ({ members }) =>
+/** The highest Chainfire revision on any member. @param {Report} report */
+export const latestRevision = ({ members }) =>
   Math.max(0, ...members.map((member) => groupOf(member, 'chainfire')?.revision ?? 0))
 
-/** The whole in a sentence, and what is to be said besides. @param {Report} report @returns {readonly Finding[]} */
-export function findingsIn(report) {
-  const { members, node, noSync } = report
-  const missing = missingIn(report)
-  const leader = leaderOf(report, 'chainfire')
-  /** @type {Finding[]} */
-  const findings = []
-  const silent = `${listText(missing)} ${answers(missing)} not answer ${node}.`
-  const witness = members.find(
-    (member) => member.name !== node && missing.some((name) => name === heardBy(member)),
-  )
-  if (leader === undefined && witness !== undefined) {
-    const text = `${silent} By the word of ${witness.name} ${heardBy(witness)} leads.`
-    findings.push({ tone: 'warn', text })
-  } else if (leader === undefined) {
-    const text = `${node} finds no leader: Chainfire takes no writes there.`
-    findings.push({ tone: 'bad', text: missing.length > 0 ? `${text} ${silent}` : text })
-  } else if (missing.length > 0) {
-    const text = `${listText(missing)} ${answers(missing)} not answer. ${leader.name} leads, and writes go on.`
-    findings.push({ tone: 'warn', text })
-  } else {
-    const all = members.length === 1 ? 'The one node is up' : `All ${members.length} nodes are up`
-    findings.push({ tone: 'good', text: `${all}, and ${leader.name} leads.` })
-  }
-  if (noSync) {
-    const text = `unsafe.noSync is on at ${node}: acknowledged writes are lost with the machine.`
-    findings.push({ tone: 'bad', text })
-  }
-  return findings
+/** The cluster's overall health, followed by any further warnings. @param {Report} report @returns {readonly Notice[]} */
+export function healthNotices(report) {
+  if (!report.noSync) return [availability(report)]
+  const text = `unsafe.noSync is enabled on ${report.node}: a machine crash can lose acknowledged writes.`
+  return [availability(report), notice('error', text)]
 }
 
-/** Whom a member takes for the leader. @param {Member} member @returns {string | undefined} */
-const heardBy = (member) => groupOf(member, 'chainfire')?.leader
+/** @param {Report} report @returns {Notice} */
+function availability(report) {
+  const { members, node } = report
+  const leader = leaderOf(report, 'chainfire')
+  const unreachable = unreachableNodes(report)
+  const names = new Intl.ListFormat('en').format(unreachable)
+  const outage = unreachable.length === 0 ? '' : `${node} cannot reach ${names}.`
+  if (leader !== undefined) {
+    if (outage) return notice('warning', `${outage} The leader is ${leader.name}.`)
+    const up = members.length === 1 ? 'The node is up.' : `All ${members.length} nodes are up.`
+    return notice('ok', `${up} The leader is ${leader.name}.`)
+  }
+  // In a partial partition, another member may still reach the leader.
+  for (const member of members) {
+    const reported = groupOf(member, 'chainfire')?.leader
+    if (member.name !== node && reported !== undefined && unreachable.includes(reported)) {
+      return notice('warning', `${outage} ${member.name} reports that the leader is ${reported}.`)
+    }
+  }
+  return notice(
+    'error',
+    `${node} has no leader and cannot accept Chainfire writes. ${outage}`.trim(),
+  )
+}
 
-/** @param {readonly string[]} names */
-const answers = (names) => (names.length === 1 ? 'does' : 'do')
-
-/** What happened between two looks, in sentences. @param {Report} before @param {Report} now @returns {readonly Finding[]} */
-export function changesBetween(before, now) {
-  const wasMissing = new Set(missingIn(before))
-  const isMissing = new Set(missingIn(now))
+/** @param {Report} previous @param {Report} current @returns {readonly Notice[]} */
+export function eventsBetween(previous, current) {
+  const before = unreachableNodes(previous)
+  const after = unreachableNodes(current)
+  const lost = after.filter((name) => !before.includes(name))
+  const recovered = before.filter((name) => !after.includes(name))
   return [
-    ...[...isMissing]
-      .filter((name) => !wasMissing.has(name))
-      .map((name) => bad(`${name} no longer answers`)),
-    ...[...wasMissing]
-      .filter((name) => !isMissing.has(name))
-      .map((name) => good(`${name} answers again`)),
-    ...leaderChanges(before, now),
-    ...storeChanges(before, now),
+    ...lost.map((name) => notice('error', `${name} became unreachable`)),
+    ...recovered.map((name) => notice('ok', `${name} is reachable again`)),
+    ...leaderEvents(previous, current),
+    ...storeEvents(previous, current),
   ]
 }
 
-/** @param {string} text @returns {Finding} */
-const good = (text) => ({ tone: 'good', text })
-/** @param {string} text @returns {Finding} */
-const bad = (text) => ({ tone: 'bad', text })
-
-/** @param {Report} before @param {Report} now @returns {readonly Finding[]} */
-function leaderChanges(before, now) {
-  const groups = new Set(now.members.flatMap(({ groups }) => groups.map(({ group }) => group)))
-  return [...groups].flatMap((group) => {
-    const [was, is] = [leaderOf(before, group), leaderOf(now, group)]
-    if (is === undefined) return was === undefined ? [] : [bad(`${group} has no leader`)]
-    if (was?.name === is.name && was.group.term === is.group.term) return []
-    return [good(`${is.name} leads ${group}, in term ${is.group.term}`)]
+/** @param {Report} previous @param {Report} current @returns {readonly Notice[]} */
+function leaderEvents(previous, current) {
+  return groupNames(current).flatMap((group) => {
+    const before = leaderOf(previous, group)
+    const after = leaderOf(current, group)
+    if (after === undefined) return before ? [notice('error', `${group} has no leader`)] : []
+    if (before?.name === after.name && before.group.term === after.group.term) return []
+    return [notice('ok', `${after.name} became leader of ${group} in term ${after.group.term}`)]
   })
 }
 
-/** @param {Report} before @param {Report} now @returns {readonly Finding[]} */
-function storeChanges(before, now) {
-  const known = new Map(before.stores?.map((store) => [store.name, store]))
-  return (now.stores ?? []).flatMap(({ name, state, contact }) => {
-    const was = known.get(name)
-    if (was === undefined)
-      return known.size === 0 ? [] : [good(`${name} brings a store to FlareDB`)]
-    const changes = []
-    if (was.contact !== contact) {
-      const text = `FlareDB’s driver finds the store of ${name} ${contact}`
-      changes.push(contact === 'live' ? good(text) : bad(text))
+/** @param {Report} previous @param {Report} current @returns {readonly Notice[]} */
+function storeEvents(previous, current) {
+  const known = new Map(previous.stores?.map((store) => [store.name, store]))
+  if (known.size === 0) return []
+  return (current.stores ?? []).flatMap(({ name, state, contact }) => {
+    const before = known.get(name)
+    if (before === undefined) return [notice('ok', `FlareDB store ${name} joined`)]
+    const events = []
+    if (before.contact !== contact) {
+      events.push(
+        notice(contact === 'live' ? 'ok' : 'error', `FlareDB store ${name} is ${contact}`),
+      )
     }
-    if (was.state !== state) changes.push(good(`the store of ${name} is ${state}`))
-    return changes
+    if (before.state !== state) events.push(notice('ok', `FlareDB store ${name} is ${state}`))
+    return events
   })
 }

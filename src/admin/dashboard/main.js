@@ -1,214 +1,145 @@
-/**
- * The page's own clock: it asks the node every two seconds while somebody can see it, never twice at once, and draws what it was told.
- */
+/** The dashboard's entry point. Polls the node while the page is visible, one poll at a time, and renders the results. */
 
-import { Chart, momentText } from './chart.js'
-import { changesBetween, findingsIn } from './cluster.js'
-import { byId, element, fill, say } from './dom.js'
-import { databaseFacts, drawFacts, guardFacts, storeFacts } from './facts.js'
-import { Looks } from './looks.js'
-import { samplesIn } from './metrics.js'
-import { Refusals } from './refusals.js'
-import { drawGroups, drawNodes } from './tables.js'
-import { Token } from './token.js'
-import { clockText, countText, secondsText } from './words.js'
+import { AuditPanel } from './audit.js'
+import { Charts } from './charts.js'
+import { eventsBetween, healthNotices } from './cluster.js'
+import { byId, element, eventItem, formatTime, setChildren, setText } from './display.js'
+import { MetricHistory, parseMetrics } from './metrics.js'
+import { renderTables } from './tables.js'
 
-const EVERY_MS = 2_000
-const PATIENCE_MS = 5_000
-/** Looks between two at the audit. */
-const AUDIT_EVERY = 5
-const CHANGES = 30
+/** @typedef {import('./cluster.js').Notice} Notice */
 
-const looks = new Looks()
-const token = new Token(() => {
-  void look()
-  void refusals.look()
-})
-const refusals = new Refusals(token)
-/** @type {import('./looks.js').Point | undefined} */
-let chosen
+const POLL_INTERVAL_MS = 2_000
+const REQUEST_TIMEOUT_MS = 5_000
+const POLLS_PER_AUDIT_REFRESH = 5
+const MAX_EVENTS = 30
+
+const history = new MetricHistory()
+const charts = new Charts()
+const audit = new AuditPanel()
+/** Kept in memory only. Empty until the user enters one. */
+let token = ''
 let isPaused = false
-let isAsking = false
-let count = 0
+let isPolling = false
+let polls = 0
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer
 
-const median = 'half within'
-const tail = '99 % within'
-const charts = [
-  new Chart({
-    title: 'Writes a second, in all of Chainfire',
-    lines: [{ name: '', value: ({ writes }) => writes }],
-    text: countText,
-  }),
-  new Chart({
-    title: 'Calls a second, at this node',
-    lines: [{ name: '', value: ({ calls }) => calls }],
-    text: countText,
-  }),
-  new Chart({
-    title: 'A call takes, at this node',
-    lines: [
-      { name: median, value: ({ callMedian }) => callMedian },
-      { name: tail, value: ({ callTail }) => callTail },
-    ],
-    text: secondsText,
-  }),
-  new Chart({
-    title: 'The disk takes, at this node',
-    lines: [
-      { name: median, value: ({ diskMedian }) => diskMedian },
-      { name: tail, value: ({ diskTail }) => diskTail },
-    ],
-    text: secondsText,
-  }),
-]
-
-/** The node wants to know who asks, or that one may not see it. */
-class Unproven extends Error {}
-const UNPROVEN = [401, 403]
+/** The node responded with 401 or 403. */
+class AccessDenied extends Error {}
 
 /** @param {string} path */
-async function ask(path) {
-  const { headers } = token
-  const answer = await fetch(path, { headers, signal: AbortSignal.timeout(PATIENCE_MS) })
-  if (UNPROVEN.includes(answer.status)) throw new Unproven()
-  if (!answer.ok) throw new Error(`${path} answers ${answer.status}`)
-  return answer
-}
-
-async function look() {
-  if (isAsking) return
-  isAsking = true
-  try {
-    const [cluster, metrics] = await Promise.all([ask('cluster'), ask('metrics')])
-    const before = looks.last
-    const report = await cluster.json()
-    looks.add({ atMs: Date.now(), report, samples: samplesIn(await metrics.text()) })
-    if (before !== undefined) note(changesBetween(before.report, report))
-    draw()
-    if (count++ % AUDIT_EVERY === 0) void refusals.look()
-  } catch (error) {
-    isAsking = false
-    // Each look would stand in the audit as one who was refused: the next one waits for a token.
-    if (error instanceof Unproven) return drawUnproven()
-    drawSilence()
-  }
-  isAsking = false
-  plan()
-}
-
-function plan() {
-  clearTimeout(timer)
-  if (!isPaused && !document.hidden) timer = setTimeout(look, EVERY_MS)
-}
-
-function draw() {
-  const { last } = looks
-  if (last === undefined) return
-  const { report, atMs } = last
-  const { cluster, node, version, access } = report
-  document.title = `${cluster} · Plasma`
-  document.body.classList.remove('silent')
-  if (document.body.classList.contains('unproven')) drawProven()
-  say(byId('asked'), `${version}, cluster ${cluster} as ${node} sees it at ${clockText(atMs)}`)
-  drawFindings(findingsIn(report))
-  drawCharts()
-  drawNodes(/** @type {HTMLTableElement} */ (byId('nodes')), report, looks)
-  drawGroups(/** @type {HTMLTableElement} */ (byId('groups')), report)
-  drawFacts(byId('store-facts'), storeFacts(last))
-  drawFacts(byId('database-facts'), databaseFacts(last))
-  byId('open').hidden = access !== 'open'
-  byId('guarded').hidden = access === 'open'
-  byId('refused').hidden = access === 'open'
-  if (access === 'iam') drawFacts(byId('guard-facts'), guardFacts(looks, last))
-}
-
-function drawCharts() {
-  const moment = momentText(looks.points, chosen)
-  say(byId('moment-text'), moment)
-  byId('moment').setAttribute('aria-valuetext', moment)
-  for (const chart of charts) chart.draw(looks.points, chosen)
-}
-
-/** The first is the headline. @param {readonly import('./cluster.js').Finding[]} findings */
-function drawFindings([first, ...rest]) {
-  byId('verdict').className = first?.tone ?? ''
-  say(byId('verdict'), first?.text ?? '')
-  fill(
-    byId('warnings'),
-    rest.map(({ tone, text }) => element('li', { class: tone }, text)),
-  )
-}
-
-function drawUnproven() {
-  document.body.classList.add('unproven')
-  byId('warnings').after(byId('token-form'))
-  byId('token-form').hidden = false
-  byId('token-why').hidden = true
-  const text =
-    token.text === ''
-      ? 'This node shows its figures to those alone who may see them.'
-      : 'That token is none, or may not see the figures of this node.'
-  drawFindings([{ tone: 'warn', text }])
-}
-
-/** The token's place is with the names from the audit again. */
-function drawProven() {
-  document.body.classList.remove('unproven')
-  byId('refusals-state').before(byId('token-form'))
-  byId('token-why').hidden = false
-}
-
-function drawSilence() {
-  const { last } = looks
-  document.body.classList.add('silent')
-  const node = last?.report.node ?? 'The node'
-  const since = last ? ` What you see is from ${clockText(last.atMs)}.` : ''
-  drawFindings([{ tone: 'bad', text: `${node} does not answer this page.${since}` }])
-}
-
-/** @param {readonly import('./cluster.js').Finding[]} changes */
-function note(changes) {
-  const list = byId('changes')
-  for (const { tone, text } of changes) {
-    const time = element('time', {}, clockText(Date.now()))
-    list.prepend(element('li', { class: tone }, time, element('span', {}, text)))
-  }
-  while (list.children.length > CHANGES) list.lastElementChild?.remove()
-  if (changes.length > 0) byId('no-changes').hidden = true
-}
-
-/** All charts tell of the moment that one is pointed at, or that the slider stands at: right of all points is now. */
-function letChoose() {
-  const room = byId('charts')
-  const slider = /** @type {HTMLInputElement} */ (byId('moment'))
-  room.append(...charts.map((chart) => chart.element))
-  const choose = (/** @type {typeof chosen} */ point) => {
-    chosen = point
-    drawCharts()
-  }
-  for (const chart of charts) {
-    chart.element.addEventListener('pointermove', ({ clientX }) => {
-      choose(chart.at(looks.points, clientX))
-    })
-  }
-  room.addEventListener('pointerleave', () => choose(undefined))
-  slider.addEventListener('input', () => {
-    const back = Number(slider.max) - slider.valueAsNumber
-    choose(back === 0 ? undefined : (looks.points.at(-1 - back) ?? looks.points[0]))
+async function get(path) {
+  const response = await fetch(path, {
+    headers: token === '' ? {} : { authorization: `Bearer ${token}` },
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
   })
+  if (response.status === 401 || response.status === 403) throw new AccessDenied()
+  if (!response.ok) throw new Error(`GET ${path} returned ${response.status}`)
+  return response.text()
 }
 
-letChoose()
+async function poll() {
+  if (isPolling) return
+  isPolling = true
+  clearTimeout(timer)
+  try {
+    const [report, metrics] = await Promise.all([get('cluster'), get('metrics')])
+    const previous = history.latest
+    const scrape = {
+      timeMs: Date.now(),
+      report: JSON.parse(report),
+      metrics: parseMetrics(metrics),
+    }
+    history.add(scrape)
+    if (previous !== undefined) addEvents(eventsBetween(previous.report, scrape.report))
+    render(scrape)
+    if (polls++ % POLLS_PER_AUDIT_REFRESH === 0) void audit.refresh(token)
+  } catch (error) {
+    // Each further poll would add a denial to the audit log, so polling stops until a token is entered.
+    if (error instanceof AccessDenied) return renderSignIn()
+    renderUnreachable()
+  } finally {
+    isPolling = false
+  }
+  if (!isPaused && !document.hidden) timer = setTimeout(poll, POLL_INTERVAL_MS)
+}
+
+/** @param {import('./metrics.js').Scrape} scrape */
+function render(scrape) {
+  const { cluster, node, version, access } = scrape.report
+  document.title = `${cluster} · Plasma`
+  document.body.classList.remove('stale')
+  setSignInMode(false)
+  setText(
+    byId('source'),
+    `${version} · cluster ${cluster} · node ${node} · updated ${formatTime(scrape.timeMs)}`,
+  )
+  renderHealth(healthNotices(scrape.report))
+  charts.update(history.points)
+  renderTables(scrape, history)
+  byId('audit').hidden = access === 'open'
+}
+
+/** The first notice is the headline. @param {readonly Notice[]} notices */
+function renderHealth([headline, ...warnings]) {
+  byId('health').className = headline?.severity ?? ''
+  setText(byId('health'), headline?.text ?? '')
+  const items = warnings.map(({ severity, text }) => element('li', { class: severity }, text))
+  setChildren(byId('warnings'), items)
+}
+
+function renderSignIn() {
+  setSignInMode(true)
+  byId('token-form').hidden = false
+  const text =
+    token === ''
+      ? 'This node requires authentication.'
+      : 'The token is invalid or lacks chainfire:server:read.'
+  renderHealth([{ severity: 'warning', text }])
+}
+
+/** In sign-in mode the token form replaces the page's sections. Otherwise it is part of the audit panel. @param {boolean} enabled */
+function setSignInMode(enabled) {
+  if (document.body.classList.contains('sign-in') === enabled) return
+  document.body.classList.toggle('sign-in', enabled)
+  if (enabled) byId('warnings').after(byId('token-form'))
+  else byId('audit-status').before(byId('token-form'))
+}
+
+function renderUnreachable() {
+  const { latest } = history
+  document.body.classList.add('stale')
+  const text = latest
+    ? `${latest.report.node} is not responding. Showing data from ${formatTime(latest.timeMs)}.`
+    : 'The node is not responding.'
+  renderHealth([{ severity: 'error', text }])
+}
+
+/** @param {readonly Notice[]} events */
+function addEvents(events) {
+  const list = byId('events')
+  for (const { severity, text } of events) list.prepend(eventItem(Date.now(), text, severity))
+  while (list.children.length > MAX_EVENTS) list.lastElementChild?.remove()
+  byId('no-events').hidden = list.children.length > 0
+}
+
+byId('token-form').addEventListener('submit', (event) => {
+  event.preventDefault()
+  const input = /** @type {HTMLInputElement} */ (byId('token'))
+  token = input.value.trim()
+  input.value = ''
+  void poll()
+  void audit.refresh(token)
+})
 byId('pause').addEventListener('click', () => {
   isPaused = !isPaused
-  say(byId('pause'), isPaused ? 'Go on' : 'Pause')
+  setText(byId('pause'), isPaused ? 'Resume' : 'Pause')
   if (isPaused) clearTimeout(timer)
-  else void look()
+  else void poll()
 })
 document.addEventListener('visibilitychange', () => {
   if (document.hidden) clearTimeout(timer)
-  else if (!isPaused) void look()
+  else if (!isPaused) void poll()
 })
-void look()
+void poll()

@@ -1,124 +1,207 @@
-/** Nodes and groups as tables. */
+/** The tables of nodes and Raft groups, and the summaries of Chainfire, FlareDB and IAM. */
 
-import { groupOf, leaderOf } from './cluster.js'
-import { element, fill } from './dom.js'
-import { bytesText, countText, secondsText } from './words.js'
+import { groupNames, groupOf, latestRevision, leaderOf } from './cluster.js'
+import {
+  byId,
+  element,
+  formatBytes,
+  formatDuration,
+  formatNumber,
+  NO_VALUE,
+  setChildren,
+} from './display.js'
+import { max, sum } from './metrics.js'
 
 /**
  * @typedef {import('./cluster.js').Report} Report
- * @typedef {import('./looks.js').Looks} Looks
- * @typedef {{ readonly text: string, readonly tone?: string, readonly right?: boolean }} Cell
+ * @typedef {import('./cluster.js').Store} Store
+ * @typedef {import('./metrics.js').MetricHistory} MetricHistory
+ * @typedef {import('./metrics.js').Scrape} Scrape
+ * @typedef {{ readonly text: string, readonly style?: string }} Cell
+ * @typedef {readonly [label: string, value: string, style?: string]} SummaryRow
  */
 
-const NOTHING = { text: '–', tone: 'quiet', right: true }
+/** Members report at slightly different times, so a smaller apply lag is normal under load. */
+const LAG_WARNING_ENTRIES = 1_000
+/** In both tables, the columns after these are numeric. */
+const TEXT_COLUMNS = 2
+const EMPTY_CELL = { text: NO_VALUE, style: 'muted' }
 
-/** @param {HTMLTableElement} table @param {readonly string[]} head @param {readonly (readonly Cell[])[]} rows */
-function draw(table, head, rows) {
-  const [first = []] = rows
-  const headings = head.map((text, at) =>
-    element('th', { scope: 'col', ...(first[at]?.right && { class: 'right' }) }, text),
+/** @param {Scrape} scrape @param {MetricHistory} history */
+export function renderTables(scrape, history) {
+  renderNodes(scrape.report, history)
+  renderGroups(scrape.report)
+  renderSummary('chainfire-summary', chainfireSummary(scrape))
+  renderSummary('flaredb-summary', flaredbSummary(scrape.report))
+  const isOpen = scrape.report.access === 'open'
+  byId('iam-disabled').hidden = !isOpen
+  renderSummary('iam-summary', isOpen ? [] : iamSummary(scrape, history))
+}
+
+/** @param {string} id @param {readonly string[]} headings @param {readonly (readonly Cell[])[]} rows */
+function renderTable(id, headings, rows) {
+  const table = /** @type {HTMLTableElement} */ (byId(id))
+  const alignment = (/** @type {number} */ column) => (column < TEXT_COLUMNS ? '' : 'numeric')
+  const header = headings.map((text, column) =>
+    element('th', { scope: 'col', class: alignment(column) }, text),
   )
-  fill(table.tHead ?? table.createTHead(), [element('tr', {}, ...headings)])
-  const lines = rows.map((cells) => element('tr', {}, ...cells.map(cellOf)))
-  fill(table.tBodies[0] ?? table.createTBody(), lines)
+  setChildren(table.tHead ?? table.createTHead(), [element('tr', {}, ...header)])
+  const cell = (/** @type {Cell} */ { text, style = '' }, /** @type {number} */ column) =>
+    column === 0
+      ? element('th', { scope: 'row' }, text)
+      : element('td', { class: `${style} ${alignment(column)}` }, text)
+  const body = rows.map((cells) => element('tr', {}, ...cells.map(cell)))
+  setChildren(table.tBodies[0] ?? table.createTBody(), body)
 }
 
-/** @param {Cell} cell @param {number} at */
-function cellOf({ text, tone = '', right = false }, at) {
-  const kind = [tone, right ? 'right' : ''].join(' ').trim()
-  const attributes = kind === '' ? {} : { class: kind }
-  return at === 0
-    ? element('th', { scope: 'row', ...attributes }, text)
-    : element('td', attributes, text)
+/** @param {string} id @param {readonly SummaryRow[]} rows */
+function renderSummary(id, rows) {
+  const items = rows.map(([label, value, style = '']) =>
+    element('div', {}, element('dt', {}, label), element('dd', { class: style }, value)),
+  )
+  setChildren(byId(id), items)
 }
 
-/** Members first, then nodes that are stores alone. @param {HTMLTableElement} table @param {Report} report @param {Looks} looks */
-export function drawNodes(table, report, looks) {
-  const { members, node, stores = [] } = report
-  const only = stores.filter(({ name }) => !members.some((member) => member.name === name))
-  const head = ['Node', 'State', `Round trip from ${node}`, 'Regions', 'Leads', 'Data', 'Free disk']
-  const rows = [
-    ...members.map((member) => [{ text: member.name }, stateOf(member)]),
-    ...only.map(({ name, contact }) => [
+/** Lists the members, then the nodes that only host a FlareDB store. @param {Report} report @param {MetricHistory} history */
+function renderNodes({ members, node, stores = [] }, history) {
+  const names = new Set([...members, ...stores].map(({ name }) => name))
+  const rows = [...names].map((name) => {
+    const member = members.find((each) => each.name === name)
+    const store = stores.find((each) => each.name === name)
+    const rtt = history.quantile(0.5, 'etcd_network_peer_round_trip_time_seconds', { To: name })
+    return [
       { text: name },
-      contact === 'live'
-        ? { text: 'store', tone: 'good' }
-        : { text: `store, ${contact}`, tone: 'bad' },
-    ]),
-  ]
-  draw(
-    table,
-    head,
-    rows.map(([name = NOTHING, state = NOTHING]) => {
-      const store = stores.find((each) => each.name === name.text)
-      const trip = { text: name.text === node ? 'itself' : tripTo(name.text, looks), right: true }
-      return [name, state, trip, ...storeCells(store)]
-    }),
-  )
+      statusCell(member, store),
+      rtt === undefined ? EMPTY_CELL : { text: formatDuration(rtt) },
+      ...storeCells(store),
+    ]
+  })
+  const storeHeadings = ['Region replicas', 'Region leaders', 'Region data', 'Free disk']
+  renderTable('nodes', ['Node', 'Status', `RTT from ${node} (p50)`, ...storeHeadings], rows)
 }
 
-/** @param {Report['members'][number]} member @returns {Cell} */
-function stateOf(member) {
-  const group = groupOf(member, 'chainfire')
-  if (group === undefined) return { text: 'does not answer', tone: 'bad' }
-  if (group.role === 'leader') return { text: 'up, leads', tone: 'good' }
-  const isWell = group.role === 'follower' || group.role === 'learner'
-  return isWell ? { text: 'up', tone: 'good' } : { text: `up, ${group.role}`, tone: 'warn' }
+/** @param {import('./cluster.js').Member | undefined} member @param {Store | undefined} store @returns {Cell} */
+function statusCell(member, store) {
+  if (member === undefined) {
+    return {
+      text: `store only, ${store?.contact}`,
+      style: store?.contact === 'live' ? 'ok' : 'error',
+    }
+  }
+  const role = groupOf(member, 'chainfire')?.role
+  if (role === undefined) return { text: 'unreachable', style: 'error' }
+  return { text: role, style: ['leader', 'follower', 'learner'].includes(role) ? 'ok' : 'warning' }
 }
 
-/** @param {string} name @param {Looks} looks */
-function tripTo(name, looks) {
-  const median = looks.timeOf(0.5, 'etcd_network_peer_round_trip_time_seconds', { To: name })
-  return median === undefined ? '–' : secondsText(median)
-}
-
-/** @param {NonNullable<Report['stores']>[number] | undefined} store @returns {readonly Cell[]} */
+/** @param {Store | undefined} store @returns {readonly Cell[]} */
 function storeCells(store) {
-  if (store === undefined) return [NOTHING, NOTHING, NOTHING, NOTHING]
+  if (store === undefined) return [EMPTY_CELL, EMPTY_CELL, EMPTY_CELL, EMPTY_CELL]
   const { peers, leaders, bytes, freeBytes } = store.load
-  const texts = [countText(peers), countText(leaders), bytesText(bytes), bytesText(freeBytes)]
-  // What a silent one said last.
-  const tone = store.contact === 'live' ? '' : 'quiet'
-  return texts.map((text) => ({ text, tone, right: true }))
-}
-
-/** @param {HTMLTableElement} table @param {Report} report */
-export function drawGroups(table, report) {
-  const { members } = report
-  const names = new Set(members.flatMap(({ groups }) => groups.map(({ group }) => group)))
-  const head = [
-    'Group',
-    'Leader',
-    'Term',
-    'Committed',
-    ...members.map(({ name }) => `${name} applied`),
+  const texts = [
+    formatNumber(peers),
+    formatNumber(leaders),
+    formatBytes(bytes),
+    formatBytes(freeBytes),
   ]
-  draw(
-    table,
-    head,
-    [...names].map((name) => {
-      const leader = leaderOf(report, name)
-      const known = members.map((member) => groupOf(member, name))
-      const committed = Math.max(...known.map((group) => group?.commitIndex ?? 0))
-      const term = Math.max(...known.map((group) => group?.term ?? 0))
-      return [
-        { text: name },
-        leader ? { text: leader.name } : { text: 'none', tone: 'bad' },
-        { text: countText(term), right: true },
-        { text: countText(committed), right: true },
-        ...known.map((group) => appliedCell(group, committed)),
-      ]
-    }),
-  )
+  // The values of a store that is not live are from its last heartbeat.
+  return texts.map((text) => ({ text, style: store.contact === 'live' ? '' : 'muted' }))
 }
 
-/** Nodes are asked one after the other: a few entries behind is nothing. */
-const FEW = 1_000
+/** @param {Report} report */
+function renderGroups(report) {
+  const rows = groupNames(report).map((name) => {
+    const leader = leaderOf(report, name)
+    const views = report.members.map((member) => groupOf(member, name))
+    const commitIndex = Math.max(...views.map((group) => group?.commitIndex ?? 0))
+    const term = Math.max(...views.map((group) => group?.term ?? 0))
+    return [
+      { text: name },
+      leader ? { text: leader.name } : { text: 'none', style: 'error' },
+      { text: formatNumber(term) },
+      { text: formatNumber(commitIndex) },
+      ...views.map((group) => (group ? lagCell(commitIndex - group.appliedIndex) : EMPTY_CELL)),
+    ]
+  })
+  const lagHeadings = report.members.map(({ name }) => `Apply lag on ${name}`)
+  renderTable('groups', ['Group', 'Leader', 'Term', 'Commit index', ...lagHeadings], rows)
+}
 
-/** @param {import('./cluster.js').Group | undefined} group @param {number} committed @returns {Cell} */
-function appliedCell(group, committed) {
-  if (group === undefined) return NOTHING
-  const behind = committed - group.appliedIndex
-  if (behind === 0) return { text: 'all', right: true }
-  return { text: `${countText(behind)} behind`, right: true, tone: behind > FEW ? 'warn' : '' }
+/** @param {number} entries @returns {Cell} */
+const lagCell = (entries) => ({
+  text: formatNumber(entries),
+  style: entries > LAG_WARNING_ENTRIES ? 'warning' : '',
+})
+
+/** @param {Scrape} scrape @returns {readonly SummaryRow[]} */
+function chainfireSummary({ report, metrics }) {
+  const group = leaderOf(report, 'chainfire')?.group
+  const watch = { grpc_method: 'Watch' }
+  const watchStreams =
+    sum(metrics, 'grpc_server_started_total', watch) -
+    sum(metrics, 'grpc_server_handled_total', watch)
+  return [
+    ['Keys', group ? formatNumber(group.keys) : NO_VALUE],
+    ['Revision', formatNumber(latestRevision(report))],
+    [
+      'Compacted revision',
+      group && group.compactRevision > 0 ? formatNumber(group.compactRevision) : NO_VALUE,
+    ],
+    ['Leases', group ? formatNumber(group.leases) : NO_VALUE],
+    [`Watch streams on ${report.node}`, formatNumber(Math.max(0, watchStreams))],
+    [
+      `Client connections on ${report.node}`,
+      formatNumber(sum(metrics, 'plasma_client_connections')),
+    ],
+    [
+      `Database size on ${report.node}`,
+      formatBytes(sum(metrics, 'etcd_mvcc_db_total_size_in_bytes')),
+    ],
+  ]
+}
+
+/** @param {Report} report @returns {readonly SummaryRow[]} */
+function flaredbSummary({ stores, driver }) {
+  if (stores === undefined) return [['Placement driver', 'unavailable', 'warning']]
+  const total = (/** @type {'peers' | 'bytes' | 'writes' | 'reads'} */ field) =>
+    stores.reduce((result, { load }) => result + load[field], 0)
+  const live = stores.filter(({ contact }) => contact === 'live')
+  // Regions are counted by their leaders. Those last reported by a failed store have since moved to live ones.
+  const regions = live.reduce((result, { load }) => result + load.leaders, 0)
+  return [
+    ['Regions', formatNumber(regions)],
+    ['Replicas', formatNumber(total('peers'))],
+    ['Data size, all replicas', formatBytes(total('bytes'))],
+    ['Writes/s', formatNumber(total('writes'))],
+    ['Reads/s', formatNumber(total('reads'))],
+    [
+      'Live stores',
+      `${live.length} of ${stores.length}`,
+      live.length < stores.length ? 'error' : '',
+    ],
+    ['Placement driver', driver ?? 'none'],
+  ]
+}
+
+/** @param {Scrape} scrape @param {MetricHistory} history @returns {readonly SummaryRow[]} */
+function iamSummary({ metrics }, history) {
+  const decisions = 'plasma_iam_decisions_total'
+  /** The total since the node started, and the current rate. @param {string} name @param {Record<string, string>} [labels] */
+  const counter = (name, labels) => {
+    const total = formatNumber(sum(metrics, name, labels))
+    const rate = history.rate(name, labels)
+    return rate === 0 ? total : `${total} (${formatNumber(rate)}/s)`
+  }
+  const revision = max(metrics, 'plasma_iam_policy_revision')
+  const age = max(metrics, 'plasma_iam_policy_age_seconds')
+  const unavailable = sum(metrics, decisions, { outcome: 'unavailable' })
+  return [
+    ['Policy revision', revision === undefined ? 'not loaded' : formatNumber(revision)],
+    ['Policy last confirmed', age === undefined ? 'never' : `${formatDuration(age)} ago`],
+    ['Allowed', counter(decisions, { outcome: 'allowed' })],
+    ['Denied', counter(decisions, { outcome: 'denied' })],
+    ['Unauthenticated', counter(decisions, { outcome: 'unproven' })],
+    ['Policy unavailable', formatNumber(unavailable), unavailable > 0 ? 'warning' : ''],
+    ['Rejected callers and logins', counter('plasma_iam_callers_refused_total')],
+    ['Pending audit records', formatNumber(sum(metrics, 'plasma_audit_waiting'))],
+  ]
 }
