@@ -3,7 +3,7 @@
  * and the rest demanded, then the history judged.
  */
 
-import { chainfireFace } from '../src/api/chainfire/router/router.ts'
+import { createChainfireRouter } from '../src/api/chainfire/router/router.ts'
 import { type Log, SILENT } from '../src/base/ports/log.ts'
 import type { Shard } from '../src/runtime/shard.ts'
 import type { Finding } from './checkers/findings.ts'
@@ -274,14 +274,18 @@ class Run {
   #face(node: SimNode, number: number, shard: Shard): Connection {
     let connection = this.#faces.get(shard)
     if (connection === undefined) {
-      const outside = this.world.stirring.around(shard.outside)
+      const external = this.world.stirring.around(shard.external)
       const options = {
         node: node.name,
         group: GROUP,
         shard: number,
         timeoutMs: FACE_TIMEOUT_MS,
       }
-      connection = { node: node.name, shard: number, chainfire: chainfireFace(outside, options) }
+      connection = {
+        node: node.name,
+        shard: number,
+        chainfire: createChainfireRouter(external, options),
+      }
       this.#faces.set(shard, connection)
     }
     return connection

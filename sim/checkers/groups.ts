@@ -3,7 +3,8 @@
  * history (core/raft/group-audit), and equal state at equal applied index.
  */
 
-import type { GroupInspection } from '../../src/actors/chainfire/group/status.ts'
+import type { GroupInspection } from '../../src/actors/chainfire/group/member.ts'
+import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import { type PeerId, peerId } from '../../src/base/ids.ts'
 import { GroupAudit } from '../../src/core/raft/group-audit.ts'
 import { RaftMachine } from '../../src/core/raft/machine.ts'
@@ -20,7 +21,7 @@ export interface Member {
 }
 
 export function memberOn(shard: Shard, group: string): Member | undefined {
-  const inspection = shard.actor('raft-group', group)?.inspect?.() as GroupInspection | undefined
+  const inspection = shard.inspectActor(groupActor, group) as GroupInspection | undefined
   if (!(inspection?.raft instanceof RaftMachine) || inspection.kv === undefined) return undefined
   return { raft: inspection.raft, kv: inspection.kv }
 }
@@ -58,7 +59,7 @@ export class GroupsCheck {
 
   look(node: Watched, shard: Shard, groups: readonly string[], nowUs: number): void {
     for (const group of groups) {
-      if (!this.#stirred.take(shard, 'raft-group', group)) continue
+      if (!this.#stirred.take(shard, groupActor, group)) continue
       const member = memberOn(shard, group)
       if (member) this.see(node, group, member, nowUs)
     }

@@ -3,7 +3,7 @@
  * then on, and never before.
  */
 
-import { identityKey, readIdentity } from '../../src/actors/chainfire/group/identity.ts'
+import { identityKey, readIdentity } from '../../src/actors/chainfire/group/directory.ts'
 import { type Bytes, equalBytes } from '../../src/base/bytes.ts'
 import type { GroupId, PeerId } from '../../src/base/ids.ts'
 import type { StoreOp } from '../../src/storage/store.ts'

@@ -1,18 +1,18 @@
-/** Which actors have handled something since they were last looked at. All others are as they were. */
+/** Detects which actors may have changed, so that checkers can skip the others. */
 
-import type { Actor } from '../../src/runtime/actor.ts'
+import type { ActorKind } from '../../src/runtime/index.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 
 export class Stirred {
-  readonly #handled = new WeakMap<Actor, number>()
+  readonly #inputCounts = new WeakMap<Shard, Map<string, number>>()
 
-  /** True once for whatever it has handled, and for each new life. */
-  take(shard: Shard, kind: string, key: string): boolean {
-    const actor = shard.actor(kind, key)
-    if (actor === undefined) return false
-    const handled = shard.handled(kind, key)
-    if (this.#handled.get(actor) === handled) return false
-    this.#handled.set(actor, handled)
+  /** Whether the actor has handled an input since the last call. */
+  take(shard: Shard, kind: ActorKind, key: string): boolean {
+    const counts = this.#inputCounts.get(shard) ?? new Map<string, number>()
+    if (counts.size === 0) this.#inputCounts.set(shard, counts)
+    const count = shard.inputCount(kind, key)
+    if (count === (counts.get(key) ?? 0)) return false
+    counts.set(key, count)
     return true
   }
 }

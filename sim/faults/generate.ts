@@ -165,7 +165,7 @@ export const DRAWN_FAULTS: Readonly<Record<string, Make>> = {
     fault: {
       kind: 'throw',
       node: someone(draw, cluster),
-      actor: draw.pick(['raft-group', 'raft-group', 'lease-expirer', 'watch-hub', 'watch-door']),
+      actor: draw.pick(['raft-group', 'raft-group', 'lease-expirer', 'watch-hub', 'watch-server']),
       point: draw.pick(PERSIST_POINTS),
     },
     forUs: 0,

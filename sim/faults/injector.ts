@@ -3,9 +3,8 @@
  * Of two lasting faults of a kind the first to end ends both: nothing outlives the healing.
  */
 
-import { address } from '../../src/runtime/address.ts'
+import { type GroupChangeStep, groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
-import type { GroupChange, GroupChangeStep, GroupTransfer } from '../../src/wire/messages/group.ts'
 import { CALM } from '../world/fabric.ts'
 import type { SimNode } from '../world/node.ts'
 import type { World } from '../world/world.ts'
@@ -307,19 +306,14 @@ export class Injector {
     const shard = leader && this.#world.groupShard(leader)
     const target = this.#targets.resolve(node)[0]
     if (leader === undefined || shard === undefined || target === undefined) return
-    const message: GroupChange | GroupTransfer =
+    const message =
       change === 'transfer'
-        ? { kind: 'group.transfer', node: target.name }
-        : { kind: 'group.change', steps: this.#steps(leader, target, change) }
+        ? ({ kind: 'transfer-leader', node: target.name } as const)
+        : ({ kind: 'change-members', steps: this.#steps(leader, target, change) } as const)
     this.#hit('member', [leader])
-    shard.outside.askThen(
-      address(leader.name, 'raft-group', this.#world.group),
-      message,
-      2000,
-      (outcome) => {
-        this.#world.kernel.note(leader.name, `member.${change}`, Number(outcome.ok))
-      },
-    )
+    shard.external.ask(groupActor.ref(leader.name, this.#world.group), message, 2000, (outcome) => {
+      this.#world.kernel.note(leader.name, `member.${change}`, Number(outcome.ok))
+    })
   }
 
   #steps(

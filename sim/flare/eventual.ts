@@ -1,6 +1,6 @@
 /** The eventual namespace of a run: made beside the other, used by clients of its own, judged for itself. */
 
-import type { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
+import type { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { checkConverged, unlike } from '../checkers/flare/converged.ts'
 import { checkEventualCalls } from '../checkers/flare/eventual-calls.ts'
@@ -17,14 +17,14 @@ const PACE_US = 90_000
 
 export class EventualPart {
   readonly #world: World
-  readonly #calls: () => FlareCalls | undefined
+  readonly #calls: () => FlareRouter | undefined
   readonly #history: EventualCall[] = []
   readonly #clients: EventualClient[] = []
   #begun = 0
   #stopped = false
   made = false
 
-  constructor(world: World, calls: () => FlareCalls | undefined) {
+  constructor(world: World, calls: () => FlareRouter | undefined) {
     this.#world = world
     this.#calls = calls
     const { kernel, randomness } = world

@@ -1,6 +1,6 @@
 /** Listeners to all changes, while clients write and everything breaks: in the end each has come up to the newest. */
 
-import type { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
+import type { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { checkFeed } from '../checkers/flare/feed.ts'
 import type { Truth } from '../checkers/flare/truth.ts'
@@ -13,7 +13,7 @@ export class FeedPart {
 
   constructor(
     world: World,
-    calls: () => FlareCalls | undefined,
+    calls: () => FlareRouter | undefined,
     truth: () => Truth,
     count: number,
   ) {

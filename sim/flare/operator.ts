@@ -1,6 +1,6 @@
 /** What an operator has done with regions and stores: some region, drawn when the step fires, by the driver. */
 
-import type { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
+import type { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import type { RegionAction } from '../../src/core/placement/types.ts'
 import { areNeighbours } from '../../src/core/region/merge.ts'
@@ -18,10 +18,10 @@ export class Operator {
   readonly #world: World
   readonly #keys: KeySpace
   readonly #random: Stream
-  readonly #calls: () => FlareCalls | undefined
+  readonly #calls: () => FlareRouter | undefined
   #over = false
 
-  constructor(world: World, keys: KeySpace, calls: () => FlareCalls | undefined) {
+  constructor(world: World, keys: KeySpace, calls: () => FlareRouter | undefined) {
     this.#world = world
     this.#keys = keys
     this.#random = world.randomness.stream('operator', '')

@@ -4,7 +4,7 @@
  */
 
 import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
-import type { Flare } from '../../src/api/flaredb/router/flare.ts'
+import type { AsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { told } from '../checkers/flare/regions-on-disk.ts'
@@ -23,7 +23,7 @@ export class FlareRecovery {
   readonly #world: World
   readonly #clients: readonly FlareClient[]
   readonly #keys: KeySpace
-  readonly #face: () => Flare | undefined
+  readonly #face: () => AsyncFlareRouter | undefined
   readonly #more: () => readonly string[]
   #done = false
   #writing = false
@@ -34,7 +34,7 @@ export class FlareRecovery {
     world: World,
     clients: readonly FlareClient[],
     keys: KeySpace,
-    face: () => Flare | undefined,
+    face: () => AsyncFlareRouter | undefined,
     more: () => readonly string[],
   ) {
     this.#world = world
@@ -111,7 +111,7 @@ export class FlareRecovery {
     })
   }
 
-  async #rewrite(flare: Flare): Promise<boolean> {
+  async #rewrite(flare: AsyncFlareRouter): Promise<boolean> {
     const ops = this.#keys.body.map((key) => ({
       key: bytesOf(key),
       action: 'put' as const,

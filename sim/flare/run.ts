@@ -3,9 +3,11 @@
  * healed and the rest demanded, then what clients were told judged by what the disks know.
  */
 
-import { flareFace } from '../../src/api/flaredb/router/face.ts'
-import type { Flare } from '../../src/api/flaredb/router/flare.ts'
-import { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
+import {
+  type AsyncFlareRouter,
+  createAsyncFlareRouter,
+} from '../../src/api/flaredb/router/async-router.ts'
+import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { type Log, SILENT } from '../../src/base/ports/log.ts'
 import type { Finding } from '../checkers/findings.ts'
@@ -264,17 +266,21 @@ export class FlareRun {
     return shard && { node: node.name, number, shard }
   }
 
-  #anyCalls(): FlareCalls | undefined {
+  #anyCalls(): FlareRouter | undefined {
     const at = this.#enter(this.#random)
     return (
-      at && FlareCalls.over(at.shard.outside, { node: nodeName(at.node), timeoutMs: TIMEOUT_MS })
+      at &&
+      FlareRouter.create(at.shard.external, { node: nodeName(at.node), timeoutMs: TIMEOUT_MS })
     )
   }
 
-  #anyFace(): Flare | undefined {
+  #anyFace(): AsyncFlareRouter | undefined {
     const at = this.#enter(this.#random)
-    const outside = at && this.#world.stirring.around(at.shard.outside)
-    return outside && flareFace(outside, { node: nodeName(at.node), timeoutMs: TIMEOUT_MS })
+    const external = at && this.#world.stirring.around(at.shard.external)
+    return (
+      external &&
+      createAsyncFlareRouter(external, { node: nodeName(at.node), timeoutMs: TIMEOUT_MS })
+    )
   }
 
   #lost(node: string, shard: number | undefined): void {

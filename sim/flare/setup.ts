@@ -3,7 +3,7 @@
  * step goes again until it is done; what is written is the same however often.
  */
 
-import type { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
+import type { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import { timestamp } from '../../src/core/region/types.ts'
 import { balanceValue, bodyOf, type KeySpace, OPENING_BALANCE } from '../workloads/flare/keys.ts'
 import { bytesOf } from '../workloads/requests.ts'
@@ -14,11 +14,11 @@ const AGAIN_US = 200_000
 export class Setup {
   readonly #kernel: Kernel
   readonly #keys: KeySpace
-  readonly #calls: () => FlareCalls | undefined
+  readonly #calls: () => FlareRouter | undefined
   #step = 0
   done = false
 
-  constructor(kernel: Kernel, keys: KeySpace, calls: () => FlareCalls | undefined) {
+  constructor(kernel: Kernel, keys: KeySpace, calls: () => FlareRouter | undefined) {
     this.#kernel = kernel
     this.#keys = keys
     this.#calls = calls
@@ -33,7 +33,7 @@ export class Setup {
     else this.#accounts(calls, number)
   }
 
-  #accounts(calls: FlareCalls, number: number): void {
+  #accounts(calls: FlareRouter, number: number): void {
     this.#stamped(calls, number, (start) => {
       const mutations = this.#keys.accounts.map((key) => ({
         namespace: '',
@@ -50,7 +50,7 @@ export class Setup {
     })
   }
 
-  #body(calls: FlareCalls, number: number): void {
+  #body(calls: FlareRouter, number: number): void {
     const ops = this.#keys.body.map((key) => ({
       key: bytesOf(key),
       action: 'put' as const,
@@ -66,7 +66,7 @@ export class Setup {
     })
   }
 
-  #stamped(calls: FlareCalls, number: number, then: (start: bigint) => void): void {
+  #stamped(calls: FlareRouter, number: number, then: (start: bigint) => void): void {
     calls.stamps(1, (told) => {
       if (number !== this.#step) return
       if (told.ok) then(told.value.first)

@@ -3,7 +3,7 @@
  * it has one mode, and every node shows the same, without anything that was acknowledged missing.
  */
 
-import type { FlareCalls } from '../../src/api/flaredb/router/flare-calls.ts'
+import type { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import type { NamespaceMode } from '../../src/core/region/types.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { unlike } from '../checkers/flare/converged.ts'
@@ -26,7 +26,7 @@ const REST_US = 2_500_000
 
 export class TurningPart {
   readonly #world: World
-  readonly #calls: () => FlareCalls | undefined
+  readonly #calls: () => FlareRouter | undefined
   readonly #history: TurningCall[] = []
   readonly #clients: TurningClient[] = []
   readonly #keys = Array.from({ length: KEYS }, (_, i) => `turn${String(i).padStart(2, '0')}`)
@@ -39,7 +39,7 @@ export class TurningPart {
   #asking = false
   #shown: TurningCall[] | undefined
 
-  constructor(world: World, calls: () => FlareCalls | undefined) {
+  constructor(world: World, calls: () => FlareRouter | undefined) {
     this.#world = world
     this.#calls = calls
     const { kernel, randomness } = world
@@ -124,7 +124,7 @@ export class TurningPart {
     const { kernel } = this.#world
     const invokeUs = kernel.nowUs
     const keys = this.#keys.map(bytesOf)
-    const done: Parameters<FlareCalls['rawGet']>[2] = (told) => {
+    const done: Parameters<FlareRouter['rawGet']>[2] = (told) => {
       if (!told.ok || this.#shown !== undefined) return
       const rows = new Map(told.value.map(seen).map((row) => [row.key, row]))
       // Of whatever mode: replicas have had the time to become the same.

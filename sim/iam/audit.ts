@@ -3,7 +3,7 @@
  * be whole by all that is known of it, and hold what was answered for, and every refusal of a thread that lived on.
  */
 
-import { AUDIT } from '../../src/actors/iam/audit/options.ts'
+import { auditActor } from '../../src/actors/iam/audit/protocol.ts'
 import { bodyOf } from '../../src/core/audit/chain.ts'
 import type { Checkpoint } from '../../src/core/audit/checkpoint.ts'
 import { type AuditRecord, PLAIN_RECORD } from '../../src/core/audit/record.ts'
@@ -66,11 +66,13 @@ export class AuditPart {
   lacking(): readonly string[] {
     if (this.#open > 0) return [`${this.#open} events wait for their records`]
     this.#survivors = this.#doors.living
-    const waiting = this.#survivors.find(({ audit }) => audit.waiting > 0)
+    const waiting = this.#survivors.find(({ audit }) => audit.pendingRecords > 0)
     if (waiting !== undefined) return [`a door of ${waiting.node.name} still has records`]
     return this.#world.nodes.flatMap(({ name, shards }) => {
-      const actor = shards.map((shard) => shard?.actor(AUDIT, name)).find((it) => it !== undefined)
-      const { last, published } = (actor?.inspect?.() ?? {}) as Record<string, number>
+      const actor = shards
+        .map((shard) => shard?.inspectActor(auditActor, name))
+        .find((it) => it !== undefined)
+      const { last, published } = (actor ?? {}) as Record<string, number>
       if (last !== undefined && last === published) return []
       return [`the chain of ${name} goes to ${last}, and others know of ${published}`]
     })
@@ -137,11 +139,11 @@ export class AuditPart {
     const principal = { kind: 'user', id: `u${this.#random.below(5)}` } as const
     const whole = { ...record, principal, source: door.name }
     if (allowed) {
-      door.audit.allowed(() => whole)
+      door.audit.recordAllowed(() => whole)
       return
     }
     this.#refused.set(door, (this.#refused.get(door) ?? 0) + 1)
-    door.audit.denied(whole)
+    door.audit.recordDenied(whole)
   }
 
   #happen(door: Door, reason: string): void {
@@ -155,7 +157,7 @@ export class AuditPart {
     }
     // Whoever waited at a thread that died hears nothing.
     this.#soon(8_000_000, end)
-    door.audit.happened({ ...this.#record(door, 'allowed'), kind: 'token', reason }, (noted) => {
+    door.audit.recordEvent({ ...this.#record(door, 'allowed'), kind: 'token', reason }, (noted) => {
       end()
       if (noted && process === door.node.process) {
         this.#answered.set(name, [...(this.#answered.get(name) ?? []), reason])

@@ -3,9 +3,9 @@
  * have its record and every record its change, and on each disk they must be one whole chain, as far as anybody signed it.
  */
 
-import { SYSTEM } from '../../src/actors/flaredb/options.ts'
+import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { good, type Outcome } from '../../src/core/iam/outcome.ts'
-import { address } from '../../src/runtime/address.ts'
 import { CHANGES_WORD_KEY, readChangesWord } from '../../src/storage/audit-rows.ts'
 import { checkChanges, type Witnessed } from '../../src/storage/changes-check.ts'
 import { NewestRows } from '../../src/storage/newest-rows.ts'
@@ -102,7 +102,7 @@ export class ChangePart {
     const atMs = Math.max(0, node.setup.clock.wallMs())
     const note = { atMs, actor: 'a run', action: 'sim:thing:put', target: key, source: '', reason }
     const decide = () => good({ rows: [{ key, value }], note, value: undefined })
-    void policy.ledger.change([key], decide).then(end)
+    void policy.store.change([key], decide).then(end)
   }
 
   /** Whoever leads the group hands it to somebody else. */
@@ -114,8 +114,8 @@ export class ChangePart {
       const shard = shards.find(
         (each) => each && memberOn(each, SYSTEM)?.raft.core.role === 'leader',
       )
-      const transfer = { kind: 'group.transfer', node: to } as const
-      shard?.outside.askThen(address(name, 'raft-group', SYSTEM), transfer, 2000, () => {})
+      const transfer = { kind: 'transfer-leader', node: to } as const
+      shard?.external.ask(groupActor.ref(name, SYSTEM), transfer, 2000, () => {})
     }
   }
 

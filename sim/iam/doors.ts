@@ -4,8 +4,8 @@
  */
 
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
-import { Audit } from '../../src/api/iam/state/audit.ts'
-import { PolicyFace } from '../../src/api/iam/state/policy-face.ts'
+import { AuditClient } from '../../src/api/iam/state/audit-client.ts'
+import { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
 import { officeOf } from '../../src/api/tokens/node-office.ts'
 import type { TokenOffice } from '../../src/api/tokens/office.ts'
 import { nodeName } from '../../src/base/ids.ts'
@@ -30,8 +30,8 @@ export interface Door {
   readonly name: string
   readonly node: SimNode
   readonly shard: Shard
-  readonly policy: PolicyFace
-  readonly audit: Audit
+  readonly policy: PolicyCache
+  readonly audit: AuditClient
   readonly bootstrap: Bootstrap
   readonly tokens: TokenOffice
 }
@@ -72,11 +72,11 @@ export class Doors {
   #open(node: SimNode, shard: Shard): Door {
     const { founders, randomness, stirring } = this.#world
     const name = `door ${this.#doors.size}`
-    const outside = stirring.around(shard.outside)
+    const external = stirring.around(shard.external)
     const group = { node: nodeName(node.name), founders }
     const times = { timeoutMs: TIMEOUT_MS, maxStalenessMs: STALE_MS }
-    const policy = new PolicyFace(outside, { ...group, ...times })
-    const audit = new Audit({ ...group, outside, desk: DESK })
+    const policy = new PolicyCache(external, { ...group, ...times })
+    const audit = new AuditClient({ ...group, external, buffer: DESK })
     const secrets = randomness.stream('secrets', name)
     const host = {
       clock: node.setup.clock,

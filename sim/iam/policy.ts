@@ -3,7 +3,7 @@
  * threads decide about it. Nobody may be allowed what was taken from him longer ago than a node may go on without word.
  */
 
-import type { PolicyOutcome } from '../../src/api/iam/state/policy-calls.ts'
+import type { PolicyOutcome } from '../../src/api/iam/state/policy-cache.ts'
 import { decide } from '../../src/core/iam/decide.ts'
 import { explain } from '../../src/core/iam/explain.ts'
 import type { Operation } from '../../src/core/iam/policy/change.ts'

@@ -71,9 +71,9 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a read waits until its index is applied here',
     edits: [
       edit(
-        'actors/chainfire/group/reads.ts',
-        'const applied = this.#replica.kv.appliedIndex\n',
-        'const applied = Number.MAX_SAFE_INTEGER\n',
+        'actors/raft-host/host.ts',
+        'this.#reads.onApplied(this.raft.core.applied)',
+        'this.#reads.onApplied(Number.MAX_SAFE_INTEGER)',
       ),
     ],
   },
@@ -102,15 +102,21 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'held-message-released',
     breaks: 'what leaves in a turn waits for the batch of that turn',
-    edits: [edit('runtime/held.ts', 'if (next.waterline > landed) return\n', '')],
+    edits: [
+      edit(
+        'runtime/durability-queue.ts',
+        'if (turn.sequence > this.#disk.durableUrgent) break\n',
+        '',
+      ),
+    ],
   },
   {
     name: 'restart-before-landed',
     breaks: 'a new life begins once the writes of the one before are on disk',
     edits: [
       edit(
-        'runtime/residents.ts',
-        'restart.cells.every((cell) => disk.hasLanded(cell.lastWrite))',
+        'runtime/supervisor.ts',
+        'restart.cells.every((cell) => disk.isDurable(cell.lastWrite))',
         'true',
       ),
     ],
@@ -120,7 +126,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'reads see queued and in-flight writes',
     edits: [
       edit(
-        'runtime/reads.ts',
+        'runtime/overlay.ts',
         'return pending === undefined ? store.get(key) : valueIn(pending)',
         'return store.get(key) ?? (pending && undefined)',
       ),
@@ -154,8 +160,8 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     edits: [
       edit(
         'actors/chainfire/group/reads.ts',
-        '    this.#ask(undefined, question, context)\n',
-        '    this.#answerConfirm(question, this.#replica.term, context)\n',
+        'if (!host.isLeader) {\n      reply(0)\n',
+        'if (true) {\n      reply(host.isLeader ? host.term : 0)\n',
       ),
     ],
   },
@@ -164,13 +170,13 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a node that lost its disk is not heard under its old name',
     edits: [
       edit(
-        'actors/chainfire/group/fence.ts',
-        'else if (pinned !== incarnation) return this.#refuse(carrier, from, context)\n',
-        '',
+        'actors/chainfire/group/membership.ts',
+        'pinned !== undefined && pinned !== incarnation',
+        'false',
       ),
       edit(
-        'actors/chainfire/group/newcomer.ts',
-        'if ((outcome.message as GroupKnownIs).known) refuseToStart(outcome.from, context)\n',
+        'actors/chainfire/group/bootstrap.ts',
+        'if (known) stopAfterDiskLoss(context, node)\n',
         '',
       ),
       EMPTY_MEMBER_JOINS,
@@ -182,13 +188,13 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     edits: [
       edit(
         'actors/chainfire/group/writes.ts',
-        "this.#fail(waiter, timeout ? this.#timeout(waiter) : 'leader-changed', context)",
-        "this.#giveBack([waiter], timeout ? 'no-leader' : 'no-leader', context)",
+        "this.#fail(write, timedOut ? this.#timeoutReason(write) : 'leader-changed')",
+        "this.#onNotProposed([write], 'no-leader')",
       ),
       edit(
         'actors/chainfire/group/writes.ts',
-        "if (sentTerm !== undefined && sentTerm < term) this.#fail(waiter, 'leader-changed', context)",
-        'if (sentTerm !== undefined && sentTerm < term) this.#unsent.push(waiter)',
+        "if (sentTerm !== undefined && sentTerm < term) this.#fail(write, 'leader-changed')",
+        'if (sentTerm !== undefined && sentTerm < term) this.#unsent.push(write)',
       ),
     ],
   },
@@ -208,9 +214,9 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'apply sees what earlier entries of its slice wrote',
     edits: [
       edit(
-        'actors/chainfire/group/applier.ts',
-        'this.#values.reader(context, rows)',
-        'this.#values.reader(context)',
+        'actors/chainfire/group/member.ts',
+        'this.#values.reader(writes)',
+        'this.#values.reader()',
       ),
     ],
   },
@@ -230,8 +236,8 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a wiped founder asks every quorum it may have promised something in',
     edits: [
       edit(
-        'actors/chainfire/group/newcomer.ts',
-        'Math.min(this.#others.length, founders - majority + 1)',
+        'actors/chainfire/group/bootstrap.ts',
+        'Math.min(others.length, founders - majority + 1)',
         'majority - 1',
       ),
       EMPTY_MEMBER_JOINS,

@@ -14,7 +14,7 @@ export const EVENTUAL_MUTANTS: readonly Mutant[] = [
     'future-stamp-adopted',
     'rows stamped further ahead than any clock may be are not taken',
     edit(
-      'actors/flaredb/region/eventual/incoming.ts',
+      'actors/flaredb/region/eventual/row-store.ts',
       '!ahead(row.stamp.ms, context.wallMs)',
       '!ahead(row.stamp.ms, context.wallMs + 60_000)',
     ),
@@ -32,9 +32,9 @@ export const EVENTUAL_MUTANTS: readonly Mutant[] = [
     'rows-dropped-before-hand-over',
     'who leaves hands over what others lack',
     edit(
-      'actors/flaredb/region/eventual/room.ts',
-      '    this.#handOver([this.#replica.descriptor], false, then, context)\n    return true\n',
-      '    return false\n',
+      'actors/flaredb/region/eventual/replica.ts',
+      'ranges: [this.#replica.descriptor], deleteRows: false',
+      'ranges: [], deleteRows: false',
     ),
   ),
   planted(
@@ -50,9 +50,9 @@ export const EVENTUAL_MUTANTS: readonly Mutant[] = [
     'newer-row-overwritten',
     'of two rows of a key the later stays',
     edit(
-      'actors/flaredb/region/eventual/incoming.ts',
-      'if (order > 0) this.#shelf.accept',
-      'if (order !== 0) this.#shelf.accept',
+      'actors/flaredb/region/eventual/row-store.ts',
+      'if (order > 0) this.#accept',
+      'if (order > 0 || (order < 0 && cached !== undefined)) this.#accept',
     ),
   ),
 ]

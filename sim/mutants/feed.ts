@@ -26,7 +26,7 @@ export const FEED_MUTANTS: readonly Mutant[] = [
     'ring-knows-the-past',
     'what was committed before anybody listened is read from disk',
     edit(
-      'actors/flaredb/region/feed.ts',
+      'actors/flaredb/region/change-feed.ts',
       'new FeedRing(state.highestCommit, version)',
       'new FeedRing((0n * state.highestCommit) as never, version)',
     ),
@@ -34,6 +34,6 @@ export const FEED_MUTANTS: readonly Mutant[] = [
   planted(
     'stream-runs-ahead',
     'a stream over many regions has resolved what all of them have',
-    edit('api/flaredb/router/watch-calls.ts', 'part.since < lowest', 'part.since > lowest'),
+    edit('api/flaredb/router/change-feed.ts', 'part.since < lowest', 'part.since > lowest'),
   ),
 ]

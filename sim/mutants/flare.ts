@@ -15,19 +15,23 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a region refuses what is asked under an epoch that is over (G4)',
     edit(
       'actors/flaredb/region/commands.ts',
-      "return epochRefusal(this.#replica, epoch, 'data')",
-      "return epoch.version < 0 ? epochRefusal(this.#replica, epoch, 'data') : undefined",
+      "return this.#replica.checkEpoch(epoch, 'data')",
+      "return epoch.version < 0 ? this.#replica.checkEpoch(epoch, 'data') : undefined",
     ),
     edit(
       'actors/flaredb/region/commands.ts',
-      "this.#leadership.refusal() ?? epochRefusal(this.#replica, submit.epoch, 'data')",
-      'this.#leadership.refusal()',
+      "this.#leadership.checkServing() ?? this.#replica.checkEpoch(submit.epoch, 'data')",
+      'this.#leadership.checkServing()',
     ),
   ),
   planted(
     'split-does-not-freeze',
     'while a split is in the log nothing else is proposed, and epochs are checked at apply',
-    edit('actors/flaredb/region/splits.ts', '    evaluator.freeze()\n', ''),
+    edit(
+      'actors/flaredb/region/leadership.ts',
+      'this.#evaluator?.freeze()',
+      "if (entry.type !== 'split') this.#evaluator?.freeze()",
+    ),
     edit(
       'core/region/replica.ts',
       'if (entry.version !== meta.descriptor.epoch.version) return TOO_LATE',
@@ -53,13 +57,13 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a read of the newest takes its timestamp as it looks at locks, not when it comes',
     edit(
       'actors/flaredb/region/reads.ts',
-      'this.#asked.push({ query, epoch, question, deadlineMs })',
-      'this.#asked.push({ query, epoch, question, deadlineMs, ...this.#leadership.evaluator.beginRead(query) })',
+      'const request = { query, epoch, caller, deadlineMs }',
+      'const request = { query, epoch, caller, deadlineMs, ...this.#leadership.evaluator.beginRead(query) }',
     ),
     edit(
       'actors/flaredb/region/reads.ts',
       'const { at, wait } = evaluator.beginRead(query)',
-      'evaluator.beginRead(query)\n    const { at, wait } = waiter',
+      'evaluator.beginRead(query)\n    const { at, wait } = request',
     ),
   ),
   planted(
@@ -80,9 +84,9 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'oracle-does-not-confirm',
     'an oracle asks whether it still leads before it answers',
     edit(
-      'actors/flaredb/timestamp-oracle/behavior.ts',
-      'if (this.#term !== undefined) this.#confirm.take(this.#takeWaiting(), context)\n',
-      'if (this.#term !== undefined) {\n      this.#entitled.push(...this.#takeWaiting())\n      this.#serve(context)\n    }\n',
+      'actors/flaredb/timestamp-oracle/actor.ts',
+      'this.#leadershipCheck.add(requests)',
+      'this.#onChecked(requests, this.#term)',
     ),
   ),
   planted(
@@ -90,11 +94,11 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a peer that is gone never comes back',
     edit(
       'actors/flaredb/store/inventory.ts',
-      'gone !== undefined && gone >= peer',
-      'gone !== undefined && gone < 0',
+      'destroyed !== undefined && destroyed >= peer',
+      'destroyed !== undefined && destroyed < 0',
     ),
     edit(
-      'actors/flaredb/region/children.ts',
+      'actors/flaredb/region/split-children.ts',
       'value !== undefined && readRegionMark([key, value]).peer >= peer',
       'value !== undefined && readRegionMark([key, value]).peer < 0',
     ),
@@ -103,18 +107,18 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'child-starts-too-early',
     'a child starts once all that its parent wrote has landed',
     edit(
-      'actors/flaredb/region/children.ts',
-      '    context.whenAllLanded(LANDED_TAG)\n',
-      '    this.landed(context)\n',
+      'actors/flaredb/region/split-children.ts',
+      'context.whenAllDurable(() => this.#register(descriptor, children))',
+      'this.#register(descriptor, children)',
     ),
   ),
   planted(
     'living-lock-resolved',
     'locks of a transaction that lives stay',
     edit(
-      'api/flaredb/router/lock-calls.ts',
-      "checked.value.op !== 'txn-is' || checked.value.fate === 'alive') done(good('alive'))",
-      "checked.value.op !== 'txn-is') done(good('alive'))",
+      'api/flaredb/router/lock-resolver.ts',
+      "status.value.op !== 'txn-is' || status.value.fate === 'alive'",
+      "status.value.op !== 'txn-is'",
     ),
   ),
   planted(
@@ -166,9 +170,9 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'snapshot-misses-locks',
     'a snapshot brings all that a region holds',
     edit(
-      'actors/flaredb/region/snapshot-source.ts',
-      'ranges: [data.versions(descriptor), data.locks(descriptor)]',
-      'ranges: [data.versions(descriptor)]',
+      'actors/flaredb/region/snapshots.ts',
+      'ranges: dataRanges(descriptor)',
+      'ranges: dataRanges(descriptor).slice(0, 1)',
     ),
   ),
   planted(
@@ -238,15 +242,15 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(
     'driver-epoch-not-compared',
     'what a driver writes holds only under its own epoch',
-    edit('actors/flaredb/placement-driver/ledger.ts', 'writeOf([fence], ops)', 'writeOf([], ops)'),
+    edit('actors/flaredb/placement-driver/persistence.ts', 'write([fence], ops,', 'write([], ops,'),
   ),
   planted(
     'guest-before-its-leader-knows',
     'a store is told of a new peer only once that is a member for good',
     edit(
-      'actors/flaredb/region/members.ts',
+      'actors/flaredb/region/membership.ts',
       'const known = peerOf(descriptor, peer)',
-      'const known = this.#replica.peer(peer)',
+      'const known = this.#replica.findPeer(peer)',
     ),
   ),
   planted(
@@ -261,11 +265,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(
     'snapshot-misses-sessions',
     'a snapshot brings what was answered to sessions',
-    edit(
-      'actors/flaredb/region/snapshot-source.ts',
-      'changed: state.sessions.records()',
-      'changed: []',
-    ),
+    edit('actors/flaredb/region/snapshots.ts', 'state.sessions.records()', '[]'),
   ),
   planted(
     'parent-keeps-locks',

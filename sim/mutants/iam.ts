@@ -12,49 +12,36 @@ const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutan
 export const IAM_MUTANTS: readonly Mutant[] = [
   planted(
     'audit-answers-early',
-    'what an audit has answered for is on disk',
-    edit(
-      'actors/iam/audit/behavior.ts',
-      'context.answer(question, noted)',
-      'context.answerNow(question, noted)',
-    ),
+    'acknowledged audit records are durable',
+    edit('actors/iam/audit/actor.ts', 'caller.reply(state.seq)', 'caller.replyNow(state.seq)'),
   ),
   planted(
     'audit-signed-early',
-    'a signed word of a chain leaves once all that it speaks of is on disk',
+    'a checkpoint is published only after the records that it signs are durable',
     edit(
       'actors/iam/audit/checkpoints.ts',
-      'context.whenLanded(PUBLISH_TAG)',
-      'this.landed(context)',
+      'this.#context.whenDurable(() => this.#publish(checkpoint))',
+      'this.#publish(checkpoint)',
     ),
   ),
   planted(
     'record-after-change',
     'an administrative change and its record are one transaction',
     edit(
-      'api/iam/state/ledger.ts',
+      'api/iam/state/record-store.ts',
       'const ops = rows.value.map((row) =>',
       "const apart = rows.value.filter(({ key }) => key.startsWith('iam-audit/'))\n    const ops = rows.value.filter((row) => !apart.includes(row)).map((row) =>",
     ),
     edit(
-      'api/iam/state/ledger.ts',
+      'api/iam/state/record-store.ts',
       'if (!written.ok) done(written)',
       'if (written.ok) this.#group.write([], apart.map((row) => putOf(row.key, row.value as Bytes)), attempt, () => {})\n      if (!written.ok) done(written)',
     ),
   ),
   planted(
     'change-sent-twice',
-    'a change whose answer was lost is not sent again: whoever asked would hear that it failed',
-    edit(
-      'api/iam/state/system-group.ts',
-      "case 'refused':",
-      "case 'refused':\n        case 'unknown':",
-    ),
-    edit(
-      'api/iam/state/system-group.ts',
-      "case 'unknown':\n          this.#next()\n          done(bad('undetermined', UNKNOWN))",
-      "default:\n          done(bad('undetermined', UNKNOWN))",
-    ),
+    'a change whose reply was lost is not retried, because the retry would report a failure',
+    edit('api/iam/state/system-group.ts', "status === 'refused'", "status !== 'written'"),
   ),
   planted(
     'chain-by-memory',
@@ -72,8 +59,8 @@ export const IAM_MUTANTS: readonly Mutant[] = [
   ),
   planted(
     'policy-of-any-age',
-    'a node that has not heard of the policy for too long decides nothing',
-    edit('api/iam/state/policy-calls.ts', 'ageMs <= this.#maxStalenessMs', 'ageMs < Infinity'),
+    'a node makes no decisions with a stale policy',
+    edit('api/iam/state/policy-cache.ts', 'ageMs <= this.#maxStalenessMs', 'ageMs < Infinity'),
   ),
   planted(
     'tokens-without-policy',

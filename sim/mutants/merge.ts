@@ -28,24 +28,24 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     'merge-keeps-evaluator',
     'a target draws a fresh timestamp, and forgets what it knew, before it serves what its source had',
     edit(
-      'actors/flaredb/region/rooms.ts',
-      "      case 'merged':\n        this.#leadsAnew(context)\n",
+      'actors/flaredb/region/peer.ts',
+      "      case 'merged':\n        this.#stopServing()\n",
       "      case 'merged':\n",
     ),
   ),
   planted(
     'merge-takes-rows-along',
     'a source that was taken in leaves its rows to its target',
-    edit('actors/flaredb/region/death.ts', 'const rows = absorbed ? [] : [', 'const rows = ['),
+    edit(
+      'actors/flaredb/region/destroy.ts',
+      'const dataRanges = merged ? [] : [',
+      'const dataRanges = [',
+    ),
   ),
   planted(
     'merge-forgets-whose-rows',
     "the tombstone of a source says for good that its rows are its target's",
-    edit(
-      'actors/flaredb/region/behavior.ts',
-      'this.#death.goOn(context)',
-      'this.#death.begin(context)',
-    ),
+    edit('actors/flaredb/region/actor.ts', 'resumeDestroy(context,', 'destroyPeer(context,'),
   ),
   // Driver, leader and log each see to it: one of them would do.
   planted(
@@ -83,7 +83,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     'a snapshot of a target is put in the place of its source, too',
     edit(
       'actors/flaredb/region/snapshots.ts',
-      'const source = stagedSource(this.#staging, options, context)',
+      'const source = staged?.absorbed && readSealedSource(context, staged.absorbed)',
       'const source = undefined',
     ),
   ),

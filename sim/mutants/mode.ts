@@ -24,7 +24,7 @@ export const MODE_MUTANTS: readonly Mutant[] = [
     'the leader has all that another replica had when that was sealed',
     edit(
       'actors/flaredb/region/mode-change.ts',
-      "return mode === 'strong' || eventual?.isSealedWith(peer, epoch) === true",
+      "return mode === 'strong' || eventual?.hasSealedRowsOf(peer, epoch) === true",
       "return mode === 'strong' || eventual !== undefined",
     ),
   ),
@@ -32,7 +32,7 @@ export const MODE_MUTANTS: readonly Mutant[] = [
     'old-mode-not-wiped',
     'what is left of an earlier time in the other mode is gone before rows are carried',
     edit(
-      'actors/flaredb/region/mode-wiper.ts',
+      'actors/flaredb/region/mode-conversion.ts',
       'this.clean = (epoch === 1 && !sealed) || state.carriedAt !== undefined',
       'this.clean = epoch > 0 || (!sealed && state.carriedAt === undefined)',
     ),
@@ -41,9 +41,9 @@ export const MODE_MUTANTS: readonly Mutant[] = [
     'sealed-takes-writes',
     'a sealed replica takes no more writes',
     edit(
-      'actors/flaredb/region/mode.ts',
-      "return sealed && to === 'write' ? { reason: 'mode-changes' } : undefined",
-      "return sealed && to === 'write' && asked === 'strong' ? { reason: 'mode-changes' } : undefined",
+      'actors/flaredb/region/replica.ts',
+      "return sealed && access === 'write' ? { reason: 'mode-changes' } : undefined",
+      "return sealed && access === 'write' && requested === 'strong' ? { reason: 'mode-changes' } : undefined",
     ),
   ),
 ]

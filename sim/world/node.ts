@@ -10,6 +10,7 @@ import { must } from '../../src/base/assert.ts'
 import type { Bytes } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports/log.ts'
+import { MalformedMessage } from '../../src/base/schema.ts'
 import type { PeerAdmission } from '../../src/core/cluster/admission.ts'
 import type { ClusterConfig } from '../../src/core/cluster/identity.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../src/net/link.ts'
@@ -18,7 +19,6 @@ import { Shard, type ShardProgram } from '../../src/runtime/shard.ts'
 import type { Store } from '../../src/storage/store.ts'
 import { decodeFrame, encodeFrames, WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { decodeGreeting, encodeGreeting } from '../../src/wire/node-profile.ts'
-import { MalformedMessage } from '../../src/wire/schema.ts'
 import type { NodeClock } from './clock.ts'
 import type { SimDisk } from './disk.ts'
 import type { Fabric } from './fabric.ts'
@@ -346,7 +346,7 @@ export class SimNode {
   #arrive(running: Running | undefined, peer: NodeName, bytes: Bytes): void {
     try {
       const { shard, tuples } = decodeFrame(bytes, this.setup.workers)
-      running?.shards[shard]?.arrive(tuples, peer)
+      running?.shards[shard]?.receive(tuples, peer)
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error
       this.setup.events.broken(this, error)
@@ -364,7 +364,7 @@ export class SimNode {
     running.lastPostUs.set(lane, at)
     const label = { node: this.name, kind: 'post', digest: lane * 4096 + envelopes.length }
     kernel.at(at, label, () => {
-      this.#run(number, 'post', () => this.#running?.shards[to]?.arrive(envelopes))
+      this.#run(number, 'post', () => this.#running?.shards[to]?.receive(envelopes))
     })
   }
 

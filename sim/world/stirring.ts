@@ -3,7 +3,7 @@
  * follows from it runs before the next event, in the order it was asked for.
  */
 
-import { Outside } from '../../src/runtime/outside.ts'
+import { dispatch, type ExternalCaller, handleAll } from '../../src/runtime/index.ts'
 
 export class Stirring {
   #isStirred = false
@@ -23,26 +23,30 @@ export class Stirring {
     await new Promise((resolve) => setImmediate(resolve))
   }
 
-  /** The same outside for calls with promises. */
-  around(outside: Outside): Outside {
-    return new Outside({
-      ask: (to, message, timeoutMs, done) =>
-        outside.askThen(to, message, timeoutMs, (outcome) => {
+  /** The same external for calls with promises. */
+  around(external: ExternalCaller): ExternalCaller {
+    return {
+      send: (to, message) => external.send(to, message),
+      ask: (to, message, timeoutMs, onResult) =>
+        external.ask(to, message, timeoutMs, (result) => {
           this.stir()
-          done(outcome)
+          onResult(result)
         }),
-      open: (receive) =>
-        outside.open((message, from) => {
+      openPort: (kind, handlers) =>
+        external.openPort(
+          kind,
+          handleAll(kind.protocol, (message, from) => {
+            this.stir()
+            dispatch(handlers, message, from)
+          }),
+        ),
+      nowMs: () => external.nowMs(),
+      isConnected: (node) => external.isConnected(node),
+      after: (afterMs, callback) =>
+        external.after(afterMs, () => {
           this.stir()
-          receive(message, from)
+          callback()
         }),
-      nowMs: () => outside.nowMs(),
-      reaches: (to) => outside.reaches(to),
-      later: (afterMs, call) =>
-        outside.later(afterMs, () => {
-          this.stir()
-          call()
-        }),
-    })
+    }
   }
 }

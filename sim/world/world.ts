@@ -3,19 +3,20 @@
  * outside – who leads, who is up, what is wrong.
  */
 
-import type { ClockInspection } from '../../src/actors/flaredb/clock/behavior.ts'
-import { CLOCK, type FlareOptions, SYSTEM } from '../../src/actors/flaredb/options.ts'
+import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
+import type { ClockInspection } from '../../src/actors/flaredb/clock/actor.ts'
+import { clockActor } from '../../src/actors/flaredb/clock/protocol.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { type FlareOptions } from '../../src/actors/flaredb/options.ts'
 import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
 import { GROUP_LIMITS, type GroupLimits } from '../../src/actors/options.ts'
-import { actorKinds, supervisionTree } from '../../src/actors/tree.ts'
+import { defineActors, PORTS } from '../../src/actors/tree.ts'
 import { must } from '../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
 import { type Log, SILENT } from '../../src/base/ports/log.ts'
-import type { ActorKind } from '../../src/runtime/actor.ts'
 import type { Shard, ShardProgram } from '../../src/runtime/shard.ts'
 import { BATCH_RING } from '../../src/storage/batch-ring.ts'
 import type { Store } from '../../src/storage/store.ts'
-import { CODEC } from '../../src/wire/codec.ts'
 import { DiskWitness } from '../checkers/disk-witness.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { FlareCheck } from '../checkers/flare/flare-check.ts'
@@ -46,8 +47,6 @@ const NARROW: Partial<GroupLimits> = {
   watchResponseBytes: 400,
   watchProgressMs: 5000,
 }
-
-const NO_CLOCK: ActorKind = { kind: CLOCK, create: () => ({ receive: () => {} }) }
 
 export interface Watching {
   /** A node's process, or one shard of it, is gone. */
@@ -107,7 +106,7 @@ export class World {
   /** The latest cluster time among the node's shards. */
   #wallMs(name: string): number {
     const { shards, setup } = this.node(name)
-    const clocks = shards.map((shard, i) => shard?.actor(CLOCK, String(i))?.inspect?.())
+    const clocks = shards.map((shard, i) => shard?.inspectActor(clockActor, String(i)))
     const origins = clocks.flatMap((clock) => (clock ? [(clock as ClockInspection).originMs] : []))
     const nowMs = setup.clock.monotonicMs()
     return origins.length === 0 ? setup.clock.wallMs() : nowMs + Math.max(...origins)
@@ -160,7 +159,7 @@ export class World {
 
   /** The shard on which a node's group lives. */
   groupShard(node: SimNode): Shard | undefined {
-    return node.shards.find((shard) => shard?.actor('raft-group', this.group) !== undefined)
+    return node.shards.find((shard) => shard?.inspectActor(groupActor, this.group) !== undefined)
   }
 
   lost(node: string, shard?: number): void {
@@ -199,7 +198,7 @@ export class World {
         mark: (mark) => this.#watching.mark(mark, name),
         actor: (event) => {
           if (event.type !== 'failed') return
-          this.found('actor', `${name}: ${event.at.kind} failed for good: ${event.reason}`)
+          this.found('actor', `${name}: ${event.address.kind} failed for good: ${event.reason}`)
         },
         turned: (shard) => this.#look(node, shard),
         ended: (_node, reason) => this.#ended(name, reason),
@@ -241,11 +240,10 @@ export class World {
       ...(cluster.iam && { audit: auditOptions(name) }),
     }
     return {
-      kinds: actorKinds(options, { disk: () => process.store.stats() }).map((kind) =>
-        kind.kind === CLOCK && cluster.flare?.clusterTime === false ? NO_CLOCK : kind,
+      actors: defineActors(options, { disk: () => process.store.stats() }).filter(
+        ({ kind }) => kind !== clockActor.kind || cluster.flare?.clusterTime !== false,
       ),
-      tree: supervisionTree(options),
-      codec: CODEC,
+      ports: PORTS,
       ring: BATCH_RING,
       local: cluster.messages,
     }

@@ -1,95 +1,60 @@
-/** Who lives on a node and what follows when one throws: the supervision tree as data, and how to make each kind. */
+/** The actors of a node. To add an actor kind, add one line here. */
 
-import type { ActorKind } from '../runtime/actor.ts'
-import type { ChildSpec, RestartPolicy, SupervisionTree } from '../runtime/supervision.ts'
-import { raftGroupKind } from './chainfire/group/behavior.ts'
-import { leaseExpirerKind } from './chainfire/lease-expirer/behavior.ts'
-import { watchHubKind } from './chainfire/watch-hub/behavior.ts'
-import { watchDoorKind } from './chainfire/watch-server/behavior.ts'
-import { pulseKind } from './failure-detector/behavior.ts'
-import { clockKind } from './flaredb/clock/behavior.ts'
 import {
-  CLOCK,
-  type FlareOptions,
-  PLACEMENT_DRIVER,
-  SYSTEM,
-  TIMESTAMP_ORACLE,
-} from './flaredb/options.ts'
-import { placementDriverKind } from './flaredb/placement-driver/behavior.ts'
-import { regionKind } from './flaredb/region/behavior.ts'
-import { REGION } from './flaredb/region/replica.ts'
-import { REGION_KEEPER, regionKeeperKind } from './flaredb/region-supervisor/behavior.ts'
-import { STORE, storeKind } from './flaredb/store/behavior.ts'
-import { timestampOracleKind } from './flaredb/timestamp-oracle/behavior.ts'
-import { auditKind } from './iam/audit/behavior.ts'
-import { AUDIT } from './iam/audit/options.ts'
+  type ActorDefinition,
+  type ActorKind,
+  type ActorRef,
+  shardOfKey,
+} from '../runtime/index.ts'
+import { defineGroup } from './chainfire/group/actor.ts'
+import { groupActor } from './chainfire/group/protocol.ts'
+import { defineLeaseExpirer } from './chainfire/lease-expirer/actor.ts'
+import { defineWatchHub } from './chainfire/watch-hub/actor.ts'
+import { defineWatchServer } from './chainfire/watch-server/actor.ts'
+import { watchClientPort } from './chainfire/watch-server/protocol.ts'
+import { defineFailureDetector } from './failure-detector/actor.ts'
+import type { ResubscribeProtocol } from './failure-detector/protocol.ts'
+import { defineClock } from './flaredb/clock/actor.ts'
+import { defineDriver } from './flaredb/placement-driver/actor.ts'
+import { defineRegion } from './flaredb/region/actor.ts'
+import { defineRegionSupervisor } from './flaredb/region-supervisor/actor.ts'
+import { regionSupervisorActor } from './flaredb/region-supervisor/protocol.ts'
+import { defineStore } from './flaredb/store/actor.ts'
+import { defineOracle } from './flaredb/timestamp-oracle/actor.ts'
+import { defineAudit } from './iam/audit/actor.ts'
 import type { TreeOptions, TreePorts } from './options.ts'
-import { SENDS, SNAPSHOT_GATE, snapshotGateKind } from './raft-host/snapshot-limiter/behavior.ts'
+import { defineSnapshotLimiter } from './raft-host/snapshot-limiter/actor.ts'
 
-const RESTART: RestartPolicy = { delayMs: 50, maxDelayMs: 5000, intensity: 10, periodMs: 60_000 }
-
-/** Children in start order. */
-export function supervisionTree(options: TreeOptions): SupervisionTree {
-  const { groups, flare, audit, node } = options
-  const system = [SYSTEM]
-  const child = (kind: string, rest: Omit<ChildSpec, 'kind' | 'restart'>): ChildSpec => ({
-    kind,
-    restart: RESTART,
-    ...rest,
-  })
+/** Returns the node's actor kinds in start order. A group's dependents start before it. */
+export function defineActors(options: TreeOptions, ports: TreePorts): ActorDefinition[] {
+  const { flare, audit } = options
   return [
-    child('pulse', { placement: 'each-shard', keys: [] }),
-    child(SNAPSHOT_GATE, { placement: 'main', keys: [SENDS] }),
-    child('watch-door', { placement: 'each-shard', keys: [] }),
-    child('watch-hub', { placement: 'key', keys: groups }),
-    child('lease-expirer', { placement: 'key', keys: groups }),
-    ...(flare === undefined
-      ? []
-      : [
-          child(CLOCK, { placement: 'each-shard', keys: [] }),
-          child(TIMESTAMP_ORACLE, { placement: 'key', keys: system }),
-          child(PLACEMENT_DRIVER, { placement: 'key', keys: system }),
-        ]),
-    child('raft-group', {
-      placement: 'key',
-      keys: groups,
-      takesAlong: ['lease-expirer', 'watch-hub', TIMESTAMP_ORACLE, PLACEMENT_DRIVER],
-    }),
-    ...(flare === undefined
-      ? []
-      : [
-          child(STORE, { placement: 'main', keys: [node] }),
-          child(REGION, { placement: 'key', keys: [] }),
-          child(REGION_KEEPER, { placement: 'each-shard', keys: [] }),
-        ]),
-    ...(audit === undefined ? [] : [child(AUDIT, { placement: 'key', keys: [node] })]),
-  ]
+    defineFailureDetector(options.workers, (shard) => livenessSubscribers(options, shard)),
+    defineSnapshotLimiter(),
+    defineWatchServer(options),
+    defineWatchHub(options),
+    defineLeaseExpirer(options),
+    flare && defineClock(options, flare.clock),
+    flare && defineOracle(options, flare.oracle),
+    flare && defineDriver(options, flare),
+    defineGroup(options, ports),
+    flare && defineStore(options, flare, ports),
+    flare && defineRegion(options, ports),
+    flare && defineRegionSupervisor(),
+    audit && defineAudit(options, ports, audit),
+  ].filter((definition) => definition !== undefined)
 }
 
-export function actorKinds(options: TreeOptions, ports: TreePorts): readonly ActorKind[] {
-  return [
-    pulseKind(options),
-    snapshotGateKind(),
-    watchDoorKind(options),
-    watchHubKind(options),
-    leaseExpirerKind(options),
-    raftGroupKind(options, ports),
-    ...(options.flare === undefined ? [] : flareKinds(options, ports, options.flare)),
-    ...(options.audit === undefined ? [] : [auditKind(options, ports, options.audit)]),
-  ]
-}
+/** The ports that request handlers open to receive messages from actors. */
+export const PORTS: readonly ActorKind[] = [watchClientPort]
 
-function flareKinds(
-  options: TreeOptions,
-  ports: TreePorts,
-  flare: FlareOptions,
-): readonly ActorKind[] {
+/** The actors of a shard that must subscribe again when its failure detector restarts. */
+function livenessSubscribers(options: TreeOptions, shard: number): ActorRef<ResubscribeProtocol>[] {
+  const { node, groups, workers, flare } = options
   return [
-    clockKind(options, flare.clock),
-    timestampOracleKind(options, flare.oracle),
-    placementDriverKind(options, flare),
-    storeKind(options, flare, ports),
-    regionKind(options, ports),
-    regionKeeperKind(),
+    ...groups
+      .filter((group) => shardOfKey(group, workers) === shard)
+      .map((group) => groupActor.ref(node, group)),
+    ...(flare === undefined ? [] : [regionSupervisorActor.ref(node, String(shard))]),
   ]
 }

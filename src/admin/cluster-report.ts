@@ -3,12 +3,11 @@
  * themselves; of the stores the placement driver tells. What is in it every node's `/status` and `/metrics` tell too.
  */
 
-import type { Flare } from '../api/flaredb/router/flare.ts'
+import { type GroupStatus, groupActor } from '../actors/chainfire/group/protocol.ts'
+import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { StoreView } from '../core/placement/types.ts'
-import { address } from '../runtime/address.ts'
-import type { Outside } from '../runtime/outside.ts'
-import type { GroupStatus, GroupStatusIs } from '../wire/messages/group.ts'
+import { askAsync, type ExternalCaller } from '../runtime/index.ts'
 
 /** What the node that answers knows by itself. */
 export interface Asked {
@@ -40,9 +39,9 @@ export interface ClusterParts {
   readonly founders: readonly NodeName[]
   /** Those that every cluster has: more are for tests, and may be hundreds. */
   readonly groups: readonly GroupId[]
-  readonly outside: Outside
+  readonly external: ExternalCaller
   /** Absent where the cluster has none. */
-  readonly flare: Flare | undefined
+  readonly flare: AsyncFlareRouter | undefined
 }
 
 /** A busy machine may take its time; whoever looks at the page has twice as much. */
@@ -51,10 +50,10 @@ const PATIENCE_MS = 2_500
 const KEPT_MS = 500
 
 export function clusterReport(parts: ClusterParts): () => Promise<ClusterReport> {
-  const { outside } = parts
+  const { external } = parts
   let last: { readonly atMs: number; readonly report: Promise<ClusterReport> } | undefined
   return () => {
-    const atMs = outside.nowMs()
+    const atMs = external.nowMs()
     if (last === undefined || atMs - last.atMs >= KEPT_MS) last = { atMs, report: look(parts) }
     return last.report
   }
@@ -72,15 +71,13 @@ async function look(parts: ClusterParts): Promise<ClusterReport> {
   return { ...asked, members, driver, stores: stores.map(plain) }
 }
 
-async function memberOf(name: NodeName, { groups, outside }: ClusterParts): Promise<MemberReport> {
-  if (!outside.reaches(name)) return { name, groups: [] }
+async function memberOf(name: NodeName, { groups, external }: ClusterParts): Promise<MemberReport> {
+  if (!external.isConnected(name)) return { name, groups: [] }
   const told = await Promise.all(
     groups.map(async (group) => {
-      const to = address(name, 'raft-group', group)
-      const outcome = await outside.ask(to, { kind: 'group.status' }, PATIENCE_MS)
-      if (!outcome.ok || outcome.message.kind !== 'group.status-is') return []
-      const { kind: _, ...status } = outcome.message as GroupStatusIs
-      return [{ group, ...status }]
+      const member = groupActor.ref(name, group)
+      const status = await askAsync(external, member, { kind: 'status' }, PATIENCE_MS)
+      return status.ok ? [{ group, ...status.value }] : []
     }),
   )
   return { name, groups: told.flat() }

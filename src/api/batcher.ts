@@ -1,48 +1,52 @@
 /**
- * Gathers what a thread's clients ask for before its shard's next turn, so that it can be asked for at once. What is
- * alone goes as it is, and waits for nobody.
+ * Collects the requests that a thread's clients make before its shard's next turn, so that they can
+ * be sent as one message. It adds no delay beyond that turn.
  */
 
-import type { Outside } from '../runtime/outside.ts'
+import type { ExternalCaller } from '../runtime/index.ts'
 
-export interface Gathered<Item, Done> {
+export interface Batch<Item, Callback> {
   readonly items: readonly Item[]
-  /** As many, in the same order. */
-  readonly done: readonly Done[]
+  /** One per item, in the same order. */
+  readonly callbacks: readonly Callback[]
 }
 
-/** Whether so many items, of so many bytes in all, may go together. */
-export type Fit = (items: number, bytes: number) => boolean
+/** Whether a batch may hold this many items with this total size. A single item is always sent. */
+export type BatchLimit = (items: number, bytes: number) => boolean
 
-export class Gatherer<Item, Done> {
-  readonly #outside: Outside
-  readonly #fit: Fit
-  readonly #send: (gathered: Gathered<Item, Done>) => void
+export class Batcher<Item, Callback> {
+  readonly #external: ExternalCaller
+  readonly #fits: BatchLimit
+  readonly #send: (batch: Batch<Item, Callback>) => void
   #items: Item[] = []
-  #done: Done[] = []
+  #callbacks: Callback[] = []
   #bytes = 0
 
-  constructor(outside: Outside, fit: Fit, send: (gathered: Gathered<Item, Done>) => void) {
-    this.#outside = outside
-    this.#fit = fit
+  constructor(
+    external: ExternalCaller,
+    fits: BatchLimit,
+    send: (batch: Batch<Item, Callback>) => void,
+  ) {
+    this.#external = external
+    this.#fits = fits
     this.#send = send
   }
 
-  add(item: Item, bytes: number, done: Done): void {
-    if (!this.#fit(this.#items.length + 1, this.#bytes + bytes)) this.#flush()
+  add(item: Item, bytes: number, callback: Callback): void {
+    if (!this.#fits(this.#items.length + 1, this.#bytes + bytes)) this.#flush()
     this.#items.push(item)
-    this.#done.push(done)
+    this.#callbacks.push(callback)
     this.#bytes += bytes
-    if (!this.#fit(this.#items.length + 1, this.#bytes)) this.#flush()
-    else if (this.#items.length === 1 && !this.#outside.later(0, this.#flush)) this.#flush()
+    if (!this.#fits(this.#items.length + 1, this.#bytes)) this.#flush()
+    else if (this.#items.length === 1 && !this.#external.after(0, this.#flush)) this.#flush()
   }
 
   readonly #flush = (): void => {
     if (this.#items.length === 0) return
-    const gathered = { items: this.#items, done: this.#done }
+    const batch = { items: this.#items, callbacks: this.#callbacks }
     this.#items = []
-    this.#done = []
+    this.#callbacks = []
     this.#bytes = 0
-    this.#send(gathered)
+    this.#send(batch)
   }
 }

@@ -25,7 +25,7 @@ import { watchService } from './etcd/watch-service.ts'
 import { flareChecks } from './flare/health.ts'
 import { FlareRequests } from './flare/requests.ts'
 import { flareServices } from './flare/services.ts'
-import type { Flare } from './flaredb/router/flare.ts'
+import type { AsyncFlareRouter } from './flaredb/router/async-router.ts'
 import type { Gate } from './gate/gate.ts'
 import type { CallContext, Expiring, Stoppable } from './grpc/call-context.ts'
 import { GrpcServer } from './grpc/grpc-server.ts'
@@ -34,8 +34,8 @@ import { reflectionService } from './grpc/reflection-service.ts'
 import type { Method } from './grpc/service.ts'
 import { Deadlines } from './grpc/timeout.ts'
 import { iamServices } from './iam/services.ts'
-import type { Audit } from './iam/state/audit.ts'
-import type { PolicyFace } from './iam/state/policy-face.ts'
+import type { AuditClient } from './iam/state/audit-client.ts'
+import type { PolicyCache } from './iam/state/policy-cache.ts'
 import { type DoorLimits, ENVELOPE_BYTES } from './limits.ts'
 import { Listener } from './listener.ts'
 import { SlowLog } from './slow-log.ts'
@@ -51,13 +51,13 @@ export interface ClientDoorParts {
   /** Plain text without. */
   readonly tls: TlsIdentity | undefined
   readonly chainfire: Chainfire
-  readonly flare: Flare
-  readonly policy: PolicyFace
+  readonly flare: AsyncFlareRouter
+  readonly policy: PolicyCache
   readonly tokens: TokenOffice
   /** Whether clients of etcd must log in. */
   readonly isGuarded: boolean
   /** Absent where everybody may do everything: then nothing is noted. */
-  readonly audit?: Audit | undefined
+  readonly audit?: AuditClient | undefined
   readonly membership: Membership
   readonly random: Random
   readonly gate: Gate

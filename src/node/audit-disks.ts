@@ -5,7 +5,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { SYSTEM } from '../actors/flaredb/options.ts'
+import { SYSTEM } from '../actors/chainfire/system/group.ts'
 import type { Bytes } from '../base/bytes.ts'
 import type { Checkpoint } from '../core/audit/checkpoint.ts'
 import type { ChainVerdict } from '../core/audit/verify.ts'

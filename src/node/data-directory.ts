@@ -15,7 +15,7 @@ import { NodeRefused } from './refused.ts'
 import { checkStoreOwner, claimStore, holdsData, syncDirectory } from './start-history.ts'
 
 /** Grows with every change of the on-disk format. A directory of another version is rejected. */
-export const DISK_VERSION = 8
+export const DISK_VERSION = 9
 
 const LOST = 'restore it, or start with --rejoin to come back empty'
 

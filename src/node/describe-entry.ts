@@ -4,7 +4,7 @@ import type { Bytes } from '../base/bytes.ts'
 import type { Command, RequestOp } from '../core/kv/types.ts'
 import type { RegionWrite } from '../core/region/rows.ts'
 import { formatKey } from '../storage/record.ts'
-import { commandIn, commandsOf, noteOf } from '../wire/command.ts'
+import { commandIn, commandsOf, noteOf } from '../actors/chainfire/command.ts'
 import { decodeRegionEntry } from '../wire/region-entry.ts'
 
 const MAX_LINES = 200

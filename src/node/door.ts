@@ -31,7 +31,7 @@ export const VERSIONS = {
 function gateOf(plan: NodePlan, shard: number, guard: Guard, { host, log }: ReadyShard): Gate {
   const { policy, bootstrap, gate, tokens } = guard
   if (gate === undefined) return OPEN_GATE
-  policy.follower.follow()
+  policy.poller.ensurePolling()
   // One thread of a node is enough to ask.
   if (shard <= 1) {
     // Nor need the first login wait until the cluster has made its keys: etcdctl gives it two seconds.
@@ -55,10 +55,10 @@ export async function openDoor(
 ): Promise<NodeDoor> {
   const { tree, client } = plan
   const { log, meter, host } = ready
-  const chainfire = faceOf(plan, shard, ready.outside)
+  const chainfire = faceOf(plan, shard, ready.external)
   const guard = guardOf(plan, { ...ready, clock: host.clock })
   const { policy, tokens, audit } = guard
-  const flare = flareOf(plan, ready.outside)
+  const flare = flareOf(plan, ready.external)
   const health = nodeChecks(plan, () => host.store.stats(), flare)
   const door = await openClientDoor({
     host: plan.clientAddress,

@@ -4,41 +4,41 @@ import type { GuardFigures } from '../admin/figures.ts'
 import type { Check } from '../admin/health.ts'
 import { Bootstrap } from '../api/gate/bootstrap.ts'
 import { IamGate } from '../api/gate/iam-gate.ts'
-import { Audit } from '../api/iam/state/audit.ts'
-import type { PolicyFace } from '../api/iam/state/policy-face.ts'
+import { AuditClient } from '../api/iam/state/audit-client.ts'
+import type { PolicyCache } from '../api/iam/state/policy-cache.ts'
 import { guardedFigures } from '../api/rest/figures.ts'
 import { officeOf } from '../api/tokens/node-office.ts'
 import type { TokenOffice } from '../api/tokens/office.ts'
 import { fetchJson } from '../api/tokens/outside/guarded-fetch.ts'
 import type { Clock } from '../base/ports/clock.ts'
 import type { Meter } from '../base/ports/meter.ts'
-import type { Outside } from '../runtime/outside.ts'
+import type { ExternalCaller } from '../runtime/index.ts'
 import { REAL_BYTES } from '../runtime/threads/real-clock.ts'
 import { policyOf } from './faces.ts'
 import type { NodePlan } from './plan.ts'
 
 export interface Guard {
-  readonly policy: PolicyFace
+  readonly policy: PolicyCache
   readonly bootstrap: Bootstrap
   readonly tokens: TokenOffice
   /** Absent, as the gate is, where everybody may do everything. */
-  readonly audit: Audit | undefined
+  readonly audit: AuditClient | undefined
   readonly gate: IamGate | undefined
   /** Lets those see a page with figures who may. */
   readonly figures: ReturnType<typeof guardedFigures> | undefined
 }
 
 export interface GuardParts {
-  readonly outside: Outside
+  readonly external: ExternalCaller
   readonly meter: Meter
   readonly clock: Clock
 }
 
-export function guardOf(plan: NodePlan, { outside, meter, clock }: GuardParts): Guard {
-  const policy = policyOf(plan, outside)
+export function guardOf(plan: NodePlan, { external, meter, clock }: GuardParts): Guard {
+  const policy = policyOf(plan, external)
   const host = { clock, meter, draw: REAL_BYTES, fetch: fetchJson }
   const bootstrap = new Bootstrap({ ...host, policy })
-  const audit = auditOf(plan, outside)
+  const audit = auditOf(plan, external)
   const tokens = officeOf({ ...plan.tokens, ...host, policy, bootstrap, audit })
   const { authenticator } = tokens
   const { callsPerSecond } = plan
@@ -47,10 +47,13 @@ export function guardOf(plan: NodePlan, { outside, meter, clock }: GuardParts): 
   return { policy, bootstrap, tokens, audit, gate, figures }
 }
 
-function auditOf({ tree, audit: desk }: NodePlan, outside: Outside): Audit | undefined {
+function auditOf(
+  { tree, audit: desk }: NodePlan,
+  external: ExternalCaller,
+): AuditClient | undefined {
   if (tree.audit === undefined) return undefined
   const { node, founders } = tree
-  return new Audit({ node, founders, outside, desk })
+  return new AuditClient({ node, founders, external, buffer: desk })
 }
 
 /** Once nothing is decided any more: all that waits goes on record. */
@@ -78,5 +81,5 @@ export function guardFigures({ audit, policy }: Guard): GuardFigures | undefined
   if (audit === undefined) return undefined
   const { ageMs, book } = policy
   const known = Number.isFinite(ageMs) ? { revision: book.revision, ageMs } : undefined
-  return { policy: known, auditWaiting: audit.waiting }
+  return { policy: known, auditWaiting: audit.pendingRecords }
 }

@@ -1,77 +1,68 @@
 /**
- * Before a node stops cleanly: the groups that it leads are handed to their most advanced followers, so
- * that nobody has to wait for an election. A matter of courtesy: whatever fails, the node may stop.
+ * Transfers leadership away from a node that is shutting down, so that clients need not wait for an
+ * election. Best effort: each function gives up after about a second, and none rejects.
  */
 
-import { REGION_KEEPER } from '../actors/flaredb/region-supervisor/behavior.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { groupActor } from '../actors/chainfire/group/protocol.ts'
+import { regionSupervisorActor } from '../actors/flaredb/region-supervisor/protocol.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { Links } from '../net/link.ts'
-import type { AskOutcome } from '../runtime/actor.ts'
-import { address } from '../runtime/address.ts'
-import type { Outside } from '../runtime/outside.ts'
+import { askAsync, type ExternalCaller } from '../runtime/index.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
-import type { GroupChanged, GroupStatusIs, GroupTransfer } from '../wire/messages/group.ts'
 import { gatherShards } from './report.ts'
 
-const ASK_MS = 500
-const LOOKS = 20
-const LOOK_MS = 50
+const ASK_TIMEOUT_MS = 500
+const MAX_POLLS = 20
+const POLL_INTERVAL_MS = 50
 
-/** The same for its regions: resolves when it leads none, or after a second or so. Never rejects. */
 export async function handOverRegions(
-  outside: Outside,
+  external: ExternalCaller,
   node: NodeName,
   shards: NodeShards,
   links: Links,
 ): Promise<void> {
-  const port = outside.open(() => {})
-  const led = async (): Promise<boolean> =>
-    (await gatherShards(shards)).some(({ regions }) => regions.leaders > 0)
   for (const { shard } of await gatherShards(shards)) {
-    port.send(address(node, REGION_KEEPER, String(shard)), { kind: 'region.hand-over' })
+    external.send(regionSupervisorActor.ref(node, String(shard)), { kind: 'hand-over' })
   }
-  await untilNot(led, links)
-  port.close()
+  await pollWhile(links, async () =>
+    (await gatherShards(shards)).some(({ regions }) => regions.leaders > 0),
+  )
 }
 
-/** Resolves when this node leads none of the groups, or after a second or so. Never rejects. */
 export async function handOver(
-  outside: Outside,
+  external: ExternalCaller,
   node: NodeName,
   groups: readonly GroupId[],
   links: Links,
 ): Promise<void> {
-  await Promise.all(groups.map((group) => handOverOne(outside, node, group, links)))
+  await Promise.all(groups.map((group) => handOverGroup(external, node, group, links)))
 }
 
-async function handOverOne(
-  outside: Outside,
+async function handOverGroup(
+  external: ExternalCaller,
   node: NodeName,
   group: GroupId,
   links: Links,
 ): Promise<void> {
-  const at = address(node, 'raft-group', group)
-  const leads = async (): Promise<boolean> => {
-    const outcome = await outside.ask(at, { kind: 'group.status' }, ASK_MS)
-    return outcome.ok && (outcome.message as GroupStatusIs).role === 'leader'
-  }
-  const transfer: GroupTransfer = { kind: 'group.transfer', node: undefined }
-  let isUnderWay = false
-  // Asked until somebody takes it: a follower that has just come back can do so a moment later.
-  await untilNot(async () => {
-    if (!(await leads())) return false
-    if (!isUnderWay) isUnderWay = isAccepted(await outside.ask(at, transfer, ASK_MS))
+  const member = groupActor.ref(node, group)
+  let transferring = false
+  await pollWhile(links, async () => {
+    const status = await askAsync(external, member, { kind: 'status' }, ASK_TIMEOUT_MS)
+    if (!status.ok || status.value.role !== 'leader') return false
+    if (transferring) return true
+    // A refused transfer is retried: a follower that has just restarted catches up soon.
+    const transfer = { kind: 'transfer-leader', node: undefined } as const
+    const result = await askAsync(external, member, transfer, ASK_TIMEOUT_MS)
+    transferring = result.ok && result.value.refusal === undefined
     return true
-  }, links)
+  })
 }
 
-const isAccepted = (outcome: AskOutcome): boolean =>
-  outcome.ok && (outcome.message as GroupChanged).refusal === undefined
-
-/** Or until nobody is left who could take it: often all nodes stop together. */
-async function untilNot(leads: () => Promise<boolean>, links: Links): Promise<void> {
-  for (let look = 0; look < LOOKS && links.peers().some(({ connected }) => connected); look++) {
-    if (!(await leads())) return
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+/** Also stops when no peer is connected, because nodes often shut down together. */
+async function pollWhile(links: Links, isLeader: () => Promise<boolean>): Promise<void> {
+  for (let poll = 0; poll < MAX_POLLS && links.peers().some(({ connected }) => connected); poll++) {
+    if (!(await isLeader())) return
+    await sleep(POLL_INTERVAL_MS)
   }
 }

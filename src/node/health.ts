@@ -2,7 +2,7 @@
 
 import type { Check } from '../admin/health.ts'
 import { flareServes } from '../api/flare/health.ts'
-import type { Flare } from '../api/flaredb/router/flare.ts'
+import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import type { StoreStats } from '../storage/store.ts'
 import { CHAINFIRE, type NodePlan } from './plan.ts'
 
@@ -11,7 +11,11 @@ export interface NodeChecks {
   readonly storeOnly: Check | undefined
 }
 
-export function nodeChecks({ tree }: NodePlan, disk: () => StoreStats, flare: Flare): NodeChecks {
+export function nodeChecks(
+  { tree }: NodePlan,
+  disk: () => StoreStats,
+  flare: AsyncFlareRouter,
+): NodeChecks {
   // The threshold below which Raft groups and regions reject puts.
   const { minFreeBytes } = tree.limits
   const space: Check = {

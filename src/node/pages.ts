@@ -1,6 +1,6 @@
 /** The HTTP port's pages, put together: health, figures, reports, and what is for tests alone. */
 
-import { SYSTEM } from '../actors/flaredb/options.ts'
+import { SYSTEM } from '../actors/chainfire/system/group.ts'
 import { type ClusterParts, clusterReport } from '../admin/cluster-report.ts'
 import { DASHBOARD } from '../admin/dashboard.ts'
 import type { Faults } from '../admin/faults-page.ts'
@@ -35,15 +35,15 @@ export interface NodePagesParts {
 
 /** The main thread's own, which has the HTTP port. */
 export function pagesGuard({ plan, parts, shards }: Omit<NodePagesParts, 'links'>): Guard {
-  const { outside } = shards
-  const guard = guardOf(plan, { outside, meter: parts.meter, clock: REAL_CLOCK })
-  if (guard.gate !== undefined) guard.policy.follower.follow()
+  const { external } = shards
+  const guard = guardOf(plan, { external, meter: parts.meter, clock: REAL_CLOCK })
+  if (guard.gate !== undefined) guard.policy.poller.ensurePolling()
   return guard
 }
 
 export function nodePages({ plan, parts, shards, links }: NodePagesParts, guard: Guard): Pages {
   const { log, meter } = parts
-  const chainfire = faceOf(plan, 0, shards.outside)
+  const chainfire = faceOf(plan, 0, shards.external)
   const metrics = metricText({ plan, shards, links, chainfire, disk: () => parts.disk() })
   serveMetrics(plan, () => metrics.render())
   return adminPages({
@@ -52,7 +52,7 @@ export function nodePages({ plan, parts, shards, links }: NodePagesParts, guard:
     meter,
     log,
     metrics: () => metrics.render(),
-    ...nodeChecks(plan, () => parts.disk(), flareOf(plan, shards.outside)),
+    ...nodeChecks(plan, () => parts.disk(), flareOf(plan, shards.external)),
     checks: guardChecks(guard, REAL_CLOCK),
     guarded: guard.figures,
     reports: {
@@ -70,14 +70,14 @@ export function nodePages({ plan, parts, shards, links }: NodePagesParts, guard:
   })
 }
 
-function clusterOf(plan: NodePlan, { outside }: NodeShards): ClusterParts {
+function clusterOf(plan: NodePlan, { external }: NodeShards): ClusterParts {
   const { cluster, version, access, sync, tree } = plan
   return {
     asked: { cluster, node: tree.node, version, access, noSync: !sync },
     founders: tree.founders,
     groups: tree.groups.filter((group) => group === CHAINFIRE || group === SYSTEM),
-    outside,
-    flare: tree.flare && flareOf(plan, outside),
+    external,
+    flare: tree.flare && flareOf(plan, external),
   }
 }
 
@@ -89,7 +89,7 @@ function iamPages({ door }: NodePlan, { gate, policy, tokens, audit }: Guard): P
 }
 
 function facesOf(plan: NodePlan, shards: NodeShards): ReadonlyMap<GroupId, Chainfire> {
-  return new Map(loadable(plan).map((group) => [group, faceOf(plan, 0, shards.outside, group)]))
+  return new Map(loadable(plan).map((group) => [group, faceOf(plan, 0, shards.external, group)]))
 }
 
 /** All but the group whose keys are the driver's. */

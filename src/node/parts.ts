@@ -1,6 +1,6 @@
 /** What one thread of a node is made of, whichever thread it is: its program, its store, its door. */
 
-import { actorKinds, supervisionTree } from '../actors/tree.ts'
+import { defineActors, PORTS } from '../actors/tree.ts'
 import type { TlsIdentity } from '../api/tls.ts'
 import { MeterBook } from '../base/meter-book.ts'
 import type { LogLevel } from '../base/ports/log.ts'
@@ -8,7 +8,6 @@ import type { ReadyShard, ShardParts } from '../runtime/threads/parts.ts'
 import { BATCH_RING } from '../storage/batch-ring.ts'
 import { openLevelStore } from '../storage/level/level-store.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
-import { CODEC } from '../wire/codec.ts'
 import { FRAMES, PLAIN_FRAMES } from '../wire/frame.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { openDoor } from './door.ts'
@@ -52,12 +51,7 @@ export function makeParts(
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   return {
-    program: {
-      kinds: actorKinds(tree, { disk }),
-      tree: supervisionTree(tree),
-      codec: CODEC,
-      ring: BATCH_RING,
-    },
+    program: { actors: defineActors(tree, { disk }), ports: PORTS, ring: BATCH_RING },
     frames: plan.compressLinks ? FRAMES : PLAIN_FRAMES,
     log,
     meter,

@@ -3,7 +3,8 @@
  * directory and the ports that were bound, and posted to each worker.
  */
 
-import { FLARE_OPTIONS, type FlareOptions, SYSTEM } from '../actors/flaredb/options.ts'
+import { SYSTEM } from '../actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS, type FlareOptions } from '../actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS, type AuditOptions } from '../actors/iam/audit/options.ts'
 import { GROUP_LIMITS, type GroupLimits, type TreeOptions } from '../actors/options.ts'
 import { type DoorLimits, ETCD_LIMITS } from '../api/limits.ts'

@@ -111,7 +111,7 @@ async function recoverBy(file: string, { policy }: Guard, plan: NodePlan, log: L
     }
     const keys = rows.map(({ key }) => key)
     // Found: the node died before it could remove the file.
-    const changed = await policy.ledger.change(keys, (found) =>
+    const changed = await policy.store.change(keys, (found) =>
       good({ rows: keys.some((key) => found.has(key)) ? [] : rows, note, value: undefined }),
     )
     done = changed.ok

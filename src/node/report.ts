@@ -1,10 +1,11 @@
 /** Gathers what a node tells of itself: each shard's own part, and what the main thread knows. */
 
-import { REGION } from '../actors/flaredb/region/replica.ts'
-import type { RegionPicture } from '../actors/flaredb/region/status.ts'
+import { groupActor } from '../actors/chainfire/group/protocol.ts'
+import { regionActor } from '../actors/flaredb/region/protocol.ts'
+import type { RegionInspection } from '../actors/flaredb/region/status.ts'
 import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
 import type { Links } from '../net/link.ts'
-import type { ActorPicture, ShardPicture } from '../runtime/inspect.ts'
+import type { ActorInfo, ShardInfo } from '../runtime/inspect.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
 import type { ReadyShard } from '../runtime/threads/parts.ts'
 import type { NodeDoor } from './door.ts'
@@ -27,29 +28,28 @@ export function shardReport({ shard }: ReadyShard, door: NodeDoor | undefined): 
     actors: picture.actors.length,
     fallen: fallenIn(picture),
     connections: door?.connections() ?? 0,
-    groups: picture.actors.filter(({ kind }) => kind === 'raft-group').flatMap(groupReport),
+    groups: picture.actors.filter(({ kind }) => kind === groupActor.kind).flatMap(groupReport),
     regions: regionsOf(picture),
     guard: door && guardFigures(door.guard),
   }
 }
 
-function fallenIn({ actors }: ShardPicture): string[] {
+function fallenIn({ actors }: ShardInfo): string[] {
   return actors
     .filter(({ state }) => state !== 'running')
     .map(({ kind, key, state, failure }) => `${kind}/${key} is ${state} (${failure})`)
 }
 
-function regionsOf({ actors }: ShardPicture): ShardReport['regions'] {
-  const regions = actors.filter(({ kind }) => kind === REGION)
-  const leaders = regions.filter(({ detail }) => (detail as Partial<RegionPicture>).leads)
+function regionsOf({ actors }: ShardInfo): ShardReport['regions'] {
+  const regions = actors.filter(({ kind }) => kind === regionActor.kind)
+  const leaders = regions.filter(({ detail }) => (detail as Partial<RegionInspection>).leads)
   return { peers: regions.length, leaders: leaders.length }
 }
 
-function groupReport({ key, detail }: ActorPicture): GroupReport[] {
+function groupReport({ key, detail }: ActorInfo): GroupReport[] {
   const { status } = detail as { status?: GroupStatus }
   if (status === undefined) return []
-  const { kind: _kind, ...fields } = { kind: '', ...status }
-  return [{ group: key, ...fields }]
+  return [{ group: key, ...status }]
 }
 
 export interface ReportParts {

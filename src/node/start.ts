@@ -197,8 +197,8 @@ async function stopNode(running: Running): Promise<void> {
   const { config, plan, shards, links, http, guard, certificates, log } = running
   certificates?.close()
   const { node, groups, flare } = plan.tree
-  if (flare !== undefined) await handOverRegions(shards.outside, node, shards, links)
-  await handOver(shards.outside, node, groups, links)
+  if (flare !== undefined) await handOverRegions(shards.external, node, shards, links)
+  await handOver(shards.external, node, groups, links)
   // What was decided there is on record before the shards, which keep it, end.
   await http.close(0)
   await closeAudit(guard)

@@ -1,156 +1,202 @@
 /**
- * What an actor is: a state machine with a synchronous `receive`. It has no clock, no randomness, no
- * I/O and no await of its own; what takes time goes out through `Context` and comes back as a message.
- * docs/runtime.md states the semantics clause by clause.
+ * Node-local actors: one instance per address.
+ *
+ * An actor is a synchronous state machine. It has no clock, randomness or I/O of its own and never
+ * awaits. It starts slow work through its `Context`, and the runtime later calls a continuation.
+ * Handlers and continuations of one actor never overlap; each such call is an *input*.
+ * docs/reference/runtime.md states the rules.
  */
 
 import type { Bytes } from '../base/bytes.ts'
 import type { Log } from '../base/ports/log.ts'
 import type { Meter } from '../base/ports/meter.ts'
-import type { KeyRange, PageLimit, Row, StoreOp } from '../storage/store.ts'
-import type { Address } from './address.ts'
-import type { Message } from './message.ts'
+import type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
+import {
+  type ActorKind,
+  type ActorRef,
+  type Address,
+  declareActor,
+  type Handlers,
+  type Lane,
+  type MessageOf,
+  type OneWayKind,
+  type Protocol,
+  type RequestKind,
+  type ResultOf,
+} from './protocol.ts'
 
-export interface Actor {
-  /** One message at a time, to the end. A throw undoes what this call wrote and sent, and nothing earlier. */
-  receive(input: Input, context: Context): void
-  /** A picture of the state for `plasma status`, metrics and audits; plain data. */
+/**
+ * A running actor. If an input throws, the runtime discards that input's writes and messages, drops
+ * the actor's timers and continuations, and creates a new *generation* with empty memory.
+ */
+export interface Actor<P extends Protocol> {
+  /** Read for every message, so an actor with several states can make it a getter. */
+  readonly handlers: Handlers<P>
+  /** Messages of this kind, declared with `overflow: 'notify'`, were dropped by a full lane. */
+  onOverflow?(kind: keyof P, senders: readonly Address[]): void
+  /** Returns the actor's state as plain data, for status pages and the simulator's checkers. */
   inspect?(): object
 }
 
-/** Everything that can reach an actor. */
-export type Input =
-  /** First input of every life, before any message. */
-  | { readonly type: 'start' }
-  | {
-      readonly type: 'message'
-      readonly message: Message
-      readonly from: Address
-      readonly question?: Question
-    }
-  /** The answer to `ask`, or why there is none. */
-  | { readonly type: 'answer'; readonly tag: string; readonly outcome: AskOutcome }
-  | { readonly type: 'timer'; readonly name: string }
-  /** What this actor wrote before it called `whenLanded` or `whenAllLanded` is on disk: see there. */
-  | { readonly type: 'landed'; readonly tag: string }
-  | {
-      readonly type: 'scanned'
-      readonly tag: string
-      readonly rows: readonly Row[]
-      readonly more: boolean
-    }
-  | {
-      readonly type: 'fetched'
-      readonly tag: string
-      readonly values: readonly (Bytes | undefined)[]
-    }
-  /** Messages of this kind (refusal `pull`) found no room; read again from your own position. */
-  | {
-      readonly type: 'missed'
-      readonly kind: string
-      /** Who sent them, each once, by the names of their addresses. */
-      readonly from: ReadonlyMap<string, Address>
-    }
-  /** An actor of this kind, which this one takes along under its key, was stopped as failed. */
-  | { readonly type: 'failed'; readonly kind: string }
+/**
+ * Which shard of a node runs an actor: the main thread, the shard that its key hashes to, or one
+ * instance on every shard, whose key is the shard number.
+ */
+export type Placement = 'main' | 'key' | 'each-shard'
 
-export type AskOutcome =
-  | { readonly ok: true; readonly message: Message; readonly from: Address }
-  /** `timeout`: outcome unknown. `overloaded`, `unreachable`: it was certainly not received. */
-  | { readonly ok: false; readonly reason: 'timeout' | 'overloaded' | 'unreachable' | 'failed' }
-
-/** Who waits for an answer. Plain data: may be kept, and answered turns later. */
-export interface Question {
-  readonly from: Address
-  readonly ask: number
-  readonly life: number
+export interface RestartPolicy {
+  /** Delay before the first restart. It doubles with each further one, up to `maxDelayMs`. */
+  readonly delayMs: number
+  readonly maxDelayMs: number
+  /** After this many restarts within `periodMs`, the actor stays down and is reported as failed. */
+  readonly intensity: number
+  readonly periodMs: number
 }
 
-export interface Context {
-  readonly self: Address
+export interface ActorOptions<P extends Protocol> {
+  /** Unique in the cluster. It is part of the wire format. */
+  readonly kind: string
+  readonly protocol: P
+  /** Default: `key`. */
+  readonly placement?: Placement
+  /** Instances that start with the node. `Context.start` starts others. */
+  readonly keys?: readonly string[]
+  readonly restart?: RestartPolicy
   /**
-   * This life's number, below 2^53. Grows by one at each restart; each run of a shard begins at a place
-   * of its own, drawn at random, so that no number comes back after a crash of shard or process.
+   * Restarts this actor whenever the actor of that kind with the same key restarts, like Erlang's
+   * `rest_for_one`. For actors whose state is derived from the other's messages.
    */
-  readonly life: number
-  /** Monotonic milliseconds, the same throughout one turn. */
+  readonly restartWith?: ActorKind
+  /** Returns a message if `error` must stop the node because a restart cannot help. */
+  escalate?(error: unknown, key: string): string | undefined
+  /** The first input of every generation. It may use the context, and may keep it. */
+  create(context: Context<NoInfer<P>>): Actor<NoInfer<P>>
+}
+
+export type ActorDefinition<P extends Protocol = Protocol> = ActorKind<P> &
+  Omit<ActorOptions<P>, 'create'> & {
+    readonly placement: Placement
+    readonly keys: readonly string[]
+    readonly restart: RestartPolicy
+    /** The type parameter is erased here, so that definitions of all kinds fit in one list. */
+    create(context: Context<Protocol>): Actor<Protocol>
+  }
+
+const DEFAULT_RESTART: RestartPolicy = {
+  delayMs: 50,
+  maxDelayMs: 5000,
+  intensity: 10,
+  periodMs: 60_000,
+}
+
+/** Defines an actor kind. List the result in `ShardProgram.actors` to run it. */
+export function defineActor<P extends Protocol>(options: ActorOptions<P>): ActorDefinition<P> {
+  return {
+    placement: 'key',
+    keys: [],
+    restart: DEFAULT_RESTART,
+    ...options,
+    ...declareActor(options.kind, options.protocol),
+    create: (context) => options.create(context as Context<P>) as Actor<P> & Actor<Protocol>,
+  }
+}
+
+export interface AskOptions {
+  readonly timeoutMs: number
+  /** Sends the request like `Context.sendNow`. */
+  readonly now?: boolean
+}
+
+/** A restartable one-shot timer. */
+export interface Timer {
+  /** True from `start` until the callback runs or the timer is cancelled. */
+  readonly pending: boolean
+  /** Runs the callback once, `afterMs` from now. Replaces an earlier deadline. */
+  start(afterMs: number): void
+  cancel(): void
+}
+
+/** Work that runs after the messages already queued, so that it can process them as one batch. */
+export interface Task {
+  /** Queues the callback, unless it is queued already. */
+  schedule(): void
+}
+
+/** An actor's access to the world. It belongs to one generation and works only during an input. */
+export interface Context<Self extends Protocol = Record<never, never>> {
+  readonly self: ActorRef<Self>
+  /**
+   * Identifies this generation; below 2^53. Each run of a shard counts from a random base, so a
+   * number is not reused after a crash.
+   */
+  readonly generation: number
+  /** Monotonic time in milliseconds. Constant within a turn, like the other two clocks. */
   readonly nowMs: number
-  /**
-   * The shard's date in milliseconds since 1970, the same throughout one turn: the system date until
-   * `setWallMs` is called, and from then on that date advanced by the monotonic clock.
-   */
+  /** Unix time in milliseconds: `systemMs` until `setWallMs` is called, then monotonic from there. */
   readonly wallMs: number
   /** `wallMs` was set but has not been compared with other nodes yet. */
   readonly wallUnverified: boolean
-  /** The operating system's date in milliseconds since 1970. It may jump either way. */
+  /** The operating system's Unix time in milliseconds. It may jump either way. */
   readonly systemMs: number
-  /** How long this shard's write batch has been in flight, in milliseconds; 0 if there is none. */
+  /** How long the shard's write batch has been in flight, in milliseconds; 0 if there is none. */
   readonly diskWaitMs: number
   readonly log: Log
   readonly meter: Meter
 
-  /** Goes on within a turn, unlike `nowMs`. What it says is for the meter and decides nothing. */
+  /** A microsecond clock that advances within a turn. Use it for metrics, never for decisions. */
   stopwatchUs(): number
-  /** A whole number, 0 <= n < bound. */
+  /** Returns an integer in [0, bound). */
   random(bound: number): number
-
   /** Sets `wallMs` for all actors of the shard, from the next turn on. A throw does not undo it. */
   setWallMs(wallMs: number, verified: boolean): void
 
-  /** Leaves once this turn's batch, and all batches before it, have landed. */
-  send(to: Address, message: Message): void
-  /** Leaves at once. Only for the closed list of docs/runtime.md (R-7). */
-  sendNow(to: Address, message: Message): void
-  /** Asks; exactly one `answer` input with this tag follows, after `timeoutMs` at the latest. Held. */
-  ask(to: Address, message: Message, options: AskOptions): void
-  /** Answers a question; held like `send`. A second answer to the same question is dropped. */
-  answer(question: Question, message: Message): void
-  /** Answers at once: replies produced by apply. */
-  answerNow(question: Question, message: Message): void
+  /** Sends a message. It leaves the shard once all writes of this and earlier turns are durable. */
+  send<P extends Protocol, K extends OneWayKind<P>>(
+    to: ActorRef<P>,
+    message: MessageOf<NoInfer<P>, K>,
+  ): void
+  /** Sends without waiting for the disk. Only for messages that stay true if the writes are lost. */
+  sendNow<P extends Protocol, K extends OneWayKind<P>>(
+    to: ActorRef<P>,
+    message: MessageOf<NoInfer<P>, K>,
+  ): void
+  /** Sends a request like `send`. `onResult` runs exactly once, by the timeout at the latest. */
+  ask<P extends Protocol, K extends RequestKind<P>>(
+    to: ActorRef<P>,
+    message: MessageOf<NoInfer<P>, K>,
+    options: AskOptions,
+    onResult: (result: ResultOf<P, K>) => void,
+  ): void
 
-  /** Adds to this turn's batch, which is synced before anything held in this turn leaves. */
+  /** Adds operations to this turn's synced batch. */
   write(ops: readonly StoreOp[]): void
-  /** Adds to the next batch that goes to disk for somebody's sake; forces none, holds nothing. */
+  /** Adds operations to some later batch. It forces no sync and delays no message. */
   writeLazily(ops: readonly StoreOp[]): void
-  /** Gives the input `landed` once this turn's batch is on disk, even if it is empty. */
-  whenLanded(tag: string): void
-  /** Gives the input `landed` once all that this life has written so far is on disk; makes lazy writes go. */
-  whenAllLanded(tag: string): void
+  /** Calls back once this turn's batch and all earlier ones are durable. */
+  whenDurable(callback: () => void): void
+  /** Flushes lazy writes, and calls back once everything this actor has written is durable. */
+  whenAllDurable(callback: () => void): void
 
-  /** Reads one value now, through the overlay of writes not landed yet. For apply and small start-up state. */
+  /** Reads one value and blocks the thread meanwhile. Like all reads, it sees pending writes. */
   read(key: Bytes): Bytes | undefined
-  /** Reads off the thread; gives the input `fetched`. Sees at least all that landed or was queued before. */
-  fetch(keys: readonly Bytes[], tag: string): void
-  /** Reads one page off the thread; gives the input `scanned`. Starts when what it must see is on disk. */
-  scan(range: KeyRange, limit: PageLimit, tag: string): void
-  /** Gives space back, in the background, one range at a time per node. */
+  /** Reads several values in the background. */
+  fetch(keys: readonly Bytes[], onValues: (values: readonly (Bytes | undefined)[]) => void): void
+  /** Reads one page of a range in the background. A page is empty only at the end of the range. */
+  scan(range: KeyRange, limit: PageLimit, onPage: (page: Page) => void): void
+  /** Asks the store to reclaim the disk space of deleted rows, in the background. */
   compact(range: KeyRange): void
 
-  /** Gives the input `timer` once, `afterMs` from now; a timer of the same name is replaced. */
-  setTimer(name: string, afterMs: number): void
-  cancelTimer(name: string): void
+  createTimer(callback: () => void): Timer
+  /** `lane` selects which queued messages run first: those of that lane and of higher ones. */
+  createTask(lane: Lane, callback: () => void): Task
 
-  /** Starts an actor on this shard under the same supervisor, or does nothing if it runs. */
-  start(kind: string, key: string): void
-  /** Stops an actor of this shard after what it already has in its mailbox. */
-  stop(kind: string, key: string): void
+  /** Starts an actor that is placed on this shard. Does nothing if it is running. */
+  start(kind: ActorKind, key: string): void
+  /** Stops an actor of this shard once it has handled its queued messages. */
+  stop(kind: ActorKind, key: string): void
 
-  /** A coverage mark: a situation that the simulator counts and demands. */
+  /** Records a coverage mark: a rare situation that simulator runs are expected to reach. */
   mark(name: string): void
-  /** Ends the node with one line: its disk can no longer be trusted. */
+  /** Stops the node with this message. */
   fatal(reason: string): never
-}
-
-export interface AskOptions {
-  readonly tag: string
-  readonly timeoutMs: number
-  /** Leaves at once instead of held; the same closed list as `sendNow`. */
-  readonly now?: boolean
-}
-
-/** How to make actors of one kind. `actors/tree.ts` lists them all. */
-export interface ActorKind {
-  readonly kind: string
-  /** A new life with empty memory; it reads what it needs from disk after its `start` input. */
-  create(at: Address): Actor
 }

@@ -7,9 +7,9 @@
  * an urgent one made later, but never over it: the urgent write of the same key takes it out.
  */
 
+import type { Fifo } from '../base/fifo.ts'
 import { keyName } from '../storage/key-name.ts'
 import type { StoreOp } from '../storage/store.ts'
-import type { Fifo } from './fifo.ts'
 
 /** One call: its operations, in order. */
 export interface Write {
@@ -21,8 +21,6 @@ export interface Write {
 }
 
 export interface WriteGroup {
-  /** The receive that wrote it: further writes of the same one join it. */
-  readonly receive: number
   readonly lazy: boolean
   /** Sequence numbers of its first and last write call. */
   readonly first: number

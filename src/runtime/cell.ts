@@ -1,75 +1,101 @@
-/**
- * One actor's place on its shard: its mailbox and counters outlive its lives. A life begins with empty
- * memory and the input `start`, and ends by a throw, by `stop`, or with the shard.
- */
+/** Cells, which hold the part of an actor that survives restarts, and the queue that schedules them. */
 
-import type { Actor, ActorKind } from './actor.ts'
-import type { Address } from './address.ts'
-import type { CellContext } from './cell-context.ts'
-import { CellCounters } from './counters.ts'
+import { Fifo } from '../base/fifo.ts'
+import type { Actor, ActorDefinition } from './actor.ts'
 import type { LaneLimit } from './limits.ts'
 import { Mailbox } from './mailbox.ts'
-import type { Lane } from './message.ts'
+import type { Address, Lane, Protocol } from './protocol.ts'
 import { RestartWindow } from './restart-window.ts'
-import type { ChildSpec } from './supervision.ts'
-import type { Timer, TimerOwner } from './timers.ts'
 
 export type CellState =
   | 'running'
-  /** Between two lives: waits for its writes to land and for its delay. */
+  /** Waits for the restart delay, and for the writes of the last generation to be durable. */
   | 'restarting'
-  /** Handles what it has, takes nothing more. */
+  /** Handles its queued inputs but accepts no more messages. */
   | 'stopping'
-  /** Threw too often: stays here to be seen. */
+  /** Exceeded its restart intensity. The cell stays, so that status pages can show it. */
   | 'failed'
   | 'stopped'
 
-export class Cell implements TimerOwner {
-  readonly at: Address
-  readonly spec: ChildSpec
-  readonly maker: ActorKind
+export class Cell {
+  readonly address: Address
+  readonly definition: ActorDefinition
   readonly mailbox: Mailbox
-  readonly counters = new CellCounters()
-  readonly timers = new Map<string, Timer>()
   readonly restarts: RestartWindow
-  /** Message kinds refused with `pull`, not yet told to the actor, and who sent them. */
-  readonly missed = new Map<string, Map<string, Address>>()
+  /** Senders of dropped messages that the actor has not been notified of yet, by message kind. */
+  readonly overflowed = new Map<string, Map<string, Address>>()
+  /** Totals over all generations. */
+  readonly stats = { inputs: 0, busyUs: 0, longestUs: 0, maxDepth: 0 }
   state: CellState = 'stopped'
-  life = 0
-  actor: Actor | undefined
-  context: CellContext | undefined
-  /** Started anew while it was stopping: another life follows. */
-  again = false
-  /** Sequence number of its last write: the next life waits for it. */
+  generation = 0
+  /** Undefined until the generation's first input has created it. */
+  actor: Actor<Protocol> | undefined
+  /** It was started while stopping, so it starts again once it has stopped. */
+  startAfterStop = false
+  /** Sequence number of its last write. */
   lastWrite = 0
-  openAsks = 0
+  /** The message of the last error that it threw. */
   failure = ''
-  /** Fault injection: the next receive throws after it has run. */
+  /** Fault injection: the next input throws after it has run. */
   throwNext = false
-  /** Where the run queue has it. */
   queuedUrgent = false
   queuedNormal = false
 
   constructor(
-    at: Address,
-    spec: ChildSpec,
-    maker: ActorKind,
-    lanes: Readonly<Record<Lane, LaneLimit>>,
+    address: Address,
+    definition: ActorDefinition,
+    limits: Readonly<Record<Lane, LaneLimit>>,
   ) {
-    this.at = at
-    this.spec = spec
-    this.maker = maker
-    this.mailbox = new Mailbox(lanes)
-    this.restarts = new RestartWindow(spec.restart)
+    this.address = address
+    this.definition = definition
+    this.mailbox = new Mailbox(limits)
+    this.restarts = new RestartWindow(definition.restart)
   }
 
-  /** Whether it has a life that handles inputs. */
-  get alive(): boolean {
+  get handlesInputs(): boolean {
     return this.state === 'running' || this.state === 'stopping'
   }
 
-  /** Whether a message for it may wait in its mailbox. */
-  get takesMessages(): boolean {
+  get acceptsMessages(): boolean {
     return this.state === 'running' || this.state === 'restarting'
+  }
+}
+
+/** After this many urgent cells in a row, a cell with only normal inputs runs. */
+const MAX_URGENT_STREAK = 4
+
+/** Round-robin over the cells that have inputs. Cells with system or consensus inputs go first. */
+export class RunQueue {
+  readonly #urgent = new Fifo<Cell>()
+  readonly #normal = new Fifo<Cell>()
+  #streak = 0
+
+  get size(): number {
+    return this.#urgent.size + this.#normal.size
+  }
+
+  add(cell: Cell): void {
+    if (cell.queuedUrgent) return
+    if (cell.mailbox.urgent > 0) {
+      cell.queuedUrgent = true
+      this.#urgent.push(cell)
+    } else if (!cell.queuedNormal) {
+      cell.queuedNormal = true
+      this.#normal.push(cell)
+    }
+  }
+
+  next(): Cell | undefined {
+    const normalIsDue = this.#streak >= MAX_URGENT_STREAK && this.#normal.size > 0
+    const urgent = normalIsDue ? undefined : this.#urgent.shift()
+    if (urgent !== undefined) {
+      this.#streak++
+      urgent.queuedUrgent = false
+      return urgent
+    }
+    this.#streak = 0
+    const normal = this.#normal.shift()
+    if (normal !== undefined) normal.queuedNormal = false
+    return normal
   }
 }

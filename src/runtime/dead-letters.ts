@@ -1,26 +1,26 @@
-/** What could not be delivered: a bounded ring of the last ones, and counters by reason for ever. */
+/** Undeliverable messages: the most recent ones, and totals by reason. */
 
-import type { Address } from './address.ts'
+import { Fifo } from '../base/fifo.ts'
+import type { Address } from './protocol.ts'
 
-export type DeadReason =
-  /** Nobody of that kind and key lives here. */
+export type DeadLetterReason =
   | 'no-actor'
   | 'overloaded'
-  /** The other node is not connected. */
+  /** The destination node is not connected. */
   | 'unreachable'
-  /** An answer to a question that is closed, or was asked by an older life. */
-  | 'stale-answer'
-  /** Sent by, or lying in the mailbox of, a life that has ended. */
-  | 'older-life'
+  /** The request was already answered, timed out, or its actor has restarted. */
+  | 'stale-reply'
+  /** The sender crashed, and the receiver restarts with it. */
+  | 'stale-generation'
   /** The receiver threw while handling it. */
   | 'threw'
   | 'failed'
   | 'stopped'
-  /** It does not fit its schema, or has none. */
+  /** It does not fit the receiver's protocol. */
   | 'malformed'
 
 export interface DeadLetter {
-  readonly reason: DeadReason
+  readonly reason: DeadLetterReason
   readonly kind: string
   readonly to: Address
   readonly from: Address
@@ -30,27 +30,25 @@ export interface DeadLetter {
 
 export class DeadLetters {
   readonly #capacity: number
-  readonly #ring: DeadLetter[] = []
-  readonly #counts = new Map<DeadReason, number>()
-  #next = 0
+  readonly #recent = new Fifo<DeadLetter>()
+  readonly #counts: Partial<Record<DeadLetterReason, number>> = {}
 
   constructor(capacity: number) {
     this.#capacity = capacity
   }
 
   add(letter: DeadLetter): void {
-    this.#counts.set(letter.reason, (this.#counts.get(letter.reason) ?? 0) + 1)
-    this.#ring[this.#next] = letter
-    this.#next = (this.#next + 1) % this.#capacity
+    this.#counts[letter.reason] = (this.#counts[letter.reason] ?? 0) + 1
+    this.#recent.push(letter)
+    if (this.#recent.size > this.#capacity) this.#recent.shift()
   }
 
   /** Oldest first. */
   recent(): readonly DeadLetter[] {
-    if (this.#ring.length < this.#capacity) return this.#ring.slice()
-    return [...this.#ring.slice(this.#next), ...this.#ring.slice(0, this.#next)]
+    return [...this.#recent]
   }
 
-  counts(): Readonly<Partial<Record<DeadReason, number>>> {
-    return Object.fromEntries(this.#counts)
+  counts(): Readonly<Partial<Record<DeadLetterReason, number>>> {
+    return { ...this.#counts }
   }
 }

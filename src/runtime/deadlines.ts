@@ -8,7 +8,12 @@ import { assert } from '../base/assert.ts'
 export interface Deadline {
   /** Monotonic milliseconds. */
   readonly at: number
+  /** True until it is cancelled or due. */
   live: boolean
+}
+
+export interface TimerDeadline extends Deadline {
+  fire(): void
 }
 
 interface Slot<T> {
@@ -55,6 +60,7 @@ export class Deadlines<T extends Deadline> {
     const first = this.#heap[0]
     if (first === undefined || first.at > nowMs) return undefined
     this.#pop()
+    first.item.live = false
     return first.item
   }
 

@@ -6,13 +6,13 @@
  * landed; every batch carries its number (`batch-ring.ts`). Any error is the caller's end of the world.
  */
 
+import { Fifo } from '../base/fifo.ts'
 import type { Store, StoreOp } from '../storage/store.ts'
 import { takeBatch, type Write, type WriteGroup, writesOf } from './batch.ts'
 import { type BatchRing, ringRecord } from './batch-ring.ts'
-import { Fifo } from './fifo.ts'
 import { Overlay } from './overlay.ts'
 
-export interface Landing {
+export interface BatchStats {
   readonly batch: number
   readonly ops: number
   readonly bytes: number
@@ -31,7 +31,7 @@ export interface DiskQueueParts {
   readonly lastBatch: number
   nowMs(): number
   stopwatchUs(): number
-  landed(landing: Landing): void
+  onDurable(stats: BatchStats): void
   failed(reason: string): void
 }
 
@@ -49,7 +49,7 @@ export class DiskQueue {
   #inFlightSinceMs = 0
   #sequence = 0
   #lastUrgent = 0
-  #landedUrgent = 0
+  #durableUrgent = 0
   #lazyBytes = 0
   #urgentBytes = 0
   #batch: number
@@ -66,13 +66,13 @@ export class DiskQueue {
   }
 
   /** What must have landed before anything held now may leave. */
-  get waterline(): number {
+  get lastUrgent(): number {
     return this.#lastUrgent
   }
 
   /** Everything held for a waterline up to this one may leave. */
-  get landedUrgent(): number {
-    return this.#landedUrgent
+  get durableUrgent(): number {
+    return this.#durableUrgent
   }
 
   get queuedBytes(): number {
@@ -94,10 +94,16 @@ export class DiskQueue {
     return this.#inFlight === undefined ? 0 : Math.max(0, nowMs - this.#inFlightSinceMs)
   }
 
-  /** Queues what one receive wrote; all its writes of one urgency land together. */
-  write(ops: readonly StoreOp[], lazy: boolean, receive: number): number {
+  /** Starts the writes of the next input. Its writes of one urgency become durable atomically. */
+  beginGroup(): void {
+    this.#lastUrgentGroup = undefined
+    this.#lastLazyGroup = undefined
+  }
+
+  /** Queues operations and returns their sequence number. */
+  write(ops: readonly StoreOp[], lazy: boolean): number {
     const sequence = ++this.#sequence
-    const group = this.#groupFor(receive, lazy, sequence)
+    const group = this.#groupFor(lazy, sequence)
     group.last = sequence
     this.#append(group, { sequence, ops, names: undefined })
     if (!lazy) this.#lastUrgent = sequence
@@ -105,7 +111,7 @@ export class DiskQueue {
   }
 
   /** Whether every write up to this sequence number is on disk. */
-  hasLanded(sequence: number): boolean {
+  isDurable(sequence: number): boolean {
     for (const group of this.#inFlight ?? []) if (group.first <= sequence) return false
     const firstUrgent = this.#urgent.peek()?.first ?? Number.POSITIVE_INFINITY
     const firstLazy = this.#lazy.peek()?.first ?? Number.POSITIVE_INFINITY
@@ -150,7 +156,7 @@ export class DiskQueue {
       }
       const tookUs = this.#parts.stopwatchUs() - startUs
       this.#land(groups)
-      this.#parts.landed({ batch: number, ops: count, bytes, tookUs })
+      this.#parts.onDurable({ batch: number, ops: count, bytes, tookUs })
     })
   }
 
@@ -158,15 +164,14 @@ export class DiskQueue {
     this.#inFlight = undefined
     for (const group of groups) {
       for (const write of group.writes) this.overlay.drop(write)
-      if (!group.lazy) this.#landedUrgent = group.last
+      if (!group.lazy) this.#durableUrgent = group.last
     }
   }
 
-  #groupFor(receive: number, lazy: boolean, sequence: number): WriteGroup {
+  #groupFor(lazy: boolean, sequence: number): WriteGroup {
     const last = lazy ? this.#lastLazyGroup : this.#lastUrgentGroup
-    if (last?.receive === receive && last.queued) return last
+    if (last?.queued) return last
     const group: WriteGroup = {
-      receive,
       lazy,
       first: sequence,
       last: sequence,

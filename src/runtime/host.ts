@@ -12,7 +12,7 @@ import type { Meter } from '../base/ports/meter.ts'
 import type { Random } from '../base/ports/random.ts'
 import type { LinkLane } from '../net/link.ts'
 import type { Store } from '../storage/store.ts'
-import type { Address } from './address.ts'
+import type { Address } from './protocol.ts'
 
 /** Encoded envelopes for one shard of another node. */
 export interface LinkPost {
@@ -58,11 +58,11 @@ export interface Host {
 }
 
 export type ActorEvent =
-  | { readonly type: 'started' | 'stopped'; readonly at: Address; readonly life: number }
+  | { readonly type: 'started' | 'stopped'; readonly address: Address; readonly generation: number }
   | {
       readonly type: 'restarting' | 'failed'
-      readonly at: Address
-      readonly life: number
+      readonly address: Address
+      readonly generation: number
       readonly reason: string
     }
 

@@ -1,62 +1,57 @@
-/** A shard as plain data, for `status`, metrics, audits and the dashboard. */
+/** The state of a shard as plain data, for status pages and metrics. */
 
 import type { Cell, CellState } from './cell.ts'
-import type { DeadLetter, DeadReason } from './dead-letters.ts'
+import type { DeadLetter, DeadLetterReason } from './dead-letters.ts'
 
-export interface ActorPicture {
+export interface ActorInfo {
   readonly kind: string
   readonly key: string
   readonly state: CellState
-  readonly life: number
+  readonly generation: number
+  /** Restarts within the period of its restart policy. */
   readonly restarts: number
-  /** Why it last fell; empty if it never did. */
+  /** The message of the last error that it threw; empty if there was none. */
   readonly failure: string
   readonly inputs: number
   readonly busyUs: number
   readonly longestUs: number
+  /** Queued inputs. */
   readonly depth: number
-  readonly highWater: number
+  readonly maxDepth: number
+  /** The result of `Actor.inspect`. */
   readonly detail: object
 }
 
-export interface ShardPicture {
+export interface ShardInfo {
   readonly node: string
   readonly shard: number
-  /** Where the lives of this run of the shard begin. */
-  readonly firstLife: number
   readonly turns: number
   readonly inputs: number
+  /** The number of the last write batch. */
   readonly batch: number
+  /** Bytes of writes that wait for a batch. */
   readonly queuedBytes: number
-  readonly held: number
-  readonly openAsks: number
-  readonly outsiders: number
-  readonly actors: readonly ActorPicture[]
+  /** Messages and continuations that wait for a batch to become durable. */
+  readonly buffered: number
+  readonly pendingRequests: number
+  readonly openPorts: number
+  readonly actors: readonly ActorInfo[]
   readonly deadLetters: {
-    readonly counts: Readonly<Partial<Record<DeadReason, number>>>
+    readonly counts: Readonly<Partial<Record<DeadLetterReason, number>>>
     readonly recent: readonly DeadLetter[]
   }
 }
 
-export function pictureOf(cell: Cell): ActorPicture {
-  const { counters, mailbox } = cell
+export function inspectCell(cell: Cell): ActorInfo {
   return {
-    kind: cell.at.kind,
-    key: cell.at.key,
+    kind: cell.address.kind,
+    key: cell.address.key,
     state: cell.state,
-    life: cell.life,
+    generation: cell.generation,
     restarts: cell.restarts.count,
     failure: cell.failure,
-    inputs: counters.inputs,
-    busyUs: counters.busyUs,
-    longestUs: counters.longestUs,
-    depth: mailbox.size,
-    highWater: counters.highWater,
+    ...cell.stats,
+    depth: cell.mailbox.size,
     detail: cell.actor?.inspect?.() ?? {},
   }
-}
-
-/** The actors with the most waiting, deepest first. */
-export function deepest(picture: ShardPicture, count: number): readonly ActorPicture[] {
-  return picture.actors.toSorted((a, b) => b.depth - a.depth).slice(0, count)
 }

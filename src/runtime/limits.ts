@@ -1,6 +1,6 @@
 /** Every bound of a shard in one room. Tests may narrow them; nothing else may widen them at run time. */
 
-import type { Lane } from './message.ts'
+import type { Lane } from './protocol.ts'
 
 export interface LaneLimit {
   readonly messages: number

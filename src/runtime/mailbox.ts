@@ -1,45 +1,45 @@
 /**
- * A mailbox: three lanes, each bounded by count and by weight. A full lane refuses at once and says
- * which; it never blocks and never drops what it took. What was asked for by the actor itself (timers,
- * answers, completions, supervision) has its place reserved at the time of asking and is never refused.
+ * An actor's queue of inputs, in three priority lanes.
+ *
+ * Messages are bounded per lane by count and by estimated size; a full lane rejects new ones and
+ * keeps what it has. Continuations are always accepted, because the actor itself asked for them.
  */
 
-import type { Input } from './actor.ts'
-import { Fifo } from './fifo.ts'
+import { Fifo } from '../base/fifo.ts'
+import type { MessageEnvelope, RequestEnvelope } from './codec.ts'
 import type { LaneLimit } from './limits.ts'
-import type { Lane } from './message.ts'
-import type { Timer } from './timers.ts'
+import type { Address, Lane } from './protocol.ts'
 
-export interface Letter {
-  readonly input: Input
-  readonly weight: number
-  /** Set on a timer's input: cancelled while queued, it is not delivered. */
-  readonly timer?: Timer
-}
+export type Input =
+  | {
+      readonly type: 'message'
+      readonly envelope: MessageEnvelope | RequestEnvelope
+      readonly bytes: number
+    }
+  /** Belongs to one generation. Messages and overflow notices survive a restart. */
+  | { readonly type: 'continuation'; readonly run: () => void }
+  | { readonly type: 'overflow'; readonly kind: string; readonly senders: Map<string, Address> }
 
-/** Why a message was not taken. */
-export interface Overloaded {
-  readonly type: 'overloaded'
-  readonly lane: Lane
-  readonly messages: number
-  readonly bytes: number
-}
+const LANES: readonly Lane[] = ['system', 'consensus', 'normal']
 
-export const LANES: readonly Lane[] = ['system', 'consensus', 'normal']
-
-class BoundedLane {
-  readonly letters = new Fifo<Letter>()
-  /** Only what counts against the limit; reserved letters do not. */
+class LaneQueue {
+  readonly inputs = new Fifo<Input>()
   messages = 0
   bytes = 0
+
+  uncount(input: Input): void {
+    if (input.type !== 'message') return
+    this.messages--
+    this.bytes -= input.bytes
+  }
 }
 
 export class Mailbox {
   readonly #limits: Readonly<Record<Lane, LaneLimit>>
-  readonly #lanes: Readonly<Record<Lane, BoundedLane>> = {
-    system: new BoundedLane(),
-    consensus: new BoundedLane(),
-    normal: new BoundedLane(),
+  readonly #lanes: Readonly<Record<Lane, LaneQueue>> = {
+    system: new LaneQueue(),
+    consensus: new LaneQueue(),
+    normal: new LaneQueue(),
   }
 
   constructor(limits: Readonly<Record<Lane, LaneLimit>>) {
@@ -47,73 +47,82 @@ export class Mailbox {
   }
 
   get size(): number {
-    return this.urgent + this.#lanes.normal.letters.size
+    return this.urgent + this.#lanes.normal.inputs.size
   }
 
-  /** Letters of the system and consensus lanes. */
+  /** The number of inputs in the system and consensus lanes. */
   get urgent(): number {
-    return this.#lanes.system.letters.size + this.#lanes.consensus.letters.size
+    return this.#lanes.system.inputs.size + this.#lanes.consensus.inputs.size
   }
 
-  depth(lane: Lane): number {
-    return this.#lanes[lane].letters.size
-  }
-
-  /** Takes a message, or says why not. */
-  offer(lane: Lane, input: Input, weight: number): Overloaded | undefined {
-    const box = this.#lanes[lane]
+  /** Queues a message. Returns false if the lane is full. */
+  offer(lane: Lane, envelope: MessageEnvelope | RequestEnvelope): boolean {
+    const queue = this.#lanes[lane]
     const limit = this.#limits[lane]
-    // A message heavier than the whole lane still fits an empty one, or it could never be sent.
-    const full = box.messages >= limit.messages || box.bytes + weight > limit.bytes
-    if (full && box.messages > 0) {
-      return { type: 'overloaded', lane, messages: box.messages, bytes: box.bytes }
-    }
-    box.messages++
-    box.bytes += weight
-    box.letters.push({ input, weight })
+    const bytes = estimateSize(envelope.message)
+    const full = queue.messages >= limit.messages || queue.bytes + bytes > limit.bytes
+    // An empty lane accepts any size; otherwise an oversized message could never be delivered.
+    if (full && queue.messages > 0) return false
+    queue.messages++
+    queue.bytes += bytes
+    queue.inputs.push({ type: 'message', envelope, bytes })
+    return true
+  }
+
+  /** Queues an input that does not count against the limits. */
+  push(lane: Lane, input: Exclude<Input, { type: 'message' }>): void {
+    this.#lanes[lane].inputs.push(input)
+  }
+
+  /** Queues a continuation ahead of all other inputs. */
+  pushFront(run: () => void): void {
+    this.#lanes.system.inputs.unshift({ type: 'continuation', run })
+  }
+
+  /** Takes the input with the highest priority, or one from the normal lane if `normalFirst`. */
+  take(normalFirst: boolean): Input | undefined {
+    if (normalFirst && this.#lanes.normal.inputs.size > 0) return this.#takeFrom('normal')
+    for (const lane of LANES) if (this.#lanes[lane].inputs.size > 0) return this.#takeFrom(lane)
     return undefined
   }
 
-  /** Takes what has its place reserved. */
-  reserve(input: Input, timer?: Timer, lane: Lane = 'system'): void {
-    this.#lanes[lane].letters.push(
-      timer === undefined ? { input, weight: 0 } : { input, weight: 0, timer },
-    )
+  /** Removes and returns the inputs that match. */
+  remove(matches: (input: Input) => boolean): Input[] {
+    return LANES.flatMap((lane) => {
+      const removed = this.#lanes[lane].inputs.remove((input) => !matches(input))
+      for (const input of removed) this.#lanes[lane].uncount(input)
+      return removed
+    })
   }
 
-  /** The same, before everything else: the first input of a life. */
-  reserveFirst(input: Input): void {
-    this.#lanes.system.letters.unshift({ input, weight: 0 })
+  #takeFrom(lane: Lane): Input | undefined {
+    const input = this.#lanes[lane].inputs.shift()
+    if (input !== undefined) this.#lanes[lane].uncount(input)
+    return input
   }
+}
 
-  /** The next letter: system before consensus before normal, or a normal one if there is and it is due. */
-  take(normalFirst: boolean): Letter | undefined {
-    if (normalFirst && this.#lanes.normal.letters.size > 0) return this.#takeFrom('normal')
-    for (const lane of LANES) if (this.#lanes[lane].letters.size > 0) return this.#takeFrom(lane)
-    return undefined
-  }
+const OBJECT_BYTES = 32
+const MAX_DEPTH = 6
+/** A longer array is estimated from about this many elements. */
+const SAMPLES = 16
 
-  /** Takes out the letters for which `keep` says no. */
-  remove(keep: (letter: Letter) => boolean): Letter[] {
-    const removed: Letter[] = []
-    for (const lane of LANES) {
-      for (const letter of this.#lanes[lane].letters.remove(keep)) {
-        this.#discount(lane, letter)
-        removed.push(letter)
-      }
+/** Estimates the memory that a value occupies, in bytes. */
+export function estimateSize(value: unknown, depth = MAX_DEPTH): number {
+  if (typeof value === 'string') return 8 + value.length
+  if (typeof value !== 'object' || value === null) return 8
+  if (ArrayBuffer.isView(value)) return OBJECT_BYTES + value.byteLength
+  let total = OBJECT_BYTES
+  if (depth === 0) return total
+  if (Array.isArray(value)) {
+    const step = Math.ceil(value.length / SAMPLES)
+    // The offset within each step varies, because arrays often alternate keys and values.
+    for (let i = 0, k = 0; i < value.length; i += step, k++) {
+      total += estimateSize(value[Math.min(i + (k % step), value.length - 1)], depth - 1) * step
     }
-    return removed
+    return total
   }
-
-  #takeFrom(lane: Lane): Letter | undefined {
-    const letter = this.#lanes[lane].letters.shift()
-    if (letter !== undefined) this.#discount(lane, letter)
-    return letter
-  }
-
-  #discount(lane: Lane, letter: Letter): void {
-    if (letter.weight === 0) return
-    this.#lanes[lane].messages--
-    this.#lanes[lane].bytes -= letter.weight
-  }
+  const fields = value as Record<string, unknown>
+  for (const name in fields) total += estimateSize(fields[name], depth - 1)
+  return total
 }

@@ -3,11 +3,12 @@
  * latest write of each key. Nothing is looked at before somebody reads: most writes land unread.
  */
 
+import type { Bytes } from '../base/bytes.ts'
 import { OrderedMap } from '../base/ordered-map.ts'
 import { PassingMap } from '../base/passing-map.ts'
 import { keyName } from '../storage/key-name.ts'
-import type { PendingRow } from '../storage/pending-rows.ts'
-import type { KeyRange, StoreOp } from '../storage/store.ts'
+import { fetchOver, type PendingRow, scanOver, valueIn } from '../storage/pending-rows.ts'
+import type { Done, KeyRange, Page, PageLimit, Store, StoreOp } from '../storage/store.ts'
 import { namesOf, type Write } from './batch.ts'
 
 export interface Pending extends PendingRow {
@@ -23,9 +24,25 @@ export class Overlay {
     return this.#latest.size + this.#fresh.size
   }
 
-  get(name: string): Pending | undefined {
-    this.#index()
-    return this.#latest.get(name)
+  /** Reads one value, synchronously. */
+  read(store: Store, key: Bytes): Bytes | undefined {
+    const pending = this.size === 0 ? undefined : this.#get(key)
+    return pending === undefined ? store.get(key) : valueIn(pending)
+  }
+
+  /** Reads values in the background. The result includes the writes that are pending now. */
+  fetch(store: Store, keys: readonly Bytes[], done: Done<readonly (Bytes | undefined)[]>): void {
+    fetchOver(
+      keys.map((key) => this.#get(key)),
+      store,
+      keys,
+      done,
+    )
+  }
+
+  /** Reads a page in the background. The result includes the writes that are pending now. */
+  scan(store: Store, range: KeyRange, limit: PageLimit, done: Done<Page>): void {
+    scanOver(this.#within(range), store, range, limit, done)
   }
 
   add(write: Write): void {
@@ -41,7 +58,7 @@ export class Overlay {
   }
 
   /** What is pending in a range now, in the range's order. */
-  within(range: KeyRange): readonly Pending[] {
+  #within(range: KeyRange): readonly Pending[] {
     this.#index()
     const from = keyName(range.from)
     const to = keyName(range.to)
@@ -51,6 +68,11 @@ export class Overlay {
       return true
     })
     return range.reverse ? found.reverse() : found
+  }
+
+  #get(key: Bytes): Pending | undefined {
+    this.#index()
+    return this.#latest.get(keyName(key))
   }
 
   #index(): void {

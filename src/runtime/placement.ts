@@ -1,54 +1,78 @@
-/** Which shard of a node carries an actor: decided by its kind's placement, the same on every node. */
+/** Maps an address to a shard. The mapping is the same on every node; nothing on disk depends on it. */
 
 import { must } from '../base/assert.ts'
-import { type Address, shardOfKey } from './address.ts'
-import type { ChildSpec, Placement, SupervisionTree } from './supervision.ts'
+import type { ActorDefinition, Placement } from './actor.ts'
+import type { ActorKind, Address } from './protocol.ts'
 
-/** The kind of addresses that belong to no actor; their key begins with their shard's number. */
-export const OUTSIDE = 'outside'
+/** The address kind of a shard's external caller. */
+export const EXTERNAL = 'external'
 
-export class Placements {
-  readonly #tree: SupervisionTree
-  readonly #specs = new Map<string, ChildSpec>()
+/** FNV-1a over UTF-16 code units. It must not change: peers use it to find each other's shards. */
+export function hashKey(key: string): number {
+  let hash = 0x811c9dc5
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
+  return hash >>> 0
+}
 
-  constructor(tree: SupervisionTree) {
-    this.#tree = tree
-    for (const spec of tree) this.#specs.set(spec.kind, spec)
+/** Returns the shard of an actor with `key` placement: 1..workers, or 0 if there are no workers. */
+export function shardOfKey(key: string, workers: number): number {
+  if (workers === 0) return 0
+  const number = Number(key)
+  return (
+    1 + (Number.isSafeInteger(number) ? fibonacciHash(number, workers) : hashKey(key) % workers)
+  )
+}
+
+/** Spreads numbers evenly even if they are few and allocated with a stride, as region IDs are. */
+function fibonacciHash(number: number, buckets: number): number {
+  const fraction = (Math.imul(number, 0x9e3779b1) >>> 0) / 2 ** 32
+  return Math.floor(fraction * buckets)
+}
+
+/** The actor kinds and port kinds of a node. */
+export class Registry {
+  readonly actors: readonly ActorDefinition[]
+  readonly #byKind: ReadonlyMap<string, ActorDefinition>
+  readonly #externalKinds: ReadonlySet<string>
+
+  constructor(actors: readonly ActorDefinition[], ports: readonly ActorKind[]) {
+    this.actors = actors
+    this.#byKind = new Map(actors.map((actor) => [actor.kind, actor]))
+    this.#externalKinds = new Set([EXTERNAL, ...ports.map((port) => port.kind)])
   }
 
-  spec(kind: string): ChildSpec {
-    return must(this.#specs.get(kind), `the supervision tree has no kind ${kind}`)
+  definition(kind: string): ActorDefinition {
+    return must(this.#byKind.get(kind), `actor kind ${kind} is not registered`)
   }
 
-  /** Where a kind stands in the tree. */
-  order(kind: string): number {
-    return this.#tree.indexOf(this.spec(kind))
+  isExternal(address: Address): boolean {
+    return this.#externalKinds.has(address.kind)
   }
 
-  /** The shard that carries this actor on a node with so many workers; undefined for a kind unknown here. */
-  shardOf(to: Address, workers: number): number | undefined {
-    if (to.kind === OUTSIDE) return leadingNumber(to.key)
-    const placement = this.#specs.get(to.kind)?.placement
-    return placement === undefined ? undefined : shardFor(placement, to.key, workers)
+  /** Returns the shard of an address on a node with `workers` workers; undefined for an unknown kind. */
+  shardOf(address: Address, workers: number): number | undefined {
+    const definition = this.#byKind.get(address.kind)
+    if (definition !== undefined) return shardFor(definition.placement, address.key, workers)
+    return this.isExternal(address) ? shardInKey(address.key) : undefined
   }
 
-  /** The keys of each kind that start with this shard, in the tree's order. */
-  childrenOf(shard: number, workers: number): { spec: ChildSpec; key: string }[] {
-    return this.#tree.flatMap((spec) => {
-      const keys = spec.placement === 'each-shard' ? [String(shard)] : spec.keys
-      return keys
-        .filter((key) => shardFor(spec.placement, key, workers) === shard)
-        .map((key) => ({ spec, key }))
-    })
+  /** Lists the actors that start with a shard, in start order. */
+  initialActors(shard: number, workers: number): { kind: string; key: string }[] {
+    return this.actors.flatMap(({ kind, placement, keys }) =>
+      (placement === 'each-shard' ? [String(shard)] : keys)
+        .filter((key) => shardFor(placement, key, workers) === shard)
+        .map((key) => ({ kind, key })),
+    )
   }
 }
 
 function shardFor(placement: Placement, key: string, workers: number): number {
   if (placement === 'main') return 0
-  return placement === 'key' ? shardOfKey(key, workers) : leadingNumber(key)
+  return placement === 'key' ? shardOfKey(key, workers) : shardInKey(key)
 }
 
-function leadingNumber(key: string): number {
+/** Keys of per-shard actors and of external addresses begin with their shard number. */
+function shardInKey(key: string): number {
   const number = Number.parseInt(key, 10)
   return Number.isNaN(number) ? 0 : number
 }

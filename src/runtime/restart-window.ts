@@ -1,6 +1,6 @@
-/** How often an actor may be restarted, and how long each restart waits. Pure. */
+/** Applies a `RestartPolicy`: exponential backoff within a sliding window. */
 
-import type { RestartPolicy } from './supervision.ts'
+import type { RestartPolicy } from './actor.ts'
 
 export class RestartWindow {
   readonly #policy: RestartPolicy
@@ -15,7 +15,7 @@ export class RestartWindow {
     return this.#times.length
   }
 
-  /** Another throw: how long to wait before the next life, or `failed` if there were too many. */
+  /** Records a crash. Returns the restart delay in milliseconds, or `failed` after too many. */
   next(nowMs: number): number | 'failed' {
     const { delayMs, maxDelayMs, intensity, periodMs } = this.#policy
     this.#times = this.#times.filter((at) => at > nowMs - periodMs)

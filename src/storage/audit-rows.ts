@@ -16,7 +16,7 @@ import {
   changesWordShape,
   checkpointShape,
 } from '../wire/audit-records.ts'
-import { MalformedMessage } from '../wire/schema.ts'
+import { MalformedMessage } from '../base/schema.ts'
 import { CorruptRecord, formatKey, openRecord, sealRecord } from './record.ts'
 import type { KeyRange, Row, StoreOp } from './store.ts'
 

@@ -2,7 +2,7 @@
 
 import type { EventualState } from '../core/eventual/state.ts'
 import { pack, unpack } from '../wire/pack.ts'
-import { bool, count, MalformedMessage, type Schema, struct } from '../wire/schema.ts'
+import { bool, count, MalformedMessage, type Schema, struct } from '../base/schema.ts'
 import type { GroupKeys } from './keyspace.ts'
 import { CorruptRecord, openRecord, sealRecord } from './record.ts'
 import type { StoreOp } from './store.ts'

@@ -3,13 +3,13 @@
  * above the one on the row was here and is gone: it never comes back.
  */
 
+import { region } from '../actors/flaredb/schemas.ts'
+import { peer } from '../actors/raft-host/schemas.ts'
 import type { Bytes } from '../base/bytes.ts'
 import type { PeerId } from '../base/ids.ts'
+import { bool, grown, MalformedMessage, optional, type Schema, struct } from '../base/schema.ts'
 import type { RegionId } from '../core/region/types.ts'
-import { peer } from '../wire/messages/raft.ts'
-import { region } from '../wire/messages/region-values.ts'
 import { pack, unpack } from '../wire/pack.ts'
-import { bool, grown, MalformedMessage, optional, type Schema, struct } from '../wire/schema.ts'
 import { nodeKey, nodeRange } from './keyspace.ts'
 import { CorruptRecord, formatKey, openRecord, sealRecord } from './record.ts'
 import type { KeyRange, Row, StoreOp } from './store.ts'

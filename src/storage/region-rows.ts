@@ -6,7 +6,23 @@
  * others: which rows there must be (`core/region`), when to write them, and syncing.
  */
 
+import {
+  descriptor,
+  regionMode,
+  regionPeer,
+  timestamp as stamp,
+} from '../actors/flaredb/schemas.ts'
 import { type Bytes, getUint64, putUint64 } from '../base/bytes.ts'
+import {
+  count,
+  grown,
+  list,
+  MalformedMessage,
+  optional,
+  pair,
+  type Schema,
+  struct,
+} from '../base/schema.ts'
 import { getBigUint64, putBigUint64 } from '../base/uint64.ts'
 import { STRONG } from '../core/eventual/mode.ts'
 import { stampOf } from '../core/eventual/stamp.ts'
@@ -20,8 +36,6 @@ import type {
 import type { CarriedRow, LockRow, RegionWrite, VersionRow } from '../core/region/rows.ts'
 import { timestamp } from '../core/region/types.ts'
 import { ByteWriter } from '../wire/byte-writer.ts'
-import { regionMode } from '../wire/messages/eventual.ts'
-import { descriptor, regionPeer, timestamp as stamp } from '../wire/messages/region-values.ts'
 import { pack, unpack } from '../wire/pack.ts'
 import {
   lockPayloadBytes,
@@ -31,16 +45,6 @@ import {
   writeLockPayload,
   writeVersionPayload,
 } from '../wire/region-rows.ts'
-import {
-  count,
-  grown,
-  list,
-  MalformedMessage,
-  optional,
-  pair,
-  type Schema,
-  struct,
-} from '../wire/schema.ts'
 import { EventualKeys, eventualRow } from './eventual-rows.ts'
 import type { GroupKeys } from './keyspace.ts'
 import {

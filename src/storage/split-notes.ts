@@ -3,10 +3,10 @@
  * the store has them. So a parent that falls in between tells it again.
  */
 
+import { descriptor } from '../actors/flaredb/schemas.ts'
+import { list } from '../base/schema.ts'
 import type { RegionDescriptor, RegionId } from '../core/region/types.ts'
-import { descriptor } from '../wire/messages/region-values.ts'
 import { pack, unpack } from '../wire/pack.ts'
-import { list } from '../wire/schema.ts'
 import { nodeKey } from './keyspace.ts'
 import { openRecord, sealRecord } from './record.ts'
 import type { StoreOp } from './store.ts'

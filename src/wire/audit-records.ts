@@ -5,7 +5,7 @@ import type { Head } from '../core/audit/chain.ts'
 import type { Checkpoint } from '../core/audit/checkpoint.ts'
 import type { AuditRecord } from '../core/audit/record.ts'
 import type { PrincipalRef, ResourceRef, Scalar } from '../core/iam/types.ts'
-import { type RecordShape, recordOf } from './driver-records.ts'
+import { type RecordShape, recordOf } from './record.ts'
 import {
   bytes,
   count,
@@ -18,7 +18,7 @@ import {
   type Schema,
   struct,
   text,
-} from './schema.ts'
+} from '../base/schema.ts'
 
 /** `fitted` cuts longer texts. */
 export const AUDIT_TEXT = 1024

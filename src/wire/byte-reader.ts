@@ -2,7 +2,7 @@
 
 import type { Bytes } from '../base/bytes.ts'
 import { getBigUint64 } from '../base/uint64.ts'
-import { MalformedMessage } from './schema.ts'
+import { MalformedMessage } from '../base/schema.ts'
 
 const TWO_32 = 0x1_0000_0000
 

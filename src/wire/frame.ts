@@ -12,10 +12,10 @@ import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { assert } from '../base/assert.ts'
 import { type Bytes, concatBytes } from '../base/bytes.ts'
 import { arrayLength, pack, unpack, unpackOwn } from './pack.ts'
-import { MalformedMessage } from './schema.ts'
+import { MalformedMessage } from '../base/schema.ts'
 
 /** What this build speaks: peers agree on the highest version that both have. */
-export const WIRE_VERSIONS = { min: 8, max: 8 } as const
+export const WIRE_VERSIONS = { min: 9, max: 9 } as const
 
 /** The stream of a link that a frame takes. */
 export type FrameLane = 'raft' | 'bulk'

@@ -12,8 +12,8 @@ import {
   nextLink,
 } from '../core/audit/chain.ts'
 import { sha256 } from './digest.ts'
-import { type RecordShape, recordOf } from './driver-records.ts'
-import { bool, bytes, count, grown, list, optional, type Schema, struct, text } from './schema.ts'
+import { type RecordShape, recordOf } from './record.ts'
+import { bool, bytes, count, grown, list, optional, type Schema, struct, text } from '../base/schema.ts'
 
 /** `iam/<kind>/<id>`: policy, keys, revocations. Every node that decides holds all of it in memory. */
 export const FOLLOWED = { from: 'iam/', to: 'iam0' } as const

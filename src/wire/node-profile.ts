@@ -11,7 +11,7 @@ import type {
   Setting,
 } from '../core/cluster/identity.ts'
 import { pack, unpack } from './pack.ts'
-import { bool, list, optional, pair, struct, text } from './schema.ts'
+import { bool, list, optional, pair, struct, text } from '../base/schema.ts'
 
 /** A profile, and the settings that should be equal on all nodes but may differ during a rolling change. */
 export interface Greeting {

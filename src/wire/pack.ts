@@ -9,7 +9,7 @@
 
 import { Packr } from 'msgpackr'
 import type { Bytes } from '../base/bytes.ts'
-import { MalformedMessage } from './schema.ts'
+import { MalformedMessage } from '../base/schema.ts'
 
 const MAX_DEPTH = 32
 const packr = new Packr({ useRecords: false })

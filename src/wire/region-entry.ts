@@ -11,14 +11,7 @@
  * `MalformedMessage`, which the caller treats as fatal.
  */
 
-import type { Bytes } from '../base/bytes.ts'
-import { Slab } from '../base/slab.ts'
-import type { DataEntry, RegionEntry, SessionAnswer, Size } from '../core/region/entry.ts'
-import type { RegionWrite } from '../core/region/rows.ts'
-import { timestamp } from '../core/region/types.ts'
-import { ByteReader } from './byte-reader.ts'
-import { ByteWriter } from './byte-writer.ts'
-import { mode } from './messages/driver-values.ts'
+import { mode } from '../actors/flaredb/placement-driver/schemas.ts'
 import {
   descriptor,
   epoch,
@@ -26,16 +19,8 @@ import {
   regionPeer,
   splitIds,
   timestamp as stamp,
-} from './messages/region-values.ts'
-import { pack, unpack } from './pack.ts'
-import {
-  lockPayloadBytes,
-  readLockPayload,
-  readVersion,
-  versionPayloadBytes,
-  writeLockPayload,
-  writeVersionPayload,
-} from './region-rows.ts'
+} from '../actors/flaredb/schemas.ts'
+import type { Bytes } from '../base/bytes.ts'
 import {
   count,
   encodeChecked,
@@ -45,7 +30,22 @@ import {
   type Schema,
   struct,
   union,
-} from './schema.ts'
+} from '../base/schema.ts'
+import { Slab } from '../base/slab.ts'
+import type { DataEntry, RegionEntry, SessionAnswer, Size } from '../core/region/entry.ts'
+import type { RegionWrite } from '../core/region/rows.ts'
+import { timestamp } from '../core/region/types.ts'
+import { ByteReader } from './byte-reader.ts'
+import { ByteWriter } from './byte-writer.ts'
+import { pack, unpack } from './pack.ts'
+import {
+  lockPayloadBytes,
+  readLockPayload,
+  readVersion,
+  versionPayloadBytes,
+  writeLockPayload,
+  writeVersionPayload,
+} from './region-rows.ts'
 
 const VERSION = 1
 const DATA = 0

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { TxnRequest } from '../../src/core/kv/types.ts'
-import type { Message } from '../../src/runtime/message.ts'
-import { InlineCluster } from '../support/inline-cluster.ts'
-import { listed, noting } from '../support/leaves-now.ts'
+import { CHAINFIRE, InlineCluster } from '../support/inline-cluster.ts'
+import { listed, recordUnbuffered } from '../support/leaves-now.ts'
 import { put, range, watchFrom } from '../support/requests.ts'
 
 const WORKERS = 2
@@ -43,10 +43,14 @@ async function converse(cluster: InlineCluster): Promise<void> {
     await cluster.world.advance(500)
     stream.close()
   }
-  await cluster.ask(leader, { kind: 'group.transfer', node: undefined } as Message)
+  await cluster.ask(leader, groupActor.ref(leader, CHAINFIRE), {
+    kind: 'transfer-leader',
+    node: undefined,
+  })
   await cluster.world.advance(8000)
-  const steps = [{ step: 'demote', node: third }]
-  await cluster.ask(await cluster.leader(), { kind: 'group.change', steps } as Message)
+  const steps = [{ step: 'demote', node: third }] as const
+  const next = await cluster.leader()
+  await cluster.ask(next, groupActor.ref(next, CHAINFIRE), { kind: 'change-members', steps })
   await cluster.world.advance(1000)
   cluster.wipe(third)
   cluster.start(third, { rejoin: true, incarnation: 'second' })
@@ -62,7 +66,7 @@ test('R-7 what leaves at once is what the page lists', async () => {
   const cluster = new InlineCluster({
     nodes: 3,
     workers: WORKERS,
-    watchKind: noting(seen, WORKERS),
+    watchKind: recordUnbuffered(seen, WORKERS),
   })
   await converse(cluster)
   assert.deepEqual([...seen].sort(), [...listed('actors.md', 'What leaves at once')].sort())

@@ -1,16 +1,16 @@
 /** What leaves FlareDB's actors without waiting for the disk is named in docs/flare.md, kind by kind, and nothing else does. */
 
+import type { ActorDefinition } from '../../src/runtime/index.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
 import { regionId } from '../../src/core/region/types.ts'
-import type { ActorKind } from '../../src/runtime/actor.ts'
-import { listed, noting } from '../support/leaves-now.ts'
+import { listed, recordUnbuffered } from '../support/leaves-now.ts'
 import { FIRST, put, RegionCluster, silencing } from '../support/region-cluster.ts'
 import { bytes } from '../support/requests.ts'
 
 const WORKERS = 2
-const MINE = new Set(['region', 'store', 'region-keeper'])
+const MINE = new Set(['region', 'store', 'region-supervisor'])
 
 /** Everything that routers and the driver may ask, a snapshot, a split, a leader that dies. */
 async function converse(cluster: RegionCluster): Promise<void> {
@@ -21,7 +21,7 @@ async function converse(cluster: RegionCluster): Promise<void> {
   const follower = cluster.names.find((name) => name !== leader) as NodeName
   const write = { op: 'write', ops: [put('k', '2')], marks: [] } as const
   await cluster.tryWrite(follower, write)
-  await cluster.askAt(follower, 'region', String(FIRST), { kind: 'region.status' })
+  await cluster.askRegion(follower, FIRST, { kind: 'status' })
   const fourth = { peer: peerId(13), store: cluster.names[3] as NodeName, incarnation: 'n4-first' }
   await cluster.order({ order: 'add-learner', ...fourth })
   await cluster.world.advance(3000)
@@ -47,13 +47,13 @@ async function fallWhileItWrites(cluster: RegionCluster, leader: NodeName): Prom
   }
   const write = { op: 'write', ops: [put('k9', '2')], marks: [] } as const
   const answer = await cluster.tryWrite(leader, write)
-  assert.equal(answer.kind, 'region.undetermined')
+  assert.deepEqual(answer, { ok: false, reason: 'rejected', error: { reason: 'undetermined' } })
 }
 
 test('R-7 what regions, stores and keepers let go at once is what the page lists', async () => {
   const seen = new Set<string>()
-  const note = noting(seen, WORKERS)
-  const watchKind = (kind: ActorKind): ActorKind =>
+  const note = recordUnbuffered(seen, WORKERS)
+  const watchKind = (kind: ActorDefinition): ActorDefinition =>
     MINE.has(kind.kind) ? note(kind) : silencing(kind)
   const cluster = new RegionCluster({ nodes: 4, workers: WORKERS, watchKind })
   await converse(cluster)

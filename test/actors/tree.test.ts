@@ -2,8 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { GROUP_LIMITS } from '../../src/actors/options.ts'
-import { SNAPSHOT_GATE } from '../../src/actors/raft-host/snapshot-limiter/behavior.ts'
-import { supervisionTree } from '../../src/actors/tree.ts'
+import { defineActors } from '../../src/actors/tree.ts'
 import type { WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { CHAINFIRE, InlineCluster } from '../support/inline-cluster.ts'
@@ -11,9 +10,9 @@ import { bytes, put, range, text, watchFrom } from '../support/requests.ts'
 
 /** Which key of a kind is made to throw. A kind of the tree that is missing here fails the test below. */
 const VICTIMS: Readonly<Record<string, string>> = {
-  pulse: '1',
-  'snapshot-gate': 'sends',
-  'watch-door': '1',
+  'failure-detector': '1',
+  'snapshot-limiter': 'sends',
+  'watch-server': '1',
   'watch-hub': CHAINFIRE,
   'lease-expirer': CHAINFIRE,
   'raft-group': CHAINFIRE,
@@ -21,16 +20,19 @@ const VICTIMS: Readonly<Record<string, string>> = {
 
 const LIMITS = { compactEntries: 20, keepEntries: 5 }
 
-const tree = supervisionTree({
-  node: nodeName('n1'),
-  founders: [nodeName('n1')],
-  groups: [CHAINFIRE],
-  workers: 1,
-  incarnation: 'n1',
-  rejoin: false,
-  limits: GROUP_LIMITS,
-  flare: undefined,
-})
+const tree = defineActors(
+  {
+    node: nodeName('n1'),
+    founders: [nodeName('n1')],
+    groups: [CHAINFIRE],
+    workers: 1,
+    incarnation: 'n1',
+    rejoin: false,
+    limits: GROUP_LIMITS,
+    flare: undefined,
+  },
+  { disk: () => assert.fail('these definitions are not run') },
+)
 
 for (const { kind } of tree) {
   test(`${kind} throws in the middle of a turn under load and comes back as its peers are`, async () => {
@@ -39,7 +41,7 @@ for (const { kind } of tree) {
     const cluster = new InlineCluster({ nodes: 3, limits: LIMITS })
     const leader = await cluster.leader()
     const follower = cluster.names.find((name) => name !== leader) as NodeName
-    if (kind === SNAPSHOT_GATE) {
+    if (kind === 'snapshot-limiter') {
       // Asked by a leader alone, for a follower whose entries are cut away.
       const away = await leaveBehind(cluster, leader)
       await thrown(cluster, leader, kind, key, () => cluster.start(away))
@@ -83,7 +85,7 @@ async function thrown(
   const { events } = cluster.node(victim)
   const before = events.length
   const fell = () =>
-    events.slice(before).some(({ type, at }) => type === 'restarting' && at.kind === kind)
+    events.slice(before).some(({ type, address }) => type === 'restarting' && address.kind === kind)
   const acknowledged: string[] = []
   const calls: Promise<unknown>[] = []
   for (let i = 0; i < 60 || (i < 2000 && !fell()); i++) {

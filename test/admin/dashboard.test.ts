@@ -5,7 +5,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flaredb/options.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { type ClusterReport, clusterReport } from '../../src/admin/cluster-report.ts'
 import {
   eventsBetween,
@@ -95,7 +96,7 @@ describe('dashboard data', () => {
       asked: { cluster: 'demo', node: reporter, version: '1', access: 'open', noSync: false },
       founders: cluster.names,
       groups: [CHAINFIRE, SYSTEM],
-      outside: cluster.node(reporter).outside(1),
+      external: cluster.node(reporter).external(1),
       flare: undefined,
     })
     const time = letTimePass(cluster)

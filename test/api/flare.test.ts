@@ -229,14 +229,14 @@ describe('flaredb.v1', { timeout: 20_000 }, () => {
       assert.equal((await check(name)).status, Serving.SERVING)
     }
     await refused(check('flaredb.v1.None'), status.NOT_FOUND, /unknown service/)
-    door.cluster.meddle = (to) => (to.kind === 'timestamp-oracle' ? 'unreachable' : undefined)
+    door.cluster.intercept = (to) => (to.kind === 'timestamp-oracle' ? 'unreachable' : undefined)
     assert.equal((await check('flaredb.v1')).status, Serving.NOT_SERVING)
     const watch = caller.stream(fullName, methods.watch)
     watch.on('error', () => {})
     watch.write({ service: 'flaredb.v1' })
     const [first] = await once(watch, 'data')
     assert.equal(first.status, Serving.NOT_SERVING)
-    door.cluster.meddle = () => undefined
+    door.cluster.intercept = () => undefined
     const [second] = await once(watch, 'data')
     assert.equal(second.status, Serving.SERVING)
     watch.cancel()
@@ -273,8 +273,8 @@ describe('flaredb.v1', { timeout: 20_000 }, () => {
   })
 
   it('a write whose answer is lost is UNKNOWN, and says so', async () => {
-    door.cluster.meddle = (to) => (to.kind === 'region' ? 'done-silent' : undefined)
+    door.cluster.intercept = (to) => (to.kind === 'region' ? 'reply-lost' : undefined)
     await refused(put('lost'), status.UNKNOWN, /^flaredb: undetermined: .*read before writing/)
-    door.cluster.meddle = () => undefined
+    door.cluster.intercept = () => undefined
   })
 })

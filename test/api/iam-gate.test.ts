@@ -5,7 +5,7 @@ import { it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import type { Asking } from '../../src/api/gate/gate.ts'
 import { IamGate } from '../../src/api/gate/iam-gate.ts'
-import type { Listener } from '../../src/api/iam/state/follower.ts'
+import type { RecordListener } from '../../src/api/iam/state/change-poller.ts'
 import { UNMETERED } from '../../src/base/ports/meter.ts'
 import { BUILT_IN_ROLES } from '../../src/core/iam/policy/built-in.ts'
 import { Snapshot } from '../../src/core/iam/snapshot.ts'
@@ -34,9 +34,9 @@ const RANGE = RangeRequest.decode(Uint8Array.of(10, 1, 97))
 it('a caller has so many calls a second, whatever others do; without a limit any number', () => {
   const gateWith = (callsPerSecond: number): IamGate =>
     new IamGate({
-      policy: { snapshot, located, follower: { listen() {} } },
+      policy: { snapshot, located, poller: { listen() {} } },
       authenticator: believing,
-      audit: { allowed: () => true, denied() {} },
+      audit: { recordAllowed: () => true, recordDenied() {} },
       meter: UNMETERED,
       callsPerSecond,
     })
@@ -50,15 +50,15 @@ it('a caller has so many calls a second, whatever others do; without a limit any
 
 it('a stream that goes on is on record once, and once more when it may not any more', async () => {
   const noted: string[] = []
-  const listeners: Listener[] = []
-  const follower = { listen: (listener: Listener) => void listeners.push(listener) }
-  const policy = { snapshot, located, follower }
+  const listeners: RecordListener[] = []
+  const poller = { listen: (listener: RecordListener) => void listeners.push(listener) }
+  const policy = { snapshot, located, poller }
   const gate = new IamGate({
     policy,
     authenticator: believing,
     audit: {
-      allowed: () => noted.push('allowed') > 0,
-      denied: () => void noted.push('denied'),
+      recordAllowed: () => noted.push('allowed') > 0,
+      recordDenied: () => void noted.push('denied'),
     },
     meter: UNMETERED,
     callsPerSecond: 0,
@@ -73,7 +73,7 @@ it('a stream that goes on is on record once, and once more when it may not any m
   }
   assert.equal(gate.admit(stream, RANGE), undefined)
   const changed = async (): Promise<void> => {
-    for (const listener of listeners) listener.reached(1)
+    for (const listener of listeners) listener.onRevision(1)
     await setImmediate()
   }
   await changed()

@@ -65,10 +65,8 @@ test('a slow call of FlareDB names namespace, regions and pauses, and no key; re
   const caller = new GrpcCaller(door.endpoint)
   try {
     let refusals = 3
-    door.cluster.meddle = ({ kind }) =>
-      kind === 'region' && refusals-- > 0
-        ? ({ kind: 'region.refused', refusal: { reason: 'busy', retryMs: 40 } } as never)
-        : undefined
+    door.cluster.intercept = ({ kind }) =>
+      kind === 'region' && refusals-- > 0 ? { reason: 'busy', retryMs: 40 } : undefined
     const put = { namespace: '', key: key('a-key'), value: key('a-value'), ttlMs: 0n }
     await caller.call(KV.fullName, KV.methods.put, { ...put, session: undefined })
     const keys = [key('a-key'), key('z-key')]

@@ -205,14 +205,14 @@ describe('flaredb', { timeout: 120_000 }, () => {
 
   it('load: a retried row does not overwrite a later row of its key', async () => {
     let failures = 2
-    door.cluster.meddle = (_, message) => {
+    door.cluster.intercept = (_, message) => {
       const { command } = message as { command?: { ops?: { value: Uint8Array }[] } }
       const isFirst = command?.ops?.some(({ value }) => Buffer.from(value).toString() === 'first')
       return isFirst && failures-- > 0 ? 'failed' : undefined
     }
     const rows = 'twice,first\ntwice,last\n'
     assert.match(await told('load - --format csv --batch 1', rows), /^0\n/)
-    door.cluster.meddle = () => undefined
+    door.cluster.intercept = () => undefined
     assert.equal(await told('get twice --raw'), '0\nlast')
   })
 
@@ -240,8 +240,8 @@ describe('flaredb', { timeout: 120_000 }, () => {
   })
 
   it('a write that may have been done has a code of its own', async () => {
-    door.cluster.meddle = (to) => (to.kind === 'region' ? 'done-silent' : undefined)
+    door.cluster.intercept = (to) => (to.kind === 'region' ? 'reply-lost' : undefined)
     assert.match(await told('put lost 1'), /^4\n! flaredb: .*read before writing again$/)
-    door.cluster.meddle = () => undefined
+    door.cluster.intercept = () => undefined
   })
 })

@@ -4,11 +4,10 @@ import assert from 'node:assert/strict'
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import type { ClientDoor } from '../../src/api/client-door.ts'
-import { flareFace } from '../../src/api/flaredb/router/face.ts'
+import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import type { Gate } from '../../src/api/gate/gate.ts'
 import { Code, Status } from '../../src/api/grpc/status.ts'
 import { connect, type FlareClient } from '../../src/client/flare/index.ts'
-import { Outside } from '../../src/runtime/outside.ts'
 import { MEMBERSHIP, openDoorOver } from '../support/running-door.ts'
 import { NODES, ScriptedRegions } from '../support/scripted-regions.ts'
 
@@ -48,7 +47,7 @@ describe('a client of two nodes', { timeout: 30_000 }, () => {
           },
         }
         return openDoorOver({ range } as unknown as Chainfire, {
-          flare: flareFace(new Outside(cluster), { node: name, timeoutMs: 5_000 }),
+          flare: createAsyncFlareRouter(cluster, { node: name, timeoutMs: 5_000 }),
           membership: { ...MEMBERSHIP, members },
           gate,
         })

@@ -14,7 +14,6 @@ import {
   type Watch,
 } from '../../src/client/flare/index.ts'
 import type { SessionMark, Timestamp } from '../../src/core/region/types.ts'
-import type { RegionWrite } from '../../src/wire/messages/region.ts'
 import {
   type FlareDoor,
   openFlareDoor,
@@ -211,11 +210,11 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
   it('a lost answer: with a session the write goes again under its mark, without it is undetermined', async () => {
     const marks: unknown[] = []
     let lost = 0
-    door.cluster.meddle = (to, message) => {
-      if (to.kind !== 'region' || message.kind !== 'region.write') return undefined
-      const { command } = message as RegionWrite
+    door.cluster.intercept = (to, message) => {
+      if (to.kind !== 'region' || message.kind !== 'write') return undefined
+      const { command } = message
       marks.push(command.op === 'write' ? command.marks[0] : 'other')
-      return lost++ === 0 ? 'done-silent' : undefined
+      return lost++ === 0 ? 'reply-lost' : undefined
     }
     await db.namespace().put('lost', '1')
     assert.ok(marks.length >= 2 && marks[0] !== undefined)
@@ -227,16 +226,16 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     await assert.rejects(plain.namespace().put('lost', '2'), Undetermined)
     assert.deepEqual(marks, [undefined])
     plain.close()
-    door.cluster.meddle = () => undefined
+    door.cluster.intercept = () => undefined
   })
 
   it('many writes at a time bear marks of few sessions, none twice', async () => {
     const marks = new Set<string>()
     const seen = new Set<bigint>()
     const first: SessionMark[] = []
-    door.cluster.meddle = (to, message) => {
-      if (to.kind !== 'region' || message.kind !== 'region.write') return undefined
-      const { command } = message as RegionWrite
+    door.cluster.intercept = (to, message) => {
+      if (to.kind !== 'region' || message.kind !== 'write') return undefined
+      const { command } = message
       assert.ok(command.op === 'write' && command.marks.length === command.ops.length)
       for (const mark of command.marks) {
         assert.ok(mark.sequence - mark.answeredBelow < 128)
@@ -253,7 +252,7 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     const lowest = Math.min(...first.map(({ sequence }) => sequence))
     assert.deepEqual([...new Set(first.map(({ answeredBelow }) => answeredBelow))], [lowest])
     assert.ok(seen.size <= 5, `${seen.size} sessions`)
-    door.cluster.meddle = () => undefined
+    door.cluster.intercept = () => undefined
   })
 
   it('an endpoint that hangs is left for the next: by reads, and by writes that bear a mark', async () => {
@@ -268,8 +267,8 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
 
   it('a write that one door gave up goes to the next, under its mark', async () => {
     const deaf = await openFlareDoor()
-    deaf.cluster.meddle = (to, { kind }) =>
-      to.kind === 'region' && kind === 'region.write' ? 'silent' : undefined
+    deaf.cluster.intercept = (to, { kind }) =>
+      to.kind === 'region' && kind === 'write' ? 'request-lost' : undefined
     const both = connect({ endpoints: [deaf.endpoint, door.endpoint] })
     await both.namespace().put('given-up', '1', { tryMs: 300 })
     assert.notEqual(await db.namespace().get('given-up'), undefined)

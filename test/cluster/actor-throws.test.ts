@@ -7,7 +7,7 @@ import type { Load } from '../support/load.ts'
 import { type LoadedCluster, startLoadedCluster } from '../support/loaded-cluster.ts'
 
 /** Those of the supervision tree; test/actors/tree.test.ts sees to it that none is left out. */
-const KINDS = ['pulse', 'watch-door', 'watch-hub', 'lease-expirer', 'raft-group'] as const
+const KINDS = ['failure-detector', 'watch-server', 'watch-hub', 'lease-expirer', 'raft-group'] as const
 
 describe('an actor that throws under load comes back', () => {
   let loaded: LoadedCluster
@@ -25,7 +25,7 @@ describe('an actor that throws under load comes back', () => {
       const leader = await cluster.leader()
       for (const node of [leader, (leader + 1) % 3]) {
         const shard = await cluster.shardOf(node, 'chainfire')
-        const key = kind === 'pulse' || kind === 'watch-door' ? String(shard) : 'chainfire'
+        const key = kind === 'failure-detector' || kind === 'watch-server' ? String(shard) : 'chainfire'
         await cluster.fault(node, 'throw-in-actor', { kind, key })
         const threw = new RegExp(`${kind}/${key}.*an actor threw`)
         await cluster.child(node).line(threw, 10_000)

@@ -31,7 +31,7 @@ describe('a node whose log its peers no longer have', () => {
     await cluster.kill(away)
     await load.more(AWAY)
     const child = await cluster.startNode(away)
-    await child.line(/a snapshot took the place of the data/, 60_000)
+    await child.line(/installed a snapshot/, 60_000)
     await cluster.caughtUp()
     const written = load.acknowledged.length
     await load.more(100)

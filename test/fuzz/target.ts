@@ -10,11 +10,12 @@ import { type ClientHttp2Session, connect, constants } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { inspect } from 'node:util'
-import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flaredb/options.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { serve } from '../../src/admin/page.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import type { ClientDoor } from '../../src/api/client-door.ts'
-import type { Flare } from '../../src/api/flaredb/router/flare.ts'
+import type { AsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { OPEN_GATE } from '../../src/api/gate/open-gate.ts'
 import { iamServices } from '../../src/api/iam/services.ts'
 import { oauthRoutes } from '../../src/api/oauth/routes.ts'
@@ -68,7 +69,7 @@ export class Target {
   readonly #cluster: InlineCluster
   readonly #log: Log
   readonly #guard: Guard
-  readonly #flare: Flare
+  readonly #flare: AsyncFlareRouter
   #door!: ClientDoor
   #http!: Server
   #session!: ClientHttp2Session
@@ -83,9 +84,9 @@ export class Target {
     const audit = plan.tree.audit && { ...plan.tree.audit, signingSeed: new Uint8Array(32) }
     const options = { nodes: 3, flare: FLARE_OPTIONS, log: this.#log }
     this.#cluster = new InlineCluster({ ...options, ...(audit && { audit }) })
-    const outside = this.#cluster.node(N1).outside(1)
-    this.#guard = guardOf(plan, { outside, meter: UNMETERED, clock: REAL_CLOCK })
-    this.#flare = flareOf(plan, outside)
+    const external = this.#cluster.node(N1).external(1)
+    this.#guard = guardOf(plan, { external, meter: UNMETERED, clock: REAL_CLOCK })
+    this.#flare = flareOf(plan, external)
   }
 
   static async start(access: Access): Promise<Target> {

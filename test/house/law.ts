@@ -7,8 +7,8 @@
 export const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'src/base': [],
   'src/core': ['src/base'],
-  'src/wire': ['src/base', 'src/core', 'src/runtime/address.ts', 'src/runtime/message.ts'],
-  'src/storage': ['src/base', 'src/core', 'src/wire'],
+  'src/wire': ['src/base', 'src/core', 'src/actors'],
+  'src/storage': ['src/base', 'src/core', 'src/wire', 'src/actors'],
   'src/net': ['src/base', 'src/wire'],
   'src/runtime': [
     'src/base',

@@ -11,7 +11,7 @@ import { NOBODY } from '../support/running-door.ts'
 
 it('the pages of a guarded node are those that are known to be public or guarded', () => {
   const parts = { log: SILENT, meter: new MeterBook() }
-  const node = { plan: planOf({ access: 'iam' }), parts, shards: { outside: NOBODY }, links: {} }
+  const node = { plan: planOf({ access: 'iam' }), parts, shards: { external: NOBODY }, links: {} }
   const known = node as unknown as NodePagesParts
   const pages = nodePages(known, pagesGuard(known))
   assert.deepEqual(

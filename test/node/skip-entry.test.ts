@@ -2,13 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import { groupId, type NodeName } from '../../src/base/ids.ts'
 import { KvMachine } from '../../src/core/kv/machine.ts'
 import { RegionReplica } from '../../src/core/region/replica.ts'
 import { type SkipRequest, skipInStore } from '../../src/node/skip-entry.ts'
-import { address } from '../../src/runtime/address.ts'
 import { CorruptRecord } from '../../src/storage/record.ts'
-import { encodeCommand } from '../../src/wire/command.ts'
+import { encodeCommand } from '../../src/actors/chainfire/command.ts'
 import { ErrorLog } from '../support/error-log.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
 import { RegionCluster, put as regionPut } from '../support/region-cluster.ts'
@@ -87,11 +87,11 @@ test('P4 the entry is named among others, and a member that is left out stays be
   const cluster = new InlineCluster({ nodes: 3, log })
   const leader = await cluster.leader()
   for (const key of ['first', 'poison', 'last']) {
-    const message = { kind: 'kv.write', command: encodeCommand(put(key, 'v')) }
-    void cluster
+    const message = { kind: 'write', command: encodeCommand(put(key, 'v')) } as const
+    cluster
       .node(leader)
-      .outside(1)
-      .ask(address(leader, 'raft-group', 'chainfire'), message, 1)
+      .external(1)
+      .ask(groupActor.ref(leader, 'chainfire'), message, 1, () => {})
   }
   await cluster.world.advance(10_000)
   const request = requestIn(log)

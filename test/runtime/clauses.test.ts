@@ -14,7 +14,7 @@ function citations(): Map<string, string> {
   for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
     if (!name.endsWith('.test.ts')) continue
     const source = readFileSync(new URL(name, folder), 'utf8')
-    for (const [, title = ''] of source.matchAll(/^test\(\s*['"`](.+)['"`]/gm)) {
+    for (const [, title = ''] of source.matchAll(/^\s*test\(\s*['"`](.+)['"`]/gm)) {
       for (const [id] of title.matchAll(/\bR-\d+\b/g)) cited.set(id, name)
     }
   }

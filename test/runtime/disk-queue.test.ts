@@ -4,14 +4,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { readRing } from '../../src/runtime/batch-ring.ts'
-import { DiskQueue, type Landing } from '../../src/runtime/disk-queue.ts'
-import { fetchThrough, readThrough, scanThrough } from '../../src/runtime/reads.ts'
+import { type BatchStats, DiskQueue } from '../../src/runtime/disk-queue.ts'
 import { BATCH_RING } from '../../src/storage/batch-ring.ts'
 import { keyName } from '../../src/storage/key-name.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import type { Page, StoreOp } from '../../src/storage/store.ts'
+import { bytes, put, textOf } from './support/actors.ts'
 import { SlowStore } from './support/slow-store.ts'
-import { put, text, wordOf } from './support/toys.ts'
 
 const BATCH_BYTES = 1000
 
@@ -25,21 +24,21 @@ function queueOver(store: SlowStore, landed: () => void = () => {}): DiskQueue {
     lazyBytes: BATCH_BYTES,
     nowMs: () => 0,
     stopwatchUs: () => 0,
-    landed,
+    onDurable: landed,
     failed: (reason) => assert.fail(reason),
   })
 }
 
 /** The keys of each commit, without the ring's record. */
 const keysOf = (store: SlowStore): string[][] =>
-  store.commits.map((ops) => ops.slice(0, -1).map((op) => wordOf(op.key) ?? ''))
+  store.commits.map((ops) => ops.slice(0, -1).map((op) => textOf(op.key) ?? ''))
 
 const big = (key: string, bytes: number): StoreOp => put(key, 'x'.repeat(bytes))
 
 test('R-8 a landing says what the batch held and how long it took to be on disk', () => {
   const store = new SlowStore()
   let nowUs = 100
-  const landings: Landing[] = []
+  const landings: BatchStats[] = []
   const queue = new DiskQueue({
     store,
     shard: 1,
@@ -49,10 +48,10 @@ test('R-8 a landing says what the batch held and how long it took to be on disk'
     lazyBytes: BATCH_BYTES,
     nowMs: () => 0,
     stopwatchUs: () => nowUs,
-    landed: (landing) => landings.push(landing),
+    onDurable: (landing) => landings.push(landing),
     failed: (reason) => assert.fail(reason),
   })
-  queue.write([put('a', '1')], false, 1)
+  queue.write([put('a', '1')], false)
   nowUs = 200
   queue.pump()
   nowUs = 950
@@ -64,10 +63,12 @@ test('R-8 a landing says what the batch held and how long it took to be on disk'
 test('R-8 one batch is in flight at a time, and the next takes all that came meanwhile', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([put('a', '1')], false, 1)
+  queue.write([put('a', '1')], false)
   queue.pump()
-  queue.write([put('b', '2')], false, 2)
-  queue.write([put('c', '3')], false, 3)
+  queue.beginGroup()
+  queue.write([put('b', '2')], false)
+  queue.beginGroup()
+  queue.write([put('c', '3')], false)
   queue.pump()
   assert.deepEqual(keysOf(store), [['a']])
   store.answer()
@@ -78,10 +79,12 @@ test('R-8 one batch is in flight at a time, and the next takes all that came mea
 test('R-8 a batch keeps to its bound, but one receive lands whole however large', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([big('a', 400)], false, 1)
-  queue.write([big('b', 400)], false, 2)
-  queue.write([big('c', 900)], false, 3)
-  queue.write([big('d', 900)], false, 3)
+  queue.write([big('a', 400)], false)
+  queue.beginGroup()
+  queue.write([big('b', 400)], false)
+  queue.beginGroup()
+  queue.write([big('c', 900)], false)
+  queue.write([big('d', 900)], false)
   queue.pump()
   store.answer()
   queue.pump()
@@ -94,9 +97,11 @@ test('R-8 a batch keeps to its bound, but one receive lands whole however large'
 test('R-8 urgent writes come before lazy ones, and lazy ones go by what is left', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([big('lazy1', 300)], true, 1)
-  queue.write([big('lazy2', 300)], true, 2)
-  queue.write([big('urgent', 500)], false, 3)
+  queue.write([big('lazy1', 300)], true)
+  queue.beginGroup()
+  queue.write([big('lazy2', 300)], true)
+  queue.beginGroup()
+  queue.write([big('urgent', 500)], false)
   queue.pump()
   assert.deepEqual(keysOf(store), [['lazy1', 'urgent']])
 })
@@ -104,17 +109,19 @@ test('R-8 urgent writes come before lazy ones, and lazy ones go by what is left'
 test('R-9 lazy writes force no batch until they weigh one, or are told to go', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([put('a', '1')], true, 1)
+  queue.write([put('a', '1')], true)
   queue.pump()
   assert.equal(store.commits.length, 0)
-  queue.write([big('b', 1000)], true, 2)
+  queue.beginGroup()
+  queue.write([big('b', 1000)], true)
   queue.pump()
   assert.deepEqual(keysOf(store), [['a']])
   store.answer()
   queue.pump()
   assert.deepEqual(keysOf(store), [['a'], ['b']])
   store.answer()
-  queue.write([put('c', '3')], true, 3)
+  queue.beginGroup()
+  queue.write([put('c', '3')], true)
   queue.flush()
   queue.pump()
   assert.deepEqual(keysOf(store).at(-1), ['c'])
@@ -125,8 +132,9 @@ test('R-9 lazy writes force no batch until they weigh one, or are told to go', (
 test('R-9 an urgent write takes an older lazy one of its key out that it overtakes', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([put('k', 'old'), big('other', 800)], true, 1)
-  queue.write([big('k', 500)], false, 2)
+  queue.write([put('k', 'old'), big('other', 800)], true)
+  queue.beginGroup()
+  queue.write([big('k', 500)], false)
   queue.pump()
   assert.deepEqual(keysOf(store), [['k']])
   store.answer()
@@ -134,26 +142,29 @@ test('R-9 an urgent write takes an older lazy one of its key out that it overtak
   queue.pump()
   assert.deepEqual(keysOf(store), [['k'], ['other']])
   store.answer()
-  assert.equal(wordOf(store.get(text('k')))?.length, 500)
+  assert.equal(textOf(store.get(bytes('k')))?.length, 500)
 })
 
 test('R-9 within a batch an urgent write stands behind an older lazy one of its key', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([put('k', 'first')], false, 1)
-  queue.write([put('k', 'old'), put('other', '1')], true, 1)
-  queue.write([put('k', 'new')], false, 1)
+  queue.write([put('k', 'first')], false)
+  queue.write([put('k', 'old'), put('other', '1')], true)
+  queue.write([put('k', 'new')], false)
   queue.pump()
   assert.equal(store.commits.length, 1)
   store.answer()
-  assert.equal(wordOf(store.get(text('k'))), 'new')
+  assert.equal(textOf(store.get(bytes('k'))), 'new')
 })
 
 test('R-9 lazy writes under pressure go even where urgent ones fill every batch', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([big('lazy', 1000)], true, 1)
-  for (let i = 0; i < 3; i++) queue.write([big(`u${i}`, 700)], false, 2 + i)
+  queue.write([big('lazy', 1000)], true)
+  for (let i = 0; i < 3; i++) {
+    queue.beginGroup()
+    queue.write([big(`u${i}`, 700)], false)
+  }
   queue.pump()
   assert.deepEqual(keysOf(store), [['lazy', 'u0']])
 })
@@ -161,24 +172,26 @@ test('R-9 lazy writes under pressure go even where urgent ones fill every batch'
 test('R-13 a sequence number has landed when every write up to it has', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  const lazy = queue.write([put('a', '1')], true, 1)
-  const urgent = queue.write([big('b', 900)], false, 1)
-  const later = queue.write([big('c', 900)], false, 2)
+  const lazy = queue.write([put('a', '1')], true)
+  const urgent = queue.write([big('b', 900)], false)
+  queue.beginGroup()
+  const later = queue.write([big('c', 900)], false)
   queue.pump()
-  assert.equal(queue.hasLanded(urgent), false)
+  assert.equal(queue.isDurable(urgent), false)
   store.answer()
-  assert.equal(queue.landedUrgent, urgent)
+  assert.equal(queue.durableUrgent, urgent)
   // The lazy one had room beside the first.
-  assert.equal(queue.hasLanded(urgent), true)
+  assert.equal(queue.isDurable(urgent), true)
   assert.ok(lazy < urgent)
-  assert.equal(queue.hasLanded(later), false)
+  assert.equal(queue.isDurable(later), false)
 })
 
 test('R-8 every batch signs itself, and a start sees the batch that is missing', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   for (let i = 0; i < 20; i++) {
-    queue.write([put(`k${i}`, '1')], false, i)
+    queue.beginGroup()
+    queue.write([put(`k${i}`, '1')], false)
     queue.pump()
     store.answer()
   }
@@ -195,10 +208,10 @@ test('R-8 every batch signs itself, and a start sees the batch that is missing',
 test('R-8 a ring record that rotted is a gap', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([put('a', '1')], false, 1)
+  queue.write([put('a', '1')], false)
   queue.pump()
   store.answer()
-  store.commit([{ type: 'put', key: BATCH_RING.key(1, 1), value: text('junk!!!') }], () => {})
+  store.commit([{ type: 'put', key: BATCH_RING.key(1, 1), value: bytes('junk!!!') }], () => {})
   store.answer()
   const state = readRing(BATCH_RING, store, 1)
   assert.match(state.ok ? '' : state.gap, /^batch ring slot 1: corrupt record/)
@@ -222,18 +235,18 @@ const step = fc.oneof(
 /** The whole range in pages of `rows`, as an actor would read it. */
 function scanAll(queue: DiskQueue, store: SlowStore, rows: number, reverse: boolean): string[] {
   const found: string[] = []
-  let range = { from: text('k'), to: text('l'), reverse }
+  let range = { from: bytes('k'), to: bytes('l'), reverse }
   for (let pages = 0; pages < 20; pages++) {
     let page: Page | undefined
-    scanThrough(queue.overlay, store, range, { rows, bytes: 1000 }, (_, got) => {
+    queue.overlay.scan(store, range, { rows, bytes: 1000 }, (_, got) => {
       page = got
     })
     while (page === undefined) store.answer()
-    found.push(...page.rows.map(([key, value]) => `${wordOf(key)}=${wordOf(value)}`))
+    found.push(...page.rows.map(([key, value]) => `${textOf(key)}=${textOf(value)}`))
     if (!page.more) return found
     const last = page.rows.at(-1)
     assert.ok(last !== undefined, 'a page that goes on names its place')
-    const from = reverse ? range.from : text(`${wordOf(last[0])}\0`)
+    const from = reverse ? range.from : bytes(`${textOf(last[0])}\0`)
     range = reverse ? { ...range, to: last[0] } : { ...range, from }
   }
   return assert.fail('a scan never ended')
@@ -249,26 +262,25 @@ test('R-10 reads, fetches and scans see what a plain map would hold, whatever ha
         const store = new SlowStore()
         const queue = queueOver(store)
         const model = new Map<string, string>()
-        let receive = 0
         for (const it of steps) {
           if (it === 'pump') queue.pump()
           else if (it === 'answer') store.answer()
           else if (it === 'flush') queue.flush()
           else {
-            receive++
+            queue.beginGroup()
             for (const { key, value: word, lazy, padding } of it) {
               const value = word === undefined ? word : word.padEnd(padding, '.')
               const op =
                 value === undefined
-                  ? ({ type: 'delete', key: text(key) } as const)
+                  ? ({ type: 'delete', key: bytes(key) } as const)
                   : put(key, value)
-              queue.write([op], lazy, receive)
+              queue.write([op], lazy)
               if (value === undefined) model.delete(key)
               else model.set(key, value)
             }
           }
           for (const key of KEYS) {
-            assert.equal(wordOf(readThrough(queue.overlay, store, text(key))), model.get(key))
+            assert.equal(textOf(queue.overlay.read(store, bytes(key))), model.get(key))
           }
         }
         const expected = [...model]
@@ -277,8 +289,8 @@ test('R-10 reads, fetches and scans see what a plain map would hold, whatever ha
         if (reverse) expected.reverse()
         assert.deepEqual(scanAll(queue, store, rows, reverse), expected)
         let fetched: (string | undefined)[] | undefined
-        fetchThrough(queue.overlay, store, KEYS.map(text), (_, values) => {
-          fetched = values?.map(wordOf)
+        queue.overlay.fetch(store, KEYS.map(bytes), (_, values) => {
+          fetched = values?.map(textOf)
         })
         while (fetched === undefined) store.answer()
         assert.deepEqual(
@@ -292,7 +304,7 @@ test('R-10 reads, fetches and scans see what a plain map would hold, whatever ha
           store.answer()
         }
         assert.equal(queue.overlay.size, 0)
-        for (const key of KEYS) assert.equal(wordOf(store.get(text(key))), model.get(key))
+        for (const key of KEYS) assert.equal(textOf(store.get(bytes(key))), model.get(key))
       },
     ),
     { numRuns: 300 },
@@ -308,9 +320,8 @@ test('R-10 a page skips rows that are all deleted above the disk', async () => {
   store.answer()
   const queue = queueOver(store)
   queue.write(
-    KEYS.slice(0, 5).map((key) => ({ type: 'delete', key: text(key) })),
+    KEYS.slice(0, 5).map((key) => ({ type: 'delete', key: bytes(key) })),
     false,
-    1,
   )
   assert.deepEqual(scanAll(queue, store, 2, false), ['kf=1'])
 })
@@ -337,12 +348,12 @@ test('R-11 a batch that fails is reported with its number and shard', () => {
     lazyBytes: BATCH_BYTES,
     nowMs: () => 0,
     stopwatchUs: () => 0,
-    landed: () => assert.fail('it did not land'),
+    onDurable: () => assert.fail('it did not land'),
     failed: (why) => {
       reason = why
     },
   })
-  queue.write([put('a', '1')], false, 1)
+  queue.write([put('a', '1')], false)
   queue.pump()
   assert.equal(reason, 'batch 42 of shard 2: the disk is full')
 })

@@ -15,5 +15,6 @@ it('a shard that starts anew in a running process lives none of its old lives ag
   while (node.shards[0] === undefined || node.shards[0] === before) {
     assert.ok(world.kernel.step(1e9))
   }
-  assert.notEqual(node.shards[0].inspect().firstLife, before.inspect().firstLife)
+  const generation = (shard: typeof before) => shard.inspect().actors[0]?.generation
+  assert.notEqual(generation(node.shards[0]), generation(before))
 })

@@ -11,9 +11,9 @@ import { Marks } from '../../sim/marks.ts'
 import type { SimNode } from '../../sim/world/node.ts'
 import type { Stream } from '../../sim/world/random.ts'
 import { World } from '../../sim/world/world.ts'
-import { FLARE_OPTIONS, SYSTEM, TIMESTAMP_ORACLE } from '../../src/actors/flaredb/options.ts'
-import { address } from '../../src/runtime/address.ts'
-import type { OracleStamps, OracleStampsAre } from '../../src/wire/messages/oracle.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
+import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 
 const ASKING_US = 26_000_000
 const HEALED_US = 40_000_000
@@ -120,12 +120,12 @@ class OracleRun {
       count,
     }
     this.#calls.push(call)
-    const ask: OracleStamps = { kind: 'oracle.stamps', count }
-    const oracle = address(node.name, TIMESTAMP_ORACLE, SYSTEM)
-    shard.outside.askThen(oracle, ask, TIMEOUT_MS, (outcome) => {
-      const given = outcome.ok && outcome.message.kind === 'oracle.stamps-are'
+    const ask = { kind: 'get-timestamps', count } as const
+    const oracle = oracleActor.ref(node.name, SYSTEM)
+    shard.external.ask(oracle, ask, TIMEOUT_MS, (outcome) => {
+      const given = outcome.ok
       if (given) {
-        const are = outcome.message as OracleStampsAre
+        const are = outcome.value
         Object.assign(call, { returnUs: kernel.nowUs, first: are.first, count: are.count })
       }
       done(given)

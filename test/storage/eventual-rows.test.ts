@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { regionGroup } from '../../src/actors/flaredb/region/replica.ts'
+import { regionGroup } from '../../src/actors/flaredb/peer-bootstrap.ts'
 import { compareBytes, EMPTY } from '../../src/base/bytes.ts'
 import { founded } from '../../src/core/eventual/state.ts'
 import type { EventualRow } from '../../src/core/eventual/types.ts'

@@ -1,24 +1,38 @@
-/** A region of an eventual namespace on inline nodes: any of them is asked, and disks are compared. */
+/** An eventual region on inline nodes, with helpers that query any replica and compare the disks. */
 
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
+import {
+  type RegionMessage,
+  type RegionProtocol,
+  regionActor,
+} from '../../src/actors/flaredb/region/protocol.ts'
 import type { NodeName } from '../../src/base/ids.ts'
-import type { EventualQuery, EventualStatus, RegionMode } from '../../src/core/eventual/types.ts'
-import type { RegionId, Timestamp } from '../../src/core/region/types.ts'
-import type { Message } from '../../src/runtime/message.ts'
+import type {
+  EventualAnswer,
+  EventualQuery,
+  EventualStatus,
+  RegionMode,
+} from '../../src/core/eventual/types.ts'
+import type { RegionEpoch, Timestamp } from '../../src/core/region/types.ts'
+import type { ReplyOf, RequestKind, ResultOf } from '../../src/runtime/index.ts'
 import { ALL_EVENTUAL, readEventualRow } from '../../src/storage/eventual-rows.ts'
 import type { Row } from '../../src/storage/store.ts'
-import type * as Eventual from '../../src/wire/messages/eventual.ts'
 import { FIRST, RegionCluster, type RegionClusterOptions } from './region-cluster.ts'
 import { bytes, text } from './requests.ts'
 
 export const EVENTUAL: RegionMode = { mode: 'eventual', epoch: 1, sealed: false }
 
-export interface WriteMore {
+const TIMEOUT_MS = 8000
+
+/** An undefined value deletes the key. */
+type Writes = readonly (readonly [key: string, value: string | undefined])[]
+
+interface WriteOptions {
   readonly ttlMs?: number
   readonly after?: Timestamp
-  readonly look?: boolean
-  readonly region?: RegionId
+  readonly checkExisting?: boolean
+  /** Overrides the version of the region epoch. */
   readonly version?: number
 }
 
@@ -30,59 +44,48 @@ export class EventualCluster extends RegionCluster {
     return cluster
   }
 
-  /** An undefined value deletes. */
-  async tryWriteAt(
+  epochAt(name: NodeName): RegionEpoch {
+    return this.peer(name)?.status.descriptor.epoch ?? assert.fail(`no running peer on ${name}`)
+  }
+
+  /** Sends a request to the region's replica on a node, and expects a reply. */
+  async callReplica<K extends RequestKind<RegionProtocol>>(
     name: NodeName,
-    rows: readonly (readonly [key: string, value: string | undefined])[],
-    more: WriteMore = {},
-  ): Promise<Message> {
-    const { ttlMs = 0, after, look = false, region = FIRST, version } = more
-    const status = this.peer(name, region)?.status
-    assert.ok(status, `region ${region} is at work on ${name}`)
-    const { epoch } = status.descriptor
-    const message: Eventual.EventualWrite = {
-      kind: 'eventual.write',
-      epoch: version === undefined ? epoch : { ...epoch, version },
-      ops: rows.map(([key, value]) => ({
-        key: bytes(key),
-        action: value === undefined ? 'delete' : 'put',
-        value: bytes(value ?? ''),
-        ttlMs: value === undefined ? 0 : ttlMs,
-      })),
-      after,
-      look,
-    }
-    return await this.askAt(name, 'region', String(region), message)
+    request: RegionMessage<K>,
+  ): Promise<ReplyOf<RegionProtocol, K>> {
+    const result = await this.askReplica<K>(name, request)
+    assert.ok(result.ok, inspect(result))
+    return result.value
   }
 
-  async writeAt(
+  askReplica<K extends RequestKind<RegionProtocol>>(
     name: NodeName,
-    rows: readonly (readonly [key: string, value: string | undefined])[],
-    more: WriteMore = {},
-  ): Promise<Eventual.EventualWritten> {
-    const done = await this.tryWriteAt(name, rows, more)
-    assert.equal(done.kind, 'eventual.written', inspect(done))
-    return done as Eventual.EventualWritten
+    request: RegionMessage<K>,
+  ): Promise<ResultOf<RegionProtocol, K>> {
+    const replica = regionActor.ref(name, String(FIRST))
+    return this.ask<RegionProtocol, K>(name, replica, request, TIMEOUT_MS)
   }
 
-  async tryReadAt(name: NodeName, query: EventualQuery, region = FIRST): Promise<Message> {
-    const status = this.peer(name, region)?.status
-    assert.ok(status, `region ${region} is at work on ${name}`)
-    const { epoch } = status.descriptor
-    const message: Eventual.EventualRead = { kind: 'eventual.read', epoch, query }
-    return await this.askAt(name, 'region', String(region), message)
+  tryWriteAt(name: NodeName, writes: Writes, options: WriteOptions = {}) {
+    return this.askReplica(name, this.#writeRequest(name, writes, options))
   }
 
-  async readAt(name: NodeName, key: string, region = FIRST): Promise<string | undefined> {
-    const done = await this.tryReadAt(name, { op: 'get', keys: [bytes(key)] }, region)
-    assert.equal(done.kind, 'eventual.read-done', inspect(done))
-    const { answer } = done as Eventual.EventualReadDone
-    assert.equal(answer.op, 'get')
-    const [row] = answer.op === 'get' ? answer.rows : []
+  writeAt(name: NodeName, writes: Writes, options: WriteOptions = {}) {
+    return this.callReplica(name, this.#writeRequest(name, writes, options))
+  }
+
+  queryAt(name: NodeName, query: EventualQuery): Promise<EventualAnswer> {
+    return this.callReplica(name, { kind: 'eventual-read', epoch: this.epochAt(name), query })
+  }
+
+  async readAt(name: NodeName, key: string): Promise<string | undefined> {
+    const answer = await this.queryAt(name, { op: 'get', keys: [bytes(key)] })
+    assert.ok(answer.op === 'get')
+    const [row] = answer.rows
     return row && text(row.value)
   }
 
-  /** What a node's disk has, `key=value` each, a tombstone as `key-`. */
+  /** Returns a node's rows as `key=value`, and its tombstones as `key-`. */
   async disk(name: NodeName): Promise<readonly string[]> {
     const rows = await this.diskRows(name)
     return rows.map((row) => {
@@ -93,28 +96,48 @@ export class EventualCluster extends RegionCluster {
 
   async diskRows(name: NodeName): Promise<readonly Row[]> {
     await this.world.advance(20)
-    const page = { rows: 100_000, bytes: 1e9 }
+    const limit = { rows: 100_000, bytes: 1e9 }
     return await new Promise((resolve) =>
-      this.node(name).store.scan(ALL_EVENTUAL, page, (_, found) => resolve(found?.rows ?? [])),
+      this.node(name).store.scan(ALL_EVENTUAL, limit, (_, page) => resolve(page?.rows ?? [])),
     )
   }
 
-  async eventualStatus(name: NodeName, region = FIRST): Promise<EventualStatus> {
-    const is = await this.askAt(name, 'region', String(region), { kind: 'region.status' })
-    const { eventual } = is as Message & { readonly eventual: EventualStatus | undefined }
+  async eventualStatus(name: NodeName): Promise<EventualStatus> {
+    const { eventual } = await this.callReplica(name, { kind: 'status' })
     assert.ok(eventual)
     return eventual
   }
 
-  /** Lets time pass until all disks hold the same. */
-  async alike(names: readonly NodeName[] = this.names, patienceMs = 20_000): Promise<void> {
-    let seen: readonly string[] = []
-    for (let waited = 0; waited <= patienceMs; waited += 100) {
+  /** Advances time until the nodes' disks hold the same rows. */
+  async converge(names: readonly NodeName[] = this.names, timeoutMs = 20_000): Promise<void> {
+    let dumps: readonly string[] = []
+    for (let waitedMs = 0; waitedMs <= timeoutMs; waitedMs += 100) {
       const disks = await Promise.all(names.map((name) => this.diskRows(name)))
-      seen = disks.map((rows) => rows.map((row) => Buffer.concat(row).toString('hex')).join())
-      if (seen.every((disk) => disk === seen[0])) return
+      dumps = disks.map((rows) => rows.map((row) => Buffer.concat(row).toString('hex')).join())
+      if (dumps.every((dump) => dump === dumps[0])) return
       await this.world.advance(80)
     }
-    assert.fail(`not alike within ${patienceMs} ms: ${inspect(seen.map((it) => it.length))}`)
+    const sizes = dumps.map((dump) => dump.length).join(', ')
+    assert.fail(`the replicas did not converge within ${timeoutMs} ms; dump sizes: ${sizes}`)
+  }
+
+  #writeRequest(
+    name: NodeName,
+    writes: Writes,
+    { ttlMs = 0, after, checkExisting = false, version }: WriteOptions,
+  ): RegionMessage<'eventual-write'> {
+    const epoch = this.epochAt(name)
+    return {
+      kind: 'eventual-write',
+      epoch: { ...epoch, version: version ?? epoch.version },
+      ops: writes.map(([key, value]) => ({
+        key: bytes(key),
+        action: value === undefined ? 'delete' : 'put',
+        value: bytes(value ?? ''),
+        ttlMs: value === undefined ? 0 : ttlMs,
+      })),
+      after,
+      checkExisting,
+    }
   }
 }

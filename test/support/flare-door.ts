@@ -1,10 +1,11 @@
-/** A client port over scripted regions: what FlareDB's services, client and commands are tested with. */
+/** A client API server over scripted regions, for tests of FlareDB's services, client and CLI. */
 
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import type { ClientDoorParts } from '../../src/api/client-door.ts'
-import { flareFace } from '../../src/api/flaredb/router/face.ts'
-import type { Flare } from '../../src/api/flaredb/router/flare.ts'
-import { Outside } from '../../src/runtime/outside.ts'
+import {
+  type AsyncFlareRouter,
+  createAsyncFlareRouter,
+} from '../../src/api/flaredb/router/async-router.ts'
 import { openDoorOver } from './running-door.ts'
 import { NODES, ScriptedRegions } from './scripted-regions.ts'
 
@@ -14,44 +15,46 @@ export interface FlareDoor {
   close(): Promise<void>
 }
 
-/** Regions cut at these keys. */
-export const openFlareDoor = (...cuts: readonly string[]): Promise<FlareDoor> =>
-  openFlareDoorWith({}, ...cuts)
+/** The regions are split at the given keys. */
+export const openFlareDoor = (...splitKeys: readonly string[]): Promise<FlareDoor> =>
+  openFlareDoorWith({}, ...splitKeys)
 
 export async function openFlareDoorWith(
-  more: Partial<ClientDoorParts>,
-  ...cuts: readonly string[]
+  overrides: Partial<ClientDoorParts>,
+  ...splitKeys: readonly string[]
 ): Promise<FlareDoor> {
-  const cluster = new ScriptedRegions(...cuts).live()
+  const cluster = new ScriptedRegions(...splitKeys).live()
   const options = { node: NODES[0] as never, timeoutMs: 5000 }
-  const flare = flareFace(new Outside(cluster), options)
-  // Nobody asks for Chainfire here.
-  const door = await openDoorOver({} as Chainfire, { flare, ...more })
-  return { endpoint: `127.0.0.1:${door.port}`, cluster, close: () => door.close() }
+  const flare = createAsyncFlareRouter(cluster, options)
+  // These tests do not use Chainfire.
+  const server = await openDoorOver({} as Chainfire, { flare, ...overrides })
+  return { endpoint: `127.0.0.1:${server.port}`, cluster, close: () => server.close() }
 }
 
-/** Takes connections and calls, and answers none. */
+/** Accepts calls and never responds. */
 export const openHangingDoor = (): Promise<Omit<FlareDoor, 'cluster'>> =>
-  openDoorWithout({} as Flare, () => true)
+  openDoorWithout({} as AsyncFlareRouter, () => true)
 
-/** Answers everything but writes. */
+/** Responds to everything except writes. */
 export function openMuteDoor(): Promise<Omit<FlareDoor, 'cluster'>> {
   const cluster = new ScriptedRegions().live()
-  const flare = flareFace(new Outside(cluster), { node: NODES[0] as never, timeoutMs: 5000 })
+  const flare = createAsyncFlareRouter(cluster, { node: NODES[0] as never, timeoutMs: 5000 })
   return openDoorWithout(flare, (name) => name === 'write' || name === 'batch')
 }
 
 async function openDoorWithout(
-  whole: Flare,
+  target: AsyncFlareRouter,
   hangs: (name: string | symbol) => boolean,
 ): Promise<Omit<FlareDoor, 'cluster'>> {
   const never = () => new Promise<never>(() => {})
-  const flare: Flare = new Proxy(whole, {
+  const flare: AsyncFlareRouter = new Proxy(target, {
     get: (_, name) => {
       if (name === 'within') return () => flare
-      return hangs(name) ? never : (whole[name as keyof Flare] as () => unknown).bind(whole)
+      return hangs(name)
+        ? never
+        : (target[name as keyof AsyncFlareRouter] as () => unknown).bind(target)
     },
   })
-  const door = await openDoorOver({} as Chainfire, { flare })
-  return { endpoint: `127.0.0.1:${door.port}`, close: () => door.close() }
+  const server = await openDoorOver({} as Chainfire, { flare })
+  return { endpoint: `127.0.0.1:${server.port}`, close: () => server.close() }
 }

@@ -1,19 +1,22 @@
-/** FlareDB's calls over real actors on inline nodes, with a driver that founds namespaces by itself. */
+/** FlareDB routers over real actors on inline nodes, with a running placement driver. */
 
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
-import { flareFace } from '../../src/api/flaredb/router/face.ts'
-import type {
-  Committed,
-  Flare,
-  NamedMutation,
-  Outcome,
-} from '../../src/api/flaredb/router/flare.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { driverActor } from '../../src/actors/flaredb/placement-driver/protocol.ts'
+import {
+  type AsyncFlareRouter,
+  type CommitResult,
+  createAsyncFlareRouter,
+  type NamedMutation,
+  type Outcome,
+} from '../../src/api/flaredb/router/async-router.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import {
   type FoundRow,
   regionId,
   type Timestamp,
+  timestamp,
   type WriteOp,
 } from '../../src/core/region/types.ts'
 import { RegionCluster, type RegionClusterOptions } from './region-cluster.ts'
@@ -36,20 +39,23 @@ export const mutationOf = (name: string, value: string): NamedMutation => ({
 
 export class FlareWorld {
   readonly cluster: RegionCluster
-  readonly #faces = new Map<NodeName, Flare>()
+  readonly #routers = new Map<NodeName, AsyncFlareRouter>()
 
   constructor(options: Partial<RegionClusterOptions> = {}) {
     this.cluster = new RegionCluster({ nodes: 3, driver: true, ...options })
   }
 
-  /** On a node that runs. */
-  flare(node = this.cluster.names[0] as NodeName): Flare {
-    let face = this.#faces.get(node)
-    if (face === undefined) {
-      face = flareFace(this.cluster.node(node).outside(1), { node, timeoutMs: 15_000 })
-      this.#faces.set(node, face)
+  /** The router of a running node. */
+  flare(node = this.cluster.names[0] as NodeName): AsyncFlareRouter {
+    let router = this.#routers.get(node)
+    if (router === undefined) {
+      router = createAsyncFlareRouter(this.cluster.node(node).external(1), {
+        node,
+        timeoutMs: 15_000,
+      })
+      this.#routers.set(node, router)
     }
-    return face
+    return router
   }
 
   async outcome<T>(call: Promise<Outcome<T>>): Promise<Outcome<T>> {
@@ -57,9 +63,9 @@ export class FlareWorld {
   }
 
   async value<T>(call: Promise<Outcome<T>>): Promise<T> {
-    const told = await this.outcome(call)
-    assert.ok(told.ok, inspect(told))
-    return told.value
+    const outcome = await this.outcome(call)
+    assert.ok(outcome.ok, inspect(outcome))
+    return outcome.value
   }
 
   async put(name: string, value: string, at?: NodeName): Promise<void> {
@@ -75,11 +81,23 @@ export class FlareWorld {
     return (await this.value(this.flare().stamps(1))).first
   }
 
-  async commit(start: Timestamp, mutations: readonly NamedMutation[]): Promise<Committed> {
+  async safePoint(): Promise<Timestamp> {
+    const node = this.cluster.names[0] as NodeName
+    const result = await this.cluster.ask(node, driverActor.ref(node, SYSTEM), {
+      kind: 'update-service-safe-point',
+      service: '',
+      at: timestamp(0n),
+      ttlMs: 0,
+    })
+    assert.ok(result.ok, inspect(result))
+    return result.value.safePoint
+  }
+
+  async commit(start: Timestamp, mutations: readonly NamedMutation[]): Promise<CommitResult> {
     return await this.value(this.flare().commit(start, mutations))
   }
 
-  /** Cuts the first region at this key, and waits until both parts are led. */
+  /** Splits the first region at a key, and waits until both halves have a leader. */
   async split(at: string): Promise<void> {
     const action = { action: 'split', keys: [key(at)] } as const
     for (let tries = 0; ; tries++) {

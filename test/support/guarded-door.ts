@@ -1,17 +1,18 @@
 /** A client port that asks the policy, over one inline node; whoever names himself is believed. */
 
-import { FLARE_OPTIONS, SYSTEM } from '../../src/actors/flaredb/options.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS } from '../../src/actors/iam/audit/options.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
-import { flareFace } from '../../src/api/flaredb/router/face.ts'
+import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
 import type { Authenticator } from '../../src/api/gate/caller.ts'
 import { IamGate } from '../../src/api/gate/iam-gate.ts'
 import type { Method } from '../../src/api/grpc/service.ts'
 import { Code, Status } from '../../src/api/grpc/status.ts'
 import { iamServices } from '../../src/api/iam/services.ts'
-import { Audit } from '../../src/api/iam/state/audit.ts'
-import { PolicyFace } from '../../src/api/iam/state/policy-face.ts'
+import { AuditClient } from '../../src/api/iam/state/audit-client.ts'
+import { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
 import { officeOf } from '../../src/api/tokens/node-office.ts'
 import type { TokenOffice } from '../../src/api/tokens/office.ts'
 import { fetchJson } from '../../src/api/tokens/outside/guarded-fetch.ts'
@@ -27,7 +28,7 @@ import { openDoorOver } from './running-door.ts'
 export interface GuardedDoor {
   readonly endpoint: string
   readonly chainfire: Chainfire
-  readonly policy: PolicyFace
+  readonly policy: PolicyCache
   readonly gate: IamGate
   readonly tokens: TokenOffice
   /** IAM's own. */
@@ -65,10 +66,10 @@ async function run(
   await cluster.leader(20_000, SYSTEM)
   const time = letTimePass(cluster)
   const options = { node, founders: [node], timeoutMs: 8_000, maxStalenessMs: 30_000 }
-  const outside = cluster.node(node).outside(1)
-  const policy = new PolicyFace(outside, options)
+  const external = cluster.node(node).external(1)
+  const policy = new PolicyCache(external, options)
   const desk = { allowsEvery: 1, whenFull: 'deny', room: 1_000 } as const
-  const audit = new Audit({ node, founders: [node], outside, desk })
+  const audit = new AuditClient({ node, founders: [node], external, buffer: desk })
   const gate: IamGate = new IamGate({
     policy,
     authenticator: clock
@@ -96,7 +97,7 @@ async function run(
   // Else the first question may come before the door has heard of the policy.
   await policy.newest()
   const chainfire = cluster.face(node)
-  const flare = flareFace(outside, { node, timeoutMs: 30_000 })
+  const flare = createAsyncFlareRouter(external, { node, timeoutMs: 30_000 })
   const door = await openDoorOver(chainfire, {
     policy,
     gate,

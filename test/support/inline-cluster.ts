@@ -1,26 +1,34 @@
 /** Nodes with the real actors on one thread, over memory stores: small conversations for actor tests. */
 
 import { promisify } from 'node:util'
-import { type FlareOptions, SYSTEM } from '../../src/actors/flaredb/options.ts'
+import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import type { FlareOptions } from '../../src/actors/flaredb/options.ts'
 import type { AuditOptions } from '../../src/actors/iam/audit/options.ts'
 import { GROUP_LIMITS, type GroupLimits, type TreeOptions } from '../../src/actors/options.ts'
-import { actorKinds, supervisionTree } from '../../src/actors/tree.ts'
+import { defineActors, PORTS } from '../../src/actors/tree.ts'
 import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chainfire.ts'
-import { chainfireFace } from '../../src/api/chainfire/router/router.ts'
+import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports/log.ts'
 import type { KvMachine } from '../../src/core/kv/machine.ts'
 import type { Raft } from '../../src/core/raft/types.ts'
-import type { ActorKind } from '../../src/runtime/actor.ts'
-import { address, shardOfKey } from '../../src/runtime/address.ts'
+import {
+  type ActorDefinition,
+  type ActorRef,
+  askAsync,
+  type MessageOf,
+  type Protocol,
+  type RequestKind,
+  type ResultOf,
+  shardOfKey,
+} from '../../src/runtime/index.ts'
 import type { InlineNode } from '../../src/runtime/inline/inline-node.ts'
 import { InlineWorld } from '../../src/runtime/inline/inline-world.ts'
-import type { Message } from '../../src/runtime/message.ts'
 import type { ShardProgram } from '../../src/runtime/shard.ts'
 import { BATCH_RING } from '../../src/storage/batch-ring.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import type { Store, StoreOp } from '../../src/storage/store.ts'
-import { CODEC } from '../../src/wire/codec.ts'
 
 export const CHAINFIRE = groupId('chainfire')
 
@@ -34,8 +42,8 @@ export interface ClusterOptions {
   readonly log?: Log
   /** How messages travel between actors of one shard; tests encode them. */
   readonly local?: ShardProgram['local']
-  /** Stands between the runtime and each kind of actor. */
-  readonly watchKind?: (kind: ActorKind) => ActorKind
+  /** Wraps each actor definition, to observe or disturb its actors. */
+  readonly watchKind?: (definition: ActorDefinition) => ActorDefinition
 }
 
 export class InlineCluster {
@@ -86,9 +94,9 @@ export class InlineCluster {
       ...(this.#options.audit && { audit: this.#options.audit }),
       ...more,
     }
-    const made = actorKinds(options, { disk: () => store.stats() })
-    const kinds = made.map(this.#options.watchKind ?? ((kind) => kind))
-    const program = { kinds, tree: supervisionTree(options), codec: CODEC, ring: BATCH_RING }
+    const definitions = defineActors(options, { disk: () => store.stats() })
+    const actors = definitions.map(this.#options.watchKind ?? ((definition) => definition))
+    const program = { actors, ports: PORTS, ring: BATCH_RING }
     const node = this.world.add(
       name,
       this.workers,
@@ -103,13 +111,15 @@ export class InlineCluster {
     this.#nodes.set(name, node)
   }
 
-  /** Sends a message to the group's actor of a node and waits for the answer. */
-  async ask(name: NodeName, message: Message): Promise<Message> {
-    const shard = shardOfKey(CHAINFIRE, this.workers)
-    const to = address(name, 'raft-group', CHAINFIRE)
-    const outcome = await this.answer(this.node(name).outside(shard).ask(to, message, 5000))
-    if (!outcome.ok) throw new Error(`no answer to ${message.kind}: ${outcome.reason}`)
-    return outcome.message
+  /** Sends a request from the node `name`, and advances time until it completes. */
+  ask<P extends Protocol, K extends RequestKind<P>>(
+    name: NodeName,
+    to: ActorRef<P>,
+    message: MessageOf<NoInfer<P>, K>,
+    timeoutMs = 5000,
+  ): Promise<ResultOf<P, K>> {
+    const external = this.node(name).external(shardOfKey(to.key, this.workers))
+    return this.answer(askAsync<P, K>(external, to, message, timeoutMs))
   }
 
   #hooked(name: NodeName, store: MemoryStore): Store {
@@ -177,13 +187,13 @@ export class InlineCluster {
   face(name: NodeName, group: GroupId = CHAINFIRE): Chainfire {
     const shard = shardOfKey(group, this.workers)
     const options = { node: name, group, shard, timeoutMs: 8000 }
-    return chainfireFace(this.node(name).outside(shard), options)
+    return createChainfireRouter(this.node(name).external(shard), options)
   }
 
   /** The group's machines on one node, to look at. */
   group(name: NodeName): { readonly raft: Raft; readonly kv: KvMachine } {
     const shard = this.node(name).shard(shardOfKey(CHAINFIRE, this.workers))
-    return shard.actor('raft-group', CHAINFIRE)?.inspect?.() as never
+    return shard.inspectActor(groupActor, CHAINFIRE) as never
   }
 
   /** Lets time pass until the call has its answer. */

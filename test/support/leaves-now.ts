@@ -1,64 +1,79 @@
-/** What actors let go without waiting for the disk, and what the pages say of it. */
+/** Records which messages actors send without waiting for the disk, to compare with the docs. */
 
 import { readFileSync } from 'node:fs'
-import type { Actor, ActorKind, Context } from '../../src/runtime/actor.ts'
-import { type Address, shardOfKey } from '../../src/runtime/address.ts'
-import type { Message } from '../../src/runtime/message.ts'
-import type { RaftCarrier } from '../../src/wire/messages/raft.ts'
-import type { RegionRaft } from '../../src/wire/messages/region.ts'
+import {
+  type ActorDefinition,
+  type Address,
+  type Context,
+  handleAll,
+  type Protocol,
+  shardOfKey,
+} from '../../src/runtime/index.ts'
+import type { Message } from '../../src/runtime/protocol.ts'
 
-/** The kinds of messages that a section of a page of docs names. */
+/** Returns the `kind:message` names in a section of a docs page. */
 export function listed(name: string, heading: string): Set<string> {
   const page = readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8')
   const section = page.split(`## ${heading}`)[1]?.split('\n## ')[0] ?? ''
-  return new Set([...section.matchAll(/`([a-z]+[.:][a-z-]+)`/g)].map((match) => match[1] as string))
+  return new Set([...section.matchAll(/`([a-z-]+:[a-z-]+)`/g)].map((match) => match[1] as string))
 }
 
-const EACH_SHARD = new Set(['pulse', 'clock', 'watch-door', 'region-keeper'])
-const MAIN = new Set(['store', 'snapshot-gate'])
+const EACH_SHARD = new Set(['failure-detector', 'clock', 'watch-server', 'region-supervisor'])
+const MAIN = new Set(['store', 'snapshot-limiter'])
+const EXTERNAL = new Set(['external', 'watch-client'])
 
-/** An actor's shard; outsiders are never on it. */
-function shardOf(at: Address, workers: number): number | undefined {
-  if (at.kind === 'outside') return undefined
-  if (MAIN.has(at.kind)) return 0
-  return EACH_SHARD.has(at.kind) ? Number(at.key) : shardOfKey(at.key, workers)
+function shardOf({ kind, key }: Address, workers: number): number | undefined {
+  if (EXTERNAL.has(kind)) return undefined
+  if (MAIN.has(kind)) return 0
+  return EACH_SHARD.has(kind) ? Number(key) : shardOfKey(key, workers)
 }
 
-const nameOf = (message: Message): string => {
-  const carried = message.kind === 'raft' || message.kind === 'region.raft'
-  return carried ? `raft:${(message as RaftCarrier | RegionRaft).message.kind}` : message.kind
+/** Wraps an object so that `spy` sees every method call. */
+function spyOn<T extends object>(target: T, spy: (method: unknown, args: unknown[]) => void): T {
+  return new Proxy(target, {
+    get(_, property) {
+      const value: unknown = Reflect.get(target, property, target)
+      if (typeof value !== 'function') return value
+      return (...args: unknown[]) => {
+        spy(property, args)
+        return value.apply(target, args)
+      }
+    },
+  })
 }
 
-/** Notes what an actor lets go at once to anywhere but its own shard. */
-export function noting(seen: Set<string>, workers: number): (kind: ActorKind) => ActorKind {
-  const watched = (context: Context): Context =>
-    new Proxy(context, {
-      get(target, property) {
-        const note = (to: Address | undefined, message: Message): void => {
-          const { self } = target
-          const near = to?.node === self.node && shardOf(to, workers) === shardOf(self, workers)
-          if (!near) seen.add(nameOf(message))
-        }
-        const found: unknown = Reflect.get(target, property, target)
-        if (typeof found !== 'function') return found
-        return (...call: unknown[]) => {
-          if (property === 'sendNow') note(call[0] as Address, call[1] as Message)
-          if (property === 'answerNow') {
-            note((call[0] as { readonly from: Address }).from, call[1] as Message)
-          }
-          if (property === 'ask' && (call[2] as { readonly now?: boolean }).now) {
-            note(call[0] as Address, call[1] as Message)
-          }
-          return found.apply(target, call)
-        }
-      },
-    })
-  return (kind) => ({
-    kind: kind.kind,
-    create: (at): Actor => {
-      const actor = kind.create(at)
+/**
+ * Adds to `seen` what leaves the shard without waiting: `raft:<type>` for Raft messages,
+ * `<receiver>:<kind>` for others, and `reply:<kind>` for replies. Rejections promise nothing, so they
+ * are not recorded.
+ */
+export function recordUnbuffered(seen: Set<string>, workers: number) {
+  return (definition: ActorDefinition): ActorDefinition => ({
+    ...definition,
+    create(context: Context<Protocol>) {
+      const record = (to: Address, name: string): void => {
+        const { self } = context
+        if (to.node !== self.node || shardOf(to, workers) !== shardOf(self, workers)) seen.add(name)
+      }
+      const actor = definition.create(
+        spyOn(context, (method, args) => {
+          const [to, message, options] = args as [Address, Message, { now?: boolean }?]
+          if (method !== 'sendNow' && !(method === 'ask' && options?.now)) return
+          const raft =
+            message.kind === 'raft' && (message as Message & { message: Message }).message
+          record(to, raft ? `raft:${raft.kind}` : `${to.kind}:${message.kind}`)
+        }),
+      )
+      const handlers = handleAll(definition.protocol, (message, sender) => {
+        const caller = sender as { address: Address }
+        const spied = spyOn(caller, (method) => {
+          if (method === 'replyNow') record(caller.address, `reply:${message.kind}`)
+        })
+        actor.handlers[message.kind]?.(message, 'address' in caller ? spied : sender)
+      })
       return {
-        receive: (input, context) => actor.receive(input, watched(context)),
+        handlers,
+        onOverflow: (kind, senders) => actor.onOverflow?.(kind, senders),
         inspect: () => actor.inspect?.() ?? {},
       }
     },

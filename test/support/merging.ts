@@ -1,6 +1,10 @@
-/** Two neighbours on inline nodes, and the orders that make one of them, as the driver would give them. */
+/** Clusters with two adjacent regions, for merge tests. */
 
-import { PLACEMENT_DRIVER, SYSTEM } from '../../src/actors/flaredb/options.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import {
+  type DriverProtocol,
+  driverActor,
+} from '../../src/actors/flaredb/placement-driver/protocol.ts'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
 import type { RegionAction } from '../../src/core/placement/types.ts'
 import {
@@ -11,19 +15,20 @@ import {
   type RoutedRegion,
   regionId,
 } from '../../src/core/region/types.ts'
-import type { Message } from '../../src/runtime/message.ts'
-import type {
-  DriverExplain,
-  DriverExplained,
-  DriverRegionDo,
-} from '../../src/wire/messages/driver.ts'
-import type { RegionOrderDone, RegionOrdered } from '../../src/wire/messages/region.ts'
-import { FIRST, RegionCluster, type RegionClusterOptions } from './region-cluster.ts'
+import type { ReplyOf, ResultOf } from '../../src/runtime/index.ts'
+import {
+  FIRST,
+  RegionCluster,
+  type RegionClusterOptions,
+  refusalOf,
+  replyOf,
+} from './region-cluster.ts'
 import { bytes } from './requests.ts'
 
-/** What lies below `m`; on another shard than the first region. */
+/** The region below key `m`. It runs on a different shard than `FIRST`. */
 export const LEFT = regionId(2)
 
+/** The test sends the operator steps of a merge in place of the placement driver. */
 export class MergeCluster extends RegionCluster {
   static async two(more: Partial<RegionClusterOptions> = {}): Promise<MergeCluster> {
     const cluster = new MergeCluster({ nodes: 3, workers: 2, ...more })
@@ -39,38 +44,33 @@ export class MergeCluster extends RegionCluster {
     return cluster
   }
 
-  /** Whoever leads it, sealed or not. */
+  /** Like `serving`, but also finds the leader of a sealed region. */
   async leading(region: RegionId): Promise<NodeName> {
     let found: NodeName | undefined
     await this.until(() => {
       found = this.names.find((name) => this.peer(name, region)?.status.role === 'leader')
       return found !== undefined
-    }, `somebody leads region ${region}`)
+    }, `region ${region} has a leader`)
     return found as NodeName
   }
 
+  /** Like `order`, but also for a sealed region, and optionally under another epoch. */
   async direct(
     order: RegionOrder,
     region: RegionId,
-    at?: RegionEpoch,
+    expectedEpoch?: RegionEpoch,
   ): Promise<string | undefined> {
     const name = await this.leading(region)
-    const epoch = at ?? this.descriptorOf(region, name).epoch
-    const message: RegionOrdered = { kind: 'region.order', driverEpoch: 1, epoch, order }
-    const done = await this.askAt(name, 'region', String(region), message)
-    return (done as RegionOrderDone).refusal
+    const epoch = expectedEpoch ?? this.descriptorOf(region, name).epoch
+    return refusalOf(
+      await this.askRegion(name, region, { kind: 'order', driverEpoch: 1, epoch, order }),
+    )
   }
 
-  descriptorOf(region: RegionId, name: NodeName) {
-    const seen = this.peer(name, region)
-    if (seen === undefined) throw new Error(`region ${region} is not at work on ${name}`)
-    return seen.status.descriptor
-  }
-
-  /** Up to where only the target's log decides. */
+  /** Proposes PrepareMerge and waits until all peers of the source have confirmed it. */
   async seal(source: RegionId, target: RegionId): Promise<void> {
-    const at = this.descriptorOf(target, await this.serving(target))
-    const refusal = await this.direct({ order: 'prepare-merge', target: at }, source)
+    const descriptor = this.descriptorOf(target, await this.serving(target))
+    const refusal = await this.direct({ order: 'prepare-merge', target: descriptor }, source)
     if (refusal !== undefined) throw new Error(refusal)
     await this.until(
       () => this.names.some((name) => this.peer(name, source)?.status.merge.sealedEverywhere),
@@ -80,15 +80,15 @@ export class MergeCluster extends RegionCluster {
 
   async commit(source: RegionId, target: RegionId): Promise<string | undefined> {
     const name = await this.leading(source)
-    const at = this.peer(name, source)?.state.sealedFor?.epoch
+    const epoch = this.peer(name, source)?.state.sealedFor?.epoch
     const sealed = this.descriptorOf(source, name)
-    return await this.direct({ order: 'commit-merge', source: sealed }, target, at)
+    return await this.direct({ order: 'commit-merge', source: sealed }, target, epoch)
   }
 
   async merge(source = LEFT, target = FIRST): Promise<void> {
     await this.seal(source, target)
     await this.commit(source, target)
-    await this.until(() => this.isGone(source), 'nothing is left of the source')
+    await this.until(() => this.isGone(source), 'the source is destroyed')
   }
 
   isGone(region: RegionId): boolean {
@@ -98,7 +98,7 @@ export class MergeCluster extends RegionCluster {
   }
 }
 
-/** The real driver gives the orders: one namespace of two regions, cut at `m`. */
+/** The real placement driver manages one namespace that is split at `m`. */
 export class DrivenCluster extends RegionCluster {
   #namespace: NamespaceId | undefined
 
@@ -112,28 +112,30 @@ export class DrivenCluster extends RegionCluster {
     return cluster
   }
 
-  /** As soon as the driver knows of so many, all of them led. */
+  /** Waits until the driver lists `count` regions, each with a leader. */
   async regions(count: number): Promise<readonly RoutedRegion[]> {
     for (let tries = 0; tries < 600; tries++) {
       const found = await this.routes(this.#namespace as NamespaceId).catch(() => [])
       if (found.length === count && found.every(({ leader }) => leader !== undefined)) return found
       await this.world.advance(100)
     }
-    throw new Error(`the driver never knew of ${count} regions`)
+    throw new Error(`the driver never listed ${count} regions`)
   }
 
-  async act(region: RegionId, action: RegionAction): Promise<Message> {
-    const message: DriverRegionDo = { kind: 'driver.region-do', region, action }
-    return await this.#ask(message)
+  async act(
+    region: RegionId,
+    action: RegionAction,
+  ): Promise<ResultOf<DriverProtocol, 'add-operator'>> {
+    const driver = this.#driver()
+    return await this.ask(driver.node, driver, { kind: 'add-operator', region, action }, 8000)
   }
 
-  async explain(region: RegionId): Promise<DriverExplained> {
-    const message: DriverExplain = { kind: 'driver.explain', region }
-    return (await this.#ask(message)) as DriverExplained
+  async explain(region: RegionId): Promise<ReplyOf<DriverProtocol, 'explain-region'>> {
+    const driver = this.#driver()
+    return replyOf(await this.ask(driver.node, driver, { kind: 'explain-region', region }))
   }
 
-  async #ask(message: Message): Promise<Message> {
-    const running = this.names.find((name) => !this.node(name).ended) as NodeName
-    return await this.askAt(running, PLACEMENT_DRIVER, SYSTEM, message)
+  #driver() {
+    return driverActor.ref(this.names.find((name) => !this.node(name).ended) as NodeName, SYSTEM)
   }
 }

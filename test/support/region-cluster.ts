@@ -1,14 +1,14 @@
-/** Regions on inline nodes: founding one, asking its leader, looking at its peers. */
+/** An inline cluster with helpers to bootstrap regions, send them requests and inspect their peers. */
 
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
-import {
-  FLARE_OPTIONS,
-  type FlareOptions,
-  PLACEMENT_DRIVER,
-  SYSTEM,
-} from '../../src/actors/flaredb/options.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS, type FlareOptions } from '../../src/actors/flaredb/options.ts'
+import { driverActor } from '../../src/actors/flaredb/placement-driver/protocol.ts'
+import { type RegionProtocol, regionActor } from '../../src/actors/flaredb/region/protocol.ts'
 import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
+import { storeActor } from '../../src/actors/flaredb/store/protocol.ts'
+import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
 import { STRONG } from '../../src/core/eventual/mode.ts'
@@ -23,32 +23,36 @@ import {
   type RegionId,
   type RegionOrder,
   type RegionQuery,
-  type RegionRefusal,
   type RegionResult,
   type RoutedRegion,
   regionId,
+  type Timestamp,
   type WriteOp,
 } from '../../src/core/region/types.ts'
-import type { ActorKind } from '../../src/runtime/actor.ts'
-import { address, shardOfKey } from '../../src/runtime/address.ts'
-import type { Message } from '../../src/runtime/message.ts'
+import {
+  type ActorDefinition,
+  type ActorRef,
+  type AskResult,
+  handleAll,
+  type MessageOf,
+  type OneWayKind,
+  type Protocol,
+  type RequestKind,
+  type ResultOf,
+  shardOfKey,
+} from '../../src/runtime/index.ts'
 import { ALL_DATA } from '../../src/storage/region-keyspace.ts'
-import type {
-  DriverNamespaceIs,
-  DriverRoutes,
-  DriverRoutesAre,
-} from '../../src/wire/messages/driver.ts'
-import type * as Region from '../../src/wire/messages/region.ts'
-import type { StoreDone } from '../../src/wire/messages/store.ts'
 import { type ClusterOptions, InlineCluster } from './inline-cluster.ts'
 import { bytes, text } from './requests.ts'
 
 export const NAMESPACE = namespaceId(1)
 export const FIRST = regionId(1)
 
+const ASK_TIMEOUT_MS = 8000
+
 export interface RegionClusterOptions extends ClusterOptions {
   readonly region?: Partial<FlareOptions['region']>
-  /** Left out, it says nothing: tests give its orders. */
+  /** Runs the placement driver. By default it never replies, and the test sends the operators. */
   readonly driver?: boolean
 }
 
@@ -59,7 +63,7 @@ export class RegionCluster extends InlineCluster {
     super({ flare: { ...FLARE_OPTIONS, region }, ...silenced, ...options })
   }
 
-  /** The first region of a namespace, one peer on each of these nodes. */
+  /** Bootstraps a namespace's first region with one peer on each of these nodes. */
   async found(on: readonly NodeName[] = this.names, mode = STRONG): Promise<RegionDescriptor> {
     const descriptor: RegionDescriptor = {
       id: FIRST,
@@ -67,38 +71,42 @@ export class RegionCluster extends InlineCluster {
       from: EMPTY,
       to: EMPTY,
       epoch: { version: 1, confVer: 1 },
-      peers: on.map((store, at) => ({
-        peer: peerId(10 + at),
+      peers: on.map((store, index) => ({
+        peer: peerId(10 + index),
         store,
         incarnation: `${store}-first`,
         role: 'voter',
       })),
     }
     for (const name of on) {
-      const create = { kind: 'store.create', descriptor, mode } as Message
-      const { refusal } = (await this.askAt(name, 'store', name, create)) as StoreDone
-      assert.equal(refusal, undefined)
+      replyOf(
+        await this.ask(name, storeActor.ref(name, name), {
+          kind: 'bootstrap-region',
+          descriptor,
+          mode,
+        }),
+      )
     }
     return descriptor
   }
 
-  /** The same by the driver, which has to be there. */
+  /** Creates a namespace through the placement driver and returns its region. */
   async foundByDriver(): Promise<RegionDescriptor> {
     const [name] = this.names as [NodeName]
-    const create = { kind: 'driver.namespace-create', name: 'test', mode: 'strong' } as Message
+    const create = { kind: 'create-namespace', name: 'test', mode: 'strong' } as const
     for (let tries = 0; tries < 100; tries++) {
-      const made = await this.askAt(name, PLACEMENT_DRIVER, SYSTEM, create)
-      if (made.kind === 'driver.namespace-is') {
+      const created = await this.ask(name, driverActor.ref(name, SYSTEM), create, ASK_TIMEOUT_MS)
+      if (created.ok) {
         await this.world.advance(2000)
-        const [region] = await this.routes((made as DriverNamespaceIs).namespace.id)
+        const [region] = await this.routes(created.value.namespace.id)
         if (region !== undefined) return region.descriptor
       }
       await this.world.advance(200)
     }
-    throw new Error('the driver makes no namespace')
+    throw new Error('the placement driver did not create the namespace')
   }
 
-  /** Falls, and the others know, who had heard it: they keep nothing of their logs for it. */
+  /** Crashes a node and waits until the others notice, so that they stop keeping their logs for it. */
   async lose(name: NodeName): Promise<void> {
     await this.world.advance(200)
     this.crash(name)
@@ -107,28 +115,35 @@ export class RegionCluster extends InlineCluster {
 
   async routes(namespace: NamespaceId): Promise<readonly RoutedRegion[]> {
     const [name] = this.names as [NodeName]
-    const ask: DriverRoutes = { kind: 'driver.routes', namespace, from: EMPTY, limit: 1000 }
-    const are = await this.askAt(name, PLACEMENT_DRIVER, SYSTEM, ask)
-    return are.kind === 'driver.routes-are' ? (are as DriverRoutesAre).regions : []
+    const scan = { kind: 'scan-regions', namespace, from: EMPTY, limit: 1000 } as const
+    const result = await this.ask(name, driverActor.ref(name, SYSTEM), scan, ASK_TIMEOUT_MS)
+    return result.ok ? result.value.regions : []
   }
 
-  /** Into whichever region holds the key, as often as it takes. */
+  async timestamp(): Promise<Timestamp> {
+    const [name] = this.names as [NodeName]
+    return replyOf(
+      await this.ask(name, oracleActor.ref(name, SYSTEM), { kind: 'get-timestamps', count: 1 }),
+    ).first
+  }
+
+  /** Writes to the region that contains the key, and retries until it succeeds. */
   async putAnywhere(key: string, value: string): Promise<void> {
     for (let tries = 0; tries < 200; tries++) {
-      const at = this.#whoServes(bytes(key))
-      if (at !== undefined) {
+      const leader = this.#findLeader(bytes(key))
+      if (leader !== undefined) {
         const command = { op: 'write', ops: [put(key, value)], marks: [] } as const
-        const done = await this.tryWrite(at.name, command, at.region).catch(() => undefined)
-        if (done?.kind === 'region.write-done') return
+        const done = await this.tryWrite(leader.name, command, leader.region).catch(() => undefined)
+        if (done?.ok) return
       }
       await this.world.advance(50)
     }
-    throw new Error(`${key} finds no region`)
+    throw new Error(`no region accepted ${key}`)
   }
 
-  #whoServes(key: Uint8Array): { readonly name: NodeName; readonly region: RegionId } | undefined {
+  #findLeader(key: Uint8Array): { readonly name: NodeName; readonly region: RegionId } | undefined {
     for (const name of this.started) {
-      const store = this.node(name).shard(0).actor('store', name)?.inspect?.() as
+      const store = this.node(name).shard(0).inspectActor(storeActor, name) as
         | { readonly peers: readonly { readonly descriptor: RegionDescriptor }[] }
         | undefined
       for (const { descriptor } of store?.peers ?? []) {
@@ -141,38 +156,47 @@ export class RegionCluster extends InlineCluster {
     return undefined
   }
 
-  /** Asks an actor of a node and waits for the answer. */
-  async askAt(name: NodeName, kind: string, key: string, message: Message): Promise<Message> {
-    const outside = this.node(name).outside(this.workers === 0 ? 0 : 1)
-    const outcome = await this.answer(outside.ask(address(name, kind, key), message, 8000))
-    if (!outcome.ok) throw new Error(`no answer to ${message.kind} at ${name}: ${outcome.reason}`)
-    return outcome.message
+  /** Sends a request to a region's peer. Throws unless it is replied to or rejected. */
+  async askRegion<K extends RequestKind<RegionProtocol>>(
+    name: NodeName,
+    region: RegionId,
+    request: MessageOf<RegionProtocol, K>,
+  ): Promise<ResultOf<RegionProtocol, K>> {
+    const to = regionActor.ref(name, String(region))
+    const result = await this.ask<RegionProtocol, K>(name, to, request, ASK_TIMEOUT_MS)
+    if (result.ok || result.reason === 'rejected') return result
+    throw new Error(`no answer to ${request.kind} at ${name}: ${result.reason}`)
   }
 
-  tell(name: NodeName, kind: string, key: string, message: Message): void {
-    const port = this.node(name)
-      .outside(this.workers === 0 ? 0 : 1)
-      .open(() => {})
-    port.send(address(name, kind, key), message)
+  /** Sends a one-way message from the receiver's own node. */
+  tell<P extends Protocol, K extends OneWayKind<P>>(
+    to: ActorRef<P>,
+    message: MessageOf<NoInfer<P>, K>,
+  ): void {
+    this.node(to.node)
+      .external(this.workers === 0 ? 0 : 1)
+      .send<P, K>(to, message)
   }
 
-  /** The region's machines on one node, to look at; undefined while it is not at work there. */
+  /** Returns undefined unless a peer of the region is running on the node. */
   peer(name: NodeName, region: RegionId = FIRST): RegionInspection | undefined {
     const node = this.node(name)
     if (node.ended) return undefined
     const shard = node.shard(shardOfKey(String(region), this.workers))
-    const seen = shard.actor('region', String(region))?.inspect?.() as Partial<RegionInspection>
-    return seen?.raft === undefined ? undefined : (seen as RegionInspection)
+    const peer = shard.inspectActor(regionActor, String(region)) as
+      | Partial<RegionInspection>
+      | undefined
+    return peer?.raft === undefined ? undefined : (peer as RegionInspection)
   }
 
-  /** The node whose peer serves the region. */
-  async serving(region: RegionId = FIRST, patienceMs = 20_000): Promise<NodeName> {
-    for (let waited = 0; waited <= patienceMs; waited += 50) {
+  /** Waits until a peer serves the region, and returns its node. */
+  async serving(region: RegionId = FIRST, timeoutMs = 20_000): Promise<NodeName> {
+    for (let waited = 0; waited <= timeoutMs; waited += 50) {
       const found = this.names.find((name) => this.peer(name, region)?.status.serving)
       if (found !== undefined) return found
       await this.world.advance(50)
     }
-    throw new Error(`nobody serves region ${region} within ${patienceMs} ms`)
+    throw new Error(`no peer serves region ${region} within ${timeoutMs} ms`)
   }
 
   async tryWrite(
@@ -180,16 +204,13 @@ export class RegionCluster extends InlineCluster {
     command: RegionCommand,
     region: RegionId = FIRST,
     version?: number,
-  ): Promise<Message> {
+  ): Promise<ResultOf<RegionProtocol, 'write'>> {
     const epoch = this.#epoch(name, region, version)
-    const write: Region.RegionWrite = { kind: 'region.write', epoch, command }
-    return await this.askAt(name, 'region', String(region), write)
+    return await this.askRegion(name, region, { kind: 'write', epoch, command, stamp: undefined })
   }
 
   async write(command: RegionCommand, region: RegionId = FIRST): Promise<RegionResult> {
-    const done = await this.tryWrite(await this.serving(region), command, region)
-    assert.equal(done.kind, 'region.write-done', inspect(done))
-    return (done as Region.RegionWriteDone).result
+    return replyOf(await this.tryWrite(await this.serving(region), command, region))
   }
 
   async tryRead(
@@ -197,16 +218,13 @@ export class RegionCluster extends InlineCluster {
     query: RegionQuery,
     region: RegionId = FIRST,
     version?: number,
-  ): Promise<Message> {
+  ): Promise<ResultOf<RegionProtocol, 'read'>> {
     const epoch = this.#epoch(name, region, version)
-    const read: Region.RegionRead = { kind: 'region.read', epoch, query }
-    return await this.askAt(name, 'region', String(region), read)
+    return await this.askRegion(name, region, { kind: 'read', epoch, query })
   }
 
   async read(query: RegionQuery, region: RegionId = FIRST): Promise<RegionAnswer> {
-    const done = await this.tryRead(await this.serving(region), query, region)
-    assert.equal(done.kind, 'region.read-done', inspect(done))
-    return (done as Region.RegionReadDone).answer
+    return replyOf(await this.tryRead(await this.serving(region), query, region))
   }
 
   async put(key: string, value: string, region: RegionId = FIRST): Promise<RegionResult> {
@@ -228,46 +246,45 @@ export class RegionCluster extends InlineCluster {
     return answer.op === 'scan' ? unpackRows(answer.rows).map(({ key }) => text(key)) : []
   }
 
+  /** Sends an operator step to the leader. Returns the error, if any. */
   async order(
     order: RegionOrder,
     region: RegionId = FIRST,
     driverEpoch = 1,
   ): Promise<string | undefined> {
     const name = await this.serving(region)
-    const { epoch } = this.#descriptor(name, region)
-    const message: Region.RegionOrdered = { kind: 'region.order', driverEpoch, epoch, order }
-    const done = (await this.askAt(
-      name,
-      'region',
-      String(region),
-      message,
-    )) as Region.RegionOrderDone
-    return done.refusal
+    const { epoch } = this.descriptorOf(region, name)
+    return refusalOf(
+      await this.askRegion(name, region, { kind: 'order', driverEpoch, epoch, order }),
+    )
   }
 
-  /** Lets time pass until it holds. */
-  async until(holds: () => boolean, what: string, patienceMs = 20_000): Promise<void> {
-    for (let waited = 0; waited <= patienceMs; waited += 50) {
+  /** Advances time until the condition holds. */
+  async until(holds: () => boolean, what: string, timeoutMs = 20_000): Promise<void> {
+    for (let waited = 0; waited <= timeoutMs; waited += 50) {
       if (holds()) return
       await this.world.advance(50)
     }
-    throw new Error(`not within ${patienceMs} ms: ${what}`)
+    throw new Error(`not within ${timeoutMs} ms: ${what}`)
   }
 
-  #descriptor(name: NodeName, region: RegionId): RegionDescriptor {
-    const seen = this.peer(name, region)
-    if (seen === undefined) throw new Error(`region ${region} is not at work on ${name}`)
-    return seen.status.descriptor
+  descriptorOf(region: RegionId, name: NodeName): RegionDescriptor {
+    const peer = this.peer(name, region)
+    if (peer === undefined) throw new Error(`region ${region} is not running on ${name}`)
+    return peer.status.descriptor
   }
 
   #epoch(name: NodeName, region: RegionId, version: number | undefined) {
-    const { epoch } = this.#descriptor(name, region)
+    const { epoch } = this.descriptorOf(region, name)
     return version === undefined ? epoch : { ...epoch, version }
   }
 }
 
-export const silencing = (kind: ActorKind): ActorKind =>
-  kind.kind === PLACEMENT_DRIVER ? { ...kind, create: () => ({ receive: () => {} }) } : kind
+/** Replaces the placement driver with an actor that ignores all messages. */
+export const silencing = (definition: ActorDefinition): ActorDefinition =>
+  definition.kind === driverActor.kind
+    ? { ...definition, create: () => ({ handlers: handleAll(definition.protocol, () => {}) }) }
+    : definition
 
 export const put = (key: string, value: string, expect?: bigint): WriteOp => ({
   key: bytes(key),
@@ -288,10 +305,18 @@ export const scanAll: RegionQuery = {
   passing: [],
 }
 
-export const refusalOf = (message: Message): RegionRefusal | undefined =>
-  message.kind === 'region.refused' ? (message as Region.RegionRefused).refusal : undefined
+/** Returns the reply of a request that must have succeeded. */
+export function replyOf<Reply>(result: AskResult<Reply, unknown>): Reply {
+  if (!result.ok) assert.fail(inspect(result))
+  return result.value
+}
 
-/** Keys of all data of regions that a node's disk holds. */
+/** Returns the error of a rejected request. */
+export const refusalOf = <Rejection>(
+  result: AskResult<unknown, Rejection>,
+): Rejection | undefined => (!result.ok && result.reason === 'rejected' ? result.error : undefined)
+
+/** Returns the keys of all region data on a node's disk, in hex. */
 export async function rowsOf(cluster: RegionCluster, name: NodeName): Promise<readonly string[]> {
   await cluster.world.advance(100)
   const page = { rows: 10_000, bytes: 1e9 }

@@ -4,20 +4,20 @@ import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { type ClientDoor, type ClientDoorParts, openClientDoor } from '../../src/api/client-door.ts'
 import { memberId } from '../../src/api/etcd/ids.ts'
 import type { Membership } from '../../src/api/etcd/member-list.ts'
-import { flareFace } from '../../src/api/flaredb/router/face.ts'
+import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
 import { OPEN_GATE } from '../../src/api/gate/open-gate.ts'
 import { FrameDoor } from '../../src/api/h2/frame-door.ts'
-import { PolicyFace } from '../../src/api/iam/state/policy-face.ts'
+import { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
 import { ETCD_LIMITS } from '../../src/api/limits.ts'
 import { officeOf } from '../../src/api/tokens/node-office.ts'
 import { fetchJson } from '../../src/api/tokens/outside/guarded-fetch.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
 import { UNMETERED } from '../../src/base/ports/meter.ts'
-import { address } from '../../src/runtime/address.ts'
+import type { ExternalCaller } from '../../src/runtime/index.ts'
 import { SeededRandom } from '../../src/runtime/inline/seeded-random.ts'
-import { Outside } from '../../src/runtime/outside.ts'
+
 import { REAL_BYTES, REAL_CLOCK } from '../../src/runtime/threads/real-clock.ts'
 import { type RunningInline, runInline } from './running-inline.ts'
 
@@ -46,13 +46,14 @@ export const MEMBERSHIP: Membership = {
 }
 
 /** Reaches no actor. */
-export const NOBODY = new Outside({
-  ask: (_to, _message, _timeoutMs, done) => done({ ok: false, reason: 'unreachable' }),
-  open: () => ({ address: address(nodeName('n1'), 'outside', '0'), send() {}, close() {} }),
+export const NOBODY: ExternalCaller = {
+  send() {},
+  ask: (_to, _message, _timeoutMs, onResult) => onResult({ ok: false, reason: 'unreachable' }),
+  openPort: (kind) => ({ ref: kind.ref(nodeName('n1'), '0'), send() {}, close() {} }),
   nowMs: () => 0,
-  reaches: () => true,
-  later: () => false,
-})
+  isConnected: () => true,
+  after: () => false,
+}
 
 const ALONE = {
   node: nodeName('n1'),
@@ -68,7 +69,7 @@ export function openDoorOver(
   chainfire: Chainfire,
   more: Partial<ClientDoorParts> = {},
 ): Promise<ClientDoor> {
-  const policy = new PolicyFace(NOBODY, ALONE)
+  const policy = new PolicyCache(NOBODY, ALONE)
   const host = { clock: REAL_CLOCK, draw: REAL_BYTES, fetch: fetchJson, meter: UNMETERED }
   const bootstrap = new Bootstrap({ ...host, policy })
   return openClientDoor({
@@ -77,7 +78,7 @@ export function openDoorOver(
     reusePort: false,
     tls: undefined,
     chainfire,
-    flare: flareFace(NOBODY, { node: nodeName('n1'), timeoutMs: 1000 }),
+    flare: createAsyncFlareRouter(NOBODY, { node: nodeName('n1'), timeoutMs: 1000 }),
     policy,
     tokens: officeOf({ ...identity, ...host, policy, bootstrap, audit: undefined }),
     isGuarded: false,

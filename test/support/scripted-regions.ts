@@ -1,8 +1,12 @@
 /**
- * A cluster of regions as a router sees it, without any actor: a gate that answers like driver, oracle and regions
- * do, in virtual time. Tests cut regions, move leaders, and decide what becomes of single questions.
+ * An external caller that replies like the placement driver, the oracle and the regions, in virtual
+ * time and without actors. Tests split regions, move leaders and inject faults into single requests.
  */
 
+import type { DriverRequests } from '../../src/actors/flaredb/placement-driver/protocol.ts'
+import type { DriverError } from '../../src/actors/flaredb/placement-driver/schemas.ts'
+import type { RegionMessage } from '../../src/actors/flaredb/region/protocol.ts'
+import type { OracleProtocol } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { type Bytes, compareBytes, EMPTY } from '../../src/base/bytes.ts'
 import { type NodeName, nodeName, peerId } from '../../src/base/ids.ts'
 import type { NamespaceView, RegionView, StoreView } from '../../src/core/placement/types.ts'
@@ -24,31 +28,34 @@ import {
   type Timestamp,
   timestamp,
 } from '../../src/core/region/types.ts'
-import type { AskOutcome } from '../../src/runtime/actor.ts'
-import type { Address } from '../../src/runtime/address.ts'
-import { address } from '../../src/runtime/address.ts'
-import type { Message } from '../../src/runtime/message.ts'
-import type { OutsideGate } from '../../src/runtime/outside.ts'
-import type {
-  DriverNamespaceCreate,
-  DriverNamespaceLimit,
-  DriverNamespaces,
-  DriverRoutes,
-  DriverStoreSet,
-} from '../../src/wire/messages/driver.ts'
-import type { EventualRead, EventualWrite } from '../../src/wire/messages/eventual.ts'
-import type { OracleStamps } from '../../src/wire/messages/oracle.ts'
-import type { RegionChanges, RegionRead, RegionWrite } from '../../src/wire/messages/region.ts'
+import type { Address, AskResult, ExternalCaller, MessageOf } from '../../src/runtime/index.ts'
 import { ScriptedTime } from './scripted-time.ts'
 
 export const NODES = ['n1', 'n2', 'n3'].map(nodeName)
-const ANSWER_MS = 1
+const LATENCY_MS = 1
 
 export const key = (text: string): Bytes => new TextEncoder().encode(text)
 export const text = (bytes: Bytes): string => new TextDecoder().decode(bytes)
 
-const refused = (reason: string, text: string): Message =>
-  ({ kind: 'driver.refused', reason, text, leader: undefined }) as Message
+type RegionRequest = RegionMessage<
+  'read' | 'changes' | 'write' | 'eventual-read' | 'eventual-write'
+>
+
+export type ScriptedRequest =
+  | RegionRequest
+  | MessageOf<DriverRequests>
+  | MessageOf<OracleProtocol, 'get-timestamps'>
+
+type Result = AskResult<unknown, RegionRefusal | DriverError>
+
+const reply = (value: unknown): Result => ({ ok: true, value })
+const reject = (error: RegionRefusal | DriverError): Result => ({
+  ok: false,
+  reason: 'rejected',
+  error,
+})
+const driverError = (reason: DriverError['reason'], text: string): Result =>
+  reject({ reason, text, leader: undefined })
 
 const STORES: readonly StoreView[] = NODES.map((name, at) => ({
   name,
@@ -65,27 +72,33 @@ export interface ScriptedRegion {
   leader: string
 }
 
-/** Undefined: let it be answered. `silent`: nobody answers; `done-silent`: done, and the answer is lost. */
-export type Verdict = Message | 'unreachable' | 'overloaded' | 'failed' | 'silent' | 'done-silent'
+/** A request times out after `request-lost` and `reply-lost`, but only the latter applies it. */
+export type Fault =
+  | RegionRefusal
+  | 'unreachable'
+  | 'overloaded'
+  | 'failed'
+  | 'request-lost'
+  | 'reply-lost'
 
-export class ScriptedRegions implements OutsideGate {
+export class ScriptedRegions implements ExternalCaller {
   regions: ScriptedRegion[] = []
   readonly rows = new Map<string, FoundRow>()
   readonly changes: Change[] = []
   safePoint = timestamp(0n)
-  /** Decides on single questions before the regions do. */
-  meddle: (to: Address, message: Message) => Verdict | undefined = () => undefined
-  /** Nodes that are not connected any more; what is asked of them is still answered, unless meddled with. */
-  readonly away = new Set<string>()
-  readonly asked: { readonly to: Address; readonly message: Message }[] = []
+  /** Sees every request first, and may return a fault for it. */
+  intercept: (to: Address, message: ScriptedRequest) => Fault | undefined = () => undefined
+  /** Affects only `isConnected`. Requests to these nodes are still served. */
+  readonly disconnected = new Set<string>()
+  readonly requests: { readonly to: Address; readonly message: ScriptedRequest }[] = []
   mode: NamespaceMode = 'strong'
   #quota = { bytes: 2 ** 30, keys: 0 }
   readonly #time = new ScriptedTime()
   #clock = 1n << 20n
 
-  constructor(...cuts: readonly string[]) {
-    const borders = ['', ...cuts, '']
-    for (const [i] of cuts.concat('').entries()) {
+  constructor(...splitKeys: readonly string[]) {
+    const borders = ['', ...splitKeys, '']
+    for (const [i] of splitKeys.concat('').entries()) {
       const [from, to] = [key(borders[i] as string), key(borders[i + 1] as string)]
       this.regions.push({
         descriptor: {
@@ -110,7 +123,7 @@ export class ScriptedRegions implements OutsideGate {
     return this.regions.find(({ descriptor }) => descriptor.id === id) as ScriptedRegion
   }
 
-  /** The part below the key gets a new id. */
+  /** The lower half gets the id `child`. */
   split(id: number, at: string, child: number): void {
     const parent = this.region(id)
     const { descriptor } = parent
@@ -124,119 +137,112 @@ export class ScriptedRegions implements OutsideGate {
     return timestamp(++this.#clock)
   }
 
-  /** What is asked of regions, by the names of their commands. */
-  regionAsks(): string[] {
-    return this.asked.flatMap(({ to, message }) => {
-      if (to.kind !== 'region') return []
-      const op =
-        message.kind === 'region.read'
-          ? (message as RegionRead).query.op
-          : (message as RegionWrite).command.op
+  /** The strong reads and writes so far, as `op region@node`. */
+  regionRequests(): string[] {
+    return this.requests.flatMap(({ to, message }) => {
+      if (message.kind !== 'read' && message.kind !== 'write') return []
+      const { op } = message.kind === 'read' ? message.query : message.command
       return [`${op} ${to.key}@${to.node}`]
     })
   }
 
-  /** From now on time passes by itself, as fast as it can. */
+  /** Makes virtual time advance by itself, as fast as possible. */
   live(): this {
     this.#time.live = true
     return this
   }
 
-  /** Lets time pass until nothing is left to do. */
+  /** Advances virtual time until nothing is scheduled, or until `untilMs`. */
   run(untilMs = 60_000): void {
     this.#time.pass(untilMs)
   }
 
-  ask(to: Address, message: Message, timeoutMs: number, done: (outcome: AskOutcome) => void): void {
-    this.asked.push({ to, message })
-    const verdict = this.meddle(to, message)
-    if (verdict === 'silent' || verdict === 'done-silent') {
-      if (verdict === 'done-silent') this.#answer(to, message)
+  ask(to: Address, request: object, timeoutMs: number, onResult: (result: never) => void): void {
+    const message = request as ScriptedRequest
+    const done = onResult as (result: Result) => void
+    this.requests.push({ to, message })
+    const fault = this.intercept(to, message)
+    if (fault === 'request-lost' || fault === 'reply-lost') {
+      if (fault === 'reply-lost') this.#serve(to, message)
       this.#time.at(timeoutMs, () => done({ ok: false, reason: 'timeout' }))
-    } else if (message.kind === 'region.changes' && this.#time.live) {
-      this.#time.hold((message as RegionChanges).waitMs, () =>
-        done({ ok: true, message: this.#answer(to, message), from: to }),
-      )
-    } else if (typeof verdict === 'string') {
-      this.#time.at(ANSWER_MS, () => done({ ok: false, reason: verdict }))
+    } else if (message.kind === 'changes' && this.#time.live) {
+      this.#time.hold(message.waitMs, () => done(this.#serve(to, message)))
+    } else if (typeof fault === 'string') {
+      this.#time.at(LATENCY_MS, () => done({ ok: false, reason: fault }))
     } else {
-      this.#time.at(ANSWER_MS, () =>
-        done({ ok: true, message: verdict ?? this.#answer(to, message), from: to }),
-      )
+      this.#time.at(LATENCY_MS, () => done(fault ? reject(fault) : this.#serve(to, message)))
     }
   }
 
-  open() {
-    return { address: address(NODES[0] as never, 'outside', '1'), send() {}, close() {} }
+  send(): never {
+    throw new Error('one-way messages are not scripted')
+  }
+
+  openPort(): never {
+    throw new Error('ports are not scripted')
   }
 
   nowMs(): number {
     return this.#time.nowMs
   }
 
-  reaches(node: NodeName): boolean {
-    return !this.away.has(node)
+  isConnected(node: NodeName): boolean {
+    return !this.disconnected.has(node)
   }
 
-  later(afterMs: number, call: () => void): boolean {
-    this.#time.at(afterMs, call)
+  after(afterMs: number, callback: () => void): boolean {
+    this.#time.at(afterMs, callback)
     return true
   }
 
-  #answer(to: Address, message: Message): Message {
+  #serve(to: Address, message: ScriptedRequest): Result {
     switch (message.kind) {
-      case 'oracle.stamps': {
-        const { count } = message as OracleStamps
+      case 'get-timestamps': {
         const first = this.#clock + 1n
-        this.#clock += BigInt(count)
-        return { kind: 'oracle.stamps-are', first, count } as Message
+        this.#clock += BigInt(message.count)
+        return reply({ first, count: message.count })
       }
-      case 'driver.namespaces': {
-        const { name } = message as DriverNamespaces
-        const known = name === undefined || name === 'default'
-        return {
-          kind: 'driver.namespaces-are',
-          namespaces: known ? [this.#namespace()] : [],
-        } as Message
+      case 'list-namespaces': {
+        const exists = message.name === undefined || message.name === 'default'
+        return reply({ namespaces: exists ? [this.#namespace()] : [] })
       }
-      case 'driver.routes': {
-        const { from, limit } = message as DriverRoutes
+      case 'scan-regions': {
         const regions = this.#routed().filter(
-          ({ descriptor }) => descriptor.to.length === 0 || compareBytes(descriptor.to, from) > 0,
+          ({ descriptor: { to } }) => to.length === 0 || compareBytes(to, message.from) > 0,
         )
-        return { kind: 'driver.routes-are', regions: regions.slice(0, limit) } as Message
+        return reply({ regions: regions.slice(0, message.limit) })
       }
-      case 'driver.namespace-create': {
-        const { name, mode } = message as DriverNamespaceCreate
-        if (name === 'default') return refused('exists', 'namespace default is there already')
-        const namespace = { id: namespaceId(2), name, mode, modeEpoch: 1, to: undefined }
-        return { kind: 'driver.namespace-is', namespace } as Message
+      case 'create-namespace': {
+        const { name, mode } = message
+        if (name === 'default') return driverError('exists', 'namespace default is there already')
+        return reply({ namespace: { id: namespaceId(2), name, mode, modeEpoch: 1, to: undefined } })
       }
-      case 'driver.namespace-limit': {
-        const { name, bytes, keys } = message as DriverNamespaceLimit
-        if (name !== 'default') return refused('not-found', `there is no namespace ${name}`)
+      case 'set-namespace-quota': {
+        const { name, bytes, keys } = message
+        if (name !== 'default') return driverError('not-found', `there is no namespace ${name}`)
         this.#quota = { bytes: bytes ?? this.#quota.bytes, keys: keys ?? this.#quota.keys }
-        return { kind: 'driver.namespaces-are', namespaces: [this.#namespace()] } as Message
+        return reply({ namespaces: [this.#namespace()] })
       }
-      case 'driver.regions':
-        return { kind: 'driver.regions-are', regions: this.#views(), next: undefined } as Message
-      case 'driver.region-do':
-        return { kind: 'driver.done' } as Message
-      case 'driver.explain': {
+      case 'list-regions':
+        return reply({ regions: this.#views(), next: undefined })
+      case 'add-operator':
+        return reply(undefined)
+      case 'explain-region': {
         const verdicts = [{ rule: 'balance', acts: false, reason: 'all stores hold as much' }]
-        return { kind: 'driver.explained', region: this.#views()[0], verdicts } as Message
+        return reply({ region: this.#views()[0], verdicts })
       }
-      case 'driver.stores':
-        return {
-          kind: 'driver.stores-are',
-          stores: STORES,
-          driver: NODES[0],
-          driverEpoch: 3,
-        } as Message
-      case 'driver.store-set':
-        return refused('not-found', `there is no store ${(message as DriverStoreSet).name}`)
+      case 'list-stores':
+        return reply({ stores: STORES, driver: NODES[0], driverEpoch: 3 })
+      case 'set-store-state':
+        return driverError('not-found', `there is no store ${message.name}`)
+      case 'read':
+      case 'changes':
+      case 'write':
+      case 'eventual-read':
+      case 'eventual-write':
+        return this.#serveRegion(to, message)
       default:
-        return this.#regionAnswer(to, message as RegionRead | RegionWrite)
+        return reject({ reason: 'not-here' })
     }
   }
 
@@ -278,48 +284,41 @@ export class ScriptedRegions implements OutsideGate {
       .toSorted((a, b) => compareBytes(a.descriptor.from, b.descriptor.from))
   }
 
-  #regionAnswer(
-    to: Address,
-    message: RegionRead | RegionWrite | RegionChanges | EventualRead | EventualWrite,
-  ): Message {
-    const refuse = (refusal: RegionRefusal) => ({ kind: 'region.refused', refusal }) as Message
+  #serveRegion(to: Address, message: RegionRequest): Result {
     const region = this.region(Number(to.key))
-    if (region === undefined) return refuse({ reason: 'not-here' })
-    if (message.kind === 'eventual.read' || message.kind === 'eventual.write') {
-      return this.mode === 'eventual'
-        ? this.#replicaAnswer(region, message)
-        : refuse({ reason: 'strong-namespace' })
+    if (region === undefined) return reject({ reason: 'not-here' })
+    if (message.kind === 'eventual-read' || message.kind === 'eventual-write') {
+      if (this.mode !== 'eventual') return reject({ reason: 'strong-namespace' })
+      return this.#serveEventual(region, message)
     }
-    if (this.mode === 'eventual') return refuse({ reason: 'eventual-namespace' })
+    if (this.mode === 'eventual') return reject({ reason: 'eventual-namespace' })
     if (region.leader !== to.node) {
-      return refuse({ reason: 'not-leader', leader: nodeName(region.leader) })
+      return reject({ reason: 'not-leader', leader: nodeName(region.leader) })
     }
     if (message.epoch.version !== region.descriptor.epoch.version) {
-      return refuse({ reason: 'epoch', regions: this.#routed() })
+      return reject({ reason: 'epoch', regions: this.#routed() })
     }
-    if (message.kind === 'region.changes') {
-      const answer = this.#changesIn(region, (message as RegionChanges).wish)
-      return { kind: 'region.read-done', answer } as Message
-    }
-    return message.kind === 'region.read'
-      ? ({ kind: 'region.read-done', answer: this.#read(region, message.query) } as Message)
-      : ({ kind: 'region.write-done', result: this.#write(region, message.command) } as Message)
+    if (message.kind === 'changes') return reply(this.#changesIn(region, message.wish))
+    if (message.kind === 'read') return reply(this.#read(region, message.query))
+    return reply(this.#write(region, message.command))
   }
 
-  #replicaAnswer(region: ScriptedRegion, message: EventualRead | EventualWrite): Message {
-    if (message.kind === 'eventual.read') {
-      const query = { ...message.query, at: undefined, passing: [] }
-      return { kind: 'eventual.read-done', answer: this.#read(region, query) } as Message
+  #serveEventual(
+    region: ScriptedRegion,
+    message: RegionMessage<'eventual-read' | 'eventual-write'>,
+  ): Result {
+    if (message.kind === 'eventual-read') {
+      return reply(this.#read(region, { ...message.query, at: undefined, passing: [] }))
     }
-    const existed = message.ops.map(({ key: at }) => this.rows.has(text(at)))
+    const existed = message.ops.map((op) => this.rows.has(text(op.key)))
     const ops = message.ops.map((op) => ({ ...op, expect: undefined }))
     const { version } = this.#write(region, { op: 'write', ops, marks: [] }) as {
       version: Timestamp
     }
-    return { kind: 'eventual.written', version, existed: message.look ? existed : [] } as Message
+    return reply({ version, existed: message.checkExisting ? existed : [] })
   }
 
-  #inside({ descriptor }: ScriptedRegion, from: Bytes, to: Bytes): FoundRow[] {
+  #rowsIn({ descriptor }: ScriptedRegion, from: Bytes, to: Bytes): FoundRow[] {
     const end = to.length === 0 ? descriptor.to : to
     return [...this.rows.values()]
       .filter((row) => compareBytes(row.key, from) >= 0)
@@ -333,9 +332,9 @@ export class ScriptedRegions implements OutsideGate {
       const rows = keys.flatMap((each) => this.rows.get(text(each)) ?? [])
       return { op: 'get', rows, looked: keys.length }
     }
-    if (query.op === 'locks') throw new Error(`no ${query.op} here`)
+    if (query.op === 'locks') throw new Error(`${query.op} is not scripted`)
     if (query.op === 'changes') return this.#changesIn(region, query)
-    const all = this.#inside(region, query.from, query.to)
+    const all = this.#rowsIn(region, query.from, query.to)
     if (query.op === 'checksum') {
       const hash = all.reduce((sum, { version }) => sum + version, 0n)
       return { op: 'checksum', rows: all.length, bytes: 2 * all.length, hash, next: undefined }
@@ -347,9 +346,8 @@ export class ScriptedRegions implements OutsideGate {
     return { op: 'scan', rows: packRows(rows), next: beyond === undefined ? undefined : next }
   }
 
-  /** Whoever has read newer versions at a timestamp is told so. */
-  #changesIn({ descriptor }: ScriptedRegion, wish: ChangesWish): RegionAnswer {
-    const { since, keysOnly, from, to } = wish
+  #changesIn({ descriptor }: ScriptedRegion, query: ChangesWish): RegionAnswer {
+    const { since, keysOnly, from, to } = query
     if (since < this.safePoint) return { op: 'too-old', safePoint: this.safePoint }
     const changes = this.changes
       .filter(({ version, key: at }) => version > since && holdsKey(descriptor, at))
@@ -360,12 +358,12 @@ export class ScriptedRegions implements OutsideGate {
 
   #write(region: ScriptedRegion, command: RegionCommand): RegionResult {
     if (command.op === 'delete-range') {
-      const all = this.#inside(region, command.from, command.to)
-      const gone = all.slice(0, command.limit)
-      for (const row of gone) this.rows.delete(text(row.key))
-      return { op: 'deleted', keys: gone.length, next: all[command.limit]?.key }
+      const all = this.#rowsIn(region, command.from, command.to)
+      const deleted = all.slice(0, command.limit)
+      for (const row of deleted) this.rows.delete(text(row.key))
+      return { op: 'deleted', keys: deleted.length, next: all[command.limit]?.key }
     }
-    if (command.op !== 'write') throw new Error(`no ${command.op} here`)
+    if (command.op !== 'write') throw new Error(`${command.op} is not scripted`)
     const found = command.ops.map((op) => this.rows.get(text(op.key))?.version ?? timestamp(0n))
     const wrong = command.ops.some(({ expect }, i) => expect !== undefined && expect !== found[i])
     if (wrong) return { op: 'mismatch', versions: found }

@@ -4,11 +4,11 @@
  */
 
 import assert from 'node:assert/strict'
-import { SYSTEM } from '../../src/actors/flaredb/options.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { Caller } from '../../src/api/gate/caller.ts'
 import { Status } from '../../src/api/grpc/status.ts'
-import { Ledger } from '../../src/api/iam/state/ledger.ts'
-import { LedgerFace } from '../../src/api/iam/state/ledger-face.ts'
+import { RecordStore } from '../../src/api/iam/state/record-store.ts'
+
 import type { TokenEvent, Witness } from '../../src/api/tokens/noted-desk.ts'
 import { TokenOffice } from '../../src/api/tokens/office.ts'
 import { type FetchJson, fetchJson } from '../../src/api/tokens/outside/guarded-fetch.ts'
@@ -78,7 +78,7 @@ export class TokenWorld {
   node(at: 0 | 1 | 2, secrets: readonly string[] = ['secret']): TokenNode {
     const node = this.#cluster.names[at] as NodeName
     const options = { node, founders: this.#cluster.names, timeoutMs: 8_000 }
-    const ledger = new LedgerFace(new Ledger(this.#cluster.node(node).outside(1), options))
+    const ledger = new RecordStore(this.#cluster.node(node).external(1), options)
     return new TokenNode(ledger, this, secrets)
   }
 
@@ -95,10 +95,10 @@ export class TokenWorld {
 
 export class TokenNode extends TokenOffice {
   readonly book: TokenBook
-  readonly ledger: LedgerFace
+  readonly ledger: RecordStore
 
   constructor(
-    ledger: LedgerFace,
+    ledger: RecordStore,
     { clock, policy, fetch, issuer, noted, audit }: TokenWorld,
     secrets: readonly string[],
   ) {
@@ -140,7 +140,7 @@ export class TokenNode extends TokenOffice {
   }
 }
 
-async function readInto(book: TokenBook, ledger: LedgerFace): Promise<void> {
+async function readInto(book: TokenBook, ledger: RecordStore): Promise<void> {
   const { rows } = must(await ledger.page({ ...FOLLOWED, limit: 1_000 }))
   book.renew()
   for (const { key, value } of rows) {

@@ -12,8 +12,8 @@ import {
   entryData,
   isBundle,
   originOf,
-} from '../../src/wire/command.ts'
-import { MalformedMessage } from '../../src/wire/schema.ts'
+} from '../../src/actors/chainfire/command.ts'
+import { MalformedMessage } from '../../src/base/schema.ts'
 
 const key = new TextEncoder().encode('greeting')
 const value = new TextEncoder().encode('hello')

@@ -15,7 +15,7 @@ import {
   peekShard,
 } from '../../src/wire/frame.ts'
 import { pack, unpack } from '../../src/wire/pack.ts'
-import { MalformedMessage } from '../../src/wire/schema.ts'
+import { MalformedMessage } from '../../src/base/schema.ts'
 
 const hex = (bytes: Bytes | undefined): string => Buffer.from(bytes ?? []).toString('hex')
 const malformed = (path: string) => (error: unknown) =>

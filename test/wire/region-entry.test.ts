@@ -6,7 +6,7 @@ import type { RegionEntry } from '../../src/core/region/entry.ts'
 import type { LockRow, RegionWrite, VersionRow } from '../../src/core/region/rows.ts'
 import { namespaceId, regionId, timestamp } from '../../src/core/region/types.ts'
 import { decodeRegionEntry, encodeRegionEntry } from '../../src/wire/region-entry.ts'
-import { MalformedMessage } from '../../src/wire/schema.ts'
+import { MalformedMessage } from '../../src/base/schema.ts'
 
 const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>

@@ -4,6 +4,7 @@
  * serving before all of earlier terms is applied, no guest whose addition may still be lost.
  */
 
+import { regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
 import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
 import { overlaps, peerOf } from '../../../src/core/region/descriptor.ts'
@@ -25,9 +26,7 @@ export interface WatchedNode {
 
 /** A region's peer that is back from its disk. */
 export function regionOn(shard: Shard, id: number): RegionInspection | undefined {
-  const seen = shard.actor('region', String(id))?.inspect?.() as
-    | Partial<RegionInspection>
-    | undefined
+  const seen = shard.inspectActor(regionActor, String(id)) as Partial<RegionInspection> | undefined
   return seen?.raft instanceof RaftMachine ? (seen as RegionInspection) : undefined
 }
 
@@ -50,7 +49,7 @@ export class RegionsAtWork {
   look(node: WatchedNode, shard: Shard, nowUs: number): void {
     let changed = false
     for (const id of this.#disks.ids()) {
-      if (!this.#stirred.take(shard, 'region', String(id))) continue
+      if (!this.#stirred.take(shard, regionActor, String(id))) continue
       const region = regionOn(shard, id)
       if (region === undefined) continue
       changed = this.#look(node, id, region, nowUs) || changed

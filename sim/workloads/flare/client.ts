@@ -3,11 +3,9 @@
  * die in the middle of any; then it comes back elsewhere, and knows nothing.
  */
 
-import { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
+import { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { nodeName } from '../../../src/base/ids.ts'
-import { Outside } from '../../../src/runtime/outside.ts'
-import type { Shard } from '../../../src/runtime/shard.ts'
 import { hashText } from '../../world/hash.ts'
 import type { Stream } from '../../world/random.ts'
 import { type Connection, type Desk, type FlareWorkplace, RECONNECT_US } from './desk.ts'
@@ -77,7 +75,7 @@ export class FlareClient implements Desk {
   }
 
   #lose(connection: Connection): void {
-    connection.gate.kill()
+    connection.external.kill()
     if (this.#connection !== connection) return
     this.#connection = undefined
     if (this.#open === undefined) return
@@ -119,23 +117,25 @@ export class FlareClient implements Desk {
     const entrance = this.place.enter(this.random)
     if (entrance === undefined) return undefined
     const lateMs = (): number => this.place.mix.lateMs(this.random)
-    const gate = new Mortal(gateOf(entrance.shard), () => this.#lose(connection), lateMs)
-    const outside = new Outside(gate)
-    const calls = FlareCalls.over(outside, { node: nodeName(entrance.node), timeoutMs: TIMEOUT_MS })
-    const connection: Connection = { ...entrance, gate, outside, calls }
+    const external = new Mortal(entrance.shard.external, () => this.#lose(connection), lateMs)
+    const calls = FlareRouter.create(external, {
+      node: nodeName(entrance.node),
+      timeoutMs: TIMEOUT_MS,
+    })
+    const connection: Connection = { ...entrance, external, calls }
     this.#connection = connection
     return connection
   }
 
   #leave(): void {
-    this.#connection?.gate.kill()
+    this.#connection?.external.kill()
     this.#connection = undefined
   }
 
   #act(at: Connection): void {
     const random = this.random
     const { keys, mix } = this.place
-    if (random.below(20) === 0) at.gate.dieAfter(random.between(1, 10))
+    if (random.below(20) === 0) at.external.dieAfter(random.between(1, 10))
     const look = this.#look
     this.#look = undefined
     if (look !== undefined) {
@@ -227,11 +227,3 @@ export class FlareClient implements Desk {
     this.later(this.#look === undefined ? this.random.tailed(0, this.place.paceUs * 16) : 0)
   }
 }
-
-const gateOf = ({ outside }: Shard) => ({
-  ask: outside.askThen.bind(outside),
-  open: outside.open.bind(outside),
-  nowMs: () => outside.nowMs(),
-  reaches: outside.reaches.bind(outside),
-  later: outside.later.bind(outside),
-})

@@ -1,7 +1,7 @@
 /** What the parts of a client share: its connection, its one open call, its draws. */
 
-import type { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
+import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
 import {
   type FoundRow,
@@ -9,7 +9,6 @@ import {
   type Timestamp,
   timestamp,
 } from '../../../src/core/region/types.ts'
-import type { Outside } from '../../../src/runtime/outside.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import { keyText } from '../../checkers/timeline.ts'
 import type { Kernel } from '../../world/kernel.ts'
@@ -64,9 +63,8 @@ export interface StalePeer {
 }
 
 export interface Connection extends Entrance {
-  readonly gate: Mortal
-  readonly outside: Outside
-  readonly calls: FlareCalls
+  readonly external: Mortal
+  readonly calls: FlareRouter
 }
 
 export interface Desk {

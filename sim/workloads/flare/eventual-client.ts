@@ -3,7 +3,7 @@
  * connection of its own. An answer that does not come in time leaves the call open.
  */
 
-import type { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
+import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { timestamp } from '../../../src/core/region/types.ts'
 import type { Kernel } from '../../world/kernel.ts'
@@ -21,7 +21,7 @@ export interface EventualPlace {
   readonly calls: EventualCall[]
   readonly keys: readonly string[]
   readonly paceUs: number
-  enter(): FlareCalls | undefined
+  enter(): FlareRouter | undefined
   mayCall(): boolean
 }
 
@@ -52,7 +52,7 @@ export class EventualClient {
     else this.#write(calls)
   }
 
-  #write(calls: FlareCalls): void {
+  #write(calls: FlareRouter): void {
     const count = this.#random.below(3) === 0 ? this.#random.between(2, BATCH_MAX) : 1
     const keys = [
       ...new Set(Array.from({ length: count }, () => this.#random.pick(this.#place.keys))),
@@ -74,7 +74,7 @@ export class EventualClient {
     const batch = {
       ops: sent,
       after: after === undefined ? undefined : timestamp(after),
-      look: false,
+      checkExisting: false,
     }
     calls.rawBatch(EVENTUAL_NAMESPACE, batch, (told) => {
       if (this.#call !== call) return
@@ -88,7 +88,7 @@ export class EventualClient {
     })
   }
 
-  #read(calls: FlareCalls): void {
+  #read(calls: FlareRouter): void {
     const keys = this.#random.subset(this.#place.keys)
     const call: EventualReadCall = { type: 'read', rows: undefined, ...this.#begun() }
     this.#begin(call)

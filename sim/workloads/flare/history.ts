@@ -1,6 +1,6 @@
 /** What clients of FlareDB did and saw, with true times: the matter of its checks. Keys and values as text. */
 
-import type { Problem } from '../../../src/api/flaredb/router/flare.ts'
+import type { Problem } from '../../../src/api/flaredb/router/async-router.ts'
 
 interface Called {
   readonly client: string

@@ -3,8 +3,8 @@
  * another node from what was resolved; when that is too old, it begins anew. At times it is slow to take what it is told.
  */
 
-import type { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
-import type { Watching, WatchTold } from '../../../src/api/flaredb/router/watch-calls.ts'
+import type { WatchHandle, WatchUpdate } from '../../../src/api/flaredb/router/change-feed.ts'
+import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { Change } from '../../../src/core/region/feed/types.ts'
 import { keyText } from '../../checkers/timeline.ts'
@@ -45,11 +45,11 @@ export class Listener {
   readonly #kernel: Kernel
   readonly #random: Stream
   readonly #name: string
-  readonly #enter: () => FlareCalls | undefined
-  #watching: Watching | undefined
+  readonly #enter: () => FlareRouter | undefined
+  #watching: WatchHandle | undefined
   #stopped = false
 
-  constructor(kernel: Kernel, random: Stream, name: string, enter: () => FlareCalls | undefined) {
+  constructor(kernel: Kernel, random: Stream, name: string, enter: () => FlareRouter | undefined) {
     this.#kernel = kernel
     this.#random = random
     this.#name = name
@@ -76,20 +76,20 @@ export class Listener {
       '',
       { ...request, everyMs: EVERY_MS, holdMs: 0 },
       {
-        told: (told) => this.#take(stretch, told),
-        ended: ({ reason }) => this.#goOn(stretch, reason === 'too-old'),
+        onUpdate: (told) => this.#take(stretch, told),
+        onError: ({ reason }) => this.#goOn(stretch, reason === 'too-old'),
       },
     )
   }
 
-  #take(stretch: Stretch, { changes, resolved }: WatchTold): void {
+  #take(stretch: Stretch, { changes, resolved }: WatchUpdate): void {
     if (!this.#hears(stretch)) return
     const after = stretch.since === 0n ? 0n : stretch.resolved
     stretch.since ||= resolved
     stretch.resolved = resolved
     stretch.told.push(...changes.map((change) => toldOf(change, after)))
     this.#later(this.#random.tailed(0, SLOW_US), () => {
-      if (this.#hears(stretch)) this.#watching?.more()
+      if (this.#hears(stretch)) this.#watching?.requestNext()
     })
   }
 

@@ -1,80 +1,83 @@
 /**
- * A way into the cluster that can end in the middle: after its death nothing leaves any more, and no answer
- * comes. So dies a client that coordinates a transaction, after any of its steps. Some of its questions are long
- * on their way: they arrive when it has asked again, given up, or died.
+ * An external caller that can crash between any two requests, like a client that dies while it
+ * coordinates a transaction. It also delays some requests, so that they arrive after it has retried,
+ * given up or crashed.
  */
 
-import type { OutsideGate } from '../../../src/runtime/outside.ts'
+import type { NodeName } from '../../../src/base/ids.ts'
+import type {
+  ActorRef,
+  ExternalCaller,
+  MessageOf,
+  Protocol,
+  RequestKind,
+  ResultOf,
+} from '../../../src/runtime/index.ts'
 
-export class Mortal implements OutsideGate {
-  readonly #gate: OutsideGate
-  readonly #onDeath: () => void
-  readonly #lateMs: () => number
-  #left = Number.POSITIVE_INFINITY
-  #dead = false
+export class Mortal implements ExternalCaller {
+  readonly #inner: ExternalCaller
+  readonly #onCrash: () => void
+  readonly #nextDelayMs: () => number
+  #requestsLeft = Number.POSITIVE_INFINITY
+  #crashed = false
 
-  /** `lateMs`: how late the next question is. */
-  constructor(gate: OutsideGate, onDeath: () => void, lateMs: () => number) {
-    this.#gate = gate
-    this.#onDeath = onDeath
-    this.#lateMs = lateMs
+  constructor(inner: ExternalCaller, onCrash: () => void, nextDelayMs: () => number) {
+    this.#inner = inner
+    this.#onCrash = onCrash
+    this.#nextDelayMs = nextDelayMs
   }
 
-  /** It dies instead of sending its so many-th question from now. */
-  dieAfter(questions: number): void {
-    this.#left = questions
+  /** Sends this many more requests, then crashes instead of sending the next. */
+  dieAfter(requests: number): void {
+    this.#requestsLeft = requests
   }
 
   kill(): void {
-    this.#dead = true
+    this.#crashed = true
   }
 
-  ask(...[to, message, timeoutMs, done]: Parameters<OutsideGate['ask']>): void {
-    if (this.#dead) return
-    if (--this.#left < 0) {
+  ask<P extends Protocol, K extends RequestKind<P>>(
+    to: ActorRef<P>,
+    message: MessageOf<NoInfer<P>, K>,
+    timeoutMs: number,
+    onResult: (result: ResultOf<P, K>) => void,
+  ): void {
+    if (this.#crashed) return
+    if (--this.#requestsLeft < 0) {
       this.kill()
-      this.#onDeath()
+      this.#onCrash()
       return
     }
-    const alive: typeof done = (outcome) => {
-      if (!this.#dead) done(outcome)
+    let pending = true
+    const finish = (result: ResultOf<P, K>): void => {
+      if (pending && !this.#crashed) onResult(result)
+      pending = false
     }
-    const lateMs = this.#lateMs()
-    if (lateMs === 0) this.#gate.ask(to, message, timeoutMs, alive)
-    else this.#askLate(lateMs, to, message, timeoutMs, alive)
+    const send = (): void => this.#inner.ask<P, K>(to, message, timeoutMs, finish)
+    const delayMs = this.#nextDelayMs()
+    if (delayMs === 0 || !this.#inner.after(delayMs, send)) send()
+    else this.#inner.after(timeoutMs, () => finish({ ok: false, reason: 'timeout' }))
   }
 
-  #askLate(
-    lateMs: number,
-    ...[to, message, timeoutMs, done]: Parameters<OutsideGate['ask']>
-  ): void {
-    let waits = true
-    const once: typeof done = (outcome) => {
-      if (waits) done(outcome)
-      waits = false
-    }
-    const send = (): void => this.#gate.ask(to, message, timeoutMs, once)
-    if (!this.#gate.later(lateMs, send)) send()
-    else this.#gate.later(timeoutMs, () => once({ ok: false, reason: 'timeout' }))
+  send(): never {
+    throw new Error('the FlareDB router sends only requests')
   }
 
-  open(receive: Parameters<OutsideGate['open']>[0]): ReturnType<OutsideGate['open']> {
-    return this.#gate.open((message, from) => {
-      if (!this.#dead) receive(message, from)
-    })
+  openPort(): never {
+    throw new Error('the FlareDB router opens no ports')
   }
 
   nowMs(): number {
-    return this.#gate.nowMs()
+    return this.#inner.nowMs()
   }
 
-  reaches(...[node]: Parameters<OutsideGate['reaches']>): boolean {
-    return this.#gate.reaches(node)
+  isConnected(node: NodeName): boolean {
+    return this.#inner.isConnected(node)
   }
 
-  later(afterMs: number, call: () => void): boolean {
-    return this.#gate.later(afterMs, () => {
-      if (!this.#dead) call()
+  after(afterMs: number, callback: () => void): boolean {
+    return this.#inner.after(afterMs, () => {
+      if (!this.#crashed) callback()
     })
   }
 }

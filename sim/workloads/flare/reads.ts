@@ -1,6 +1,6 @@
 /** Reads and scans of one client, of the newest and at a timestamp, and timestamps themselves. */
 
-import type { ScanPage, Stamps } from '../../../src/api/flaredb/router/flare.ts'
+import type { ScanPage, TimestampRange } from '../../../src/api/flaredb/router/async-router.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { unpackRows } from '../../../src/core/region/packed-rows.ts'
@@ -82,7 +82,7 @@ export class Reads {
   stamps(at: Connection, count: number, then: (first: bigint) => void): void {
     const call: StampsCall = { type: 'stamps', first: 0n, count, ...this.#desk.begun() }
     this.#desk.begin(call)
-    at.calls.stamps(count, (told: Outcome<Stamps>) => {
+    at.calls.stamps(count, (told: Outcome<TimestampRange>) => {
       if (this.#desk.open !== call) return
       if (!told.ok) {
         this.#desk.answered(told)

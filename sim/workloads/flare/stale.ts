@@ -3,13 +3,12 @@
  * split; a store for a peer that is gone from it, as a leader that slept through its removal.
  */
 
+import { type RegionMessage, regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
+import { storeActor } from '../../../src/actors/flaredb/store/protocol.ts'
 import { must } from '../../../src/base/assert.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { peerOf } from '../../../src/core/region/descriptor.ts'
 import { regionId } from '../../../src/core/region/types.ts'
-import { address } from '../../../src/runtime/address.ts'
-import type { RegionWrite } from '../../../src/wire/messages/region.ts'
-import type { StoreInvite } from '../../../src/wire/messages/store.ts'
 import { bytesOf } from '../requests.ts'
 import type { Connection, Desk, StalePeer, StaleRegion } from './desk.ts'
 import type { StaleCall } from './history.ts'
@@ -35,18 +34,23 @@ function invite(desk: Desk, at: Connection, { descriptor, peer }: StalePeer): vo
   }
   desk.begin(call)
   const store = must(peerOf(descriptor, peer), 'it was there').store
-  const message: StoreInvite = { kind: 'store.invite', descriptor, peer }
-  at.outside.askThen(address(store, 'store', store), message, 2000, () => {
-    if (desk.open === call) desk.end()
-  })
+  at.external.ask(
+    storeActor.ref(store, store),
+    { kind: 'create-peer', descriptor, peer },
+    2000,
+    () => {
+      if (desk.open === call) desk.end()
+    },
+  )
 }
 
 function write(desk: Desk, at: Connection, target: StaleRegion): void {
   const { region, version, confVer, node, key } = target
   const call: StaleCall = { type: 'stale', region, version, done: false, ...desk.begun() }
   desk.begin(call)
-  const message: RegionWrite = {
-    kind: 'region.write',
+  const message: RegionMessage<'write'> = {
+    kind: 'write',
+    stamp: undefined,
     epoch: { version, confVer },
     command: {
       op: 'write',
@@ -62,10 +66,10 @@ function write(desk: Desk, at: Connection, target: StaleRegion): void {
       marks: [],
     },
   }
-  const to = address(nodeName(node), 'region', String(regionId(region)))
-  at.outside.askThen(to, message, 2000, (outcome) => {
+  const to = regionActor.ref(nodeName(node), String(regionId(region)))
+  at.external.ask(to, message, 2000, (result) => {
     if (desk.open !== call) return
-    call.done = outcome.ok && outcome.message.kind === 'region.write-done'
+    call.done = result.ok
     desk.end()
   })
 }

@@ -1,6 +1,6 @@
 /** Transactions of one client: money between two accounts, elements behind lists. */
 
-import type { NamedMutation } from '../../../src/api/flaredb/router/flare.ts'
+import type { NamedMutation } from '../../../src/api/flaredb/router/async-router.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { timestamp } from '../../../src/core/region/types.ts'
 import { bytesOf } from '../requests.ts'

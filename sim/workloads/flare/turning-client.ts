@@ -3,9 +3,9 @@
  * one once it is refused by name. An answer that does not come in time leaves the call open.
  */
 
-import type { FlareCalls } from '../../../src/api/flaredb/router/flare-calls.ts'
 import type { Outcome, Problem } from '../../../src/api/flaredb/router/outcome.ts'
-import { Story } from '../../../src/api/flaredb/router/story.ts'
+import { RequestTrace } from '../../../src/api/flaredb/router/request-trace.ts'
+import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { type FoundRow, type NamespaceMode, timestamp } from '../../../src/core/region/types.ts'
 import type { Kernel } from '../../world/kernel.ts'
@@ -23,7 +23,7 @@ export interface TurningPlace {
   readonly calls: TurningCall[]
   readonly keys: readonly string[]
   readonly paceUs: number
-  enter(): FlareCalls | undefined
+  enter(): FlareRouter | undefined
   mayCall(): boolean
 }
 
@@ -60,7 +60,7 @@ export class TurningClient {
     else this.#write(calls)
   }
 
-  #write(calls: FlareCalls): void {
+  #write(calls: FlareRouter): void {
     const key = this.#random.pick(this.#place.keys)
     const mode = this.#mode
     const value = this.#random.below(5) === 0 ? undefined : `${this.#name}.${++this.#made}`
@@ -81,11 +81,11 @@ export class TurningClient {
       value: value === undefined ? EMPTY : bytesOf(value),
       ttlMs: 0,
     }
-    const story = new Story()
+    const story = new RequestTrace()
     const own = calls.within(CALL_MS, story)
     if (mode === 'strong') this.#strong(own, call, op)
     else {
-      const batch = { ops: [op], after: undefined, look: false }
+      const batch = { ops: [op], after: undefined, checkExisting: false }
       own.rawBatch(TURNING_NAMESPACE, batch, (told) => {
         const outcome = told.ok ? told.value[0]?.outcome : undefined
         if (outcome?.type === 'written') {
@@ -97,7 +97,7 @@ export class TurningClient {
   }
 
   #strong(
-    calls: FlareCalls,
+    calls: FlareRouter,
     call: TurningWrite,
     op: {
       readonly key: Uint8Array
@@ -117,7 +117,7 @@ export class TurningClient {
     })
   }
 
-  #read(calls: FlareCalls): void {
+  #read(calls: FlareRouter): void {
     const key = this.#random.pick(this.#place.keys)
     const call: TurningRead = { type: 'read', row: undefined, ...this.#begun(key, this.#mode) }
     this.#begin(call)

@@ -1,19 +1,11 @@
-/** What FlareDB's actors of a node are told when they are made: plain data, the same on all its shards. */
+/** The configuration of a node's FlareDB actors. It is plain data, and the same on all shards. */
 
-import { type GroupId, groupId } from '../../base/ids.ts'
 import { STEP_AFTER_MS } from '../../core/clock/step-filter.ts'
 import { PLACEMENT_LIMITS, type PlacementLimits } from '../../core/placement/limits.ts'
 import type { StoreLabel } from '../../core/placement/types.ts'
 
-/** The second group of Chainfire: what driver and oracle keep lies in it, and no client of etcd sees it. */
-export const SYSTEM: GroupId = groupId('system')
-
-export const CLOCK = 'clock'
-export const TIMESTAMP_ORACLE = 'timestamp-oracle'
-export const PLACEMENT_DRIVER = 'placement-driver'
-
 export interface FlareOptions {
-  /** The failure domains in which this node's store lies. */
+  /** The failure domains of this node's store. */
   readonly labels: readonly StoreLabel[]
   readonly clock: ClockOptions
   readonly oracle: OracleOptions
@@ -34,23 +26,23 @@ export interface OracleOptions {
 }
 
 export interface RegionOptions {
-  /** A region of about this size, or with about so many versions, splits. */
+  /** A region splits at approximately this size, or this number of versions. */
   readonly splitBytes: number
   readonly splitRows: number
-  /** So does one that is asked so much a second, for ten seconds. */
+  /** A region also splits after ten seconds at this many requests per second. */
   readonly splitOps: number
-  /** One that grew to this all the same takes no more before it has. */
+  /** A region of this size rejects writes until it has split. */
   readonly maxBytes: number
-  /** Entries, or bytes of them, applied since the last cut at which the log is cut again. */
+  /** The Raft log is compacted after this many applied entries, or bytes. */
   readonly logEntries: number
   readonly logBytes: number
-  /** Entries that stay for slow followers. */
+  /** Entries that a compaction retains for slow followers. */
   readonly keepEntries: number
-  /** Bytes of the log kept in memory: a node has many regions. */
+  /** The size of each region's in-memory log cache. */
   readonly tailBytes: number
-  /** Ticks without anything to do before it sleeps: many are asked something once in a while. */
+  /** Idle ticks after which a region becomes quiescent. */
   readonly quiesceTicks: number
-  /** What was deleted in an eventual namespace is remembered for so long at least. */
+  /** The minimum lifetime of a tombstone in an eventual namespace. */
   readonly tombstoneMs: number
 }
 

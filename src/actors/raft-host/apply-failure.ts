@@ -1,12 +1,12 @@
 /**
- * Names a committed entry whose application threw. The error then restarts the actor, which discards the
- * half-changed state and everything it was about to write or answer. docs/recovery.md is the operator's side.
+ * Reports a committed entry whose application threw. The error then restarts the actor, which discards the
+ * half-changed state and everything it was about to write or answer. docs/recovery.md describes the repair.
  */
 
 import type { GroupId } from '../../base/ids.ts'
+import type { Log } from '../../base/ports/log.ts'
 import { RollingHash } from '../../core/kv/rolling-hash.ts'
 import type { Entry } from '../../core/raft/types.ts'
-import type { Context } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record.ts'
 
 /** 14 hex digits over index, term and data. `skip-entry` requires it, so a typo cannot skip another entry. */
@@ -19,30 +19,24 @@ export function entryChecksum({ index, term, data }: Entry): string {
 }
 
 /**
- * Runs `apply`, which applies `entries`, and rethrows its error after logging the entry. Among several entries the
- * failing one is not known, because their rows are encoded together. After the restart Raft hands them out one
- * at a time, so the next failure names it.
+ * Logs the entry that `error` came from. Among several entries the failing one is unknown, because
+ * their rows are encoded together. After the restart Raft hands them out one at a time, so the next
+ * failure identifies it.
  */
-export function reportingFailure(
+export function reportApplyFailure(
+  log: Log,
   group: GroupId,
   entries: readonly Entry[],
-  context: Context,
-  apply: () => void,
+  error: unknown,
 ): void {
-  try {
-    apply()
-  } catch (error) {
-    const [entry] = entries
-    // A corrupt record is this member's disk, not the entry: skipping it would make the member diverge.
-    if (entry !== undefined && entries.length === 1 && !(error instanceof CorruptRecord)) {
-      const { index, term, kind } = entry
-      const skip = `--group ${group} --index ${index} --checksum ${entryChecksum(entry)}`
-      const command = kind === 'data' ? `plasma skip-entry -c CONFIG ${skip}` : undefined
-      context.log.error(
-        { group, index, term, kind, error: String(error), command },
-        'a committed entry cannot be applied; see docs/recovery.md',
-      )
-    }
-    throw error
-  }
+  const [entry] = entries
+  // A corrupt record is a fault of this peer's disk. Skipping the entry would make the peer diverge.
+  if (entry === undefined || entries.length > 1 || error instanceof CorruptRecord) return
+  const { index, term, kind } = entry
+  const skip = `--group ${group} --index ${index} --checksum ${entryChecksum(entry)}`
+  const command = kind === 'data' ? `plasma skip-entry -c CONFIG ${skip}` : undefined
+  log.error(
+    { group, index, term, kind, error: String(error), command },
+    'a committed entry cannot be applied; see docs/recovery.md',
+  )
 }

@@ -7,7 +7,7 @@ import type { RegionAction } from '../../core/placement/types.ts'
 import { type RegionId, regionId } from '../../core/region/types.ts'
 import { AdminDefinition, NamespaceMode, StoreState } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import { toNumber } from '../etcd/kv-requests.ts'
-import type { Flare, Outcome } from '../flaredb/router/flare.ts'
+import type { AsyncFlareRouter, Outcome } from '../flaredb/router/async-router.ts'
 import type { Gate } from '../gate/gate.ts'
 import { SET_LIMITS } from '../gate/rules/flare.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
@@ -20,7 +20,7 @@ import { modeInfoOf, modeOf, namespaceOf, regionOf, stateOf, storeOf } from './s
 import { invalid, statusOf } from './statuses.ts'
 import { TimestampRequests } from './timestamp-requests.ts'
 
-export function adminService(flare: Flare, gate: Gate): readonly Method[] {
+export function adminService(flare: AsyncFlareRouter, gate: Gate): readonly Method[] {
   const timestamps = new TimestampRequests()
   return service(AdminDefinition, {
     async namespaces({ name }, call) {
@@ -153,5 +153,4 @@ const NAMES = 'lower-case letters, digits, dots, dashes and underscores, 1 to 64
 
 const idOf = (id: bigint): RegionId => regionId(toNumber(id))
 
-const doneOr = (done: Outcome<undefined>): Nothing | Status =>
-  done.ok ? {} : statusOf(done.problem)
+const doneOr = (done: Outcome<void>): Nothing | Status => (done.ok ? {} : statusOf(done.problem))

@@ -3,7 +3,7 @@
 import { EMPTY } from '../../base/bytes.ts'
 import { timestamp, type WriteOp } from '../../core/region/types.ts'
 import { KvCasDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
-import type { Flare } from '../flaredb/router/flare.ts'
+import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 import { type Method, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import { checkKey, checkLifetime, checkSession, checkWrites } from './checks.ts'
@@ -12,7 +12,7 @@ import { within } from './patience.ts'
 import { listsOf, sessionOf } from './shapes.ts'
 import { invalid, statusOf } from './statuses.ts'
 
-export function casService(flare: Flare): readonly Method[] {
+export function casService(flare: AsyncFlareRouter): readonly Method[] {
   return service(KvCasDefinition, {
     async compareAndSwap({ namespace, key, value, expectedVersion, ttlMs, session }, call) {
       const refused =

@@ -5,7 +5,7 @@ import {
   ReplicaState,
   type ReplicaDigest as Shape,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
-import type { RegionDigests, ReplicaDigest } from '../flaredb/router/flare.ts'
+import type { RegionDigests, ReplicaDigest } from '../flaredb/router/async-router.ts'
 
 export const digestsOf = ({ index, replicas }: RegionDigests): DigestResponse => ({
   index: BigInt(index),

@@ -1,6 +1,6 @@
 /** Whether FlareDB serves: a timestamp can be had, without which nothing is written. */
 
-import type { Flare } from '../flaredb/router/flare.ts'
+import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 import type { Checks } from '../grpc/health-service.ts'
 import type { Method } from '../grpc/service.ts'
 
@@ -8,10 +8,13 @@ import type { Method } from '../grpc/service.ts'
 const PACKAGE = 'flaredb.v1'
 const PATIENCE_MS = 1000
 
-export const flareServes = async (flare: Flare): Promise<boolean> =>
+export const flareServes = async (flare: AsyncFlareRouter): Promise<boolean> =>
   (await flare.within(PATIENCE_MS).stamps(1)).ok
 
-export function flareChecks(flare: Flare, services: readonly (readonly Method[])[]): Checks {
+export function flareChecks(
+  flare: AsyncFlareRouter,
+  services: readonly (readonly Method[])[],
+): Checks {
   const serves = (): Promise<boolean> => flareServes(flare)
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   return new Map([PACKAGE, ...names].map((name) => [name, serves]))

@@ -12,12 +12,12 @@ import {
   type WriteOp,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import type {
-  Flare,
+  AsyncFlareRouter,
   Outcome,
   PartOutcome,
   BatchPart as PartTold,
   ScanPage,
-} from '../flaredb/router/flare.ts'
+} from '../flaredb/router/async-router.ts'
 import { type Method, PartlyEncoded, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import {
@@ -39,7 +39,7 @@ import { watchHandler } from './watch.ts'
 
 type Written = Outcome<Exclude<PartOutcome, { readonly type: 'failed' }>>
 
-export function kvService(flare: Flare): readonly Method[] {
+export function kvService(flare: AsyncFlareRouter): readonly Method[] {
   return service(KvDefinition, {
     get: (request, call) => get(within(flare, call), request),
     scan: (request, call) => scan(within(flare, call), request),
@@ -102,7 +102,10 @@ export function kvService(flare: Flare): readonly Method[] {
   })
 }
 
-export async function get(flare: Flare, request: GetRequest): Promise<GetResponse | Status> {
+export async function get(
+  flare: AsyncFlareRouter,
+  request: GetRequest,
+): Promise<GetResponse | Status> {
   const { namespace, keys, at } = request
   const refused = checkCount('keys', keys.length, GET_MAX) ?? checkKeys(keys)
   if (refused) return refused
@@ -112,7 +115,7 @@ export async function get(flare: Flare, request: GetRequest): Promise<GetRespons
 
 /** The rows go to the client as the regions have packed them. */
 export async function scan(
-  flare: Flare,
+  flare: AsyncFlareRouter,
   request: ScanRequest,
 ): Promise<PartlyEncoded<ScanResponse> | Status> {
   const page = await scanPage(flare, request)
@@ -122,7 +125,10 @@ export async function scan(
   return new PartlyEncoded(rows.parts, rest)
 }
 
-export async function scanPage(flare: Flare, request: ScanRequest): Promise<ScanPage | Status> {
+export async function scanPage(
+  flare: AsyncFlareRouter,
+  request: ScanRequest,
+): Promise<ScanPage | Status> {
   const { namespace, startKey: from, endKey: to, reverse, keysOnly } = request
   const limit = scanLimit(request.limit)
   if (limit instanceof Status) return limit

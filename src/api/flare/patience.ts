@@ -4,16 +4,16 @@
  */
 
 import { ROUTES_WANTED } from '../../wire/flare-routes.ts'
-import type { Flare } from '../flaredb/router/flare.ts'
-import { Story } from '../flaredb/router/story.ts'
+import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
+import { RequestTrace } from '../flaredb/router/request-trace.ts'
 import type { Call } from '../grpc/service.ts'
 import { parseTimeout } from '../grpc/timeout.ts'
 
 /** For the way back. */
 const SPARE_MS = 100
 
-export function within(flare: Flare, call: Call): Flare {
-  const story = new Story(call.fields[ROUTES_WANTED] !== undefined)
+export function within(flare: AsyncFlareRouter, call: Call): AsyncFlareRouter {
+  const story = new RequestTrace(call.fields[ROUTES_WANTED] !== undefined)
   call.story = story
   const given = call.fields['grpc-timeout']
   const timeoutMs = given === undefined ? undefined : parseTimeout(given)

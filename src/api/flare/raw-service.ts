@@ -8,7 +8,7 @@ import {
   type RawBatchPart,
   type RawOp,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
-import type { EventualPart, Flare } from '../flaredb/router/flare.ts'
+import type { AsyncFlareRouter, EventualPart } from '../flaredb/router/async-router.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import {
@@ -31,7 +31,7 @@ interface Written {
   readonly existed: readonly boolean[]
 }
 
-export function rawService(flare: Flare): readonly Method[] {
+export function rawService(flare: AsyncFlareRouter): readonly Method[] {
   const one = async (
     namespace: string,
     op: EventualOp,
@@ -39,7 +39,7 @@ export function rawService(flare: Flare): readonly Method[] {
     look: boolean,
     call: Call,
   ): Promise<Written | Status> => {
-    const batch = { ops: [op], after: atOf(after), look }
+    const batch = { ops: [op], after: atOf(after), checkExisting: look }
     const done = await within(flare, call).rawBatch(namespace, batch)
     if (!done.ok) return statusOf(done.problem)
     const { outcome } = done.value[0] as EventualPart
@@ -96,7 +96,7 @@ export function rawService(flare: Flare): readonly Method[] {
       if (ops.length < wanted.length) return invalid('an operation neither puts nor deletes')
       const refused = checkWrites('operations', ops, BATCH_MAX) ?? checkLifetimes(wanted)
       if (refused) return refused
-      const batch = { ops, after: atOf(after), look: false }
+      const batch = { ops, after: atOf(after), checkExisting: false }
       const done = await within(flare, call).rawBatch(namespace, batch)
       return done.ok ? { parts: done.value.map(partOf) } : statusOf(done.problem)
     },

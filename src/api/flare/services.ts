@@ -1,6 +1,6 @@
 /** FlareDB's services, in the order of their file. */
 
-import type { Flare } from '../flaredb/router/flare.ts'
+import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 import type { Gate } from '../gate/gate.ts'
 import type { Method } from '../grpc/service.ts'
 import { adminService } from './admin-service.ts'
@@ -9,7 +9,10 @@ import { kvService } from './kv-service.ts'
 import { rawService } from './raw-service.ts'
 import { txnService } from './txn-service.ts'
 
-export const flareServices = (flare: Flare, gate: Gate): readonly (readonly Method[])[] => [
+export const flareServices = (
+  flare: AsyncFlareRouter,
+  gate: Gate,
+): readonly (readonly Method[])[] => [
   rawService(flare),
   casService(flare),
   kvService(flare),

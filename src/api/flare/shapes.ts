@@ -30,7 +30,7 @@ import {
   StoreState,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import { toNumber } from '../etcd/kv-requests.ts'
-import type { ScanPage } from '../flaredb/router/flare.ts'
+import type { ScanPage } from '../flaredb/router/async-router.ts'
 
 /** 0 stands for no timestamp. */
 export const atOf = (at: bigint): Timestamp | undefined => (at === 0n ? undefined : timestamp(at))

@@ -3,7 +3,7 @@
  * the reason is a word for programs, the sentence says what, where and how to mend.
  */
 
-import type { Problem, ProblemReason } from '../flaredb/router/flare.ts'
+import type { Problem, ProblemReason } from '../flaredb/router/async-router.ts'
 import { Code, type CodeNumber, Status } from '../grpc/status.ts'
 
 const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {

@@ -3,11 +3,11 @@
  * one at a time: otherwise every transaction would wait behind all of them.
  */
 
-import type { Flare } from '../flaredb/router/flare.ts'
-import { bad } from '../flaredb/router/outcome.ts'
+import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
+import { errorOutcome } from '../flaredb/router/outcome.ts'
 import { TIMESTAMPS_BULK_ABOVE, TIMESTAMPS_BULK_WAITING_MAX } from './limits.ts'
 
-const TOO_MANY = bad(
+const TOO_MANY = errorOutcome(
   'overloaded',
   `${TIMESTAMPS_BULK_WAITING_MAX} requests for more than ${TIMESTAMPS_BULK_ABOVE} timestamps are waiting; retry later, or ask for fewer`,
 )
@@ -16,7 +16,7 @@ export class TimestampRequests {
   #last: Promise<unknown> = Promise.resolve()
   #waiting = 0
 
-  async draw(flare: Flare, count: number): ReturnType<Flare['stamps']> {
+  async draw(flare: AsyncFlareRouter, count: number): ReturnType<AsyncFlareRouter['stamps']> {
     if (count <= TIMESTAMPS_BULK_ABOVE) return flare.stamps(count)
     if (this.#waiting >= TIMESTAMPS_BULK_WAITING_MAX) return TOO_MANY
     this.#waiting++

@@ -8,8 +8,12 @@ import {
   Mutation_Action,
   TxnDefinition,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
-import { nameOf } from '../flaredb/router/admin-calls.ts'
-import type { Committed, Flare, NamedMutation } from '../flaredb/router/flare.ts'
+import { namespaceOrDefault } from '../flaredb/router/admin-client.ts'
+import type {
+  AsyncFlareRouter,
+  CommitResult,
+  NamedMutation,
+} from '../flaredb/router/async-router.ts'
 import { type Method, service } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
 import { checkCount, checkEnum, checkWrites } from './checks.ts'
@@ -18,7 +22,7 @@ import { BATCH_MAX } from './limits.ts'
 import { within } from './patience.ts'
 import { invalid, statusOf } from './statuses.ts'
 
-export function txnService(flare: Flare): readonly Method[] {
+export function txnService(flare: AsyncFlareRouter): readonly Method[] {
   return service(TxnDefinition, {
     async begin(_, call) {
       const drawn = await within(flare, call).stamps(1)
@@ -63,7 +67,9 @@ const mutationOf = ({ namespace, key, action, value }: Mutation): NamedMutation 
 }
 
 function checkMutations(mutations: readonly NamedMutation[]): Status | undefined {
-  for (const own of Map.groupBy(mutations, ({ namespace }) => nameOf(namespace)).values()) {
+  for (const own of Map.groupBy(mutations, ({ namespace }) =>
+    namespaceOrDefault(namespace),
+  ).values()) {
     const refused = checkWrites('mutations', own, BATCH_MAX)
     if (refused) return refused
   }
@@ -75,7 +81,7 @@ const abortedOf = ({
   text,
   key,
   again,
-}: Extract<Committed, { readonly type: 'aborted' }>): Aborted => ({
+}: Extract<CommitResult, { readonly type: 'aborted' }>): Aborted => ({
   reason,
   text,
   key: key ?? EMPTY,

@@ -8,12 +8,12 @@ import {
   type WatchResponse,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import type {
-  Flare,
-  Watching,
+  AsyncFlareRouter,
+  WatchHandle,
   WatchListener,
   WatchRequest,
-  WatchTold,
-} from '../flaredb/router/flare.ts'
+  WatchUpdate,
+} from '../flaredb/router/async-router.ts'
 import type { StreamingCall, StreamingHandler } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
 import { checkRange } from './checks.ts'
@@ -27,7 +27,7 @@ import { atOf, rowOf } from './shapes.ts'
 import { invalid, statusOf } from './statuses.ts'
 
 export const watchHandler =
-  (flare: Flare): StreamingHandler<WatchAsked, WatchResponse> =>
+  (flare: AsyncFlareRouter): StreamingHandler<WatchAsked, WatchResponse> =>
   (call) => {
     const pace = new Pace(call)
     return {
@@ -45,7 +45,7 @@ export const watchHandler =
 /** Asks for more when the client's window has taken what was sent. */
 class Pace implements WatchListener {
   readonly #call: StreamingCall<WatchResponse>
-  #watching: Watching | undefined
+  #watching: WatchHandle | undefined
   /** The client took it before it was known whom to ask for more. */
   #early = false
 
@@ -53,22 +53,22 @@ class Pace implements WatchListener {
     this.#call = call
   }
 
-  begun(watching: Watching): void {
+  begun(watching: WatchHandle): void {
     this.#watching = watching
-    if (this.#early) watching.more()
+    if (this.#early) watching.requestNext()
   }
 
-  told({ changes, resolved }: WatchTold): void {
+  onUpdate({ changes, resolved }: WatchUpdate): void {
     if (this.#call.send({ changes: changes.map(shapeOf), resolved })) this.drained()
   }
 
-  ended(problem: Parameters<WatchListener['ended']>[0]): void {
+  onError(problem: Parameters<WatchListener['onError']>[0]): void {
     this.#call.finish(statusOf(problem))
   }
 
   drained(): void {
     if (this.#watching === undefined) this.#early = true
-    else this.#watching.more()
+    else this.#watching.requestNext()
   }
 
   gone(): void {

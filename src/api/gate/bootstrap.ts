@@ -14,14 +14,14 @@ import type { PolicyRecord } from '../../core/iam/policy/records.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import { BOOTSTRAP_KEY, type BootstrapRecord, bootstrapRecord } from '../../wire/iam/bootstrap.ts'
 import { recordBytes, recordKey } from '../../wire/iam/records.ts'
-import type { PolicyFace } from '../iam/state/policy-face.ts'
+import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import type { Caller } from './caller.ts'
 
 const LIFE_MS = 24 * 60 * 60 * 1000
 const USER: PrincipalRef = { kind: 'user', id: 'bootstrap' }
 
 export interface BootstrapParts {
-  readonly policy: PolicyFace
+  readonly policy: PolicyCache
   readonly clock: Clock
   readonly draw: RandomBytes
 }
@@ -35,10 +35,10 @@ export class Bootstrap {
 
   constructor(parts: BootstrapParts) {
     this.#parts = parts
-    parts.policy.follower.listen({
-      cleared: () => this.#is(undefined),
-      reached() {},
-      row: (key, value) => {
+    parts.policy.poller.listen({
+      onReload: () => this.#is(undefined),
+      onRevision() {},
+      onRow: (key, value) => {
         if (key === BOOTSTRAP_KEY) this.#is(value && bootstrapRecord.decode(value))
       },
     })
@@ -66,7 +66,7 @@ export class Bootstrap {
     const credential = `bootstrap-${Buffer.from(draw(32)).toString('base64url')}`
     const nowMs = clock.wallMs()
     const record = { hash: hashOf(credential), expiresMs: nowMs + LIFE_MS }
-    const made = await policy.ledger.change([BOOTSTRAP_KEY], (found) => {
+    const made = await policy.store.change([BOOTSTRAP_KEY], (found) => {
       const row = found.get(BOOTSTRAP_KEY)
       const stands = row !== undefined && bootstrapRecord.decode(row.value).expiresMs > nowMs
       if (stands) return bad('exists', 'another node has written the credential')

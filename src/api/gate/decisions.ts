@@ -12,8 +12,8 @@ import type { Asking } from './gate.ts'
 
 export interface GateAudit {
   /** False: there is no room for a record of it, so it may not go on. */
-  allowed(make: () => AuditRecord): boolean
-  denied(record: AuditRecord): void
+  recordAllowed(make: () => AuditRecord): boolean
+  recordDenied(record: AuditRecord): void
 }
 
 export const NO_ROOM = new Status(

@@ -14,7 +14,7 @@ import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { Asked, ResourceRef, Scope } from '../../core/iam/types.ts'
 import { writtenId } from '../../core/iam/written-id.ts'
 import { Code, type CodeNumber, Status } from '../grpc/status.ts'
-import type { Follower } from '../iam/state/follower.ts'
+import type { ChangePoller } from '../iam/state/change-poller.ts'
 import type { Authenticator, Caller } from './caller.ts'
 import {
   decisionRecord,
@@ -33,7 +33,7 @@ export interface GatePolicy {
   readonly snapshot: Snapshot | undefined
   /** Where what the cluster keeps belongs: its org and project, or what projects have of a range that none has all of. */
   located(resource: ResourceRef): Pick<Asked, 'resource' | 'parts'>
-  readonly follower: Pick<Follower, 'listen'>
+  readonly poller: Pick<ChangePoller, 'listen'>
 }
 
 const UNKNOWN_POLICY = new Status(
@@ -80,7 +80,7 @@ export class IamGate implements Gate, Authorizer {
     this.#policy = policy
     this.#meter = meter
     this.#authenticator = authenticator
-    policy.follower.listen({ cleared() {}, row() {}, reached: () => this.#standing.look() })
+    policy.poller.listen({ onReload() {}, onRow() {}, onRevision: () => this.#standing.look() })
     this.#audit = audit
     this.#allowance = { most: callsPerSecond, eachMs: 1000 / callsPerSecond }
   }
@@ -170,7 +170,7 @@ export class IamGate implements Gate, Authorizer {
     const { snapshot } = this.#policy
     if (snapshot === undefined) return UNKNOWN_POLICY
     const nowMs = Date.now()
-    const noted = (record: () => AuditRecord): boolean => again || this.#audit.allowed(record)
+    const noted = (record: () => AuditRecord): boolean => again || this.#audit.recordAllowed(record)
     if (wanted.length === 0) {
       return noted(() => provenRecord(call, caller, nowMs)) ? undefined : NO_ROOM
     }
@@ -178,7 +178,7 @@ export class IamGate implements Gate, Authorizer {
       const asked = this.#asked(call, each, nowMs)
       const decision = decide(snapshot, asked)
       if (!decision.allowed) {
-        this.#audit.denied(decisionRecord(call, asked, decision))
+        this.#audit.recordDenied(decisionRecord(call, asked, decision))
         return refusal(call, asked)
       }
       if (!noted(() => decisionRecord(call, asked, decision))) return NO_ROOM
@@ -187,7 +187,7 @@ export class IamGate implements Gate, Authorizer {
   }
 
   #turnAway(call: Asking, status: Status): Status {
-    this.#audit.denied(strangerRecord(call, status, Date.now()))
+    this.#audit.recordDenied(strangerRecord(call, status, Date.now()))
     return status
   }
 }

@@ -15,13 +15,13 @@ import { wantedBy } from '../gate/rules/iam.ts'
 import { type Call, type Method, service } from '../grpc/service.ts'
 import { operationOf, refusalOf } from './operations.ts'
 import { pageOf } from './paging.ts'
-import type { PolicyFace } from './state/policy-face.ts'
+import type { PolicyCache } from './state/policy-cache.ts'
 import { invalid, naming, statusOf } from './statuses.ts'
 
 const OPERATIONS_MAX = 200
 const REASON_MAX = 1_000
 
-export function adminService(policy: PolicyFace): readonly Method[] {
+export function adminService(policy: PolicyCache): readonly Method[] {
   return service(IamAdminDefinition, {
     async get({ kind, id }) {
       if (!isRecordKind(kind)) return invalid('kind', `there is no kind ${JSON.stringify(kind)}`)

@@ -1,12 +1,13 @@
 /** `iam.v1.IamAudit`: who did what, read from the chains of the nodes. */
 
+import { MAX_PAGE_RECORDS } from '../../actors/iam/audit/protocol.ts'
 import { nodeName } from '../../base/ids.ts'
 import type { Checkpoint } from '../../core/audit/checkpoint.ts'
 import { ANY_RECORD, type AuditFilter } from '../../core/audit/filter.ts'
+import type { AuditQuery } from '../../core/audit/page.ts'
 import type { AuditKind, AuditOutcome, AuditRecord } from '../../core/audit/record.ts'
 import { bad, good, type Outcome, type Problem } from '../../core/iam/outcome.ts'
 import { ActionPattern, MalformedPolicy } from '../../core/iam/pattern.ts'
-import { type AuditPage, type AuditRead, PAGE_MAX } from '../../wire/messages/audit.ts'
 import {
   type AuditFilter as AskedFilter,
   type AuditChain,
@@ -17,7 +18,7 @@ import {
 import { toNumber } from '../etcd/kv-requests.ts'
 import { type Method, service } from '../grpc/service.ts'
 import type { Status } from '../grpc/status.ts'
-import type { Audit } from './state/audit.ts'
+import type { AuditClient } from './state/audit-client.ts'
 import { statusOf } from './statuses.ts'
 
 const USUAL = 100
@@ -28,12 +29,10 @@ const NODE_NAME_MAX = 64
 const KINDS: readonly AuditKind[] = ['authn', 'authz', 'token', 'admin', 'audit']
 const OUTCOMES: readonly AuditOutcome[] = ['allowed', 'denied', 'failed']
 
-export function auditService(audit: Audit): readonly Method[] {
-  const chains = () => new Promise<Outcome<readonly Checkpoint[]>>((done) => audit.chains(done))
-
+export function auditService(audit: AuditClient): readonly Method[] {
   /** A client would retry a misspelt name until its deadline if it were reported as unavailable. */
   async function whyNot(node: string, problem: Problem): Promise<Problem> {
-    const known = await chains()
+    const known = await audit.chains()
     if (!known.ok || known.value.some((it) => chainOf(it).node === node)) return problem
     return { reason: 'not-found', text: `no node named ${node} has an audit chain`, field: 'node' }
   }
@@ -43,10 +42,9 @@ export function auditService(audit: Audit): readonly Method[] {
       const read = readOf(request)
       if (!read.ok) return statusOf(read.problem)
       const node = request.node === '' ? audit.node : nodeName(request.node)
-      const page = await new Promise<Outcome<AuditPage>>((done) => {
-        if (node === ADMIN) audit.readAdmin(read.value, done)
-        else audit.read(node, read.value, done)
-      })
+      const page = await (node === ADMIN
+        ? audit.readAdmin(read.value)
+        : audit.read(node, read.value))
       if (!page.ok)
         return statusOf(node === ADMIN ? page.problem : await whyNot(node, page.problem))
       const { records, damaged, next = 0 } = page.value
@@ -59,21 +57,20 @@ export function auditService(audit: Audit): readonly Method[] {
     },
 
     async listChains(): Promise<{ chains: AuditChain[] } | Status> {
-      const told = await chains()
+      const told = await audit.chains()
       if (!told.ok) return statusOf(told.problem)
       return { chains: told.value.map(chainOf) }
     },
   })
 }
 
-function readOf(request: ListAuditRequest): Outcome<AuditRead> {
+function readOf(request: ListAuditRequest): Outcome<AuditQuery> {
   const { filter, newestFirst, from, limit } = request
   const asked = filter === undefined ? good(ANY_RECORD) : filterOf(filter)
   if (!asked.ok) return asked
   if (request.node.length > NODE_NAME_MAX) return bad('invalid', 'no name is so long', 'node')
-  if (limit > PAGE_MAX) return bad('invalid', `${PAGE_MAX} at most`, 'limit')
+  if (limit > MAX_PAGE_RECORDS) return bad('invalid', `${MAX_PAGE_RECORDS} at most`, 'limit')
   return good({
-    kind: 'audit.read',
     filter: asked.value,
     order: newestFirst ? 'newest' : 'oldest',
     from: from === 0n ? undefined : toNumber(from),

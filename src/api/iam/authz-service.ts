@@ -18,13 +18,13 @@ import { answerOf, explanationOf, heldOf } from './answers.ts'
 import { operationOf, refusalOf } from './operations.ts'
 import { pageOf } from './paging.ts'
 import { Asker, aboutWhom, contextOf, isSelf, NOT_ABOUT_OTHERS, placeOf } from './questions.ts'
-import type { PolicyFace } from './state/policy-face.ts'
+import type { PolicyCache } from './state/policy-cache.ts'
 import { invalid, naming, statusOf } from './statuses.ts'
 import { watchPolicy } from './watch-policy.ts'
 
 const BATCH_MAX = 1_000
 
-export function authzService(policy: PolicyFace): readonly Method[] {
+export function authzService(policy: PolicyCache): readonly Method[] {
   return service(IamAuthzDefinition, {
     authorize: (request, call) =>
       naming(async () => {
@@ -104,7 +104,7 @@ export function authzService(policy: PolicyFace): readonly Method[] {
         const asking = places.length > 0 ? places : [{ resource: SYSTEM_ITSELF }]
         const asker = new Asker(call, now, policy)
         if (!asking.every((place) => asker.mayAsk(place))) return NOT_ABOUT_OTHERS
-        const tried = policy.try(
+        const tried = policy.validate(
           eachIn('operations', operations, operationOf),
           call.caller && { ...call.caller, sourceIp: call.peer.address },
           Date.now(),
@@ -130,7 +130,7 @@ export function authzService(policy: PolicyFace): readonly Method[] {
 
 /** As new as the caller wants it. */
 async function snapshotFor(
-  policy: PolicyFace,
+  policy: PolicyCache,
   consistency: Consistency | undefined,
 ): Promise<Snapshot | Status> {
   const { atLeast = 0n, full = false } = consistency ?? {}

@@ -31,10 +31,10 @@ import {
   scopeIn,
   subjectIn,
 } from './credential-requests.ts'
-import type { PolicyFace } from './state/policy-face.ts'
+import type { PolicyCache } from './state/policy-cache.ts'
 import { naming, statusOf } from './statuses.ts'
 
-export function credentialService(office: TokenOffice, policy: PolicyFace): readonly Method[] {
+export function credentialService(office: TokenOffice, policy: PolicyCache): readonly Method[] {
   const { credentials, issuers, revoker } = office
   const mayRevoke = (principal: string, action: string, call: Call) =>
     permitted(call, policy, (records, giver) =>
@@ -99,7 +99,7 @@ async function create(
   { principal: subject, label, ...request }: CreateCredentialRequest,
   call: Call,
   { credentials }: TokenOffice,
-  policy: PolicyFace,
+  policy: PolicyCache,
 ): Promise<Outcome<Created>> {
   const principal = subjectIn(subject)
   const scope = scopeIn(request.scope)
@@ -127,7 +127,7 @@ function presentedBy(caller: Caller, credentials: Credentials): Presented {
 /** Runs a check of the caller against the newest policy. With `access: open` there is no caller to check. */
 async function permitted(
   { caller, peer }: Call,
-  policy: PolicyFace,
+  policy: PolicyCache,
   check: (records: Records, giver: Giver & Caller) => Outcome<undefined>,
 ): Promise<Outcome<undefined>> {
   const known = await policy.newest()

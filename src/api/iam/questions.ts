@@ -17,10 +17,10 @@ import { eachIn, inField, principalOf, timeOf, WrongField } from '../../wire/iam
 import type * as wire from '../../wire/proto/iam/v1/iam.ts'
 import type { Call } from '../grpc/service.ts'
 import { Status } from '../grpc/status.ts'
-import type { PolicyFace } from './state/policy-face.ts'
+import type { PolicyCache } from './state/policy-cache.ts'
 import { invalid, statusOf } from './statuses.ts'
 
-type Places = Pick<PolicyFace, 'located'>
+type Places = Pick<PolicyCache, 'located'>
 type Place = Pick<Asked, 'resource' | 'parts'>
 type Who = Pick<Call, 'caller' | 'peer'>
 

@@ -6,15 +6,15 @@ import { adminService } from './admin-service.ts'
 import { auditService } from './audit-service.ts'
 import { authzService } from './authz-service.ts'
 import { credentialService } from './credential-service.ts'
-import type { Audit } from './state/audit.ts'
-import type { PolicyFace } from './state/policy-face.ts'
+import type { AuditClient } from './state/audit-client.ts'
+import type { PolicyCache } from './state/policy-cache.ts'
 import { tokenService } from './token-service.ts'
 
 export interface IamParts {
-  readonly policy: PolicyFace
+  readonly policy: PolicyCache
   readonly tokens: TokenOffice
   /** Absent where everybody may do everything. */
-  readonly audit?: Audit | undefined
+  readonly audit?: AuditClient | undefined
 }
 
 export const iamServices = (parts: IamParts): readonly (readonly Method[])[] => [

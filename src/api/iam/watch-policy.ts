@@ -2,12 +2,12 @@
 
 import type { WatchPolicyRequest, WatchPolicyResponse } from '../../wire/proto/iam/v1/iam.ts'
 import type { StreamingCall, StreamingHandler } from '../grpc/service.ts'
-import type { PolicyFace } from './state/policy-face.ts'
+import type { PolicyCache } from './state/policy-cache.ts'
 
 type Call = StreamingCall<WatchPolicyResponse>
 
 export function watchPolicy(
-  policy: PolicyFace,
+  policy: PolicyCache,
 ): StreamingHandler<WatchPolicyRequest, WatchPolicyResponse> {
   /** Who hears of the next revision; a slow one hears of the newest when it has read the last. */
   const calls = new Map<Call, { sent: bigint; slow: boolean }>()
@@ -19,7 +19,7 @@ export function watchPolicy(
       heard.slow = !call.send({ revision })
     }
   }
-  policy.follower.listen({ cleared() {}, row() {}, reached: tell })
+  policy.poller.listen({ onReload() {}, onRow() {}, onRevision: tell })
   return (call) => ({
     message() {
       calls.set(call, { sent: -1n, slow: false })

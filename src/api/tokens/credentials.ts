@@ -11,7 +11,7 @@ import type { PrincipalRef } from '../../core/iam/types.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
 import { apiKeyParts, isSameHash, newApiKey } from '../../wire/tokens/api-key.ts'
 import { keyOfToken, tokenChange, tokenRow } from '../../wire/tokens/records.ts'
-import type { LedgerRows } from '../iam/state/ledger.ts'
+import type { StoredRows } from '../iam/state/record-store.ts'
 import type { TokenParts } from './parts.ts'
 import type { Revoker } from './revoker.ts'
 
@@ -101,7 +101,7 @@ export class Credentials {
   }
 }
 
-function recordIn(found: LedgerRows, key: string): CredentialRecord | undefined {
+function recordIn(found: StoredRows, key: string): CredentialRecord | undefined {
   const row = found.get(key)
   return row && (tokenChange(key, row.value)?.now as CredentialRecord)
 }

@@ -10,8 +10,8 @@ import { TokenBook } from '../../core/iam/token/book.ts'
 import { permissionsIn } from '../../core/iam/token/scope.ts'
 import { tokenChange } from '../../wire/tokens/records.ts'
 import type { Bootstrap } from '../gate/bootstrap.ts'
-import type { Audit } from '../iam/state/audit.ts'
-import type { PolicyFace } from '../iam/state/policy-face.ts'
+import type { AuditClient } from '../iam/state/audit-client.ts'
+import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import type { Witness } from './noted-desk.ts'
 import { TokenOffice } from './office.ts'
 import type { TokenParts, TokenPolicy } from './parts.ts'
@@ -21,28 +21,28 @@ export interface OfficeParts
     TokenParts,
     'clock' | 'draw' | 'fetch' | 'issuer' | 'meter' | 'secrets' | 'trustDomain'
   > {
-  readonly policy: PolicyFace
+  readonly policy: PolicyCache
   /** Absent where everybody may do everything. */
-  readonly audit: Audit | undefined
+  readonly audit: AuditClient | undefined
   readonly bootstrap: Bootstrap
 }
 
 export function officeOf(parts: OfficeParts): TokenOffice {
   const { policy, clock, meter, bootstrap, audit } = parts
   const book = new TokenBook()
-  policy.follower.listen({
-    cleared: () => book.renew(),
-    reached: () => book.renewed(),
-    row(key, value) {
+  policy.poller.listen({
+    onReload: () => book.renew(),
+    onRevision: () => book.renewed(),
+    onRow(key, value) {
       const change = tokenChange(key, value)
       if (change !== undefined) book.take(change)
     },
   })
   return new TokenOffice({
     ...parts,
-    ledger: policy.ledger,
+    ledger: policy.store,
     book,
-    catchUp: () => new Promise((done) => policy.follower.keepUp(done)),
+    catchUp: () => new Promise((done) => policy.poller.awaitNextPoll(done)),
     policy: tokenPolicy(parts, book),
     witness: witnessOf(audit, clock, meter),
     bootstrap: (credential) => bootstrap.whoHas(credential),
@@ -51,7 +51,7 @@ export function officeOf(parts: OfficeParts): TokenOffice {
 
 /** Of what was done, once it is on disk; refusals follow a moment later, equal ones as one. */
 const witnessOf =
-  (audit: Audit | undefined, clock: Clock, meter: Meter): Witness =>
+  (audit: AuditClient | undefined, clock: Clock, meter: Meter): Witness =>
   async ({ refusal, ...event }) => {
     const outcome = refusal === '' ? 'allowed' : 'denied'
     const does = event.action.slice('iam:token:'.length)
@@ -61,8 +61,8 @@ const witnessOf =
     const times = { atMs, untilMs: atMs }
     const kind = 'token'
     const record = { ...PLAIN_RECORD, ...event, ...times, kind, outcome, reason: refusal } as const
-    if (refusal === '') return new Promise((done) => audit.happened(record, done))
-    audit.denied(record)
+    if (refusal === '') return new Promise((done) => audit.recordEvent(record, done))
+    audit.recordDenied(record)
     return true
   }
 

@@ -6,12 +6,12 @@ import type { RandomBytes } from '../../base/ports/random.ts'
 import type { TokenBook } from '../../core/iam/token/book.ts'
 import type { PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
 import type { Caller } from '../gate/caller.ts'
-import type { LedgerFace } from '../iam/state/ledger-face.ts'
+import type { RecordStore } from '../iam/state/record-store.ts'
 import type { Witness } from './noted-desk.ts'
 import type { FetchJson } from './outside/guarded-fetch.ts'
 
 export interface TokenParts {
-  readonly ledger: LedgerFace
+  readonly ledger: RecordStore
   /** Follows the records. */
   readonly book: TokenBook
   /** Once the book has all that was written before, a part of a second later. It costs nothing, however often asked for. */

@@ -10,17 +10,17 @@ import { REVOCATION_KEPT_MS } from '../../core/iam/token/revocation.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import type { AdminNote } from '../../wire/iam-ledger.ts'
 import { keyOfToken, tokenChange, tokenRow } from '../../wire/tokens/records.ts'
-import type { Decided, LedgerRows } from '../iam/state/ledger.ts'
+import type { Mutation, StoredRows } from '../iam/state/record-store.ts'
 import type { TokenParts } from './parts.ts'
 
 type Parts = Pick<TokenParts, 'ledger' | 'book' | 'clock'>
-type Others = Omit<Decided<undefined>, 'value'>
+type Others = Omit<Mutation<undefined>, 'value'>
 
 /** Old revocations that go with a new one: more than one, so that they never pile up. */
 const CLEARED = 16
 
 /** The revoke-all of `id` at `atMs`. Its value exceeds the one in `found`, whatever the date. */
-export function nextCut(id: string, atMs: number, found: LedgerRows): TokenChange {
+export function nextCut(id: string, atMs: number, found: StoredRows): TokenChange {
   const key = keyOfToken('cut', id)
   const before = tokenChange(key, found.get(key)?.value)?.now as CutRecord | undefined
   return { of: 'cut', id, now: { untilMs: Math.max(atMs, (before?.untilMs ?? 0) + 1) } }
@@ -44,7 +44,7 @@ export class Revoker {
   revokeWith(
     id: string,
     keys: readonly string[],
-    others: (found: LedgerRows) => Outcome<Others>,
+    others: (found: StoredRows) => Outcome<Others>,
   ): Promise<Outcome<undefined>> {
     const { book, clock } = this.#parts
     const untilMs = clock.wallMs() + REVOCATION_KEPT_MS
@@ -91,7 +91,7 @@ export class Revoker {
   async #write(
     changes: readonly TokenChange[],
     keys: readonly string[],
-    decide: (found: LedgerRows) => Outcome<Others>,
+    decide: (found: StoredRows) => Outcome<Others>,
   ): Promise<Outcome<undefined>> {
     const { ledger, book } = this.#parts
     const changed = await ledger.change(keys, (found) => {

@@ -10,7 +10,7 @@ import {
 } from '../../core/iam/token/session.ts'
 import { SESSIONS, sessionKey, sessionRecord } from '../../wire/tokens/records.ts'
 import { type RefreshToken, readRefresh, writeRefresh } from '../../wire/tokens/refresh-token.ts'
-import type { LedgerRows } from '../iam/state/ledger.ts'
+import type { StoredRows } from '../iam/state/record-store.ts'
 import type { Keyring } from './keyring.ts'
 import { newId } from './mint.ts'
 import type { TokenParts } from './parts.ts'
@@ -63,7 +63,7 @@ export class Sessions {
       ended: undefined,
     }
     const key = sessionKey(id)
-    const kept = await this.#parts.ledger.keep([key], () =>
+    const kept = await this.#parts.ledger.changeUncached([key], () =>
       good({ rows: [{ key, value: sessionRecord.encode(session) }], value: undefined }),
     )
     if (!kept.ok) return kept
@@ -124,7 +124,7 @@ export class Sessions {
     check: (session: Session) => Outcome<unknown>,
   ): Promise<Outcome<Refreshing>> {
     const key = sessionKey(id)
-    const kept = await this.#parts.ledger.keep<Refreshing>([key], (found) => {
+    const kept = await this.#parts.ledger.changeUncached<Refreshing>([key], (found) => {
       const session = sessionIn(found, key)
       if (session === undefined) return OVER
       const refreshed = refresh(session, generation, nowMs)
@@ -151,11 +151,11 @@ export class Sessions {
     if (over.length === 0) return
     const keys = over.map(({ key }) => key)
     const gone = keys.map((key) => ({ key, value: undefined }))
-    await ledger.keep(keys, () => good({ rows: gone, value: undefined }))
+    await ledger.changeUncached(keys, () => good({ rows: gone, value: undefined }))
   }
 }
 
-function sessionIn(found: LedgerRows, key: string): Session | undefined {
+function sessionIn(found: StoredRows, key: string): Session | undefined {
   const row = found.get(key)
   return row && sessionRecord.decode(row.value)
 }

@@ -6,7 +6,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import { MalformedMessage } from '../../wire/schema.ts'
+import { MalformedMessage } from '../../base/schema.ts'
 import type { Lane } from './lane.ts'
 import {
   type Binding,

@@ -7,7 +7,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
 import { pack, unpack } from '../../wire/pack.ts'
-import { bytes, count, list, oneOf, type StructSchema, struct, text } from '../../wire/schema.ts'
+import { bytes, count, list, oneOf, type StructSchema, struct, text } from '../../base/schema.ts'
 
 /** What a connection is for. `door` asks who lives at an address. */
 export type Purpose = 'raft' | 'bulk' | 'door'

@@ -5,9 +5,9 @@ import { type Log, SILENT } from '../../base/ports/log.ts'
 import { type Meter, UNMETERED } from '../../base/ports/meter.ts'
 import type { Random } from '../../base/ports/random.ts'
 import type { Store } from '../../storage/store.ts'
-import { hashKey } from '../address.ts'
+import type { ExternalCaller } from '../external.ts'
 import type { ActorEvent, Host } from '../host.ts'
-import type { Outside } from '../outside.ts'
+import { hashKey } from '../placement.ts'
 import { Shard, type ShardProgram } from '../shard.ts'
 import type { InlineWorld } from './inline-world.ts'
 import { SeededRandom } from './seeded-random.ts'
@@ -69,8 +69,8 @@ export class InlineNode {
     return this.#at(number).shard
   }
 
-  outside(number: number): Outside {
-    return this.shard(number).outside
+  external(number: number): ExternalCaller {
+    return this.shard(number).external
   }
 
   get idle(): boolean {
@@ -106,7 +106,7 @@ export class InlineNode {
   }
 
   arrive(shard: number, tuples: readonly unknown[], peer?: NodeName): void {
-    this.#shards[shard]?.shard.arrive(tuples, peer)
+    this.#shards[shard]?.shard.receive(tuples, peer)
   }
 
   wakeTimes(): number[] {

@@ -10,10 +10,10 @@ import { MessageChannel } from 'node:worker_threads'
 import { type Bytes, exactBytes, ownBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../net/link.ts'
+import type { RestartPolicy } from '../actor.ts'
+import type { ExternalCaller } from '../external.ts'
 import type { ActorEvent } from '../host.ts'
-import type { Outside } from '../outside.ts'
 import type { Shard } from '../shard.ts'
-import type { RestartPolicy } from '../supervision.ts'
 import { Mesh } from './mesh.ts'
 import { OpenShard } from './open-shard.ts'
 import type { MeshRoad, OpenStore, ShardParts, WorkerTask } from './parts.ts'
@@ -66,7 +66,7 @@ export class NodeShards implements LinkEvents {
 
   constructor(options: NodeShardsOptions, opened: OpenStore) {
     this.#options = options
-    this.#mesh = new Mesh(options.parts.frames, (tuples) => this.#main.shard.arrive(tuples))
+    this.#mesh = new Mesh(options.parts.frames, (tuples) => this.#main.shard.receive(tuples))
     this.#main = new OpenShard(options.parts, this.#roads(), opened, this.#mesh)
     serveShard(this.#desk, this.#main.shard, options.faults)
     for (let shard = 1; shard <= options.workers; shard++) {
@@ -79,8 +79,8 @@ export class NodeShards implements LinkEvents {
   }
 
   /** For code on the main thread. */
-  get outside(): Outside {
-    return this.#main.shard.outside
+  get external(): ExternalCaller {
+    return this.#main.shard.external
   }
 
   /** Worker threads that died so far. */
@@ -111,7 +111,7 @@ export class NodeShards implements LinkEvents {
       else {
         // What is decoded lies in the frame, which is the link's own.
         const { tuples } = frames.decodeFrame(ownBytes(frame), this.#options.workers)
-        this.#main.shard.arrive(tuples, peer.name)
+        this.#main.shard.receive(tuples, peer.name)
       }
     } catch (error) {
       this.#reject(peer.name, (error as Error).message)

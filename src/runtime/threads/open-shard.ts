@@ -41,7 +41,7 @@ export class OpenShard {
     for (const [name, service] of Object.entries(services)) desk.serve(name, service)
     this.#closeDoors = await this.#parts.onReady?.({
       shard,
-      outside: shard.outside,
+      external: shard.external,
       host: this.#host,
       log,
       meter,

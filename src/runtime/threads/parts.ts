@@ -11,8 +11,8 @@ import type { Log } from '../../base/ports/log.ts'
 import type { Meter } from '../../base/ports/meter.ts'
 import type { LinkLane } from '../../net/link.ts'
 import type { Store } from '../../storage/store.ts'
+import type { ExternalCaller } from '../external.ts'
 import type { Host } from '../host.ts'
-import type { Outside } from '../outside.ts'
 import type { Shard, ShardProgram } from '../shard.ts'
 
 /** Frames of a link, as `wire/frame.ts` has them. Decoding throws on anything unexpected. */
@@ -54,7 +54,7 @@ export type CloseDoors = () => Promise<void>
 
 export interface ReadyShard {
   readonly shard: Shard
-  readonly outside: Outside
+  readonly external: ExternalCaller
   readonly host: Host
   readonly log: Log
   readonly meter: Meter

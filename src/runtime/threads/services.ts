@@ -28,7 +28,7 @@ export interface ThrowRequest {
   readonly key: string
 }
 
-/** `inspect` gives a `ShardPicture`. With faults allowed, `throw` makes one receive throw. */
+/** `inspect` gives a `ShardInfo`. With faults allowed, `throw` makes one receive throw. */
 export function serveShard(desk: ServiceDesk, shard: Shard, faults: boolean): void {
   desk.serve('inspect', () => shard.inspect())
   if (!faults) return

@@ -5,8 +5,8 @@
 
 import { Piscina } from 'piscina'
 import type { Log } from '../../base/ports/log.ts'
+import type { RestartPolicy } from '../actor.ts'
 import { RestartWindow } from '../restart-window.ts'
-import type { RestartPolicy } from '../supervision.ts'
 import type { WorkerTask } from './parts.ts'
 import { FATAL_EXIT, type Response, type ToMain, type ToWorker } from './protocol.ts'
 import { WorkerLife } from './worker-life.ts'

@@ -52,7 +52,7 @@ class WorkerShard {
     })
     const opened = await parts.openStore()
     this.#frames = parts.frames
-    const mesh = new Mesh(parts.frames, (tuples) => this.#open?.shard.arrive(tuples))
+    const mesh = new Mesh(parts.frames, (tuples) => this.#open?.shard.receive(tuples))
     this.#mesh = mesh
     const open = new OpenShard(parts, this.#roads(), opened, mesh)
     this.#open = open
@@ -111,7 +111,7 @@ class WorkerShard {
   #receiveFrame(from: NodeName, frame: Bytes): void {
     try {
       const tuples = this.#frames?.decodeFrame(frame, this.#task.workers).tuples ?? []
-      this.#open?.shard.arrive(tuples, from)
+      this.#open?.shard.receive(tuples, from)
     } catch (error) {
       this.#say({ type: 'malformed', from, reason: (error as Error).message })
     }

@@ -1,9 +1,9 @@
 /** The bootstrap credential as the ledger keeps it: nobody can make it out of this. */
 
 import type { Bytes } from '../../base/bytes.ts'
-import { type RecordShape, recordOf } from '../driver-records.ts'
+import { type RecordShape, recordOf } from '../record.ts'
 import { FOLLOWED } from '../iam-ledger.ts'
-import { bytes, count, struct } from '../schema.ts'
+import { bytes, count, struct } from '../../base/schema.ts'
 
 export const BOOTSTRAP_KEY = `${FOLLOWED.from}bootstrap/credential`
 

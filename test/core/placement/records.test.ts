@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { decodeChange, encodeChange } from '../../../src/actors/flaredb/system-records.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { Ids } from '../../../src/core/placement/ids.ts'
 import {
@@ -18,7 +19,6 @@ import { pickStores } from '../../../src/core/placement/spread.ts'
 import { contactOf, takeBeat } from '../../../src/core/placement/stores.ts'
 import { compose, LATEST, NEVER } from '../../../src/core/region/timestamps.ts'
 import type { Timestamp } from '../../../src/core/region/types.ts'
-import { changeIn, rowOf } from '../../../src/wire/driver-records.ts'
 import { LIMITS, LOAD, ModelCluster } from './cluster.ts'
 
 const n1 = nodeName('n1')
@@ -28,12 +28,12 @@ const beat = (incarnation: string) => ({ name: n1, incarnation, labels: [], load
 function reloaded(changes: readonly Change[]): Picture {
   const rows = new Map<string, Uint8Array>()
   for (const change of changes) {
-    const { key, value } = rowOf(change)
+    const { key, value } = encodeChange(change)
     if (value === undefined) rows.delete(key)
     else rows.set(key, value)
   }
   const picture = new Picture()
-  for (const [key, value] of rows) picture.load(changeIn(key, value) as Change)
+  for (const [key, value] of rows) picture.load(decodeChange(key, value) as Change)
   return picture
 }
 

@@ -17,7 +17,7 @@ import {
 import { GroupKeys } from '../../../src/storage/keyspace.ts'
 import { readReplicaMeta, replicaOps } from '../../../src/storage/region-rows.ts'
 import { decodeRegionEntry, encodeRegionEntry } from '../../../src/wire/region-entry.ts'
-import { MalformedMessage } from '../../../src/wire/schema.ts'
+import { MalformedMessage } from '../../../src/base/schema.ts'
 import { regionCommand } from './arbitraries.ts'
 import { bytesOf, descriptorOf, metaOf, RegionBed } from './region-bed.ts'
 

@@ -8,12 +8,13 @@ import { afterEach, beforeEach, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { PeerIdentity } from '../../../src/net/link.ts'
+import { Codec } from '../../../src/runtime/codec.ts'
+import { askAsync } from '../../../src/runtime/index.ts'
 import { NodeShards } from '../../../src/runtime/threads/node-shards.ts'
 import { encodeFrames } from '../../../src/wire/frame.ts'
 import { LoopbackNetwork } from '../../net/loopback-links.ts'
-import { add, type Count, noteOf, TOY_CODEC } from '../support/toy-messages.ts'
-import { toyParts } from '../support/toy-worker.ts'
-import { at, N1, N2 } from '../support/toys.ts'
+import { add, counter, echo, N1, N2, normal, refOf } from '../support/actors.ts'
+import { toyParts } from '../support/worker.ts'
 
 let directories: string[] = []
 let nodes: NodeShards[] = []
@@ -26,7 +27,7 @@ async function joinNode(network: LoopbackNetwork, name: NodeName): Promise<NodeS
     node: name,
     workers: 1,
     module: {
-      filename: fileURLToPath(new URL('../support/toy-worker.ts', import.meta.url)),
+      filename: fileURLToPath(new URL('../support/worker.ts', import.meta.url)),
       name: 'runShard',
     },
     config,
@@ -63,12 +64,12 @@ test('R-18 a question goes from a shard of one node to a worker of another and b
   const network = new LoopbackNetwork()
   const n1 = await joinNode(network, N1)
   await joinNode(network, N2)
-  const toN2 = at('counter', 'c0', N2)
+  const toN2 = counter.ref(N2, 'c0')
   let total: number | undefined
   for (let tries = 0; total === undefined; tries++) {
     assert.ok(tries < 1000, 'the links never came up')
-    const outcome = await n1.outside.ask(toN2, add(4), 60_000)
-    if (outcome.ok) total = (outcome.message as Count).n
+    const outcome = await askAsync(n1.external, toN2, add(4), 60_000)
+    if (outcome.ok) total = outcome.value
     else assert.equal(outcome.reason, 'unreachable')
     await new Promise((resolve) => setImmediate(resolve))
   }
@@ -99,20 +100,27 @@ test('R-18 garbage costs its sender the link', async () => {
 })
 
 test('R-18 a frame for a worker that does not decode there costs its sender the link', async () => {
-  const tuple = TOY_CODEC.encode({
-    to: at('counter', 'c0'),
-    from: at('x', 'x', N2),
+  const tuple = new Codec([counter]).encode({
+    type: 'request',
+    id: 1,
+    run: 1,
+    to: counter.ref(N1, 'c0'),
+    from: refOf('x', 'x', N2),
     message: add(1),
   })
-  const reason = await sent(frameOf(1, tuple, tuple.with(9, [204, 'one'])))
-  assert.equal(reason, 'n2: malformed message: add.n must be a whole number')
+  const reason = await sent(frameOf(1, tuple, tuple.with(8, ['one'])))
+  assert.equal(reason, 'n2: malformed message: add.amount must be an integer')
 })
 
 test('R-18 a peer that speaks for another node loses its link', async () => {
-  const forged = TOY_CODEC.encode({
-    to: at('hermit', 'h'),
-    from: at('x', 'x', N1),
-    message: noteOf(''),
+  const forged = new Codec([echo]).encode({
+    type: 'message',
+    to: refOf('echo'),
+    from: refOf('x', 'x', N1),
+    message: normal(''),
   })
-  assert.equal(await sent(frameOf(0, forged)), 'n2: an envelope from n2 was expected, not n1/x/x')
+  assert.equal(
+    await sent(frameOf(0, forged)),
+    'n2: expected an envelope from n2, but its address is n1/x/x',
+  )
 })

@@ -9,16 +9,16 @@ import { fileURLToPath } from 'node:url'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { PeerIdentity } from '../../../src/net/link.ts'
-import { shardOfKey } from '../../../src/runtime/address.ts'
 import type { ActorEvent } from '../../../src/runtime/host.ts'
-import type { ShardPicture } from '../../../src/runtime/inspect.ts'
+import { askAsync } from '../../../src/runtime/index.ts'
+import type { ShardInfo } from '../../../src/runtime/inspect.ts'
+import { shardOfKey } from '../../../src/runtime/placement.ts'
 import { NodeShards, type NodeShardsOptions } from '../../../src/runtime/threads/node-shards.ts'
 import { BATCH_RING } from '../../../src/storage/batch-ring.ts'
 import { openLevelStore } from '../../../src/storage/level/level-store.ts'
 import { FRAMES } from '../../../src/wire/frame.ts'
-import { add, type Count, vote } from '../support/toy-messages.ts'
-import { toyParts } from '../support/toy-worker.ts'
-import { at, N1 } from '../support/toys.ts'
+import { add, counter, N1, relay } from '../support/actors.ts'
+import { toyParts } from '../support/worker.ts'
 
 const COUNTERS = ['c0', 'c1', 'c2', 'c3', 'c4', 'c5']
 const WORKERS = 2
@@ -48,7 +48,7 @@ async function start(options: Partial<NodeShardsOptions> = {}): Promise<NodeShar
     node: N1,
     workers: WORKERS,
     module: {
-      filename: fileURLToPath(new URL('../support/toy-worker.ts', import.meta.url)),
+      filename: fileURLToPath(new URL('../support/worker.ts', import.meta.url)),
       name: 'runShard',
     },
     config,
@@ -76,8 +76,8 @@ afterEach(async () => {
 })
 
 async function addTo(node: NodeShards, key: string, n: number): Promise<number | undefined> {
-  const outcome = await node.outside.ask(at('counter', key), add(n), PATIENCE_MS)
-  return outcome.ok ? (outcome.message as Count).n : undefined
+  const outcome = await askAsync(node.external, counter.ref(N1, key), add(n), PATIENCE_MS)
+  return outcome.ok ? outcome.value : undefined
 }
 
 test('keyed actors live on the worker of their key and answer across threads', async () => {
@@ -86,7 +86,7 @@ test('keyed actors live on the worker of their key and answer across threads', a
   for (const shard of [1, 2]) {
     const response = await node.request(shard, 'inspect')
     assert.ok(response.ok)
-    const keys = (response.data as ShardPicture).actors
+    const keys = (response.data as ShardInfo).actors
       .filter((actor) => actor.kind === 'counter')
       .map((actor) => actor.key)
     assert.deepEqual(
@@ -133,9 +133,9 @@ class Load {
 
   async #run(): Promise<void> {
     while (!this.#stopped) {
-      const where = at('counter', this.#key)
-      const outcome = await this.#node.outside.ask(where, add(1), this.#timeoutMs)
-      if (outcome.ok) this.acknowledged = (outcome.message as Count).n
+      const where = counter.ref(N1, this.#key)
+      const outcome = await askAsync(this.#node.external, where, add(1), this.#timeoutMs)
+      if (outcome.ok) this.acknowledged = outcome.value
       else this.failures++
     }
   }
@@ -206,11 +206,11 @@ test('R-12 a fault injected into an actor costs that receive and nothing else', 
   await addTo(node, keyOn(1), 3)
   const answer = await node.request(1, 'throw', { kind: 'counter', key: keyOn(1) })
   assert.deepEqual(answer, { ok: true, data: true })
-  const hit = await node.outside.ask(at('counter', keyOn(1)), add(100), PATIENCE_MS)
+  const hit = await askAsync(node.external, counter.ref(N1, keyOn(1)), add(100), PATIENCE_MS)
   assert.deepEqual(hit, { ok: false, reason: 'failed' })
   assert.equal(await addTo(node, keyOn(1), 1), 4)
   const types = () =>
-    events.filter(({ event }) => event.at.key === keyOn(1)).map((it) => it.event.type)
+    events.filter(({ event }) => event.address.key === keyOn(1)).map((it) => it.event.type)
   // Answers come by the road between shards, events by the worker's own port: they may be overtaken.
   while (types().length < 3) await new Promise((resolve) => setImmediate(resolve))
   assert.deepEqual(types(), ['started', 'restarting', 'started'])
@@ -227,12 +227,14 @@ test('faults are refused where they are not allowed', async () => {
 
 test('R-18 messages go between worker threads directly, and back', async () => {
   const node = await start()
-  node.outside.open(() => {}).send(at('relay', '1'), vote(100))
+  node.external.send(relay.ref(N1, '1'), { kind: 'bounce', hops: 100 })
   for (;;) {
     const outcomes = await Promise.all(
-      ['1', '2'].map((key) => node.outside.ask(at('relay', key), vote(0), PATIENCE_MS)),
+      ['1', '2'].map((key) =>
+        askAsync(node.external, relay.ref(N1, key), { kind: 'count' }, PATIENCE_MS),
+      ),
     )
-    const notes = outcomes.map((it) => (it.ok ? (it.message as Count).n : 0))
+    const notes = outcomes.map((it) => (it.ok ? it.value : 0))
     // The questions are counted too.
     if (notes[0] !== undefined && notes[0] >= 51 && notes[1] !== undefined && notes[1] >= 50) break
   }

@@ -1,69 +1,79 @@
 /**
- * Which node each member of a group lives on. Founders are known from the config; later members are
- * announced by an entry of the log before the configuration names them. Ids are never used twice: a node
- * that lost its disk comes back under a new one.
+ * Maps a group's peer ids to nodes and data directories, and is stored as one row. Founders come from
+ * the configuration file. A later member is announced by a log entry before it is added to the Raft
+ * configuration. Ids are never reused: a node that lost its disk returns with a new one.
  */
 
-import { type NodeName, nodeName, type PeerId, peerId } from '../../../base/ids.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import { type GroupId, type NodeName, type PeerId, peerId } from '../../../base/ids.ts'
+import { nodeKey } from '../../../storage/keyspace.ts'
+import { openRecord, sealRecord } from '../../../storage/record.ts'
+import type { StoreOp } from '../../../storage/store.ts'
+import type { MemberNote } from '../command.ts'
 
-import type { Identity } from './identity.ts'
+/** A founder's incarnation is unknown until its first message. */
+export const FOUNDER_INCARNATION = ''
 
-export interface Member {
-  readonly peer: PeerId
-  readonly node: NodeName
-  /** Of the data directory that holds this member; empty for a founder. */
-  readonly incarnation: string
+export interface Identity {
+  readonly self: PeerId
+  readonly members: readonly MemberNote[]
+  /** The only incarnation from which each peer's messages are accepted. */
+  readonly pins: readonly (readonly [peer: PeerId, incarnation: string])[]
+}
+
+export const identityKey = (group: GroupId): Bytes => nodeKey(`group/${group}`)
+
+export function readIdentity(group: GroupId, record: Bytes): Identity {
+  return JSON.parse(new TextDecoder().decode(openRecord(identityKey(group), record))) as Identity
 }
 
 export class Directory {
-  readonly #members = new Map<PeerId, Member>()
-  /** Members not announced to this one yet: where their messages came from. */
-  readonly #heard = new Map<PeerId, NodeName>()
+  readonly self: PeerId
+  readonly #group: GroupId
+  readonly #members = new Map<PeerId, MemberNote>()
+  /** The nodes of peers that sent a message before their announcement was applied here. */
+  readonly #unannounced = new Map<PeerId, NodeName>()
   readonly #pins = new Map<PeerId, string>()
 
-  constructor(members: Iterable<Member>, pins: Iterable<readonly [PeerId, string]> = []) {
+  constructor(group: GroupId, { self, members, pins }: Identity) {
+    this.self = self
+    this.#group = group
     for (const member of members) this.add(member)
     for (const [peer, incarnation] of pins) this.pin(peer, incarnation)
   }
 
-  static ofFounders(founders: readonly NodeName[]): Directory {
-    return new Directory(
-      founders.map((node, at) => ({ peer: peerId(at + 1), node, incarnation: '' })),
-    )
+  /** Returns false if the id is taken: only its first announcement counts. */
+  add(member: MemberNote): boolean {
+    if (this.#members.has(member.peer)) return false
+    this.#members.set(member.peer, member)
+    if (member.incarnation !== FOUNDER_INCARNATION) this.pin(member.peer, member.incarnation)
+    return true
   }
 
-  add(member: Member): void {
-    this.#members.set(member.peer, member)
-    if (member.incarnation !== '') this.#pins.set(member.peer, member.incarnation)
+  members(): readonly MemberNote[] {
+    return [...this.#members.values()]
   }
 
   nodeOf(peer: PeerId): NodeName | undefined {
-    return this.#members.get(peer)?.node ?? this.#heard.get(peer)
+    return this.#members.get(peer)?.node ?? this.#unannounced.get(peer)
   }
 
-  announced(peer: PeerId): boolean {
-    return this.#members.has(peer)
-  }
-
-  /** Whether a message of this member may come from that node; an unknown member is remembered by it. */
+  /** Whether `peer` may send from `node`. An unknown peer is bound to that node from now on. */
   admits(peer: PeerId, node: NodeName): boolean {
     const known = this.nodeOf(peer)
-    if (known === undefined) this.#heard.set(peer, node)
+    if (known === undefined) this.#unannounced.set(peer, node)
     return known === undefined || known === node
   }
 
-  /** The newest member that lived on this node. */
-  newestOn(node: NodeName): Member | undefined {
-    let newest: Member | undefined
-    for (const member of this.#members.values()) {
-      if (member.node === node && (newest === undefined || member.peer > newest.peer)) {
-        newest = member
-      }
-    }
-    return newest
+  newestOn(node: NodeName): MemberNote | undefined {
+    const onNode = this.members().filter((member) => member.node === node)
+    return onNode.sort((a, b) => b.peer - a.peer)[0]
   }
 
-  /** The data directory by which a member is known. */
+  nextPeer(): PeerId {
+    return peerId(Math.max(0, ...this.#members.keys()) + 1)
+  }
+
   pinOf(peer: PeerId): string | undefined {
     return this.#pins.get(peer)
   }
@@ -72,22 +82,10 @@ export class Directory {
     this.#pins.set(peer, incarnation)
   }
 
-  /** All of it, to be kept. */
-  identity(self: PeerId): Identity {
-    return { self, members: this.members(), pins: [...this.#pins] }
-  }
-
-  nextPeer(): PeerId {
-    let highest = 0
-    for (const peer of this.#members.keys()) highest = Math.max(highest, peer)
-    return peerId(highest + 1)
-  }
-
-  members(): readonly Member[] {
-    return [...this.#members.values()]
-  }
-
-  nameOf(peer: PeerId): string {
-    return this.nodeOf(peer) ?? nodeName(`peer ${peer}`)
+  saveOp(): StoreOp {
+    const key = identityKey(this.#group)
+    const identity: Identity = { self: this.self, members: this.members(), pins: [...this.#pins] }
+    const payload = new TextEncoder().encode(JSON.stringify(identity))
+    return { type: 'put', key, value: sealRecord(key, payload) }
   }
 }

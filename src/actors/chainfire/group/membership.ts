@@ -1,136 +1,141 @@
 /**
- * Who belongs to the group: newcomers get an id, learn, and vote once they have caught up. Each ask of a
- * newcomer moves its case one step, so that nothing has to be remembered between them. Nodes that are
- * no founders stay learners until they are promoted.
+ * Membership changes, and the fencing of members that lost their disk.
+ *
+ * A joining node gets a peer id and becomes a learner. Each of its requests advances the join by one
+ * step, so the leader keeps no state between them. A founder that rejoins is promoted once it has
+ * caught up; other nodes stay learners until an operator promotes them.
+ *
+ * A peer's incarnation is pinned on disk before Raft sees its first message, and messages of other
+ * incarnations are rejected. So a node that lost its disk cannot vote or acknowledge a second time.
  */
 
 import type { NodeName, PeerId } from '../../../base/ids.ts'
-import type { Configuration, MembershipStep } from '../../../core/raft/types.ts'
-import type { Context, Question } from '../../../runtime/actor.ts'
-import { type MemberNote, noteData } from '../../../wire/command.ts'
-import type {
-  GroupChange,
-  GroupChanged,
-  GroupJoin,
-  GroupJoined,
-  GroupKnown,
-  GroupKnownIs,
-  GroupTransfer,
-} from '../../../wire/messages/group.ts'
-import { refuse } from '../../refuse.ts'
-import { identityOp } from './identity.ts'
+import { isMember } from '../../../core/raft/configuration.ts'
+import type { MembershipStep, RaftMessage } from '../../../core/raft/types.ts'
+import { type MemberNote, noteData } from '../command.ts'
+import { stopAfterDiskLoss } from './bootstrap.ts'
+import { FOUNDER_INCARNATION } from './directory.ts'
+import { type GroupChangeStep, type GroupHandlers, groupActor } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
-const FOUNDER = ''
-const STEPS = { promote: 'add-voter', demote: 'add-learner', remove: 'remove' } as const
+const STEP_TYPES = { promote: 'add-voter', demote: 'add-learner', remove: 'remove' } as const
+const MAX_BUFFERED_MESSAGES = 64
+const REJECTION_INTERVAL_MS = 1000
 
 export class Membership {
   readonly #replica: Replica
+  /** The messages of peers whose pin is not durable yet. */
+  readonly #buffered = new Map<PeerId, RaftMessage[]>()
+  #rejectedMs = Number.NEGATIVE_INFINITY
 
   constructor(replica: Replica) {
     this.#replica = replica
   }
 
-  join(message: GroupJoin, question: Question, context: Context): void {
-    const known = this.#replica.directory.newestOn(message.node)
-    const { configuration } = this.#replica.status()
-    if (known?.incarnation === message.incarnation && belongs(configuration, known.peer)) {
-      const joined: GroupJoined = { kind: 'group.joined', peer: known.peer }
-      context.answer(question, joined)
-      return
-    }
-    // The newcomer asks again; by then a step further is committed.
-    refuse(question, 'no-leader', context)
-    const leader = this.#replica.leaderElsewhere()
-    if (this.#replica.leads) this.advance(message, context)
-    else if (leader !== undefined) context.send(leader, message)
-  }
-
-  /** The leader moves a newcomer's case one step: an id, then a place. */
-  advance(message: GroupJoin, context: Context): void {
-    if (!this.#replica.leads) return
-    const known = this.#replica.directory.newestOn(message.node)
-    const { configuration } = this.#replica.status()
-    if (known?.incarnation !== message.incarnation) this.#announce(message)
-    else if (belongs(configuration, known.peer)) return
-    else this.#admit(known.peer, message.node, configuration)
-    this.#replica.flushSoon(context)
-  }
-
-  /** A founder with an empty disk asks whether it was heard of before. */
-  known({ peer }: GroupKnown, question: Question, context: Context): void {
-    const known = this.#replica.directory.pinOf(peer) !== undefined
-    const is: GroupKnownIs = { kind: 'group.known-is', known }
-    context.answerNow(question, is)
-  }
-
-  /** An applied entry announced a member. The first note of an id counts. */
-  noted(note: MemberNote, context: Context): void {
-    const { directory, group, self } = this.#replica
-    if (directory.announced(note.peer)) return
-    directory.add(note)
-    context.write([identityOp(group, directory.identity(self))])
-  }
-
-  change({ steps }: GroupChange, question: Question, context: Context): void {
-    const wanted: MembershipStep[] = []
-    for (const { step, node } of steps) {
+  readonly handlers: GroupHandlers<
+    | 'raft'
+    | 'incarnation-rejected'
+    | 'knows-peer'
+    | 'join'
+    | 'forward-join'
+    | 'change-members'
+    | 'transfer-leader'
+  > = {
+    raft: ({ message, incarnation }, from) => this.#onRaftMessage(message, from.node, incarnation),
+    'incarnation-rejected': ({ peer, incarnation }, from) => {
+      const { context, self, options } = this.#replica
+      if (peer === self && incarnation === options.incarnation) {
+        stopAfterDiskLoss(context, from.node)
+      }
+    },
+    'knows-peer': ({ peer }, caller) =>
+      caller.replyNow(this.#replica.directory.pinOf(peer) !== undefined),
+    join: ({ node, incarnation }, caller) => {
       const member = this.#replica.directory.newestOn(node)
-      if (member !== undefined) wanted.push({ type: STEPS[step], peer: member.peer })
-    }
-    const known = wanted.length === steps.length
-    this.#changed(question, known ? this.#steps(wanted) : 'unknown node', context)
+      if (member?.incarnation === incarnation && this.#isMember(member.peer)) {
+        caller.reply(member.peer)
+        return
+      }
+      caller.rejectNow('no-leader')
+      const leader = this.#replica.remoteLeader()
+      if (leader === undefined) this.#advanceJoin(node, incarnation)
+      else this.#replica.context.send(leader, { kind: 'forward-join', node, incarnation })
+    },
+    'forward-join': ({ node, incarnation }) => this.#advanceJoin(node, incarnation),
+    'change-members': ({ steps }, caller) => caller.reply({ refusal: this.#changeNodes(steps) }),
+    'transfer-leader': ({ node }, caller) => caller.reply({ refusal: this.#transfer(node) }),
   }
 
-  transfer({ node }: GroupTransfer, question: Question, context: Context): void {
-    const peer =
-      node === undefined ? this.#successor() : this.#replica.directory.newestOn(node)?.peer
-    if (peer === undefined) {
-      this.#changed(question, 'no other voter', context)
-      return
-    }
-    const outcome = this.#replica.raft.transfer(peer)
-    this.#changed(question, outcome.ok ? undefined : outcome.reason, context)
+  /** Records a member that a committed entry or a snapshot announces. */
+  onAnnounced(member: MemberNote): void {
+    const { context, directory } = this.#replica
+    if (directory.add(member)) context.write([directory.saveOp()])
   }
 
-  /** Now and then, on the leader: gives founders that lost their disk their vote back once they caught up. */
-  promoteNewcomers(context: Context): void {
-    if (!this.#replica.leads) return
-    const { founders } = this.#replica.options
-    const { configuration, followers } = this.#replica.status()
-    for (const { peer, node, incarnation } of this.#replica.directory.members()) {
-      const waits = configuration.learners.includes(peer) && incarnation !== FOUNDER
-      const follows = followers.some((it) => it.peer === peer && it.state === 'replicate')
-      if (!waits || !follows || !founders.includes(node)) continue
-      if (this.#steps([{ type: 'add-voter', peer }]) === undefined) this.#replica.flushSoon(context)
-    }
-  }
-
-  #announce(message: GroupJoin): void {
-    const peer = this.#replica.directory.nextPeer()
-    this.#replica.raft.propose(noteData({ ...message, peer }))
-  }
-
-  /** One change removes the node's older members and adds the new one without a vote. */
-  #admit(peer: PeerId, node: NodeName, configuration: Configuration): void {
-    const steps: MembershipStep[] = [{ type: 'add-learner', peer }]
-    for (const member of this.#replica.directory.members()) {
-      if (member.node === node && member.peer !== peer && belongs(configuration, member.peer)) {
-        steps.push({ type: 'remove', peer: member.peer })
+  promoteRejoinedFounders(): void {
+    const { host, directory, options } = this.#replica
+    if (!host.isLeader) return
+    const { configuration, followers } = host.raft.status()
+    for (const { peer, node, incarnation } of directory.members()) {
+      const rejoined = incarnation !== FOUNDER_INCARNATION && options.founders.includes(node)
+      const progress = followers.find((follower) => follower.peer === peer)
+      if (rejoined && configuration.learners.includes(peer) && progress?.state === 'replicate') {
+        this.#change([{ type: 'add-voter', peer }])
       }
     }
-    this.#steps(steps)
   }
 
-  #changed(question: Question, refusal: string | undefined, context: Context): void {
-    this.#replica.flushSoon(context)
-    const changed: GroupChanged = { kind: 'group.changed', refusal }
-    context.answer(question, changed)
+  #isMember(peer: PeerId): boolean {
+    return isMember(this.#replica.host.raft.core.configuration, peer)
   }
 
-  /** The voter that is furthest on, answers, and would not be refused (`core/raft/transfer.ts`). */
-  #successor(): PeerId | undefined {
-    const { followers, configuration } = this.#replica.status()
+  /** First announces a peer id. Then one change adds it and removes the node's earlier ids. */
+  #advanceJoin(node: NodeName, incarnation: string): void {
+    const { host, directory } = this.#replica
+    if (!host.isLeader) return
+    const newest = directory.newestOn(node)
+    if (newest?.incarnation !== incarnation) {
+      host.raft.propose(noteData({ peer: directory.nextPeer(), node, incarnation }))
+      host.flushSoon()
+    } else if (!this.#isMember(newest.peer)) {
+      const removals = directory
+        .members()
+        .filter((member) => member.node === node && this.#isMember(member.peer))
+        .map(({ peer }): MembershipStep => ({ type: 'remove', peer }))
+      this.#change([{ type: 'add-learner', peer: newest.peer }, ...removals])
+    }
+  }
+
+  /** Like `#change` and `#transfer`, returns the reason if it is refused. */
+  #changeNodes(nodeSteps: readonly GroupChangeStep[]): string | undefined {
+    const steps: MembershipStep[] = []
+    for (const { step, node } of nodeSteps) {
+      const member = this.#replica.directory.newestOn(node)
+      if (member === undefined) return 'unknown node'
+      steps.push({ type: STEP_TYPES[step], peer: member.peer })
+    }
+    return this.#change(steps)
+  }
+
+  #change(steps: readonly MembershipStep[]): string | undefined {
+    const { host } = this.#replica
+    const outcome = host.raft.change({ type: 'change', steps, explicitLeave: false })
+    host.flushSoon()
+    return outcome.ok ? undefined : outcome.reason
+  }
+
+  #transfer(node: NodeName | undefined): string | undefined {
+    const { host, directory } = this.#replica
+    const peer = node === undefined ? this.#bestSuccessor() : directory.newestOn(node)?.peer
+    if (peer === undefined) return 'no other voter'
+    const outcome = host.raft.transfer(peer)
+    host.flushSoon()
+    return outcome.ok ? undefined : outcome.reason
+  }
+
+  /** The most up-to-date voter that `core/raft/transfer.ts` would accept. */
+  #bestSuccessor(): PeerId | undefined {
+    const { followers, configuration } = this.#replica.host.raft.status()
     return followers
       .filter(({ active, down, state }) => active && !down && state === 'replicate')
       .filter(({ peer }) => configuration.voters.includes(peer))
@@ -138,13 +143,53 @@ export class Membership {
       .at(0)?.peer
   }
 
-  #steps(steps: readonly MembershipStep[]): string | undefined {
-    const outcome = this.#replica.raft.change({ type: 'change', steps, explicitLeave: false })
-    return outcome.ok ? undefined : outcome.reason
-  }
-}
+  // Fencing
 
-function belongs(configuration: Configuration, peer: PeerId): boolean {
-  const { voters, outgoing, learners } = configuration
-  return voters.includes(peer) || outgoing.includes(peer) || learners.includes(peer)
+  #onRaftMessage(message: RaftMessage, node: NodeName, incarnation: string): void {
+    const { directory, self, host } = this.#replica
+    const peer = message.from
+    if (message.to !== self || !directory.admits(peer, node)) return
+    const pinned = directory.pinOf(peer)
+    const lostDisk = pinned !== undefined && pinned !== incarnation
+    if (lostDisk || this.#wasReplaced(peer, node)) {
+      this.#reject(peer, node, incarnation)
+      return
+    }
+    if (pinned === undefined) this.#pin(peer, incarnation)
+    const buffered = this.#buffered.get(peer)
+    if (buffered === undefined) {
+      host.raft.step({ type: 'message', message })
+      host.processSoon()
+    } else if (buffered.length < MAX_BUFFERED_MESSAGES) buffered.push(message)
+  }
+
+  #pin(peer: PeerId, incarnation: string): void {
+    const { context, directory, host } = this.#replica
+    const buffered: RaftMessage[] = []
+    this.#buffered.set(peer, buffered)
+    directory.pin(peer, incarnation)
+    context.write([directory.saveOp()])
+    context.whenDurable(() => {
+      this.#buffered.delete(peer)
+      for (const message of buffered) host.raft.step({ type: 'message', message })
+      host.process()
+    })
+  }
+
+  /** The node has rejoined from another data directory, and the removal of `peer` is committed. */
+  #wasReplaced(peer: PeerId, node: NodeName): boolean {
+    const { directory, host } = this.#replica
+    const { configurations, commit } = host.raft.core
+    if (this.#isMember(peer) || configurations.current.index > commit) return false
+    const newest = directory.newestOn(node)?.peer
+    return newest !== undefined && newest > peer && this.#isMember(newest)
+  }
+
+  #reject(peer: PeerId, node: NodeName, incarnation: string): void {
+    const { context, group } = this.#replica
+    context.mark('group.stranger-refused')
+    if (context.nowMs - this.#rejectedMs < REJECTION_INTERVAL_MS) return
+    this.#rejectedMs = context.nowMs
+    context.send(groupActor.ref(node, group), { kind: 'incarnation-rejected', peer, incarnation })
+  }
 }

@@ -1,139 +1,125 @@
-/**
- * What the rooms of a running group share: its Raft machine, its KV machine, who is who, and the two
- * ways to ask for the end of the turn. Plain state; the behaviour drives it.
- */
+/** The state that a member's components share: its Raft host, its key-value store and its peers. */
 
-import type { GroupId, NodeName, PeerId } from '../../../base/ids.ts'
+import type { GroupId, PeerId } from '../../../base/ids.ts'
 import type { KvMachine } from '../../../core/kv/machine.ts'
-import type { RaftMachine } from '../../../core/raft/machine.ts'
-import type { RaftMessage } from '../../../core/raft/messages.ts'
-import type { RaftStatus, Role } from '../../../core/raft/types.ts'
-import type { Context } from '../../../runtime/actor.ts'
-import { type Address, address } from '../../../runtime/address.ts'
+import { RAFT_DEFAULTS, type RaftMessage } from '../../../core/raft/types.ts'
+import { type ActorRef, type Context, type MessageOf, shardOfKey } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
-import type { LogRows } from '../../../storage/log-rows.ts'
 import type { RevisionRows } from '../../../storage/revision-rows.ts'
-import type { RefusalReason, RevisionHeader } from '../../../wire/messages/group.ts'
-import type { RaftCarrier } from '../../../wire/messages/raft.ts'
-import type { TreeOptions, TreePorts } from '../../options.ts'
-import { RaftDisk } from '../../raft-host/raft-disk.ts'
-import { Contact } from './contact.ts'
+import type { GroupLimits, TreeOptions, TreePorts } from '../../options.ts'
+import { type HostLimits, RaftHost } from '../../raft-host/host.ts'
+import type { RecoveredRaft } from '../../raft-host/log-store.ts'
+import type { Peers, Snapshots, StateMachine } from '../../raft-host/state-machine.ts'
+import type { MemberNote } from '../command.ts'
+import type { RefusalReason, RevisionHeader } from '../schemas.ts'
+import { Connectivity } from './connectivity.ts'
 import type { Directory } from './directory.ts'
+import { type GroupProtocol, groupActor } from './protocol.ts'
 
-export const RAFT_GROUP = 'raft-group'
+export type SnapshotHeader = readonly MemberNote[]
 
-export class Replica {
+export interface KvStore {
+  readonly kv: KvMachine
+  /** Locates the rows of the versions in `kv`'s index. */
+  readonly revisions: RevisionRows
+}
+
+export interface ReplicaOptions {
+  readonly context: Context<GroupProtocol>
+  readonly group: GroupId
+  readonly keys: GroupKeys
+  readonly options: TreeOptions
+  readonly ports: TreePorts
+  readonly directory: Directory
+  readonly recovered: RecoveredRaft
+  readonly store: KvStore
+}
+
+export const hostLimits = (limits: GroupLimits): HostLimits => ({
+  ...limits,
+  reservedBytes: limits.minFreeBytes / 4,
+  // A longer log is costly, because the store rewrites it with each of its flushes.
+  compactBytes: 8 * 1024 * 1024,
+  tailBytes: RAFT_DEFAULTS.tailBytes,
+})
+
+export class Replica implements Peers<SnapshotHeader> {
+  readonly context: Context<GroupProtocol>
   readonly group: GroupId
   readonly keys: GroupKeys
   readonly self: PeerId
   readonly options: TreeOptions
-  readonly ports: TreePorts
-  readonly raft: RaftMachine
-  readonly disk: RaftDisk
   readonly directory: Directory
-  readonly contact = new Contact()
+  readonly host: RaftHost<SnapshotHeader>
+  readonly connectivity = new Connectivity()
+  /** A snapshot replaces this and `revisions`. */
   kv: KvMachine
-  /** Where the versions lie that `kv` knows of. */
   revisions: RevisionRows
-  /** As of the last `role-change`. */
-  role: Role = 'follower'
-  term: number
-  leader: PeerId | undefined
-  /** False while a snapshot is put in place: the KV machine is not to be read. */
-  serving = true
-  #flushing = false
-  #acting = false
 
-  constructor(parts: {
-    readonly group: GroupId
-    readonly keys: GroupKeys
-    readonly self: PeerId
-    readonly options: TreeOptions
-    readonly ports: TreePorts
-    readonly raft: RaftMachine
-    readonly logRows: LogRows
-    readonly directory: Directory
-    readonly kv: KvMachine
-    readonly revisions: RevisionRows
-  }) {
-    this.group = parts.group
-    this.keys = parts.keys
-    this.self = parts.self
-    this.options = parts.options
-    this.ports = parts.ports
-    this.raft = parts.raft
-    this.disk = new RaftDisk(parts.raft, parts.keys, parts.logRows)
-    this.directory = parts.directory
-    this.kv = parts.kv
-    this.revisions = parts.revisions
-    this.term = parts.raft.status().term
+  constructor(init: ReplicaOptions, machine: StateMachine & Snapshots<SnapshotHeader>) {
+    const { context, group, options, ports, directory, recovered, store } = init
+
+    this.context = context
+    this.group = group
+    this.keys = init.keys
+    this.self = directory.self
+    this.options = options
+    this.directory = directory
+    this.kv = store.kv
+    this.revisions = store.revisions
+    this.host = new RaftHost({
+      context,
+      group,
+      self: this.self,
+      recovered,
+      appliedIndex: store.kv.appliedIndex,
+      limits: hostLimits(options.limits),
+      workers: options.workers,
+      diskStats: () => ports.disk(),
+      logLevel: 'info',
+      firstCandidate: (voters) => shardOfKey(group, voters) - 1,
+      fastFailover: false,
+      machine,
+      peers: this,
+      snapshots: machine,
+    })
   }
 
-  get leads(): boolean {
-    return this.role === 'leader'
+  members(): readonly MemberNote[] {
+    return this.directory.members()
   }
 
-  /** Entries committed here and not applied yet. */
-  get applyLag(): number {
-    const { commit, applied } = this.raft.core
-    return commit - applied
-  }
-
-  status(): RaftStatus {
-    return this.raft.status()
-  }
-
-  header(): RevisionHeader {
-    return { revision: this.kv.revision, term: this.term }
-  }
-
-  /** What a request of that time is told when it finds no answer. */
-  timeoutReason(startMs: number): RefusalReason {
-    const { electionTicks, tickMs } = this.options.limits
-    const { voters } = this.status().configuration
-    const { self, leader } = this
-    return this.contact.blame(startMs, { self, leader, voters, electionMs: electionTicks * tickMs })
-  }
-
-  /** The group's actor at the leader's node, if there is one and it is not this one. */
-  leaderElsewhere(): Address | undefined {
-    if (this.leader === undefined || this.leader === this.self) return undefined
-    return this.actorOf(this.leader)
-  }
-
-  actorOf(peer: PeerId): Address | undefined {
+  refOf(peer: PeerId): ActorRef<GroupProtocol> | undefined {
     const node = this.directory.nodeOf(peer)
-    return node === undefined ? undefined : this.actorAt(node)
+    return node === undefined ? undefined : groupActor.ref(node, this.group)
   }
 
-  actorAt(node: NodeName): Address {
-    return address(node, RAFT_GROUP, this.group)
-  }
-
-  /** A message of Raft, with the data directory that it comes from. */
-  carry(message: RaftMessage): RaftCarrier {
+  envelope(message: RaftMessage): MessageOf<GroupProtocol, 'raft'> {
     return { kind: 'raft', incarnation: this.options.incarnation, message }
   }
 
-  /** Acts behind what clients have queued already: many requests share one persist and one append. */
-  flushSoon(context: Context): void {
-    if (this.#flushing) return
-    this.#flushing = true
-    context.sendNow(context.self, { kind: 'group.flush' })
+  /** Undefined if this member leads or knows no leader. */
+  remoteLeader(): ActorRef<GroupProtocol> | undefined {
+    const { leader } = this.host
+    return leader === undefined || leader === this.self ? undefined : this.refOf(leader)
   }
 
-  /** Acts behind what consensus has queued already, before further requests of clients. */
-  actSoon(context: Context): void {
-    if (this.#acting) return
-    this.#acting = true
-    context.sendNow(context.self, { kind: 'group.act' })
+  header(): RevisionHeader {
+    return { revision: this.kv.revision, term: this.host.term }
   }
 
-  flushed(): void {
-    this.#flushing = false
+  /** The deadline of a request that arrives now. */
+  deadlineMs(): number {
+    return this.context.nowMs + this.options.limits.requestTimeoutMs
   }
 
-  acted(): void {
-    this.#acting = false
+  timeoutReason(deadlineMs: number): RefusalReason {
+    const { electionTicks, tickMs, requestTimeoutMs } = this.options.limits
+    return this.connectivity.timeoutReason(deadlineMs - requestTimeoutMs, {
+      self: this.self,
+      leader: this.host.leader,
+      voters: this.host.raft.core.configuration.voters,
+      electionMs: electionTicks * tickMs,
+    })
   }
 }

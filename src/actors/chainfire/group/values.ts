@@ -1,142 +1,199 @@
 /**
- * Pairs by version: from the cache, else fetched off the thread. Whoever asks holds a pin for as long
- * as it waits, so that no scrub takes the rows away.
+ * Looks up key-value pairs by version, in a cache or on disk. A caller must hold a pin while it
+ * waits, so that compaction does not delete the rows.
  */
 
-import { must } from '../../../base/assert.ts'
-import type { Bytes } from '../../../base/bytes.ts'
+import { type Bytes, exactBytes } from '../../../base/bytes.ts'
+import { Fifo } from '../../../base/fifo.ts'
+import { NumberMap } from '../../../base/number-map.ts'
 import { PassingMap } from '../../../base/passing-map.ts'
 import type { KvWrite, ValueReader } from '../../../core/kv/applied.ts'
 import type { KeyValue } from '../../../core/kv/types.ts'
 import type { RevisionId } from '../../../core/mvcc/revision.ts'
-import type { Context } from '../../../runtime/actor.ts'
 import { keyName } from '../../../storage/key-name.ts'
 import { pairAmong, readRevisions } from '../../../storage/revision-block.ts'
 import type { Replica } from './replica.ts'
-import { ValueCache } from './value-cache.ts'
 
-/** No values: the rows are being replaced by a snapshot. */
-type Ready = (values: readonly KeyValue[] | undefined, context: Context) => void
+/** Receives undefined if a snapshot is replacing the rows. */
+type OnValues = (values: readonly KeyValue[] | undefined) => void
 
-interface Wanted {
-  readonly rows: readonly RevisionId[]
+interface Lookup {
+  readonly versions: readonly RevisionId[]
   readonly values: (KeyValue | undefined)[]
-  readonly ready: Ready
-  /** Keys of the rows that are being read, and for which of `rows` each is. */
-  asked: Map<string, Asked>
+  readonly onValues: OnValues
 }
 
-interface Asked {
-  readonly key: Bytes
-  readonly places: number[]
-}
-
-/** Rows of one fetch. */
-const FETCH_ROWS = 256
-const TAG = 'values:'
+const MAX_FETCH_ROWS = 256
 
 export class Values {
   readonly #replica: Replica
   readonly #cache: ValueCache
-  readonly #wanted = new PassingMap<string, Wanted>()
-  #number = 0
+  readonly #lookups = new PassingMap<number, Lookup>()
+  #lastLookup = 0
 
-  constructor(replica: Replica, cacheBytes: number) {
+  constructor(replica: Replica) {
     this.#replica = replica
-    this.#cache = new ValueCache(cacheBytes)
+    this.#cache = new ValueCache(replica.options.limits.valueCacheBytes)
   }
 
-  /** Calls back at once when all is cached, else in the receive that brings the last of them. */
-  get(rows: readonly RevisionId[], context: Context, ready: Ready): void {
-    const values: (KeyValue | undefined)[] = new Array(rows.length)
-    let missing = false
-    for (let i = 0; i < rows.length; i++) {
-      values[i] = this.#cache.get(rows[i] as RevisionId)
-      missing ||= values[i] === undefined
-    }
-    if (!missing) {
-      ready(values as KeyValue[], context)
+  /** Calls back before it returns if all versions are cached. */
+  get(versions: readonly RevisionId[], onValues: OnValues): void {
+    const values = versions.map((version) => this.#cache.get(version))
+    if (!values.includes(undefined)) {
+      onValues(values as KeyValue[])
       return
     }
-    this.#number += 1
-    const tag = `${TAG}${this.#number}`
-    this.#wanted.set(tag, { rows, values, ready, asked: new Map() })
-    this.#fetchNext(tag, context)
+    const lookup = { versions, values, onValues }
+    this.#lookups.set(++this.#lastLookup, lookup)
+    this.#fetchMissing(this.#lastLookup, lookup)
   }
 
-  ownsTag(tag: string): boolean {
-    return tag.startsWith(TAG)
-  }
-
-  fetched(tag: string, found: readonly (Bytes | undefined)[], context: Context): void {
-    const wanted = this.#wanted.get(tag)
-    if (wanted === undefined) return
-    let next = 0
-    for (const { key, places } of wanted.asked.values()) {
-      const versions = readRevisions(this.#replica.keys, key, found[next++])
-      for (const i of places) {
-        const at = wanted.rows[i] as RevisionId
-        const kv = pairAmong(versions, at)
-        wanted.values[i] = kv
-        this.#cache.put(at, kv)
-      }
-    }
-    this.#fetchNext(tag, context)
-  }
-
-  /** What an applied entry wrote: likely to be read soon, other than what it replaced (0: nothing). */
-  keep(at: RevisionId, kv: KeyValue, replaced: number): void {
-    this.#cache.put(at, kv)
-    if (replaced > 0) this.#cache.replaced(replaced, kv)
-  }
-
-  /** Reads now, on this thread; looks into `unwritten` for what has no row yet. */
-  reader(context: Context, unwritten: readonly KvWrite[] = []): ValueReader {
+  /** A blocking reader. `unwritten` holds the writes of the current apply, which have no rows yet. */
+  reader(unwritten: readonly KvWrite[] = []): ValueReader {
     return {
-      get: (at) => {
-        const known = this.#cache.get(at) ?? putIn(unwritten, at)
+      get: (version) => {
+        const known = this.#cache.get(version) ?? findPut(unwritten, version)
         if (known !== undefined) return known
-        const { keys, revisions } = this.#replica
-        const key = revisions.keyOf(at)
-        return pairAmong(readRevisions(keys, key, context.read(key)), at)
+        const { context, keys, revisions } = this.#replica
+        const key = revisions.keyOf(version)
+        return pairAmong(readRevisions(keys, key, context.read(key)), version)
       },
     }
   }
 
-  interrupt(context: Context): void {
-    const interrupted = [...this.#wanted.values()]
-    this.#wanted.clear()
-    this.#cache.clear()
-    for (const { ready } of interrupted) ready(undefined, context)
+  /** Caches a new version. `previousRevision` is that of the version it replaces, or 0. */
+  onWritten(version: RevisionId, kv: KeyValue, previousRevision: number): void {
+    this.#cache.put(version, kv)
+    if (previousRevision > 0) this.#cache.supersede(previousRevision, kv)
   }
 
-  #fetchNext(tag: string, context: Context): void {
-    const wanted = must(this.#wanted.get(tag), 'values were asked for')
-    const asked = new Map<string, Asked>()
-    for (let i = 0; i < wanted.rows.length && asked.size < FETCH_ROWS; i++) {
-      if (wanted.values[i] !== undefined) continue
-      const key = this.#replica.revisions.keyOf(wanted.rows[i] as RevisionId)
-      const name = keyName(key)
-      const known = asked.get(name)
-      if (known === undefined) asked.set(name, { key, places: [i] })
-      else known.places.push(i)
-    }
-    wanted.asked = asked
-    if (asked.size > 0) {
-      context.fetch(
-        [...asked.values()].map(({ key }) => key),
-        tag,
-      )
+  /** A snapshot is about to replace the store. */
+  abort(): void {
+    const lookups = [...this.#lookups.values()]
+    this.#lookups.clear()
+    this.#cache.clear()
+    for (const { onValues } of lookups) onValues(undefined)
+  }
+
+  #fetchMissing(id: number, lookup: Lookup): void {
+    const { context, keys } = this.#replica
+    const rows = this.#missingRows(lookup)
+    if (rows.length === 0) {
+      this.#lookups.delete(id)
+      lookup.onValues(lookup.values as KeyValue[])
       return
     }
-    this.#wanted.delete(tag)
-    wanted.ready(wanted.values as KeyValue[], context)
+    const rowKeys = rows.map(({ key }) => key)
+    context.fetch(rowKeys, (records) => {
+      if (!this.#lookups.has(id)) return
+      for (const [row, { key, indexes }] of rows.entries()) {
+        const stored = readRevisions(keys, key, records[row])
+        for (const index of indexes) {
+          const version = lookup.versions[index] as RevisionId
+          const kv = pairAmong(stored, version)
+          lookup.values[index] = kv
+          this.#cache.put(version, kv)
+        }
+      }
+      this.#fetchMissing(id, lookup)
+    })
+  }
+
+  /** The next rows to fetch, each with the indexes of the versions that it holds. */
+  #missingRows({ versions, values }: Lookup): { key: Bytes; indexes: number[] }[] {
+    const rows = new Map<string, { key: Bytes; indexes: number[] }>()
+    for (let index = 0; index < versions.length && rows.size < MAX_FETCH_ROWS; index++) {
+      if (values[index] !== undefined) continue
+      const key = this.#replica.revisions.keyOf(versions[index] as RevisionId)
+      const name = keyName(key)
+      const row = rows.get(name)
+      if (row === undefined) rows.set(name, { key, indexes: [index] })
+      else row.indexes.push(index)
+    }
+    return [...rows.values()]
   }
 }
 
-function putIn(rows: readonly KvWrite[], at: RevisionId): KeyValue | undefined {
-  const row = rows.findLast(
-    (it) => it.row === 'put' && it.at.main === at.main && it.at.sub === at.sub,
+function findPut(writes: readonly KvWrite[], { main, sub }: RevisionId): KeyValue | undefined {
+  const put = writes.findLast(
+    (write) => write.row === 'put' && write.at.main === main && write.at.sub === sub,
   )
-  return row?.row === 'put' ? row.kv : undefined
+  return put?.row === 'put' ? put.kv : undefined
 }
+
+/** The estimated memory of a cached pair beyond its key and value. */
+const OVERHEAD_BYTES = 200
+/** Superseded versions stay cached for a while, within both limits, for watchers with `prev_kv`. */
+const MAX_SUPERSEDED = 512
+const MAX_SUPERSEDED_BYTES = 2 * 1024 * 1024
+/** Versions beyond these limits do not fit in one number and are not cached. */
+const SUB_LIMIT = 2 ** 20
+const MAIN_LIMIT = 2 ** 33
+
+/**
+ * Recently used pairs, in two generations of half the budget each. When the young one is full, the
+ * old one is dropped. Versions are immutable, so entries never become stale.
+ */
+class ValueCache {
+  readonly #budgetBytes: number
+  readonly #superseded = new Fifo<number>()
+  #young = new NumberMap<KeyValue>()
+  #old = new NumberMap<KeyValue>()
+  #youngBytes = 0
+
+  constructor(budgetBytes: number) {
+    this.#budgetBytes = budgetBytes
+  }
+
+  get(version: RevisionId): KeyValue | undefined {
+    if (!isCacheable(version)) return undefined
+    const id = cacheId(version)
+    const young = this.#young.get(id)
+    if (young !== undefined) return young
+    const old = this.#old.get(id)
+    // The pair may be a view of a large frame, which it should not keep alive any longer.
+    if (old) this.#add(id, { ...old, key: exactBytes(old.key), value: exactBytes(old.value) })
+    return old
+  }
+
+  put(version: RevisionId, kv: KeyValue): void {
+    if (isCacheable(version)) this.#add(cacheId(version), kv)
+  }
+
+  /** Evicts the version of `revision` soon. Its size is estimated from its `successor`. */
+  supersede(revision: number, successor: KeyValue): void {
+    if (revision >= MAIN_LIMIT) return
+    this.#superseded.push(revision)
+    const limit = Math.min(MAX_SUPERSEDED, Math.ceil(MAX_SUPERSEDED_BYTES / sizeOf(successor)))
+    while (this.#superseded.size > limit) this.#evict(this.#superseded.shift() as number)
+  }
+
+  clear(): void {
+    this.#young = new NumberMap()
+    this.#old = new NumberMap()
+    this.#youngBytes = 0
+  }
+
+  #add(id: number, kv: KeyValue): void {
+    this.#young.set(id, kv)
+    this.#youngBytes += sizeOf(kv)
+    if (this.#youngBytes * 2 <= this.#budgetBytes) return
+    this.#old = this.#young
+    this.#young = new NumberMap()
+    this.#youngBytes = 0
+  }
+
+  #evict(id: number): void {
+    const kv = this.#young.get(id)
+    if (kv !== undefined) this.#youngBytes -= sizeOf(kv)
+    if (!this.#young.delete(id)) this.#old.delete(id)
+  }
+}
+
+const sizeOf = (kv: KeyValue): number => kv.key.length + kv.value.length + OVERHEAD_BYTES
+
+const isCacheable = ({ main, sub }: RevisionId): boolean => sub < SUB_LIMIT && main < MAIN_LIMIT
+
+/** Nearly all versions have sub-revision 0, and small integers are the fastest map keys. */
+const cacheId = ({ main, sub }: RevisionId): number =>
+  sub === 0 ? main : -(main * SUB_LIMIT + sub)

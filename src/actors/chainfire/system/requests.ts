@@ -1,29 +1,18 @@
-/** Requests to group `system` of this node, in the shapes of Chainfire's machine. Keys are text under `flare/`. */
+/** Builds requests to the system group, whose keys are text, and interprets their results. */
 
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
-import type {
-  CommandResult,
-  Compare,
-  RangeRequest,
-  RequestOp,
-  TxnRequest,
-} from '../../../core/kv/types.ts'
-import type { AskOutcome } from '../../../runtime/actor.ts'
-import { encodeCommand } from '../../../wire/command.ts'
-import type {
-  KvRefused,
-  KvView,
-  KvViewDone,
-  KvWrite,
-  KvWriteDone,
-} from '../../../wire/messages/group.ts'
+import type { Compare, RangeRequest, RequestOp } from '../../../core/kv/types.ts'
+import type { Context, MessageOf, ResultOf } from '../../../runtime/index.ts'
+import { encodeCommand } from '../command.ts'
+import { groupActor, type KvProtocol } from '../group/protocol.ts'
+import { SYSTEM } from './group.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 export const keyOf = (text: string): Bytes => encoder.encode(text)
 export const textOf = (key: Bytes): string => decoder.decode(key)
 
-/** One key, or all from `from` up to `end`. */
+/** Reads the key `from`, or the range [`from`, `end`). A `limit` of 0 means no limit. */
 export function rangeOf(from: string, end = '', limit = 0): RangeRequest {
   return {
     key: keyOf(from),
@@ -51,41 +40,43 @@ export function deleteOf(key: string): RequestOp {
   return { op: 'delete-range', request: { key: keyOf(key), rangeEnd: EMPTY, prevKv: false } }
 }
 
-/** Holds while nobody wrote the key since `revision`; 0: while it is not there. */
+/** True if the key was last modified at `revision`; for 0, if it does not exist. */
 export function unchanged(key: string, revision: number): Compare {
   const operand = { target: 'mod', value: revision } as const
   return { key: keyOf(key), rangeEnd: EMPTY, result: 'equal', operand }
 }
 
-export function holds(key: string, value: Bytes): Compare {
+export function hasValue(key: string, value: Bytes): Compare {
   const operand = { target: 'value', value } as const
   return { key: keyOf(key), rangeEnd: EMPTY, result: 'equal', operand }
 }
 
-/** Linearizable, all of it on one state. */
-export function viewOf(...ranges: readonly RangeRequest[]): KvView {
+/** A linearizable read of all ranges at one revision. */
+export function viewOf(...ranges: readonly RangeRequest[]): MessageOf<KvProtocol, 'view'> {
   const success = ranges.map((request): RequestOp => ({ op: 'range', request }))
-  return { kind: 'kv.view', request: { compare: [], success, failure: [] } }
+  return { kind: 'view', request: { compare: [], success, failure: [] } }
 }
 
-export function writeOf(compare: readonly Compare[], success: readonly RequestOp[]): KvWrite {
-  const request: TxnRequest = { compare, success, failure: [] }
-  return { kind: 'kv.write', command: encodeCommand({ op: 'txn', request }) }
+export function writeOf(
+  compare: readonly Compare[],
+  success: readonly RequestOp[],
+): MessageOf<KvProtocol, 'write'> {
+  const request = { compare, success, failure: [] }
+  return { kind: 'write', command: encodeCommand({ op: 'txn', request }) }
 }
 
-/** `unknown`: it may have been written. */
-export type Written = 'written' | 'fenced' | 'refused' | 'unknown'
+/** `fenced`: a comparison failed. `refused`: it was not proposed. `unknown`: it may take effect. */
+export type WriteOutcome = 'written' | 'fenced' | 'refused' | 'unknown'
 
-export function writtenIs(outcome: AskOutcome): Written {
-  if (!outcome.ok) return outcome.reason === 'overloaded' ? 'refused' : 'unknown'
-  const { message } = outcome
-  if (message.kind === 'kv.write-done') {
-    const result: CommandResult = (message as KvWriteDone).result
-    return result.op === 'txn' && result.response.succeeded ? 'written' : 'fenced'
+export function writeOutcomeOf(result: ResultOf<KvProtocol, 'write'>): WriteOutcome {
+  if (result.ok) {
+    const applied = result.value.result
+    return applied.op === 'txn' && applied.response.succeeded ? 'written' : 'fenced'
   }
-  if (message.kind !== 'kv.refused') return 'unknown'
-  const { reason } = message as KvRefused
-  return ['no-leader', 'overloaded', 'no-space'].includes(reason) ? 'refused' : 'unknown'
+  if (result.reason !== 'rejected') return result.reason === 'overloaded' ? 'refused' : 'unknown'
+  const { error } = result
+  if (error.type !== 'refused') return 'unknown'
+  return ['no-leader', 'overloaded', 'no-space'].includes(error.reason) ? 'refused' : 'unknown'
 }
 
 export interface Found {
@@ -94,10 +85,12 @@ export interface Found {
   readonly modRevision: number
 }
 
-/** What each range found, or undefined: it was not answered. */
-export function viewIs(outcome: AskOutcome): readonly (readonly Found[])[] | undefined {
-  if (!outcome.ok || outcome.message.kind !== 'kv.view-done') return undefined
-  return (outcome.message as KvViewDone).response.responses.map((response) =>
+/** The rows of each range, or undefined if the read failed. */
+export type ViewRows = readonly (readonly Found[])[] | undefined
+
+export function viewRowsOf(result: ResultOf<KvProtocol, 'view'>): ViewRows {
+  if (!result.ok) return undefined
+  return result.value.response.responses.map((response) =>
     response.op === 'range'
       ? response.response.kvs.map(({ key, value, modRevision }) => ({
           key: textOf(key),
@@ -106,4 +99,27 @@ export function viewIs(outcome: AskOutcome): readonly (readonly Found[])[] | und
         }))
       : [],
   )
+}
+
+/** An actor's access to its node's member of the system group. */
+export interface SystemClient {
+  read(ranges: readonly RangeRequest[], onRows: (rows: ViewRows) => void): void
+  write(
+    compare: readonly Compare[],
+    ops: readonly RequestOp[],
+    onOutcome: (outcome: WriteOutcome) => void,
+  ): void
+}
+
+export function systemClient(context: Context, timeoutMs: number): SystemClient {
+  const group = groupActor.ref(context.self.node, SYSTEM)
+  return {
+    read(ranges, onRows) {
+      context.ask(group, viewOf(...ranges), { timeoutMs }, (result) => onRows(viewRowsOf(result)))
+    },
+    write(compare, ops, onOutcome) {
+      const request = writeOf(compare, ops)
+      context.ask(group, request, { timeoutMs }, (result) => onOutcome(writeOutcomeOf(result)))
+    },
+  }
 }

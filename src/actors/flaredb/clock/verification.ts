@@ -1,9 +1,9 @@
-/** Delays work that must not use the date of a node that has just started, and may be wrong. */
+/** Delays work that depends on the date until a newly started node has compared it with others. */
 
-import type { Context } from '../../../runtime/actor.ts'
+import type { Context } from '../../../runtime/index.ts'
 
-/** A node that reaches no majority for this long goes on with the dates that it has. */
-const WAIT_MS = 2000
+/** A node that reaches no majority within this time continues with the dates that it has. */
+const MAX_WAIT_MS = 2000
 
 export class DateVerification {
   #sinceMs: number | undefined
@@ -12,6 +12,6 @@ export class DateVerification {
   isPending({ wallUnverified, nowMs }: Context): boolean {
     if (!wallUnverified) return false
     this.#sinceMs ??= nowMs
-    return nowMs - this.#sinceMs < WAIT_MS
+    return nowMs - this.#sinceMs < MAX_WAIT_MS
   }
 }

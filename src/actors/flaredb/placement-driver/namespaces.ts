@@ -1,5 +1,8 @@
-/** Namespaces as they are asked for, made, limited and dropped. What their stores hear of it is on disk first. */
+/** Creates, configures and drops namespaces, bootstraps their first region, and reports their usage. */
 
+import type { NodeName } from '../../../base/ids.ts'
+import { modeOf } from '../../../core/eventual/mode.ts'
+import { modeWanted } from '../../../core/placement/mode.ts'
 import {
   createNamespace,
   DEFAULT_NAMESPACE,
@@ -7,128 +10,192 @@ import {
   isNamespaceName,
   viewNamespaces,
 } from '../../../core/placement/namespaces.ts'
+import type { NamespaceRecord } from '../../../core/placement/records.ts'
 import { pickStores } from '../../../core/placement/spread.ts'
-import type { Namespace, NamespaceMode } from '../../../core/region/types.ts'
-import type { Context, Question } from '../../../runtime/actor.ts'
+import { usageOf } from '../../../core/placement/usage.ts'
 import type {
-  DriverNamespaceCreate,
-  DriverNamespaceDrop,
-  DriverNamespaceIs,
-  DriverNamespaceLimit,
-  DriverNamespaces,
-  DriverNamespacesAre,
-} from '../../../wire/messages/driver.ts'
-import type { Beats } from './beats.ts'
-import type { Driving } from './driving.ts'
-import type { Foundings } from './foundings.ts'
-import type { Modes } from './modes.ts'
-import { refuse } from './refuse.ts'
+  Namespace,
+  NamespaceMode,
+  RegionDescriptor,
+  RegionId,
+} from '../../../core/region/types.ts'
+import type { Handlers } from '../../../runtime/index.ts'
+import { storeActor } from '../store/protocol.ts'
+import { removeAllPeers } from './heartbeats.ts'
+import { type AnyCaller, type DriverCaller, type LeaderState, reject } from './leader-state.ts'
+import type { ModeChanges } from './mode-changes.ts'
+import type { DriverRequests } from './protocol.ts'
 
-const MEND_NAME = 'use 1 to 63 lower-case letters, digits, dots, dashes and underscores, like cache'
+const NAME_RULE = 'use 1 to 63 lower-case letters, digits, dots, dashes and underscores, like cache'
+/** Each namespace adds five time series. */
+const MAX_NAMESPACES_WITH_GAUGES = 1000
+
+type NamespaceRequests = Pick<DriverRequests, keyof DriverRequests & `${string}namespace${string}`>
 
 export class Namespaces {
-  readonly #driving: Driving
-  readonly #beats: Beats
-  readonly #foundings: Foundings
-  readonly #modes: Modes
-  /** Stores on which a region is begun; others that come later get replicas, too. */
-  readonly #enough: number
+  readonly #state: LeaderState
+  readonly #modeChanges: ModeChanges
+  /** A new leader waits for heartbeats from this many stores before it creates a namespace. */
+  readonly #minStores: number
+  /** Requests to stores that are in flight, as `region:store`. */
+  readonly #bootstrapping = new Set<string>()
+  #gauges: ReadonlyMap<string, number> = new Map()
 
-  constructor(
-    driving: Driving,
-    beats: Beats,
-    foundings: Foundings,
-    modes: Modes,
-    founders: number,
-  ) {
-    this.#driving = driving
-    this.#beats = beats
-    this.#foundings = foundings
-    this.#modes = modes
-    this.#enough = Math.min(driving.limits.replicas, founders)
+  readonly handlers: Handlers<NamespaceRequests> = {
+    'list-namespaces': ({ name }, caller) => {
+      const create = name === DEFAULT_NAMESPACE && !this.#state.cluster.namespaces.has(name)
+      if (create && this.#create(name, 'strong', caller) === undefined) return
+      this.#replyWithList(name, caller)
+    },
+    'create-namespace': ({ name, mode }, caller) => {
+      if (!isNamespaceName(name)) {
+        reject(caller, 'invalid', `${name} is not a valid namespace name: ${NAME_RULE}`)
+      } else if (this.#state.cluster.namespaces.has(name)) {
+        reject(caller, 'exists', `namespace ${name} already exists`)
+      } else {
+        const namespace = this.#create(name, mode, caller)
+        if (namespace !== undefined) this.#state.reply(caller, { namespace })
+      }
+    },
+    'drop-namespace': ({ name, unlessLimited }, caller) => {
+      const { cluster, context } = this.#state
+      const quota = this.#find(name, caller)?.quota
+      if (quota === undefined) return
+      if (unlessLimited && (quota.bytes > 0 || quota.keys > 0)) {
+        const text = `namespace ${name} has limits; ask a system administrator to drop it or to remove them`
+        reject(caller, 'busy', text)
+        return
+      }
+      const regions = dropNamespace(cluster, name)
+      this.#state.reply(caller, undefined)
+      this.#state.whenDurable(() => {
+        for (const descriptor of regions) removeAllPeers(context, descriptor)
+      })
+    },
+    'set-namespace-quota': ({ name, bytes, keys }, caller) => {
+      const record = this.#find(name, caller)
+      if (record === undefined) return
+      const quota = { bytes: bytes ?? record.quota.bytes, keys: keys ?? record.quota.keys }
+      this.#state.cluster.put({ of: 'namespace', id: name, now: { ...record, quota } })
+      this.#replyWithList(name, caller)
+    },
+    'set-namespace-mode': ({ name, mode }, caller) => {
+      const record = this.#find(name, caller)
+      if (record === undefined) return
+      const updated = modeWanted(record, mode)
+      if (typeof updated === 'string') {
+        reject(caller, 'busy', `the mode of namespace ${name} is changing: ${updated}`)
+        return
+      }
+      if (updated !== record) this.#state.cluster.put({ of: 'namespace', id: name, now: updated })
+      this.#replyWithList(name, caller)
+    },
   }
 
-  list({ name }: DriverNamespaces, question: Question, context: Context): void {
-    const { picture } = this.#driving
-    if (name === DEFAULT_NAMESPACE && !picture.namespaces.has(name)) {
-      if (this.#make(name, 'strong', question, context) === undefined) return
-    }
-    const namespaces = viewNamespaces(picture, name, (it) => this.#modes.doing(it))
-    const are: DriverNamespacesAre = { kind: 'driver.namespaces-are', namespaces }
-    this.#driving.answer(question, are, context)
+  constructor(state: LeaderState, modeChanges: ModeChanges, initialMembers: number) {
+    this.#state = state
+    this.#modeChanges = modeChanges
+    this.#minStores = Math.min(state.limits.replicas, initialMembers)
   }
 
-  create({ name, mode }: DriverNamespaceCreate, question: Question, context: Context): void {
-    if (!isNamespaceName(name)) {
-      refuse(question, 'invalid', `${name} is no name: ${MEND_NAME}`, context)
-      return
-    }
-    if (this.#driving.picture.namespaces.has(name)) {
-      refuse(question, 'exists', `there is a namespace ${name} already`, context)
-      return
-    }
-    const namespace = this.#make(name, mode, question, context)
-    if (namespace === undefined) return
-    const is: DriverNamespaceIs = { kind: 'driver.namespace-is', namespace }
-    this.#driving.answer(question, is, context)
+  /** Asks the stores that have not done so yet to create their peer of a namespace's first region. */
+  bootstrapRegions(): void {
+    const pending = [...this.#state.cluster.foundings.values()]
+    if (pending.length === 0) return
+    // A peer must not exist before its IDs are durable: the next leader could allocate them again.
+    this.#state.whenDurable(() => {
+      for (const { descriptor, waits } of pending) {
+        for (const store of waits) this.#bootstrap(descriptor, store)
+      }
+    })
   }
 
-  /** Undefined: the question was refused. */
-  #make(
-    name: string,
-    mode: NamespaceMode,
-    question: Question,
-    context: Context,
-  ): Namespace | undefined {
-    const { picture, ids, limits } = this.#driving
-    const view = this.#driving.view(context)
+  /** Only the leader reports usage, so that sums over all nodes are correct. */
+  updateGauges(): void {
+    const { cluster } = this.#state
+    const gauges = new Map<string, number>()
+    const records = [...cluster.namespaces.values()].slice(0, MAX_NAMESPACES_WITH_GAUGES)
+    for (const { namespace, quota } of records) {
+      const { regions, bytes, keys } = usageOf(cluster, namespace.id)
+      const values = { regions, bytes, keys, max_bytes: quota.bytes, max_keys: quota.keys }
+      for (const [name, value] of Object.entries(values)) {
+        gauges.set(`plasma_flare_namespace_${name}{namespace="${namespace.name}"}`, value)
+      }
+    }
+    this.#setGauges(gauges)
+  }
+
+  clearGauges(): void {
+    this.#setGauges(new Map())
+  }
+
+  #setGauges(gauges: ReadonlyMap<string, number>): void {
+    const { meter } = this.#state.context
+    for (const name of this.#gauges.keys()) if (!gauges.has(name)) meter.gauge(name, 0)
+    for (const [name, value] of gauges) meter.gauge(name, value)
+    this.#gauges = gauges
+  }
+
+  /** Rejects the caller if the namespace does not exist. */
+  #find(name: string, caller: AnyCaller): NamespaceRecord | undefined {
+    const record = this.#state.cluster.namespaces.get(name)
+    if (record === undefined) reject(caller, 'not-found', `there is no namespace ${name}`)
+    return record
+  }
+
+  #replyWithList(name: string | undefined, caller: DriverCaller<'list-namespaces'>): void {
+    const describe = (record: NamespaceRecord) => this.#modeChanges.describe(record)
+    this.#state.reply(caller, { namespaces: viewNamespaces(this.#state.cluster, name, describe) })
+  }
+
+  /** Rejects the caller and returns undefined if too few stores are available. */
+  #create(name: string, mode: NamespaceMode, caller: AnyCaller): Namespace | undefined {
+    const { cluster, ids, limits } = this.#state
+    const view = this.#state.view()
     const stores = pickStores(view, limits.replicas)
-    if (stores.length === 0 || (stores.length < this.#enough && !view.settled)) {
-      const text = `${stores.length} of ${this.#enough} stores have been heard of: ask again`
-      refuse(question, 'no-leader', text, context)
+    if (stores.length === 0 || (stores.length < this.#minStores && !view.settled)) {
+      const text = `only ${stores.length} of ${this.#minStores} stores have sent a heartbeat; try again`
+      reject(caller, 'no-leader', text)
       return undefined
     }
-    const namespace = createNamespace(picture, ids, name, mode, stores)
-    this.#driving.whenWritten((landed, later) => {
-      if (landed) this.#foundings.tell(later)
-    }, context)
+    const namespace = createNamespace(cluster, ids, name, mode, stores)
+    this.bootstrapRegions()
     return namespace
   }
 
-  drop({ name, unlessLimited }: DriverNamespaceDrop, question: Question, context: Context): void {
-    const { picture } = this.#driving
-    const quota = picture.namespaces.get(name)?.quota
-    if (quota === undefined) {
-      this.#noNamespace(name, question, context)
+  #bootstrap(descriptor: RegionDescriptor, store: NodeName): void {
+    const { cluster, context } = this.#state
+    const region = descriptor.id
+    const key = `${region}:${store}`
+    if (this.#bootstrapping.has(key)) return
+    const record = cluster.namespaceOf(descriptor.namespace)
+    const initialPeer = descriptor.peers.find((peer) => peer.store === store)?.peer
+    const { peers } = cluster.regions.get(region)?.descriptor ?? descriptor
+    // The namespace was dropped, or the peer was replaced before it was created.
+    if (record === undefined || !peers.some(({ peer }) => peer === initialPeer)) {
+      this.#onBootstrapped(region, store)
       return
     }
-    if (unlessLimited && (quota.bytes > 0 || quota.keys > 0)) {
-      const text = `namespace ${name} has limits; ask a system administrator to drop it or to remove them`
-      refuse(question, 'busy', text, context)
-      return
-    }
-    const dropped = dropNamespace(picture, name)
-    this.#driving.answer(question, { kind: 'driver.done' }, context)
-    this.#driving.whenWritten((landed, later) => {
-      if (landed) for (const descriptor of dropped) this.#beats.expel(descriptor, later)
-    }, context)
+    this.#bootstrapping.add(key)
+    const request = {
+      kind: 'bootstrap-region',
+      descriptor,
+      mode: modeOf(record.namespace),
+    } as const
+    this.#state.ask(storeActor.ref(store, store), request, (result) => {
+      this.#bootstrapping.delete(key)
+      if (result.ok) this.#onBootstrapped(region, store)
+      else if (result.reason === 'rejected') {
+        context.log.warn({ region, store, error: result.error }, 'store rejected region bootstrap')
+      }
+    })
   }
 
-  limit({ name, bytes, keys }: DriverNamespaceLimit, question: Question, context: Context): void {
-    const { picture } = this.#driving
-    const record = picture.namespaces.get(name)
-    if (record === undefined) {
-      this.#noNamespace(name, question, context)
-      return
-    }
-    const quota = { bytes: bytes ?? record.quota.bytes, keys: keys ?? record.quota.keys }
-    picture.put({ of: 'namespace', id: name, now: { ...record, quota } })
-    const namespaces = viewNamespaces(picture, name, (it) => this.#modes.doing(it))
-    const are: DriverNamespacesAre = { kind: 'driver.namespaces-are', namespaces }
-    this.#driving.answer(question, are, context)
-  }
-
-  #noNamespace(name: string, question: Question, context: Context): void {
-    refuse(question, 'not-found', `there is no namespace ${name}`, context)
+  #onBootstrapped(id: RegionId, store: NodeName): void {
+    const { cluster } = this.#state
+    const record = cluster.foundings.get(id)
+    if (record === undefined) return
+    const waits = record.waits.filter((name) => name !== store)
+    cluster.put({ of: 'founding', id, now: waits.length === 0 ? undefined : { ...record, waits } })
   }
 }

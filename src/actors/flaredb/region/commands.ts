@@ -1,9 +1,9 @@
 /**
- * Writes of clients, on the leader: each gets its timestamp, all of a turn by one question to the oracle, goes
- * through the evaluator, and is answered when its entry is applied here.
+ * The write path of a region's leader. A command gets a timestamp, passes through the evaluator, and
+ * is acknowledged once its entry is applied here.
  *
- * C-1: a command is proposed at most once. C-2: a refusal is certain; when leadership is lost, or time is up,
- * whoever may be in the log is told that the outcome is unknown.
+ * C-1: a command is proposed at most once. C-2: a rejected command has had no effect. If leadership
+ * or time runs out, a command that may be in the log fails as `undetermined`.
  */
 
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
@@ -25,314 +25,263 @@ import type {
   RegionResult,
   Timestamp,
 } from '../../../core/region/types.ts'
-import type { AskOutcome, Context, Question } from '../../../runtime/actor.ts'
-import type { Message } from '../../../runtime/message.ts'
+import type { Caller } from '../../../runtime/index.ts'
 import { readVersionRow } from '../../../storage/region-rows.ts'
-import type { Row } from '../../../storage/store.ts'
 import { MAX_ENTRY_BYTES } from '../../../wire/frame.ts'
-import type {
-  RegionUndetermined,
-  RegionWrite,
-  RegionWriteDone,
-} from '../../../wire/messages/region.ts'
 import { encodeRegionEntry } from '../../../wire/region-entry.ts'
 import type { Admission } from './admission.ts'
-import type { Heat } from './heat.ts'
 import type { Leadership } from './leadership.ts'
-import { refusedByMode } from './mode.ts'
-import { epochRefusal, refusedBy, staleEpoch } from './refuse.ts'
+import type { RegionMessage, RegionWriteError } from './protocol.ts'
 import type { Replica } from './replica.ts'
-import { Stamping, type Unstamped } from './stamping.ts'
+import { TimestampBatcher } from './timestamp-batcher.ts'
 
-interface Waiter {
-  tell(answer: Message, context: Context): void
+/** Receives the outcome of a command. */
+export type CommandCaller = Pick<Caller<RegionResult, RegionWriteError>, 'replyNow' | 'rejectNow'>
+
+interface PendingCommand {
+  readonly caller: CommandCaller
   readonly deadlineMs: number
 }
 
 interface Proposal {
   readonly ticket: number
   readonly term: number
-  readonly atUs: number
+  readonly startUs: number
 }
 
-const ROWS_TAG = 'rows:'
-const BUSY_MS = 50
-const OVERGROWN_MS = 500
-/** Bytes of one page of versions. */
+interface TimestampRequest {
+  readonly ticket: number
+  /** Undefined if the evaluator already has the command and needs a newer timestamp. */
+  readonly submit: { readonly command: RegionCommand; readonly epoch: RegionEpoch } | undefined
+}
+
 const PAGE_BYTES = 256 * 1024
+const BUSY: RegionRefusal = { reason: 'busy', retryMs: 50 }
+const AWAITING_SPLIT: RegionRefusal = { reason: 'busy', retryMs: 500 }
+const UNDETERMINED: RegionWriteError = { reason: 'undetermined' }
+const IGNORE_OUTCOME: CommandCaller = { replyNow: () => {}, rejectNow: () => {} }
+
+/**
+ * The status of a transaction whose primary key is now in an eventual region. Committed transactions
+ * had no locks left anywhere before the mode changed, so any remaining lock can never commit.
+ */
+const ROLLED_BACK: RegionResult = { op: 'txn-is', fate: 'rolled-back', commit: undefined, ttlMs: 0 }
 
 export class Commands {
   readonly #replica: Replica
   readonly #leadership: Leadership
   readonly #admission: Admission
-  readonly #heat: Heat
-  /** In order of arrival, hence of deadline. */
-  readonly #waiters = new PassingMap<number, Waiter>()
-  /** By index: what was proposed and is not applied. */
+  /** By ticket, in order of arrival and therefore of deadline. */
+  readonly #pending = new PassingMap<number, PendingCommand>()
+  /** Unapplied proposals by log index. */
   readonly #proposals = new NumberMap<Proposal>()
-  readonly #stamping = new Stamping()
-  #ticket = 0
-  /** Since the last report. */
-  taken = 0
+  readonly #timestamps: TimestampBatcher<TimestampRequest>
+  #lastTicket = 0
 
-  constructor(replica: Replica, leadership: Leadership, admission: Admission, heat: Heat) {
-    this.#heat = heat
+  constructor(replica: Replica, leadership: Leadership, admission: Admission) {
     this.#replica = replica
     this.#leadership = leadership
     this.#admission = admission
+    this.#timestamps = new TimestampBatcher(replica, (request, stamp) =>
+      this.#onTimestamp(request, stamp),
+    )
   }
 
-  get waiting(): number {
-    return this.#waiters.size
+  get waiting(): boolean {
+    return this.#pending.size > 0
   }
 
-  take({ command, epoch, stamp }: RegionWrite, question: Question, context: Context): void {
-    const { size } = this.#replica.state
-    if (
-      this.#replica.eventual &&
-      command.op === 'check-txn' &&
-      this.#refusal(epoch) === undefined
-    ) {
-      const done: RegionWriteDone = { kind: 'region.write-done', result: GONE }
-      context.answerNow(question, done)
+  onWrite({ command, epoch, stamp }: RegionMessage<'write'>, caller: CommandCaller): void {
+    const replica = this.#replica
+    if (replica.isEventual && command.op === 'check-txn' && this.#check(epoch) === undefined) {
+      caller.replyNow(ROLLED_BACK)
       return
     }
-    const refusal =
-      refusedByMode(this.#replica.state.mode, 'strong', begins(command) ? 'write' : 'read') ??
-      this.#refusal(epoch) ??
-      this.#overgrown(command) ??
-      this.#admission.refusal(command, size, context)
-    if (refusal !== undefined) {
-      context.answerNow(question, refusedBy(refusal))
+    // During a mode change, transactions that already hold locks may still finish.
+    const error =
+      replica.checkMode('strong', addsVersions(command) ? 'write' : 'read') ??
+      this.#check(epoch) ??
+      this.#checkSize(command) ??
+      this.#admission.checkCommand(command, replica.state.size)
+    if (error !== undefined) {
+      caller.rejectNow(error)
       return
     }
-    this.taken += 1
-    this.#heat.asked(firstKey(command), context)
-    const tell = (answer: Message, later: Context) => later.answerNow(question, answer)
-    this.#submit(command, epoch, tell, context, stamp)
+    replica.load.writes += 1
+    replica.load.sampleKey(firstKey(command))
+    this.#submit(command, epoch, caller, stamp)
   }
 
-  /** The region's own wish, as a client's. */
-  own(command: RegionCommand, tell: Waiter['tell'], context: Context): void {
+  /** Runs a command on the region's own behalf, bypassing admission control. */
+  submitInternal(command: RegionCommand, caller = IGNORE_OUTCOME): void {
     const { epoch } = this.#replica.descriptor
-    const refusal = this.#refusal(epoch)
-    if (refusal === undefined) this.#submit(command, epoch, tell, context)
-    else tell(refusedBy(refusal), context)
+    const error = this.#check(epoch)
+    if (error === undefined) this.#submit(command, epoch, caller, undefined)
+    else caller.rejectNow(error)
+  }
+
+  /** Performs the evaluator's pending effects: reads, proposals and replies. */
+  evaluate(): void {
+    const { evaluator } = this.#leadership
+    if (evaluator !== undefined) this.#drain(evaluator)
+  }
+
+  /** Evaluates the queued commands and requests their timestamps. */
+  flush(): void {
+    this.evaluate()
+    this.#timestamps.flush()
+  }
+
+  onApplied({ index, term }: Entry, outcome: AppliedEntry['outcome']): void {
+    const proposal = this.#proposals.get(index)
+    if (proposal === undefined) return
+    this.#proposals.delete(index)
+    const { context } = this.#replica
+    const seconds = (context.stopwatchUs() - proposal.startUs) / 1e6
+    context.meter.observe('plasma_region_commit_seconds', seconds)
+    if (proposal.term === term) this.#leadership.evaluator?.applied(proposal.ticket, outcome)
+  }
+
+  /** Fails all pending commands after `Leadership.stop`, which returned `closed`. */
+  stop(closed: CommandEvaluator | undefined): void {
+    if (closed !== undefined) this.#drain(closed)
+    const error = this.#leadership.checkServing() ?? { reason: 'not-ready' }
+    for (const { ticket } of this.#timestamps.clear()) this.#reject(ticket, error)
+    this.#proposals.clear()
+  }
+
+  tick(): void {
+    this.#timestamps.tick()
+    for (const [ticket, { deadlineMs }] of this.#pending) {
+      if (deadlineMs > this.#replica.context.nowMs) return
+      this.#takeCaller(ticket)?.rejectNow(UNDETERMINED)
+    }
+  }
+
+  #check(epoch: RegionEpoch): RegionRefusal | undefined {
+    const error = this.#leadership.checkServing()
+    if (error !== undefined) return error
+    const { maxWaiting, maxApplyLag } = this.#replica.options.limits
+    if (this.#pending.size >= maxWaiting || this.#replica.host.applyLag > maxApplyLag) return BUSY
+    return this.#replica.checkEpoch(epoch, 'data')
+  }
+
+  /** An oversized region may not grow further until it has split. */
+  #checkSize(command: RegionCommand): RegionRefusal | undefined {
+    const { state, flare, splittable } = this.#replica
+    const oversized = splittable && state.size.bytes >= flare.region.maxBytes
+    return oversized && addsVersions(command) ? AWAITING_SPLIT : undefined
   }
 
   #submit(
     command: RegionCommand,
     epoch: RegionEpoch,
-    tell: Waiter['tell'],
-    context: Context,
-    stamp?: Timestamp,
+    caller: CommandCaller,
+    stamp: Timestamp | undefined,
   ): void {
-    this.#ticket += 1
-    const ticket = this.#ticket
-    const deadlineMs = context.nowMs + this.#replica.options.limits.requestTimeoutMs
-    this.#waiters.set(ticket, { tell, deadlineMs })
+    const { context, options } = this.#replica
+    const ticket = ++this.#lastTicket
+    const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
+    this.#pending.set(ticket, { caller, deadlineMs })
     if (stamp === undefined && needsStamp(command)) {
-      this.#stamping.add({ ticket, submit: { command, epoch } })
+      this.#timestamps.add({ ticket, submit: { command, epoch } })
     } else {
-      if (stamp !== undefined) this.#leadership.clock(stamp, context)
+      if (stamp !== undefined) this.#leadership.observeTimestamp(stamp)
       this.#leadership.evaluator?.submit(ticket, command, stamp)
     }
-    this.#replica.flushSoon(context)
+    this.#replica.host.flushSoon()
   }
 
-  /** What the turn's commands want: timestamps, rows, a place in the log. */
-  flush(context: Context): void {
-    this.run(context)
-    this.#stamping.flush(context)
-  }
-
-  ownsTag(tag: string): boolean {
-    return this.#stamping.ownsTag(tag) || tag.startsWith(ROWS_TAG)
-  }
-
-  /** Timestamps for all that asked for them together, or none: then nothing was done. */
-  stamped(tag: string, outcome: AskOutcome, context: Context): void {
-    for (const { waiting, stamp } of this.#stamping.answered(tag, outcome, context)) {
-      if (stamp === undefined) this.#unstampable(waiting, context)
-      else this.#stamp(waiting, stamp, context)
+  #onTimestamp(request: TimestampRequest, stamp: Timestamp | undefined): void {
+    const { ticket, submit } = request
+    if (stamp === undefined) {
+      if (submit === undefined) this.#timestamps.defer(request)
+      else this.#reject(ticket, BUSY)
+      return
     }
-    this.#replica.flushSoon(context)
-  }
-
-  rows(tag: string, rows: readonly Row[], more: boolean): void {
-    const [term, read] = tag.slice(ROWS_TAG.length).split(' ').map(Number) as [number, number]
-    // Asked for by the evaluator of a term that is over.
-    if (term !== this.#replica.term) return
-    this.#leadership.evaluator?.found(read, rows.map(readVersionRow), more)
-  }
-
-  /** An entry was applied: whoever of this leader's clients it was for is answered. */
-  applied(
-    { index, term }: Pick<Entry, 'index' | 'term'>,
-    outcome: AppliedEntry['outcome'],
-    context: Context,
-  ): void {
-    const proposal = this.#proposals.get(index)
-    if (proposal === undefined) return
-    this.#proposals.delete(index)
-    const seconds = (context.stopwatchUs() - proposal.atUs) / 1e6
-    context.meter.observe('plasma_region_commit_seconds', seconds)
-    if (proposal.term === term) this.#leadership.evaluator?.applied(proposal.ticket, outcome)
-  }
-
-  /** Carries out what the evaluator wants. */
-  run(context: Context): void {
     const { evaluator } = this.#leadership
-    if (evaluator !== undefined) this.#perform(evaluator, context)
-  }
-
-  /** This leader's time is over: what its evaluator had is told, what had no timestamp was not done. */
-  end(over: CommandEvaluator | undefined, context: Context): void {
-    if (over !== undefined) this.#perform(over, context)
-    const refusal = this.#leadership.refusal() ?? { reason: 'not-ready' }
-    for (const { ticket } of this.#stamping.clear()) this.#refuse(ticket, refusal, context)
-    this.#proposals.clear()
-  }
-
-  tick(context: Context): void {
-    this.#stamping.again()
-    for (const [ticket, waiter] of this.#waiters) {
-      if (waiter.deadlineMs > context.nowMs) return
-      this.#waiters.delete(ticket)
-      waiter.tell(UNDETERMINED, context)
-    }
-  }
-
-  #refusal(epoch: RegionEpoch): RegionRefusal | undefined {
-    const refusal = this.#leadership.refusal()
-    if (refusal !== undefined) return refusal
-    const { limits } = this.#replica.options
-    const full = this.#waiters.size >= limits.maxWaiting
-    if (full || this.#replica.applyLag > limits.maxApplyLag) {
-      return { reason: 'busy', retryMs: BUSY_MS }
-    }
-    return epochRefusal(this.#replica, epoch, 'data')
-  }
-
-  /** Split late: what makes the region grow waits until it has. */
-  #overgrown({ op }: RegionCommand): RegionRefusal | undefined {
-    const { state, flare, cuttable } = this.#replica
-    const grows = op === 'write' || op === 'prewrite' || op === 'delete-range'
-    if (!grows || !cuttable || state.size.bytes < flare.region.maxBytes) return undefined
-    return { reason: 'busy', retryMs: OVERGROWN_MS }
-  }
-
-  #stamp({ ticket, submit }: Unstamped, stamp: Timestamp, context: Context): void {
-    const { evaluator } = this.#leadership
-    this.#leadership.clock(stamp, context)
+    this.#leadership.observeTimestamp(stamp)
     if (submit === undefined) {
       evaluator?.stamped(ticket, stamp)
       return
     }
-    const refusal = this.#leadership.refusal() ?? epochRefusal(this.#replica, submit.epoch, 'data')
-    if (refusal !== undefined) this.#refuse(ticket, refusal, context)
+    const error = this.#leadership.checkServing() ?? this.#replica.checkEpoch(submit.epoch, 'data')
+    if (error !== undefined) this.#reject(ticket, error)
     else evaluator?.submit(ticket, submit.command, stamp)
   }
 
-  /** The oracle did not answer: what the evaluator has already is asked for again, the rest refused. */
-  #unstampable(unstamped: Unstamped, context: Context): void {
-    if (unstamped.submit === undefined) this.#stamping.addLater(unstamped)
-    else this.#refuse(unstamped.ticket, { reason: 'busy', retryMs: BUSY_MS }, context)
-  }
-
-  #perform(evaluator: CommandEvaluator, context: Context): void {
+  #drain(evaluator: CommandEvaluator): void {
     for (let effects = evaluator.take(); effects.length > 0; effects = evaluator.take()) {
-      for (const effect of effects) this.#one(evaluator, effect, context)
+      for (const effect of effects) this.#perform(evaluator, effect)
     }
   }
 
-  #one(evaluator: CommandEvaluator, effect: EvaluatorEffect, context: Context): void {
+  #perform(evaluator: CommandEvaluator, effect: EvaluatorEffect): void {
     const { ticket } = effect
     switch (effect.type) {
       case 'read': {
-        const { span, read } = effect
-        const tag = `${ROWS_TAG}${this.#replica.term} ${read}`
-        const range = this.#replica.data.versionSpan(span)
-        context.scan(range, { rows: span.rows, bytes: PAGE_BYTES }, tag)
+        const { context, data } = this.#replica
+        const limit = { rows: effect.span.rows, bytes: PAGE_BYTES }
+        context.scan(data.versionSpan(effect.span), limit, ({ rows, more }) => {
+          if (evaluator !== this.#leadership.evaluator) return
+          evaluator.found(effect.read, rows.map(readVersionRow), more)
+          this.#replica.host.flushSoon()
+        })
         return
       }
       case 'stamp':
-        this.#stamping.add({ ticket, submit: undefined })
+        this.#timestamps.add({ ticket, submit: undefined })
         return
       case 'propose':
-        this.#propose(evaluator, ticket, effect.entry, context)
+        this.#propose(evaluator, ticket, effect.entry)
         return
       case 'answer':
-        this.#answer(ticket, effect.result, context)
+        this.#takeCaller(ticket)?.replyNow(effect.result)
         return
       case 'refuse':
-        this.#refuse(ticket, effect.refusal, context)
+        this.#reject(ticket, effect.refusal)
         return
       case 'undetermined':
-        this.#conclude(ticket, UNDETERMINED, context)
+        this.#takeCaller(ticket)?.rejectNow(UNDETERMINED)
     }
   }
 
-  #propose(
-    evaluator: CommandEvaluator,
-    ticket: number,
-    entry: RegionEntry,
-    context: Context,
-  ): void {
+  #propose(evaluator: CommandEvaluator, ticket: number, entry: RegionEntry): void {
     const data = encodeRegionEntry(entry)
     // An entry that does not fit in a frame could never be replicated, and would block all later ones.
     if (data.length > MAX_ENTRY_BYTES) {
       evaluator.dropped(ticket, { reason: 'too-large' })
       return
     }
-    const outcome = this.#replica.raft.propose(data)
+    const { raft, context } = this.#replica
+    const outcome = raft.propose(data)
     if (outcome.ok) {
-      this.#proposals.set(outcome.index, {
-        ticket,
-        term: outcome.term,
-        atUs: context.stopwatchUs(),
-      })
-      return
+      const { index, term } = outcome
+      this.#proposals.set(index, { ticket, term, startUs: context.stopwatchUs() })
+    } else {
+      evaluator.dropped(ticket, outcome.reason === 'overloaded' ? BUSY : { reason: 'not-ready' })
     }
-    const busy = outcome.reason === 'overloaded'
-    evaluator.dropped(ticket, busy ? { reason: 'busy', retryMs: BUSY_MS } : { reason: 'not-ready' })
   }
 
-  #answer(ticket: number, result: RegionResult, context: Context): void {
-    const done: RegionWriteDone = { kind: 'region.write-done', result }
-    this.#conclude(ticket, done, context)
+  #reject(ticket: number, error: RegionRefusal): void {
+    this.#takeCaller(ticket)?.rejectNow(this.#withRoutingHints(error))
   }
 
-  #refuse(ticket: number, refusal: RegionRefusal, context: Context): void {
-    this.#conclude(ticket, refusedBy(this.#known(refusal)), context)
+  /** The evaluator has no information about the leader or about other regions. */
+  #withRoutingHints(error: RegionRefusal): RegionRefusal {
+    if (error.reason === 'epoch') return this.#replica.staleEpochError()
+    return error.reason === 'not-leader' ? (this.#leadership.checkServing() ?? error) : error
   }
 
-  /** With what the evaluator leaves to this peer to say. */
-  #known(refusal: RegionRefusal): RegionRefusal {
-    if (refusal.reason === 'epoch') return staleEpoch(this.#replica)
-    return refusal.reason === 'not-leader' ? (this.#leadership.refusal() ?? refusal) : refusal
-  }
-
-  #conclude(ticket: number, answer: Message, context: Context): void {
-    const waiter = this.#waiters.get(ticket)
-    this.#waiters.delete(ticket)
-    waiter?.tell(answer, context)
+  #takeCaller(ticket: number): CommandCaller | undefined {
+    const pending = this.#pending.get(ticket)
+    this.#pending.delete(ticket)
+    return pending?.caller
   }
 }
 
-/** What a region on its way to another mode takes no more; transactions that hold locks in it still end. */
-const begins = ({ op }: RegionCommand): boolean =>
+const addsVersions = ({ op }: RegionCommand): boolean =>
   op === 'write' || op === 'prewrite' || op === 'delete-range'
 
-/**
- * Of a transaction with its primary in what was a strong region. One that committed had no locks left anywhere before
- * the region became an eventual one; whatever lies under locks since never will.
- */
-const GONE: RegionResult = { op: 'txn-is', fate: 'rolled-back', commit: undefined, ttlMs: 0 }
-
-/** Where in the region a command works. */
-function firstKey(command: RegionCommand): Bytes {
-  return 'from' in command ? command.from : (keysOf(command)[0] ?? EMPTY)
-}
-
-const UNDETERMINED: RegionUndetermined = { kind: 'region.undetermined' }
+const firstKey = (command: RegionCommand): Bytes =>
+  'from' in command ? command.from : (keysOf(command)[0] ?? EMPTY)

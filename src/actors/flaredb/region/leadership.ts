@@ -1,97 +1,102 @@
 /**
- * From being elected to serving. A source of a merge does not, from the entry that seals it on. A new leader first applies all that earlier ones left, which is once its own
- * first entry is applied; then it draws a timestamp: nothing that others read or wrote before lies above it.
- * Only then it has an evaluator, and takes reads and writes.
+ * Decides when an elected leader starts to serve.
+ *
+ * A new leader first applies all entries of earlier terms. It then gets a timestamp from the oracle,
+ * which bounds every read and write that earlier leaders served (TiKV's max_ts sync). Only then does
+ * it create an evaluator and accept requests. A merge source stops serving at PrepareMerge.
  */
 
+import type { MergeEntry, SplitEntry } from '../../../core/region/entry.ts'
 import type { CommandEvaluator } from '../../../core/region/evaluation.ts'
 import { Evaluator } from '../../../core/region/evaluator.ts'
 import { physicalMs } from '../../../core/region/timestamps.ts'
 import type { RegionRefusal, Timestamp } from '../../../core/region/types.ts'
-import type { AskOutcome, Context } from '../../../runtime/actor.ts'
-import type { OracleStampsAre } from '../../../wire/messages/oracle.ts'
-import { askStamps } from './oracle.ts'
 import type { Replica } from './replica.ts'
-
-const TAG = 'max-ts:'
 
 export class Leadership {
   readonly #replica: Replica
   #evaluator: CommandEvaluator | undefined
-  /** The question for a timestamp that is under way; one from before this state of affairs is none. */
-  #drawing: { readonly tag: string; readonly term: number } | undefined
-  #draws = 0
-  #clock = { oracleMs: 0, nowMs: 0 }
+  /** The pending max_ts request. Replies to earlier ones are ignored. */
+  #sync: { readonly term: number } | undefined
+  #oracleOffsetMs = 0
 
   constructor(replica: Replica) {
     this.#replica = replica
   }
 
-  /** Of this term's leader once it serves. */
+  /** Defined while this peer serves. */
   get evaluator(): CommandEvaluator | undefined {
     return this.#evaluator
   }
 
-  /** Leads and does not serve yet: until then the group must not sleep, or nobody asks the oracle again. */
+  /** The peer leads but does not serve yet. It needs ticks to retry the oracle. */
   get waiting(): boolean {
-    return this.#replica.leads && this.#evaluator === undefined
+    return this.#replica.isLeader && this.#evaluator === undefined
   }
 
   get maxTs(): Timestamp {
     return this.#evaluator?.maxTs ?? this.#replica.state.highestCommit
   }
 
-  /** Why nothing can be asked here now; undefined: it can. */
-  refusal(): RegionRefusal | undefined {
-    const { leads, self, leader, leaderNode } = this.#replica
-    if (!leads) {
-      return { reason: 'not-leader', leader: leader === self ? undefined : leaderNode }
-    }
+  /** A lower bound of the oracle's time. TTLs expire by this clock. */
+  get oracleMs(): number {
+    return this.#replica.context.nowMs + this.#oracleOffsetMs
+  }
+
+  /** Sets `oracleMs` from a timestamp that the oracle has just issued. */
+  observeTimestamp(timestamp: Timestamp): void {
+    this.#oracleOffsetMs = physicalMs(timestamp) - this.#replica.context.nowMs
+  }
+
+  /** Returns the error for clients, or undefined if this peer serves. */
+  checkServing(): RegionRefusal | undefined {
+    const { isLeader, self, host, leaderNode } = this.#replica
+    if (!isLeader)
+      return { reason: 'not-leader', leader: host.leader === self ? undefined : leaderNode }
     return this.#evaluator === undefined ? { reason: 'not-ready' } : undefined
   }
 
-  /** Leadership, or the state below it, is not what it was. Gives the evaluator that is over. */
-  end(): CommandEvaluator | undefined {
-    const over = this.#evaluator
-    this.#evaluator = undefined
-    this.#drawing = undefined
-    over?.close()
-    return over
-  }
-
-  /** After each apply and at each tick: begins to serve as soon as it may. */
-  advance(context: Context): void {
-    const { leads, term, whole, state } = this.#replica
-    if (!leads || !whole || this.#evaluator !== undefined || this.#drawing?.term === term) return
+  /** Starts to serve if possible. Call it after each apply and on each tick. */
+  advance(): void {
+    const replica = this.#replica
+    const { isLeader, term, intact, state } = replica
+    if (!isLeader || !intact || this.#evaluator !== undefined || this.#sync?.term === term) return
     if (state.appliedTerm !== term || state.sealedFor !== undefined) return
-    this.#draws += 1
-    this.#drawing = { tag: `${TAG}${this.#draws}`, term }
-    askStamps(1, this.#drawing.tag, context)
+    const sync = { term }
+    this.#sync = sync
+    replica.requestTimestamps(1, (maxTs) => {
+      if (this.#sync !== sync) return
+      this.#sync = undefined
+      if (maxTs === undefined || !replica.isLeader || replica.term !== term) return
+      this.observeTimestamp(maxTs)
+      this.#evaluator = new Evaluator(replica.state, maxTs)
+    })
   }
 
-  ownsTag(tag: string): boolean {
-    return tag.startsWith(TAG)
+  /** Proposes a split or merge entry, and nothing else until it is applied. Returns an error. */
+  proposeAdmin(entry: SplitEntry | MergeEntry): string | undefined {
+    this.#evaluator?.freeze()
+    const outcome = this.#replica.propose(entry)
+    if (!outcome.ok) {
+      this.#evaluator?.thaw()
+      return outcome.reason
+    }
+    this.#replica.adminIndex = outcome.index
+    return undefined
   }
 
-  /** Asked again at the next tick if there was no answer. */
-  drawn(tag: string, outcome: AskOutcome, context: Context): void {
-    if (this.#drawing?.tag !== tag) return
-    const { term } = this.#drawing
-    this.#drawing = undefined
-    if (!this.#replica.leads || this.#replica.term !== term) return
-    if (!outcome.ok || outcome.message.kind !== 'oracle.stamps-are') return
-    const { first } = outcome.message as OracleStampsAre
-    this.clock(first, context)
-    this.#evaluator = new Evaluator(this.#replica.state, first)
+  onApplied(index: number): void {
+    if (this.#replica.adminIndex !== index) return
+    this.#replica.adminIndex = undefined
+    this.#evaluator?.thaw()
   }
 
-  /** The oracle's time was this a moment ago. */
-  clock(stamp: Timestamp, { nowMs }: Context): void {
-    this.#clock = { oracleMs: physicalMs(stamp), nowMs }
-  }
-
-  /** The oracle's time, or a little before it: what expires, expires by that. */
-  clockMs({ nowMs }: Context): number {
-    return this.#clock.oracleMs + nowMs - this.#clock.nowMs
+  /** Stops serving. Returns the closed evaluator, whose last effects are still to be performed. */
+  stop(): CommandEvaluator | undefined {
+    const evaluator = this.#evaluator
+    this.#evaluator = undefined
+    this.#sync = undefined
+    evaluator?.close()
+    return evaluator
   }
 }

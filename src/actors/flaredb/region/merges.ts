@@ -1,108 +1,188 @@
 /**
- * Merges, on the leader of either side: carries out the driver's orders, one entry at a time. While one is in the log
- * nothing else is proposed.
+ * The merge protocol up to CommitMerge.
+ *
+ * The placement driver has the source propose PrepareMerge, which seals it. The source's leader then
+ * collects a confirmation from every peer that it is sealed and that all its writes are durable. Only
+ * then does the driver have the target propose CommitMerge. Unlike in TiKV, that entry carries no log
+ * of the source: each target peer reads the source from its own disk (`merge-source.ts`).
  */
 
+import type { PeerId } from '../../../base/ids.ts'
 import { isJoint } from '../../../core/raft/configuration.ts'
 import type { MergeEntry } from '../../../core/region/entry.ts'
+import { sameEpoch } from '../../../core/region/epoch.ts'
 import { mergeProblem } from '../../../core/region/merge.ts'
-import type { RegionOrder } from '../../../core/region/types.ts'
-import type { Context } from '../../../runtime/actor.ts'
-import type { RegionMergeStatus } from '../../../wire/messages/region-status.ts'
-import { encodeRegionEntry } from '../../../wire/region-entry.ts'
+import type { RegionEpoch, RegionId, RegionOrder } from '../../../core/region/types.ts'
+import type { Caller } from '../../../runtime/index.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
+import type { RegionMessage, RegionStatus } from './protocol.ts'
 import type { Replica } from './replica.ts'
-import { Sealing } from './sealing.ts'
 
-export type MergeOrder = Extract<RegionOrder, { readonly order: MergeEntry['type'] }>
+type MergeOrder = Extract<RegionOrder, { readonly order: MergeEntry['type'] }>
 
-/** Entries that a follower may lack when its region is sealed: all of them have to come before the merge. */
-const NEAR = 20
+/** The most entries that a follower may lag when PrepareMerge is proposed. */
+const MAX_LOG_GAP = 20
+const ASK_OPTIONS = { timeoutMs: 2000 }
+/** The leader of a source that stays sealed reminds the placement driver at this interval. */
+const REMINDER_INTERVAL_MS = 10_000
+/** Older requests come from former leaders and are dropped. */
+const MAX_CONFIRMATION_REQUESTS = 8
 
 export class Merges {
-  /** Of every replica of a source. */
-  readonly sealing: Sealing
   readonly #replica: Replica
   readonly #leadership: Leadership
   readonly #commands: Commands
-  /** Of the entry that is in the log and not applied. */
-  #index: number | undefined
+  /** The epoch versions of the last PrepareMerge that is durable, and of the last one being synced. */
+  #durableVersion = 0
+  #syncingVersion = 0
+  #requests: { readonly epoch: RegionEpoch; readonly caller: Caller<void> }[] = []
+  /** On the leader: the peers that have confirmed this version. */
+  #confirmations = { version: 0, peers: new Set<PeerId>() }
+  readonly #asking = new Set<PeerId>()
+  #remindAtMs: number | undefined
 
   constructor(replica: Replica, leadership: Leadership, commands: Commands) {
-    this.sealing = new Sealing(replica)
     this.#replica = replica
     this.#leadership = leadership
     this.#commands = commands
   }
 
-  get status(): RegionMergeStatus {
-    const { sealedFor, absorbed } = this.#replica.state
-    return { sealedFor, sealedEverywhere: this.sealing.everywhere, absorbed }
+  /** PrepareMerge is applied but not durable yet. */
+  get waiting(): boolean {
+    const { state, descriptor } = this.#replica
+    return state.sealedFor !== undefined && this.#durableVersion < descriptor.epoch.version
   }
 
-  /** Why the order is not carried out; undefined: it is under way. */
-  order(order: MergeOrder, driverEpoch: number, context: Context): string | undefined {
-    const { shaping, descriptor } = this.#replica
-    if (shaping) return 'a split or a merge is under way already'
-    const head = { epoch: descriptor.epoch, driverEpoch }
+  get status(): RegionStatus['merge'] {
+    const { state, descriptor, isLeader } = this.#replica
+    const { sealedFor, absorbed } = state
+    const sealedEverywhere =
+      isLeader &&
+      sealedFor !== undefined &&
+      descriptor.peers.every(({ peer }) => this.#confirmed().has(peer))
+    return { sealedFor, sealedEverywhere, absorbed }
+  }
+
+  /** Returns an error, or undefined if the step was proposed. */
+  order(order: MergeOrder, driverEpoch: number): string | undefined {
+    const { adminPending, descriptor } = this.#replica
+    if (adminPending) return 'a split or merge is in progress'
+    const header = { epoch: descriptor.epoch, driverEpoch }
     switch (order.order) {
       case 'prepare-merge': {
         const { target } = order
-        const problem = mergeProblem(descriptor, target) ?? this.#unready()
-        return problem ?? this.#propose({ type: 'prepare-merge', ...head, target }, context)
+        const problem = mergeProblem(descriptor, target) ?? this.#checkFollowers()
+        return problem ?? this.#propose({ type: 'prepare-merge', ...header, target })
       }
       case 'commit-merge': {
         const { source } = order
         const problem = mergeProblem(source, descriptor)
-        return problem ?? this.#propose({ type: 'commit-merge', ...head, source }, context)
+        return problem ?? this.#propose({ type: 'commit-merge', ...header, source })
       }
       default:
-        return this.#propose({ type: order.order, ...head }, context)
+        return this.#propose({ type: order.order, ...header })
     }
   }
 
-  /** An entry of the log was applied: perhaps the merge's. */
-  applied(index: number): void {
-    if (this.#index !== index) return
-    this.#over()
-    this.#leadership.evaluator?.thaw()
+  /** Replies once this peer is durably sealed under the request's epoch. */
+  onConfirmRequest(
+    { peer, epoch }: RegionMessage<'confirm-prepare-merge'>,
+    caller: Caller<void>,
+  ): void {
+    if (peer !== this.#replica.self) return
+    this.#requests = [...this.#requests, { epoch, caller }].slice(-MAX_CONFIRMATION_REQUESTS)
+    this.#replyToRequests()
   }
 
-  /** Leadership is over. */
-  end(): void {
-    this.#over()
-    this.sealing.end()
+  /**
+   * Makes an applied PrepareMerge durable. Children of earlier splits are registered first, because
+   * nothing would register them after the merge.
+   */
+  advance(): void {
+    const { context, state, descriptor, splitUnregistered, intact } = this.#replica
+    const { version } = descriptor.epoch
+    if (state.sealedFor === undefined || splitUnregistered || !intact) return
+    if (this.#syncingVersion >= version) return
+    this.#syncingVersion = version
+    context.whenAllDurable(() => {
+      this.#durableVersion = version
+      this.#replyToRequests()
+      if (this.#replica.isLeader) this.#requestConfirmations()
+    })
   }
 
-  #over(): void {
-    if (this.#index !== undefined) this.#replica.shaping = false
-    this.#index = undefined
+  tick(): void {
+    this.advance()
+    const { state, isLeader } = this.#replica
+    if (!isLeader || state.sealedFor === undefined) return
+    this.#requestConfirmations()
+    this.#remindDriver(state.sealedFor.id)
   }
 
-  /** Whoever is not as far as the others would keep the merge, and all clients, waiting. */
-  #unready(): string | undefined {
+  onLeaderChange(): void {
+    this.#asking.clear()
+    this.#remindAtMs = undefined
+  }
+
+  /** A sealed region serves nothing until all peers confirm, so none may lag. */
+  #checkFollowers(): string | undefined {
     const { raft } = this.#replica
-    if (isJoint(raft.core.configuration)) return 'it is between two configurations'
+    if (isJoint(raft.core.configuration)) return 'the region is in a joint configuration'
     const { followers, lastIndex } = raft.status()
-    const behind = followers.find(
-      ({ state, match, down }) => state !== 'replicate' || down || lastIndex - match > NEAR,
+    const lagging = followers.find(
+      ({ state, match, down }) => state !== 'replicate' || down || lastIndex - match > MAX_LOG_GAP,
     )
-    return behind && `peer ${behind.peer} is away, or behind`
+    return lagging && `peer ${lagging.peer} is down or lagging`
   }
 
-  #propose(entry: MergeEntry, context: Context): string | undefined {
-    const { evaluator } = this.#leadership
-    this.#commands.run(context)
-    evaluator?.freeze()
-    const outcome = this.#replica.raft.propose(encodeRegionEntry(entry))
-    if (!outcome.ok) {
-      evaluator?.thaw()
-      return outcome.reason
+  #propose(entry: MergeEntry): string | undefined {
+    this.#commands.evaluate()
+    const error = this.#leadership.proposeAdmin(entry)
+    if (error === undefined) this.#replica.context.mark(`region.${entry.type}`)
+    return error
+  }
+
+  #replyToRequests(): void {
+    this.#requests = this.#requests.filter(({ epoch, caller }) => {
+      const sealed = this.#isDurablySealed(epoch)
+      if (sealed) caller.reply()
+      return !sealed
+    })
+  }
+
+  #requestConfirmations(): void {
+    const replica = this.#replica
+    const { epoch, peers } = replica.descriptor
+    if (this.#isDurablySealed(epoch)) this.#confirmed().add(replica.self)
+    for (const { peer, store } of peers) {
+      if (peer === replica.self || this.#asking.has(peer) || this.#confirmed().has(peer)) continue
+      this.#asking.add(peer)
+      const request = { kind: 'confirm-prepare-merge', peer, epoch } as const
+      replica.context.ask(replica.peerAt(store), request, ASK_OPTIONS, ({ ok }) => {
+        this.#asking.delete(peer)
+        if (ok && epoch.version === replica.descriptor.epoch.version) this.#confirmed().add(peer)
+      })
     }
-    this.#index = outcome.index
-    this.#replica.shaping = true
-    context.mark(`region.${entry.type}`)
-    return undefined
+  }
+
+  #isDurablySealed(epoch: RegionEpoch): boolean {
+    const { state, descriptor, intact } = this.#replica
+    const sealed = state.sealedFor !== undefined && sameEpoch(descriptor.epoch, epoch)
+    return sealed && intact && this.#durableVersion === epoch.version
+  }
+
+  #confirmed(): Set<PeerId> {
+    const { version } = this.#replica.descriptor.epoch
+    if (this.#confirmations.version !== version) this.#confirmations = { version, peers: new Set() }
+    return this.#confirmations.peers
+  }
+
+  #remindDriver(target: RegionId): void {
+    const { context, driver, id } = this.#replica
+    this.#remindAtMs ??= context.nowMs + REMINDER_INTERVAL_MS
+    if (context.nowMs < this.#remindAtMs) return
+    this.#remindAtMs = context.nowMs + REMINDER_INTERVAL_MS
+    context.ask(driver, { kind: 'resume-merge', source: id, target }, ASK_OPTIONS, () => {})
   }
 }

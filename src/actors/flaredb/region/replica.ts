@@ -1,99 +1,158 @@
-/**
- * What the rooms of a running region share: its Raft machine, its replicated state, who its peers are, and the
- * two ways to ask for the end of the turn. Plain state; the behaviour drives it.
- */
+/** The state and services that all components of a running region peer share. */
 
 import { must } from '../../../base/assert.ts'
-import type { GroupId, NodeName, PeerId } from '../../../base/ids.ts'
-import { groupId } from '../../../base/ids.ts'
+import type { NodeName, PeerId } from '../../../base/ids.ts'
 import type { RaftMachine } from '../../../core/raft/machine.ts'
-import type { RaftMessage, Role } from '../../../core/raft/types.ts'
+import type { RaftMessage } from '../../../core/raft/types.ts'
 import { peerOf } from '../../../core/region/descriptor.ts'
-import type { Size } from '../../../core/region/entry.ts'
+import type { RegionEntry, Size } from '../../../core/region/entry.ts'
+import { checkEpoch, type EpochUse } from '../../../core/region/epoch.ts'
 import type { FeedRing } from '../../../core/region/feed/ring.ts'
 import type { RegionReplica } from '../../../core/region/replica.ts'
-import type { RegionDescriptor, RegionId, RegionPeer } from '../../../core/region/types.ts'
-import type { Context } from '../../../runtime/actor.ts'
-import { type Address, address } from '../../../runtime/address.ts'
+import { turnOf } from '../../../core/region/turn.ts'
+import type {
+  NamespaceMode,
+  RegionDescriptor,
+  RegionEpoch,
+  RegionId,
+  RegionPeer,
+  RegionRefusal,
+  Timestamp,
+} from '../../../core/region/types.ts'
+import type { ActorRef, Context } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import { NamespaceKeys } from '../../../storage/region-keyspace.ts'
-import type { RegionRaft } from '../../../wire/messages/region.ts'
-import type { TreeOptions, TreePorts } from '../../options.ts'
-import type { RaftDisk } from '../../raft-host/raft-disk.ts'
+import { encodeRegionEntry } from '../../../wire/region-entry.ts'
+import { SYSTEM } from '../../chainfire/system/group.ts'
+import type { TreeOptions } from '../../options.ts'
+import { type HostOptions, RaftHost } from '../../raft-host/host.ts'
+import type { Peers } from '../../raft-host/state-machine.ts'
 import type { FlareOptions } from '../options.ts'
+import { regionGroup, regionKeys } from '../peer-bootstrap.ts'
+import { type DriverProtocol, driverActor } from '../placement-driver/protocol.ts'
+import { type StoreProtocol, storeActor } from '../store/protocol.ts'
+import { oracleActor } from '../timestamp-oracle/protocol.ts'
+import { RegionLoad } from './load.ts'
+import { type RegionMessage, type RegionProtocol, regionActor } from './protocol.ts'
 
-export const REGION = 'region'
+const ORACLE_TIMEOUT_MS = 3000
+/** More than any one configuration change adds. */
+const MAX_CACHED_PEERS = 16
 
-/** The name of a region's Raft group: where its rows lie, and what snapshots are claimed under. */
-export const regionGroup = (region: RegionId): GroupId => groupId(`region-${region}`)
-
-export interface ReplicaParts {
-  readonly id: RegionId
-  readonly keys: GroupKeys
-  readonly self: PeerId
+export interface ReplicaOptions
+  extends Pick<
+    HostOptions<RegionDescriptor>,
+    'self' | 'recovered' | 'diskStats' | 'machine' | 'snapshots'
+  > {
+  readonly context: Context<RegionProtocol>
   readonly options: TreeOptions
-  readonly ports: TreePorts
-  readonly raft: RaftMachine
-  readonly disk: RaftDisk
   readonly state: RegionReplica
 }
 
-export class Replica {
+/** Statistics of an eventual region, whose data is outside the Raft state machine. */
+export interface EventualData {
+  /** An estimate. */
+  size: Size
+  /** The age of the oldest row that another replica may lack. */
+  lagMs(nowMs: number): number
+}
+
+export class Replica implements Peers<RegionDescriptor> {
+  readonly context: Context<RegionProtocol>
   readonly id: RegionId
-  readonly keys: GroupKeys
-  /** Where its data lies. */
-  readonly data: NamespaceKeys
   readonly self: PeerId
   readonly options: TreeOptions
-  readonly ports: TreePorts
+  readonly flare: FlareOptions
+  /** The keys of the peer's log and metadata. */
+  readonly keys: GroupKeys
+  /** The keys of the namespace's versions and locks. */
+  readonly data: NamespaceKeys
+  readonly host: RaftHost<RegionDescriptor>
   readonly raft: RaftMachine
-  readonly disk: RaftDisk
-  /** Another one once a snapshot took its place. */
+  readonly store: ActorRef<StoreProtocol>
+  readonly driver: ActorRef<DriverProtocol>
+  readonly load: RegionLoad
+  /** The applied state. A snapshot replaces it. */
   state: RegionReplica
-  /** As of the last `role-change`. */
-  role: Role = 'follower'
-  term: number
-  leader: PeerId | undefined
-  /** False where one key is all there is: then growing is all it can do. */
-  cuttable = true
-  /** The latest changes, on a leader that is listened to. */
+  /** Recent changes, on a leader that has change feed subscribers. */
   ring: FeedRing | undefined
-  /** Split off in this life, the latest last: who asks for their keys here is told. */
-  lateChildren: readonly RegionDescriptor[] = []
-  /** The children of a split are not their store's yet: to it, this region still has their keys. */
-  handingOver = false
-  /** Of eventual data; undefined: it keeps none, and `state` knows. */
-  held: Held | undefined
-  /** By the leader: a split or a merge is in the log, and nothing else may be proposed. */
-  shaping = false
-  /** A source that was taken in is its store's yet: to that, the source still has its keys. */
-  burying = false
-  /** False while a snapshot is put in place: rows and state do not belong together. */
-  whole = true
-  /** Where peers live that spoke from a later configuration than is applied here. */
-  readonly #newer = new Map<PeerId, NodeName>()
-  #flushing = false
-  #acting = false
+  eventualData: EventualData | undefined
+  /** False if the last attempt found no split key. The region may then exceed its maximum size. */
+  splittable = true
+  /** Regions split off in this generation, oldest first, as hints for stale clients. */
+  recentChildren: readonly RegionDescriptor[] = []
+  /** On the leader: the index of a split or merge entry that is not applied yet. */
+  adminIndex: number | undefined
+  /** The store has not acknowledged an applied split, or merge, yet. */
+  splitUnregistered = false
+  mergeUnregistered = false
+  /** The nodes of peers from a configuration that is not applied here yet. */
+  readonly #peerCache = new Map<PeerId, NodeName>()
 
-  constructor(parts: ReplicaParts) {
-    this.id = parts.id
-    this.keys = parts.keys
-    this.data = new NamespaceKeys(parts.state.descriptor.namespace)
-    this.self = parts.self
-    this.options = parts.options
-    this.ports = parts.ports
-    this.raft = parts.raft
-    this.disk = parts.disk
-    this.state = parts.state
-    this.term = parts.raft.status().term
+  constructor({ options, state, ...hostOptions }: ReplicaOptions) {
+    const { id, namespace } = state.descriptor
+    const { node, limits, workers } = options
+    this.context = hostOptions.context
+    this.id = id
+    this.self = hostOptions.self
+    this.options = options
+    this.flare = must(options.flare, 'a node with regions runs FlareDB')
+    this.keys = regionKeys(id)
+    this.data = new NamespaceKeys(namespace)
+    this.state = state
+    this.store = storeActor.ref(node, node)
+    this.driver = driverActor.ref(node, SYSTEM)
+    const { region } = this.flare
+    this.load = new RegionLoad(this.context, region.splitOps)
+    this.host = new RaftHost({
+      ...hostOptions,
+      group: regionGroup(id),
+      appliedIndex: state.appliedIndex,
+      limits: {
+        ...limits,
+        // Commits, rollbacks and GC must continue on a full disk, or its space is never freed.
+        reservedBytes: 0,
+        quiesceTicks: Math.min(limits.quiesceTicks, region.quiesceTicks),
+        compactEntries: region.logEntries,
+        compactBytes: region.logBytes,
+        keepEntries: region.keepEntries,
+        tailBytes: region.tailBytes,
+      },
+      workers,
+      logLevel: 'debug',
+      firstCandidate: (voters) => turnOf(id, voters),
+      fastFailover: true,
+      peers: this,
+    })
+    this.raft = this.host.raft
   }
 
-  get flare(): FlareOptions {
-    return must(this.options.flare, 'a node with regions has FlareDB')
+  get isLeader(): boolean {
+    return this.host.isLeader
   }
 
-  get leads(): boolean {
-    return this.role === 'leader'
+  get term(): number {
+    return this.host.term
+  }
+
+  get leaderNode(): NodeName | undefined {
+    const { leader } = this.host
+    return leader === undefined ? undefined : this.#nodeOf(leader)
+  }
+
+  /** False while a snapshot is being installed, and once the peer has stopped. */
+  get intact(): boolean {
+    return this.host.intact
+  }
+
+  /** Whether rows may be written outside the log. A merge target may be reading a sealed source. */
+  get writable(): boolean {
+    return this.intact && this.state.sealedFor === undefined
+  }
+
+  /** Nothing else may be proposed while this is true. */
+  get adminPending(): boolean {
+    return this.adminIndex !== undefined
   }
 
   get descriptor(): RegionDescriptor {
@@ -101,93 +160,90 @@ export class Replica {
   }
 
   get size(): Size {
-    return this.held?.size ?? this.state.size
+    return this.eventualData?.size ?? this.state.size
   }
 
-  get eventual(): boolean {
+  get isEventual(): boolean {
     return this.state.mode.mode === 'eventual'
   }
 
-  /** Rows outside of the log may be written: they are whole, and no neighbour is about to take them in. */
-  get open(): boolean {
-    return this.whole && this.state.sealedFor === undefined
+  /** The caller must have the host process the proposal. */
+  propose(entry: RegionEntry): ReturnType<RaftMachine['propose']> {
+    return this.raft.propose(encodeRegionEntry(entry))
   }
 
-  get leaderNode(): NodeName | undefined {
-    return this.leader === undefined ? undefined : this.nodeOf(this.leader)
+  /** Gets consecutive timestamps from the oracle. `first` is undefined if that failed. */
+  requestTimestamps(count: number, onResult: (first: Timestamp | undefined) => void): void {
+    this.context.ask(
+      oracleActor.ref(this.options.node, SYSTEM),
+      { kind: 'get-timestamps', count },
+      // The request reveals nothing that must be durable first.
+      { timeoutMs: ORACLE_TIMEOUT_MS, now: true },
+      (result) => onResult(result.ok ? result.value.first : undefined),
+    )
   }
 
-  /** Entries committed here and not applied yet. */
-  get applyLag(): number {
-    const { commit, applied } = this.raft.core
-    return commit - applied
+  // Request checks
+
+  /** A request whose epoch is newer than this peer's is told to retry. */
+  checkEpoch(epoch: RegionEpoch, use: EpochUse): RegionRefusal | undefined {
+    const verdict = checkEpoch(this.descriptor.epoch, epoch, use)
+    if (verdict === 'ok') return undefined
+    return verdict === 'ahead' ? { reason: 'not-ready' } : this.staleEpochError()
   }
 
-  /** A member, or one that is about to be. */
-  peer(id: PeerId): RegionPeer | undefined {
+  /** Like TiKV's EpochNotMatch, it carries the regions that now cover the old range. */
+  staleEpochError(): RegionRefusal {
+    const children = this.recentChildren.map((descriptor) => ({ descriptor, leader: undefined }))
+    const self = { descriptor: this.descriptor, leader: this.leaderNode }
+    return { reason: 'epoch', regions: [...children, self] }
+  }
+
+  /** A region serves one mode at a time. During a mode change it serves only reads. */
+  checkMode(requested: NamespaceMode, access: 'read' | 'write'): RegionRefusal | undefined {
+    const { mode, sealed } = this.state.mode
+    if (mode !== requested) {
+      return { reason: requested === 'strong' ? 'eventual-namespace' : 'strong-namespace' }
+    }
+    return sealed && access === 'write' ? { reason: 'mode-changes' } : undefined
+  }
+
+  // Peers
+
+  /** Finds a member, or a peer that was announced. */
+  findPeer(id: PeerId): RegionPeer | undefined {
     const { descriptor, announced } = this.state
     return peerOf(descriptor, id) ?? announced.find(({ peer }) => peer === id)
   }
 
-  nodeOf(id: PeerId): NodeName | undefined {
-    return this.peer(id)?.store ?? this.#newer.get(id)
+  peerAt(node: NodeName): ActorRef<RegionProtocol> {
+    return regionActor.ref(node, String(this.id))
   }
 
-  actorOf(id: PeerId): Address | undefined {
-    const node = this.nodeOf(id)
-    return node === undefined ? undefined : this.actorAt(node)
+  cachePeer(peer: PeerId, node: NodeName): void {
+    if (this.#peerCache.size >= MAX_CACHED_PEERS) this.#peerCache.clear()
+    this.#peerCache.set(peer, node)
   }
 
-  actorAt(node: NodeName): Address {
-    return address(node, REGION, String(this.id))
+  clearPeerCache(): void {
+    this.#peerCache.clear()
   }
 
-  /** It spoke from a configuration that is not applied here yet. */
-  heardNewer(peer: PeerId, node: NodeName): void {
-    if (this.#newer.size >= NEWER_MAX) this.#newer.clear()
-    this.#newer.set(peer, node)
+  members(): readonly { readonly peer: PeerId; readonly node: NodeName }[] {
+    return this.descriptor.peers.map(({ peer, store }) => ({ peer, node: store }))
   }
 
-  /** The configuration it spoke from is applied: whoever belongs to it is in the descriptor. */
-  caughtUp(): void {
-    this.#newer.clear()
+  refOf(peer: PeerId): ActorRef<RegionProtocol> | undefined {
+    const node = this.#nodeOf(peer)
+    return node === undefined ? undefined : this.peerAt(node)
   }
 
-  /** A message of Raft, with the data directory and the configuration that it comes from. */
-  carry(message: RaftMessage): RegionRaft {
+  envelope(message: RaftMessage): RegionMessage<'raft'> {
     const { incarnation } = this.options
-    const { confVer } = this.descriptor.epoch
-    return { kind: 'region.raft', incarnation, confVer, message }
+    return { kind: 'raft', incarnation, confVer: this.descriptor.epoch.confVer, message }
   }
 
-  /** Acts behind what clients have queued already: many commands share one persist and one append. */
-  flushSoon(context: Context): void {
-    if (this.#flushing) return
-    this.#flushing = true
-    context.sendNow(context.self, { kind: 'region.flush' })
-  }
-
-  /** Acts behind what consensus has queued already, before further requests of clients. */
-  actSoon(context: Context): void {
-    if (this.#acting) return
-    this.#acting = true
-    context.sendNow(context.self, { kind: 'region.act' })
-  }
-
-  flushed(): void {
-    this.#flushing = false
-  }
-
-  acted(): void {
-    this.#acting = false
+  #nodeOf(peer: PeerId): NodeName | undefined {
+    return this.findPeer(peer)?.store ?? this.#peerCache.get(peer)
   }
 }
-
-/** Eventual data as it lies here: how much, about, and for how long others have lacked some of it. */
-export interface Held {
-  size: Size
-  lagMs(nowMs: number): number
-}
-
-/** More newcomers than any one change brings. */
-const NEWER_MAX = 16

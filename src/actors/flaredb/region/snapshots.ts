@@ -1,177 +1,117 @@
-/** Everything a peer does about snapshots: sending, taking in, putting in place, starting over from one. */
+/**
+ * The contents of a region's snapshots. The Raft host transfers and installs them.
+ *
+ * Metadata and sessions are exactly those of the snapshot's index. Data rows may be newer. That is
+ * safe because entries contain the resulting rows, and the receiver applies them before it can lead.
+ */
 
-import { must } from '../../../base/assert.ts'
-import type { RaftEffect, SnapshotMeta } from '../../../core/raft/types.ts'
-import type { RegionDescriptor } from '../../../core/region/types.ts'
-import type { Context, Input, Question } from '../../../runtime/actor.ts'
-import type { Message } from '../../../runtime/message.ts'
-import type { RegionSnapshot } from '../../../wire/messages/region.ts'
-import type { SnapshotChunk } from '../../../wire/messages/snapshot.ts'
-import { SnapshotReceipts, WHOLE_TAG } from '../../raft-host/snapshot-receipts.ts'
-import { SnapshotSends } from '../../raft-host/snapshot-sends.ts'
-import type { Admission } from './admission.ts'
-import { Installation, stagedSource } from './install.ts'
-import { Recovery } from './recovery.ts'
+import type { ReplicaMeta } from '../../../core/region/applied.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
+import type { Context } from '../../../runtime/index.ts'
+import { NamespaceKeys } from '../../../storage/region-keyspace.ts'
+import type { KeyRange, StoreOp } from '../../../storage/store.ts'
+import type { TreeOptions } from '../../options.ts'
+import { readStaged } from '../../raft-host/snapshot-install.ts'
+import type { InstallPlan, OutgoingSnapshot, Snapshots } from '../../raft-host/state-machine.ts'
+import { regionGroup, regionKeys, stateOps } from '../peer-bootstrap.ts'
+import type { EventualReplica } from './eventual/replica.ts'
+import { unsyncedStateOp } from './eventual/row-store.ts'
+import { readSealedSource, sourceTombstoneOp } from './merge-source.ts'
 import type { Replica } from './replica.ts'
-import { snapshotSource } from './snapshot-source.ts'
-import { Staging } from './staging.ts'
+import { loadAppliedState, readMeta, requireMeta } from './storage.ts'
 
-export type SnapshotEffect = Extract<
-  RaftEffect,
-  { readonly type: 'send-snapshot' | 'install-snapshot' | 'snapshot-unused' }
->
-
-export interface SnapshotHooks {
-  /** State and rows are about to be replaced: nothing may read them. */
-  interrupted(context: Context): void
-  /** The region becomes this. False: nothing stands in the way; else `then` follows when nothing does any more. */
-  narrows(to: RegionDescriptor, then: (context: Context) => void, context: Context): boolean
-  /** Others are in their place. */
-  replaced(context: Context): void
+export interface SnapshotOwner {
+  readonly replica: Replica
+  readonly eventual: EventualReplica | undefined
+  /** Must stop everything that reads the rows. */
+  beforeInstall(): void
+  afterInstall(): void
 }
 
-const RELOAD_TAG = 'recovery'
+export class RegionSnapshots implements Snapshots<RegionDescriptor> {
+  readonly #owner: SnapshotOwner
 
-export class Snapshots {
-  readonly #replica: Replica
-  readonly #admission: Admission
-  readonly #hooks: SnapshotHooks
-  readonly #staging: Staging
-  readonly #sends: SnapshotSends<RegionSnapshot>
-  readonly #receipts: SnapshotReceipts<RegionSnapshot>
-  #installation: Installation | undefined
-  #reload: Recovery | undefined
-  /** A chunk for which the disk has no breath now. */
-  #postponed: { readonly chunk: SnapshotChunk; readonly question: Question } | undefined
+  constructor(owner: SnapshotOwner) {
+    this.#owner = owner
+  }
 
-  constructor(replica: Replica, admission: Admission, hooks: SnapshotHooks) {
-    this.#replica = replica
-    this.#admission = admission
-    this.#hooks = hooks
-    this.#staging = new Staging(replica)
-    this.#sends = new SnapshotSends(snapshotSource(replica))
-    this.#receipts = new SnapshotReceipts({
-      self: replica.self,
-      raft: replica.raft,
-      staged: this.#staging.all,
-      busy: (begin) => !replica.whole || this.#isFinal(begin),
-      stage: (rows, { descriptor }) => this.#staging.stage(rows, descriptor),
-    })
+  create(): OutgoingSnapshot<RegionDescriptor> {
+    const { state, descriptor, keys } = this.#owner.replica
+    return {
+      header: descriptor,
+      head: stateOps(keys, state.meta(), state.sessions.records()),
+      ranges: dataRanges(descriptor),
+    }
+  }
+
+  /** After a split, the children's rows may leave this store at any time. */
+  isCurrent({ epoch }: RegionDescriptor): boolean {
+    return epoch.version === this.#owner.replica.descriptor.epoch.version
   }
 
   /**
-   * Sealed, it knows all that it ever will, and its rows may be its target's already. Unless the others took the merge
-   * back while it was away: then their version is a later one.
+   * The rows of a sealed merge source may already belong to its target. It accepts only a snapshot
+   * with a newer version, which proves that the merge was rolled back.
    */
-  #isFinal({ descriptor }: RegionSnapshot): boolean {
-    const { sealedFor, descriptor: own } = this.#replica.state
-    return sealedFor !== undefined && descriptor.epoch.version <= own.epoch.version
+  accepts({ epoch }: RegionDescriptor): boolean {
+    const { sealedFor, descriptor } = this.#owner.replica.state
+    return sealedFor === undefined || epoch.version > descriptor.epoch.version
   }
 
-  perform(effect: SnapshotEffect, context: Context): void {
-    if (effect.type === 'send-snapshot') {
-      this.#sends.begin(effect.to, effect.atLeastIndex, context)
-    } else if (effect.type === 'snapshot-unused') this.#receipts.done(context)
-    else this.#install(effect.snapshot, context)
+  rangesOf(descriptor: RegionDescriptor): readonly KeyRange[] {
+    const { keys } = this.#owner.replica
+    return [...dataRanges(descriptor), keys.room('a'), keys.room('d'), keys.room('s')]
   }
 
-  leaderChanged(context: Context): void {
-    if (!this.#replica.leads) this.#sends.stop(context)
+  /** Eventual rows outside the new range are handed off first, unless the region is now strong. */
+  prepareInstall(descriptor: RegionDescriptor, proceed: () => void): void {
+    const { context, id } = this.#owner.replica
+    this.#owner.beforeInstall()
+    const isStrong = readStagedMeta(context, id)?.mode.mode === 'strong'
+    if (isStrong || !this.#owner.eventual?.handOffOutside(descriptor, proceed)) proceed()
   }
 
-  question(message: Message, question: Question, context: Context): void {
-    if (message.kind === 'region.snapshot') {
-      this.#receipts.begin(message as RegionSnapshot, question, context)
-    } else {
-      this.#postponed = { chunk: message as SnapshotChunk, question }
-      this.resume(context)
-    }
+  planInstall(): InstallPlan {
+    const { context, id, options } = this.#owner.replica
+    return planInstall(context, id, options)
   }
 
-  /** Takes the chunk that had to wait, if it need not any more. One asked for again replaces it. */
-  resume(context: Context): void {
-    const postponed = this.#postponed
-    if (postponed === undefined || !this.#admission.takesBulk(context)) return
-    this.#postponed = undefined
-    this.#receipts.chunk(postponed.chunk, postponed.question, context)
-  }
-
-  /** Takes the input if it belongs here. */
-  takes(input: Input, context: Context): boolean {
-    switch (input.type) {
-      case 'landed':
-        return this.#landed(input.tag, context)
-      case 'scanned':
-        return this.#page(input, context)
-      case 'answer':
-        if (this.#sends.ownsTag(input.tag)) this.#sends.answered(input.tag, input.outcome, context)
-        return this.#sends.ownsTag(input.tag)
-      case 'timer':
-        if (this.#sends.ownsTag(input.name)) this.#sends.retry(input.name, context)
-        return this.#sends.ownsTag(input.name)
-      default:
-        return false
-    }
-  }
-
-  #landed(tag: string, context: Context): boolean {
-    if (tag === WHOLE_TAG) {
-      const { begun } = this.#receipts
-      if (begun !== undefined && this.#isFinal(begun)) this.#receipts.done(context)
-      else this.#receipts.whole()
-      return true
-    }
-    const installation = this.#installation
-    if (installation === undefined || !installation.ownsTag(tag)) return false
-    if (installation.landed(tag, context)) this.#startOver(context)
-    return true
-  }
-
-  #page(input: Extract<Input, { readonly type: 'scanned' }>, context: Context): boolean {
-    const { tag, rows, more } = input
-    if (this.#sends.ownsTag(tag)) this.#sends.page(tag, rows, more, context)
-    else if (this.#receipts.ownsTag(tag)) this.#receipts.cleared(rows, more, context)
-    else if (this.#installation?.ownsTag(tag)) this.#installation.page(tag, rows, more, context)
-    else if (this.#reload !== undefined && tag === RELOAD_TAG) {
-      const recovered = this.#reload.page(rows, more, context)
-      if (recovered !== undefined) this.#serve(recovered.state, context)
-    } else return false
-    return true
-  }
-
-  #install(snapshot: SnapshotMeta, context: Context): void {
-    const to = this.#receipts.begun?.descriptor
-    const then = (later: Context): void => this.#place(snapshot, later)
-    this.#replica.whole = false
-    this.#hooks.interrupted(context)
-    // Strong by now: what lies here of its eventual time was carried, and nobody takes it any more.
-    const isCarried = this.#staging.strong(context)
-    if (to === undefined || isCarried || !this.#hooks.narrows(to, then, context)) then(context)
-  }
-
-  #place(snapshot: SnapshotMeta, context: Context): void {
-    const { keys, descriptor, options } = this.#replica
-    const source = stagedSource(this.#staging, options, context)
-    this.#installation = new Installation(snapshot, keys, this.#staging, descriptor, source)
-    this.#installation.begin(context)
-  }
-
-  /** The rows are in place: the state is made from them as at a start. */
-  #startOver(context: Context): void {
-    const { id, keys } = this.#replica
-    this.#reload = Recovery.of(id, keys, context)
-    this.#reload.begin(context)
-  }
-
-  #serve(state: Replica['state'], context: Context): void {
-    const { snapshot } = must(this.#installation, 'a snapshot was put in place')
-    this.#reload = undefined
-    this.#installation = undefined
-    this.#replica.state = state
-    this.#replica.whole = true
-    this.#replica.disk.clear()
-    this.#replica.raft.step({ type: 'snapshot-installed', index: snapshot.index })
-    this.#receipts.done(context)
-    this.#hooks.replaced(context)
+  reload(resume: () => void): void {
+    const { replica } = this.#owner
+    replica.context.meter.count('plasma_region_snapshots_total')
+    loadAppliedState(replica.context, replica.id, (state) => {
+      replica.state = state
+      resume()
+      if (replica.intact) this.#owner.afterInstall()
+    })
   }
 }
+
+/**
+ * Clears the peer's current range, which may be wider than the snapshot's. If the snapshot includes a
+ * merge whose source peer is still here, it replaces that peer too.
+ */
+export function planInstall(context: Context, region: RegionId, options: TreeOptions): InstallPlan {
+  const keys = regionKeys(region)
+  const staged = readStagedMeta(context, region)
+  const source = staged?.absorbed && readSealedSource(context, staged.absorbed)
+  const clear = dataRanges(requireMeta(context, region).descriptor)
+  const finalOps: StoreOp[] = []
+  if (source !== undefined) {
+    clear.push(...dataRanges(source.descriptor))
+    finalOps.push(sourceTombstoneOp(source.descriptor, options))
+  }
+  // During a change to eventual mode, this peer has missed the rows that were converted so far.
+  if (staged?.carriedAt !== undefined && staged.mode.mode === 'strong') {
+    finalOps.push(unsyncedStateOp(keys))
+  }
+  return { clear: [...clear, keys.room('s')], finalOps }
+}
+
+function dataRanges(descriptor: RegionDescriptor): KeyRange[] {
+  const data = new NamespaceKeys(descriptor.namespace)
+  return [data.versions(descriptor), data.locks(descriptor)]
+}
+
+const readStagedMeta = (context: Context, region: RegionId): ReplicaMeta | undefined =>
+  readMeta(region, (key) => readStaged(context, regionGroup(region), key))

@@ -1,27 +1,26 @@
-/** How a region stands: for `plasma status`, for the driver, for audits. */
+/** A region peer's status, for the placement driver, the CLI and the simulator's checkers. */
 
 import { isJoint } from '../../../core/raft/configuration.ts'
-import type { RegionStatusIs } from '../../../wire/messages/region-status.ts'
-import type { Eventual } from './eventual/room.ts'
+import type { EventualReplica } from './eventual/replica.ts'
 import type { Leadership } from './leadership.ts'
 import type { Merges } from './merges.ts'
 import type { ModeChange } from './mode-change.ts'
+import type { RegionStatus } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
-export interface StatusRooms {
+export interface StatusSources {
   readonly replica: Replica
   readonly leadership: Leadership
   readonly merges: Merges
   readonly modeChange: ModeChange
-  readonly eventual: Eventual | undefined
+  readonly eventual: EventualReplica | undefined
 }
 
-export function statusOf(rooms: StatusRooms, nowMs: number): RegionStatusIs {
-  const { replica, leadership, merges, eventual } = rooms
-  const { state, self, raft, descriptor } = replica
+export function regionStatus(sources: StatusSources): RegionStatus {
+  const { replica, leadership, merges, modeChange, eventual } = sources
+  const { state, self, raft, descriptor, size } = replica
   const status = raft.status()
   return {
-    kind: 'region.status-is',
     descriptor,
     self,
     role: status.learner ? 'learner' : status.role,
@@ -33,49 +32,41 @@ export function statusOf(rooms: StatusRooms, nowMs: number): RegionStatusIs {
     commit: status.commit,
     applied: state.appliedIndex,
     joint: isJoint(status.configuration),
-    bytes: replica.size.bytes,
-    keys: replica.size.rows,
+    bytes: size.bytes,
+    keys: size.rows,
     maxTs: leadership.maxTs,
     driverEpoch: state.driverEpoch,
     merge: merges.status,
-    mode: rooms.modeChange.standing,
-    eventual: eventual?.status(nowMs),
-    followers: status.followers.map(({ peer, match, state: how, down }) => ({
+    mode: modeChange.standing,
+    eventual: eventual?.status(),
+    followers: status.followers.map(({ peer, match, state: progress, down }) => ({
       peer,
       match,
-      // It may have all of the log, and still lack rows that lie outside.
-      state: eventual === undefined || eventual.hasSynced(peer) ? how : 'snapshot',
+      // An eventual replica may have the complete log and still lack rows.
+      state: eventual === undefined || eventual.hasSynced(peer) ? progress : 'snapshot',
       down,
     })),
   }
 }
 
-/** What counts of regions look at; there may be thousands. */
-export interface RegionPicture {
+/** The result of `inspect` on a running peer. Other peers return an empty object. */
+export interface RegionInspection extends Pick<Replica, 'raft' | 'state' | 'ring'> {
   readonly leads: boolean
-}
-
-/** What audits look at: the machines themselves. */
-export interface RegionInspection extends RegionPicture {
-  /** It answers for its keys. */
   readonly serving: boolean
-  readonly status: RegionStatusIs
-  readonly raft: Replica['raft']
-  readonly state: Replica['state']
-  readonly ring: Replica['ring']
+  /** Computed on access, because a node may have thousands of regions. */
+  readonly status: RegionStatus
 }
 
-export function inspectRegion(rooms: StatusRooms): RegionInspection {
-  const { leads, raft, state, ring } = rooms.replica
+export function inspectRegion(sources: StatusSources): RegionInspection {
+  const { isLeader, raft, state, ring } = sources.replica
   return {
-    leads,
-    serving: rooms.leadership.evaluator !== undefined,
+    leads: isLeader,
+    serving: sources.leadership.evaluator !== undefined,
     raft,
     state,
     ring,
-    // Only when somebody looks.
     get status() {
-      return statusOf(rooms, 0)
+      return regionStatus(sources)
     },
   }
 }

@@ -1,138 +1,148 @@
 /**
- * Who lives on this store, who was here once, and which keys are taken. An answer here is an answer on disk
- * only once the row that it gives has landed.
+ * The store's in-memory view of its peers, their key ranges, and the tombstones of destroyed peers
+ * (TiKV's `StoreMeta`). It may be ahead of the disk.
  */
 
 import type { PeerId } from '../../../base/ids.ts'
 import { overlaps, span } from '../../../core/region/descriptor.ts'
 import { newerEpoch } from '../../../core/region/epoch.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
-import { type RegionMark, regionMarkOp } from '../../../storage/region-marks.ts'
-import type { StoreOp } from '../../../storage/store.ts'
-import type {
-  StoreReport,
-  StoreResidents,
-  StoreResidentsAre,
-} from '../../../wire/messages/store.ts'
+import type { Context } from '../../../runtime/index.ts'
+import { after, PAGE } from '../../../storage/pages.ts'
+import {
+  type RegionMark,
+  readRegionMark,
+  regionMarkOp,
+  regionMarks,
+} from '../../../storage/region-marks.ts'
+import { readReplicaMeta } from '../../../storage/region-rows.ts'
+import type { KeyRange, StoreOp } from '../../../storage/store.ts'
+import { regionKeys } from '../peer-bootstrap.ts'
+import type { StoreReport } from './protocol.ts'
 
-export interface Resident {
+export interface LocalPeer {
   readonly peer: PeerId
-  /** A tombstone already, but rows are left and have to go. */
+  /** The peer has a tombstone but is still deleting its rows. */
   leaving: boolean
-  /** Its region became part of another one, whose its keys and rows are. */
+  /** The region was merged into another one, which now owns its keys and rows. */
   absorbed: boolean
-  /** As this store last heard: it may hold more keys than the region does now, never less. */
+  /** The latest known descriptor. Its range may be wider than the region's, but never narrower. */
   descriptor: RegionDescriptor
-  /** The region's last word in this life of the store. */
+  /** The latest report received by this generation of the store. */
   report: StoreReport | undefined
 }
 
-export type Verdict =
-  | { readonly is: 'new' }
-  /** The very same peer is here already. */
-  | { readonly is: 'here' }
-  | { readonly is: 'refused'; readonly reason: string }
+type CreateCheck =
+  | { readonly status: 'new' | 'exists' }
+  | { readonly status: 'rejected'; readonly reason: string }
+
+const rejected = (reason: string): CreateCheck => ({ status: 'rejected', reason })
 
 export class Inventory {
-  readonly #residents = new Map<RegionId, Resident>()
+  readonly #peers = new Map<RegionId, LocalPeer>()
   readonly #tombstones = new Map<RegionId, PeerId>()
 
-  /** As found on disk. A descriptor is the last thing of a region that goes. */
-  found(mark: RegionMark, descriptor: RegionDescriptor | undefined): void {
-    const { region, peer, living, absorbed } = mark
+  /** Reads the region markers and descriptors from disk. */
+  static load(context: Context, onLoaded: (inventory: Inventory) => void): void {
+    const inventory = new Inventory()
+    const loadPage = (range: KeyRange): void =>
+      context.scan(range, PAGE, ({ rows, more }) => {
+        const markers = rows.map(readRegionMark)
+        const keys = markers
+          .map(({ region }) => regionKeys(region))
+          .flatMap((group) => [group.applied(), group.descriptor()])
+        context.fetch(keys, (values) => {
+          for (const [index, marker] of markers.entries()) {
+            const [applied, shape] = values.slice(2 * index, 2 * index + 2)
+            const meta =
+              applied && shape && readReplicaMeta(regionKeys(marker.region), applied, shape)
+            inventory.#restore(marker, meta?.descriptor)
+          }
+          if (more) loadPage(after(range, rows))
+          else onLoaded(inventory)
+        })
+      })
+    loadPage(regionMarks())
+  }
+
+  /** A destroyed peer deletes its descriptor last, so a marker without one is only a tombstone. */
+  #restore(marker: RegionMark, descriptor: RegionDescriptor | undefined): void {
+    const { region, peer, living, absorbed } = marker
     if (descriptor === undefined) this.#tombstones.set(region, peer)
-    else {
-      const leaving = !living
-      this.#residents.set(region, { peer, leaving, absorbed, descriptor, report: undefined })
-    }
+    else
+      this.#peers.set(region, { peer, leaving: !living, absorbed, descriptor, report: undefined })
   }
 
-  /** Its mark is, or is about to be, on disk. */
-  add(descriptor: RegionDescriptor, peer: PeerId): void {
-    const resident = { peer, leaving: false, absorbed: false, descriptor, report: undefined }
-    this.#residents.set(descriptor.id, resident)
+  /** All peers whose actors must run, including those that are still deleting their rows. */
+  get peers(): readonly LocalPeer[] {
+    return [...this.#peers.values()]
   }
 
-  /** Those whose actors run: who leaves still has rows to delete. */
-  regions(): readonly RegionId[] {
-    return [...this.#residents.keys()]
+  get(region: RegionId): LocalPeer | undefined {
+    return this.#peers.get(region)
   }
 
-  residents(): Iterable<Resident> {
-    return this.#residents.values()
-  }
-
-  residentsOf({ namespace }: StoreResidents): StoreResidentsAre {
-    const own = [...this.#residents].filter(([, it]) => it.descriptor.namespace === namespace)
-    const residents = own.map(([region, { peer }]) => ({ region, peer }))
-    return { kind: 'store.residents-are', residents }
-  }
-
-  find(region: RegionId): Resident | undefined {
-    return this.#residents.get(region)
-  }
-
-  /** Whether this peer may come to life here. */
-  judge(descriptor: RegionDescriptor, peer: PeerId): Verdict {
+  /** A peer may be created unless it was destroyed before or its range overlaps another peer's. */
+  checkCreate(descriptor: RegionDescriptor, peer: PeerId): CreateCheck {
     const { id, namespace } = descriptor
-    const here = this.#residents.get(id)
-    if (here !== undefined) {
-      return here.peer === peer && !here.leaving
-        ? { is: 'here' }
-        : refused(`peer ${here.peer} of region ${id} is still here: ask again later`)
+    const existing = this.#peers.get(id)
+    if (existing !== undefined) {
+      return existing.peer === peer && !existing.leaving
+        ? { status: 'exists' }
+        : rejected(`peer ${existing.peer} of region ${id} is still on this store; retry later`)
     }
-    const gone = this.#tombstones.get(id)
-    if (gone !== undefined && gone >= peer) {
-      return refused(`peer ${gone} of region ${id} was here and is gone: ${peer} is not above it`)
+    const destroyed = this.#tombstones.get(id)
+    if (destroyed !== undefined && destroyed >= peer) {
+      return rejected(`peer ${peer} of region ${id} is stale: peer ${destroyed} has a tombstone`)
     }
-    for (const [other, resident] of this.#residents) {
-      const taken = resident.descriptor
-      if (resident.absorbed) continue
-      if (taken.namespace === namespace && overlaps(taken, descriptor)) {
-        return refused(`region ${other} has keys of region ${id} here: ask again later`)
+    for (const { descriptor: other, absorbed } of this.#peers.values()) {
+      if (!absorbed && other.namespace === namespace && overlaps(other, descriptor)) {
+        return rejected(`region ${id} overlaps region ${other.id} on this store; retry later`)
       }
     }
-    return { is: 'new' }
+    return { status: 'new' }
   }
 
-  /** What is to be written for a peer that leaves; with `cleared`, nothing but its tombstone is left. */
-  leave(region: RegionId, peer: PeerId, cleared: boolean): readonly StoreOp[] {
-    const resident = this.#residents.get(region)
-    if (resident === undefined || resident.peer !== peer) return []
+  add(descriptor: RegionDescriptor, peer: PeerId): void {
+    const added = { peer, leaving: false, absorbed: false, descriptor, report: undefined }
+    this.#peers.set(descriptor.id, added)
+  }
+
+  /** Returns the tombstone to write, if any. With `cleared`, the peer has deleted all its rows. */
+  destroy(region: RegionId, peer: PeerId, cleared: boolean): readonly StoreOp[] {
+    const local = this.#peers.get(region)
+    if (local?.peer !== peer) return []
     if (cleared) {
-      this.#residents.delete(region)
+      this.#peers.delete(region)
       this.#tombstones.set(region, peer)
       return []
     }
-    resident.leaving = true
-    return [regionMarkOp({ region, peer, living: false, absorbed: resident.absorbed })]
+    local.leaving = true
+    return [regionMarkOp({ region, peer, living: false, absorbed: local.absorbed })]
   }
 
-  /** The target took it in here, and has its tombstone on disk. Its keys are the target's until that says what it is. */
-  absorb(source: RegionId, target: RegionId): void {
-    const [gone, heir] = [source, target].map((id) => this.#residents.get(id))
-    if (gone === undefined || gone.absorbed) return
-    gone.leaving = true
-    gone.absorbed = true
-    if (heir !== undefined) {
-      heir.descriptor = { ...heir.descriptor, ...span(heir.descriptor, gone.descriptor) }
+  /** Reserves the source's range for the target, which has already written the source's tombstone. */
+  merge(sourceId: RegionId, targetId: RegionId): void {
+    const source = this.#peers.get(sourceId)
+    const target = this.#peers.get(targetId)
+    if (source === undefined || source.absorbed) return
+    source.leaving = true
+    source.absorbed = true
+    if (target !== undefined) {
+      target.descriptor = { ...target.descriptor, ...span(target.descriptor, source.descriptor) }
     }
   }
 
-  /** A region is what it was or less: it splits, and snapshots make it what it became elsewhere. */
-  describe(descriptor: RegionDescriptor): void {
-    const resident = this.#residents.get(descriptor.id)
-    if (resident && newerEpoch(descriptor.epoch, resident.descriptor.epoch)) {
-      resident.descriptor = descriptor
-    }
+  /** Ignores a descriptor that is not newer than the known one. */
+  updateDescriptor(descriptor: RegionDescriptor): void {
+    const local = this.#peers.get(descriptor.id)
+    if (local && newerEpoch(descriptor.epoch, local.descriptor.epoch)) local.descriptor = descriptor
   }
 
-  reported(report: StoreReport): void {
-    const resident = this.#residents.get(report.descriptor.id)
-    if (resident === undefined) return
-    this.describe(report.descriptor)
-    resident.report = report
+  onReport(report: StoreReport): void {
+    const local = this.#peers.get(report.descriptor.id)
+    if (local === undefined) return
+    this.updateDescriptor(report.descriptor)
+    local.report = report
   }
 }
-
-const refused = (reason: string): Verdict => ({ is: 'refused', reason })

@@ -1,173 +1,160 @@
 /**
- * The oracle's window on disk: read and taken over when this node comes to lead, extended while it does.
- * Every write is a transaction that holds only while the epoch is this leadership's own.
+ * The TSO window: the durable upper bound of all allocated timestamps, as in PD. A new leader
+ * acquires it by writing its epoch together with a higher bound. Later extensions are transactions
+ * that succeed only while that epoch is stored.
  */
 
+import type { RequestOp } from '../../../core/kv/types.ts'
 import type { Oracle } from '../../../core/oracle/oracle.ts'
-import type { AskOutcome, Context } from '../../../runtime/actor.ts'
-import { type Address, address } from '../../../runtime/address.ts'
+import { type Context, shardOfKey, type Timer } from '../../../runtime/index.ts'
+import { SYSTEM } from '../../chainfire/system/group.ts'
 import {
-  EPOCH_KEY,
-  epochBytes,
-  epochIn,
-  WINDOW_KEY,
-  windowRecord,
-} from '../../../wire/driver-records.ts'
-import type { ClockFloor } from '../../../wire/messages/clock.ts'
-import {
-  holds,
+  hasValue,
   putOf,
   rangeOf,
+  type SystemClient,
+  systemClient,
   unchanged,
-  viewIs,
-  viewOf,
-  writeOf,
-  writtenIs,
 } from '../../chainfire/system/requests.ts'
+import { clockActor } from '../clock/protocol.ts'
 import { DateVerification } from '../clock/verification.ts'
-import { CLOCK } from '../options.ts'
+import { decodeEpoch, EPOCH_KEY, encodeEpoch, WINDOW_KEY, windowRecord } from '../system-records.ts'
 
-export const WINDOW_TAG = 'window:'
-export const WINDOW_TIMER = 'window'
+const RETRY_DELAY_MS = 50
 
-/** Before the group is asked again what it refused or lost. */
-const AGAIN_MS = 50
+export interface WindowOptions {
+  /** The number of worker shards of this node. */
+  readonly workers: number
+  readonly timeoutMs: number
+  /** Called after every read or write, because more timestamps may be available. */
+  onProgress(): void
+}
 
-export class Window {
-  readonly #oracle: Oracle
-  readonly #group: Address
-  readonly #clock: Address
-  readonly #timeoutMs: number
+export class TimestampWindow {
+  readonly #context: Context
+  readonly #allocator: Oracle
+  readonly #options: WindowOptions
+  readonly #client: SystemClient
+  readonly #retryTimer: Timer
   #verification = new DateVerification()
-  /** What is being asked of the group; answers to anything older are not ours. */
-  #asking:
-    | { readonly tag: string; readonly then: (outcome: AskOutcome, context: Context) => void }
-    | undefined
-  /** What comes after a pause. */
-  #next: ((context: Context) => void) | undefined
-  #number = 0
-  /** The leadership to take over. */
-  #term: number | undefined
+  /** Incremented by `release`, to invalidate the request in flight. */
+  #round = 0
+  #inFlight = false
+  #onRetry = (): void => {}
 
-  /** `shard` is the one on which the oracle runs. */
-  constructor(self: Address, shard: number, oracle: Oracle, timeoutMs: number) {
-    this.#clock = address(self.node, CLOCK, String(shard))
-    this.#oracle = oracle
-    this.#group = address(self.node, 'raft-group', self.key)
-    this.#timeoutMs = timeoutMs
+  constructor(context: Context, allocator: Oracle, options: WindowOptions) {
+    this.#context = context
+    this.#allocator = allocator
+    this.#options = options
+    this.#retryTimer = context.createTimer(() => this.#onRetry())
+    this.#client = systemClient(context, options.timeoutMs)
   }
 
-  /** This node leads in `term`: nothing is given before its own window is on disk. */
-  takeOver(term: number, context: Context): void {
-    this.resign()
-    this.#term = term
+  /** Marks a request as in flight, and returns its continuation. */
+  #track<T>(onResult: (result: T) => void): (result: T) => void {
+    const round = this.#round
+    this.#inFlight = true
+    return (result) => {
+      if (round !== this.#round) return
+      this.#inFlight = false
+      onResult(result)
+      this.#options.onProgress()
+    }
+  }
+
+  /** Starts acquiring the window for `term`. No timestamps are available until that is durable. */
+  acquire(term: number): void {
+    this.release()
     this.#verification = new DateVerification()
-    this.#read(term, context)
+    this.#claim(term)
   }
 
-  resign(): void {
-    this.#oracle.resign()
-    this.#term = undefined
-    this.#asking = undefined
-    this.#next = undefined
+  release(): void {
+    this.#allocator.resign()
+    this.#round++
+    this.#inFlight = false
+    this.#retryTimer.cancel()
   }
 
-  /** Extends the window if half of it is used and nothing is being asked. */
-  extend(context: Context): void {
-    const { term } = this.#oracle
-    const endMs = this.#oracle.extension(context.wallMs)
-    if (term === undefined || endMs === undefined || this.#busy) return
-    const fence = holds(EPOCH_KEY, epochBytes(term))
-    const put = this.#record(endMs, context.wallMs, context)
-    this.#ask(writeOf([fence], [put]), context, (outcome, later) => {
-      const written = writtenIs(outcome)
-      if (written === 'written') {
-        this.#oracle.extended(endMs)
-        later.meter.count('plasma_tso_extensions_total')
-      } else if (written === 'refused') {
-        // Certainly not done, nor will it be: what lies on disk still holds.
-        this.#pause((again) => this.extend(again), later)
-      } else this.#again(later)
-    })
+  /** Extends the window if half of it is used and no other attempt is in progress. */
+  extend(): void {
+    const { wallMs, meter } = this.#context
+    const { term } = this.#allocator
+    const endMs = this.#allocator.extension(wallMs)
+    if (term === undefined || endMs === undefined) return
+    if (this.#inFlight || this.#retryTimer.pending) return
+    const fence = hasValue(EPOCH_KEY, encodeEpoch(term))
+    this.#client.write(
+      [fence],
+      [this.#putWindow(endMs, wallMs)],
+      this.#track((outcome) => {
+        if (outcome === 'written') {
+          this.#allocator.extended(endMs)
+          meter.count('plasma_tso_extensions_total')
+        } else if (outcome === 'refused') {
+          // The write had no effect, so the stored window is still valid.
+          this.#retry(() => this.extend())
+        } else this.#reclaim(term)
+      }),
+    )
   }
 
-  timer(context: Context): void {
-    const next = this.#next
-    this.#next = undefined
-    next?.(context)
+  #claim(term: number): void {
+    // A window that ends far in the future could never be taken back.
+    if (this.#verification.isPending(this.#context)) {
+      this.#reclaim(term)
+      return
+    }
+    this.#client.read(
+      [rangeOf(EPOCH_KEY), rangeOf(WINDOW_KEY)],
+      this.#track((ranges) => {
+        if (ranges === undefined) {
+          this.#reclaim(term)
+          return
+        }
+        const [[epoch] = [], [window] = []] = ranges
+        // A newer leader exists; the leadership notification will follow.
+        if (epoch !== undefined && decodeEpoch(epoch.value) > term) return
+        const { wallMs } = this.#context
+        const stored = window && windowRecord.decode(window.value)
+        const startMs = stored?.endMs ?? 0
+        const endMs = this.#allocator.endFor(wallMs, startMs)
+        const compare = [
+          unchanged(EPOCH_KEY, epoch?.modRevision ?? 0),
+          unchanged(WINDOW_KEY, window?.modRevision ?? 0),
+        ]
+        const puts = [
+          putOf(EPOCH_KEY, encodeEpoch(term)),
+          this.#putWindow(endMs, Math.max(wallMs, stored?.timeMs ?? 0)),
+        ]
+        this.#client.write(
+          compare,
+          puts,
+          this.#track((outcome) => {
+            if (outcome === 'written') this.#allocator.reign(term, startMs, endMs)
+            else this.#reclaim(term)
+          }),
+        )
+      }),
+    )
   }
 
-  answered(tag: string, outcome: AskOutcome, context: Context): void {
-    if (this.#asking?.tag !== tag) return
-    const { then } = this.#asking
-    this.#asking = undefined
-    then(outcome, context)
-  }
-
-  /** The put of a window. Cluster time never goes back below the time that is stored with it. */
-  #record(endMs: number, timeMs: number, context: Context): ReturnType<typeof putOf> {
-    const floor: ClockFloor = { kind: 'clock.floor', floorMs: timeMs }
-    context.sendNow(this.#clock, floor)
+  /** Also raises the floor of cluster time, which must never fall below a stored `timeMs`. */
+  #putWindow(endMs: number, timeMs: number): RequestOp {
+    const shard = shardOfKey(SYSTEM, this.#options.workers)
+    const clock = clockActor.ref(this.#context.self.node, String(shard))
+    this.#context.sendNow(clock, { kind: 'raise-floor', floorMs: timeMs })
     return putOf(WINDOW_KEY, windowRecord.encode({ endMs, timeMs }))
   }
 
-  #read(term: number, context: Context): void {
-    // A window in the future can never be taken back.
-    if (this.#verification.isPending(context)) {
-      this.#again(context)
-      return
-    }
-    this.#ask(viewOf(rangeOf(EPOCH_KEY), rangeOf(WINDOW_KEY)), context, (outcome, later) => {
-      const found = viewIs(outcome)
-      if (found === undefined) {
-        this.#again(later)
-        return
-      }
-      const [[epoch] = [], [window] = []] = found
-      // Whoever wrote a higher one leads: the word of it is under way.
-      if (epoch !== undefined && epochIn(epoch.value) > term) return
-      const stored = window && windowRecord.decode(window.value)
-      const foundMs = stored?.endMs ?? 0
-      const endMs = this.#oracle.endFor(later.wallMs, foundMs)
-      const compare = [
-        unchanged(EPOCH_KEY, epoch?.modRevision ?? 0),
-        unchanged(WINDOW_KEY, window?.modRevision ?? 0),
-      ]
-      const puts = [
-        putOf(EPOCH_KEY, epochBytes(term)),
-        this.#record(endMs, Math.max(later.wallMs, stored?.timeMs ?? 0), later),
-      ]
-      this.#ask(writeOf(compare, puts), later, (written, last) => {
-        if (writtenIs(written) === 'written') this.#oracle.reign(term, foundMs, endMs)
-        else this.#again(last)
-      })
-    })
+  /** The stored window is unknown: stops allocating, and reads it again after a delay. */
+  #reclaim(term: number): void {
+    this.#allocator.resign()
+    this.#retry(() => this.#claim(term))
   }
 
-  get #busy(): boolean {
-    return this.#asking !== undefined || this.#next !== undefined
-  }
-
-  /** Fenced, of unknown fate, or nothing was begun: read anew what is there, as long as this node leads. */
-  #again(context: Context): void {
-    this.#oracle.resign()
-    const term = this.#term
-    if (term !== undefined) this.#pause((later) => this.#read(term, later), context)
-  }
-
-  #pause(next: (context: Context) => void, context: Context): void {
-    this.#next = next
-    context.setTimer(WINDOW_TIMER, AGAIN_MS)
-  }
-
-  #ask(
-    message: Parameters<Context['ask']>[1],
-    context: Context,
-    then: (outcome: AskOutcome, context: Context) => void,
-  ): void {
-    this.#number += 1
-    const tag = `${WINDOW_TAG}${this.#number}`
-    this.#asking = { tag, then }
-    context.ask(this.#group, message, { tag, timeoutMs: this.#timeoutMs })
+  #retry(callback: () => void): void {
+    this.#onRetry = callback
+    this.#retryTimer.start(RETRY_DELAY_MS)
   }
 }

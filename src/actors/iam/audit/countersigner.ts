@@ -1,16 +1,14 @@
 /**
- * Reads on in the chain of administrative changes and signs how far it is whole. The word stays in this node's own store: who
- * can write to group `system`, where that chain lies, can neither change a word nor have one for another chain.
- *
- * Left to others: judging disks by these words (`storage/changes-check.ts`).
+ * Verifies the chain of administrative changes in the system group and signs its intact prefix. The
+ * signature stays in this node's store, out of reach of an attacker who can write to the group.
+ * storage/changes-check.ts checks disks against it offline.
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
 import type { Signer } from '../../../base/ports/signer.ts'
 import { type Head, readLink } from '../../../core/audit/chain.ts'
 import { signCheckpoint } from '../../../core/audit/checkpoint.ts'
-import type { AskOutcome, Context } from '../../../runtime/actor.ts'
-import { type Address, address } from '../../../runtime/address.ts'
+import type { ActorRef, Context } from '../../../runtime/index.ts'
 import { CHANGES_WORD_KEY, changesWordOp, readChangesWord } from '../../../storage/audit-rows.ts'
 import { sha256 } from '../../../wire/digest.ts'
 import {
@@ -20,82 +18,99 @@ import {
   HEAD_KEY,
   readHead,
 } from '../../../wire/iam-ledger.ts'
-import { rangeOf, viewIs, viewOf } from '../../chainfire/system/requests.ts'
-import { SYSTEM } from '../../flaredb/options.ts'
+import { type GroupProtocol, groupActor } from '../../chainfire/group/protocol.ts'
+import { SYSTEM } from '../../chainfire/system/group.ts'
+import { type Found, rangeOf, viewOf, viewRowsOf } from '../../chainfire/system/requests.ts'
 import type { TreeOptions } from '../../options.ts'
 
-export const CHANGES_TAG = 'changes'
-/** A record may name a thousand keys. */
-const PAGE = 100
+/** Small, because one record may list a thousand keys. */
+const PAGE_RECORDS = 100
 
 export class Countersigner {
+  readonly #context: Context
   readonly #signer: Signer
   readonly #timeoutMs: number
-  /** Undefined: this node has no member of the group. */
-  readonly #member: Address | undefined
-  #head: Head
-  #asked = false
-  #isBroken = false
+  readonly #onTampered: (seq: number) => void
+  /** Undefined if this node is not a member of the system group. */
+  readonly #member: ActorRef<GroupProtocol> | undefined
+  #signed: Head
+  #reading = false
+  #tampered = false
 
-  constructor(signer: Signer, { node, founders, limits }: TreeOptions, context: Context) {
+  /** `onTampered` receives the first change that fails verification, at most once per generation. */
+  constructor(
+    context: Context,
+    signer: Signer,
+    { node, founders, limits }: TreeOptions,
+    onTampered: (seq: number) => void,
+  ) {
+    this.#context = context
     this.#signer = signer
     this.#timeoutMs = limits.requestTimeoutMs
-    this.#member = founders.includes(node) ? address(node, 'raft-group', SYSTEM) : undefined
+    this.#onTampered = onTampered
+    this.#member = founders.includes(node) ? groupActor.ref(node, SYSTEM) : undefined
     const stored = context.read(CHANGES_WORD_KEY)
-    this.#head = stored === undefined ? ADMIN_BEGINNING : readChangesWord(stored).checkpoint
+    this.#signed = stored === undefined ? ADMIN_BEGINNING : readChangesWord(stored).checkpoint
   }
 
-  /** So many changes are signed for. */
-  get signed(): number {
-    return this.#head.seq
+  get signedSeq(): number {
+    return this.#signed.seq
   }
 
-  look(context: Context): void {
-    if (this.#member === undefined || this.#asked) return
-    this.#asked = true
-    const next = rangeOf(adminKey(this.#head.seq + 1), ADMIN_CHAIN.to, PAGE)
-    const view = viewOf(rangeOf(HEAD_KEY), next)
-    context.ask(this.#member, view, { tag: CHANGES_TAG, timeoutMs: this.#timeoutMs })
+  /** Reads, verifies and signs the changes after the last signed one. */
+  poll(): void {
+    if (this.#member === undefined || this.#reading) return
+    this.#reading = true
+    const unsigned = rangeOf(adminKey(this.#signed.seq + 1), ADMIN_CHAIN.to, PAGE_RECORDS)
+    const view = viewOf(rangeOf(HEAD_KEY), unsigned)
+    this.#context.ask(this.#member, view, { timeoutMs: this.#timeoutMs }, (result) => {
+      this.#reading = false
+      const ranges = viewRowsOf(result)
+      if (ranges === undefined || this.#tampered) return
+      const [[headRow] = [], links = []] = ranges
+      this.#verify(headRow, links)
+    })
   }
 
-  /** From which change on they are not what was signed, or do not follow it; told once in a life. */
-  answered(outcome: AskOutcome, context: Context): number | undefined {
-    this.#asked = false
-    const told = viewIs(outcome)
-    if (told === undefined || this.#isBroken) return undefined
-    const [[top] = [], links = []] = told
-    const end = readHead(top?.value)
-    const reached = this.#follow(links.map(({ value }) => value))
-    const isPart = links.length === PAGE
-    const isWhole =
-      end !== undefined &&
-      (top !== undefined || links.length === 0) &&
-      reached.seq === this.#head.seq + links.length &&
-      (isPart || (reached.seq === end.records && equalBytes(reached.hash, end.hash)))
-    if (!isWhole) {
-      this.#isBroken = true
-      return Math.max(1, Math.min(reached.seq + 1, end?.records ?? Infinity))
+  #verify(headRow: Found | undefined, links: readonly Found[]): void {
+    const head = readHead(headRow?.value)
+    const verified = followLinks(
+      this.#signed,
+      links.map(({ value }) => value),
+    )
+    const hasMore = links.length === PAGE_RECORDS
+    const isIntact =
+      head !== undefined &&
+      (headRow !== undefined || links.length === 0) &&
+      verified.seq === this.#signed.seq + links.length &&
+      (hasMore || (verified.seq === head.records && equalBytes(verified.hash, head.hash)))
+    if (!isIntact) {
+      this.#tampered = true
+      this.#onTampered(Math.max(1, Math.min(verified.seq + 1, head?.records ?? Infinity)))
+      return
     }
-    if (top !== undefined && links.length > 0) this.#sign(reached, top.modRevision, context)
-    if (isPart) this.look(context)
-    return undefined
+    if (headRow !== undefined && links.length > 0) this.#sign(verified, headRow.modRevision)
+    if (hasMore) this.poll()
   }
 
-  /** As far as each names the one before. */
-  #follow(links: readonly Bytes[]): Head {
-    let head = this.#head
-    for (const stored of links) {
-      const link = readLink(stored, sha256)
-      if (link?.seq !== head.seq + 1 || !equalBytes(link.previous, head.hash)) return head
-      head = { seq: link.seq, hash: link.hash.slice() }
-    }
-    return head
+  #sign({ seq, hash }: Head, revision: number): void {
+    const atMs = this.#context.systemMs
+    const checkpoint = signCheckpoint(
+      { kind: 'reached', chain: 'admin', seq, hash, atMs },
+      this.#signer,
+    )
+    this.#context.write([changesWordOp({ checkpoint, revision })])
+    this.#signed = checkpoint
   }
+}
 
-  #sign({ seq, hash }: Head, revision: number, context: Context): void {
-    const unsigned = { kind: 'reached', chain: 'admin', seq, hash, atMs: context.systemMs } as const
-    const checkpoint = signCheckpoint(unsigned, this.#signer)
-    context.write([changesWordOp({ checkpoint, revision })])
-    this.#head = checkpoint
+/** Returns the last link that continues the chain from `start` without a break. */
+function followLinks(start: Head, links: readonly Bytes[]): Head {
+  let head = start
+  for (const stored of links) {
+    const link = readLink(stored, sha256)
+    if (link?.seq !== head.seq + 1 || !equalBytes(link.previous, head.hash)) break
+    head = { seq: link.seq, hash: link.hash.slice() }
   }
+  return head
 }

@@ -1,23 +1,19 @@
-/** What the audit of a node is told when it is made: plain data. */
+/** Configuration of a node's audit log. */
 
 import type { Bytes } from '../../../base/bytes.ts'
 
-export const AUDIT = 'audit'
-
 export interface AuditOptions {
-  /** 32 bytes: of the key pair by which peers know this node. */
+  /** The 32-byte seed of the key pair that identifies this node to its peers. */
   readonly signingSeed: Bytes
-  /** The chain is signed so often, if it grew, and after so many records. */
+  /** A chain that has grown is signed at this interval, and after `checkpointRecords` records. */
   readonly checkpointMs: number
   readonly checkpointRecords: number
-  /** Bytes of records beyond which the oldest are removed; 0: never. */
+  /** The oldest records are deleted when the chain exceeds this size. 0 keeps all records. */
   readonly keepBytes: number
 }
-
-const MIB = 1024 * 1024
 
 export const AUDIT_DEFAULTS: Omit<AuditOptions, 'signingSeed'> = {
   checkpointMs: 30_000,
   checkpointRecords: 10_000,
-  keepBytes: 1024 * MIB,
+  keepBytes: 1024 * 1024 * 1024,
 }

@@ -1,11 +1,12 @@
 /**
- * Chainfire as those outside the actors see it: the doors of `api`, the simulator's clients. Every call
- * goes to this node's own actors; where the answer comes from is theirs to find out.
+ * The Chainfire API that request handlers and the simulator's clients call. Every call goes to this
+ * node's actors, which forward it if needed.
  *
- * A call never throws: what may go wrong is an outcome. `unknown` means that a write may or may not
- * have happened; nothing behind this interface ever proposes a write twice.
+ * Calls never throw: failures are returned as an `Outcome`. A write is proposed at most once.
  */
 
+import type { GroupStatus } from '../../../actors/chainfire/group/protocol.ts'
+import type { RefusalReason, RevisionHeader } from '../../../actors/chainfire/schemas.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type {
   Command,
@@ -18,31 +19,16 @@ import type {
 } from '../../../core/kv/types.ts'
 import type { WatchCreate, WatchResponse } from '../../../core/watch/types.ts'
 
-import type { GroupStatus } from '../../../wire/messages/group.ts'
-
 export type { WatchCreate, WatchEvent, WatchResponse } from '../../../core/watch/types.ts'
 export type { GroupStatus }
 
-export interface Header {
-  readonly revision: number
-  readonly term: number
-}
+export type Header = RevisionHeader
 
-export type Unavailable =
-  /** Certainly not done: no leader known, or this node cannot serve now. */
-  | 'no-leader'
-  | 'overloaded'
-  /** The disk is full: what gives space back still works. */
-  | 'no-space'
-  /** No entry of the log could hold it. */
-  | 'too-large'
-  | 'stopping'
-  /** Perhaps done. */
-  | 'leader-changed'
-  | 'timeout'
-  /** The leader it first went to was lost, or cannot be reached. */
-  | 'timeout-leader-failed'
-  | 'timeout-disconnected'
+/**
+ * Why a call was not served. After `leader-changed` and the timeouts, a write may or may not have
+ * taken effect; after the others, it has not. `too-large` exceeds the limits of a log entry.
+ */
+export type Unavailable = RefusalReason | 'too-large'
 
 export type Outcome<T> =
   | { readonly ok: true; readonly header: Header; readonly value: T }
@@ -50,7 +36,7 @@ export type Outcome<T> =
   | { readonly ok: false; readonly unavailable: Unavailable }
 
 export interface LeaseTimeToLive {
-  /** Whole seconds left; -1 when there is no such lease. */
+  /** Remaining seconds, or -1 if the lease does not exist. */
   readonly ttl: number
   readonly grantedTtl: number
   readonly owner: string
@@ -66,20 +52,20 @@ export interface WatchStream {
   create(request: WatchCreate): void
   cancel(watchId: number): void
   progress(): void
-  /** The consumer took this many responses: room for as many more. */
+  /** Flow control: allows this many more responses to be delivered. */
   consumed(responses: number): void
   close(): void
 }
 
 export interface Chainfire {
   range(request: RangeRequest): Promise<Outcome<RangeResponse>>
-  /** A transaction that only reads (`onlyReads`): all of it on one state, and nothing in the log. */
+  /** Runs a read-only transaction (see `onlyReads`) on one snapshot, without a log entry. */
   view(request: TxnRequest): Promise<Outcome<TxnResponse>>
-  /** Answered once what the compaction at this revision superseded is dropped on this node. */
+  /** Resolves once this node has deleted the versions that a compaction at `revision` superseded. */
   scrubbed(revision: number): Promise<Outcome<undefined>>
   /**
-   * Proposes a command once. Whatever the outcome, no view of its bytes is kept beyond it. Writes that are under way
-   * together are applied in any order.
+   * Proposes a command. Its buffers are not retained after the call resolves. Concurrent writes may
+   * be applied in any order.
    */
   write(command: Command): Promise<Outcome<CommandResult>>
   /** With `owner`, a lease of another owner is not renewed and counts as missing (`ttl` 0). */
@@ -87,6 +73,6 @@ export interface Chainfire {
   timeToLive(id: bigint, keys: boolean): Promise<Outcome<LeaseTimeToLive>>
   leases(): Promise<Outcome<readonly ListedLease[]>>
   status(): Promise<GroupStatus>
-  /** At most `window` responses are under way to `deliver` before `consumed` makes room. */
+  /** Opens a watch stream. At most `window` responses are delivered but not yet `consumed`. */
   watch(window: number, deliver: (response: WatchResponse) => void): WatchStream
 }

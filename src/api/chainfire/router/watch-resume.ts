@@ -1,77 +1,66 @@
-/**
- * One client's watch stream, as its own end knows it: which watchers there are and from which revision
- * each would go on. When the door loses the stream, it is opened again from there, unseen by the client.
- */
+/** Tracks the watchers of one stream and their positions, so that a new session can resume them. */
 
 import type { WatchCreate, WatchResponse } from '../../../core/watch/types.ts'
 
-interface Asked {
+interface PendingCreate {
   readonly request: WatchCreate
-  /** Created once before: the client has its answer. */
-  readonly again: boolean
+  /** It recreates a watcher, so the consumer already has a `created` response. */
+  readonly isReplay: boolean
 }
 
-interface Heard {
+interface Watcher {
   readonly request: WatchCreate
-  /** Where it would go on. */
-  next: number
+  nextRevision: number
 }
 
 export class WatchResume {
-  /** Creates that are not answered yet; answers come in their order. */
-  #asked: Asked[] = []
-  readonly #watchers = new Map<number, Heard>()
-  /** Cancels that are not answered yet. */
-  readonly #cancels = new Set<number>()
+  /** In request order, which is also the order of the responses. */
+  #pendingCreates: PendingCreate[] = []
+  readonly #pendingCancels = new Set<number>()
+  readonly #watchers = new Map<number, Watcher>()
 
-  asked(request: WatchCreate): void {
-    this.#asked.push({ request, again: false })
+  onCreate(request: WatchCreate): void {
+    this.#pendingCreates.push({ request, isReplay: false })
   }
 
-  cancelAsked(watchId: number): void {
-    this.#cancels.add(watchId)
+  onCancel(watchId: number): void {
+    this.#pendingCancels.add(watchId)
   }
 
-  /** Notes what a response tells. False: the client has heard this before. */
-  heard(response: WatchResponse): boolean {
-    if (response.created) return this.#created(response)
-    const watcher = this.#watchers.get(response.watchId)
+  /** Returns false if the response is a duplicate that must not be delivered. */
+  onResponse(response: WatchResponse): boolean {
+    if (response.created) return this.#onCreated(response)
+    const { header, watchId, events } = response
+    const watcher = this.#watchers.get(watchId)
     if (response.canceled) {
-      this.#watchers.delete(response.watchId)
-      this.#cancels.delete(response.watchId)
-    } else if (watcher !== undefined) this.#advance(watcher, response)
+      this.#watchers.delete(watchId)
+      this.#pendingCancels.delete(watchId)
+    } else if (watcher !== undefined && !response.fragment) {
+      const revision = events.at(-1)?.kv.modRevision ?? header.revision
+      watcher.nextRevision = Math.max(watcher.nextRevision, revision + 1)
+    }
     return true
   }
 
-  /** What to create on a new stream, in order. */
-  again(): readonly WatchCreate[] {
-    const waiting = this.#asked.filter(({ again }) => !again)
-    const known = [...this.#watchers].map(([watchId, { request, next }]) => ({
-      ...request,
-      watchId,
-      startRevision: next,
+  /** Returns the requests that restore the stream. The caller must send them, creates first. */
+  replay(): { readonly creates: readonly WatchCreate[]; readonly cancels: readonly number[] } {
+    const replays = [...this.#watchers].map(([watchId, { request, nextRevision }]) => ({
+      request: { ...request, watchId, startRevision: nextRevision },
+      isReplay: true,
     }))
-    this.#asked = [...known.map((request) => ({ request, again: true })), ...waiting]
-    return this.#asked.map(({ request }) => request)
+    this.#pendingCreates = [...replays, ...this.#pendingCreates.filter(({ isReplay }) => !isReplay)]
+    return {
+      creates: this.#pendingCreates.map(({ request }) => request),
+      cancels: [...this.#pendingCancels].filter((watchId) => this.#watchers.has(watchId)),
+    }
   }
 
-  /** What to cancel again behind that. */
-  cancels(): readonly number[] {
-    return [...this.#cancels].filter((watchId) => this.#watchers.has(watchId))
-  }
-
-  #created(response: WatchResponse): boolean {
-    const asked = this.#asked.shift()
-    if (asked === undefined || response.canceled) return true
-    const { request, again } = asked
-    const next = request.startRevision === 0 ? response.header.revision + 1 : request.startRevision
-    this.#watchers.set(response.watchId, { request, next })
-    return !again
-  }
-
-  /** A response cut in fragments counts with its last one. */
-  #advance(watcher: Heard, { header, events, fragment }: WatchResponse): void {
-    const last = events.at(-1)?.kv.modRevision ?? header.revision
-    if (!fragment) watcher.next = Math.max(watcher.next, last + 1)
+  #onCreated({ header, watchId, canceled }: WatchResponse): boolean {
+    const pending = this.#pendingCreates.shift()
+    if (pending === undefined || canceled) return true
+    const { request, isReplay } = pending
+    const nextRevision = request.startRevision === 0 ? header.revision + 1 : request.startRevision
+    this.#watchers.set(watchId, { request, nextRevision })
+    return !isReplay
   }
 }

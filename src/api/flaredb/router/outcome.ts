@@ -1,42 +1,69 @@
-/** What FlareDB's calls end in. They never throw: what may go wrong is a problem with a reason. */
+/** The results of the router's calls, which never throw, and helpers to chain their callbacks. */
 
-export type Outcome<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly problem: Problem }
-
-export type Done<T> = (outcome: Outcome<T>) => void
-
-/** Only after `undetermined` a write may have been done; after all others it certainly was not. */
+/** A write may have been applied only after `undetermined`. */
 export type ProblemReason =
-  /** Nobody who could do it was reached in time. */
+  /** No node that could serve the call was reached before the deadline. */
   | 'unavailable'
   | 'undetermined'
   | 'overloaded'
   | 'no-space'
-  /** The namespace holds what it may. */
+  /** The namespace has reached its quota. */
   | 'quota'
-  /** A transaction that lives stood in the way until the time was over. */
+  /** A live transaction held a lock until the deadline. */
   | 'locked'
-  /** The namespace is of the other mode. */
+  /** The call does not apply to the namespace's consistency mode. */
   | 'namespace-mode'
-  /** The snapshot asked for is below the safe point. */
+  /** The requested snapshot is below the GC safe point. */
   | 'too-old'
   /** There is no such namespace, region or store. */
   | 'not-found'
   | 'exists'
   | 'invalid'
-  /** Something else is being done with it. */
+  /** Another operation on the same object is in progress. */
   | 'busy'
 
 export interface Problem {
   readonly reason: ProblemReason
-  /** A sentence for people: what, where, how to mend. */
+  /** A message for the user. */
   readonly text: string
 }
 
-export const good = <T>(value: T): Outcome<T> => ({ ok: true, value })
+export interface Failure {
+  readonly ok: false
+  readonly problem: Problem
+}
 
-export const bad = (reason: ProblemReason, text: string): Outcome<never> => ({
+export type Outcome<T> = { readonly ok: true; readonly value: T } | Failure
+export type Done<T> = (outcome: Outcome<T>) => void
+export type OnFailure = (failure: Failure) => void
+
+export const success = <T>(value: T): Outcome<T> => ({ ok: true, value })
+
+export const errorOutcome = (reason: ProblemReason, text: string): Failure => ({
   ok: false,
   problem: { reason, text },
 })
+
+/** Returns a callback that passes a failure to `fail` and a value to `next`. */
+export function andThen<T>(fail: OnFailure, next: (value: T) => void): Done<T> {
+  return (outcome) => (outcome.ok ? next(outcome.value) : fail(outcome))
+}
+
+/** Runs all items concurrently. When all have finished, calls `next`, or `fail` with the first failure. */
+export function runAll<T>(
+  items: readonly T[],
+  run: (item: T, done: Done<void>) => void,
+  fail: OnFailure,
+  next: () => void,
+): void {
+  let pending = items.length
+  let failure: Failure | undefined
+  const onDone: Done<void> = (outcome) => {
+    if (!outcome.ok) failure ??= outcome
+    if (--pending > 0) return
+    if (failure === undefined) next()
+    else fail(failure)
+  }
+  if (items.length === 0) next()
+  for (const item of items) run(item, onDone)
+}

@@ -1,13 +1,17 @@
-/** The chain of administrative changes, which the ledger writes, read as the chains of nodes are. */
+/** Queries the chain of administrative changes, presenting its entries as audit records. */
 
 import { type Found, rangeOf } from '../../../actors/chainfire/system/requests.ts'
-import { type Entry, pageOf } from '../../../actors/iam/audit/page.ts'
-import type { Attempt } from '../../../api/flaredb/router/attempt.ts'
-import type { SystemGroup } from '../../../api/iam/state/system-group.ts'
-import type { AuditRecord } from '../../../core/audit/record.ts'
-import { PLAIN_RECORD } from '../../../core/audit/record.ts'
-import { type Done, good } from '../../../core/iam/outcome.ts'
+import { MAX_PAGE_RECORDS } from '../../../actors/iam/audit/protocol.ts'
+import {
+  type AuditPage,
+  type AuditQuery,
+  type ChainEntry,
+  selectPage,
+} from '../../../core/audit/page.ts'
+import { type AuditRecord, PLAIN_RECORD } from '../../../core/audit/record.ts'
+import { good, type Outcome } from '../../../core/iam/outcome.ts'
 import type { PrincipalKind, PrincipalRef } from '../../../core/iam/types.ts'
+import type { RangeRequest } from '../../../core/kv/types.ts'
 import {
   type AdminRecord,
   adminKey,
@@ -15,52 +19,51 @@ import {
   HEAD_KEY,
   headIn,
 } from '../../../wire/iam-ledger.ts'
-import { type AuditPage, type AuditRead, PAGE_MAX } from '../../../wire/messages/audit.ts'
 
-export function readAdminChain(
-  group: SystemGroup,
-  read: AuditRead,
-  attempt: Attempt,
-  done: Done<AuditPage>,
-): void {
-  group.view([rangeOf(HEAD_KEY)], attempt, (head) => {
-    if (!head.ok) {
-      done(head)
-      return
-    }
-    const { records } = headIn(head.value.ranges[0]?.[0]?.value)
-    const newest = read.order === 'newest'
-    const to = newest ? Math.min(read.from ?? records, records) : records
-    const from = newest ? Math.max(1, to - PAGE_MAX + 1) : (read.from ?? 1)
-    const range = rangeOf(adminKey(from), adminKey(to + 1), PAGE_MAX)
-    group.view([range], attempt, (viewed) => {
-      if (!viewed.ok) {
-        done(viewed)
-        return
-      }
-      const entries = (viewed.value.ranges[0] ?? []).map(entryOf)
-      const last = entries.at(-1)?.seq ?? to
-      if (newest) done(good(pageOf(read, entries.reverse(), from > 1)))
-      else done(good(pageOf(read, entries, last < to)))
-    })
-  })
+const PRINCIPAL_KINDS: readonly PrincipalKind[] = ['user', 'service-account', 'group', 'federated']
+
+/** Reads one range of the system group. */
+export type RangeReader = (range: RangeRequest) => Promise<Outcome<readonly Found[]>>
+
+export async function readAdminChain(
+  read: RangeReader,
+  query: AuditQuery,
+): Promise<Outcome<AuditPage>> {
+  const head = await read(rangeOf(HEAD_KEY))
+  if (!head.ok) return head
+  const lastSeq = headIn(head.value[0]?.value).records
+  const reverse = query.order === 'newest'
+  const to = reverse ? Math.min(query.from ?? lastSeq, lastSeq) : lastSeq
+  const from = reverse ? Math.max(1, to - MAX_PAGE_RECORDS + 1) : (query.from ?? 1)
+  const rows = await read(rangeOf(adminKey(from), adminKey(to + 1), MAX_PAGE_RECORDS))
+  if (!rows.ok) return rows
+  const entries = rows.value.map(decodeEntry)
+  if (reverse) return good(selectPage(query, entries.reverse(), from > 1))
+  return good(selectPage(query, entries, (entries.at(-1)?.seq ?? to) < to))
 }
 
-function entryOf({ value }: Found): Entry {
+function decodeEntry({ value }: Found): ChainEntry {
   const record = adminRecordIn(value)
-  return { seq: record.number, record: toldAs(record) }
+  return { seq: record.number, record: toAuditRecord(record) }
 }
 
-function toldAs({ atMs, actor, action, target, source, reason, rows }: AdminRecord): AuditRecord {
-  const [kind = '', id = ''] = split(target)
+function toAuditRecord({
+  atMs,
+  actor,
+  action,
+  target,
+  source,
+  reason,
+  rows,
+}: AdminRecord): AuditRecord {
   return {
     ...PLAIN_RECORD,
     kind: 'admin',
     atMs,
     untilMs: atMs,
-    principal: principalOf(actor),
+    principal: parsePrincipal(actor),
     action,
-    resource: { kind, id },
+    resource: parseName(target),
     outcome: 'allowed',
     reason,
     source,
@@ -70,16 +73,15 @@ function toldAs({ atMs, actor, action, target, source, reason, rows }: AdminReco
   }
 }
 
-const KINDS: readonly PrincipalKind[] = ['user', 'service-account', 'group', 'federated']
-
-/** Undefined: the system itself. */
-function principalOf(actor: string): PrincipalRef | undefined {
-  const [word, id = ''] = split(actor)
-  const kind = KINDS.find((each) => each === word)
-  return kind && { kind, id }
+/** Returns undefined for a change that the system itself made. */
+function parsePrincipal(actor: string): PrincipalRef | undefined {
+  const name = parseName(actor)
+  const kind = PRINCIPAL_KINDS.find((candidate) => candidate === name.kind)
+  return kind && { kind, id: name.id }
 }
 
-function split(text: string): readonly string[] {
-  const slash = text.indexOf('/')
-  return slash < 0 ? [text] : [text.slice(0, slash), text.slice(slash + 1)]
+/** Splits `kind/id` at the first slash. */
+function parseName(name: string): { readonly kind: string; readonly id: string } {
+  const [kind = '', ...id] = name.split('/')
+  return { kind, id: id.join('/') }
 }

@@ -1,48 +1,43 @@
 /**
- * Group `system` as IAM asks it, from any node: by the node's own member, or, on a node that has none, by the
- * founders in turn, the last good one first. Reads are repeated while there is time; a write is sent again only
- * while it certainly was not done.
+ * IAM's client of the system group. It uses this node's member, or else the initial members in
+ * rotation. Reads are retried until the deadline, writes only if they certainly had no effect.
  */
 
+import { type GroupProtocol, groupActor } from '../../../actors/chainfire/group/protocol.ts'
+import { SYSTEM } from '../../../actors/chainfire/system/group.ts'
 import {
   type Found,
-  viewIs,
   viewOf,
+  viewRowsOf,
   writeOf,
-  writtenIs,
+  writeOutcomeOf,
 } from '../../../actors/chainfire/system/requests.ts'
-import { SYSTEM } from '../../../actors/flaredb/options.ts'
 import type { NodeName } from '../../../base/ids.ts'
+import { MalformedMessage } from '../../../base/schema.ts'
 import { bad, type Done, good, type Outcome } from '../../../core/iam/outcome.ts'
 import type { Compare, RangeRequest, RequestOp } from '../../../core/kv/types.ts'
-import type { AskOutcome } from '../../../runtime/actor.ts'
-import { type Address, address } from '../../../runtime/address.ts'
-import type { Outside } from '../../../runtime/outside.ts'
-import type { KvViewDone, KvWriteDone } from '../../../wire/messages/group.ts'
-import { MalformedMessage } from '../../../wire/schema.ts'
-import type { Attempt } from '../../flaredb/router/attempt.ts'
-import { LinkedAsks } from '../../flaredb/router/linked-asks.ts'
+import type { ActorRef, ExternalCaller } from '../../../runtime/index.ts'
+import type { Backoff } from '../../flaredb/router/backoff.ts'
+import { LinkAwareCaller } from '../../flaredb/router/link-aware-caller.ts'
 
 export interface SystemGroupOptions {
   readonly node: NodeName
-  /** Who has a member of the group. */
+  /** The nodes that are members of the group. */
   readonly founders: readonly NodeName[]
 }
 
-export interface Viewed {
+export interface View {
   readonly revision: number
-  /** What each range found. */
+  /** The rows of each requested range. */
   readonly ranges: readonly (readonly Found[])[]
 }
 
-/** `conflict`: something was not as the transaction expected it. */
-export type WriteEnd = { readonly revision: number } | 'conflict'
-
-const NOBODY = 'the records of IAM cannot be reached: a majority of the founding nodes must run'
-const UNKNOWN = 'the change was sent and not answered: look whether it was made'
+const UNREACHABLE =
+  'the IAM records are unavailable: a majority of the initial members must be running'
+const UNDETERMINED = 'the change may or may not have been applied: check before retrying'
 
 /** Runs `encode`. A value beyond the limits of the stored format makes the request invalid. */
-export function storable<T>(encode: () => Outcome<T>): Outcome<T> {
+export function tryEncode<T>(encode: () => Outcome<T>): Outcome<T> {
   try {
     return encode()
   } catch (error) {
@@ -52,77 +47,63 @@ export function storable<T>(encode: () => Outcome<T>): Outcome<T> {
   }
 }
 
-export class SystemGroup {
-  readonly #asks: LinkedAsks
-  readonly #members: readonly Address[]
-  #good = 0
+export class SystemGroupClient {
+  readonly #asks: LinkAwareCaller
+  readonly #members: readonly NodeName[]
+  #memberIndex = 0
 
-  constructor(outside: Outside, { node, founders }: SystemGroupOptions) {
-    this.#asks = new LinkedAsks(outside)
-    const members = founders.includes(node) ? [node] : founders
-    this.#members = members.map((each) => address(each, 'raft-group', SYSTEM))
+  constructor(external: ExternalCaller, { node, founders }: SystemGroupOptions) {
+    this.#asks = new LinkAwareCaller(external)
+    this.#members = founders.includes(node) ? [node] : founders
   }
 
-  /** All of it on one state, which holds every change that was answered before. */
-  view(ranges: readonly RangeRequest[], attempt: Attempt, done: Done<Viewed>): void {
-    this.#ask(viewOf(...ranges), attempt.tryMs, (outcome) => {
-      const found = viewIs(outcome)
-      if (found !== undefined) {
-        const { message } = outcome as { readonly message: unknown }
-        done(good({ revision: (message as KvViewDone).header.revision, ranges: found }))
+  /** Reads all ranges from one linearizable snapshot. */
+  view(ranges: readonly RangeRequest[], attempt: Backoff, done: Done<View>): void {
+    this.#asks.ask(this.#member, viewOf(...ranges), attempt.attemptTimeoutMs, (result) => {
+      const rows = viewRowsOf(result)
+      if (result.ok && rows !== undefined) {
+        done(good({ revision: result.value.header.revision, ranges: rows }))
         return
       }
-      attempt.unanswered()
-      this.#next()
-      this.#again(attempt, () => this.view(ranges, attempt, done), done)
+      attempt.recordTimeout()
+      this.#retry(attempt, () => this.view(ranges, attempt, done), done)
     })
   }
 
+  /** Runs a transaction. The result is its revision, or `conflict` if a comparison failed. */
   write(
     compare: readonly Compare[],
     ops: readonly RequestOp[],
-    attempt: Attempt,
-    done: Done<WriteEnd>,
+    attempt: Backoff,
+    done: Done<number | 'conflict'>,
   ): void {
-    const write = storable(() => good(writeOf(compare, ops)))
+    const write = tryEncode(() => good(writeOf(compare, ops)))
     if (!write.ok) {
       done(write)
       return
     }
-    this.#ask(write.value, attempt.leftMs, (outcome) => {
-      switch (writtenIs(outcome)) {
-        case 'written': {
-          const { message } = outcome as { readonly message: unknown }
-          done(good({ revision: (message as KvWriteDone).header.revision }))
-          return
-        }
-        case 'fenced':
-          done(good('conflict'))
-          return
-        case 'refused':
-          this.#next()
-          this.#again(attempt, () => this.write(compare, ops, attempt, done), done)
-          return
-        case 'unknown':
-          this.#next()
-          done(bad('undetermined', UNKNOWN))
+    this.#asks.ask(this.#member, write.value, attempt.remainingMs, (result) => {
+      const status = writeOutcomeOf(result)
+      if (result.ok) done(good(status === 'written' ? result.value.header.revision : 'conflict'))
+      else if (status === 'refused')
+        this.#retry(attempt, () => this.write(compare, ops, attempt, done), done)
+      else {
+        this.#rotate()
+        done(bad('undetermined', UNDETERMINED))
       }
     })
   }
 
-  #again(attempt: Attempt, retry: () => void, done: Done<never>): void {
-    attempt.again(0, NOBODY, retry, (text) => done(bad('unavailable', text)))
+  get #member(): ActorRef<GroupProtocol> {
+    return groupActor.ref(this.#members[this.#memberIndex] as NodeName, SYSTEM)
   }
 
-  #ask(
-    message: Parameters<LinkedAsks['ask']>[1],
-    timeoutMs: number,
-    done: (outcome: AskOutcome) => void,
-  ): void {
-    this.#asks.ask(this.#members[this.#good] as Address, message, timeoutMs, done)
+  #rotate(): void {
+    this.#memberIndex = (this.#memberIndex + 1) % this.#members.length
   }
 
-  #next(): void {
-    this.#good = (this.#good + 1) % this.#members.length
+  #retry(attempt: Backoff, retry: () => void, done: Done<never>): void {
+    this.#rotate()
+    attempt.retry(0, bad('unavailable', UNREACHABLE), retry, done)
   }
 }

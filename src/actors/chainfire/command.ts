@@ -1,0 +1,131 @@
+/**
+ * The encoding of Chainfire's log entries. The node that receives a request encodes it once; the log, the links and
+ * every follower carry the same bytes.
+ *
+ *     entry:   origin (24) | command, bundle or member note
+ *     command: 1 | msgpack
+ *     bundle:  3 | for each command: length (4) | command
+ *     note:    255 | msgpack
+ *
+ * Bytes that do not decode throw `MalformedMessage`. In a committed entry that means a bug or a damaged disk.
+ */
+
+import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
+import type { NodeName, PeerId } from '../../base/ids.ts'
+import { encodeChecked, MalformedMessage, type Schema, struct, text } from '../../base/schema.ts'
+import { Slab } from '../../base/slab.ts'
+import type { Command } from '../../core/kv/types.ts'
+import { nodeNameSchema as node } from '../../runtime/index.ts'
+import { ByteReader } from '../../wire/byte-reader.ts'
+import { ByteWriter } from '../../wire/byte-writer.ts'
+import { MAX_ENTRY_BYTES } from '../../wire/frame.ts'
+import { packr } from '../../wire/record.ts'
+import { peer } from '../raft-host/schemas.ts'
+import { command as shape } from './schemas.ts'
+
+const VERSION = 1
+const BUNDLE = 3
+/** Stands in a command's place where an entry announces a member. */
+const NOTE = 0xff
+const ORIGIN_BYTES = 24
+const LENGTH_BYTES = 4
+
+/** Which request of which life of which member's actor an entry came from: its answer waits there. */
+export interface Origin {
+  readonly peer: number
+  readonly life: number
+  readonly sequence: number
+}
+
+const noteShape: Schema<MemberNote> = struct({ peer, node, incarnation: text(64) })
+
+/** Commands live until they are entries, or applied here, entries as long as the log's tail is in memory. */
+const commands = new Slab()
+const entries = new Slab()
+
+/** Throws `MalformedMessage` for a command that members could not decode, or that does not fit in a frame. */
+export function encodeCommand(command: Command): Bytes {
+  const packed = packr.pack(encodeChecked(shape, command))
+  if (packed.byteLength >= MAX_ENTRY_BYTES) {
+    throw new MalformedMessage('command', `shorter than ${MAX_ENTRY_BYTES} bytes`)
+  }
+  const whole = commands.take(packed.byteLength + 1)
+  whole[0] = VERSION
+  whole.set(packed, 1)
+  return whole
+}
+
+/** Its keys and values are views of `bytes`, which must not change afterwards. */
+export function decodeCommand(bytes: Bytes): Command {
+  if (bytes[0] !== VERSION) throw new MalformedMessage('version', `${VERSION}, not ${bytes[0]}`)
+  return shape.decode(unpacked(bytes.subarray(1)))
+}
+
+/** Joins encoded commands so that they share one log entry. Each is applied separately, in order, at its own revision. */
+export function bundleOf(encoded: readonly Bytes[]): Bytes {
+  let length = 1
+  for (const command of encoded) length += LENGTH_BYTES + command.length
+  const writer = new ByteWriter(new Uint8Array(length))
+  writer.byte(BUNDLE)
+  for (const command of encoded) writer.sized(command)
+  return writer.end()
+}
+
+export const isBundle = (bytes: Bytes): boolean => bytes[0] === BUNDLE
+
+/** Decodes a single command or a bundle. Keys and values are views of `bytes`. */
+export function commandsOf(bytes: Bytes): readonly Command[] {
+  if (!isBundle(bytes)) return [decodeCommand(bytes)]
+  const reader = new ByteReader(bytes, 1)
+  const decoded: Command[] = []
+  while (reader.left > 0) decoded.push(decodeCommand(reader.sized()))
+  return decoded
+}
+
+function unpacked(bytes: Bytes): unknown {
+  try {
+    return packr.unpack(bytes)
+  } catch {
+    throw new MalformedMessage('', 'msgpack')
+  }
+}
+
+/** The data of a log entry. */
+export function entryData(origin: Origin, command: Bytes): Bytes {
+  const data = entries.take(ORIGIN_BYTES + command.byteLength)
+  putUint64(data, 0, origin.peer)
+  putUint64(data, 8, origin.life)
+  putUint64(data, 16, origin.sequence)
+  data.set(command, ORIGIN_BYTES)
+  return data
+}
+
+export function originOf(data: Bytes): Origin {
+  if (data.byteLength < ORIGIN_BYTES) throw new MalformedMessage('origin', `${ORIGIN_BYTES} bytes`)
+  return { peer: getUint64(data, 0), life: getUint64(data, 8), sequence: getUint64(data, 16) }
+}
+
+/** The command inside an entry's data, or a bundle of them, as a `write` request carries it. */
+export const commandIn = (data: Bytes): Bytes => data.subarray(ORIGIN_BYTES)
+
+/** A member announced through the log, before the configuration names it. */
+export interface MemberNote {
+  readonly peer: PeerId
+  readonly node: NodeName
+  readonly incarnation: string
+}
+
+/** The data of an entry that announces a member instead of carrying a command. */
+export function noteData(note: MemberNote): Bytes {
+  const packed = packr.pack(encodeChecked(noteShape, note))
+  const data = new Uint8Array(ORIGIN_BYTES + 1 + packed.byteLength)
+  data[ORIGIN_BYTES] = NOTE
+  data.set(packed, ORIGIN_BYTES + 1)
+  return data
+}
+
+/** Undefined when the entry carries a command. */
+export function noteOf(data: Bytes): MemberNote | undefined {
+  if (data[ORIGIN_BYTES] !== NOTE) return undefined
+  return noteShape.decode(unpacked(data.subarray(ORIGIN_BYTES + 1)))
+}

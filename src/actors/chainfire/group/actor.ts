@@ -1,0 +1,174 @@
+/**
+ * The actor of one Chainfire Raft group on one node. It recovers from disk and then runs a `Member`.
+ * Until then it drops Raft messages, so that it promises nothing, and queues client requests.
+ */
+
+import { type GroupId, groupId } from '../../../base/ids.ts'
+import {
+  type Actor,
+  type Address,
+  type Caller,
+  type Context,
+  declareActor,
+  defineActor,
+  dispatch,
+  formatAddress,
+  type Handlers,
+  handleAll,
+  type Timer,
+} from '../../../runtime/index.ts'
+import { GroupKeys } from '../../../storage/keyspace.ts'
+import { baseOp } from '../../../storage/raftlog.ts'
+import type { TreeOptions, TreePorts } from '../../options.ts'
+import { escalateCorruption, recoverRaft } from '../../raft-host/log-store.ts'
+import { type KvFailure, refused } from '../schemas.ts'
+import { bootstrap } from './bootstrap.ts'
+import { Directory, identityKey, readIdentity } from './directory.ts'
+import { type GroupInspection, installPlan, loadStore, Member } from './member.ts'
+import type { Subscribers } from './notifier.ts'
+import {
+  type GroupProtocol,
+  groupActor,
+  type KvProtocol,
+  kvProtocol,
+  leadershipProtocol,
+  memberProtocol,
+  RECOVERING_STATUS,
+} from './protocol.ts'
+
+const MAX_QUEUED_REQUESTS = 1000
+
+export const defineGroup = (options: TreeOptions, ports: TreePorts) =>
+  defineActor({
+    ...groupActor,
+    keys: options.groups,
+    escalate: escalateCorruption('group'),
+    create: (context) => new Group(context, options, ports),
+  })
+
+interface QueuedRequest {
+  readonly caller: Caller<never, KvFailure>
+  readonly deadlineMs: number
+  run(): void
+}
+
+class Group implements Actor<GroupProtocol> {
+  handlers: Handlers<GroupProtocol> = this.#recoveryHandlers()
+  readonly #context: Context<GroupProtocol>
+  readonly #options: TreeOptions
+  readonly #ports: TreePorts
+  readonly #group: GroupId
+  readonly #keys: GroupKeys
+  readonly #subscribers: Subscribers = new Map()
+  readonly #queue: QueuedRequest[] = []
+  readonly #queueTimer: Timer
+  #directory: Directory | undefined
+  #member: Member | undefined
+
+  constructor(context: Context<GroupProtocol>, options: TreeOptions, ports: TreePorts) {
+    this.#context = context
+    this.#options = options
+    this.#ports = ports
+    this.#group = groupId(context.self.key)
+    this.#keys = new GroupKeys(this.#group)
+    this.#queueTimer = context.createTimer(() => this.#expireQueued())
+    const record = context.read(identityKey(this.#group))
+    if (record === undefined) this.#bootstrap()
+    else this.#recover(new Directory(this.#group, readIdentity(this.#group, record)))
+  }
+
+  /** These messages carry nothing but their sender, so the dropped ones can be replayed. */
+  onOverflow(kind: keyof GroupProtocol, senders: readonly Address[]): void {
+    for (const from of senders) {
+      if (kind === 'sync-leases') this.handlers[kind]({ kind }, from)
+      else if (kind === 'sync-watch') this.handlers[kind]({ kind }, from)
+      else if (kind === 'subscribe-leadership') {
+        const subscriber = declareActor(from.kind, leadershipProtocol).ref(from.node, from.key)
+        this.handlers[kind]({ kind, subscriber }, from)
+      }
+    }
+  }
+
+  inspect(): GroupInspection {
+    return this.#member?.inspect() ?? { status: RECOVERING_STATUS, raft: undefined, kv: undefined }
+  }
+
+  #bootstrap(): void {
+    bootstrap(this.#context, this.#options, (identity, voters) => {
+      const directory = new Directory(this.#group, identity)
+      const configuration = { voters, outgoing: [], learners: [], autoLeave: false }
+      const base = baseOp(this.#keys, { index: 0, term: 0, configuration })
+      this.#context.write([directory.saveOp(), base])
+      this.#recover(directory)
+    })
+  }
+
+  #recover(directory: Directory): void {
+    const context = this.#context
+    const group = this.#group
+    const keys = this.#keys
+    const deps = { context, group, keys, directory, options: this.#options, ports: this.#ports }
+    this.#directory = directory
+    recoverRaft(
+      context,
+      group,
+      () => installPlan(keys),
+      (recovered) =>
+        loadStore(context, keys, (store) => {
+          this.#member = new Member({ ...deps, recovered, store }, this.#subscribers)
+          this.handlers = this.#member.handlers
+          this.#queueTimer.cancel()
+          for (const request of this.#queue.splice(0)) request.run()
+        }),
+    )
+  }
+
+  #recoveryHandlers(): Handlers<GroupProtocol> {
+    const ignore = (): void => {}
+    return {
+      ...handleAll(kvProtocol, (request, caller) =>
+        this.#enqueue(caller, () =>
+          dispatch<KvProtocol, typeof request.kind>(this.handlers, request, caller),
+        ),
+      ),
+      ...handleAll(memberProtocol, (_, caller) => caller.rejectNow('no-leader')),
+      status: (_, caller) => caller.replyNow(RECOVERING_STATUS),
+      'knows-peer': ({ peer }, caller) =>
+        caller.replyNow(this.#directory?.pinOf(peer) !== undefined),
+      'snapshot-offer': (_, caller) => caller.rejectNow('unwanted'),
+      'snapshot-chunk': (_, caller) => caller.rejectNow('unwanted'),
+      'subscribe-leadership': ({ subscriber }) =>
+        this.#subscribers.set(formatAddress(subscriber), subscriber),
+      raft: ignore,
+      'forward-join': ignore,
+      'incarnation-rejected': ignore,
+      liveness: ignore,
+      // A new member subscribes and sends its state unasked.
+      resubscribe: ignore,
+      'sync-leases': ignore,
+      'sync-watch': ignore,
+    }
+  }
+
+  #enqueue(caller: QueuedRequest['caller'], run: () => void): void {
+    if (this.#queue.length >= MAX_QUEUED_REQUESTS) {
+      caller.rejectNow(refused('no-leader'))
+      return
+    }
+    const { requestTimeoutMs } = this.#options.limits
+    this.#queue.push({ caller, run, deadlineMs: this.#context.nowMs + requestTimeoutMs })
+    if (!this.#queueTimer.pending) this.#queueTimer.start(requestTimeoutMs)
+  }
+
+  #expireQueued(): void {
+    const { nowMs } = this.#context
+    for (let oldest = this.#queue[0]; oldest !== undefined; oldest = this.#queue[0]) {
+      if (oldest.deadlineMs > nowMs) {
+        this.#queueTimer.start(oldest.deadlineMs - nowMs)
+        return
+      }
+      oldest.caller.rejectNow(refused('no-leader'))
+      this.#queue.shift()
+    }
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * Determines the identity of a member whose disk is empty.
+ *
+ * A founder asks the other founders whether they know it. If one does, the founder has lost its disk
+ * and must not use its peer id again. Any other node, and a founder started with `--rejoin`, joins
+ * the group under a new peer id.
+ */
+
+import { type NodeName, type PeerId, peerId } from '../../../base/ids.ts'
+import type { Context } from '../../../runtime/index.ts'
+import type { TreeOptions } from '../../options.ts'
+import { FOUNDER_INCARNATION, type Identity } from './directory.ts'
+import { groupActor } from './protocol.ts'
+
+const ASK = { timeoutMs: 2000 }
+/** Links to other nodes take some tenths of a second to come up. */
+const PROBE_INTERVAL_MS = 100
+const JOIN_RETRY_MS = 500
+const PROBES_PER_WARNING = 50
+
+/** Calls `onDone` once, with the voters of the initial configuration: none for a joining node. */
+export function bootstrap(
+  context: Context,
+  options: TreeOptions,
+  onDone: (identity: Identity, voters: readonly PeerId[]) => void,
+): void {
+  const members = options.founders.map((node, index) => ({
+    peer: peerId(index + 1),
+    node,
+    incarnation: FOUNDER_INCARNATION,
+  }))
+  const others = options.founders.filter((node) => node !== options.node)
+  const founder = members.find(({ node }) => node === options.node)
+  if (founder === undefined || options.rejoin) {
+    join(context, options, others, (self) => onDone({ self, members, pins: [] }, []))
+    return
+  }
+  const voters = members.map(({ peer }) => peer)
+  const identity = { self: founder.peer, members, pins: [] }
+  confirmUnknown(context, founder.peer, others, () => onDone(identity, voters))
+}
+
+/** Asks the founders in turn. Each request advances the join by one step. */
+function join(
+  context: Context,
+  { node, incarnation }: TreeOptions,
+  founders: readonly NodeName[],
+  onJoined: (self: PeerId) => void,
+): void {
+  const retry = context.createTimer(ask)
+  let attempts = 0
+
+  function ask(): void {
+    const founder = founders[attempts++ % founders.length]
+    if (founder === undefined) return
+    const member = groupActor.ref(founder, context.self.key)
+    context.ask(member, { kind: 'join', node, incarnation }, ASK, (result) => {
+      if (result.ok) onJoined(result.value)
+      else retry.start(JOIN_RETRY_MS)
+    })
+  }
+
+  ask()
+}
+
+/**
+ * Any earlier vote or acknowledgement of this peer counted only in a quorum, so every quorum that
+ * contains it must contain a founder that does not know it. A bare majority is not enough, because
+ * followers do not exchange messages with each other.
+ */
+function confirmUnknown(
+  context: Context,
+  peer: PeerId,
+  others: readonly NodeName[],
+  onConfirmed: () => void,
+): void {
+  const founders = others.length + 1
+  const majority = Math.floor(founders / 2) + 1
+  const needed = Math.min(others.length, founders - majority + 1)
+  const unconfirmed = new Set(others)
+  const isConfirmed = (): boolean => others.length - unconfirmed.size >= needed
+  const timer = context.createTimer(probe)
+  let probes = 0
+
+  function probe(): void {
+    if (++probes % PROBES_PER_WARNING === 0) {
+      context.log.warn({ missing: [...unconfirmed] }, 'empty disk: waiting for the other founders')
+    }
+    for (const node of unconfirmed) {
+      const member = groupActor.ref(node, context.self.key)
+      context.ask(member, { kind: 'knows-peer', peer }, ASK, (result) => {
+        if (result.ok && !isConfirmed()) onReply(node, result.value)
+      })
+    }
+    timer.start(PROBE_INTERVAL_MS)
+  }
+
+  function onReply(node: NodeName, known: boolean): void {
+    if (known) stopAfterDiskLoss(context, node)
+    unconfirmed.delete(node)
+    if (!isConfirmed()) return
+    timer.cancel()
+    onConfirmed()
+  }
+
+  if (isConfirmed()) onConfirmed()
+  else probe()
+}
+
+/** Stops the node, because `witness` has seen votes or acknowledgements that this disk lacks. */
+export function stopAfterDiskLoss(context: Context, witness: NodeName): never {
+  const { node } = context.self
+  return context.fatal(
+    `${witness} knows ${node} by another data directory: start with --rejoin to come back empty`,
+  )
+}

@@ -1,0 +1,215 @@
+/**
+ * MVCC compaction in the background. The leader proposes compactions to enforce the retention limit.
+ * Every member then scrubs the superseded versions in small steps: first from the index, then from
+ * their rows in key order. A row that also holds live versions is rewritten.
+ */
+
+import type { Bytes } from '../../../base/bytes.ts'
+import type { RevisionId } from '../../../core/mvcc/revision.ts'
+import type { Context, SenderOf, Timer } from '../../../runtime/index.ts'
+import type { GroupKeys } from '../../../storage/keyspace.ts'
+import { kvOp } from '../../../storage/kvrows.ts'
+import type { DueRow } from '../../../storage/revision-rows.ts'
+import { encodeCommand, entryData } from '../command.ts'
+import { refused } from '../schemas.ts'
+import { SYSTEM } from '../system/group.ts'
+import type { GroupHandlers, GroupProtocol } from './protocol.ts'
+import type { Replica } from './replica.ts'
+
+interface Waiter {
+  readonly revision: number
+  readonly caller: SenderOf<GroupProtocol, 'wait-for-scrub'>
+  readonly deadlineMs: number
+}
+
+/** The system group's history is only needed to read one revision page by page. */
+const SYSTEM_KEEP_REVISIONS = 10_000
+/** The sequence number of a write for which no client waits. */
+const NO_CLIENT = 0
+
+export class Compactor {
+  readonly #replica: Replica
+  readonly #reclaimer: SpaceReclaimer
+  readonly #timer: Timer
+  #waiters: Waiter[] = []
+  /** The rows whose records are being fetched. */
+  #fetching: readonly DueRow[] | undefined
+
+  constructor(replica: Replica) {
+    const { context, keys, options } = replica
+    this.#replica = replica
+    this.#reclaimer = new SpaceReclaimer(context, keys, options.limits.reclaimBytes)
+    this.#timer = context.createTimer(() => this.#step())
+  }
+
+  readonly handlers: GroupHandlers<'wait-for-scrub'> = {
+    'wait-for-scrub': ({ revision }, caller) => {
+      if (this.#waiters.length >= this.#replica.options.limits.maxWaiting) {
+        caller.rejectNow(refused('overloaded'))
+        return
+      }
+      this.#waiters.push({ revision, caller, deadlineMs: this.#replica.deadlineMs() })
+      this.#replyToWaiters()
+      this.#replica.host.keepTicking()
+    },
+  }
+
+  get hasWaiters(): boolean {
+    return this.#waiters.length > 0
+  }
+
+  /** Compacts half of the history once it is twice the limit. A duplicate proposal is harmless. */
+  enforceRetention(): void {
+    const { context, group, host, kv, options, self } = this.#replica
+    const keep = group === SYSTEM ? SYSTEM_KEEP_REVISIONS : options.limits.keepRevisions
+    if (!host.isLeader || keep === 0 || kv.revision - kv.compactRevision < 2 * keep) return
+    const command = encodeCommand({ op: 'compact', revision: kv.revision - keep })
+    const origin = { peer: self, life: context.generation, sequence: NO_CLIENT }
+    if (host.raft.propose(entryData(origin, command)).ok) context.mark('history.forgotten')
+  }
+
+  countApplied(bytes: number): void {
+    this.#reclaimer.countApplied(bytes)
+  }
+
+  /** Schedules the next step, if there is anything to scrub. */
+  schedule(): void {
+    const { host, kv, options } = this.#replica
+    if (!kv.scrubbing || !host.intact || this.#timer.pending || this.#fetching) return
+    this.#timer.start(options.limits.scrubPauseMs)
+  }
+
+  /** A snapshot is about to replace the store. */
+  abort(): void {
+    this.#fetching = undefined
+    this.#timer.cancel()
+  }
+
+  expire(): void {
+    this.#waiters = this.#waiters.filter(({ deadlineMs, caller }) => {
+      if (deadlineMs > this.#replica.context.nowMs) return true
+      caller.rejectNow(refused('timeout'))
+      return false
+    })
+  }
+
+  #step(): void {
+    const { host, kv } = this.#replica
+    if (host.admission.admitsBulk()) {
+      if (kv.clearing) this.#scrubRows()
+      else this.#scrubIndex()
+    }
+    this.schedule()
+  }
+
+  #scrubIndex(): void {
+    const { kv, revisions, options } = this.#replica
+    const dead = kv.scrubStep(options.limits.scrubVersions)
+    revisions.died(dead)
+    this.#reclaimer.countDead(dead, kv.keyCount)
+  }
+
+  #scrubRows(): void {
+    const { context, revisions, keys, options } = this.#replica
+    const rows = revisions.due(options.limits.scrubVersions)
+    const partlyLive = rows
+      .filter(({ dead }) => !dead)
+      .map(({ first }) => keys.revision(first.main, first.sub))
+    if (partlyLive.length === 0) {
+      this.#rewrite(rows, [])
+      return
+    }
+    this.#fetching = rows
+    context.fetch(partlyLive, (records) => {
+      if (this.#fetching !== rows) return
+      this.#fetching = undefined
+      // An outgoing snapshot that started in the meantime needs the rows as they are.
+      if (this.#replica.kv.clearing) this.#rewrite(rows, records)
+      this.schedule()
+    })
+  }
+
+  /** Must be one write, in key order: see `KvMachine.clearing`. No rows means that the scrub is done. */
+  #rewrite(rows: readonly DueRow[], records: readonly (Bytes | undefined)[]): void {
+    const { context, kv, keys, revisions } = this.#replica
+    if (rows.length > 0) {
+      context.writeLazily(revisions.clear(rows, records, (version) => kv.holds(version)))
+      return
+    }
+    kv.scrubbed()
+    context.writeLazily([kvOp(keys, { row: 'meta', meta: kv.meta() })])
+    this.#reclaimer.onScrubbed()
+    this.#replyToWaiters()
+  }
+
+  #replyToWaiters(): void {
+    this.#waiters = this.#waiters.filter(({ revision, caller }) => {
+      if (this.#replica.kv.scrubbedRevision < revision) return true
+      caller.replyNow({ header: this.#replica.header() })
+      return false
+    })
+  }
+}
+
+/** The deletions are lazy writes, and must reach the disk before the store compacts. */
+const RECLAIM_DELAY_MS = 250
+/** With more live keys per dead version, rewriting them costs more than it frees. */
+const MAX_LIVE_PER_DEAD = 4
+
+/** Makes the store compact the range of the scrubbed versions, once that frees enough disk space. */
+export class SpaceReclaimer {
+  readonly #context: Pick<Context, 'compact' | 'createTimer'>
+  readonly #keys: GroupKeys
+  readonly #minBytes: number
+  readonly #timer: Timer
+  #firstRevision = Number.POSITIVE_INFINITY
+  #lastRevision = 0
+  #deadVersions = 0
+  #appliedBytes = 0
+  #liveKeys = 0
+
+  /** @param minBytes The bytes of entries that must have been applied since the last reclaim. */
+  constructor(
+    context: Pick<Context, 'compact' | 'createTimer'>,
+    keys: GroupKeys,
+    minBytes: number,
+  ) {
+    this.#context = context
+    this.#keys = keys
+    this.#minBytes = minBytes
+    this.#timer = context.createTimer(() => this.#reclaim())
+  }
+
+  countApplied(bytes: number): void {
+    this.#appliedBytes += bytes
+  }
+
+  countDead(versions: readonly RevisionId[], liveKeys: number): void {
+    for (const { main } of versions) {
+      this.#firstRevision = Math.min(this.#firstRevision, main)
+      this.#lastRevision = Math.max(this.#lastRevision, main)
+    }
+    this.#deadVersions += versions.length
+    this.#liveKeys = liveKeys
+  }
+
+  /** All dead versions have been deleted from their rows. */
+  onScrubbed(): void {
+    if (this.#isWorthwhile() && !this.#timer.pending) this.#timer.start(RECLAIM_DELAY_MS)
+  }
+
+  #isWorthwhile(): boolean {
+    if (this.#deadVersions === 0 || this.#appliedBytes < this.#minBytes) return false
+    return this.#deadVersions * MAX_LIVE_PER_DEAD >= this.#liveKeys
+  }
+
+  #reclaim(): void {
+    if (!this.#isWorthwhile()) return
+    const from = this.#keys.revision(this.#firstRevision, 0)
+    this.#context.compact({ from, to: this.#keys.revision(this.#lastRevision + 1, 0) })
+    this.#firstRevision = Number.POSITIVE_INFINITY
+    this.#lastRevision = 0
+    this.#deadVersions = 0
+    this.#appliedBytes = 0
+  }
+}

@@ -1,0 +1,277 @@
+/**
+ * A running member of a Chainfire group: the key-value state machine on the Raft host, and the
+ * components that serve its requests. G-2: clients are answered from applied state only.
+ */
+
+import type { PeerId } from '../../../base/ids.ts'
+import type { Applied, KvWrite, LeaseEvent, ValueReader } from '../../../core/kv/applied.ts'
+import { KvMachine } from '../../../core/kv/machine.ts'
+import { KvRestore } from '../../../core/kv/restore.ts'
+import type { RaftMachine } from '../../../core/raft/machine.ts'
+import type { Entry } from '../../../core/raft/types.ts'
+import type { Context, Handlers } from '../../../runtime/index.ts'
+import type { GroupKeys } from '../../../storage/keyspace.ts'
+import { kvOp, kvOps, readLease, readMeta } from '../../../storage/kvrows.ts'
+import { RevisionRows } from '../../../storage/revision-rows.ts'
+import type { KeyRange } from '../../../storage/store.ts'
+import { scanRanges } from '../../raft-host/io.ts'
+import type {
+  InstallPlan,
+  OutgoingSnapshot,
+  Snapshots,
+  StateMachine,
+} from '../../raft-host/state-machine.ts'
+import { commandIn, commandsOf, noteOf, originOf } from '../command.ts'
+import type { AppliedRevision } from '../watch-hub/schemas.ts'
+import { Compactor } from './compactor.ts'
+import { History } from './history.ts'
+import { Membership } from './membership.ts'
+import { Notifier, type Subscribers } from './notifier.ts'
+import type { GroupProtocol, GroupStatus } from './protocol.ts'
+import { Reads } from './reads.ts'
+import { type KvStore, Replica, type ReplicaOptions, type SnapshotHeader } from './replica.ts'
+import { Values } from './values.ts'
+import { Writes } from './writes.ts'
+
+/** The machines are undefined during recovery. They are exposed for the simulator's checkers. */
+export interface GroupInspection {
+  readonly status: GroupStatus
+  readonly raft: RaftMachine | undefined
+  readonly kv: KvMachine | undefined
+}
+
+/** The results of one call of `apply`. */
+interface ApplyBatch {
+  readonly writes: KvWrite[]
+  readonly revisions: AppliedRevision[]
+  readonly leaseEvents: LeaseEvent[]
+  readonly reader: ValueReader
+}
+
+const HOUSEKEEPING_TICKS = 10
+
+export class Member implements StateMachine, Snapshots<SnapshotHeader> {
+  readonly handlers: Handlers<GroupProtocol>
+  readonly #replica: Replica
+  readonly #values: Values
+  readonly #writes: Writes
+  readonly #reads: Reads
+  readonly #history: History
+  readonly #membership: Membership
+  readonly #compactor: Compactor
+  readonly #notifier: Notifier
+  #lastLeader: PeerId | undefined
+  #ticks = 0
+
+  constructor(options: ReplicaOptions, subscribers: Subscribers) {
+    const replica = new Replica(options, this)
+    this.#replica = replica
+    this.#values = new Values(replica)
+    this.#writes = new Writes(replica)
+    this.#reads = new Reads(replica, this.#values)
+    this.#history = new History(replica, this.#values)
+    this.#membership = new Membership(replica)
+    this.#compactor = new Compactor(replica)
+    this.#notifier = new Notifier(replica, subscribers)
+    this.handlers = {
+      ...replica.host.handlers,
+      ...this.#writes.handlers,
+      ...this.#reads.handlers,
+      ...this.#history.handlers,
+      ...this.#membership.handlers,
+      ...this.#compactor.handlers,
+      ...this.#notifier.handlers,
+      status: (_, caller) => caller.replyNow(this.#status()),
+      liveness: (message, from) => {
+        replica.host.handlers.liveness(message, from)
+        for (const { peer, node } of replica.members()) {
+          if (node !== message.node) continue
+          if (message.state === 'silent') replica.connectivity.onSilent(peer)
+          else replica.connectivity.onHeard(peer, replica.context.nowMs)
+        }
+      },
+    }
+    this.#notifier.sendState()
+    this.#compactor.schedule()
+    replica.host.start()
+    replica.host.campaignInTurn()
+  }
+
+  inspect(): GroupInspection {
+    return { status: this.#status(), raft: this.#replica.host.raft, kv: this.#replica.kv }
+  }
+
+  #status(): GroupStatus {
+    const { host, directory, kv } = this.#replica
+    const status = host.raft.status()
+    const nameOf = (peer: PeerId): string => directory.nodeOf(peer) ?? `peer ${peer}`
+    return {
+      leader: status.leader === undefined ? undefined : nameOf(status.leader),
+      role: status.learner ? 'learner' : status.role,
+      term: status.term,
+      lastIndex: status.lastIndex,
+      commitIndex: status.commit,
+      appliedIndex: kv.appliedIndex,
+      revision: kv.revision,
+      compactRevision: kv.compactRevision,
+      keys: kv.keyCount,
+      leases: kv.leaseCount,
+      quiescent: status.quiescent,
+      voters: status.configuration.voters.map(nameOf),
+      learners: status.configuration.learners.map(nameOf),
+    }
+  }
+
+  // StateMachine
+
+  apply(entries: readonly Entry[]): number {
+    const { context, keys, kv, revisions } = this.#replica
+    const { compactRevision } = kv
+    const writes: KvWrite[] = []
+    const reader = this.#values.reader(writes)
+    const batch: ApplyBatch = { writes, revisions: [], leaseEvents: [], reader }
+    for (const entry of entries) {
+      if (entry.kind === 'data') this.#applyData(entry, batch)
+      else kv.skip(entry)
+      if (entry.kind === 'noop') this.#writes.onTermStarted(entry.term)
+    }
+    writes.push({ row: 'meta', meta: kv.meta() })
+    context.writeLazily(kvOps(keys, revisions, writes))
+    const compacted = kv.compactRevision !== compactRevision
+    this.#notifier.sendChanges(batch.revisions, batch.leaseEvents, compacted)
+    return entries.length
+  }
+
+  #applyData(entry: Entry, batch: ApplyBatch): void {
+    const { kv } = this.#replica
+    this.#compactor.countApplied(entry.data.length)
+    const announcement = noteOf(entry.data)
+    if (announcement !== undefined) {
+      kv.skip(entry)
+      this.#membership.onAnnounced(announcement)
+      return
+    }
+    const reply = this.#writes.takeReply(originOf(entry.data))
+    const results = commandsOf(commandIn(entry.data)).map((command, index) => {
+      const method = index === 0 ? 'apply' : 'applyMore'
+      const applied = kv[method](entry, command, batch.reader, reply !== undefined)
+      this.#collect(applied, batch)
+      return { revision: applied.revision, result: applied.result }
+    })
+    reply?.(results)
+  }
+
+  #collect({ revision, writes, events, leaseEvents }: Applied, batch: ApplyBatch): void {
+    for (const write of writes) {
+      batch.writes.push(write)
+      if (write.row !== 'put') continue
+      // A version's sub-revision is also the index of its event.
+      this.#values.onWritten(write.at, write.kv, events[write.at.sub]?.previousRevision ?? 0)
+    }
+    for (const event of leaseEvents) batch.leaseEvents.push(event)
+    if (events.length > 0) batch.revisions.push({ revision, events })
+  }
+
+  onApplied(): void {
+    this.#notifier.onApplied()
+    this.#compactor.schedule()
+  }
+
+  onLeaderChange(): void {
+    const { context, group, host, connectivity } = this.#replica
+    if (host.leader !== undefined && host.leader !== this.#lastLeader) {
+      connectivity.onElected(context.nowMs)
+      context.meter.count(`plasma_leader_changes_total{group="${group}"}`)
+    }
+    this.#lastLeader = host.leader
+    this.#writes.onLeaderChange()
+    this.#notifier.onLeaderChange()
+  }
+
+  onFlush(): void {
+    this.#writes.flush()
+    this.#reads.continueScan()
+  }
+
+  onTick(): void {
+    this.#writes.expire()
+    this.#compactor.expire()
+    if (++this.#ticks % HOUSEKEEPING_TICKS !== 0) return
+    this.#membership.promoteRejoinedFounders()
+    this.#compactor.enforceRetention()
+  }
+
+  get needsTicks(): boolean {
+    return this.#writes.hasWaiters || this.#compactor.hasWaiters
+  }
+
+  // Snapshots
+
+  /** Later revisions are left out, and earlier ones are pinned until the transfer ends. */
+  create(): OutgoingSnapshot<SnapshotHeader> {
+    const { kv, revisions, keys, directory } = this.#replica
+    const { leases, meta, release } = kv.image()
+    const leaseOps = leases.map((lease) => kvOp(keys, { row: 'lease', lease }))
+    return {
+      header: directory.members(),
+      head: [...leaseOps, kvOp(keys, { row: 'meta', meta })],
+      ranges: [revisions.range(0, meta.revision)],
+      release,
+    }
+  }
+
+  rangesOf(): readonly KeyRange[] {
+    const { keys } = this.#replica
+    return [keys.room('R'), keys.room('e'), keys.room('a')]
+  }
+
+  prepareInstall(members: SnapshotHeader, proceed: () => void): void {
+    this.#reads.abort()
+    this.#history.abort()
+    this.#values.abort()
+    this.#compactor.abort()
+    for (const member of members) this.#membership.onAnnounced(member)
+    proceed()
+  }
+
+  planInstall(): InstallPlan {
+    return installPlan(this.#replica.keys)
+  }
+
+  reload(resume: () => void): void {
+    const replica = this.#replica
+    loadStore(replica.context, replica.keys, ({ kv, revisions }) => {
+      replica.kv = kv
+      replica.revisions = revisions
+      resume()
+      this.#notifier.sendState()
+      this.#compactor.schedule()
+      replica.host.monitorPeers()
+    })
+  }
+}
+
+export const installPlan = (keys: GroupKeys): InstallPlan => ({
+  clear: [keys.room('R'), keys.room('e')],
+  finalOps: [],
+})
+
+/** Rebuilds the leases and the key index from disk. */
+export function loadStore(
+  context: Context,
+  keys: GroupKeys,
+  onLoaded: (store: KvStore) => void,
+): void {
+  const record = context.read(keys.applied())
+  const restore = new KvRestore(record ? readMeta(keys, record) : new KvMachine().meta())
+  const revisions = new RevisionRows(keys)
+  scanRanges(context, [keys.room('e'), keys.room('R')], {
+    onRows(rows, rangeIndex) {
+      for (const row of rows) {
+        if (rangeIndex === 0) restore.lease(readLease(keys, row))
+        else for (const version of revisions.found(row)) restore.version(version)
+      }
+    },
+    onEnd: () => onLoaded({ kv: restore.finish(), revisions }),
+  })
+}

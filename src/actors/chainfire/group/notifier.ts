@@ -1,0 +1,100 @@
+/**
+ * Sends a member's applied changes and leadership to actors on its shard: the lease expirer, the
+ * watch hub and other subscribers. They restart with the group, so nothing waits for the disk.
+ */
+
+import type { LeaseEvent } from '../../../core/kv/applied.ts'
+import { type ActorRef, formatAddress } from '../../../runtime/index.ts'
+import { type LeaseExpirerProtocol, leaseExpirerActor } from '../lease-expirer/protocol.ts'
+import { type WatchHubProtocol, watchHubActor } from '../watch-hub/protocol.ts'
+import type { AppliedRevision } from '../watch-hub/schemas.ts'
+import type { GroupHandlers, Leadership, LeadershipProtocol } from './protocol.ts'
+import type { Replica } from './replica.ts'
+
+/** By formatted address. */
+export type Subscribers = Map<string, ActorRef<LeadershipProtocol>>
+
+export class Notifier {
+  readonly #replica: Replica
+  readonly #expirer: ActorRef<LeaseExpirerProtocol>
+  readonly #hub: ActorRef<WatchHubProtocol>
+  readonly #subscribers: Subscribers
+  /** The term in which subscribers were told that this member leads, or 0. */
+  #announcedTerm = 0
+
+  constructor(replica: Replica, subscribers: Subscribers) {
+    const { options, group } = replica
+    this.#replica = replica
+    this.#expirer = leaseExpirerActor.ref(options.node, group)
+    this.#hub = watchHubActor.ref(options.node, group)
+    this.#subscribers = subscribers.set(formatAddress(this.#expirer), this.#expirer)
+  }
+
+  readonly handlers: GroupHandlers<'subscribe-leadership' | 'sync-leases' | 'sync-watch'> = {
+    'subscribe-leadership': ({ subscriber }) => {
+      this.#subscribers.set(formatAddress(subscriber), subscriber)
+      this.#replica.context.sendNow(subscriber, this.#leadership())
+    },
+    'sync-leases': () => {
+      this.#sendLeases()
+      this.#replica.context.sendNow(this.#expirer, this.#leadership())
+    },
+    'sync-watch': () => this.#sendRevisions([], true),
+  }
+
+  /** For a store that was just loaded from disk. */
+  sendState(): void {
+    this.#sendLeases()
+    this.#sendRevisions([], true)
+    this.#sendLeadership()
+  }
+
+  sendChanges(
+    revisions: readonly AppliedRevision[],
+    events: readonly LeaseEvent[],
+    compacted: boolean,
+  ): void {
+    if (revisions.length > 0 || compacted) this.#sendRevisions(revisions, compacted)
+    if (events.length > 0) this.#replica.context.sendNow(this.#expirer, { kind: 'applied', events })
+  }
+
+  onLeaderChange(): void {
+    this.#sendLeadership()
+    this.#sendRevisions([], true)
+  }
+
+  onApplied(): void {
+    if (this.#leads() && this.#announcedTerm !== this.#replica.host.term) this.#sendLeadership()
+  }
+
+  /** A leader has applied all entries of earlier terms once it has applied one of its own. */
+  #leads(): boolean {
+    const { host, kv } = this.#replica
+    return host.isLeader && kv.appliedTerm === host.term
+  }
+
+  #leadership(): Leadership {
+    const { host, directory } = this.#replica
+    const leader = host.leader === undefined ? undefined : directory.nodeOf(host.leader)
+    return { kind: 'leadership', term: host.term, leads: this.#leads(), leader }
+  }
+
+  #sendLeadership(): void {
+    const leadership = this.#leadership()
+    this.#announcedTerm = leadership.leads ? leadership.term : 0
+    for (const subscriber of this.#subscribers.values()) {
+      this.#replica.context.sendNow(subscriber, leadership)
+    }
+  }
+
+  #sendLeases(): void {
+    const { context, kv } = this.#replica
+    context.sendNow(this.#expirer, { kind: 'load', leases: [...kv.leases()] })
+  }
+
+  #sendRevisions(revisions: readonly AppliedRevision[], compacted: boolean): void {
+    const { context, kv, host } = this.#replica
+    const status = { revision: kv.revision, compactRevision: kv.compactRevision, term: host.term }
+    context.sendNow(this.#hub, { kind: 'applied', revisions, status, compacted })
+  }
+}

@@ -1,0 +1,227 @@
+/** The messages of the actor that runs one member of a Chainfire Raft group. */
+
+import {
+  bool,
+  bytes,
+  count,
+  type Infer,
+  id,
+  int,
+  list,
+  oneOf,
+  optional,
+  struct,
+  text,
+  union,
+} from '../../../base/schema.ts'
+import {
+  actorRef,
+  declareActor,
+  type Handlers,
+  type MessageOf,
+  message,
+  nodeNameSchema as node,
+  request,
+} from '../../../runtime/index.ts'
+import { livenessProtocol } from '../../failure-detector/protocol.ts'
+import { raftEnvelope, snapshotProtocol } from '../../raft-host/protocol.ts'
+import { peer } from '../../raft-host/schemas.ts'
+import {
+  commandResult,
+  event,
+  header,
+  key,
+  keyValue,
+  kvFailure,
+  rangeRequest,
+  rangeResponse,
+  refusalReason,
+  txnRequest,
+  txnResponse,
+} from '../schemas.ts'
+
+const MAX_FORWARDED_ENTRIES = 1 << 16
+const MAX_BUNDLED_COMMANDS = 1024
+const MAX_NODES = 64
+const MAX_MEMBERS = 4096
+const MAX_LEASE_KEYS = 1 << 22
+/** A revision is never split, and it can delete every key. The index holds at most this many. */
+const MAX_EVENTS = 1 << 24
+const MAX_RANGES = 1 << 16
+
+const command = bytes(4 * 1024 * 1024)
+const incarnation = text(64)
+const nodeNames = list(text(64), MAX_NODES)
+
+/** Between actors of one shard, these arrive in order, and a loss is reported. */
+const notification = { lane: 'system', overflow: 'notify' } as const
+
+/** Accepted by the subscribers of a group's leadership. */
+export const leadershipProtocol = {
+  leadership: message(
+    {
+      term: count,
+      /** This member leads in `term` and has applied all entries of earlier terms. */
+      leads: bool,
+      leader: optional(node),
+    },
+    notification,
+  ),
+}
+
+export type LeadershipProtocol = typeof leadershipProtocol
+export type Leadership = MessageOf<LeadershipProtocol>
+
+const groupStatus = struct({
+  leader: optional(text(64)),
+  role: oneOf('follower', 'pre-candidate', 'candidate', 'leader', 'learner', 'recovering'),
+  term: count,
+  lastIndex: count,
+  commitIndex: count,
+  appliedIndex: count,
+  revision: count,
+  compactRevision: int,
+  keys: count,
+  leases: count,
+  quiescent: bool,
+  voters: nodeNames,
+  learners: nodeNames,
+})
+
+/** One member's view of its group. */
+export type GroupStatus = Infer<typeof groupStatus>
+
+/** The status of a member that has not read its disk yet. */
+export const RECOVERING_STATUS: GroupStatus = {
+  leader: undefined,
+  role: 'recovering',
+  term: 0,
+  lastIndex: 0,
+  commitIndex: 0,
+  appliedIndex: 0,
+  revision: 0,
+  compactRevision: 0,
+  keys: 0,
+  leases: 0,
+  quiescent: false,
+  voters: [],
+  learners: [],
+}
+
+const changeStep = struct({ step: oneOf('promote', 'demote', 'remove'), node })
+export type GroupChangeStep = Infer<typeof changeStep>
+
+const bundledResult = struct({ revision: count, result: commandResult })
+export type BundledResult = Infer<typeof bundledResult>
+
+/** Requests of clients. A member that is still recovering queues them. */
+export const kvProtocol = {
+  /** Linearizable, unless the request is serializable. */
+  range: request(
+    { request: rangeRequest },
+    { reply: struct({ header, response: rangeResponse }), error: kvFailure },
+  ),
+  /** A read-only transaction. Linearizable, unless all its ranges are serializable. */
+  view: request(
+    { request: txnRequest },
+    { reply: struct({ header, response: txnResponse }), error: kvFailure },
+  ),
+  /** Proposes a result of `encodeCommand`, at most once. A result of op `error` is a rejection. */
+  write: request(
+    { command },
+    { reply: struct({ header, result: commandResult }), error: kvFailure },
+  ),
+  /** Proposes a result of `bundleOf`, at most once. Each command has its own revision and result. */
+  'write-bundle': request(
+    { command },
+    {
+      reply: struct({ term: count, results: list(bundledResult, MAX_BUNDLED_COMMANDS) }),
+      error: kvFailure,
+    },
+  ),
+  /** Replies once this member has deleted the versions that a compaction at `revision` superseded. */
+  'wait-for-scrub': request({ revision: int }, { reply: struct({ header }), error: kvFailure }),
+}
+
+export type KvProtocol = typeof kvProtocol
+
+/** Requests that a member rejects with `no-leader` while it is recovering. */
+export const memberProtocol = {
+  /** A follower's writes, for the leader to propose. Never retransmitted. */
+  forward: request(
+    { entries: list(command, MAX_FORWARDED_ENTRIES) },
+    {
+      /** The first `proposed` entries were proposed. The others certainly were not, for `reason`. */
+      reply: struct({ proposed: count, reason: optional(refusalReason) }),
+      error: refusalReason,
+    },
+  ),
+  /** Checks leadership with a ReadIndex. The reply's `term` is 0 if this member does not lead. */
+  'confirm-leader': request({}, { reply: header, error: refusalReason }),
+  /** Adds a node as a learner with a new peer id. The node retries until it gets the id. */
+  join: request({ node, incarnation }, { reply: peer, error: refusalReason }),
+  /** Applies all steps as one change. The reply is why Raft refused it, if it did. */
+  'change-members': request(
+    { steps: list(changeStep, MAX_NODES) },
+    { reply: struct({ refusal: optional(text(200)) }), error: refusalReason },
+  ),
+  /** Starts a transfer to `node`, or else to the most up-to-date voter. Replies like a change. */
+  'transfer-leader': request(
+    { node: optional(node) },
+    { reply: struct({ refusal: optional(text(200)) }), error: refusalReason },
+  ),
+  /** The keys attached to a lease, as applied on this member. */
+  'lease-keys': request(
+    { id },
+    { reply: struct({ header, keys: list(key, MAX_LEASE_KEYS) }), error: refusalReason },
+  ),
+  /** The events of complete past revisions, for watchers that are catching up. */
+  history: request(
+    {
+      from: count,
+      to: count,
+      maxRevisions: count,
+      ranges: list(struct({ key, rangeEnd: key }), MAX_RANGES),
+    },
+    {
+      reply: union('type', {
+        events: struct({ through: count, events: list(event, MAX_EVENTS) }),
+        compacted: struct({ compactRevision: int }),
+      }),
+      error: refusalReason,
+    },
+  ),
+  /** The value of each key at the given revision, for watchers with `prev_kv`. */
+  'previous-values': request(
+    { pairs: list(struct({ key, revision: count }), MAX_EVENTS) },
+    { reply: list(optional(keyValue), MAX_EVENTS), error: refusalReason },
+  ),
+}
+
+export const groupProtocol = {
+  ...kvProtocol,
+  ...memberProtocol,
+  ...livenessProtocol,
+  /** A snapshot's header lists the members, because the entries that announced them are gone. */
+  ...snapshotProtocol(list(struct({ peer, node, incarnation }), MAX_MEMBERS)),
+  raft: raftEnvelope({ incarnation }),
+  status: request({}, { reply: groupStatus, lane: 'system' }),
+  /** From a founder with an empty disk: has this member ever received a message from `peer`? */
+  'knows-peer': request({ peer }, { reply: bool }),
+  /** A `join` that a follower passes on to the leader. */
+  'forward-join': message({ node, incarnation }),
+  /** The sender knows `peer` by another data directory. Only `incarnation` acts on this. */
+  'incarnation-rejected': message({ peer, incarnation }),
+  /** Sends `leadership` to an actor of this shard, now and on every change. */
+  'subscribe-leadership': message({ subscriber: actorRef<LeadershipProtocol>() }, notification),
+  /** From the lease expirer: resend all leases, and then the leadership. */
+  'sync-leases': message({}, notification),
+  /** From the watch hub: resend the store's revision and term. */
+  'sync-watch': message({}, notification),
+}
+
+export type GroupProtocol = typeof groupProtocol
+export type GroupHandlers<K extends keyof GroupProtocol> = Handlers<Pick<GroupProtocol, K>>
+
+/** The key is the group's id. */
+export const groupActor = declareActor('raft-group', groupProtocol)

@@ -1,0 +1,334 @@
+/**
+ * The lease expirer tracks the deadlines of one group's leases, like etcd's lessor.
+ *
+ * Every member has one, but only the leader's counts time. It serves a keep-alive or time-to-live
+ * request after a read index, requested after the request arrived, has confirmed its term. Expiry
+ * waits for the same confirmation, so a leader that cannot serve renewals revokes nothing. Other
+ * members forward requests to the leader's expirer.
+ */
+
+import type { NodeName } from '../../../base/ids.ts'
+import type { LeaseEvent } from '../../../core/kv/applied.ts'
+import type { Command } from '../../../core/kv/types.ts'
+import { LeaseClock, type LeaseEffect } from '../../../core/lease/clock.ts'
+import { ServingTime } from '../../../core/lease/serving-time.ts'
+import {
+  type Actor,
+  type ActorDefinition,
+  type ActorRef,
+  type AskFailure,
+  type AskOptions,
+  type Caller,
+  type CallerOf,
+  type Context,
+  defineActor,
+  type Handlers,
+  type MessageOf,
+  type ReplyOf,
+  type RequestKind,
+  type ResultOf,
+  type SenderOf,
+} from '../../../runtime/index.ts'
+import type { GroupLimits, TreeOptions } from '../../options.ts'
+import { encodeCommand } from '../command.ts'
+import { type GroupProtocol, groupActor } from '../group/protocol.ts'
+import type { RefusalReason, RevisionHeader } from '../schemas.ts'
+import {
+  type LeaseExpirerProtocol,
+  type LeaseRenewal,
+  type leaderRequests,
+  leaseExpirerActor,
+} from './protocol.ts'
+
+const TICK_MS = 500
+
+type LeaderRequests = typeof leaderRequests
+
+/** A request that waits for the leader's term to be confirmed. */
+interface UnconfirmedRequest {
+  readonly caller: Caller<never, RefusalReason>
+  serve(header: RevisionHeader): void
+  /** Routes the request again after a leader change. */
+  retry(): void
+}
+
+interface ForwardedRequest {
+  readonly to: NodeName
+  retry(): void
+}
+
+export function defineLeaseExpirer({
+  groups,
+  limits,
+}: TreeOptions): ActorDefinition<LeaseExpirerProtocol> {
+  return defineActor({
+    ...leaseExpirerActor,
+    keys: groups,
+    restartWith: groupActor,
+    create: (context) => new LeaseExpirer(context, limits),
+  })
+}
+
+class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
+  readonly #context: Context<LeaseExpirerProtocol>
+  readonly #group: ActorRef<GroupProtocol>
+  readonly #askOptions: AskOptions
+  readonly #clock: LeaseClock
+  readonly #time = new ServingTime()
+  #leader: NodeName | undefined
+  /** Requests covered by the confirmation in flight; undefined if none is in flight. */
+  #confirming: readonly UnconfirmedRequest[] | undefined
+  /** Requests that need the next confirmation. */
+  #waiting: UnconfirmedRequest[] = []
+  /** Expired leases are revoked when the next confirmation arrives. */
+  #expiryDue = false
+  readonly #forwarded = new Set<ForwardedRequest>()
+  /** Renewals that the clock completes later, by ticket. */
+  readonly #deferredRenewals = new Map<number, (ttl: number | undefined) => void>()
+  #lastTicket = 0
+
+  readonly handlers: Handlers<LeaseExpirerProtocol> = {
+    load: ({ leases }) => this.#perform(this.#clock.load(leases, this.#servingMs())),
+    applied: ({ events }) => {
+      for (const event of events) this.#apply(event)
+    },
+    leadership: (leadership) => this.#onLeadership(leadership),
+    'keep-alive': (request, caller) =>
+      this.#route<'keep-alive'>(
+        request,
+        caller,
+        (header) => this.#renew(request.leases, caller, header),
+        () => this.#postponeExpiry(request.leases),
+      ),
+    'time-to-live': (request, caller) =>
+      this.#route<'time-to-live'>(request, caller, (header) =>
+        this.#timeToLive(request, caller, header),
+      ),
+    // No lease has ID 0; the group's reply only supplies the header.
+    list: (_, caller) =>
+      this.#fetchKeys(0n, caller, ({ header }) => {
+        const leases = this.#clock.ids().map((id) => ({ id, owner: this.#clock.ownerOf(id) ?? '' }))
+        caller.reply({ header, leases })
+      }),
+  }
+
+  constructor(context: Context<LeaseExpirerProtocol>, limits: GroupLimits) {
+    this.#context = context
+    this.#group = groupActor.ref(context.self.node, context.self.key)
+    this.#askOptions = { timeoutMs: limits.requestTimeoutMs }
+    this.#clock = new LeaseClock({ electionTimeoutMs: limits.electionTicks * limits.tickMs })
+    this.#resync()
+    const tick = context.createTimer(() => {
+      tick.start(TICK_MS)
+      if (!this.#clock.hasDue(this.#servingMs())) return
+      this.#expiryDue = true
+      this.#confirm()
+    })
+    tick.start(TICK_MS)
+  }
+
+  onOverflow(): void {
+    this.#resync()
+  }
+
+  inspect(): object {
+    return { term: this.#clock.term, leases: this.#clock.size, leader: this.#leader }
+  }
+
+  #resync(): void {
+    this.#context.sendNow(this.#group, { kind: 'sync-leases' })
+  }
+
+  #servingMs(): number {
+    return this.#time.at(this.#context.nowMs)
+  }
+
+  #apply(event: LeaseEvent): void {
+    switch (event.type) {
+      case 'granted':
+        this.#clock.granted(event.lease, this.#servingMs())
+        return
+      case 'revoked':
+        this.#perform(this.#clock.revoked(event.id, this.#servingMs()))
+        return
+      case 'checkpointed':
+        this.#perform(this.#clock.checkpointed(event.id, event.remaining))
+    }
+  }
+
+  #onLeadership({ term, leads, leader }: MessageOf<LeaseExpirerProtocol, 'leadership'>): void {
+    const clock = this.#clock
+    this.#leader = leader
+    if (!leads || clock.term !== term) {
+      if (clock.term !== undefined) this.#perform(clock.demote())
+      if (leads) this.#perform(clock.promote(term, this.#servingMs()))
+    }
+
+    // The former leader may never reply, and a lease must not expire while its renewal waits there.
+    const stranded: { retry(): void }[] = leads
+      ? []
+      : [...(this.#confirming ?? []), ...this.#waiting]
+    if (!leads) {
+      this.#confirming &&= []
+      this.#waiting = []
+    }
+    if (leader !== undefined && (leads || leader !== this.#context.self.node)) {
+      for (const request of this.#forwarded) {
+        if (request.to === leader) continue
+        this.#forwarded.delete(request)
+        stranded.push(request)
+      }
+    }
+    for (const request of stranded) request.retry()
+  }
+
+  /** On the leader, queues the request for a confirmation. Elsewhere, forwards or rejects it. */
+  #route<K extends RequestKind<LeaderRequests>>(
+    request: MessageOf<LeaderRequests, K>,
+    caller: CallerOf<LeaderRequests, K>,
+    serve: (header: RevisionHeader) => void,
+    onQueued?: () => void,
+  ): void {
+    const retry = () => this.#route(request, caller, serve, onQueued)
+    if (this.#clock.term !== undefined) {
+      onQueued?.()
+      this.#waiting.push({ caller, serve, retry })
+      this.#confirm()
+      return
+    }
+    const { self } = this.#context
+    if (request.forwarded || this.#leader === undefined || this.#leader === self.node) {
+      caller.rejectNow('no-leader')
+      return
+    }
+    const forwarded = { to: this.#leader, retry }
+    this.#forwarded.add(forwarded)
+    this.#context.ask<LeaderRequests, K>(
+      leaseExpirerActor.ref(this.#leader, self.key),
+      { ...request, forwarded: true },
+      // Renewals depend on no write of this node, so they pass through while its disk is stalled.
+      { ...this.#askOptions, now: true },
+      (result) => {
+        if (!this.#forwarded.delete(forwarded)) return
+        if (result.ok) caller.replyNow(result.value)
+        else
+          caller.rejectNow(result.reason === 'rejected' ? result.error : toRefusal(result.reason))
+      },
+    )
+  }
+
+  #confirm(): void {
+    if (this.#confirming !== undefined || (this.#waiting.length === 0 && !this.#expiryDue)) return
+    this.#time.blocked(this.#context.nowMs)
+    this.#confirming = this.#waiting
+    this.#waiting = []
+    this.#context.ask(this.#group, { kind: 'confirm-leader' }, this.#askOptions, (result) =>
+      this.#onConfirmed(result),
+    )
+  }
+
+  #onConfirmed(result: ResultOf<GroupProtocol, 'confirm-leader'>): void {
+    const requests = this.#confirming ?? []
+    const expiryDue = this.#expiryDue
+    this.#confirming = undefined
+    this.#expiryDue = false
+    this.#time.unblocked(this.#context.nowMs)
+    if (result.ok && result.value.term === this.#clock.term) {
+      for (const request of requests) request.serve(result.value)
+      if (expiryDue) this.#perform(this.#clock.tick(this.#servingMs()))
+    } else {
+      const reason = result.ok ? 'no-leader' : toRefusal(result.reason)
+      for (const { caller } of requests) caller.rejectNow(reason)
+    }
+    this.#confirm()
+  }
+
+  #mayRenew({ id, owner }: LeaseRenewal): boolean {
+    return owner === undefined || owner === this.#clock.ownerOf(id)
+  }
+
+  /** Keeps leases from expiring while their renewal waits for the confirmation. */
+  #postponeExpiry(leases: readonly LeaseRenewal[]): void {
+    const nowMs = this.#servingMs()
+    for (const lease of leases) {
+      if (this.#mayRenew(lease)) this.#clock.postpone(lease.id, nowMs)
+    }
+  }
+
+  /** A renewal that cannot complete at once delays the reply only if it is the request's only one. */
+  #renew(
+    leases: readonly LeaseRenewal[],
+    caller: SenderOf<LeaderRequests, 'keep-alive'>,
+    header: RevisionHeader,
+  ): void {
+    const isAlone = leases.length === 1
+    const ttls = leases.map((lease) => {
+      if (!this.#mayRenew(lease)) return 0
+      const ticket = ++this.#lastTicket
+      const effects = this.#clock.keepAlive(lease.id, ticket, this.#servingMs())
+      const [first] = effects
+      if (first?.type === 'renewed') return first.ttl
+      if (isAlone) {
+        this.#deferredRenewals.set(ticket, (ttl) => {
+          if (ttl === undefined) caller.rejectNow('no-leader')
+          else caller.replyNow({ header, ttls: [ttl] })
+        })
+      }
+      this.#perform(effects)
+      return undefined
+    })
+    if (!isAlone || ttls[0] !== undefined) caller.replyNow({ header, ttls })
+  }
+
+  #timeToLive(
+    request: MessageOf<LeaderRequests, 'time-to-live'>,
+    caller: SenderOf<LeaderRequests, 'time-to-live'>,
+    header: RevisionHeader,
+  ): void {
+    const lease = this.#clock.timeToLive(request.id, this.#servingMs())
+    const owner = this.#clock.ownerOf(request.id) ?? ''
+    const reply = { header, owner, ttl: -1, grantedTtl: 0, keys: [], ...lease }
+    if (lease === undefined || !request.keys) caller.replyNow(reply)
+    else this.#fetchKeys(request.id, caller, ({ keys }) => caller.replyNow({ ...reply, keys }))
+  }
+
+  /** Fetches a lease's keys from the group, or rejects `caller` if that fails. */
+  #fetchKeys(
+    id: bigint,
+    caller: Caller<never, RefusalReason>,
+    onKeys: (reply: ReplyOf<GroupProtocol, 'lease-keys'>) => void,
+  ): void {
+    this.#context.ask(this.#group, { kind: 'lease-keys', id }, this.#askOptions, (result) => {
+      if (result.ok) onKeys(result.value)
+      else caller.rejectNow(toRefusal(result.reason))
+    })
+  }
+
+  #perform(effects: readonly LeaseEffect[]): void {
+    for (const effect of effects) {
+      if (effect.type === 'renewed') {
+        const complete = this.#deferredRenewals.get(effect.ticket)
+        this.#deferredRenewals.delete(effect.ticket)
+        complete?.(effect.ttl)
+      } else if (effect.type === 'revoke') {
+        const { id, term, granted } = effect
+        this.#propose({ op: 'lease-revoke', id, term, granted }, () =>
+          this.#perform(this.#clock.revokeFailed(id, this.#servingMs())),
+        )
+      } else {
+        this.#propose({ op: 'lease-checkpoint', term: effect.term, remaining: effect.remaining })
+      }
+    }
+  }
+
+  #propose(command: Command, onFailure?: () => void): void {
+    const write = { kind: 'write', command: encodeCommand(command) } as const
+    this.#context.ask(this.#group, write, this.#askOptions, (result) => {
+      if (!result.ok) onFailure?.()
+    })
+  }
+}
+
+function toRefusal(reason: AskFailure | 'rejected'): RefusalReason {
+  return reason === 'timeout' || reason === 'overloaded' ? reason : 'no-leader'
+}

@@ -1,0 +1,91 @@
+/** Messages accepted by a group's lease expirer. */
+
+import {
+  bool,
+  count,
+  type Infer,
+  id,
+  int,
+  list,
+  optional,
+  type Schema,
+  struct,
+  union,
+} from '../../../base/schema.ts'
+import type { LeaseEvent, LeaseRecord } from '../../../core/kv/applied.ts'
+import { declareActor, message, request } from '../../../runtime/index.ts'
+import { leadershipProtocol } from '../group/protocol.ts'
+import { header, key, leaseOwner, refusalReason } from '../schemas.ts'
+
+const MAX_LEASES = 1 << 22
+const MAX_KEYS = 1 << 22
+
+const leaseRecord: Schema<LeaseRecord> = struct({
+  id,
+  granted: count,
+  ttl: count,
+  remaining: count,
+  owner: leaseOwner,
+})
+
+const leaseEvent: Schema<LeaseEvent> = union('type', {
+  granted: struct({ lease: leaseRecord }),
+  revoked: struct({ id }),
+  checkpointed: struct({ id, remaining: count }),
+})
+
+/** If `owner` is set, a lease with another owner counts as missing. */
+const leaseRenewal = struct({ id, owner: optional(leaseOwner) })
+export type LeaseRenewal = Infer<typeof leaseRenewal>
+
+/**
+ * Requests that only the leader's expirer can serve. Another expirer forwards them once, with
+ * `forwarded` set.
+ */
+export const leaderRequests = {
+  /**
+   * Renews leases. The reply has one TTL in seconds per lease: 0 if the lease does not exist, and
+   * undefined if its renewal would delay the others and must be requested alone.
+   */
+  'keep-alive': request(
+    { leases: list(leaseRenewal, MAX_LEASES), forwarded: bool },
+    { reply: struct({ header, ttls: list(optional(count), MAX_LEASES) }), error: refusalReason },
+  ),
+  /** Returns a lease's remaining seconds, or -1 if it does not exist, and optionally its keys. */
+  'time-to-live': request(
+    { id, keys: bool, forwarded: bool },
+    {
+      reply: struct({
+        header,
+        ttl: int,
+        grantedTtl: count,
+        owner: leaseOwner,
+        keys: list(key, MAX_KEYS),
+      }),
+      error: refusalReason,
+    },
+  ),
+}
+
+const fromGroup = { lane: 'system', overflow: 'notify' } as const
+
+export const leaseExpirerProtocol = {
+  ...leadershipProtocol,
+  ...leaderRequests,
+  /** Lists the leases that this member has applied. */
+  list: request(
+    {},
+    {
+      reply: struct({ header, leases: list(struct({ id, owner: leaseOwner }), MAX_LEASES) }),
+      error: refusalReason,
+    },
+  ),
+  /** From the group: all applied leases. Sent on request and after a snapshot is installed. */
+  load: message({ leases: list(leaseRecord, MAX_LEASES) }, fromGroup),
+  /** From the group: the effects of newly applied entries on leases. */
+  applied: message({ events: list(leaseEvent, MAX_LEASES) }, fromGroup),
+}
+export type LeaseExpirerProtocol = typeof leaseExpirerProtocol
+
+/** Keyed by group ID. */
+export const leaseExpirerActor = declareActor('lease-expirer', leaseExpirerProtocol)

@@ -1,0 +1,98 @@
+/**
+ * The system group, and helpers for actors that follow its leadership: the placement driver and the
+ * timestamp oracle serve requests on its leader, and forward them from other nodes.
+ */
+
+import { type GroupId, groupId, type NodeName } from '../../../base/ids.ts'
+import type { Context } from '../../../runtime/index.ts'
+import type { TreeOptions } from '../../options.ts'
+import { groupActor, type LeadershipProtocol } from '../group/protocol.ts'
+
+/** The Chainfire group that stores FlareDB's and IAM's metadata. etcd clients cannot access it. */
+export const SYSTEM: GroupId = groupId('system')
+
+export function subscribeToLeadership(context: Context<LeadershipProtocol>): void {
+  const group = groupActor.ref(context.self.node, SYSTEM)
+  context.sendNow(group, { kind: 'subscribe-leadership', subscriber: context.self })
+}
+
+/**
+ * Chooses the node to forward a request to. A member of the system group uses the leader that it
+ * knows. Other nodes try the initial members in turn, starting with the last one that replied.
+ */
+export class LeaderLocator {
+  /** From the local member's `leadership` messages. */
+  leader: NodeName | undefined
+  readonly #self: NodeName
+  readonly #initialMembers: readonly NodeName[]
+  readonly #isMember: boolean
+  #preferred = 0
+
+  constructor({ node, founders, groups }: TreeOptions) {
+    this.#self = node
+    this.#initialMembers = founders
+    this.#isMember = groups.includes(SYSTEM)
+  }
+
+  /** Returns the node for an attempt, counted from 0, or undefined if none is left. */
+  candidate(attempt: number): NodeName | undefined {
+    if (this.#isMember) return attempt > 0 || this.leader === this.#self ? undefined : this.leader
+    const { length } = this.#initialMembers
+    return attempt < length ? this.#initialMembers[(this.#preferred + attempt) % length] : undefined
+  }
+
+  prefer(node: NodeName): void {
+    this.#preferred = Math.max(0, this.#initialMembers.indexOf(node))
+  }
+}
+
+/** `term`: this node led in it after all items were added. Undefined if that was not confirmed. */
+type OnChecked<T> = (items: readonly T[], term: number | undefined) => void
+
+/**
+ * Delays items until a ReadIndex that started after they were added has completed. Items that are
+ * added during one check share the next.
+ */
+export class LeadershipCheck<T> {
+  readonly #context: Context
+  readonly #timeoutMs: number
+  readonly #onChecked: OnChecked<T>
+  readonly #queued: T[] = []
+  #inFlight: readonly T[] | undefined
+
+  constructor(context: Context, timeoutMs: number, onChecked: OnChecked<T>) {
+    this.#context = context
+    this.#timeoutMs = timeoutMs
+    this.#onChecked = onChecked
+  }
+
+  get size(): number {
+    return this.#queued.length + (this.#inFlight?.length ?? 0)
+  }
+
+  add(items: readonly T[]): void {
+    this.#queued.push(...items)
+    this.#start()
+  }
+
+  /** Removes and returns all items. `onChecked` will not be called for them. */
+  cancel(): readonly T[] {
+    const items = [...(this.#inFlight ?? []), ...this.#queued.splice(0)]
+    this.#inFlight = undefined
+    return items
+  }
+
+  #start(): void {
+    if (this.#inFlight !== undefined || this.#queued.length === 0) return
+    const items = this.#queued.splice(0)
+    this.#inFlight = items
+    const group = groupActor.ref(this.#context.self.node, SYSTEM)
+    const options = { timeoutMs: this.#timeoutMs, now: true }
+    this.#context.ask(group, { kind: 'confirm-leader' }, options, (result) => {
+      if (this.#inFlight !== items) return
+      this.#inFlight = undefined
+      this.#start()
+      this.#onChecked(items, result.ok && result.value.term > 0 ? result.value.term : undefined)
+    })
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * Messages accepted by a shard's watch server, and by the ports of its clients.
+ *
+ * A client multiplexes all its watch streams over one session and numbers its messages
+ * consecutively. After a gap the server ignores the session and sends `reset`; the client then opens
+ * a new session and resumes every watcher from its last delivered revision.
+ */
+
+import type { GroupId } from '../../../base/ids.ts'
+import {
+  bool,
+  branded,
+  count,
+  type Infer,
+  int,
+  list,
+  oneOf,
+  optional,
+  type Schema,
+  struct,
+  text,
+} from '../../../base/schema.ts'
+import type { WatchCreate, WatchEvent, WatchResponse } from '../../../core/watch/types.ts'
+import { declareActor, message } from '../../../runtime/index.ts'
+import { header, key, keyValue } from '../schemas.ts'
+import { appliedRevisions, MAX_EVENTS, watchStatus } from '../watch-hub/schemas.ts'
+
+const MAX_STREAMS = 1 << 16
+
+const watchCreate: Schema<WatchCreate> = struct({
+  key,
+  rangeEnd: key,
+  startRevision: int,
+  progressNotify: bool,
+  noPut: bool,
+  noDelete: bool,
+  prevKv: bool,
+  watchId: int,
+  fragment: bool,
+})
+
+const watchEvent: Schema<WatchEvent> = struct({
+  type: oneOf('put', 'delete'),
+  kv: keyValue,
+  previousRevision: count,
+  prevKv: optional(keyValue),
+})
+
+const watchResponse: Schema<WatchResponse> = struct({
+  header,
+  watchId: int,
+  created: bool,
+  canceled: bool,
+  compactRevision: int,
+  cancelReason: text(1000),
+  fragment: bool,
+  events: list(watchEvent, MAX_EVENTS),
+})
+
+/** A stream to open, with the watchers to create on it and those of them to cancel. */
+const streamState = struct({
+  stream: count,
+  window: count,
+  creates: list(watchCreate, MAX_EVENTS),
+  cancels: list(int, MAX_EVENTS),
+})
+export type StreamState = Infer<typeof streamState>
+
+const toClient = { lane: 'system', overflow: 'notify' } as const
+
+export const watchClientProtocol = {
+  /** `responses[i]` belongs to `streams[i]`. `session` is the `seq` that opened the session. */
+  deliver: message(
+    {
+      session: count,
+      streams: list(count, MAX_EVENTS),
+      responses: list(watchResponse, MAX_EVENTS),
+    },
+    toClient,
+  ),
+  /** The server has dropped the client's session. */
+  reset: message({}, toClient),
+}
+export type WatchClientProtocol = typeof watchClientProtocol
+
+export const watchClientPort = declareActor('watch-client', watchClientProtocol)
+
+const notify = { overflow: 'notify' } as const
+const onStream = { seq: count, stream: count }
+
+/** Messages from a client's port. */
+export const sessionProtocol = {
+  /** Opens streams. With `newSession`, it first replaces the client's previous session. */
+  open: message(
+    {
+      seq: count,
+      group: branded<GroupId>(text(64)),
+      newSession: bool,
+      streams: list(streamState, MAX_STREAMS),
+    },
+    notify,
+  ),
+  create: message({ ...onStream, request: watchCreate }, notify),
+  cancel: message({ ...onStream, watchId: int }, notify),
+  progress: message(onStream, notify),
+  /** Flow control: the stream may receive this many more responses. */
+  consumed: message({ ...onStream, responses: count }, notify),
+  close: message(onStream, notify),
+}
+export type SessionProtocol = typeof sessionProtocol
+
+export const watchServerProtocol = {
+  ...sessionProtocol,
+  /** From a hub: it has restarted and lost its subscribers. */
+  resubscribe: message({}, { lane: 'system', overflow: 'notify' }),
+  /** From a hub: the group's status. The server reads the revisions that it missed from history. */
+  status: message({ status: watchStatus }, notify),
+  /** From a hub: new revisions, sent once for all watchers of the shard. */
+  revisions: message({ term: count, revisions: appliedRevisions }, notify),
+}
+export type WatchServerProtocol = typeof watchServerProtocol
+
+/** Keyed by shard number. */
+export const watchServerActor = declareActor('watch-server', watchServerProtocol)

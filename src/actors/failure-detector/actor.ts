@@ -1,0 +1,216 @@
+/**
+ * The failure detector. It exchanges heartbeats with the shards of other nodes that host the same
+ * keys as its subscribers, and notifies them when such a shard becomes silent, resumes or restarts.
+ * One heartbeat per pair of shards serves any number of Raft groups, so quiescent groups need none
+ * of their own.
+ */
+
+import type { NodeName } from '../../base/ids.ts'
+import { type LivenessChange, PulseRecord } from '../../core/pulse/liveness.ts'
+import {
+  type Actor,
+  type ActorRef,
+  type Context,
+  defineActor,
+  formatAddress,
+  type Handlers,
+  type MessageOf,
+  shardOfKey,
+  type Timer,
+} from '../../runtime/index.ts'
+import {
+  type FailureDetectorProtocol,
+  failureDetectorActor,
+  type ResubscribeProtocol,
+} from './protocol.ts'
+
+const HEARTBEAT_INTERVAL_MS = 100
+const SILENCE_TIMEOUT_MS = 1000
+const HEARTBEATS_PER_PING = 10
+/** Represents all shards of a node that has not reported its worker count, and may be down. */
+const UNKNOWN_SHARD = -1
+
+type Message<K extends keyof FailureDetectorProtocol> = MessageOf<FailureDetectorProtocol, K>
+type RemoteShard = readonly [node: NodeName, shard: number]
+
+/**
+ * @param workers The number of worker shards of this node.
+ * @param subscribersOf The actors of a shard to send `resubscribe` to when subscriptions were lost.
+ */
+export function defineFailureDetector(
+  workers: number,
+  subscribersOf: (shard: number) => readonly ActorRef<ResubscribeProtocol>[],
+) {
+  return defineActor({
+    ...failureDetectorActor,
+    placement: 'each-shard',
+    create: (context) =>
+      new FailureDetector(context, workers, subscribersOf(Number(context.self.key))),
+  })
+}
+
+class FailureDetector implements Actor<FailureDetectorProtocol> {
+  readonly #context: Context
+  readonly #workers: number
+  readonly #subscribers: readonly ActorRef<ResubscribeProtocol>[]
+  readonly #timer: Timer
+  readonly #liveness = new PulseRecord(SILENCE_TIMEOUT_MS)
+  /** By the subscriber's address. */
+  readonly #subscriptions = new Map<string, Message<'subscribe'>>()
+  /** Caches `#monitoredShards()`. */
+  #monitored: ReadonlyMap<string, RemoteShard> | undefined
+  /**
+   * Remote shards that monitor this one. They get heartbeats even without a local subscriber;
+   * otherwise a quiescent leader would consider a new peer on an empty shard down indefinitely.
+   */
+  readonly #observers = new Map<string, RemoteShard>()
+  readonly #remoteWorkers = new Map<NodeName, number>()
+  #ticks = 0
+  #lastPing = { sequence: 0, sentUs: 0 }
+
+  readonly handlers: Handlers<FailureDetectorProtocol> = {
+    subscribe: (subscription) => this.#subscribe(subscription),
+    heartbeat: (heartbeat, from) => this.#onHeartbeat(heartbeat, from.node),
+    ping: ({ sequence }, { node, key }) => {
+      const sender = failureDetectorActor.ref(node, key)
+      this.#context.sendNow(sender, { kind: 'pong', sequence, workers: this.#workers })
+    },
+    pong: (pong, from) => this.#onPong(pong, from.node),
+  }
+
+  constructor(
+    context: Context,
+    workers: number,
+    subscribers: readonly ActorRef<ResubscribeProtocol>[],
+  ) {
+    this.#context = context
+    this.#workers = workers
+    this.#subscribers = subscribers
+    this.#timer = context.createTimer(() => this.#tick())
+    this.#requestSubscriptions()
+    this.#scheduleTick()
+  }
+
+  onOverflow(): void {
+    this.#requestSubscriptions()
+  }
+
+  inspect(): object {
+    return { listeners: this.#subscriptions.size, targets: [...this.#monitoredShards().values()] }
+  }
+
+  #requestSubscriptions(): void {
+    for (const subscriber of this.#subscribers) {
+      this.#context.sendNow(subscriber, { kind: 'resubscribe' })
+    }
+  }
+
+  /** Aligned to the clock, so that it shares a turn with the Raft ticks. */
+  #scheduleTick(): void {
+    this.#timer.start(HEARTBEAT_INTERVAL_MS - (this.#context.nowMs % HEARTBEAT_INTERVAL_MS))
+  }
+
+  #tick(): void {
+    this.#scheduleTick()
+    const monitored = this.#monitoredShards()
+    for (const target of monitored.values()) this.#sendHeartbeat(target, true)
+    for (const [id, observer] of this.#observers) {
+      if (!monitored.has(id)) this.#sendHeartbeat(observer, false)
+    }
+    if (this.#ticks++ % HEARTBEATS_PER_PING === 0) this.#ping()
+    for (const change of this.#liveness.look(this.#context.nowMs)) {
+      this.#observers.delete(shardId(change.node, change.shard))
+      this.#notify(change)
+    }
+  }
+
+  /** Waits for the disk on purpose: a shard whose disk stalls must appear silent. */
+  #sendHeartbeat([node, shard]: RemoteShard, wantsHeartbeats: boolean): void {
+    const { self, generation } = this.#context
+    const to = failureDetectorActor.ref(node, String(shard))
+    this.#context.send(to, {
+      kind: 'heartbeat',
+      shard: Number(self.key),
+      generation,
+      wantsHeartbeats,
+    })
+  }
+
+  #onHeartbeat({ shard, generation, wantsHeartbeats }: Message<'heartbeat'>, node: NodeName): void {
+    if (wantsHeartbeats) this.#observers.set(shardId(node, shard), [node, shard])
+    else this.#observers.delete(shardId(node, shard))
+    this.#recordHeartbeat(node, shard, generation)
+  }
+
+  #recordHeartbeat(node: NodeName, shard: number, generation: number): void {
+    const change = this.#liveness.beat(node, shard, generation, this.#context.nowMs)
+    if (change !== undefined) this.#notify(change)
+  }
+
+  #ping(): void {
+    const sequence = this.#lastPing.sequence + 1
+    this.#lastPing = { sequence, sentUs: this.#context.stopwatchUs() }
+    for (const node of new Set([...this.#subscriptions.values()].flatMap(({ nodes }) => nodes))) {
+      this.#context.sendNow(failureDetectorActor.ref(node, '0'), { kind: 'ping', sequence })
+    }
+  }
+
+  #onPong({ workers, sequence }: Message<'pong'>, node: NodeName): void {
+    const context = this.#context
+    if (!this.#remoteWorkers.has(node)) this.#recordHeartbeat(node, UNKNOWN_SHARD, 0)
+    if (this.#remoteWorkers.get(node) !== workers) {
+      this.#remoteWorkers.set(node, workers)
+      this.#monitored = undefined
+    }
+    for (const target of this.#monitoredShards().values()) {
+      this.#liveness.expect(...target, context.nowMs)
+    }
+    if (sequence !== this.#lastPing.sequence) return
+    const seconds = (context.stopwatchUs() - this.#lastPing.sentUs) / 1e6
+    context.meter.observe(`etcd_network_peer_round_trip_time_seconds{To="${node}"}`, seconds)
+  }
+
+  #subscribe(subscription: Message<'subscribe'>): void {
+    const { subscriber, nodes } = subscription
+    if (nodes.length === 0) this.#subscriptions.delete(formatAddress(subscriber))
+    else this.#subscriptions.set(formatAddress(subscriber), subscription)
+    this.#monitored = undefined
+    for (const node of nodes) {
+      const shard = this.#shardOf(subscriber.key, node)
+      this.#liveness.expect(node, shard, this.#context.nowMs)
+      if (this.#liveness.isSilent(node, shard)) {
+        this.#context.sendNow(subscriber, { kind: 'liveness', node, state: 'silent' })
+      }
+    }
+  }
+
+  /** The remote shards that host a subscriber's key, by `shardId`. */
+  #monitoredShards(): ReadonlyMap<string, RemoteShard> {
+    if (this.#monitored !== undefined) return this.#monitored
+    const monitored = new Map<string, RemoteShard>()
+    for (const { subscriber, nodes } of this.#subscriptions.values()) {
+      for (const node of nodes) {
+        const shard = this.#shardOf(subscriber.key, node)
+        if (shard !== UNKNOWN_SHARD) monitored.set(shardId(node, shard), [node, shard])
+      }
+    }
+    this.#monitored = monitored
+    return monitored
+  }
+
+  #shardOf(key: string, node: NodeName): number {
+    const workers = this.#remoteWorkers.get(node)
+    return workers === undefined ? UNKNOWN_SHARD : shardOfKey(key, workers)
+  }
+
+  #notify(change: LivenessChange): void {
+    const node = change.node as NodeName
+    for (const { subscriber, nodes } of this.#subscriptions.values()) {
+      if (nodes.includes(node) && this.#shardOf(subscriber.key, node) === change.shard) {
+        this.#context.sendNow(subscriber, { kind: 'liveness', node, state: change.now })
+      }
+    }
+  }
+}
+
+const shardId = (node: string, shard: number): string => `${node} ${shard}`

@@ -1,0 +1,121 @@
+/**
+ * Keeps a shard's `context.wallMs` at cluster time (see `ClusterTime`). Once a second it polls the
+ * main shard of its own node and of every initial member, and exchanges the time floor with them.
+ */
+
+import type { NodeName } from '../../../base/ids.ts'
+import { ClusterTime } from '../../../core/clock/cluster-time.ts'
+import { StepFilter } from '../../../core/clock/step-filter.ts'
+import {
+  type Actor,
+  type Context,
+  defineActor,
+  type Handlers,
+  type Timer,
+} from '../../../runtime/index.ts'
+import type { TreeOptions } from '../../options.ts'
+import type { ClockOptions } from '../options.ts'
+import { type ClockProtocol, clockActor } from './protocol.ts'
+
+const POLL_INTERVAL_MS = 1000
+/** Applies until a majority has replied. */
+const UNVERIFIED_POLL_INTERVAL_MS = 100
+/** Slower samples are too imprecise, and are discarded. */
+const MAX_ROUND_TRIP_MS = 500
+const WARN_OFFSET_MS = 5000
+const MAIN_SHARD = '0'
+
+export interface ClockInspection {
+  /** Cluster time minus the shard's monotonic time. */
+  readonly originMs: number
+  readonly verified: boolean
+}
+
+export function defineClock(options: TreeOptions, clock: ClockOptions) {
+  return defineActor({
+    ...clockActor,
+    placement: 'each-shard',
+    create: (context) => new Clock(context, options, clock),
+  })
+}
+
+class Clock implements Actor<ClockProtocol> {
+  readonly #context: Context
+  readonly #initialMembers: readonly NodeName[]
+  readonly #sources: ReadonlySet<NodeName>
+  readonly #localDate: StepFilter
+  readonly #time: ClusterTime
+  readonly #timer: Timer
+  #verified = false
+  #warned = false
+  #originMs = 0
+
+  readonly handlers: Handlers<ClockProtocol> = {
+    poll: ({ sentMs, floorMs }, from) => {
+      const { nowMs, systemMs } = this.#context
+      this.#time.raiseFloor(floorMs, nowMs)
+      this.#context.sendNow(clockActor.ref(from.node, from.key), {
+        kind: 'sample',
+        sentMs,
+        dateMs: Math.max(0, this.#localDate.read(systemMs, nowMs)),
+        floorMs: this.#time.floorMs(nowMs),
+      })
+      this.#adjust()
+    },
+    sample: ({ sentMs, dateMs, floorMs }, from) => {
+      const { nowMs } = this.#context
+      this.#time.raiseFloor(floorMs, nowMs)
+      const roundTripMs = nowMs - sentMs
+      if (roundTripMs < 0 || roundTripMs > MAX_ROUND_TRIP_MS) return
+      this.#time.sample(from.node, dateMs + (roundTripMs >> 1), nowMs)
+      this.#adjust()
+    },
+    'raise-floor': ({ floorMs }) => {
+      this.#time.raiseFloor(floorMs, this.#context.nowMs)
+      this.#adjust()
+    },
+  }
+
+  constructor(context: Context, { node, founders }: TreeOptions, options: ClockOptions) {
+    this.#context = context
+    this.#initialMembers = founders
+    this.#sources = new Set([node, ...founders])
+    this.#localDate = new StepFilter(options.stepAfterMs)
+    this.#time = new ClusterTime(this.#sources.size, options.sampleLifeMs)
+    this.#timer = context.createTimer(() => this.#poll())
+    this.#poll()
+  }
+
+  inspect(): ClockInspection {
+    return { originMs: this.#originMs, verified: this.#verified }
+  }
+
+  #poll(): void {
+    const { nowMs, self } = this.#context
+    const poll = { kind: 'poll', sentMs: nowMs, floorMs: this.#time.floorMs(nowMs) } as const
+    for (const node of this.#sources) this.#context.sendNow(clockActor.ref(node, MAIN_SHARD), poll)
+    this.#timer.start(this.#verified ? POLL_INTERVAL_MS : UNVERIFIED_POLL_INTERVAL_MS)
+    this.#adjust()
+    if (self.key === MAIN_SHARD && this.#verified) this.#reportOffset()
+  }
+
+  #adjust(): void {
+    const context = this.#context
+    const sampled = this.#initialMembers.filter((node) => this.#time.hasSample(node))
+    this.#verified ||= sampled.length * 2 > this.#initialMembers.length
+    const wallMs = this.#time.read(context.nowMs) ?? context.wallMs
+    this.#originMs = wallMs - context.nowMs
+    context.setWallMs(wallMs, this.#verified)
+  }
+
+  #reportOffset(): void {
+    const { systemMs, wallMs, meter, log } = this.#context
+    const offsetMs = systemMs - wallMs
+    meter.gauge('plasma_clock_offset_seconds', offsetMs / 1000)
+    const skewed = Math.abs(offsetMs) > WARN_OFFSET_MS
+    if (skewed === this.#warned) return
+    this.#warned = skewed
+    if (skewed) log.warn({ offsetMs }, 'system date differs from cluster time; check NTP')
+    else log.info({ offsetMs }, 'system date agrees with cluster time again')
+  }
+}

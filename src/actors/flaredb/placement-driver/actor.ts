@@ -1,0 +1,175 @@
+/**
+ * The placement driver, the counterpart of TiKV's PD. The instance on the leader of the system group
+ * loads the cluster state and serves requests; the others forward to it. If one of its writes fails,
+ * the leader discards its memory and loads the state again.
+ */
+
+import {
+  type Actor,
+  type CallerOf,
+  type Context,
+  defineActor,
+  type Handlers,
+  handleRequests,
+  type MessageOf,
+  type RequestKind,
+  ScopedContext,
+  type Timer,
+} from '../../../runtime/index.ts'
+import { groupActor } from '../../chainfire/group/protocol.ts'
+import { LeaderLocator, SYSTEM, subscribeToLeadership } from '../../chainfire/system/group.ts'
+import { systemClient } from '../../chainfire/system/requests.ts'
+import type { TreeOptions } from '../../options.ts'
+import type { FlareOptions } from '../options.ts'
+import { Leader } from './leader.ts'
+import { LeaderState, reject } from './leader-state.ts'
+import { loadClusterState } from './persistence.ts'
+import {
+  type DriverProtocol,
+  type DriverRequests,
+  driverActor,
+  driverRequests,
+} from './protocol.ts'
+
+const RELOAD_DELAY_MS = 200
+const NO_LEADER = 'the placement driver has no leader; a majority of the initial members must run'
+
+/** Requests that a caller cannot safely repeat if their outcome is unknown. */
+const MUTATIONS: ReadonlySet<string> = new Set<keyof DriverRequests>([
+  'create-namespace',
+  'drop-namespace',
+  'set-namespace-quota',
+  'set-namespace-mode',
+  'add-operator',
+  'set-store-state',
+])
+
+export function defineDriver(options: TreeOptions, flare: FlareOptions) {
+  return defineActor({
+    ...driverActor,
+    keys: [SYSTEM],
+    restartWith: groupActor,
+    create: (context) => new PlacementDriver(context, options, flare),
+  })
+}
+
+class PlacementDriver implements Actor<DriverProtocol> {
+  readonly #context: Context<DriverProtocol>
+  readonly #options: TreeOptions
+  readonly #flare: FlareOptions
+  readonly #locator: LeaderLocator
+  readonly #reloadTimer: Timer
+  /** The term in which this node leads the system group. */
+  #term: number | undefined
+  /** Set once the cluster state has been loaded in `#term`. */
+  #leader: Leader | undefined
+  /** Closed on a step-down, so that a load in progress is abandoned. */
+  #loading: ScopedContext | undefined
+
+  readonly handlers: Handlers<DriverProtocol> = {
+    ...handleRequests(driverRequests, (request, caller) => this.#onRequest(request, caller)),
+    leadership: ({ leads, term, leader }) => {
+      this.#locator.leader = leader
+      this.#setTerm(leads ? term : undefined)
+    },
+  }
+
+  constructor(context: Context<DriverProtocol>, options: TreeOptions, flare: FlareOptions) {
+    this.#context = context
+    this.#options = options
+    this.#flare = flare
+    this.#locator = new LeaderLocator(options)
+    this.#reloadTimer = context.createTimer(() => this.#load())
+    subscribeToLeadership(context)
+  }
+
+  onOverflow(): void {
+    subscribeToLeadership(this.#context)
+  }
+
+  inspect(): object {
+    return { term: this.#term, leader: this.#locator.leader, ...this.#leader?.inspect() }
+  }
+
+  #onRequest<K extends RequestKind<DriverRequests>>(
+    request: MessageOf<DriverRequests, K>,
+    caller: CallerOf<DriverRequests, K>,
+  ): void {
+    const forwarded = caller.address.kind === driverActor.kind
+    if (this.#leader !== undefined) this.#leader.handle<K>(request, caller)
+    else if (this.#term === undefined && !forwarded) this.#forward<K>(request, caller, 0)
+    else {
+      const state = this.#term === undefined ? 'is not the leader' : 'is loading the cluster state'
+      const text = `this placement driver ${state}; try again`
+      reject(caller, 'no-leader', text, this.#locator.leader)
+    }
+  }
+
+  /** Tries the next candidate only if the request certainly had no effect. */
+  #forward<K extends RequestKind<DriverRequests>>(
+    request: MessageOf<DriverRequests, K>,
+    caller: CallerOf<DriverRequests, K>,
+    attempt: number,
+  ): void {
+    const node = this.#locator.candidate(attempt)
+    if (node === undefined) {
+      reject(caller, 'no-leader', NO_LEADER)
+      return
+    }
+    const to = driverActor.ref(node, SYSTEM)
+    const options = { timeoutMs: this.#options.limits.requestTimeoutMs }
+    this.#context.ask<DriverRequests, K>(to, request, options, (result) => {
+      if (result.ok) {
+        this.#locator.prefer(node)
+        caller.reply(result.value)
+      } else if (result.reason === 'rejected' && result.error.reason !== 'no-leader') {
+        this.#locator.prefer(node)
+        caller.reject(result.error)
+      } else if (result.reason !== 'timeout' && result.reason !== 'failed') {
+        this.#forward<K>(request, caller, attempt + 1)
+      } else if (MUTATIONS.has(request.kind)) {
+        const text = 'the placement driver did not reply; check whether the change was made'
+        reject(caller, 'undetermined', text)
+      } else reject(caller, 'no-leader', NO_LEADER)
+    })
+  }
+
+  #setTerm(term: number | undefined): void {
+    if (term === this.#term) return
+    this.#term = term
+    this.#stepDown()
+    this.#load()
+  }
+
+  #stepDown(): void {
+    this.#loading?.close()
+    this.#leader?.stop()
+    this.#leader = undefined
+    this.#reloadTimer.cancel()
+  }
+
+  #load(): void {
+    const context = this.#context
+    const term = this.#term
+    if (term === undefined) return
+    const timeoutMs = this.#options.limits.requestTimeoutMs
+    this.#loading = new ScopedContext(context)
+    loadClusterState(systemClient(this.#loading, timeoutMs), term, (cluster) => {
+      if (cluster === undefined) {
+        this.#reloadTimer.start(RELOAD_DELAY_MS)
+        return
+      }
+      const limits = this.#flare.placement
+      const onWriteFailed = () => this.#onWriteFailed()
+      const state = new LeaderState(context, { term, cluster, limits, timeoutMs, onWriteFailed })
+      context.mark('driver.took-over')
+      this.#leader = new Leader(state, timeoutMs, this.#options.founders.length)
+    })
+  }
+
+  #onWriteFailed(): void {
+    this.#context.log.warn({ term: this.#term }, 'placement driver write failed; reloading state')
+    this.#stepDown()
+    this.#reloadTimer.start(RELOAD_DELAY_MS)
+  }
+}

@@ -1,0 +1,231 @@
+/**
+ * Administrative requests about regions and stores. A manual split or leader transfer is sent to the
+ * region directly; a manual move or merge is persisted and executed like a scheduled one.
+ */
+
+import type { NodeName } from '../../../base/ids.ts'
+import { explain } from '../../../core/placement/decide.ts'
+import { beginMerge, mergeObstacle } from '../../../core/placement/merge.ts'
+import { beginMove, type MoveWish } from '../../../core/placement/move.ts'
+import type { RegionSeen } from '../../../core/placement/regions.ts'
+import { splitIds } from '../../../core/placement/split-ids.ts'
+import type { RegionAction, RegionView, StoreView } from '../../../core/placement/types.ts'
+import type { RegionId, RegionOrder, RegionPeer } from '../../../core/region/types.ts'
+import type { Handlers } from '../../../runtime/index.ts'
+import {
+  type AnyCaller,
+  type DriverCaller,
+  type LeaderState,
+  reject,
+  rejectNotLeader,
+} from './leader-state.ts'
+import { type DriverRequests, MAX_REGIONS_PER_MESSAGE } from './protocol.ts'
+
+/** The rule name that manual operators are listed under. */
+const MANUAL_RULE = 'operator'
+
+type AdminRequests = Pick<
+  DriverRequests,
+  'list-regions' | 'explain-region' | 'add-operator' | 'list-stores' | 'set-store-state'
+>
+type Action<A extends RegionAction['action']> = Extract<RegionAction, { readonly action: A }>
+type MoveAction = Action<'move' | 'add' | 'remove'>
+type OperatorCaller = DriverCaller<'add-operator'>
+
+export class Admin {
+  readonly #state: LeaderState
+  readonly #stepSoon: () => void
+
+  readonly handlers: Handlers<AdminRequests> = {
+    'list-regions': ({ namespace, from, limit }, caller) => {
+      const matches = [...this.#state.cluster.regions.all()]
+        .filter(({ descriptor }) => descriptor.id >= from)
+        .filter(({ descriptor }) => namespace === undefined || descriptor.namespace === namespace)
+        .sort((a, b) => a.descriptor.id - b.descriptor.id)
+      const pageSize = Math.max(1, Math.min(limit, MAX_REGIONS_PER_MESSAGE))
+      const regions = matches.slice(0, pageSize).map((region) => this.#regionView(region))
+      this.#state.reply(caller, { regions, next: matches[pageSize]?.descriptor.id })
+    },
+    'explain-region': ({ region: id }, caller) => {
+      const region = this.#find(id, caller)
+      if (region === undefined) return
+      const verdicts = explain(region, this.#state.view())
+      this.#state.reply(caller, { region: this.#regionView(region), verdicts })
+    },
+    'add-operator': ({ region: id, action }, caller) => {
+      const region = this.#find(id, caller)
+      if (region === undefined) return
+      if (action.action === 'merge') this.#merge(region, action.into, caller)
+      else if (action.action !== 'split' && action.action !== 'transfer') {
+        this.#move(region, action, caller)
+      } else this.#splitOrTransfer(region, action, caller)
+    },
+    'list-stores': (_, caller) => {
+      const { context, term } = this.#state
+      const stores = this.#storeViews()
+      this.#state.reply(caller, { stores, driver: context.self.node, driverEpoch: term })
+    },
+    'set-store-state': ({ name, state }, caller) => {
+      const { cluster } = this.#state
+      const store = cluster.stores.get(name)
+      const { peers } = this.#state.view().weight(name)
+      if (store === undefined) reject(caller, 'not-found', `there is no store ${name}`)
+      else if (state === 'gone' && peers > 0) {
+        const text = `store ${name} still holds ${peers} replicas: set it draining and wait`
+        reject(caller, 'busy', text)
+      } else {
+        cluster.put({ of: 'store', id: name, now: { ...store, state } })
+        this.#state.reply(caller, undefined)
+      }
+    },
+  }
+
+  /** @param stepSoon Requests that operators be advanced ahead of schedule. */
+  constructor(state: LeaderState, stepSoon: () => void) {
+    this.#state = state
+    this.#stepSoon = stepSoon
+  }
+
+  /** Rejects the caller if the region does not exist. */
+  #find(id: RegionId, caller: AnyCaller): RegionSeen | undefined {
+    const region = this.#state.cluster.regions.get(id)
+    if (region === undefined) reject(caller, 'not-found', `there is no region ${id}`)
+    return region
+  }
+
+  #splitOrTransfer(
+    region: RegionSeen,
+    action: Action<'split' | 'transfer'>,
+    caller: OperatorCaller,
+  ): void {
+    const { descriptor, leader } = region
+    if (leader === undefined) {
+      // Callers retry after `no-leader`, and a new leader sends a heartbeat within a second.
+      reject(caller, 'no-leader', `the leader of region ${descriptor.id} is not known yet`)
+      return
+    }
+    const send = (order: RegionOrder) =>
+      this.#state.sendOrder(leader, descriptor, order, (error) => {
+        if (error === undefined) caller.reply()
+        else reject(caller, 'busy', error)
+      })
+    if (action.action === 'split') {
+      const { keys } = action
+      const children = splitIds(this.#state.ids, descriptor, Math.max(2, keys.length + 1))
+      this.#state.whenDurable(
+        () => send({ order: 'split', keys, children }),
+        () => rejectNotLeader(caller),
+      )
+      return
+    }
+    const target = peerOn(region, action.to)
+    if (target?.role === 'voter') send({ order: 'transfer', to: target.peer })
+    else {
+      const stores = votersOf(region).map(({ store }) => store)
+      reject(caller, 'invalid', `${action.to} has no voter: choose one of ${stores.join(', ')}`)
+    }
+  }
+
+  #merge(source: RegionSeen, into: RegionId, caller: OperatorCaller): void {
+    const target = this.#find(into, caller)
+    if (target === undefined) return
+    const view = this.#state.view()
+    const obstacle = mergeObstacle(source, target, view)
+    if (obstacle !== undefined) {
+      reject(caller, 'busy', obstacle)
+      return
+    }
+    const origin = { rule: MANUAL_RULE, reason: 'manual', sinceMs: this.#state.context.wallMs }
+    beginMerge(source.descriptor.id, into, origin, view)
+    this.#stepSoon()
+    this.#state.reply(caller, undefined)
+  }
+
+  #move(region: RegionSeen, action: MoveAction, caller: OperatorCaller): void {
+    const { ids, context } = this.#state
+    const conflict = this.#conflictOf(region)
+    if (conflict !== undefined) {
+      reject(caller, 'busy', conflict)
+      return
+    }
+    const move = this.#planMove(region, action)
+    if (typeof move === 'string') {
+      reject(caller, 'invalid', move)
+      return
+    }
+    beginMove(region, MANUAL_RULE, move, this.#state.view(), ids, context.wallMs)
+    this.#stepSoon()
+    this.#state.reply(caller, undefined)
+  }
+
+  /** Describes the operation in progress that prevents a move. */
+  #conflictOf({ descriptor: { id, namespace } }: RegionSeen): string | undefined {
+    const { cluster } = this.#state
+    const move = cluster.moves.get(id)
+    if (move !== undefined) return `the region is already being moved: ${move.rule}, ${move.reason}`
+    const merge = cluster.mergeOf(id)
+    if (merge !== undefined && merge.burial === undefined) return 'the region is being merged'
+    const change = cluster.namespaceOf(namespace)?.change
+    return change && `the namespace is changing to mode ${change.to}: wait, or cancel the change`
+  }
+
+  /** Returns an error message if the action is impossible. */
+  #planMove(region: RegionSeen, action: MoveAction): MoveWish | string {
+    const remove = action.action === 'add' ? undefined : peerOn(region, action.from)?.peer
+    if (action.action !== 'add' && remove === undefined) return `${action.from} has no replica`
+    if (action.action === 'remove') {
+      if (votersOf(region).length === 1) {
+        return 'the last replica cannot be removed: drop the namespace instead'
+      }
+      return { to: undefined, remove, reason: `manual, from ${action.from}` }
+    }
+    const candidates = this.#state.view().takers(region.descriptor)
+    const to = candidates.find(({ name }) => name === action.to)
+    if (to !== undefined) return { to, remove, reason: `manual, to ${action.to}` }
+    const names = candidates.map(({ name }) => name).join(', ')
+    const advice = names === '' ? 'no store can' : `choose one of ${names}`
+    return `${action.to} cannot accept a replica; ${advice}`
+  }
+
+  #regionView(region: RegionSeen): RegionView {
+    const { heardMs, shapedMs: _, busyMs: __, ...reported } = region
+    const doing = this.#describeOperator(region.descriptor.id)
+    return { ...reported, heardMs: this.#ageMs(heardMs), doing }
+  }
+
+  #describeOperator(region: RegionId): string | undefined {
+    const move = this.#state.cluster.moves.get(region)
+    if (move !== undefined) return `${move.rule}: ${move.reason}`
+    const merge = this.#state.cluster.mergeOf(region)
+    if (merge === undefined) return undefined
+    return merge.burial === undefined
+      ? `${merge.rule}: merging region ${merge.source} into region ${merge.target}`
+      : `${merge.rule}: destroying the peers of merged region ${merge.source}`
+  }
+
+  /** Sorted by name. */
+  #storeViews(): StoreView[] {
+    const { cluster } = this.#state
+    const view = this.#state.view()
+    return [...cluster.stores.values()]
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+      .map(({ name, incarnation, state, labels }) => {
+        const heartbeat = cluster.heard(name)
+        // Until a store sends a heartbeat, its load is estimated from the region descriptors.
+        const { peers, leaders, bytes } = view.weight(name)
+        const load = heartbeat?.load ?? { peers, leaders, bytes, freeBytes: 0, writes: 0, reads: 0 }
+        const heardMs = this.#ageMs(heartbeat?.atMs)
+        return { name, incarnation, state, labels, contact: view.contact(name), heardMs, load }
+      })
+  }
+
+  #ageMs(timeMs: number | undefined): number | undefined {
+    return timeMs === undefined ? undefined : Math.max(0, this.#state.context.nowMs - timeMs)
+  }
+}
+
+const votersOf = ({ descriptor }: RegionSeen): readonly RegionPeer[] =>
+  descriptor.peers.filter(({ role }) => role === 'voter')
+
+const peerOn = ({ descriptor }: RegionSeen, store: NodeName): RegionPeer | undefined =>
+  descriptor.peers.find((peer) => peer.store === store)

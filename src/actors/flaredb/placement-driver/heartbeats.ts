@@ -1,0 +1,89 @@
+/** Processes store heartbeats with their region heartbeats, and notifies peers that were removed. */
+
+import type { NodeName } from '../../../base/ids.ts'
+import { takeWork } from '../../../core/placement/merge.ts'
+import { takeLeft, takeReport } from '../../../core/placement/reports.ts'
+import { takeBeat } from '../../../core/placement/stores.ts'
+import { allowancesOf } from '../../../core/placement/usage.ts'
+import type { RegionDescriptor } from '../../../core/region/types.ts'
+import type { Context } from '../../../runtime/index.ts'
+import { regionActor } from '../region/protocol.ts'
+import { type DriverCaller, type DriverRequest, type LeaderState, reject } from './leader-state.ts'
+import type { GcSafePoint } from './safe-point.ts'
+
+type Heartbeat = DriverRequest<'store-heartbeat'>
+
+export class StoreHeartbeats {
+  readonly #state: LeaderState
+  readonly #safePoint: GcSafePoint
+  /**
+   * Stores that have started a full report to this leader. The others get epoch 0 first, because they
+   * may have reported to an earlier leader state of the same term, which has been discarded.
+   */
+  readonly #resynced = new Set<NodeName>()
+
+  constructor(state: LeaderState, safePoint: GcSafePoint) {
+    this.#state = state
+    this.#safePoint = safePoint
+  }
+
+  handle(heartbeat: Heartbeat, caller: DriverCaller<'store-heartbeat'>): void {
+    const { cluster, term, limits, context } = this.#state
+    const { incarnation, labels, load } = heartbeat
+    const store = caller.address.node
+    const error = takeBeat(cluster, { name: store, incarnation, labels, load }, context.nowMs)
+    if (error !== undefined) {
+      if (error === 'gone')
+        reject(caller, 'stale', `store ${store} was removed; set it up to rejoin`)
+      else reject(caller, 'replaced', `store ${store} has registered another data directory`)
+      return
+    }
+    takeLeft(cluster, store, heartbeat.left)
+    for (const report of heartbeat.reports) {
+      const outcome = takeReport(cluster, store, report, context.nowMs)
+      if (outcome === 'dropped') removeAllPeers(context, report.descriptor)
+      else if (outcome === 'taken') takeWork(cluster, report, limits.merge, context.nowMs)
+    }
+    for (const orphan of heartbeat.orphans) this.#checkOrphan(orphan, store)
+    if (heartbeat.driverEpoch !== term) this.#resynced.add(store)
+    caller.reply({
+      driverEpoch: this.#resynced.has(store) ? term : 0,
+      safePoint: this.#safePoint.published,
+      allowances: allowancesOf(cluster),
+    })
+  }
+
+  #checkOrphan({ descriptor, peer }: Heartbeat['orphans'][number], store: NodeName): void {
+    const { cluster, context } = this.#state
+    const { namespace, id } = descriptor
+    const known = cluster.regions.get(id)?.descriptor
+    if (cluster.merged.has(id)) notifyRemoved(context, store, withoutPeers(descriptor))
+    else if (cluster.namespaceOf(namespace) === undefined) {
+      // A higher id belongs to a namespace that a newer leader created, not to a dropped one.
+      const dropped = namespace < cluster.ids.nextNamespace
+      if (dropped) notifyRemoved(context, store, withoutPeers(descriptor))
+    } else if (
+      known !== undefined &&
+      known.epoch.confVer > descriptor.epoch.confVer &&
+      !known.peers.some((member) => member.peer === peer)
+    ) {
+      notifyRemoved(context, store, known)
+    }
+  }
+}
+
+/** Makes the peers of a dropped namespace's region destroy themselves. */
+export function removeAllPeers(context: Context, descriptor: RegionDescriptor): void {
+  for (const { store } of descriptor.peers) notifyRemoved(context, store, withoutPeers(descriptor))
+}
+
+function notifyRemoved(context: Context, store: NodeName, descriptor: RegionDescriptor): void {
+  context.send(regionActor.ref(store, String(descriptor.id)), { kind: 'removed', descriptor })
+}
+
+/** Returns an empty configuration that supersedes every real one. */
+const withoutPeers = (descriptor: RegionDescriptor): RegionDescriptor => ({
+  ...descriptor,
+  epoch: { ...descriptor.epoch, confVer: Number.MAX_SAFE_INTEGER },
+  peers: [],
+})

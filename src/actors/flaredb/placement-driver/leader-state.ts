@@ -1,0 +1,203 @@
+/** The state that the components of a leading placement driver share, and their access to the cluster. */
+
+import type { NodeName } from '../../../base/ids.ts'
+import { Ids } from '../../../core/placement/ids.ts'
+import type { PlacementLimits } from '../../../core/placement/limits.ts'
+import { sweep } from '../../../core/placement/namespaces.ts'
+import type { Picture } from '../../../core/placement/picture.ts'
+import { takeReport } from '../../../core/placement/reports.ts'
+import { View } from '../../../core/placement/view.ts'
+import { NEVER } from '../../../core/region/timestamps.ts'
+import type {
+  RegionDescriptor,
+  RegionId,
+  RegionOrder,
+  Timestamp,
+} from '../../../core/region/types.ts'
+import type {
+  ActorRef,
+  Caller,
+  Context,
+  MessageOf,
+  Protocol,
+  RequestKind,
+  ResultOf,
+  SenderOf,
+} from '../../../runtime/index.ts'
+import { ScopedContext } from '../../../runtime/index.ts'
+import { SYSTEM } from '../../chainfire/system/group.ts'
+import { systemClient } from '../../chainfire/system/requests.ts'
+import { type RegionStatus, regionActor } from '../region/protocol.ts'
+import { oracleActor } from '../timestamp-oracle/protocol.ts'
+import { StateWriter } from './persistence.ts'
+import type { DriverRequests } from './protocol.ts'
+import type { DriverError } from './schemas.ts'
+
+const ASK_TIMEOUT_MS = 2000
+
+export type DriverRequest<K extends keyof DriverRequests> = MessageOf<DriverRequests, K>
+export type DriverCaller<K extends keyof DriverRequests> = SenderOf<DriverRequests, K>
+/** The caller of any request. It can only be rejected. */
+export type AnyCaller = Caller<never, DriverError>
+
+/** The status that a region's leader returned. */
+export type LeaderStatus = RegionStatus & { readonly leader: NodeName }
+
+export function reject(
+  caller: AnyCaller,
+  reason: DriverError['reason'],
+  text: string,
+  leader?: NodeName,
+): void {
+  caller.reject({ reason, text, leader })
+}
+
+export function rejectNotLeader(caller: AnyCaller): void {
+  reject(caller, 'no-leader', 'this placement driver may have lost its leadership; try again')
+}
+
+export interface LeaderStateOptions {
+  readonly term: number
+  readonly cluster: Picture
+  readonly limits: PlacementLimits
+  /** For writes to the system group. */
+  readonly timeoutMs: number
+  onWriteFailed(): void
+}
+
+export class LeaderState {
+  /** Its continuations are skipped after `stop`, and end with `flush`. So must every handler. */
+  readonly context: ScopedContext
+  /** The term of the system group. It is the epoch that fences every write and operator step. */
+  readonly term: number
+  readonly cluster: Picture
+  readonly ids: Ids
+  readonly limits: PlacementLimits
+  readonly #writer: StateWriter
+  readonly #sinceMs: number
+  #stopped = false
+
+  constructor(context: Context, options: LeaderStateOptions) {
+    this.context = new ScopedContext(context, () => this.flush())
+    this.term = options.term
+    this.cluster = options.cluster
+    this.ids = new Ids(options.cluster)
+    this.limits = options.limits
+    this.#sinceMs = context.nowMs
+    const client = systemClient(this.context, options.timeoutMs)
+    this.#writer = new StateWriter(client, options.term, options.onWriteFailed)
+    sweep(options.cluster)
+  }
+
+  view(): View {
+    const { nowMs } = this.context
+    return new View(this.cluster, this.limits, { nowMs, sinceMs: this.#sinceMs })
+  }
+
+  /** Starts writing the changes made to `cluster`. */
+  flush(): void {
+    if (this.#stopped) return
+    this.#writer.append(this.cluster.takeChanges())
+    this.#writer.flush()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.context.close()
+    this.#writer.abort()
+  }
+
+  /** Calls `onDurable` once all changes made so far are durable, or `onAborted` on `stop`. */
+  whenDurable(onDurable: () => void, onAborted?: () => void): void {
+    this.#writer.append(this.cluster.takeChanges())
+    this.#writer.whenDurable(onDurable, onAborted)
+  }
+
+  /** Replies once all changes made so far are durable. */
+  reply<Reply>(caller: Caller<Reply, DriverError>, value: NoInfer<Reply>): void {
+    const text = 'the placement driver lost its leadership; check whether the change was made'
+    this.whenDurable(
+      () => caller.reply(value),
+      () => reject(caller, 'undetermined', text),
+    )
+  }
+
+  ask<P extends Protocol, K extends RequestKind<P>>(
+    to: ActorRef<P>,
+    request: MessageOf<NoInfer<P>, K>,
+    onResult: (result: ResultOf<P, K>) => void,
+  ): void {
+    this.context.ask<P, K>(to, request, { timeoutMs: ASK_TIMEOUT_MS }, onResult)
+  }
+
+  /** Yields undefined if the oracle is unavailable. */
+  getTimestamp(onTimestamp: (timestamp: Timestamp | undefined) => void): void {
+    const oracle = oracleActor.ref(this.context.self.node, SYSTEM)
+    this.ask(oracle, { kind: 'get-timestamps', count: 1 }, (result) =>
+      onTimestamp(result.ok ? result.value.first : undefined),
+    )
+  }
+
+  /**
+   * Fetches a region's status from its leader, and records it like a region heartbeat. Yields
+   * undefined, possibly at once, if the leader is unknown, unreachable or has stepped down.
+   */
+  getStatus(region: RegionId, onStatus: (status: LeaderStatus | undefined) => void): void {
+    const leader = this.cluster.regions.get(region)?.leader
+    if (leader === undefined) {
+      onStatus(undefined)
+      return
+    }
+    this.ask(regionActor.ref(leader, String(region)), { kind: 'status' }, (result) => {
+      if (!result.ok || result.value.role !== 'leader') return onStatus(undefined)
+      const status = { ...result.value, leader }
+      this.#recordStatus(status)
+      onStatus(status)
+    })
+  }
+
+  /** Sends an operator step to a region's leader. Without an error, it is done or in progress. */
+  sendOrder(
+    leader: NodeName,
+    { id, epoch }: Pick<RegionDescriptor, 'id' | 'epoch'>,
+    order: RegionOrder,
+    onResult: (error: string | undefined) => void,
+  ): void {
+    const to = regionActor.ref(leader, String(id))
+    this.ask(to, { kind: 'order', driverEpoch: this.term, epoch, order }, (result) => {
+      if (result.ok) onResult(undefined)
+      else if (result.reason === 'rejected') onResult(result.error)
+      else onResult(`the region's leader did not reply: ${result.reason}`)
+    })
+  }
+
+  #recordStatus({ descriptor, leader, term, bytes, keys }: LeaderStatus): void {
+    const known = this.cluster.regions.get(descriptor.id)
+    const { writes = 0, reads = 0 } = known ?? {}
+    // A status has no lock information. The last heartbeat's stays valid for the same leader and range.
+    const current =
+      known?.leader === leader &&
+      known.term === term &&
+      known.descriptor.epoch.version === descriptor.epoch.version
+    const oldestLock = current ? known.oldestLock : NEVER
+    const report = { descriptor, term, bytes, keys, writes, reads, oldestLock }
+    takeReport(this.cluster, leader, report, this.context.nowMs)
+  }
+}
+
+/** Runs operator steps: one at a time per region, and only once the operator is durable. */
+export class StepRunner {
+  readonly #state: LeaderState
+  readonly #running = new Set<RegionId>()
+
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  /** Does nothing while the region's previous step has not called `done`. */
+  run(region: RegionId, step: (done: () => void) => void): void {
+    if (this.#running.has(region)) return
+    this.#running.add(region)
+    this.#state.whenDurable(() => step(() => this.#running.delete(region)))
+  }
+}

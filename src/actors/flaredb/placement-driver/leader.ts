@@ -1,0 +1,184 @@
+/** A leading placement driver: routes requests to its components, and runs their periodic work. */
+
+import { splitIds } from '../../../core/placement/split-ids.ts'
+import {
+  type CallerOf,
+  dispatch,
+  type Handlers,
+  type MessageOf,
+  type Timer,
+} from '../../../runtime/index.ts'
+import { LeadershipCheck } from '../../chainfire/system/group.ts'
+import { MAX_SPLIT_PARTS } from '../schemas.ts'
+import { Admin } from './admin.ts'
+import { StoreHeartbeats } from './heartbeats.ts'
+import {
+  type AnyCaller,
+  type DriverCaller,
+  type DriverRequest,
+  type LeaderState,
+  reject,
+  rejectNotLeader,
+} from './leader-state.ts'
+import { Merges } from './merges.ts'
+import { ModeChanges } from './mode-changes.ts'
+import { Namespaces } from './namespaces.ts'
+import { type DriverRequests, MAX_REGIONS_PER_MESSAGE } from './protocol.ts'
+import { GcSafePoint } from './safe-point.ts'
+import { Scheduler } from './scheduler.ts'
+
+const TICK_INTERVAL_MS = 1000
+/** Operators in progress are advanced more often than new ones are created. */
+const STEP_INTERVAL_MS = 200
+/** Applies while a region is unavailable or an administrator is waiting. */
+const URGENT_STEP_DELAY_MS = 40
+
+interface PendingRequest {
+  readonly caller: AnyCaller
+  handle(): void
+}
+
+export class Leader {
+  readonly #state: LeaderState
+  readonly #safePoint: GcSafePoint
+  readonly #merges: Merges
+  readonly #scheduler: Scheduler
+  readonly #modeChanges: ModeChanges
+  readonly #namespaces: Namespaces
+  readonly #handlers: Handlers<DriverRequests>
+  readonly #leadershipCheck: LeadershipCheck<PendingRequest>
+  readonly #tickTimer: Timer
+  readonly #stepTimer: Timer
+
+  /**
+   * @param timeoutMs For leadership checks.
+   * @param initialMembers The number of nodes that the cluster was bootstrapped with.
+   */
+  constructor(state: LeaderState, timeoutMs: number, initialMembers: number) {
+    const { context } = state
+    const stepSoon = () => this.#stepTimer.start(URGENT_STEP_DELAY_MS)
+    this.#state = state
+    this.#safePoint = new GcSafePoint(state)
+    this.#merges = new Merges(state, stepSoon)
+    this.#scheduler = new Scheduler(state, this.#merges)
+    this.#modeChanges = new ModeChanges(state)
+    this.#namespaces = new Namespaces(state, this.#modeChanges, initialMembers)
+    const heartbeats = new StoreHeartbeats(state, this.#safePoint)
+    this.#handlers = {
+      ...this.#namespaces.handlers,
+      ...new Admin(state, stepSoon).handlers,
+      'store-heartbeat': (heartbeat, caller) => heartbeats.handle(heartbeat, caller),
+      'update-service-safe-point': (request, caller) => this.#safePoint.update(request, caller),
+      'resume-merge': (request, caller) => this.#merges.resume(request, caller),
+      'scan-regions': (request, caller) => this.#scanRegions(request, caller),
+      'ask-split': (request, caller) => this.#askSplit(request, caller),
+    }
+    this.#leadershipCheck = new LeadershipCheck(context, timeoutMs, (requests, term) => {
+      for (const request of requests) {
+        if (term === state.term) request.handle()
+        else rejectNotLeader(request.caller)
+      }
+    })
+    this.#tickTimer = context.createTimer(() => this.#tick())
+    this.#stepTimer = context.createTimer(() => this.#step())
+    this.#tick()
+  }
+
+  handle<K extends keyof DriverRequests>(
+    request: MessageOf<DriverRequests, K>,
+    caller: CallerOf<DriverRequests, K>,
+  ): void {
+    const handle = () => dispatch<DriverRequests, K>(this.#handlers, request, caller)
+    // A deposed leader may serve these two: stores and regions detect stale replies.
+    if (request.kind === 'store-heartbeat' || request.kind === 'scan-regions') handle()
+    else this.#leadershipCheck.add([{ caller, handle }])
+    this.#state.flush()
+  }
+
+  /** Rejects pending requests. Results of requests in flight are ignored from now on. */
+  stop(): void {
+    this.#tickTimer.cancel()
+    this.#stepTimer.cancel()
+    this.#setGauges({ stores: 0, regions: 0, moves: 0 })
+    this.#namespaces.clearGauges()
+    this.#state.stop()
+    this.#safePoint.stop()
+    for (const { caller } of this.#leadershipCheck.cancel()) rejectNotLeader(caller)
+  }
+
+  inspect(): object {
+    const { stores, namespaces, regions, moves, merges } = this.#state.cluster
+    return {
+      stores: stores.size,
+      namespaces: namespaces.size,
+      regions: regions.size,
+      moves: moves.size,
+      merges: merges.size,
+    }
+  }
+
+  get #hasOperators(): boolean {
+    return this.#state.cluster.moves.size > 0 || this.#merges.active || this.#modeChanges.active
+  }
+
+  #tick(): void {
+    this.#tickTimer.start(TICK_INTERVAL_MS)
+    const view = this.#state.view()
+    this.#namespaces.bootstrapRegions()
+    this.#scheduler.patrol(view)
+    this.#scheduler.advanceMoves(view)
+    this.#merges.advance(view)
+    this.#merges.destroySources()
+    this.#modeChanges.advance()
+    this.#safePoint.tick()
+    const { stores, regions, moves } = this.#state.cluster
+    this.#setGauges({ stores: stores.size, regions: regions.size, moves: moves.size })
+    this.#namespaces.updateGauges()
+    if (this.#hasOperators) this.#stepTimer.start(STEP_INTERVAL_MS)
+    this.#state.flush()
+  }
+
+  #step(): void {
+    if (!this.#hasOperators) return
+    this.#stepTimer.start(STEP_INTERVAL_MS)
+    const view = this.#state.view()
+    this.#scheduler.advanceMoves(view)
+    this.#merges.advance(view)
+    this.#modeChanges.advance()
+    this.#state.flush()
+  }
+
+  #setGauges(counts: Readonly<Record<string, number>>): void {
+    for (const [name, count] of Object.entries(counts)) {
+      this.#state.context.meter.gauge(`plasma_placement_${name}`, count)
+    }
+  }
+
+  #scanRegions(
+    { namespace, from, limit }: DriverRequest<'scan-regions'>,
+    caller: DriverCaller<'scan-regions'>,
+  ): void {
+    const { cluster } = this.#state
+    if (cluster.namespaceOf(namespace) === undefined) {
+      reject(caller, 'not-found', `there is no namespace ${namespace}`)
+      return
+    }
+    const regions = cluster.regions.from(namespace, from, Math.min(limit, MAX_REGIONS_PER_MESSAGE))
+    caller.reply({ regions: regions.map(({ descriptor, leader }) => ({ descriptor, leader })) })
+  }
+
+  #askSplit(
+    { region, epoch, parts }: DriverRequest<'ask-split'>,
+    caller: DriverCaller<'ask-split'>,
+  ): void {
+    const { cluster, ids } = this.#state
+    const known = cluster.regions.get(region)?.descriptor
+    if (known === undefined) {
+      reject(caller, 'not-found', `region ${region} has not sent a heartbeat yet`)
+    } else if (known.epoch.version !== epoch.version || known.epoch.confVer !== epoch.confVer) {
+      reject(caller, 'stale', `region ${region} has another epoch; retry after its next heartbeat`)
+    } else if (parts < 2 || parts > MAX_SPLIT_PARTS) {
+      reject(caller, 'invalid', `a region splits into 2 to ${MAX_SPLIT_PARTS} parts`)
+    } else this.#state.reply(caller, { ids: splitIds(ids, known, parts) })
+  }
+}

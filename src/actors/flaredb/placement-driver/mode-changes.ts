@@ -1,0 +1,250 @@
+/**
+ * Converts namespaces between strong and eventual mode. A change has phases; the next phase is
+ * persisted once every region has completed the current one. Sealing also has a barrier, which waits
+ * for state outside the namespace's regions that the conversion would lose.
+ */
+
+import { EMPTY } from '../../../base/bytes.ts'
+import type { NodeName } from '../../../base/ids.ts'
+import { coverAll, modePhaseOver, modeStep } from '../../../core/placement/mode.ts'
+import type { ModeChangeRecord, NamespaceRecord } from '../../../core/placement/records.ts'
+import type { NamespaceId, RegionId, RegionOrder, Timestamp } from '../../../core/region/types.ts'
+import { regionActor } from '../region/protocol.ts'
+import { type HostedPeer, storeActor } from '../store/protocol.ts'
+import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'
+
+const MAX_CONCURRENT_REGIONS = 64
+const PHASE_RESULTS = { seal: 'sealed and in sync', carry: 'converted', unseal: 'unsealed' }
+
+interface Barrier {
+  /** Describes what the barrier is waiting for. */
+  readonly blocker: string | undefined
+  /** Sends the outstanding requests. Returns true once nothing blocks the change. */
+  poll(): boolean
+}
+
+/** The progress of one phase. It is kept in memory only. */
+interface Phase {
+  readonly change: ModeChangeRecord
+  readonly completed: Set<RegionId>
+  /** What each remaining region is waiting for. */
+  readonly blockers: Map<RegionId, string>
+  readonly barrier: Barrier | undefined
+}
+
+export class ModeChanges {
+  readonly #state: LeaderState
+  readonly #steps: StepRunner
+  readonly #phases = new Map<NamespaceId, Phase>()
+
+  constructor(state: LeaderState) {
+    this.#state = state
+    this.#steps = new StepRunner(state)
+  }
+
+  get active(): boolean {
+    return [...this.#state.cluster.namespaces.values()].some(({ change }) => change !== undefined)
+  }
+
+  /** Describes the progress of a namespace's mode change, if it has one. */
+  describe({ namespace, change }: NamespaceRecord): string | undefined {
+    if (change === undefined) return undefined
+    const phase = this.#phases.get(namespace.id)
+    const regions = this.#state.cluster.regions.of(namespace.id)
+    const count = regions.filter(({ descriptor }) => phase?.completed.has(descriptor.id)).length
+    const progress = `to ${change.to}: ${count} of ${regions.length} regions ${PHASE_RESULTS[change.phase]}`
+    const [blocked] = phase?.blockers ?? []
+    if (blocked !== undefined) return `${progress}; region ${blocked[0]} waits for ${blocked[1]}`
+    const blocker = count === regions.length ? phase?.barrier?.blocker : undefined
+    return blocker === undefined ? progress : `${progress}; ${blocker}`
+  }
+
+  /** Runs the next step of every mode change. */
+  advance(): void {
+    for (const record of this.#state.cluster.namespaces.values()) {
+      const { namespace, change } = record
+      if (change === undefined) this.#phases.delete(namespace.id)
+      else this.#advancePhase(record, this.#phaseOf(namespace.id, change))
+    }
+  }
+
+  #phaseOf(namespace: NamespaceId, change: ModeChangeRecord): Phase {
+    const known = this.#phases.get(namespace)
+    if (known?.change.phase === change.phase && known.change.epoch === change.epoch) return known
+    let barrier: Barrier | undefined
+    if (change.phase === 'seal') {
+      const state = this.#state
+      barrier =
+        change.to === 'strong' ? new StrayPeerBarrier(state, namespace) : new LockBarrier(state)
+    }
+    const phase: Phase = { change, completed: new Set(), blockers: new Map(), barrier }
+    this.#phases.set(namespace, phase)
+    return phase
+  }
+
+  #advancePhase(record: NamespaceRecord, phase: Phase): void {
+    const { cluster, context } = this.#state
+    const { id: namespace, name } = record.namespace
+    const regions = cluster.regions.of(namespace).map(({ descriptor }) => descriptor)
+    const remaining = regions.filter(({ id }) => !phase.completed.has(id))
+    for (const { id } of remaining.slice(0, MAX_CONCURRENT_REGIONS)) {
+      this.#steps.run(id, (done) => this.#step(id, phase, done))
+    }
+    if (remaining.length > 0 || !coverAll(regions) || phase.barrier?.poll() === false) return
+    context.log.info({ namespace: name, ...phase.change }, 'mode change phase completed')
+    context.mark(`driver.mode-${phase.change.phase}`)
+    cluster.put({ of: 'namespace', id: name, now: modePhaseOver(record) })
+  }
+
+  #step(region: RegionId, phase: Phase, done: () => void): void {
+    const { cluster, context } = this.#state
+    const exists = cluster.regions.get(region) !== undefined
+    const conflict = phase.change.phase === 'seal' ? this.#conflictOf(region) : undefined
+    if (exists) phase.blockers.set(region, conflict ?? 'its leader')
+    if (!exists || conflict !== undefined) {
+      done()
+      return
+    }
+    this.#state.getStatus(region, (status) => {
+      const order = status && this.#nextOrder(region, phase, status)
+      if (status === undefined || order === undefined) return done()
+      this.#state.sendOrder(status.leader, status.descriptor, order, (error) => {
+        done()
+        if (error === undefined) return
+        phase.blockers.set(region, error)
+        context.log.info({ region, step: order.step, error }, 'mode change step rejected')
+      })
+    })
+  }
+
+  /** Describes an earlier operation that must finish before the region is sealed. */
+  #conflictOf(region: RegionId): string | undefined {
+    const { cluster } = this.#state
+    if (cluster.moves.has(region)) return 'a move to finish'
+    if (cluster.foundings.has(region)) return 'its stores to bootstrap it'
+    return cluster.mergeOf(region) && 'a merge to finish'
+  }
+
+  /** Returns undefined if the region must wait or has completed the phase. */
+  #nextOrder(
+    region: RegionId,
+    { change, completed, blockers }: Phase,
+    { descriptor, serving, mode }: LeaderStatus,
+  ): Extract<RegionOrder, { readonly order: 'mode' }> | undefined {
+    if (descriptor.id !== region || !serving) return undefined
+    const next = modeStep(change, mode)
+    if (next.step === 'done') {
+      blockers.delete(region)
+      completed.add(region)
+      return undefined
+    }
+    if (next.step === 'wait') {
+      blockers.set(region, next.why)
+      return undefined
+    }
+    const without = descriptor.peers
+      .filter(({ store }) => this.#state.cluster.stores.get(store)?.state === 'gone')
+      .map(({ peer }) => peer)
+    return { order: 'mode', step: next.order, mode: change.to, modeEpoch: change.epoch, without }
+  }
+}
+
+/**
+ * Before a change to strong mode: waits until removed peers have handed off their rows. Every store
+ * must reply, because an unreachable one may host such a peer.
+ */
+class StrayPeerBarrier implements Barrier {
+  readonly #state: LeaderState
+  readonly #namespace: NamespaceId
+  /** Why each store blocks the change; undefined for a store without stray peers. */
+  readonly #blockers = new Map<NodeName, string | undefined>()
+
+  constructor(state: LeaderState, namespace: NamespaceId) {
+    this.#state = state
+    this.#namespace = namespace
+  }
+
+  get blocker(): string | undefined {
+    const blocked = [...this.#blockers].find(([, reason]) => reason !== undefined)
+    return blocked && `store ${blocked[0]} ${blocked[1]}`
+  }
+
+  poll(): boolean {
+    let clear = true
+    for (const { name, state } of this.#state.cluster.stores.values()) {
+      if (state === 'gone') continue
+      if (!this.#blockers.has(name)) this.#blockers.set(name, 'has not replied yet')
+      if (this.#blockers.get(name) === undefined) continue
+      clear = false
+      const to = storeActor.ref(name, name)
+      this.#state.ask(to, { kind: 'list-peers', namespace: this.#namespace }, (result) => {
+        const unreachable = 'does not reply, and may hold unreplicated writes'
+        this.#blockers.set(name, result.ok ? this.#describeStray(result.value) : unreachable)
+      })
+    }
+    return clear
+  }
+
+  #describeStray(peers: readonly HostedPeer[]): string | undefined {
+    const { regions } = this.#state.cluster
+    const stray = peers.find(
+      ({ region, peer }) =>
+        !regions.get(region)?.descriptor.peers.some((member) => member.peer === peer),
+    )
+    return stray && `has peer ${stray.peer} of region ${stray.region}, which must hand off its rows`
+  }
+}
+
+/**
+ * Before a change to eventual mode: waits until no strong region of any namespace has a lock from
+ * before the seal. Resolving such a lock could need a transaction status that the change deletes.
+ */
+class LockBarrier implements Barrier {
+  readonly #state: LeaderState
+  /** Allocated after all regions were sealed. */
+  #cutoff: Timestamp | undefined
+  #fetchingCutoff = false
+  readonly #cleared = new Set<RegionId>()
+  readonly #scanning = new Set<RegionId>()
+  blocker: string | undefined
+
+  constructor(state: LeaderState) {
+    this.#state = state
+  }
+
+  poll(): boolean {
+    const { cluster } = this.#state
+    const before = this.#cutoff
+    if (before === undefined) {
+      this.#fetchCutoff()
+      return false
+    }
+    this.blocker = undefined
+    for (const { descriptor, leader } of cluster.regions.all()) {
+      const { id, epoch, namespace } = descriptor
+      if (this.#cleared.has(id)) continue
+      if (cluster.namespaceOf(namespace)?.namespace.mode !== 'strong') continue
+      this.blocker ??= `transactions hold locks in region ${id}`
+      if (leader === undefined || this.#scanning.has(id)) continue
+      if (this.#scanning.size >= MAX_CONCURRENT_REGIONS) continue
+      this.#scanning.add(id)
+      const query = { op: 'locks', from: EMPTY, to: EMPTY, before, limit: 1 } as const
+      const to = regionActor.ref(leader, String(id))
+      this.#state.ask(to, { kind: 'read', epoch, query }, (result) => {
+        this.#scanning.delete(id)
+        const unlocked = result.ok && result.value.op === 'locks' && result.value.locks.length === 0
+        if (unlocked) this.#cleared.add(id)
+      })
+    }
+    return this.blocker === undefined
+  }
+
+  #fetchCutoff(): void {
+    if (this.#fetchingCutoff) return
+    this.#fetchingCutoff = true
+    this.#state.getTimestamp((timestamp) => {
+      this.#fetchingCutoff = false
+      this.#cutoff = timestamp
+    })
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * Messages of the placement driver, whose key is `SYSTEM`. Callers use the driver of their own node,
+ * which forwards to the leader if necessary. Every request may be rejected with a `DriverError`.
+ */
+
+import {
+  bool,
+  count,
+  type Fields,
+  list,
+  nothing,
+  optional,
+  type Schema,
+  struct,
+} from '../../../base/schema.ts'
+import { declareActor, nodeNameSchema as node, request } from '../../../runtime/index.ts'
+import { leadershipProtocol } from '../../chainfire/group/protocol.ts'
+import { peer } from '../../raft-host/schemas.ts'
+import {
+  allowance,
+  descriptor,
+  epoch,
+  key,
+  MAX_SPLIT_PARTS,
+  namespace as namespaceId,
+  region,
+  routedRegion,
+  splitIds,
+  timestamp,
+} from '../schemas.ts'
+import {
+  driverError,
+  MAX_LABELS,
+  mode,
+  name,
+  namespace,
+  namespaceView,
+  regionAction,
+  regionReport,
+  regionView,
+  storeLabel,
+  storeLoad,
+  storeState,
+  storeView,
+  verdict,
+} from './schemas.ts'
+
+/** Callers page through longer lists, and stores spread them over several heartbeats. */
+export const MAX_REGIONS_PER_MESSAGE = 1024
+const MAX_STORES = 1024
+const MAX_NAMESPACES = 1 << 16
+const MAX_ORPHANS = 1024
+const MAX_VERDICTS = 16
+
+const driverRequest = <Body extends object, Reply>(fields: Fields<Body>, reply: Schema<Reply>) =>
+  request(fields, { reply, error: driverError })
+
+const namespaceList = struct({ namespaces: list(namespaceView, MAX_NAMESPACES) })
+
+export const driverRequests = {
+  /** Sent by every store once a second. It carries the heartbeats of the regions that it leads. */
+  'store-heartbeat': driverRequest(
+    {
+      incarnation: name,
+      labels: list(storeLabel, MAX_LABELS),
+      load: storeLoad,
+      /** The driver epoch in which the store last reported all its regions; 0 if it never has. */
+      driverEpoch: count,
+      /** All regions after a change of the driver epoch, otherwise those that have changed. */
+      reports: list(regionReport, MAX_REGIONS_PER_MESSAGE),
+      /** Regions that the store has stopped leading since its last heartbeat. */
+      left: list(region, MAX_REGIONS_PER_MESSAGE),
+      /** Peers that have long been without a leader. The driver notifies those that were removed. */
+      orphans: list(struct({ descriptor, peer }), MAX_ORPHANS),
+    },
+    struct({
+      /** When it changes, the store must report all its regions again. */
+      driverEpoch: count,
+      /** Versions superseded at or below the GC safe point may be deleted; 0 if there is none. */
+      safePoint: timestamp,
+      /** One for each namespace that has a quota. */
+      allowances: list(allowance, MAX_NAMESPACES),
+    }),
+  ),
+  /** Allocates region and peer ids for a split: `parts` - 1 sets, as the last part keeps its ids. */
+  'ask-split': driverRequest(
+    { region, epoch, parts: count },
+    struct({ ids: list(splitIds, MAX_SPLIT_PARTS) }),
+  ),
+  /** From a merge source that has long been sealed: the driver must finish or roll back the merge. */
+  'resume-merge': driverRequest({ source: region, target: region }, nothing),
+  /**
+   * Keeps the GC safe point at or below `at` for `ttlMs`; 0 releases it. An empty `service` only
+   * reads. A returned safe point above `at` means that the request came too late.
+   */
+  'update-service-safe-point': driverRequest(
+    { service: name, at: timestamp, ttlMs: count },
+    struct({ safePoint: timestamp }),
+  ),
+  /**
+   * Returns regions in key order, starting with the one that contains `from`. The list ends early at
+   * the end of the namespace, or at a range that has not been reported yet.
+   */
+  'scan-regions': driverRequest(
+    { namespace: namespaceId, from: key, limit: count },
+    struct({ regions: list(routedRegion, MAX_REGIONS_PER_MESSAGE) }),
+  ),
+
+  /** Returns all namespaces sorted by name, or only the named one. Creates `default` on first use. */
+  'list-namespaces': driverRequest({ name: optional(name) }, namespaceList),
+  'create-namespace': driverRequest({ name, mode }, struct({ namespace })),
+  /** Deletes a namespace with its data. With `unlessLimited`, fails if it has a quota. */
+  'drop-namespace': driverRequest({ name, unlessLimited: bool }, nothing),
+  /** An undefined limit is left unchanged; 0 means unlimited. */
+  'set-namespace-quota': driverRequest(
+    { name, bytes: optional(count), keys: optional(count) },
+    namespaceList,
+  ),
+  /** Starts a mode change, or reverses the one in progress. */
+  'set-namespace-mode': driverRequest({ name, mode }, namespaceList),
+
+  /** Returns regions in id order. `next` is the `from` of the next page, if there is one. */
+  'list-regions': driverRequest(
+    { namespace: optional(namespaceId), from: region, limit: count },
+    struct({ regions: list(regionView, MAX_REGIONS_PER_MESSAGE), next: optional(region) }),
+  ),
+  /** Starts an operator on an administrator's request. It may still be running after the reply. */
+  'add-operator': driverRequest({ region, action: regionAction }, nothing),
+  /** Returns each checker's and scheduler's reason for acting or not acting on a region. */
+  'explain-region': driverRequest(
+    { region },
+    struct({ region: regionView, verdicts: list(verdict, MAX_VERDICTS) }),
+  ),
+  /** Also returns the leader's node and its epoch, which is the system group's term. */
+  'list-stores': driverRequest(
+    {},
+    struct({ stores: list(storeView, MAX_STORES), driver: node, driverEpoch: count }),
+  ),
+  'set-store-state': driverRequest({ name: node, state: storeState }, nothing),
+}
+export type DriverRequests = typeof driverRequests
+
+export const driverProtocol = { ...leadershipProtocol, ...driverRequests }
+export type DriverProtocol = typeof driverProtocol
+
+export const driverActor = declareActor('placement-driver', driverProtocol)

@@ -1,0 +1,104 @@
+/** Advances the GC safe point by the oracle's time, and maintains service safe points as PD does. */
+
+import { lockFloor } from '../../../core/placement/lock-floor.ts'
+import { advanced, held } from '../../../core/placement/safe-point.ts'
+import { physicalMs } from '../../../core/region/timestamps.ts'
+import type { Timestamp } from '../../../core/region/types.ts'
+import {
+  type DriverCaller,
+  type DriverRequest,
+  type LeaderState,
+  reject,
+  rejectNotLeader,
+} from './leader-state.ts'
+
+const ADVANCE_INTERVAL_MS = 60_000
+/** Applies while regions without a recent heartbeat hold the safe point back. */
+const RETRY_INTERVAL_MS = 5000
+
+interface Update {
+  readonly request: DriverRequest<'update-service-safe-point'>
+  readonly caller: DriverCaller<'update-service-safe-point'>
+}
+
+export class GcSafePoint {
+  readonly #state: LeaderState
+  #published: Timestamp
+  #nextAdvanceMs = 0
+  /** Updates that wait for a timestamp. */
+  readonly #pending: Update[] = []
+  #fetching = false
+
+  constructor(state: LeaderState) {
+    this.#state = state
+    this.#published = state.cluster.safePoint.safePoint
+  }
+
+  /** The highest durable safe point. Stores never receive a higher one. */
+  get published(): Timestamp {
+    return this.#published
+  }
+
+  tick(): void {
+    const { context, cluster } = this.#state
+    if (context.nowMs < this.#nextAdvanceMs || cluster.regions.size === 0) return
+    this.#nextAdvanceMs = context.nowMs + ADVANCE_INTERVAL_MS
+    this.#fetchTimestamp()
+  }
+
+  update(request: Update['request'], caller: Update['caller']): void {
+    if (request.service === '') {
+      this.#reply(caller)
+      return
+    }
+    this.#pending.push({ request, caller })
+    this.#fetchTimestamp()
+  }
+
+  stop(): void {
+    for (const { caller } of this.#pending.splice(0)) rejectNotLeader(caller)
+  }
+
+  #fetchTimestamp(): void {
+    if (this.#fetching) return
+    this.#fetching = true
+    this.#state.getTimestamp((now) => {
+      this.#fetching = false
+      for (const update of this.#pending.splice(0)) {
+        if (now !== undefined) this.#apply(update, physicalMs(now))
+        else reject(update.caller, 'no-leader', 'the timestamp oracle is unavailable; try again')
+      }
+      if (now !== undefined) this.#advance(now)
+    })
+  }
+
+  #apply({ request: { service, at, ttlMs }, caller }: Update, nowMs: number): void {
+    const { cluster } = this.#state
+    const untilMs = ttlMs === 0 ? 0 : nowMs + ttlMs
+    const record = held(cluster.safePoint, { service, at, untilMs })
+    if (record !== undefined) cluster.put({ of: 'safe-point', now: record })
+    this.#reply(caller)
+  }
+
+  #reply(caller: Update['caller']): void {
+    this.#state.reply(caller, { safePoint: this.#state.cluster.safePoint.safePoint })
+  }
+
+  #advance(now: Timestamp): void {
+    const { cluster, limits, context } = this.#state
+    const before = cluster.safePoint
+    const { oldest: oldestLock, silent } = lockFloor(this.#state.view())
+    if (silent > 0) {
+      this.#nextAdvanceMs = Math.min(this.#nextAdvanceMs, context.nowMs + RETRY_INTERVAL_MS)
+    }
+    const after = advanced(before, now, { keepMs: limits.keepVersionsMs, oldestLock })
+    const ageMs = physicalMs(now) - physicalMs(after.safePoint)
+    context.meter.gauge('plasma_placement_safe_point_age_ms', ageMs)
+    context.meter.gauge('plasma_placement_safe_point_silent', silent)
+    if (after.safePoint === before.safePoint && after.holds.length === before.holds.length) return
+    cluster.put({ of: 'safe-point', now: after })
+    this.#state.whenDurable(() => {
+      if (after.safePoint > this.#published) this.#published = after.safePoint
+    })
+  }
+}

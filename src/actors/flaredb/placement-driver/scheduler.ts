@@ -1,0 +1,128 @@
+/**
+ * Creates operators from the decisions of the checkers and schedulers, and executes replica moves.
+ *
+ * A move is persisted before its first step, and each step is derived from the region's current
+ * status, so a new leader can continue it. A leader transfer is sent once and is not persisted.
+ */
+
+import { type Decision, decide } from '../../../core/placement/decide.ts'
+import { beginMerge } from '../../../core/placement/merge.ts'
+import { beginMove, hopeless } from '../../../core/placement/move.ts'
+import type { RegionSeen } from '../../../core/placement/regions.ts'
+import { nextStep } from '../../../core/placement/step.ts'
+import type { View } from '../../../core/placement/view.ts'
+import type { RegionId, RegionOrder } from '../../../core/region/types.ts'
+import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'
+import type { Merges } from './merges.ts'
+
+/** Heartbeats lag behind a transfer, so the region's leader is not moved again for this long. */
+const TRANSFER_COOLDOWN_MS = 5000
+const MAX_TRANSFERS = 8
+/** A follower within this many entries of the leader counts as caught up. */
+const MAX_CAUGHT_UP_LAG = 100
+
+export class Scheduler {
+  readonly #state: LeaderState
+  readonly #merges: Merges
+  readonly #steps: StepRunner
+  /** The regions that the current patrol has yet to check, in reverse order. */
+  #unchecked: RegionId[] = []
+  readonly #transferCooldownUntilMs = new Map<RegionId, number>()
+
+  constructor(state: LeaderState, merges: Merges) {
+    this.#state = state
+    this.#merges = merges
+    this.#steps = new StepRunner(state)
+  }
+
+  /** Checks the next `patrolRegions` regions; the limit keeps the turn short. */
+  patrol(view: View): void {
+    const { cluster, limits, context } = this.#state
+    for (const [id, untilMs] of this.#transferCooldownUntilMs) {
+      if (untilMs <= context.nowMs) this.#transferCooldownUntilMs.delete(id)
+    }
+    if (this.#unchecked.length === 0) {
+      this.#unchecked = [...cluster.regions.all()].map(({ descriptor }) => descriptor.id).reverse()
+    }
+    for (let checked = 0; checked < limits.patrolRegions; ) {
+      const id = this.#unchecked.pop()
+      if (id === undefined) return
+      const region = cluster.regions.get(id)
+      if (region === undefined) continue
+      checked++
+      const decision = decide(region, view)
+      if (decision !== undefined) this.#startOperator(region, decision, view)
+    }
+  }
+
+  /** Runs the next step of every move, and cancels those that can no longer succeed. */
+  advanceMoves(view: View): void {
+    const { cluster, context } = this.#state
+    for (const move of cluster.moves.values()) {
+      const { region, rule, reason } = move
+      const cause = hopeless(move, cluster.regions.get(region), view, context.wallMs)
+      if (cause === undefined) this.#steps.run(region, (done) => this.#stepMove(region, done))
+      else {
+        context.log.warn({ region, rule, reason, cause }, 'replica move cancelled')
+        cluster.put({ of: 'move', id: region, now: undefined })
+      }
+    }
+  }
+
+  #startOperator(region: RegionSeen, { rule, wish: operator }: Decision, view: View): void {
+    const { ids, context } = this.#state
+    const { descriptor, leader } = region
+    const { id } = descriptor
+    if (operator.want === 'move') {
+      const { reason, add, remove } = beginMove(region, rule, operator, view, ids, context.wallMs)
+      context.meter.count(`plasma_placement_moves_total{rule="${rule}"}`)
+      context.log.info({ region: id, rule, reason, to: add?.store, remove }, 'replica move started')
+    } else if (operator.want === 'merge') {
+      if (this.#merges.isCoolingDown(id)) return
+      const { into, reason } = operator
+      beginMerge(id, into, { rule, reason, sinceMs: context.wallMs }, view)
+      context.log.info({ source: id, target: into, rule, reason }, 'region merge started')
+    } else {
+      const target = descriptor.peers.find(({ peer }) => peer === operator.to)
+      const cooldowns = this.#transferCooldownUntilMs
+      if (leader === undefined || target === undefined) return
+      if (cooldowns.has(id) || cooldowns.size >= MAX_TRANSFERS) return
+      cooldowns.set(id, context.nowMs + TRANSFER_COOLDOWN_MS)
+      view.transferred(leader, target.store)
+      this.#state.sendOrder(leader, descriptor, { order: 'transfer', to: target.peer }, () => {})
+    }
+  }
+
+  #stepMove(region: RegionId, done: () => void): void {
+    this.#state.getStatus(region, (status) => {
+      const order = status && this.#nextOrder(region, status)
+      if (status === undefined || order === undefined) return done()
+      this.#state.sendOrder(status.leader, status.descriptor, order, (error) => {
+        done()
+        if (error === undefined) return
+        this.#state.context.log.info(
+          { region, order: order.order, error },
+          'operator step rejected',
+        )
+      })
+    })
+  }
+
+  /** Returns undefined if the move must wait or has ended. */
+  #nextOrder(region: RegionId, status: LeaderStatus): RegionOrder | undefined {
+    const { cluster, context } = this.#state
+    const move = cluster.moves.get(region)
+    if (move === undefined) return undefined
+    const { descriptor, leader, joint, followers, lastIndex } = status
+    const caughtUp = followers
+      .filter(({ state, down }) => state === 'replicate' && !down)
+      .filter(({ match }) => lastIndex - match <= MAX_CAUGHT_UP_LAG)
+      .map(({ peer }) => peer)
+    const next = nextStep(move, { descriptor, leader, joint, caughtUp })
+    if (next.step === 'wait') return undefined
+    if (next.step !== 'done') return next.order
+    cluster.put({ of: 'move', id: region, now: undefined })
+    context.mark('driver.moved')
+    return undefined
+  }
+}

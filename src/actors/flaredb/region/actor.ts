@@ -1,0 +1,169 @@
+/**
+ * The actor of one region peer. It recovers from disk, runs the peer, and destroys it after a removal
+ * or a merge. While it is not running, it drops Raft messages and rejects requests.
+ */
+
+import { must } from '../../../base/assert.ts'
+import { type RegionId, type RegionRefusal, regionId } from '../../../core/region/types.ts'
+import {
+  type Actor,
+  type ActorDefinition,
+  type Context,
+  defineActor,
+  dispatch,
+  type Handlers,
+  handleAll,
+  handleRequests,
+  ScopedContext,
+} from '../../../runtime/index.ts'
+import { type RegionMark, readRegionMark, regionMarkKey } from '../../../storage/region-marks.ts'
+import type { TreeOptions, TreePorts } from '../../options.ts'
+import { escalateCorruption, recoverRaft } from '../../raft-host/log-store.ts'
+import { regionGroup } from '../peer-bootstrap.ts'
+import { destroyPeer, resumeDestroy } from './destroy.ts'
+import { rejectEventual } from './eventual/replica.ts'
+import { type DestroyReason, isDropped, Peer } from './peer.ts'
+import {
+  type RegionProtocol,
+  regionActor,
+  regionAdminProtocol,
+  regionClientProtocol,
+  regionProtocol,
+} from './protocol.ts'
+import { planInstall } from './snapshots.ts'
+import { inspectRegion } from './status.ts'
+import { loadAppliedState, readMeta } from './storage.ts'
+
+export function defineRegion(
+  options: TreeOptions,
+  ports: TreePorts,
+): ActorDefinition<RegionProtocol> {
+  return defineActor({
+    ...regionActor,
+    escalate: escalateCorruption('region'),
+    create: (context) => new RegionActor(context, options, ports),
+  })
+}
+
+/** Rejects all requests and ignores all other messages. */
+function unavailable(error: RegionRefusal): Handlers<RegionProtocol> {
+  return {
+    ...handleAll(regionProtocol, () => {}),
+    ...handleRequests({ ...regionClientProtocol, ...regionAdminProtocol }, (_, caller) =>
+      caller.rejectNow(error),
+    ),
+    ...rejectEventual(error),
+    order: (_, caller) => caller.rejectNow(error.reason),
+    'snapshot-offer': (_, caller) => caller.rejectNow('unwanted'),
+    'snapshot-chunk': (_, caller) => caller.rejectNow('unwanted'),
+  }
+}
+
+const RECOVERING = unavailable({ reason: 'not-ready' })
+const DESTROYING = unavailable({ reason: 'not-here' })
+
+class RegionActor implements Actor<RegionProtocol> {
+  handlers = DESTROYING
+  readonly #context: Context<RegionProtocol>
+  readonly #id: RegionId
+  /** Closing it drops the peer's continuations, so that none can write during the destruction. */
+  readonly #peerContext: ScopedContext<RegionProtocol>
+  #peer: Peer | undefined
+  #running = false
+
+  constructor(context: Context<RegionProtocol>, options: TreeOptions, ports: TreePorts) {
+    const region = regionId(Number(context.self.key))
+    this.#context = context
+    this.#id = region
+    this.#peerContext = new ScopedContext(context, () => this.#afterInput())
+    const key = regionMarkKey(region)
+    const mark = readRegionMark([key, must(context.read(key), 'a region on disk has a mark')])
+    if (mark.living) this.#recover(mark, options, ports)
+    else {
+      const descriptor = readMeta(region, (row) => context.read(row))?.descriptor
+      resumeDestroy(context, {
+        region,
+        peer: mark.peer,
+        descriptor,
+        merged: mark.absorbed === true,
+      })
+    }
+  }
+
+  inspect(): object {
+    return this.#peer === undefined ? {} : inspectRegion(this.#peer)
+  }
+
+  #recover({ peer: self }: RegionMark, options: TreeOptions, ports: TreePorts): void {
+    const context = this.#peerContext
+    let campaign: 'campaign' | 'campaignInTurn' | undefined
+    this.handlers = {
+      ...RECOVERING,
+      campaign: () => {
+        campaign = 'campaign'
+      },
+      'campaign-in-turn': () => {
+        campaign ??= 'campaignInTurn'
+      },
+    }
+    const planResumedInstall = () => {
+      context.mark('region.install-resumed')
+      return planInstall(context, this.#id, options)
+    }
+    recoverRaft(context, regionGroup(this.#id), planResumedInstall, (recovered) =>
+      loadAppliedState(context, this.#id, (state) => {
+        const diskStats = () => ports.disk()
+        const peer = new Peer({ context, options, self, recovered, state, diskStats })
+        this.#run(peer)
+        if (campaign !== undefined) peer.replica.host[campaign]()
+      }),
+    )
+  }
+
+  #run(peer: Peer): void {
+    this.#peer = peer
+    this.#running = true
+    this.handlers = handleAll(regionProtocol, (message, sender) => {
+      dispatch(peer.handlers, message, sender)
+      this.#afterInput()
+    })
+    peer.start()
+  }
+
+  #afterInput(): void {
+    const peer = this.#peer
+    if (peer === undefined || !this.#running) return
+    peer.afterInput()
+    const reason = peer.destroyReason
+    if (reason !== undefined) this.#stop(peer, reason)
+  }
+
+  /** A removed eventual replica first hands off the rows that the remaining ones may lack. */
+  #stop(peer: Peer, reason: DestroyReason): void {
+    if (reason !== 'merged') {
+      this.#context.log.info(
+        { region: this.#id, peer: peer.replica.self },
+        'destroying a removed peer',
+      )
+      this.#context.mark('region.expelled')
+    }
+    this.#running = false
+    peer.stop()
+    const destroy = () => this.#destroy(peer, reason === 'merged')
+    this.handlers = {
+      ...DESTROYING,
+      removed: ({ descriptor }) => {
+        if (isDropped(descriptor)) destroy()
+      },
+    }
+    if (reason !== 'removed' || !peer.eventual?.handOffAll(destroy)) destroy()
+  }
+
+  #destroy({ replica }: Peer, merged: boolean): void {
+    this.#peerContext.close()
+    this.#peer = undefined
+    this.handlers = DESTROYING
+    const { self: peer, descriptor } = replica
+    destroyPeer(this.#context, { region: this.#id, peer, descriptor, merged })
+  }
+}

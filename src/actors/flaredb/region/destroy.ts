@@ -1,0 +1,80 @@
+/**
+ * Destroys a peer that was removed or merged away.
+ *
+ * The store first writes the tombstone. The peer then deletes its rows, its descriptor last, so that
+ * a restart can tell whether any are left. Finally the store stops the actor.
+ */
+
+import type { PeerId } from '../../../base/ids.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
+import type { Context } from '../../../runtime/index.ts'
+import { EventualKeys } from '../../../storage/eventual-rows.ts'
+import { NamespaceKeys } from '../../../storage/region-keyspace.ts'
+import { deleteRows, scanRanges } from '../../raft-host/io.ts'
+import { regionKeys } from '../peer-bootstrap.ts'
+import { storeActor } from '../store/protocol.ts'
+
+const ASK_TIMEOUT_MS = 3000
+const RETRY_MS = 200
+
+export interface DestroyedPeer {
+  readonly region: RegionId
+  readonly peer: PeerId
+  /** Undefined if all rows are deleted already. */
+  readonly descriptor: RegionDescriptor | undefined
+  /** The peer's data is kept, because it now belongs to the merge target. */
+  readonly merged: boolean
+}
+
+export function destroyPeer(context: Context, target: DestroyedPeer): void {
+  notifyStore(context, target, false, () => clearPeer(context, target))
+}
+
+/**
+ * Destroys a peer whose tombstone is on disk. The tombstone is not rewritten: if a merge target wrote
+ * it, it may be the only record of who owns the data.
+ */
+export function resumeDestroy(context: Context, target: DestroyedPeer): void {
+  context.whenAllDurable(() => clearPeer(context, target))
+}
+
+function clearPeer(context: Context, target: DestroyedPeer): void {
+  const { region, descriptor, merged } = target
+  const finish = () => notifyStore(context, target, true, () => {})
+  if (descriptor === undefined) {
+    finish()
+    return
+  }
+  const keys = regionKeys(region)
+  const data = new NamespaceKeys(descriptor.namespace)
+  const eventual = new EventualKeys(descriptor.namespace).range(descriptor)
+  const dataRanges = merged ? [] : [data.versions(descriptor), data.locks(descriptor), eventual]
+  const ownRanges = (['l', 's', 'i', 'v'] as const).map((section) => keys.room(section))
+  scanRanges(context, [...dataRanges, ...ownRanges], {
+    onRows: (rows) => deleteRows(context, rows),
+    onEnd() {
+      const last = [keys.hardState(), keys.logStart(), keys.applied(), keys.descriptor()]
+      context.write(last.map((key) => ({ type: 'delete', key })))
+      context.whenAllDurable(finish)
+    },
+  })
+}
+
+/** Retries until the store responds. */
+function notifyStore(
+  context: Context,
+  { region, peer }: DestroyedPeer,
+  cleared: boolean,
+  then: () => void,
+): void {
+  const { node } = context.self
+  const retry = context.createTimer(send)
+  function send(): void {
+    const request = { kind: 'destroy-peer', region, peer, cleared } as const
+    context.ask(storeActor.ref(node, node), request, { timeoutMs: ASK_TIMEOUT_MS }, (result) => {
+      if (result.ok || result.reason === 'rejected') then()
+      else retry.start(RETRY_MS)
+    })
+  }
+  send()
+}

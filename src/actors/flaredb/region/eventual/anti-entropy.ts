@@ -1,0 +1,290 @@
+/**
+ * Anti-entropy between the replicas of an eventual region, as in Dynamo (SOSP 2007, section 4.7) but
+ * with range hashes computed on demand instead of Merkle trees. A replica initiates one session at a
+ * time and answers those of the others. Its own sessions also purge old tombstones.
+ */
+
+import type { NodeName } from '../../../../base/ids.ts'
+import { answerRanges } from '../../../../core/eventual/answer.ts'
+import { BLOCK_BYTES_MAX, COMPARE_BYTES, COMPARE_ROWS } from '../../../../core/eventual/limits.ts'
+import { deadSince, isBuried } from '../../../../core/eventual/rows.ts'
+import type { ReplicaWord, Stamp } from '../../../../core/eventual/types.ts'
+import { holdsRange, type Range } from '../../../../core/region/descriptor.ts'
+import type { RegionRefusal } from '../../../../core/region/types.ts'
+import type { Context, MessageOf, SenderOf, Timer } from '../../../../runtime/index.ts'
+import { readEventualRow } from '../../../../storage/eventual-rows.ts'
+import type { Row } from '../../../../storage/store.ts'
+import { packRows, rowBytes } from '../../../../wire/row-block.ts'
+import type { Replica } from '../replica.ts'
+import type { PeerTracker, SessionStart, TrackedPeer } from './peer-tracker.ts'
+import type { EventualProtocol } from './protocol.ts'
+import { lastKeyOf, listRows, RepairSession } from './repair-session.ts'
+import { diskBytesOf, type RowStore } from './row-store.ts'
+
+type Message<K extends keyof EventualProtocol> = MessageOf<EventualProtocol, K>
+type Sender<K extends keyof EventualProtocol> = SenderOf<EventualProtocol, K>
+
+const MIN_TIMER_MS = 5
+/** Applies separately to `compare-ranges` and `fetch-rows`. */
+const MAX_CONCURRENT_REQUESTS = 16
+/** The time of the last repair is persisted at most this often per tombstone retention period. */
+const REPAIR_TIME_WRITES = 64
+const NOT_READY: RegionRefusal = { reason: 'not-ready' }
+
+interface OutboundRepair {
+  readonly peer: TrackedPeer
+  readonly session: RepairSession
+  /** Set once the peer has replied. */
+  start?: SessionStart
+  sweep?: TombstoneSweep
+}
+
+export class AntiEntropy {
+  readonly #replica: Replica
+  readonly #context: Context
+  readonly #rows: RowStore
+  readonly #peers: PeerTracker
+  readonly #timer: Timer
+  #outbound: OutboundRepair | undefined
+  #pendingCompares = 0
+  #pendingFetches = 0
+
+  constructor(replica: Replica, context: Context, rows: RowStore, peers: PeerTracker) {
+    this.#replica = replica
+    this.#context = context
+    this.#rows = rows
+    this.#peers = peers
+    this.#timer = context.createTimer(() => this.schedule())
+  }
+
+  /** Starts a session with the peer that is due, or sets the timer for the next one. */
+  schedule(): void {
+    if (this.#outbound !== undefined) return
+    const peer = this.#peers.nextToRepair()
+    if (peer === undefined) {
+      this.#timer.cancel()
+      return
+    }
+    const delayMs = peer.nextRepairMs - this.#context.nowMs
+    if (delayMs <= 0 && this.#replica.writable) this.#initiate(peer)
+    else this.#timer.start(Math.max(MIN_TIMER_MS, delayMs))
+  }
+
+  /** Fails the current session. It is retried later. */
+  abort(): void {
+    const outbound = this.#outbound
+    if (outbound === undefined) return
+    this.#outbound = undefined
+    outbound.session.cancel()
+    outbound.sweep?.abort()
+    this.#peers.onRepairFailed(outbound.peer)
+    this.schedule()
+  }
+
+  stop(): void {
+    this.#outbound?.session.cancel()
+    this.#outbound = undefined
+    this.#timer.cancel()
+  }
+
+  onBegin({ from, to, summary }: Message<'begin-repair'>, caller: Sender<'begin-repair'>): void {
+    const error = this.#checkRange({ from, to })
+    if (error !== undefined) {
+      caller.reject(error)
+      return
+    }
+    this.#rows.observeClock(summary.clockMs)
+    const local = this.#rows.summary()
+    const peer = this.#peers.onNode(caller.address.node)
+    if (peer !== undefined) {
+      peer.inbound = sessionStart(this.#context.nowMs, local, summary)
+      peer.synced = summary.synced
+    }
+    caller.reply(local)
+  }
+
+  onCompare(
+    { ranges, horizonMs }: Message<'compare-ranges'>,
+    caller: Sender<'compare-ranges'>,
+  ): void {
+    const first = ranges[0]
+    const last = ranges.at(-1)
+    if (!first || !last || this.#pendingCompares >= MAX_CONCURRENT_REQUESTS) {
+      caller.reject(NOT_READY)
+      return
+    }
+    const range = { from: first.from, to: last.to }
+    const error = this.#checkRange(range)
+    if (error !== undefined) {
+      caller.reject(error)
+      return
+    }
+    this.#pendingCompares += 1
+    const limit = { rows: 2 * COMPARE_ROWS, bytes: 2 * COMPARE_BYTES }
+    this.#context.scan(this.#rows.keys.range(range), limit, ({ rows, more }) => {
+      this.#pendingCompares -= 1
+      if (!this.#replica.writable) {
+        caller.reject(NOT_READY)
+        return
+      }
+      const listing = listRows(rows, horizonMs)
+      const marks = listing.map(({ key, stamp, checksum }) => ({ key, stamp, checksum }))
+      caller.reply(answerRanges(ranges, marks, lastKeyOf(rows), more))
+    })
+  }
+
+  onFetch(request: Message<'fetch-rows'>, caller: Sender<'fetch-rows'>): void {
+    if (!this.#replica.writable || this.#pendingFetches >= MAX_CONCURRENT_REQUESTS) {
+      caller.reject(NOT_READY)
+      return
+    }
+    this.#pendingFetches += 1
+    const keys = request.keys.map((key) => this.#rows.keys.row(key))
+    this.#context.fetch(keys, (values) => {
+      this.#pendingFetches -= 1
+      const rows: Row[] = []
+      let bytes = 0
+      let keysRead = 0
+      for (const key of keys) {
+        if (bytes >= BLOCK_BYTES_MAX) break
+        const value = values[keysRead]
+        keysRead += 1
+        if (value === undefined) continue
+        rows.push([key, value])
+        bytes += rowBytes([key, value])
+      }
+      caller.reply({ block: packRows(rows), keysRead })
+    })
+  }
+
+  onEnd({ generation, writes, summary }: Message<'end-repair'>, from: NodeName): void {
+    const peer = this.#peers.onNode(from)
+    const start = peer?.inbound
+    if (peer === undefined || start === undefined) return
+    if (generation !== this.#context.generation || writes !== start.writes) return
+    peer.inbound = undefined
+    this.#recordCompletion(peer, { ...start, remote: summary })
+    // Only a session that this replica initiates purges its tombstones.
+    if (this.#canPurge()) this.#peers.repairSoon(peer)
+    this.schedule()
+  }
+
+  #checkRange(range: Range): RegionRefusal | undefined {
+    if (!this.#replica.writable) return NOT_READY
+    return holdsRange(this.#replica.descriptor, range) ? undefined : { reason: 'not-here' }
+  }
+
+  #initiate(peer: TrackedPeer): void {
+    const { descriptor } = this.#replica
+    const startMs = this.#context.nowMs
+    const local = this.#rows.summary()
+    const session = new RepairSession(this.#context, this.#rows, {
+      target: this.#replica.peerAt(peer.store),
+      range: descriptor,
+      handoff: false,
+      isValid: () => this.#replica.descriptor.epoch.version === descriptor.epoch.version,
+      onBegin: (remote) => {
+        outbound.start = sessionStart(startMs, local, remote)
+        peer.synced = remote.synced
+        if (this.#peers.isUnchanged(peer, remote) && !this.#canPurge()) return false
+        outbound.sweep = new TombstoneSweep(this.#rows)
+        return true
+      },
+      onPage: (rows) => outbound.sweep?.visit(rows),
+      onEnd: (outcome) => {
+        if (outcome === 'failed' || outbound.start === undefined) this.abort()
+        else this.#finish(outbound, outbound.start)
+      },
+    })
+    const outbound: OutboundRepair = { peer, session }
+    this.#outbound = outbound
+  }
+
+  #finish({ peer, session, sweep }: OutboundRepair, start: SessionStart): void {
+    this.#outbound = undefined
+    sweep?.finish()
+    this.#recordCompletion(peer, start)
+    this.#context.send(this.#replica.peerAt(peer.store), {
+      kind: 'end-repair',
+      generation: start.remote.life,
+      writes: start.remote.writes,
+      summary: this.#rows.summary(),
+    })
+    this.#context.mark(session.transferred > 0 ? 'eventual.repaired' : 'eventual.compared')
+    this.schedule()
+  }
+
+  #recordCompletion(peer: TrackedPeer, start: SessionStart): void {
+    this.#peers.onRepairCompleted(peer, start)
+    const { state } = this.#rows
+    const synced = state.synced || start.remote.synced
+    const intervalMs = this.#replica.flare.region.tombstoneMs / REPAIR_TIME_WRITES
+    if (synced === state.synced && start.clockMs - state.contactMs < intervalMs) return
+    if (!state.synced) this.#context.mark('eventual.synced')
+    this.#rows.updateState({ synced, contactMs: start.clockMs })
+  }
+
+  #canPurge(): boolean {
+    const { oldestDeadMs } = this.#rows.state
+    return oldestDeadMs !== 0 && oldestDeadMs < this.#rows.horizonMs
+  }
+}
+
+function sessionStart(startMs: number, local: ReplicaWord, remote: ReplicaWord): SessionStart {
+  const sealed = local.mode.sealed && remote.mode.sealed && local.mode.epoch === remote.mode.epoch
+  return {
+    startMs,
+    clockMs: Math.min(local.clockMs, remote.clockMs),
+    writes: local.writes,
+    remote,
+    sealedEpoch: sealed ? local.mode.epoch : 0,
+  }
+}
+
+/** Purges old tombstones and expired rows from the pages that a session reads, and measures the rest. */
+class TombstoneSweep {
+  readonly #rows: RowStore
+  readonly #horizonMs: number
+  readonly #previousOldestDeadMs: number
+  readonly #size = { rows: 0, bytes: 0 }
+  #oldestDeadMs = 0
+
+  constructor(rows: RowStore) {
+    this.#rows = rows
+    this.#horizonMs = rows.horizonMs
+    this.#previousOldestDeadMs = rows.state.oldestDeadMs
+    // From here on the row store tracks only rows written during the sweep.
+    rows.updateState({ oldestDeadMs: 0 })
+  }
+
+  visit(page: readonly Row[]): void {
+    const purgeable: (readonly [Row, Stamp])[] = []
+    for (const stored of page) {
+      const row = readEventualRow(stored)
+      if (isBuried(row, this.#horizonMs)) {
+        purgeable.push([stored, row.stamp])
+        continue
+      }
+      this.#size.rows += 1
+      this.#size.bytes += diskBytesOf(stored)
+      this.#oldestDeadMs = earlier(this.#oldestDeadMs, deadSince(row) ?? 0)
+    }
+    this.#rows.purge(purgeable)
+  }
+
+  finish(): void {
+    this.#rows.setSize(this.#size)
+    this.#recordOldestDead(this.#oldestDeadMs)
+  }
+
+  abort(): void {
+    this.#recordOldestDead(this.#previousOldestDeadMs)
+  }
+
+  #recordOldestDead(deadMs: number): void {
+    this.#rows.updateState({ oldestDeadMs: earlier(deadMs, this.#rows.state.oldestDeadMs) })
+  }
+}
+
+/** The earlier of two times, where 0 means none. */
+const earlier = (a: number, b: number): number => (a === 0 ? b : b === 0 ? a : Math.min(a, b))

@@ -1,0 +1,269 @@
+/**
+ * Client reads and writes on an eventual replica. Both involve only the local disk. Replies are held
+ * until earlier writes are durable, so that no client sees a row that a crash could lose.
+ */
+
+import { type Bytes, EMPTY, equalBytes } from '../../../../base/bytes.ts'
+import { ahead } from '../../../../core/eventual/clock.ts'
+import { OPS_MAX } from '../../../../core/eventual/limits.ts'
+import { isShown } from '../../../../core/eventual/rows.ts'
+import { stampOf, versionOf } from '../../../../core/eventual/stamp.ts'
+import type {
+  EventualAnswer,
+  EventualOp,
+  EventualQuery,
+  EventualRow,
+  Stamp,
+} from '../../../../core/eventual/types.ts'
+import { holdsKey, intersect, keyAfter } from '../../../../core/region/descriptor.ts'
+import { expiryOf } from '../../../../core/region/expiry.ts'
+import { PAGE_BYTES_MAX, PAGE_ROWS_MAX, WRITE_BYTES_MAX } from '../../../../core/region/limits.ts'
+import { packRows } from '../../../../core/region/packed-rows.ts'
+import { RowHash } from '../../../../core/region/read/row-hash.ts'
+import type { FoundRow, RegionEpoch, RegionRefusal } from '../../../../core/region/types.ts'
+import type { Context, MessageOf, SenderOf } from '../../../../runtime/index.ts'
+import { eventualKeyOf, readEventualRow } from '../../../../storage/eventual-rows.ts'
+import { keyName } from '../../../../storage/key-name.ts'
+import { after, PAGE } from '../../../../storage/pages.ts'
+import type { KeyRange } from '../../../../storage/store.ts'
+import { DateVerification } from '../../clock/verification.ts'
+import type { Admission } from '../admission.ts'
+import type { Replica } from '../replica.ts'
+import type { EventualProtocol } from './protocol.ts'
+import type { RowStore } from './row-store.ts'
+
+type WriteRequest = MessageOf<EventualProtocol, 'eventual-write'>
+type WriteCaller = SenderOf<EventualProtocol, 'eventual-write'>
+type Query<Op> = Extract<EventualQuery, { readonly op: Op }>
+type OnAnswer = (answer: EventualAnswer) => void
+
+const MAX_KEYS_PER_GET = 4096
+/** Bounds the work for one reply when most rows are deleted or expired. */
+const MAX_PAGES_PER_SCAN = 16
+/** Read in addition to a scan's limit, because some rows will be deleted or expired. */
+const EXTRA_SCAN_ROWS = 8
+const BUSY_RETRY_MS = 50
+
+export class ClientRequests {
+  readonly #replica: Replica
+  readonly #context: Context
+  readonly #rows: RowStore
+  readonly #admission: Admission
+  readonly #onWritten: (overflowed: ReadonlySet<number>) => void
+  readonly #verification = new DateVerification()
+  #pendingReads = 0
+
+  /** `onWritten` receives the result of each `RowStore.write`. */
+  constructor(
+    replica: Replica,
+    context: Context,
+    rows: RowStore,
+    admission: Admission,
+    onWritten: (overflowed: ReadonlySet<number>) => void,
+  ) {
+    this.#replica = replica
+    this.#context = context
+    this.#rows = rows
+    this.#admission = admission
+    this.#onWritten = onWritten
+  }
+
+  /** A write needs no read, because its stamp exceeds that of every local row. */
+  write(request: WriteRequest, caller: WriteCaller): void {
+    const error = this.#checkWritable(request.epoch) ?? this.#checkOps(request)
+    if (error !== undefined) caller.rejectNow(error)
+    else if (request.checkExisting) this.#readThenWrite(request, caller)
+    else this.#write(request, caller, [])
+  }
+
+  read(
+    { epoch, query }: MessageOf<EventualProtocol, 'eventual-read'>,
+    caller: SenderOf<EventualProtocol, 'eventual-read'>,
+  ): void {
+    const error = this.#checkReadable(epoch) ?? this.#checkReadCapacity()
+    if (error !== undefined) {
+      caller.rejectNow(error)
+      return
+    }
+    this.#replica.load.reads += 1
+    this.#pendingReads += 1
+    const onAnswer: OnAnswer = (answer) => {
+      this.#pendingReads -= 1
+      const lateError = this.#checkReadable(epoch)
+      if (lateError === undefined) caller.reply(answer)
+      else caller.rejectNow(lateError)
+    }
+    if (query.op === 'get') this.#get(query, onAnswer)
+    else if (query.op === 'scan') this.#scan(query, onAnswer)
+    else this.#checksum(query, onAnswer)
+  }
+
+  #checkReadable(epoch: RegionEpoch): RegionRefusal | undefined {
+    const replica = this.#replica
+    if (!replica.writable || !this.#rows.synced) return { reason: 'not-ready' }
+    // Stamps and expiry depend on cluster time.
+    if (this.#verification.isPending(this.#context)) return { reason: 'not-ready' }
+    return replica.checkMode('eventual', 'read') ?? replica.checkEpoch(epoch, 'data')
+  }
+
+  #checkReadCapacity(): RegionRefusal | undefined {
+    const full = this.#pendingReads >= this.#replica.options.limits.maxWaiting
+    return full ? { reason: 'busy', retryMs: BUSY_RETRY_MS } : undefined
+  }
+
+  #checkWritable(epoch: RegionEpoch): RegionRefusal | undefined {
+    return this.#checkReadable(epoch) ?? this.#replica.checkMode('eventual', 'write')
+  }
+
+  #checkOps({ ops, after }: WriteRequest): RegionRefusal | undefined {
+    const bytes = ops.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
+    if (ops.length > OPS_MAX || bytes > WRITE_BYTES_MAX) return { reason: 'too-large' }
+    const { descriptor } = this.#replica
+    if (!ops.every(({ key }) => holdsKey(descriptor, key))) return this.#replica.staleEpochError()
+    if (after !== undefined && ahead(stampOf(after).ms, this.#context.wallMs)) {
+      this.#context.mark('eventual.future-version')
+      return { reason: 'future-version' }
+    }
+    return this.#admission.checkEventual(ops, this.#rows.size)
+  }
+
+  #readThenWrite(request: WriteRequest, caller: WriteCaller): void {
+    const keys = request.ops.map(({ key }) => this.#rows.keys.row(key))
+    this.#context.fetch(keys, (values) => {
+      const error = this.#checkWritable(request.epoch)
+      if (error !== undefined) {
+        caller.rejectNow(error)
+        return
+      }
+      const existed = keys.map((key, index) => this.#liveRow(key, values[index]) !== undefined)
+      this.#write(request, caller, existed)
+    })
+  }
+
+  #write({ ops, after }: WriteRequest, caller: WriteCaller, existed: readonly boolean[]): void {
+    this.#replica.load.writes += 1
+    const { clock } = this.#rows
+    if (after !== undefined) clock.show(stampOf(after))
+    const stamp = clock.next(this.#context.wallMs)
+    this.#onWritten(this.#rows.write(lastPerKey(ops).map((op) => rowOf(op, stamp))))
+    caller.reply({ version: versionOf(stamp), existed })
+  }
+
+  /** Decodes a stored row, unless it is absent, deleted or expired. */
+  #liveRow(key: Bytes, value: Bytes | undefined): EventualRow | undefined {
+    const row = value && readEventualRow([key, value])
+    return row && isShown(row, this.#context.wallMs) ? row : undefined
+  }
+
+  #get(query: Query<'get'>, onAnswer: OnAnswer): void {
+    const keys = query.keys.slice(0, MAX_KEYS_PER_GET).map((key) => this.#rows.keys.row(key))
+    this.#context.fetch(keys, (values) => {
+      const rows: FoundRow[] = []
+      let bytes = 0
+      let looked = 0
+      for (const key of keys) {
+        if (bytes >= PAGE_BYTES_MAX) break
+        const row = this.#liveRow(key, values[looked])
+        looked += 1
+        if (row === undefined) continue
+        rows.push(foundRowOf(row))
+        bytes += row.key.length + row.value.length
+      }
+      onAnswer({ op: 'get', rows, looked })
+    })
+  }
+
+  #scan(query: Query<'scan'>, onAnswer: OnAnswer): void {
+    const limit = Math.min(query.limit, PAGE_ROWS_MAX)
+    const rows: FoundRow[] = []
+    let bytes = 0
+    this.#iterate(query, {
+      pageRows: () => Math.min(PAGE.rows, query.limit - rows.length + EXTRA_SCAN_ROWS),
+      visit: (row) => {
+        rows.push(query.keysOnly ? { ...row, value: EMPTY } : row)
+        bytes += row.key.length + (query.keysOnly ? 0 : row.value.length)
+        return rows.length < limit && bytes < PAGE_BYTES_MAX
+      },
+      onEnd: (lastKey) => {
+        const next = lastKey && this.#resumeKey(query, lastKey)
+        onAnswer({ op: 'scan', rows: packRows(rows), next })
+      },
+    })
+  }
+
+  /** The next page's start, or its end in a reverse scan. Undefined if no keys are left. */
+  #resumeKey({ reverse, to }: Query<'scan'>, lastKey: Bytes): Bytes | undefined {
+    if (reverse) return equalBytes(lastKey, this.#replica.descriptor.from) ? undefined : lastKey
+    const next = keyAfter(lastKey)
+    return equalBytes(next, to) ? undefined : next
+  }
+
+  #checksum(query: Query<'checksum'>, onAnswer: OnAnswer): void {
+    const hash = new RowHash()
+    let rows = 0
+    let bytes = 0
+    this.#iterate(query, {
+      pageRows: () => PAGE.rows,
+      visit: (row) => {
+        hash.add(row)
+        rows += 1
+        bytes += row.key.length + row.value.length
+        return true
+      },
+      onEnd: (lastKey) => {
+        const next = lastKey && keyAfter(lastKey)
+        onAnswer({ op: 'checksum', rows, bytes, hash: hash.value, next })
+      },
+    })
+  }
+
+  /** Visits the live rows of the query's range that belong to this region. */
+  #iterate(query: Query<'scan' | 'checksum'>, visitor: RowVisitor): void {
+    const reverse = query.op === 'scan' && query.reverse
+    const readPage = (range: KeyRange, page: number): void =>
+      this.#context.scan(range, { ...PAGE, rows: visitor.pageRows() }, ({ rows, more }) => {
+        for (const [key, value] of rows) {
+          const row = this.#liveRow(key, value)
+          if (row === undefined || visitor.visit(foundRowOf(row))) continue
+          visitor.onEnd(row.key)
+          return
+        }
+        const last = rows.at(-1)
+        if (!more || last === undefined) visitor.onEnd(undefined)
+        else if (page >= MAX_PAGES_PER_SCAN) visitor.onEnd(eventualKeyOf(last[0]))
+        else readPage(reverse ? { ...range, to: last[0] } : after(range, rows), page + 1)
+      })
+    const range = intersect(query, this.#replica.descriptor)
+    if (range === undefined) visitor.onEnd(undefined)
+    else readPage({ ...this.#rows.keys.range(range), reverse }, 1)
+  }
+}
+
+interface RowVisitor {
+  /** The number of rows to read next. */
+  pageRows(): number
+  /** Returns false to stop after this row. */
+  visit(row: FoundRow): boolean
+  /** `lastKey` is set if the iteration stopped there, before the end of the range. */
+  onEnd(lastKey: Bytes | undefined): void
+}
+
+const foundRowOf = ({ key, value, stamp, expiryMs }: EventualRow): FoundRow => ({
+  key,
+  value,
+  version: versionOf(stamp),
+  expiryMs,
+})
+
+function rowOf(op: EventualOp, stamp: Stamp): EventualRow {
+  const { key, action, value } = op
+  if (action === 'delete') return { key, stamp, kind: 'tombstone', expiryMs: 0, value: EMPTY }
+  return { key, stamp, kind: 'put', expiryMs: expiryOf(op, stamp.ms), value }
+}
+
+/** All operations of a batch share one stamp, so each key may be written only once. */
+function lastPerKey(ops: readonly EventualOp[]): readonly EventualOp[] {
+  if (ops.length === 1) return ops
+  const last = new Map(ops.map((op) => [keyName(op.key), op]))
+  return last.size === ops.length ? ops : [...last.values()]
+}

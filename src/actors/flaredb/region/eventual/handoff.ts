@@ -1,0 +1,126 @@
+/**
+ * Hands off key ranges that a replica is about to give up, like decommissioning in Cassandra: it may
+ * hold acknowledged writes that exist nowhere else. For each region that now owns part of the ranges,
+ * a synced replica receives the rows that it lacks. Failures are retried indefinitely.
+ */
+
+import { type Bytes, EMPTY } from '../../../../base/bytes.ts'
+import { intersect, type Range } from '../../../../core/region/descriptor.ts'
+import type { RegionDescriptor } from '../../../../core/region/types.ts'
+import type { Context, Timer } from '../../../../runtime/index.ts'
+import { ScopedContext } from '../../../../runtime/index.ts'
+import { PAGE } from '../../../../storage/pages.ts'
+import { SYSTEM } from '../../../chainfire/system/group.ts'
+import { driverActor } from '../../placement-driver/protocol.ts'
+import { regionActor } from '../protocol.ts'
+import type { Replica } from '../replica.ts'
+import { RepairSession } from './repair-session.ts'
+import type { RowStore } from './row-store.ts'
+
+const ROUTE_TIMEOUT_MS = 3000
+const RETRY_MS = 300
+
+export interface HandoffOptions {
+  readonly ranges: readonly Range[]
+  /** Deletes the local rows of each range once it has been handed off. */
+  readonly deleteRows: boolean
+  onDone(): void
+}
+
+export class Handoff {
+  readonly #replica: Replica
+  readonly #context: ScopedContext
+  readonly #rows: RowStore
+  readonly #options: HandoffOptions
+  readonly #retryTimer: Timer
+  #remaining: readonly Range[]
+  #attempts = 0
+
+  constructor(replica: Replica, context: Context, rows: RowStore, options: HandoffOptions) {
+    this.#replica = replica
+    this.#context = new ScopedContext(context)
+    this.#rows = rows
+    this.#options = options
+    this.#remaining = options.ranges
+    this.#retryTimer = this.#context.createTimer(() => this.#findOwner())
+    context.mark('eventual.handing-over')
+    this.#findOwner()
+  }
+
+  cancel(): void {
+    this.#context.close()
+  }
+
+  #findOwner(): void {
+    const [range] = this.#remaining
+    if (range === undefined) {
+      this.#context.mark('eventual.handed-over')
+      this.#options.onDone()
+      return
+    }
+    const { descriptor, options } = this.#replica
+    this.#context.ask(
+      driverActor.ref(options.node, SYSTEM),
+      { kind: 'scan-regions', namespace: descriptor.namespace, from: range.from, limit: 1 },
+      { timeoutMs: ROUTE_TIMEOUT_MS },
+      (result) => {
+        const owner = result.ok ? result.value.regions[0]?.descriptor : undefined
+        const overlap = owner && intersect(owner, range)
+        if (owner === undefined || overlap === undefined) this.#retryLater()
+        else this.#transfer(owner, overlap)
+      },
+    )
+  }
+
+  /** Each attempt tries another voter of the owning region. */
+  #transfer(owner: RegionDescriptor, range: Range): void {
+    const { node } = this.#replica.options
+    const voters = owner.peers.filter(({ store, role }) => role === 'voter' && store !== node)
+    const receiver = voters[this.#attempts % Math.max(1, voters.length)]
+    this.#attempts += 1
+    if (receiver === undefined) {
+      this.#retryLater()
+      return
+    }
+    new RepairSession(this.#context, this.#rows, {
+      target: regionActor.ref(receiver.store, String(owner.id)),
+      range,
+      handoff: true,
+      onBegin: (remote) => remote.synced,
+      onEnd: (outcome) => {
+        if (outcome !== 'completed') this.#retryLater()
+        else if (this.#options.deleteRows) this.#deleteRows(range)
+        else this.#continueAfter(range)
+      },
+    })
+  }
+
+  #deleteRows(range: Range): void {
+    this.#context.scan(this.#rows.keys.range(range), PAGE, ({ rows, more }) => {
+      this.#context.write(rows.map(([key]) => ({ type: 'delete', key })))
+      if (more) this.#deleteRows(range)
+      else this.#continueAfter(range)
+    })
+  }
+
+  #continueAfter(done: Range): void {
+    const [current, ...others] = this.#remaining
+    const rest = current && partAfter(current, done.to)
+    this.#remaining = rest === undefined ? others : [rest, ...others]
+    this.#findOwner()
+  }
+
+  #retryLater(): void {
+    this.#retryTimer.start(RETRY_MS + this.#context.random(RETRY_MS))
+  }
+}
+
+const partBefore = (range: Range, start: Bytes): Range | undefined =>
+  start.length === 0 ? undefined : intersect(range, { from: EMPTY, to: start })
+
+const partAfter = (range: Range, end: Bytes): Range | undefined =>
+  end.length === 0 ? undefined : intersect(range, { from: end, to: EMPTY })
+
+/** Returns the parts of `range` that are outside `kept`. */
+export const subtractRange = (range: Range, kept: Range): readonly Range[] =>
+  [partBefore(range, kept.from), partAfter(range, kept.to)].filter((part) => part !== undefined)

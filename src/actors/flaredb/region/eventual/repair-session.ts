@@ -1,0 +1,186 @@
+/**
+ * The initiator's side of one anti-entropy session. It performs the steps of a `Comparison`: read a
+ * page of local rows, compare range hashes, then push and fetch the rows that differ. One request is
+ * in flight at a time, and any failure ends the session.
+ */
+
+import type { Bytes } from '../../../../base/bytes.ts'
+import { Comparison, type ReadRow, type Wish } from '../../../../core/eventual/comparison.ts'
+import { COMPARE_BYTES, COMPARE_ROWS } from '../../../../core/eventual/limits.ts'
+import { isBuried } from '../../../../core/eventual/rows.ts'
+import type { ReplicaWord } from '../../../../core/eventual/types.ts'
+import type { Range } from '../../../../core/region/descriptor.ts'
+import {
+  type ActorRef,
+  type Context,
+  formatAddress,
+  type MessageOf,
+  type ReplyOf,
+  type RequestKind,
+} from '../../../../runtime/index.ts'
+import { checksumIn, eventualKeyOf, readEventualRow } from '../../../../storage/eventual-rows.ts'
+import type { Row } from '../../../../storage/store.ts'
+import { packRows } from '../../../../wire/row-block.ts'
+import type { EventualProtocol } from './protocol.ts'
+import type { RowStore } from './row-store.ts'
+
+const TIMEOUT_MS = 5000
+
+export interface RepairSessionOptions {
+  readonly target: ActorRef<EventualProtocol>
+  readonly range: Range
+  /** Only pushes rows, and makes the target responsible for replicating them. */
+  readonly handoff: boolean
+  /** Checked after each reply and page. The session fails once it returns false. */
+  isValid?(): boolean
+  /** Receives the target's summary. Returns false to skip the comparison. */
+  onBegin(remote: ReplicaWord): boolean
+  /** Receives each page of local rows, while `RowStore.recent` is held. */
+  onPage?(rows: readonly Row[]): void
+  /** Called once, unless the session is cancelled. */
+  onEnd(outcome: 'completed' | 'skipped' | 'failed'): void
+}
+
+export class RepairSession {
+  readonly #context: Context
+  readonly #rows: RowStore
+  readonly #options: RepairSessionOptions
+  readonly #comparison: Comparison<Row>
+  /** Both sides ignore rows that were deleted or expired before this time. */
+  #horizonMs = 0
+  #holdsRecent = false
+  #ended = false
+
+  constructor(context: Context, rows: RowStore, options: RepairSessionOptions) {
+    this.#context = context
+    this.#rows = rows
+    this.#options = options
+    this.#comparison = new Comparison<Row>(options.range, options.handoff)
+    const { from, to } = options.range
+    this.#ask({ kind: 'begin-repair', from, to, summary: rows.summary() }, (remote) => {
+      rows.observeClock(remote.clockMs)
+      this.#horizonMs = Math.max(rows.horizonMs, remote.horizonMs)
+      if (options.onBegin(remote)) this.#readPage(from)
+      else this.#end('skipped')
+    })
+  }
+
+  /** The number of rows pushed or fetched. */
+  get transferred(): number {
+    return this.#comparison.moved
+  }
+
+  cancel(): void {
+    this.#ended = true
+    this.#releaseRecent()
+  }
+
+  #perform(step: Wish<Row>): void {
+    const comparison = this.#comparison
+    switch (step.wish) {
+      case 'page':
+        this.#readPage(step.from)
+        return
+      case 'compare':
+        this.#ask(
+          { kind: 'compare-ranges', ranges: step.ranges, horizonMs: this.#horizonMs },
+          (differences) => this.#perform(comparison.compared(differences)),
+        )
+        return
+      case 'give':
+        this.#ask(
+          { kind: 'push-rows', block: packRows(step.rows), handoff: this.#options.handoff },
+          () => this.#perform(comparison.next()),
+        )
+        return
+      case 'fetch':
+        this.#ask({ kind: 'fetch-rows', keys: step.keys }, (reply) => this.#onFetched(reply))
+        return
+      case 'done':
+        this.#end('completed')
+    }
+  }
+
+  #readPage(from: Bytes): void {
+    const { keys, recent } = this.#rows
+    const range = keys.range({ from, to: this.#options.range.to })
+    this.#holdsRecent = true
+    recent.hold()
+    this.#context.scan(range, { rows: COMPARE_ROWS, bytes: COMPARE_BYTES }, ({ rows, more }) => {
+      if (!this.#checkActive()) return
+      const listing = listRows(rows, this.#horizonMs)
+      this.#options.onPage?.(rows)
+      this.#releaseRecent()
+      this.#perform(this.#comparison.page(listing, lastKeyOf(rows), more))
+    })
+  }
+
+  #onFetched({ block, keysRead }: ReplyOf<EventualProtocol, 'fetch-rows'>): void {
+    if (keysRead === 0) {
+      this.#fail('no-progress')
+      return
+    }
+    this.#rows.merge(block, (error) => {
+      if (this.#ended) return
+      if (error === undefined) this.#perform(this.#comparison.fetched(keysRead))
+      else this.#fail(error.reason)
+    })
+  }
+
+  /** Requests are held, so the target learns only of rows that are durable here. */
+  #ask<K extends RequestKind<EventualProtocol>>(
+    request: MessageOf<EventualProtocol, K>,
+    onReply: (reply: ReplyOf<EventualProtocol, K>) => void,
+  ): void {
+    const { target } = this.#options
+    this.#context.ask<EventualProtocol, K>(target, request, { timeoutMs: TIMEOUT_MS }, (result) => {
+      if (!this.#checkActive()) return
+      if (result.ok) onReply(result.value)
+      else this.#fail(result.reason === 'rejected' ? result.error.reason : result.reason)
+    })
+  }
+
+  #checkActive(): boolean {
+    if (!this.#ended && this.#options.isValid?.() === false) this.#fail('range-changed')
+    return !this.#ended
+  }
+
+  #fail(reason: string): void {
+    const target = formatAddress(this.#options.target)
+    this.#context.log.debug({ target, reason }, 'anti-entropy session failed')
+    this.#end('failed')
+  }
+
+  #end(outcome: 'completed' | 'skipped' | 'failed'): void {
+    this.cancel()
+    this.#options.onEnd(outcome)
+  }
+
+  #releaseRecent(): void {
+    if (this.#holdsRecent) this.#rows.recent.release()
+    this.#holdsRecent = false
+  }
+}
+
+/** Prepares stored rows for comparison, omitting those deleted or expired before `horizonMs`. */
+export function listRows(rows: readonly Row[], horizonMs: number): readonly ReadRow<Row>[] {
+  const listing: ReadRow<Row>[] = []
+  for (const row of rows) {
+    const decoded = readEventualRow(row)
+    if (isBuried(decoded, horizonMs)) continue
+    const bytes = row[0].length + row[1].length
+    listing.push({
+      key: decoded.key,
+      stamp: decoded.stamp,
+      checksum: checksumIn(row[1]),
+      row,
+      bytes,
+    })
+  }
+  return listing
+}
+
+export function lastKeyOf(rows: readonly Row[]): Bytes | undefined {
+  const last = rows.at(-1)
+  return last && eventualKeyOf(last[0])
+}

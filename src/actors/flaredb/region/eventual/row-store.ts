@@ -1,0 +1,323 @@
+/**
+ * The rows of an eventual replica. Every write passes through `RowStore`, which keeps the hybrid
+ * logical clock, its persisted bound, the cache of recent stamps, the size estimate and the outbox
+ * consistent with what is written to disk.
+ */
+
+import { must } from '../../../../base/assert.ts'
+import type { Bytes } from '../../../../base/bytes.ts'
+import { MalformedMessage } from '../../../../base/schema.ts'
+import { ahead, HybridClock } from '../../../../core/eventual/clock.ts'
+import { horizonOf } from '../../../../core/eventual/horizon.ts'
+import { Outbox } from '../../../../core/eventual/outbox.ts'
+import { MarkHash } from '../../../../core/eventual/range-hash.ts'
+import { RecentStamps } from '../../../../core/eventual/recent.ts'
+import { deadSince, laterRow } from '../../../../core/eventual/rows.ts'
+import { compareStamps, writerOf } from '../../../../core/eventual/stamp.ts'
+import { type EventualState, founded, GUEST } from '../../../../core/eventual/state.ts'
+import type { EventualRow, ReplicaWord, Stamp } from '../../../../core/eventual/types.ts'
+import type { DigestSum } from '../../../../core/region/digest.ts'
+import type { Size } from '../../../../core/region/entry.ts'
+import { physicalMs } from '../../../../core/region/timestamps.ts'
+import type { RegionRefusal, Timestamp } from '../../../../core/region/types.ts'
+import type { Context } from '../../../../runtime/index.ts'
+import {
+  checksumIn,
+  EventualKeys,
+  eventualRow,
+  readEventualRow,
+} from '../../../../storage/eventual-rows.ts'
+import { putEventualState } from '../../../../storage/eventual-state.ts'
+import { keyName } from '../../../../storage/key-name.ts'
+import type { GroupKeys } from '../../../../storage/keyspace.ts'
+import { CorruptRecord } from '../../../../storage/record.ts'
+import type { Row, StoreOp } from '../../../../storage/store.ts'
+import { rowBytes, unpackRows } from '../../../../wire/row-block.ts'
+import type { EventualData, Replica } from '../replica.ts'
+
+/** The approximate disk space of a row in addition to its key and value. */
+const ROW_OVERHEAD_BYTES = 16
+
+export const diskBytesOf = ([key, value]: Row): number =>
+  key.length + value.length + ROW_OVERHEAD_BYTES
+
+/** A row in both its stored and its decoded form. */
+interface DecodedRow {
+  readonly stored: Row
+  readonly row: EventualRow
+  /** Its key in `RecentStamps`. */
+  readonly name: string
+}
+
+export class RowStore {
+  readonly keys: EventualKeys
+  readonly clock: HybridClock
+  readonly recent: RecentStamps
+  readonly outbox = new Outbox<Row>()
+  /** The number of rows written since the replica was loaded. */
+  writes = 0
+  /** For each other replica, the start of the last completed anti-entropy session with it. */
+  repairTimesMs: readonly number[] = []
+  readonly #replica: Replica
+  readonly #context: Context
+  readonly #data: EventualData
+  #state: Omit<EventualState, 'size'>
+
+  /** The size estimate is kept in `data`, which the region reads too. */
+  constructor(replica: Replica, context: Context, state: EventualState, data: EventualData) {
+    const { boundMs } = state
+    this.#replica = replica
+    this.#context = context
+    this.#state = state
+    this.#data = data
+    this.keys = new EventualKeys(replica.descriptor.namespace)
+    this.clock = new HybridClock(writerOf(replica.options.incarnation), boundMs)
+    this.recent = new RecentStamps({ ms: boundMs, counter: 0, writer: 0 })
+  }
+
+  get state(): EventualState {
+    return { ...this.#state, size: this.size }
+  }
+
+  get synced(): boolean {
+    return this.#state.synced
+  }
+
+  /** An estimate, which each complete anti-entropy session corrects. */
+  get size(): Size {
+    return this.#data.size
+  }
+
+  /** Tombstones older than this have reached all replicas and may be purged. */
+  get horizonMs(): number {
+    const { tombstoneMs } = this.#replica.flare.region
+    return horizonOf(this.#context.wallMs, tombstoneMs, this.repairTimesMs)
+  }
+
+  summary(): ReplicaWord {
+    const { generation, wallMs } = this.#context
+    return {
+      life: generation,
+      writes: this.writes,
+      clockMs: Math.max(this.clock.ms, Math.floor(wallMs)),
+      synced: this.synced,
+      horizonMs: this.horizonMs,
+      mode: this.#replica.state.mode,
+    }
+  }
+
+  /** Advances the clock to another replica's, unless that is implausibly far ahead. */
+  observeClock(clockMs: number): void {
+    if (ahead(clockMs, this.#context.wallMs)) return
+    this.clock.show({ ms: clockMs, counter: 0 })
+    const boundMs = this.clock.raise()
+    if (boundMs !== undefined) this.updateState({ boundMs })
+  }
+
+  /** Takes over a merged region's rows: new stamps must exceed that region's bound too. */
+  inherit({ boundMs, synced }: EventualState): void {
+    this.clock.show({ ms: boundMs, counter: 0 })
+    this.recent.raise({ ms: boundMs, counter: 0, writer: 0 })
+    const raised = this.clock.raise() ?? this.#state.boundMs
+    this.updateState({ boundMs: raised, synced: synced && this.synced })
+  }
+
+  /**
+   * Writes a client's rows, whose stamp must be the latest on this replica, and queues them for the
+   * other replicas. Returns the peers whose queued rows were dropped because the outbox is full.
+   */
+  write(rows: readonly EventualRow[]): ReadonlySet<number> {
+    const overflowed = new Set<number>()
+    const ops: StoreOp[] = []
+    for (const row of rows) {
+      const stored = eventualRow(this.keys, row)
+      const name = keyName(stored[0])
+      this.#put({ stored, row, name }, this.recent.get(name) !== undefined, ops)
+      const peers = this.outbox.add(stored, rowBytes(stored), this.#context.nowMs)
+      for (const peer of peers) overflowed.add(peer)
+    }
+    this.#commit(ops)
+    return overflowed
+  }
+
+  /**
+   * Merges a block of another replica's rows by last-writer-wins. Calls `onDone` once, possibly
+   * synchronously; without an error, every row has been written or is superseded.
+   *
+   * A block with a damaged or foreign row is rejected entirely. Rows stamped in the future are
+   * skipped and cause an error, so that the sender offers them again later.
+   */
+  merge(block: Bytes, onDone: (error?: RegionRefusal) => void): void {
+    const context = this.#context
+    const received = this.#decode(block)
+    if (received === undefined) {
+      onDone({ reason: 'not-here' })
+      return
+    }
+    const rows = received.filter(({ row }) => !ahead(row.stamp.ms, context.wallMs))
+    const skipped = received.length - rows.length
+    this.#mergeRows(rows, skipped === 0 ? onDone : () => {})
+    if (skipped === 0) return
+    context.mark('eventual.future')
+    context.meter.count('plasma_flare_eventual_future_rows_total', skipped)
+    context.log.debug({ rows: skipped }, 'skipped rows stamped in the future')
+    onDone({ reason: 'future-version' })
+  }
+
+  /** Deletes rows unless they were overwritten. The caller must have held `recent` since its read. */
+  purge(rows: readonly (readonly [stored: Row, stamp: Stamp])[]): void {
+    const ops: StoreOp[] = []
+    let bytes = 0
+    for (const [stored, stamp] of rows) {
+      const latest = this.recent.get(keyName(stored[0]))
+      if (latest !== undefined && compareStamps(latest, stamp) !== 0) continue
+      ops.push({ type: 'delete', key: stored[0] })
+      bytes += diskBytesOf(stored)
+    }
+    if (ops.length === 0) return
+    this.#context.mark('eventual.buried')
+    this.addSize(-ops.length, -bytes)
+    this.#context.write(ops)
+  }
+
+  setSize(size: Size): void {
+    this.#data.size = size
+  }
+
+  addSize(rows: number, bytes: number): void {
+    const { size } = this
+    this.setSize({ rows: Math.max(0, size.rows + rows), bytes: Math.max(0, size.bytes + bytes) })
+  }
+
+  updateState(changes: Partial<Omit<EventualState, 'size'>>): void {
+    this.#state = { ...this.#state, ...changes }
+    this.#context.writeLazily([this.stateOp()])
+  }
+
+  stateOp(): StoreOp {
+    return putEventualState(this.#replica.keys, this.state)
+  }
+
+  #decode(block: Bytes): readonly DecodedRow[] | undefined {
+    const range = this.keys.range(this.#replica.descriptor)
+    const rows: DecodedRow[] = []
+    try {
+      for (const stored of unpackRows(block)) {
+        if (!this.keys.holds(range, stored[0])) return undefined
+        rows.push({ stored, row: readEventualRow(stored), name: keyName(stored[0]) })
+      }
+    } catch (error) {
+      if (!(error instanceof CorruptRecord || error instanceof MalformedMessage)) throw error
+      this.#context.log.warn({ reason: error.message }, 'received damaged rows from a replica')
+      return undefined
+    }
+    return rows
+  }
+
+  #mergeRows(rows: readonly DecodedRow[], onDone: (error?: RegionRefusal) => void): void {
+    const ops: StoreOp[] = []
+    const undecided = rows.filter((row) => !this.#mergeByCache(row, ops))
+    if (ops.length > 0) this.#commit(ops)
+    if (undecided.length === 0) {
+      onDone()
+      return
+    }
+    this.recent.hold()
+    const keys = undecided.map(({ stored }) => stored[0])
+    this.#context.fetch(keys, (values) => {
+      this.recent.release()
+      if (!this.#replica.writable) {
+        onDone({ reason: 'not-ready' })
+        return
+      }
+      const moreOps: StoreOp[] = []
+      for (const [index, row] of undecided.entries())
+        this.#mergeByValue(row, values[index], moreOps)
+      if (moreOps.length > 0) this.#commit(moreOps)
+      onDone()
+    })
+  }
+
+  /** Returns false if the recent stamps cannot decide, so that the local row must be read. */
+  #mergeByCache(incoming: DecodedRow, ops: StoreOp[]): boolean {
+    const cached = this.recent.get(incoming.name)
+    const order = compareStamps(incoming.row.stamp, cached ?? this.recent.floor)
+    if (order > 0) this.#accept(incoming, cached !== undefined, ops)
+    if (cached !== undefined) return order !== 0
+    if (order > 0) this.#context.mark('eventual.blind')
+    return order > 0
+  }
+
+  #mergeByValue(incoming: DecodedRow, value: Bytes | undefined, ops: StoreOp[]): void {
+    const { stored, row, name } = incoming
+    // The key may have been written since it was read; then its stamp is cached.
+    const cached = this.recent.get(name)
+    if (cached !== undefined && compareStamps(row.stamp, cached) < 0) return
+    const local = value && readEventualRow([stored[0], value])
+    if (local !== undefined && laterRow(local, row) === local) return
+    this.#accept(incoming, local !== undefined, ops)
+  }
+
+  #accept(incoming: DecodedRow, overwrites: boolean, ops: StoreOp[]): void {
+    this.clock.show(incoming.row.stamp)
+    this.#put(incoming, overwrites, ops)
+  }
+
+  #put({ stored, row, name }: DecodedRow, overwrites: boolean, ops: StoreOp[]): void {
+    ops.push({ type: 'put', key: stored[0], value: stored[1] })
+    this.recent.put(name, row.stamp)
+    this.writes += 1
+    if (!overwrites) this.addSize(1, diskBytesOf(stored))
+    const deadMs = deadSince(row)
+    const { oldestDeadMs } = this.#state
+    if (deadMs !== undefined && (oldestDeadMs === 0 || deadMs < oldestDeadMs)) {
+      this.#state = { ...this.#state, oldestDeadMs: deadMs }
+    }
+  }
+
+  /** Writes rows in one batch with the clock bound that covers their stamps. */
+  #commit(ops: StoreOp[]): void {
+    const boundMs = this.clock.raise()
+    if (boundMs !== undefined) {
+      this.#state = { ...this.#state, boundMs }
+      ops.push(this.stateOp())
+    }
+    this.#context.write(ops)
+  }
+}
+
+/**
+ * The initial state of a replica whose rows were converted from strong mode through the Raft log.
+ * A replica that received a snapshot during the conversion keeps its `unsyncedStateOp`.
+ */
+export function convertedStateOps(
+  { context, keys, state }: Replica,
+  convertedAt: Timestamp | undefined,
+): readonly StoreOp[] {
+  if (context.read(keys.eventual()) !== undefined) return []
+  const boundMs = physicalMs(must(convertedAt, 'rows are converted before a mode switch')) + 1
+  return [putEventualState(keys, { ...founded(context.wallMs), boundMs, size: state.size })]
+}
+
+/** Records that a replica may lack rows, so that it serves no clients before its first repair. */
+export const unsyncedStateOp = (keys: GroupKeys): StoreOp => putEventualState(keys, GUEST)
+
+/**
+ * Hashes a replica's rows for a consistency check. It skips tombstones and rows with an expiry, which
+ * replicas purge at different times. The result is valid only if nothing was written meanwhile.
+ */
+export class EventualDigest {
+  readonly #hash = new MarkHash()
+  #bytes = 0
+
+  get sum(): DigestSum {
+    return { rows: this.#hash.rows, bytes: this.#bytes, hash: this.#hash.value }
+  }
+
+  add(stored: Row): void {
+    const row = readEventualRow(stored)
+    if (deadSince(row) !== undefined) return
+    this.#hash.add({ stamp: row.stamp, checksum: checksumIn(stored[1]) })
+    this.#bytes += diskBytesOf(stored)
+  }
+}

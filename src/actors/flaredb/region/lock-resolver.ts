@@ -1,0 +1,144 @@
+/**
+ * Resolves the locks of abandoned transactions, on the leader.
+ *
+ * For an expired lock, the resolver checks the transaction's status at its primary key, and commits
+ * or rolls back its keys in this region. Otherwise a lock that no client encounters would hold back
+ * the GC safe point forever.
+ */
+
+import { must } from '../../../base/assert.ts'
+import { type Bytes, EMPTY } from '../../../base/bytes.ts'
+import { holdsKey, keyAfter } from '../../../core/region/descriptor.ts'
+import type { LockRow } from '../../../core/region/rows.ts'
+import { compose, physicalMs } from '../../../core/region/timestamps.ts'
+import type { RegionCommand, RegionResult, RoutedRegion } from '../../../core/region/types.ts'
+import type { Commands } from './commands.ts'
+import type { Leadership } from './leadership.ts'
+import { regionActor } from './protocol.ts'
+import type { Replica } from './replica.ts'
+
+/** An expired transaction with some of the keys that it locks in this region. */
+interface ExpiredTxn extends Pick<LockRow, 'start' | 'primary' | 'primaryNamespace'> {
+  readonly keys: readonly Bytes[]
+}
+
+const ASK_OPTIONS = { timeoutMs: 3000 }
+/** Younger locks are left to clients, which resolve those that they encounter. */
+const MIN_LOCK_AGE_MS = 10_000
+const SCAN_INTERVAL_MS = 1000
+const MAX_LOCKS_PER_SCAN = 1000
+const MAX_KEYS_PER_COMMAND = 64
+
+export class LockResolver {
+  readonly #replica: Replica
+  readonly #leadership: Leadership
+  readonly #commands: Commands
+  /** The transaction being resolved. Replies about any other are ignored. */
+  #current: ExpiredTxn | undefined
+  #cursor: Bytes = EMPTY
+  #nextScanMs = 0
+
+  constructor(replica: Replica, leadership: Leadership, commands: Commands) {
+    this.#replica = replica
+    this.#leadership = leadership
+    this.#commands = commands
+  }
+
+  get waiting(): boolean {
+    return this.#leadership.evaluator !== undefined && this.#replica.state.locks.size > 0
+  }
+
+  tick(): void {
+    const { nowMs } = this.#replica.context
+    if (!this.waiting || this.#current !== undefined || nowMs < this.#nextScanMs) return
+    this.#nextScanMs = nowMs + SCAN_INTERVAL_MS
+    this.#current = this.#findExpired()
+    if (this.#current !== undefined) this.#locatePrimary(this.#current)
+  }
+
+  stop(): void {
+    this.#current = undefined
+    this.#cursor = EMPTY
+  }
+
+  /** Returns the first expired transaction after the cursor. */
+  #findExpired(): ExpiredTxn | undefined {
+    const { oracleMs } = this.#leadership
+    let scanned = 0
+    let first: LockRow | undefined
+    const keys: Bytes[] = []
+    const reachedEnd = this.#replica.state.locks.walk({ from: this.#cursor, to: EMPTY }, (lock) => {
+      scanned += 1
+      this.#cursor = keyAfter(lock.key)
+      if (first === undefined && isExpired(lock, oracleMs)) first = lock
+      if (lock.start === first?.start) keys.push(lock.key)
+      return scanned < MAX_LOCKS_PER_SCAN && keys.length < MAX_KEYS_PER_COMMAND
+    })
+    if (reachedEnd) this.#cursor = EMPTY
+    return first && { ...first, keys }
+  }
+
+  #locatePrimary(txn: ExpiredTxn): void {
+    const { context, driver } = this.#replica
+    const { primary, primaryNamespace: namespace } = txn
+    const request = { kind: 'scan-regions', namespace, from: primary, limit: 1 } as const
+    context.ask(driver, request, ASK_OPTIONS, (result) => {
+      if (txn !== this.#current) return
+      if (result.ok) this.#checkStatus(txn, result.value.regions[0])
+      else if (result.reason === 'rejected' && result.error.reason === 'not-found') {
+        this.#rollBackIfDropped(txn)
+      } else this.#current = undefined
+    })
+  }
+
+  /** A transaction that is alive, or whose status is unavailable, is retried by a later scan. */
+  #checkStatus(txn: ExpiredTxn, region: RoutedRegion | undefined): void {
+    const { primary, start } = txn
+    if (region?.leader === undefined || !holdsKey(region.descriptor, primary)) {
+      this.#current = undefined
+      return
+    }
+    const { context } = this.#replica
+    const { id, epoch } = region.descriptor
+    const now = compose(Math.floor(this.#leadership.oracleMs), 0)
+    const command: RegionCommand = { op: 'check-txn', primary, start, now, reader: undefined }
+    const request = { kind: 'write', epoch, command, stamp: undefined } as const
+    context.ask(regionActor.ref(region.leader, String(id)), request, ASK_OPTIONS, (result) => {
+      if (txn !== this.#current) return
+      this.#current = undefined
+      const resolve = result.ok ? resolveCommand(txn, result.value) : undefined
+      if (resolve === undefined) return
+      context.mark('region.lock-resolved')
+      this.#commands.submitInternal(resolve)
+    })
+  }
+
+  /**
+   * If the primary's namespace was dropped, the transaction's status is lost with it, so its locks are
+   * rolled back. Routes may come from a deposed driver; the namespace list is confirmed and durable.
+   */
+  #rollBackIfDropped(txn: ExpiredTxn): void {
+    const { context, driver } = this.#replica
+    context.ask(driver, { kind: 'list-namespaces', name: undefined }, ASK_OPTIONS, (result) => {
+      if (txn !== this.#current) return
+      this.#current = undefined
+      if (!result.ok) return
+      const { namespaces } = result.value
+      if (namespaces.some(({ namespace }) => namespace.id === txn.primaryNamespace)) return
+      this.#commands.submitInternal({ op: 'rollback', start: txn.start, keys: txn.keys })
+    })
+  }
+}
+
+const isExpired = ({ start, ttlMs }: LockRow, oracleMs: number): boolean =>
+  oracleMs > physicalMs(start) + Math.max(ttlMs, MIN_LOCK_AGE_MS)
+
+function resolveCommand(
+  { start, keys }: ExpiredTxn,
+  status: RegionResult,
+): RegionCommand | undefined {
+  if (status.op !== 'txn-is' || status.fate === 'alive') return undefined
+  if (status.fate === 'rolled-back') return { op: 'rollback', start, keys }
+  const commit = must(status.commit, 'a committed transaction has a commit timestamp')
+  return { op: 'commit', start, commit, keys }
+}

@@ -1,0 +1,80 @@
+/**
+ * A merge target's dealings with the source peer on the same store, which may run on another shard.
+ * The target can read the source from disk because every source peer was durably sealed before
+ * CommitMerge was proposed.
+ */
+
+import { must } from '../../../base/assert.ts'
+import type { ReplicaMeta } from '../../../core/region/applied.ts'
+import { sameEpoch } from '../../../core/region/epoch.ts'
+import type { RegionDescriptor } from '../../../core/region/types.ts'
+import type { Context } from '../../../runtime/index.ts'
+import { regionMarkOp } from '../../../storage/region-marks.ts'
+import type { StoreOp } from '../../../storage/store.ts'
+import type { TreeOptions } from '../../options.ts'
+import { ownPeer } from '../peer-bootstrap.ts'
+import type { Replica } from './replica.ts'
+import { readMeta } from './storage.ts'
+
+const ASK_TIMEOUT_MS = 3000
+
+/** Returns the source's metadata, if it is still on this disk and sealed under `source`'s epoch. */
+export function readSealedSource(
+  context: Context,
+  source: RegionDescriptor,
+): ReplicaMeta | undefined {
+  const meta = readMeta(source.id, (key) => context.read(key))
+  const matches = meta?.sealedFor !== undefined && sameEpoch(meta.descriptor.epoch, source.epoch)
+  return matches ? meta : undefined
+}
+
+/** The source's tombstone. It records that the source's data now belongs to the target. */
+export function sourceTombstoneOp(source: RegionDescriptor, options: TreeOptions): StoreOp {
+  const { peer } = must(ownPeer(source, options), 'source and target are on the same stores')
+  return regionMarkOp({ region: source.id, peer, living: false, absorbed: true })
+}
+
+/** Once a merge is durable, has the store destroy the source peer. Retries until it is gone. */
+export class SourceCleanup {
+  readonly #replica: Replica
+  #waiting = false
+  #inFlight = false
+
+  constructor(replica: Replica) {
+    this.#replica = replica
+  }
+
+  get waiting(): boolean {
+    return this.#waiting
+  }
+
+  /** Call it whenever a source may be left: after a merge, a snapshot or a restart. */
+  start(): void {
+    this.#waiting = true
+    this.#replica.mergeUnregistered = true
+  }
+
+  /** Call it after each apply and on each tick. */
+  advance(): void {
+    if (!this.#waiting || this.#inFlight) return
+    const { context, state } = this.#replica
+    const { absorbed } = state
+    this.#waiting = absorbed !== undefined && readSealedSource(context, absorbed) !== undefined
+    if (!this.#waiting) {
+      this.#replica.mergeUnregistered = false
+      return
+    }
+    this.#inFlight = true
+    context.whenAllDurable(() => this.#register())
+  }
+
+  #register(): void {
+    const { context, store, id, state } = this.#replica
+    if (state.absorbed === undefined) return
+    const request = { kind: 'merge', target: id, source: state.absorbed.id } as const
+    context.ask(store, request, { timeoutMs: ASK_TIMEOUT_MS }, (result) => {
+      this.#inFlight = false
+      if (result.ok || result.reason === 'rejected') this.#replica.mergeUnregistered = false
+    })
+  }
+}

@@ -1,0 +1,195 @@
+/** The data side of a mode change: converting rows to the new mode and deleting those of the old. */
+
+import type { ModeEntry } from '../../../core/region/mode.ts'
+import { NewestShown, versionsOf } from '../../../core/region/mode-rows.ts'
+import { type RegionWrite, versionBytes } from '../../../core/region/rows.ts'
+import type { Timestamp } from '../../../core/region/types.ts'
+import { EventualKeys, readEventualRow } from '../../../storage/eventual-rows.ts'
+import { after, PAGE } from '../../../storage/pages.ts'
+import { readVersionRow } from '../../../storage/region-rows.ts'
+import type { KeyRange } from '../../../storage/store.ts'
+import type { Replica } from './replica.ts'
+
+/** Each page becomes one log entry. */
+const CONVERSION_PAGE = { rows: 256, bytes: 256 * 1024 }
+const ROW_OVERHEAD_BYTES = 32
+
+interface Conversion {
+  readonly term: number
+  readonly timestamp: Timestamp
+  readonly newest: NewestShown
+  readonly size: { rows: number; bytes: number }
+  /** Undefined once the last page has been read. */
+  unread: KeyRange | undefined
+  /** Converted but not proposed yet. */
+  pending: readonly RegionWrite[]
+  /** The index of the entry that is proposed but not applied yet. */
+  proposedIndex: number | undefined
+}
+
+/**
+ * On the leader, rewrites the rows in the other mode's format through the Raft log, one page at a
+ * time, and then proposes the switch. A new leader starts over, which is safe because it writes the
+ * same rows with the same timestamps.
+ */
+export class RowConverter {
+  readonly #replica: Replica
+  #conversion: Conversion | undefined
+
+  constructor(replica: Replica) {
+    this.#replica = replica
+  }
+
+  /** Starts the conversion, or retries a rejected proposal. */
+  advance(): void {
+    const { state, term } = this.#replica
+    const conversion = this.#conversion
+    if (state.carriedAt === undefined || !state.mode.sealed) this.stop()
+    else if (conversion?.term !== term) this.#start(state.carriedAt)
+    else if (conversion.pending.length > 0) this.#proposePage(conversion)
+    else if (conversion.unread === undefined) this.#proposeSwitch(conversion)
+  }
+
+  stop(): void {
+    this.#conversion = undefined
+  }
+
+  onApplied(index: number): void {
+    const conversion = this.#conversion
+    if (conversion?.proposedIndex !== index) return
+    conversion.proposedIndex = undefined
+    this.#continue(conversion)
+  }
+
+  #start(timestamp: Timestamp): void {
+    const { context, data, descriptor, isEventual, term } = this.#replica
+    this.#conversion = {
+      term,
+      timestamp,
+      newest: new NewestShown(),
+      size: { rows: 0, bytes: 0 },
+      unread: isEventual ? eventualRange(this.#replica) : data.versions(descriptor),
+      pending: [],
+      proposedIndex: undefined,
+    }
+    context.mark('region.carrying')
+    this.#continue(this.#conversion)
+  }
+
+  #continue(conversion: Conversion): void {
+    const replica = this.#replica
+    const { unread } = conversion
+    if (unread === undefined) {
+      this.#proposeSwitch(conversion)
+      replica.host.processSoon()
+      return
+    }
+    replica.context.scan(unread, CONVERSION_PAGE, ({ rows, more }) => {
+      if (this.#conversion !== conversion) return
+      const { wallMs } = replica.context
+      conversion.unread = more ? after(unread, rows) : undefined
+      conversion.pending = replica.isEventual
+        ? versionsOf(rows.map(readEventualRow), conversion.timestamp, wallMs)
+        : conversion.newest.take(rows.map(readVersionRow), wallMs)
+      if (conversion.pending.length > 0) this.#proposePage(conversion)
+      else this.#continue(conversion)
+      replica.host.process()
+    })
+  }
+
+  #proposePage(conversion: Conversion): void {
+    const { pending, size } = conversion
+    const outcome = this.#replica.propose({
+      type: 'data',
+      version: this.#replica.descriptor.epoch.version,
+      writes: pending,
+      freed: { rows: 0, bytes: 0 },
+      answers: [],
+      safePoint: undefined,
+    })
+    if (!outcome.ok) return
+    for (const write of pending) size.bytes += bytesOf(write)
+    size.rows += pending.length
+    conversion.pending = []
+    conversion.proposedIndex = outcome.index
+    this.#replica.host.processSoon()
+  }
+
+  #proposeSwitch({ timestamp, size, proposedIndex }: Conversion): void {
+    if (proposedIndex !== undefined) return
+    const { descriptor, isEventual, state } = this.#replica
+    const entry: ModeEntry = {
+      type: 'mode',
+      version: descriptor.epoch.version,
+      driverEpoch: 0,
+      step: 'switch',
+      mode: isEventual ? 'strong' : 'eventual',
+      modeEpoch: state.mode.epoch,
+      at: timestamp,
+      size,
+    }
+    this.#replica.propose(entry)
+  }
+}
+
+/**
+ * On every peer, deletes the rows of the mode that the region is not in. The next mode change must
+ * wait for this on all peers, or rows from an earlier period in that mode would reappear.
+ */
+export class RowCleaner {
+  /** No rows of the other mode are left on this peer's disk. */
+  clean = true
+  readonly #replica: Replica
+  #run = 0
+
+  constructor(replica: Replica) {
+    this.#replica = replica
+  }
+
+  /** Call at startup, and after a mode switch, merge or snapshot. */
+  start(): void {
+    this.stop()
+    const { state, data, descriptor, isEventual } = this.#replica
+    const { epoch, sealed } = state.mode
+    // During a conversion, rows of the other mode are the new ones; the old ones were deleted before.
+    this.clean = (epoch === 1 && !sealed) || state.carriedAt !== undefined
+    if (this.clean) return
+    const ranges = isEventual
+      ? [data.versions(descriptor), data.locks(descriptor)]
+      : [eventualRange(this.#replica)]
+    this.#deleteRanges(ranges, this.#run)
+  }
+
+  /** Call when a conversion begins to write rows of the other mode. */
+  stop(): void {
+    this.#run += 1
+  }
+
+  #deleteRanges(ranges: readonly KeyRange[], run: number): void {
+    const { context, isEventual, keys } = this.#replica
+    const [range] = ranges
+    if (range !== undefined) {
+      context.scan(range, PAGE, ({ rows, more }) => {
+        if (run !== this.#run) return
+        context.writeLazily(rows.map(([key]) => ({ type: 'delete', key })))
+        this.#deleteRanges(more ? ranges : ranges.slice(1), run)
+      })
+      return
+    }
+    if (!isEventual) context.writeLazily([{ type: 'delete', key: keys.eventual() }])
+    // The leader relies on `clean`, so a crash must not undo the deletions.
+    context.whenAllDurable(() => {
+      if (run === this.#run) this.clean = true
+      this.#replica.host.process()
+    })
+  }
+}
+
+const eventualRange = ({ descriptor }: Replica): KeyRange =>
+  new EventualKeys(descriptor.namespace).range(descriptor)
+
+function bytesOf(write: RegionWrite): number {
+  if (write.row === 'version') return versionBytes(write.version)
+  if (write.row !== 'carried') return 0
+  return ROW_OVERHEAD_BYTES + write.carried.key.length + write.carried.value.length
+}

@@ -1,0 +1,345 @@
+/**
+ * A running region peer: the Raft host's state machine. It owns the region's components, and passes
+ * messages, applied entries, ticks and leader changes on to them.
+ */
+
+import type { Entry } from '../../../core/raft/types.ts'
+import type { AppliedEntry, StructureChange } from '../../../core/region/applied.ts'
+import type { RegionDescriptor, Timestamp } from '../../../core/region/types.ts'
+import { dispatch, type Handlers, handleAll, shardOfKey } from '../../../runtime/index.ts'
+import type { StoreOp } from '../../../storage/store.ts'
+import type { StateMachine } from '../../raft-host/state-machine.ts'
+import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
+import { Admission } from './admission.ts'
+import { Applier, type ApplyObserver } from './applier.ts'
+import { ChangeFeed } from './change-feed.ts'
+import { Commands } from './commands.ts'
+import { ConsistencyCheck } from './consistency-check.ts'
+import { eventualProtocol } from './eventual/protocol.ts'
+import { EventualReplica, rejectEventual } from './eventual/replica.ts'
+import { convertedStateOps } from './eventual/row-store.ts'
+import { GarbageCollector } from './garbage-collector.ts'
+import { Heartbeat } from './heartbeat.ts'
+import { Leadership } from './leadership.ts'
+import { LockResolver } from './lock-resolver.ts'
+import { Membership } from './membership.ts'
+import { SourceCleanup, sourceTombstoneOp } from './merge-source.ts'
+import { Merges } from './merges.ts'
+import { ModeChange } from './mode-change.ts'
+import { executeStep } from './operators.ts'
+import type { RegionProtocol } from './protocol.ts'
+import { Reads } from './reads.ts'
+import { Replica, type ReplicaOptions } from './replica.ts'
+import { RegionSnapshots, type SnapshotOwner } from './snapshots.ts'
+import { SplitChildren } from './split-children.ts'
+import { Splits } from './splits.ts'
+import { regionStatus } from './status.ts'
+
+/** Why a peer must be destroyed. `dropped`: its namespace was deleted. */
+export type DestroyReason = 'merged' | 'removed' | 'dropped'
+
+/** The placement driver removes the peers of a deleted namespace with an empty descriptor. */
+export const isDropped = ({ peers }: RegionDescriptor): boolean => peers.length === 0
+
+const STRONG_MODE = rejectEventual({ reason: 'strong-namespace' })
+
+export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
+  readonly replica: Replica
+  readonly leadership: Leadership
+  readonly membership: Membership
+  readonly splits: Splits
+  readonly merges: Merges
+  readonly modeChange: ModeChange
+  readonly handlers: Handlers<RegionProtocol>
+  /** Defined in eventual mode. */
+  eventual: EventualReplica | undefined
+  readonly #admission: Admission
+  readonly #commands: Commands
+  readonly #reads: Reads
+  readonly #feed: ChangeFeed
+  readonly #gc: GarbageCollector
+  readonly #resolver: LockResolver
+  readonly #children: SplitChildren
+  readonly #sourceCleanup: SourceCleanup
+  readonly #consistency: ConsistencyCheck
+  readonly #heartbeat: Heartbeat
+  readonly #applier: Applier
+  #merged = false
+  #removal: 'removed' | 'dropped' | undefined
+  #leaderReported = false
+
+  constructor(options: Omit<ReplicaOptions, 'machine' | 'snapshots'>) {
+    const replica = new Replica({ ...options, machine: this, snapshots: new RegionSnapshots(this) })
+    const leadership = new Leadership(replica)
+    this.replica = replica
+    this.leadership = leadership
+    this.#admission = new Admission(replica.host.admission)
+    const commands = new Commands(replica, leadership, this.#admission)
+    this.#commands = commands
+    this.#reads = new Reads(replica, leadership, commands)
+    this.#feed = new ChangeFeed(replica, leadership, this.#reads)
+    this.#gc = new GarbageCollector(replica, leadership, commands)
+    this.#resolver = new LockResolver(replica, leadership, commands)
+    this.#consistency = new ConsistencyCheck(replica, leadership, commands)
+    this.membership = new Membership(replica)
+    this.splits = new Splits(replica, leadership)
+    this.#children = new SplitChildren(replica)
+    this.merges = new Merges(replica, leadership, commands)
+    this.#sourceCleanup = new SourceCleanup(replica)
+    this.modeChange = new ModeChange(replica, leadership, () => this.eventual)
+    this.#heartbeat = new Heartbeat(replica)
+    this.#applier = new Applier(replica, this)
+    this.handlers = this.#createHandlers()
+  }
+
+  /** Undefined as long as the children of a split still depend on this peer to start them. */
+  get destroyReason(): DestroyReason | undefined {
+    if (this.replica.splitUnregistered) return undefined
+    if (this.#merged) return 'merged'
+    return this.#removal ?? (this.membership.removed ? 'removed' : undefined)
+  }
+
+  start(): void {
+    this.#onStateLoaded()
+    this.#children.advance()
+    this.replica.host.start()
+  }
+
+  /** Call it at the end of every input, until `stop`. */
+  afterInput(): void {
+    this.#heartbeat.advance()
+    this.replica.host.keepTicking()
+  }
+
+  /** Stops Raft and fails all pending requests. */
+  stop(): void {
+    this.replica.host.stop()
+    this.#stopServing()
+    this.modeChange.stop()
+    this.eventual?.stop()
+  }
+
+  #createHandlers(): Handlers<RegionProtocol> {
+    const { host, raft } = this.replica
+    return {
+      ...host.handlers,
+      ...handleAll(eventualProtocol, (message, sender) =>
+        dispatch(this.eventual?.handlers ?? STRONG_MODE, message, sender),
+      ),
+      raft: (envelope, sender) => {
+        if (!this.membership.accepts(envelope, sender)) return
+        raft.step({ type: 'message', message: envelope.message })
+        host.process()
+      },
+      liveness: (message, sender) => {
+        host.handlers.liveness(message, sender)
+        this.eventual?.onLiveness(message.node, message.state === 'silent')
+      },
+      read: (request, caller) => this.#reads.onRead(request, caller),
+      changes: (request, caller) => this.#feed.onPoll(request, caller),
+      write: (request, caller) => this.#commands.onWrite(request, caller),
+      order: (step, caller) => {
+        const error = executeStep(this, step)
+        if (error === undefined) caller.reply()
+        else caller.reject(error)
+        host.processSoon()
+      },
+      status: (_, caller) => caller.replyNow(regionStatus(this)),
+      'compute-digest': (request, caller) => this.#consistency.propose(request, caller),
+      'get-digest': ({ index }, caller) => this.#consistency.awaitResult(index, caller),
+      'get-mode': (_, caller) =>
+        caller.reply({ mode: this.replica.state.mode, clean: this.modeChange.cleaner.clean }),
+      'confirm-prepare-merge': (request, caller) => this.merges.onConfirmRequest(request, caller),
+      removed: ({ descriptor }) => {
+        if (!this.membership.isRemovedBy(descriptor)) return
+        this.#removal = isDropped(descriptor) ? 'dropped' : (this.#removal ?? 'removed')
+      },
+      merged: () => {
+        this.#merged = true
+      },
+      'safe-point': ({ safePoint }) => this.#gc.onSafePoint(safePoint),
+      quota: ({ allowance }) => {
+        this.#admission.allowance = allowance
+      },
+      report: () => this.#heartbeat.markDue(),
+      'hand-over': () => {
+        this.membership.resign()
+        host.processSoon()
+      },
+      campaign: () => host.campaign(),
+      'campaign-in-turn': () => host.campaignInTurn(),
+    }
+  }
+
+  // Raft host callbacks
+
+  get needsTicks(): boolean {
+    return (
+      this.#commands.waiting ||
+      this.leadership.waiting ||
+      this.replica.splitUnregistered ||
+      this.#gc.waiting ||
+      this.#resolver.waiting ||
+      this.merges.waiting ||
+      this.#sourceCleanup.waiting ||
+      this.splits.waiting ||
+      this.modeChange.waiting
+    )
+  }
+
+  onTick(): void {
+    this.#commands.tick()
+    this.leadership.advance()
+    this.splits.tick()
+    this.#gc.tick()
+    this.#resolver.tick()
+    this.membership.tick()
+    this.#children.advance()
+    this.merges.tick()
+    this.#sourceCleanup.advance()
+    this.modeChange.advance()
+  }
+
+  onFlush(): void {
+    this.#commands.flush()
+  }
+
+  onLeaderChange(): void {
+    this.#reportLeaderKnown()
+    this.#stopServing()
+    this.replica.adminIndex = undefined
+    this.merges.onLeaderChange()
+    this.modeChange.stop()
+    this.#heartbeat.markDue()
+  }
+
+  apply(entries: readonly Entry[]): number {
+    return this.#applier.apply(entries)
+  }
+
+  onApplied(): void {
+    if (this.replica.isEventual !== (this.eventual !== undefined)) this.#adoptMode()
+    this.membership.onApplied()
+    this.#children.advance()
+    this.merges.advance()
+    this.#sourceCleanup.advance()
+    this.leadership.advance()
+    this.#feed.onApplied()
+    this.#commands.evaluate()
+    this.#consistency.onApplied()
+    this.modeChange.advance()
+  }
+
+  // Applier callbacks
+
+  onEntryApplied(entry: Entry, outcome: AppliedEntry['outcome']): void {
+    this.leadership.onApplied(entry.index)
+    this.modeChange.converter.onApplied(entry.index)
+    this.#commands.onApplied(entry, outcome)
+  }
+
+  onDigestEntry(index: number, at: Timestamp): void {
+    this.#consistency.onDigestEntry(index, at, this.eventual)
+  }
+
+  onStructureChange(change: StructureChange): readonly StoreOp[] {
+    const { context, host, options } = this.replica
+    this.#heartbeat.markDue()
+    switch (change.type) {
+      case 'split': {
+        const ops = this.#children.onSplit(change.children)
+        context.mark('region.split')
+        this.#feed.onSplit()
+        return [...ops, ...(this.eventual?.onSplit(change.children) ?? [])]
+      }
+      case 'peers':
+        this.membership.onPeersChanged()
+        host.monitorPeers()
+        this.eventual?.onPeersChanged()
+        return []
+      case 'merged':
+        this.#stopServing()
+        this.replica.splittable = true
+        this.#sourceCleanup.start()
+        this.eventual?.onMerge(change.source.id)
+        this.modeChange.cleaner.start()
+        context.mark('region.merged')
+        return [sourceTombstoneOp(change.source, options)]
+      case 'sealed':
+      case 'unsealed':
+        this.#stopServing()
+        context.mark(`region.${change.type}`)
+        return []
+      case 'merge-refused':
+        return []
+      case 'mode':
+        return this.#onModeStep(change)
+    }
+  }
+
+  #onModeStep({ step, before }: Extract<StructureChange, { type: 'mode' }>): readonly StoreOp[] {
+    this.replica.context.mark(`region.mode-${step}`)
+    if (step === 'seal') this.splits.stop()
+    if (step === 'carry') this.modeChange.cleaner.stop()
+    if (step !== 'switch') return []
+    this.#stopServing()
+    this.modeChange.converter.stop()
+    return this.replica.isEventual ? convertedStateOps(this.replica, before.carriedAt) : []
+  }
+
+  // Snapshot callbacks
+
+  beforeInstall(): void {
+    this.eventual?.interruptRepair()
+    this.#reads.abort()
+    this.#consistency.invalidate()
+  }
+
+  afterInstall(): void {
+    this.replica.recentChildren = []
+    this.membership.onPeersChanged()
+    this.replica.host.monitorPeers()
+    this.#onStateLoaded()
+    this.#heartbeat.markDue()
+  }
+
+  /** Resumes the cleanup that a mode change or a merge may have left unfinished. */
+  #onStateLoaded(): void {
+    this.#adoptMode()
+    this.#sourceCleanup.start()
+    this.#sourceCleanup.advance()
+  }
+
+  #adoptMode(): void {
+    const { replica } = this
+    if (replica.isEventual) {
+      this.eventual ??= new EventualReplica(replica, this.#admission)
+      this.eventual.onPeersChanged()
+    } else {
+      this.eventual?.stop()
+      this.eventual = undefined
+      replica.eventualData = undefined
+    }
+    this.modeChange.cleaner.start()
+  }
+
+  /** Discards everything that was evaluated against the old leadership or range. */
+  #stopServing(): void {
+    this.#commands.stop(this.leadership.stop())
+    this.#feed.stop()
+    this.#reads.abort()
+    this.splits.stop()
+    this.#gc.stop()
+    this.#resolver.stop()
+  }
+
+  /** The supervisor paces the start of regions by this message. */
+  #reportLeaderKnown(): void {
+    const { context, host, id, options } = this.replica
+    if (this.#leaderReported || host.leader === undefined) return
+    this.#leaderReported = true
+    const shard = shardOfKey(String(id), options.workers)
+    const supervisor = regionSupervisorActor.ref(options.node, String(shard))
+    context.sendNow(supervisor, { kind: 'leader-known', region: id })
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * The protocol of a region peer. Its key is the region id.
+ *
+ * A rejected request has had no effect, unless the reason is `undetermined`. A peer rejects all
+ * requests with `not-ready` while it recovers and with `not-here` once it is being destroyed.
+ */
+
+import {
+  bool,
+  count,
+  type Infer,
+  id,
+  list,
+  nothing,
+  oneOf,
+  optional,
+  type Schema,
+  struct,
+  text,
+  union,
+} from '../../../base/schema.ts'
+import type { RegionRefusal } from '../../../core/region/types.ts'
+import {
+  declareActor,
+  type MessageOf,
+  message,
+  nodeNameSchema,
+  request,
+} from '../../../runtime/index.ts'
+import { livenessProtocol } from '../../failure-detector/protocol.ts'
+import { raftEnvelope, snapshotProtocol } from '../../raft-host/protocol.ts'
+import { peer } from '../../raft-host/schemas.ts'
+import {
+  allowance,
+  changesWish,
+  descriptor,
+  epoch,
+  eventualStatus,
+  incarnation,
+  MAX_PEERS,
+  regionAnswer,
+  regionCommand,
+  regionMode,
+  regionOrder,
+  regionQuery,
+  regionRefusal,
+  regionResult,
+  timestamp,
+} from '../schemas.ts'
+import { eventualProtocol } from './eventual/protocol.ts'
+
+/** `undetermined`: the write is in a Raft log, and this peer cannot tell whether it will commit. */
+export type RegionWriteError = RegionRefusal | { readonly reason: 'undetermined' }
+
+const optionalRefusal = optional(regionRefusal)
+
+const writeError: Schema<RegionWriteError> = {
+  encode: (error) => optionalRefusal.encode(error.reason === 'undetermined' ? undefined : error),
+  decode: (value) => optionalRefusal.decode(value) ?? { reason: 'undetermined' },
+}
+
+/** Client requests to the leader of a strong region. */
+export const regionClientProtocol = {
+  /** A linearizable read, or a snapshot read if the query has a timestamp. */
+  read: request({ epoch, query: regionQuery }, { reply: regionAnswer, error: regionRefusal }),
+  /** A long poll of the change feed: the reply is held until there are changes or `waitMs` pass. */
+  changes: request(
+    { epoch, wish: changesWish, waitMs: count },
+    { reply: regionAnswer, error: regionRefusal },
+  ),
+  /**
+   * `stamp` is a timestamp that the oracle issued after the command arrived. Without it, the region
+   * requests one.
+   */
+  write: request(
+    { epoch, command: regionCommand, stamp: optional(timestamp) },
+    { reply: regionResult, error: writeError },
+  ),
+}
+
+const regionStatus = struct({
+  descriptor,
+  self: peer,
+  role: oneOf('follower', 'pre-candidate', 'candidate', 'leader', 'learner'),
+  term: count,
+  leader: optional(nodeNameSchema),
+  /** The peer leads and has synchronized `maxTs` with the oracle, so it accepts reads and writes. */
+  serving: bool,
+  quiescent: bool,
+  lastIndex: count,
+  commit: count,
+  applied: count,
+  /** A joint configuration is in effect. */
+  joint: bool,
+  /** Approximate, like `keys`. */
+  bytes: count,
+  keys: count,
+  maxTs: timestamp,
+  /** The highest placement driver term from which the region has accepted an operator. */
+  driverEpoch: count,
+  merge: struct({
+    /** On a source that has applied PrepareMerge: the target. */
+    sealedFor: optional(descriptor),
+    /** On the leader of such a source: every peer has durably applied PrepareMerge. */
+    sealedEverywhere: bool,
+    /** On a target: the source of its latest CommitMerge. */
+    absorbed: optional(descriptor),
+  }),
+  mode: struct({ mode: regionMode, carrying: bool, waits: list(text(64), MAX_PEERS) }),
+  /** Set in eventual mode: the state of this peer's data. */
+  eventual: optional(eventualStatus),
+  /** Replication progress. Empty except on the leader. */
+  followers: list(
+    struct({ peer, match: count, state: oneOf('probe', 'replicate', 'snapshot'), down: bool }),
+    MAX_PEERS,
+  ),
+})
+
+export type RegionStatus = Infer<typeof regionStatus>
+
+const digestResult = union('found', {
+  whole: struct({ rows: count, bytes: count, hash: id }),
+  /** A record failed its checksum; `text` identifies it. */
+  corrupt: struct({ text: text(1000) }),
+  /** A split, GC or restart invalidated the check. Start another one. */
+  over: struct({}),
+})
+
+export type DigestResult = Infer<typeof digestResult>
+
+/** Administrative requests that share the region error. */
+export const regionAdminProtocol = {
+  status: request({}, { reply: regionStatus, error: regionRefusal, lane: 'system' }),
+  /**
+   * Starts a consistency check on the leader: every peer hashes its data at the same log entry.
+   * The reply is the index of that entry.
+   */
+  'compute-digest': request({ epoch }, { reply: count, error: regionRefusal }),
+  /** Returns this peer's result for the check at `index`, once it has one. */
+  'get-digest': request({ index: count }, { reply: digestResult, error: regionRefusal }),
+  /** During a mode change. `clean`: no data of the other mode is left on this peer's disk. */
+  'get-mode': request(
+    {},
+    { reply: struct({ mode: regionMode, clean: bool }), error: regionRefusal },
+  ),
+  /**
+   * From the leader of a merge source to each of its peers. The reply confirms that `peer` has
+   * durably applied PrepareMerge under `epoch`.
+   */
+  'confirm-prepare-merge': request({ peer, epoch }, { reply: nothing, error: regionRefusal }),
+}
+
+export const regionProtocol = {
+  ...regionClientProtocol,
+  ...regionAdminProtocol,
+  ...eventualProtocol,
+  ...livenessProtocol,
+  ...snapshotProtocol(descriptor),
+
+  /**
+   * An operator step from the placement driver to the leader; `driverEpoch` is the driver's term.
+   * The reply means that the step is done or in progress. The error explains why it is not.
+   */
+  order: request(
+    { driverEpoch: count, epoch, order: regionOrder },
+    { reply: nothing, error: text(200) },
+  ),
+
+  /** `incarnation` and `confVer` are the sender's. They fence off stale peers. */
+  raft: raftEnvelope({ incarnation, confVer: count }),
+
+  /** This committed descriptor no longer lists the receiver, which must destroy itself. */
+  removed: message({ descriptor }),
+  /** From the store to a merge source: the local target peer now owns the source's data. */
+  merged: message({}),
+  /** From the store to leaders: versions that were superseded at or before it may be collected. */
+  'safe-point': message({ safePoint: timestamp }),
+  /** From the store: the namespace's quota and usage, or undefined if the quota was lifted. */
+  quota: message({ allowance: optional(allowance) }),
+  /** The store has restarted and needs a region heartbeat. */
+  report: message({}),
+  /** The node is stopping. A leader transfers its leadership. */
+  'hand-over': message({}),
+  /** To a new region whose parent led on this node: campaign immediately. */
+  campaign: message({}, { lane: 'consensus' }),
+  /** The region probably has no leader. One peer, chosen by region id, campaigns immediately. */
+  'campaign-in-turn': message({}, { lane: 'system' }),
+}
+
+export type RegionProtocol = typeof regionProtocol
+export type RegionMessage<K extends keyof RegionProtocol> = MessageOf<RegionProtocol, K>
+
+export const regionActor = declareActor('region', regionProtocol)

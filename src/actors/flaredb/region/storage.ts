@@ -1,0 +1,64 @@
+/** Reads a region peer's state from disk. */
+
+import { must } from '../../../base/assert.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import type { ReplicaMeta, SealedState, SessionRecord } from '../../../core/region/applied.ts'
+import { RegionReplica } from '../../../core/region/replica.ts'
+import type { LockRow } from '../../../core/region/rows.ts'
+import type { RegionId } from '../../../core/region/types.ts'
+import type { Context } from '../../../runtime/index.ts'
+import { NamespaceKeys } from '../../../storage/region-keyspace.ts'
+import { readLockRow, readReplicaMeta, readSession } from '../../../storage/region-rows.ts'
+import { scanRanges } from '../../raft-host/io.ts'
+import { regionKeys } from '../peer-bootstrap.ts'
+
+/** Returns undefined if the peer has no rows, for example because it was destroyed. */
+export function readMeta(
+  region: RegionId,
+  read: (key: Bytes) => Bytes | undefined,
+): ReplicaMeta | undefined {
+  const keys = regionKeys(region)
+  const applied = read(keys.applied())
+  const descriptor = read(keys.descriptor())
+  return applied && descriptor && readReplicaMeta(keys, applied, descriptor)
+}
+
+/** Reads the metadata of a peer that must exist. */
+export const requireMeta = (context: Context, region: RegionId): ReplicaMeta =>
+  must(
+    readMeta(region, (key) => context.read(key)),
+    `region ${region} has metadata on this store`,
+  )
+
+/** Reads the sessions and locks of the local peer that `meta` describes. */
+export function loadPeerState(
+  context: Context,
+  meta: ReplicaMeta,
+  onLoaded: (state: SealedState) => void,
+): void {
+  const { descriptor } = meta
+  const sessions: SessionRecord[] = []
+  const locks: LockRow[] = []
+  const ranges = [
+    regionKeys(descriptor.id).room('s'),
+    new NamespaceKeys(descriptor.namespace).locks(descriptor),
+  ]
+  scanRanges(context, ranges, {
+    onRows(rows, rangeIndex) {
+      if (rangeIndex === 0) sessions.push(...rows.map(readSession))
+      else locks.push(...rows.map(([key, value]) => readLockRow([key.slice(), value.slice()])))
+    },
+    onEnd: () => onLoaded({ meta, sessions, locks }),
+  })
+}
+
+/** Rebuilds a peer's applied state after a restart or a snapshot. */
+export function loadAppliedState(
+  context: Context,
+  region: RegionId,
+  onLoaded: (state: RegionReplica) => void,
+): void {
+  loadPeerState(context, requireMeta(context, region), ({ meta, sessions, locks }) =>
+    onLoaded(new RegionReplica(meta, sessions, locks)),
+  )
+}

@@ -1,0 +1,273 @@
+/** Wire schemas of FlareDB's domain values: regions, queries, commands and their results. */
+
+import {
+  bool,
+  branded,
+  bytes,
+  count,
+  id,
+  list,
+  oneOf,
+  optional,
+  type Schema,
+  type StructSchema,
+  struct,
+  text,
+  union,
+} from '../../base/schema.ts'
+import type { EventualStatus, RegionMode } from '../../core/eventual/types.ts'
+import type { Change, ChangesRest, ChangesWish } from '../../core/region/feed/types.ts'
+import type { Allowance, Measure } from '../../core/region/quota.ts'
+import type {
+  FoundRow,
+  Lock,
+  Mutation,
+  NamespaceId,
+  PackedRows,
+  RegionAnswer,
+  RegionCommand,
+  RegionDescriptor,
+  RegionEpoch,
+  RegionId,
+  RegionOrder,
+  RegionPeer,
+  RegionQuery,
+  RegionRefusal,
+  RegionResult,
+  RoutedRegion,
+  SessionMark,
+  SplitIds,
+  Timestamp,
+} from '../../core/region/types.ts'
+import { nodeNameSchema as node } from '../../runtime/index.ts'
+import { packedRows, packedWrites } from '../../wire/packed-list.ts'
+import { peer } from '../raft-host/schemas.ts'
+
+// Decoding limits for single fields. The API enforces its own, lower limits with clear errors.
+const MAX_KEY_BYTES = 16 * 1024
+const MAX_VALUE_BYTES = 2 * 1024 * 1024
+const MAX_ROWS = 1 << 16
+/** A full page plus the row that overflows it. */
+const MAX_PAGE_BYTES = 3 * 1024 * 1024
+const MAX_NAME_LENGTH = 64
+const MAX_REGIONS = 1024
+/** Transactions whose locks one reader may bypass. */
+const MAX_BYPASSED_TXNS = 1024
+export const MAX_PEERS = 64
+/** Regions that result from one split. */
+export const MAX_SPLIT_PARTS = 256
+
+export const key = bytes(MAX_KEY_BYTES)
+const value = bytes(MAX_VALUE_BYTES)
+export const region: Schema<RegionId> = branded(count)
+export const namespace: Schema<NamespaceId> = branded(count)
+export const timestamp: Schema<Timestamp> = branded(id)
+export const incarnation = text(64)
+const keys = list(key, MAX_ROWS)
+
+export const epoch: Schema<RegionEpoch> = struct({ version: count, confVer: count })
+
+export const regionPeer: Schema<RegionPeer> = struct({
+  peer,
+  store: node,
+  incarnation,
+  role: oneOf('voter', 'learner'),
+})
+
+export const descriptor: Schema<RegionDescriptor> = struct({
+  id: region,
+  namespace,
+  from: key,
+  to: key,
+  epoch,
+  peers: list(regionPeer, MAX_PEERS),
+})
+
+export const routedRegion: Schema<RoutedRegion> = struct({ descriptor, leader: optional(node) })
+
+export const splitIds: Schema<SplitIds> = struct({ region, peers: list(peer, MAX_PEERS) })
+
+export const lock: Schema<Lock> = struct({
+  key,
+  primary: key,
+  primaryNamespace: namespace,
+  start: timestamp,
+  ttlMs: count,
+})
+
+const foundRow: Schema<FoundRow> = struct({ key, value, version: timestamp, expiryMs: count })
+const PACKED_LIMITS = { items: MAX_ROWS, keyBytes: MAX_KEY_BYTES, valueBytes: MAX_VALUE_BYTES }
+const foundRows = packedRows(PACKED_LIMITS)
+const pageRows: Schema<PackedRows> = struct({ count, parts: list(bytes(MAX_PAGE_BYTES), 1) })
+const locks = list(lock, MAX_ROWS)
+const passing = list(timestamp, MAX_BYPASSED_TXNS)
+
+const changesRest: Schema<ChangesRest> = struct({
+  since: timestamp,
+  until: timestamp,
+  key,
+  at: timestamp,
+})
+
+export const changesWish: StructSchema<ChangesWish> = struct({
+  from: key,
+  to: key,
+  since: timestamp,
+  at: optional(timestamp),
+  passing,
+  keysOnly: bool,
+  previous: bool,
+  rest: optional(changesRest),
+})
+
+const change: Schema<Change> = struct({
+  key,
+  action: oneOf('put', 'delete'),
+  value,
+  version: timestamp,
+  expiryMs: count,
+  previous: optional(foundRow),
+})
+
+export const regionQuery: Schema<RegionQuery> = union('op', {
+  get: struct({ keys, at: optional(timestamp), passing }),
+  scan: struct({
+    from: key,
+    to: key,
+    limit: count,
+    reverse: bool,
+    keysOnly: bool,
+    at: optional(timestamp),
+    passing,
+  }),
+  checksum: struct({ from: key, to: key, at: optional(timestamp), passing }),
+  locks: struct({ from: key, to: key, before: timestamp, limit: count }),
+  changes: changesWish,
+})
+
+export const regionAnswer: Schema<RegionAnswer> = union('op', {
+  get: struct({ rows: foundRows, looked: count }),
+  scan: struct({ rows: pageRows, next: optional(key) }),
+  checksum: struct({ rows: count, bytes: count, hash: id, next: optional(key) }),
+  locks: struct({ locks, next: optional(key) }),
+  locked: struct({ locks }),
+  'too-old': struct({ safePoint: timestamp }),
+  changes: struct({
+    changes: list(change, MAX_ROWS),
+    resolved: timestamp,
+    rest: optional(changesRest),
+    locks,
+  }),
+})
+
+const mutation: Schema<Mutation> = struct({
+  key,
+  action: oneOf('put', 'insert', 'delete', 'lock'),
+  value,
+})
+
+const sessionMark: Schema<SessionMark> = struct({
+  session: timestamp,
+  sequence: count,
+  answeredBelow: count,
+})
+
+export const regionCommand: Schema<RegionCommand> = union('op', {
+  write: struct({ ops: packedWrites(PACKED_LIMITS), marks: list(sessionMark, MAX_ROWS) }),
+  'delete-range': struct({ from: key, to: key, limit: count }),
+  prewrite: struct({
+    start: timestamp,
+    primary: key,
+    primaryNamespace: namespace,
+    ttlMs: count,
+    mutations: list(mutation, MAX_ROWS),
+    onePhase: bool,
+  }),
+  commit: struct({ start: timestamp, commit: timestamp, keys }),
+  rollback: struct({ start: timestamp, keys }),
+  'check-txn': struct({
+    primary: key,
+    start: timestamp,
+    now: timestamp,
+    reader: optional(timestamp),
+  }),
+  'txn-alive': struct({ primary: key, start: timestamp, ttlMs: count }),
+  collect: struct({ safePoint: timestamp, from: key, limit: count }),
+})
+
+export const regionResult: Schema<RegionResult> = union('op', {
+  written: struct({ version: timestamp }),
+  mismatch: struct({ versions: list(timestamp, MAX_ROWS) }),
+  deleted: struct({ keys: count, next: optional(key) }),
+  prewritten: struct({ committed: optional(timestamp), minCommit: timestamp }),
+  committed: struct({}),
+  'rolled-back': struct({}),
+  collected: struct({ rows: count, next: optional(key) }),
+  'txn-is': struct({
+    fate: oneOf('alive', 'committed', 'rolled-back'),
+    commit: optional(timestamp),
+    ttlMs: count,
+  }),
+  locked: struct({ locks }),
+  conflict: struct({
+    key,
+    reason: oneOf('newer-version', 'rolled-back', 'exists', 'commit-too-low', 'committed'),
+    version: timestamp,
+  }),
+  undetermined: struct({}),
+})
+
+export const regionRefusal: Schema<RegionRefusal> = union('reason', {
+  'not-leader': struct({ leader: optional(node) }),
+  epoch: struct({ regions: list(routedRegion, MAX_REGIONS) }),
+  'not-here': struct({}),
+  busy: struct({ retryMs: count }),
+  'not-ready': struct({}),
+  'no-space': struct({}),
+  quota: struct({ namespace: text(MAX_NAME_LENGTH), limit: oneOf('bytes', 'keys'), max: count }),
+  'eventual-namespace': struct({}),
+  'too-large': struct({}),
+  'strong-namespace': struct({}),
+  'mode-changes': struct({}),
+  'future-version': struct({}),
+})
+
+const measure: Schema<Measure> = struct({ max: count, used: count })
+
+export const allowance: Schema<Allowance> = struct({
+  namespace,
+  name: text(MAX_NAME_LENGTH),
+  bytes: measure,
+  keys: measure,
+})
+
+export const regionOrder: Schema<RegionOrder> = union('order', {
+  'add-learner': struct({ peer, store: node, incarnation }),
+  switch: struct({ promote: list(peer, MAX_PEERS), demote: list(peer, MAX_PEERS) }),
+  remove: struct({ peer }),
+  transfer: struct({ to: peer }),
+  split: struct({ keys: list(key, MAX_SPLIT_PARTS), children: list(splitIds, MAX_SPLIT_PARTS) }),
+  'prepare-merge': struct({ target: descriptor }),
+  'commit-merge': struct({ source: descriptor }),
+  'refuse-merge': struct({}),
+  'rollback-merge': struct({}),
+  mode: struct({
+    step: oneOf('seal', 'unseal', 'carry'),
+    mode: oneOf('strong', 'eventual'),
+    modeEpoch: count,
+    without: list(peer, MAX_PEERS),
+  }),
+})
+
+export const regionMode: Schema<RegionMode> = struct({
+  mode: oneOf('strong', 'eventual'),
+  epoch: count,
+  sealed: bool,
+})
+
+export const eventualStatus: Schema<EventualStatus> = struct({
+  mode: regionMode,
+  synced: bool,
+  lagMs: count,
+  peers: list(struct({ peer, lagMs: count, synced: bool }), MAX_PEERS),
+})

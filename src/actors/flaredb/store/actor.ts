@@ -1,0 +1,235 @@
+/**
+ * The store manages the region peers of a node, like TiKV's `StoreFsm`. It serializes their creation
+ * and destruction, so that no two peers own the same keys and a destroyed peer never returns.
+ *
+ * A peer is created by bootstrapping a namespace, by its region's leader, or by a split. Its initial
+ * state is durable before the region supervisor starts it.
+ */
+
+import { must } from '../../../base/assert.ts'
+import type { PeerId } from '../../../base/ids.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
+import {
+  type Actor,
+  type Caller,
+  type Context,
+  defineActor,
+  dispatch,
+  type Handlers,
+  handleRequests,
+  shardOfKey,
+} from '../../../runtime/index.ts'
+import type { StoreOp } from '../../../storage/store.ts'
+import type { TreeOptions, TreePorts } from '../../options.ts'
+import type { FlareOptions } from '../options.ts'
+import { emptyPeerOps, founderOps, ownPeer } from '../peer-bootstrap.ts'
+import { regionActor } from '../region/protocol.ts'
+import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
+import { StoreHeartbeat } from './heartbeat.ts'
+import { Inventory } from './inventory.ts'
+import { type StoreProtocol, storeActor, storeRequests } from './protocol.ts'
+
+/** Requests that may wait for the inventory to be loaded. */
+const MAX_POSTPONED_REQUESTS = 1000
+
+type StoreCaller = Caller<void, string>
+
+export const defineStore = (options: TreeOptions, flare: FlareOptions, ports: TreePorts) =>
+  defineActor({
+    ...storeActor,
+    placement: 'main',
+    keys: [options.node],
+    create(context): Actor<StoreProtocol> {
+      let store: Store | undefined
+      const postponed: ((store: Store) => void)[] = []
+      const loading: Handlers<StoreProtocol> = {
+        ...handleRequests(storeRequests, (request, caller) => {
+          if (postponed.length >= MAX_POSTPONED_REQUESTS) caller.reject('the store is starting')
+          else postponed.push(({ requests }) => dispatch(requests, request, caller))
+        }),
+        report: () => {},
+      }
+      Inventory.load(context, (inventory) => {
+        const heartbeat = new StoreHeartbeat(context, inventory, options, flare, ports)
+        store = new Store(context, options, inventory, heartbeat)
+        for (const handle of postponed.splice(0)) handle(store)
+      })
+      return {
+        get handlers() {
+          return store?.handlers ?? loading
+        },
+        // A store that is still loading requests all reports when it has finished.
+        onOverflow: () => store?.requestReports(),
+        inspect: () => ({ peers: store?.inventory.peers ?? [] }),
+      }
+    },
+  })
+
+class Store {
+  readonly inventory: Inventory
+  readonly #context: Context
+  readonly #options: TreeOptions
+  readonly #heartbeat: StoreHeartbeat
+  /** The callers waiting for each peer whose initial state is not durable yet. */
+  readonly #creating = new Map<RegionId, StoreCaller[]>()
+
+  readonly requests: Handlers<typeof storeRequests> = {
+    'bootstrap-region': ({ descriptor, mode }, caller) => {
+      const peer = ownPeer(descriptor, this.#options)?.peer
+      if (peer === undefined) {
+        caller.reject('this store is not an initial member of the region')
+        return
+      }
+      const { wallMs } = this.#context
+      this.#createPeer(descriptor, peer, caller, () => founderOps(descriptor, peer, mode, wallMs))
+    },
+    'create-peer': ({ descriptor, peer }, caller) => {
+      const existing = this.inventory.get(descriptor.id)
+      // An older peer of the region may have missed its own removal.
+      if (existing !== undefined && existing.peer < peer) this.#notifyRemoved(descriptor)
+      this.#createPeer(descriptor, peer, caller, () => emptyPeerOps(descriptor, peer))
+    },
+    split: ({ descriptors: [parent, ...children], campaign }, caller) => {
+      this.inventory.updateDescriptor(must(parent, 'a split lists its parent first'))
+      for (const child of children) this.#startChild(child, campaign)
+      caller.reply()
+    },
+    'destroy-peer': ({ region, peer, cleared }, caller) => {
+      this.#context.write(this.inventory.destroy(region, peer, cleared))
+      this.#heartbeat.onNotLeader(region)
+      if (cleared) this.#context.send(this.#supervisorOf(region), { kind: 'stop-region', region })
+      caller.reply()
+    },
+    merge: ({ source, target }, caller) => {
+      this.inventory.merge(source, target)
+      if (this.inventory.get(source) !== undefined) {
+        this.#context.send(this.#region(source), { kind: 'merged' })
+      }
+      caller.reply()
+    },
+    'destroy-merge-source': ({ source, target }, caller) =>
+      this.#destroyMergeSource(source, target, caller),
+    'list-peers': ({ namespace }, caller) =>
+      caller.reply(
+        this.inventory.peers
+          .filter(({ descriptor }) => descriptor.namespace === namespace)
+          .map(({ descriptor, peer }) => ({ region: descriptor.id, peer })),
+      ),
+    'list-regions': ({ shard }, caller) => caller.reply(this.#regionsOn(shard)),
+  }
+
+  readonly handlers: Handlers<StoreProtocol> = {
+    ...this.requests,
+    report: (report) => {
+      this.inventory.onReport(report)
+      this.#heartbeat.onReport(report)
+    },
+  }
+
+  constructor(
+    context: Context,
+    options: TreeOptions,
+    inventory: Inventory,
+    heartbeat: StoreHeartbeat,
+  ) {
+    this.#context = context
+    this.#options = options
+    this.inventory = inventory
+    this.#heartbeat = heartbeat
+    // The previous generation may have failed between creating a peer and starting it.
+    for (let shard = 0; shard <= options.workers; shard++) {
+      context.send(this.#supervisor(shard), { kind: 'regions', regions: this.#regionsOn(shard) })
+    }
+    this.requestReports()
+  }
+
+  requestReports(): void {
+    for (let shard = 0; shard <= this.#options.workers; shard++) {
+      this.#context.send(this.#supervisor(shard), { kind: 'report' })
+    }
+  }
+
+  #createPeer(
+    descriptor: RegionDescriptor,
+    peer: PeerId,
+    caller: StoreCaller,
+    initialState: () => readonly StoreOp[],
+  ): void {
+    const region = descriptor.id
+    const check = this.inventory.checkCreate(descriptor, peer)
+    const waiting = this.#creating.get(region)
+    if (check.status === 'rejected') caller.reject(check.reason)
+    else if (waiting !== undefined) waiting.push(caller)
+    else if (check.status === 'exists') caller.reply()
+    else {
+      const callers = [caller]
+      this.inventory.add(descriptor, peer)
+      this.#creating.set(region, callers)
+      this.#context.write(initialState())
+      this.#context.whenDurable(() => {
+        this.#creating.delete(region)
+        this.#startRegion(region, 'in-turn')
+        for (const waiter of callers) waiter.reply()
+      })
+    }
+  }
+
+  /** The parent has already made the child's initial state durable. */
+  #startChild(child: RegionDescriptor, campaign: boolean): void {
+    const peer = ownPeer(child, this.#options)?.peer
+    if (peer === undefined) return
+    const check = this.inventory.checkCreate(child, peer)
+    if (check.status === 'new') {
+      this.inventory.add(child, peer)
+      this.#startRegion(child.id, campaign ? 'at-once' : 'no')
+    } else if (check.status === 'rejected') {
+      this.#context.log.warn({ region: child.id, reason: check.reason }, 'split child not started')
+    }
+  }
+
+  /**
+   * Normally the local target peer takes over the source's rows. If that peer was removed before it
+   * applied the merge, the source must be destroyed together with its rows.
+   */
+  #destroyMergeSource(source: RegionDescriptor, target: RegionId, caller: StoreCaller): void {
+    const local = this.inventory.get(source.id)
+    if (local === undefined) caller.reply()
+    else if (local.leaving) caller.reject(`region ${source.id} is being destroyed`)
+    else if (this.inventory.get(target)?.leaving === false) {
+      caller.reject(`region ${target} has not applied the merge on this store yet`)
+    } else {
+      const epoch = { ...source.epoch, confVer: Number.MAX_SAFE_INTEGER }
+      this.#notifyRemoved({ ...source, epoch, peers: [] })
+      caller.reject(`region ${source.id} is being destroyed with its rows`)
+    }
+  }
+
+  #startRegion(region: RegionId, campaign: 'at-once' | 'in-turn' | 'no'): void {
+    this.#context.send(this.#supervisorOf(region), { kind: 'start-region', region, campaign })
+  }
+
+  #notifyRemoved(descriptor: RegionDescriptor): void {
+    this.#context.send(this.#region(descriptor.id), { kind: 'removed', descriptor })
+  }
+
+  #regionsOn(shard: number): readonly RegionId[] {
+    const regions = this.inventory.peers.map(({ descriptor }) => descriptor.id)
+    return regions.filter((region) => this.#shardOf(region) === shard)
+  }
+
+  #shardOf(region: RegionId): number {
+    return shardOfKey(String(region), this.#options.workers)
+  }
+
+  #region(region: RegionId) {
+    return regionActor.ref(this.#options.node, String(region))
+  }
+
+  #supervisorOf(region: RegionId) {
+    return this.#supervisor(this.#shardOf(region))
+  }
+
+  #supervisor(shard: number) {
+    return regionSupervisorActor.ref(this.#options.node, String(shard))
+  }
+}

@@ -1,0 +1,91 @@
+/** The messages of a node's store actor. Each request is idempotent. */
+
+import {
+  bool,
+  count,
+  type Infer,
+  list,
+  nothing,
+  optional,
+  struct,
+  text,
+} from '../../../base/schema.ts'
+import { declareActor, type MessageOf, message, request } from '../../../runtime/index.ts'
+import { peer } from '../../raft-host/schemas.ts'
+import {
+  descriptor,
+  MAX_SPLIT_PARTS,
+  namespace,
+  region,
+  regionMode,
+  timestamp,
+} from '../schemas.ts'
+
+/** The most regions that one store can list. */
+export const MAX_STORE_REGIONS = 1 << 20
+
+/** A rejection is a reason for the log. The sender retries later. */
+const error = text(200)
+const done = { reply: nothing, error }
+
+const hostedPeer = struct({ region, peer })
+export type HostedPeer = Infer<typeof hostedPeer>
+
+export const storeRequests = {
+  /** From the placement driver: creates this store's peer of a namespace's first region. */
+  'bootstrap-region': request({ descriptor, mode: regionMode }, done),
+  /** From a region's leader: creates an uninitialized learner. */
+  'create-peer': request({ descriptor, peer }, done),
+  /**
+   * From a region whose split is durable: starts the children. `descriptors` begins with the narrowed
+   * parent. `campaign` is set if the parent leads.
+   */
+  split: request({ descriptors: list(descriptor, MAX_SPLIT_PARTS), campaign: bool }, done),
+  /**
+   * From a removed peer, twice: first to write its tombstone, then with `cleared` once it has deleted
+   * its rows.
+   */
+  'destroy-peer': request({ region, peer, cleared: bool }, done),
+  /** From the target of a durable merge: destroys the local source peer but keeps its rows. */
+  merge: request({ target: region, source: region }, done),
+  /**
+   * From the placement driver after a merge. Rejected until no peer of the source is left here. A
+   * source without a local target is destroyed with its rows.
+   */
+  'destroy-merge-source': request({ source: descriptor, target: region }, done),
+  /** Lists a namespace's peers on this store, including those that are being destroyed. */
+  'list-peers': request({ namespace }, { reply: list(hostedPeer, MAX_STORE_REGIONS), error }),
+  /** From a region supervisor: lists the regions that its shard must run. */
+  'list-regions': request({ shard: count }, { reply: list(region, MAX_STORE_REGIONS), error }),
+}
+
+export const storeProtocol = {
+  ...storeRequests,
+  /** From a region: its current state, for the next store heartbeat. */
+  report: message(
+    {
+      descriptor,
+      /** Only the leader's report is passed on to the placement driver. */
+      leads: bool,
+      term: count,
+      bytes: count,
+      keys: count,
+      /** Requests since the last report. */
+      writes: count,
+      reads: count,
+      /** See `RegionReport`. */
+      oldestLock: optional(timestamp),
+      /** The peer has had no leader for a long time, so it may have been removed. */
+      orphan: bool,
+      /** Eventual regions: the age of the oldest row that another replica may lack; 0 if none. */
+      lagMs: count,
+    },
+    { overflow: 'notify' },
+  ),
+}
+
+export type StoreProtocol = typeof storeProtocol
+export type StoreReport = MessageOf<StoreProtocol, 'report'>
+
+/** One per node. Its key is the node's name. */
+export const storeActor = declareActor('store', storeProtocol)

@@ -1,0 +1,43 @@
+/** Requests accepted by a node's audit log. Callers may be on any node. */
+
+import { count, list, oneOf, optional, pair, struct, text } from '../../../base/schema.ts'
+import type { AuditFilter } from '../../../core/audit/filter.ts'
+import type { AuditPage } from '../../../core/audit/page.ts'
+import { declareActor, request } from '../../../runtime/index.ts'
+import { auditRecord } from '../../../wire/audit-records.ts'
+
+export const MAX_APPEND_RECORDS = 1024
+export const MAX_PAGE_RECORDS = 1000
+
+const filter = struct<AuditFilter>({
+  fromMs: optional(count),
+  toMs: optional(count),
+  kind: optional(oneOf('authn', 'authz', 'token', 'admin', 'audit')),
+  principal: optional(text(256)),
+  action: optional(text(256)),
+  outcome: optional(oneOf('allowed', 'denied', 'failed')),
+})
+
+export const auditProtocol = {
+  /** Appends all records or none. Replies with the last sequence number once they are durable. */
+  append: request(
+    { records: list(auditRecord, MAX_APPEND_RECORDS) },
+    { reply: count, error: oneOf('no-space') },
+  ),
+  /** Executes an `AuditQuery` against this node's chain. */
+  read: request(
+    { filter, order: oneOf('oldest', 'newest'), from: optional(count), limit: count },
+    {
+      reply: struct<AuditPage>({
+        records: list(pair(count, auditRecord), MAX_PAGE_RECORDS),
+        damaged: list(count, MAX_PAGE_RECORDS),
+        next: optional(count),
+      }),
+      error: oneOf('overloaded'),
+    },
+  ),
+}
+export type AuditProtocol = typeof auditProtocol
+
+/** Keyed by node name. */
+export const auditActor = declareActor('audit', auditProtocol)

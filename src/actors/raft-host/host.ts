@@ -1,0 +1,487 @@
+/**
+ * Runs one peer of a Raft group inside an actor, like TiKV's raftstore or etcd's `raftNode`.
+ *
+ * The host steps `core/raft` and executes its effects. It owns ticks and quiescence, the log on
+ * disk, the apply loop, log compaction, ReadIndex, disk admission and snapshots. A service supplies
+ * the interfaces of state-machine.ts. Its actor calls `recoverRaft`, loads its state, creates a
+ * host, adds `handlers` to its own and calls `start`.
+ *
+ * Stepping `raft` only collects effects. Whoever steps it must then call one of these:
+ *
+ * - `flushSoon`, for client requests. G-1: it runs after all queued requests, so that they share one
+ *   log write and one append per follower.
+ * - `processSoon`, which runs after the queued Raft messages but before client requests.
+ * - `process` or `flush`, which do the same immediately.
+ */
+
+import { must, unreachable } from '../../base/assert.ts'
+import type { GroupId, PeerId } from '../../base/ids.ts'
+import { RaftMachine } from '../../core/raft/machine.ts'
+import {
+  type Entry,
+  RAFT_DEFAULTS,
+  type RaftEffect,
+  type RaftMark,
+  type Role,
+  type SnapshotMeta,
+} from '../../core/raft/types.ts'
+import {
+  type Context,
+  type Handlers,
+  type MessageOf,
+  ScopedContext,
+  shardOfKey,
+  type Task,
+  type Timer,
+} from '../../runtime/index.ts'
+import { GroupKeys } from '../../storage/keyspace.ts'
+import type { StoreStats } from '../../storage/store.ts'
+import { failureDetectorActor, type LivenessProtocol } from '../failure-detector/protocol.ts'
+import { DiskAdmission, type DiskLimits } from './admission.ts'
+import { reportApplyFailure } from './apply-failure.ts'
+import { type EffectOf, LogStore, type RecoveredRaft } from './log-store.ts'
+import type { SnapshotProtocol } from './protocol.ts'
+import { type PendingRead, ReadIndexQueue } from './read-index.ts'
+import { installSnapshot } from './snapshot-install.ts'
+import { SnapshotReceiver } from './snapshot-receiver.ts'
+import { SnapshotSender } from './snapshot-sender.ts'
+import type { Peers, Snapshots, StateMachine } from './state-machine.ts'
+
+export interface HostLimits extends DiskLimits {
+  readonly tickMs: number
+  readonly electionTicks: number
+  /** Idle ticks after which a leader quiesces its group; 0 for never. */
+  readonly quiesceTicks: number
+  /** The log is compacted after this many entries, or `compactBytes`, have been applied. */
+  readonly compactEntries: number
+  readonly compactBytes: number
+  /** Entries that compaction keeps for slow followers. */
+  readonly keepEntries: number
+  /** Bytes of applied entries that stay in memory. */
+  readonly tailBytes: number
+  readonly maxUncommittedBytes: number
+  readonly snapshotChunkBytes: number
+}
+
+export interface HostOptions<Header> {
+  readonly context: Context<LivenessProtocol>
+  readonly group: GroupId
+  readonly self: PeerId
+  readonly recovered: RecoveredRaft
+  /** The applied index of the state that was loaded from disk. */
+  readonly appliedIndex: number
+  readonly limits: HostLimits
+  /** The number of worker shards on this node. */
+  readonly workers: number
+  readonly diskStats: () => StoreStats
+  /** The level at which changes of role and membership are logged. */
+  readonly logLevel: 'info' | 'debug'
+  /**
+   * Picks the voter that campaigns first, from 0 to `voters - 1`. All peers of a group must agree, or
+   * the vote splits. Groups should differ, so that their leaders are spread over the nodes.
+   */
+  readonly firstCandidate: (voters: number) => number
+  /** That voter also campaigns as soon as the failure detector reports the leader as silent. */
+  readonly fastFailover: boolean
+  readonly machine: StateMachine
+  readonly peers: Peers<Header>
+  readonly snapshots: Snapshots<Header>
+}
+
+const FIRST_CAMPAIGN_RETRY_MS = 10
+
+/** Coverage marks that an operator should also see in the log. */
+const WARNINGS: Partial<Record<RaftMark, string>> = {
+  'raft.disk-stalled': 'leader steps down because its disk has stalled',
+  'raft.log-lost': 'acknowledged entries are missing from the log; fetching them from the leader',
+}
+
+export class RaftHost<Header> {
+  /** For proposals, membership changes, received messages and status. Only the host takes effects. */
+  readonly raft: RaftMachine
+  readonly admission: DiskAdmission
+  readonly #options: HostOptions<Header>
+  readonly #context: Context<LivenessProtocol>
+  /** The context of the host's components. Each of their continuations ends with `process`. */
+  readonly #scope: ScopedContext
+  readonly #log: LogStore
+  readonly #reads = new ReadIndexQueue()
+  readonly #sender: SnapshotSender<Header>
+  readonly #receiver: SnapshotReceiver<Header>
+  readonly #tickTimer: Timer
+  readonly #campaignTimer: Timer
+  readonly #flushTask: Task
+  readonly #processTask: Task
+  #role: Role = 'follower'
+  #term: number
+  #leader: PeerId | undefined
+  #quiescent = false
+  #installing = false
+  #stopped = false
+  /** Committed entries that wait for `resumeApply`. */
+  #paused: readonly Entry[] = []
+  #compactedIndex: number
+  #uncompactedBytes = 0
+  #campaignRetryMs = 0
+  #campaignUntilMs = 0
+
+  /** Does not call the service yet. Throws `CorruptRecord` if the log ends before `appliedIndex`. */
+  constructor(options: HostOptions<Header>) {
+    const { context, group, self, limits, recovered, appliedIndex, peers, snapshots } = options
+    const { hardState, base } = recovered
+    const { entries, rows } = recovered.log.finish(appliedIndex)
+    const config = {
+      ...RAFT_DEFAULTS,
+      self,
+      // Peers must get different election timeouts even if their shards have the same seed.
+      seed: (context.random(2 ** 31) + self * 0x9e3779b1) % 2 ** 31,
+      electionTicks: limits.electionTicks,
+      quiesceTicks: limits.quiesceTicks,
+      catchUpEntries: limits.keepEntries,
+      tailBytes: limits.tailBytes,
+      maxUncommittedBytes: limits.maxUncommittedBytes,
+    }
+    const raft = new RaftMachine(config, { hardState, base, entries, applied: appliedIndex })
+    const scope = new ScopedContext(context, () => this.process())
+    const admission = new DiskAdmission(context, limits, options.diskStats)
+    const deps = { context: scope, group, raft, snapshots }
+    const chunkBytes = limits.snapshotChunkBytes
+
+    this.raft = raft
+    this.admission = admission
+    this.#options = options
+    this.#context = context
+    this.#scope = scope
+    this.#log = new LogStore(scope, raft, new GroupKeys(group), rows)
+    this.#sender = new SnapshotSender({ ...deps, peers, chunkBytes })
+    this.#receiver = new SnapshotReceiver({ ...deps, admission })
+    this.#tickTimer = context.createTimer(() => this.#tick())
+    this.#campaignTimer = scope.createTimer(() => this.#tryCampaign())
+    this.#flushTask = context.createTask('normal', () => this.flush())
+    this.#processTask = context.createTask('consensus', () => this.process())
+    this.#term = raft.core.term
+    this.#compactedIndex = base.index
+  }
+
+  /** The service handles `raft` itself: it fences the sender and steps `raft` with the message. */
+  readonly handlers: Handlers<SnapshotProtocol<Header> & LivenessProtocol> = {
+    'snapshot-offer': (offer, sender) => {
+      this.#receiver.onOffer(offer, sender)
+    },
+    'snapshot-chunk': (chunk, sender) => {
+      this.#receiver.onChunk(chunk, sender)
+    },
+    liveness: (message) => this.#onLiveness(message),
+    resubscribe: () => this.monitorPeers(),
+  }
+
+  /** Like `term` and `leader`, this is the value that the state machine was last told about. */
+  get isLeader(): boolean {
+    return this.#role === 'leader'
+  }
+
+  get term(): number {
+    return this.#term
+  }
+
+  get leader(): PeerId | undefined {
+    return this.#leader
+  }
+
+  /** False while a snapshot is being installed, and after `stop`. The rows must not be read then. */
+  get intact(): boolean {
+    return !this.#installing && !this.#stopped
+  }
+
+  /** The number of committed entries that are not applied yet. */
+  get applyLag(): number {
+    return this.raft.core.commit - this.raft.core.applied
+  }
+
+  get pendingReads(): number {
+    return this.#reads.size
+  }
+
+  start(): void {
+    this.monitorPeers()
+    this.keepTicking()
+  }
+
+  /** Stops for good: pending reads are aborted, and nothing more is written, applied or installed. */
+  stop(): void {
+    this.#stopped = true
+    this.#scope.close()
+    this.#tickTimer.cancel()
+    this.#campaignTimer.cancel()
+    this.#reads.abortAll()
+    this.#sender.abortAll()
+    this.monitorPeers()
+  }
+
+  // Effects
+
+  flushSoon(): void {
+    this.#flushTask.schedule()
+  }
+
+  processSoon(): void {
+    this.#processTask.schedule()
+  }
+
+  /** Lets the state machine propose what it has batched, then processes Raft's effects. */
+  flush(): void {
+    if (this.#stopped) return
+    this.#options.machine.onFlush()
+    this.process()
+  }
+
+  /** Executes the effects that Raft has collected. Must not be called from a callback of the host. */
+  process(): void {
+    if (this.#stopped) return
+    const token = this.#reads.startBatch()
+    if (token !== undefined) this.raft.step({ type: 'read-index', token })
+    let effects: readonly RaftEffect[]
+    do {
+      effects = this.raft.take()
+      for (const effect of effects) this.#execute(effect)
+      // Applying may have led to new proposals. A backlog is applied in later inputs instead.
+    } while (this.applyLag === 0 && effects.some(({ type }) => type === 'apply'))
+    this.#compactLog()
+    this.#releaseReads()
+    this.keepTicking()
+  }
+
+  #execute(effect: RaftEffect): void {
+    switch (effect.type) {
+      case 'persist':
+        this.#log.persist(effect)
+        break
+      case 'fetch-log':
+        this.#log.fetch(effect)
+        break
+      case 'compact-log':
+        this.#log.compact(effect)
+        break
+      case 'send':
+        this.#send(effect)
+        break
+      case 'apply':
+        this.#apply(effect.entries)
+        break
+      case 'read-state':
+        this.#reads.onConfirmed(effect.token, effect.index)
+        this.#releaseReads()
+        break
+      case 'read-refused':
+        this.#reads.onRefused(effect.token)
+        break
+      case 'role-change':
+        this.#onRoleChange(effect)
+        break
+      case 'config-changed':
+        this.#context.log[this.#options.logLevel]({ ...effect }, 'raft configuration changed')
+        this.monitorPeers()
+        break
+      case 'quiesce':
+      case 'wake':
+        this.#quiescent = effect.type === 'quiesce'
+        break
+      case 'send-snapshot':
+        this.#sender.send(effect.to, effect.atLeastIndex)
+        break
+      case 'install-snapshot':
+        this.#install(effect.snapshot)
+        break
+      case 'snapshot-unused':
+        this.#receiver.discard()
+        break
+      case 'mark':
+        this.#mark(effect.name)
+        break
+      default:
+        unreachable(effect)
+    }
+  }
+
+  #send({ to, message, now }: EffectOf<'send'>): void {
+    const { peers } = this.#options
+    const peer = peers.refOf(to)
+    if (peer === undefined) return
+    if (now) this.#context.sendNow(peer, peers.envelope(message))
+    else this.#context.send(peer, peers.envelope(message))
+  }
+
+  #onRoleChange({ role, term, leader }: EffectOf<'role-change'>): void {
+    const changed = leader !== this.#leader || term !== this.#term
+    this.#role = role
+    this.#term = term
+    this.#leader = leader
+    this.#context.log[this.#options.logLevel]({ role, term, leader }, 'role')
+    if (!changed) return
+    if (!this.isLeader) this.#sender.abortAll()
+    this.#options.machine.onLeaderChange()
+  }
+
+  #mark(name: RaftMark): void {
+    this.#context.mark(name)
+    const warning = WARNINGS[name]
+    if (warning !== undefined) this.#context.log.warn({}, warning)
+  }
+
+  // Apply loop
+
+  /** Passes the entries at which `StateMachine.apply` paused to it again. */
+  resumeApply(): void {
+    if (this.#stopped) return
+    this.#apply(this.#paused)
+    this.process()
+  }
+
+  #apply(entries: readonly Entry[]): void {
+    const { machine, group } = this.#options
+    let count: number
+    try {
+      count = machine.apply(entries)
+    } catch (error) {
+      reportApplyFailure(this.#context.log, group, entries, error)
+      throw error
+    }
+    this.#paused = entries.slice(count)
+    for (let i = 0; i < count; i++) this.#uncompactedBytes += (entries[i] as Entry).data.length
+    const last = entries[count - 1]
+    if (last !== undefined) this.raft.step({ type: 'applied', index: last.index })
+    machine.onApplied()
+    this.#releaseReads()
+    if (this.applyLag > 0 || this.raft.core.installing) this.processSoon()
+  }
+
+  #compactLog(): void {
+    const { compactEntries, compactBytes } = this.#options.limits
+    const index = this.raft.core.applied
+    const isDue =
+      index - this.#compactedIndex >= compactEntries || this.#uncompactedBytes >= compactBytes
+    if (!isDue || !this.intact) return
+    this.#compactedIndex = index
+    this.#uncompactedBytes = 0
+    this.raft.step({ type: 'compact', index })
+  }
+
+  #install(snapshot: SnapshotMeta): void {
+    const { group, snapshots, logLevel } = this.#options
+    const { index, term } = snapshot
+    const onReloaded = (): void => {
+      if (this.#stopped) return
+      this.#context.log[logLevel]({ group, index, term }, 'installed a snapshot')
+      this.#installing = false
+      this.#log.reset()
+      this.raft.step({ type: 'snapshot-installed', index })
+      this.#receiver.discard()
+      this.processSoon()
+    }
+    const { header } = must(this.#receiver.offer, 'the snapshot that Raft accepted is staged')
+    this.#installing = true
+    snapshots.prepareInstall(header, () => {
+      if (this.#stopped) return
+      const reload = () => snapshots.reload(onReloaded)
+      installSnapshot(this.#scope, group, snapshot, snapshots.planInstall(), reload)
+    })
+  }
+
+  // Reads
+
+  /** Calls the read back once the state machine reflects all writes that completed before now. */
+  readIndex(read: PendingRead): void {
+    this.#reads.add(read)
+    this.flushSoon()
+  }
+
+  /** Calls the read back once `index` is applied, but never from within this call. */
+  awaitApplied(index: number, read: PendingRead): void {
+    this.#reads.addAt(index, read)
+  }
+
+  abortReads(): void {
+    this.#reads.abortAll()
+  }
+
+  #releaseReads(): void {
+    if (this.intact) this.#reads.onApplied(this.raft.core.applied)
+  }
+
+  // Ticks and failure detection
+
+  /** Restarts the ticks of a quiescent group. Call it when `needsTicks` may have become true. */
+  keepTicking(): void {
+    if (this.#tickTimer.pending || this.#stopped) return
+    const { machine, limits } = this.#options
+    if (this.#quiescent && this.#reads.size === 0 && !machine.needsTicks) return
+    // Aligned with the clock, so that all groups of a shard tick in one turn and share frames.
+    this.#tickTimer.start(limits.tickMs - (this.#context.nowMs % limits.tickMs))
+  }
+
+  #tick(): void {
+    const { machine, limits } = this.#options
+    const diskWaitTicks = Math.floor(this.#context.diskWaitMs / limits.tickMs)
+    if (!this.#quiescent) this.raft.step({ type: 'tick', diskWaitTicks })
+    this.#reads.expire(this.#context.nowMs)
+    this.#receiver.retryDelayed()
+    machine.onTick()
+    this.flush()
+  }
+
+  /** Subscribes to the liveness of the members' nodes, so that a quiescent group needs no heartbeats. */
+  monitorPeers(): void {
+    const { self } = this.#context
+    const { peers, workers } = this.#options
+    const nodes = new Set(this.#stopped ? [] : peers.members().map(({ node }) => node))
+    nodes.delete(self.node)
+    const detector = failureDetectorActor.ref(self.node, String(shardOfKey(self.key, workers)))
+    this.#context.sendNow(detector, { kind: 'subscribe', subscriber: self, nodes: [...nodes] })
+  }
+
+  #onLiveness({ node, state }: MessageOf<LivenessProtocol, 'liveness'>): void {
+    const { peers, fastFailover } = this.#options
+    const affected = peers.members().filter((member) => member.node === node)
+    const type = state === 'silent' ? 'peer-down' : 'peer-up'
+    for (const { peer } of affected) this.raft.step({ type, peer })
+    if (state === 'reborn') this.raft.step({ type: 'wake' })
+    const lostLeader = state === 'silent' && affected.some(({ peer }) => peer === this.#leader)
+    if (fastFailover && lostLeader && this.#isFirstCandidate()) this.raft.step({ type: 'campaign' })
+    this.processSoon()
+  }
+
+  // Elections
+
+  /**
+   * Campaigns without waiting for the election timeout. Other peers may still be starting, so it
+   * retries with a backoff for one election timeout, or until there is a leader.
+   */
+  campaign(): void {
+    const { electionTicks, tickMs } = this.#options.limits
+    this.#campaignUntilMs = this.#context.nowMs + electionTicks * tickMs
+    this.#campaignRetryMs = FIRST_CAMPAIGN_RETRY_MS
+    this.#tryCampaign()
+    this.processSoon()
+  }
+
+  /** Campaigns if this peer is the group's first candidate among the voters that are not silent. */
+  campaignInTurn(): void {
+    if (this.#isFirstCandidate()) this.campaign()
+  }
+
+  #isFirstCandidate(): boolean {
+    const { configuration, down, self } = this.raft.core
+    const voters = configuration.voters.filter((peer) => !down.has(peer))
+    return voters.length > 0 && voters[this.#options.firstCandidate(voters.length)] === self
+  }
+
+  #tryCampaign(): void {
+    const { leader, role } = this.raft.core
+    if (leader !== undefined) return
+    // A candidate's votes may be in flight, and a new campaign would invalidate them.
+    if (role !== 'candidate') this.raft.step({ type: 'campaign' })
+    const delayMs = Math.min(this.#campaignRetryMs, this.#options.limits.tickMs)
+    this.#campaignRetryMs = 2 * delayMs
+    if (this.#context.nowMs + delayMs < this.#campaignUntilMs) this.#campaignTimer.start(delayMs)
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * The messages that every actor with a Raft host accepts. Each service adds its own fields to the
+ * Raft envelope, to fence senders, and its own header to a snapshot.
+ */
+
+import type { PeerId } from '../../base/ids.ts'
+import {
+  bool,
+  bytes,
+  count,
+  type Fields,
+  list,
+  oneOf,
+  pair,
+  type Schema,
+  text,
+} from '../../base/schema.ts'
+import type { RaftMessage, SnapshotMeta } from '../../core/raft/types.ts'
+import { message, request } from '../../runtime/index.ts'
+import { peer, raftMessage, snapshotMeta } from './schemas.ts'
+
+const MAX_CHUNK_ROWS = 1 << 16
+const MAX_ROW_BYTES = 4 * 1024 * 1024
+
+/** Unique for each snapshot of each generation of a sender. */
+const snapshotId = text(100)
+
+export interface SnapshotOffer<Header> {
+  readonly id: string
+  readonly from: PeerId
+  readonly to: PeerId
+  /** The term in which the sender leads. */
+  readonly term: number
+  readonly meta: SnapshotMeta
+  readonly header: Header
+}
+
+/**
+ * The reply is the sequence number of the next chunk; all earlier ones are durable. A rejection
+ * means that the follower does not know the snapshot or does not want it.
+ */
+const transfer = { reply: count, error: oneOf('unwanted'), bulk: true }
+
+/** Declares the Raft message of a service. Raft itself retransmits those that are lost. */
+export const raftEnvelope = <Sender extends object>(sender: Fields<Sender>) =>
+  message<Sender & { message: RaftMessage }>(
+    { ...sender, message: raftMessage } as Fields<Sender & { message: RaftMessage }>,
+    { lane: 'consensus' },
+  )
+
+export const snapshotProtocol = <Header>(header: Schema<Header>) => ({
+  /** Starts a transfer, or asks how far an interrupted one got. */
+  'snapshot-offer': request<SnapshotOffer<Header>, number, 'unwanted'>(
+    { id: snapshotId, from: peer, to: peer, term: count, meta: snapshotMeta, header },
+    transfer,
+  ),
+  'snapshot-chunk': request(
+    {
+      id: snapshotId,
+      /** Counts from 0. */
+      sequence: count,
+      /** Keys and checksummed records, as they are stored on the sender. */
+      rows: list(pair(bytes(MAX_ROW_BYTES), bytes(MAX_ROW_BYTES)), MAX_CHUNK_ROWS),
+      /** CRC-32 of the rows. */
+      checksum: count,
+      last: bool,
+    },
+    transfer,
+  ),
+})
+
+export type SnapshotProtocol<Header> = ReturnType<typeof snapshotProtocol<Header>>
+
+/** The part of a service's protocol that the host sends to other peers. */
+export type HostProtocol<Header> = SnapshotProtocol<Header> & {
+  readonly raft: ReturnType<typeof raftEnvelope<object>>
+}

@@ -1,0 +1,77 @@
+/**
+ * What a service implements to run on the Raft host: a state machine, its peers and its snapshots.
+ * The host calls these during the actor's inputs, so they may use the actor's context.
+ */
+
+import type { NodeName, PeerId } from '../../base/ids.ts'
+import type { Entry, RaftMessage } from '../../core/raft/types.ts'
+import type { ActorRef } from '../../runtime/index.ts'
+import type { KeyRange, StoreOp } from '../../storage/store.ts'
+import type { HostProtocol } from './protocol.ts'
+
+export interface StateMachine {
+  /**
+   * Applies committed entries in order and returns how many it applied. Their effects and the
+   * applied index must be written together, and may be written lazily. Returning fewer than all
+   * pauses the apply loop until `RaftHost.resumeApply`. An exception restarts the actor.
+   */
+  apply(entries: readonly Entry[]): number
+  /** Raft has been told about the entries of the last `apply`. Proposing is allowed. */
+  onApplied(): void
+  /** The leader or the term has changed. The host already reports the new values. */
+  onLeaderChange(): void
+  /** Proposes the requests that were batched since the last flush. */
+  onFlush(): void
+  /** Runs on every tick, before a flush. */
+  onTick(): void
+  /** Whether `onTick` must keep running although the Raft group is quiescent. */
+  readonly needsTicks: boolean
+}
+
+/** `Header` is the service's own description of a snapshot. */
+export interface Peers<Header> {
+  /** The peers whose nodes the failure detector monitors. Call `monitorPeers` after a change. */
+  members(): readonly { readonly peer: PeerId; readonly node: NodeName }[]
+  /** Undefined if the peer's node is unknown; messages to it are then dropped. */
+  refOf(peer: PeerId): ActorRef<HostProtocol<Header>> | undefined
+  /** Adds the fields by which the receiver fences off stale senders. */
+  envelope(message: RaftMessage): { readonly kind: 'raft'; readonly message: RaftMessage }
+}
+
+/**
+ * A snapshot is a header and a set of stored rows. The host streams the rows, stages them on the
+ * follower, and then copies them to their keys.
+ */
+export interface Snapshots<Header> {
+  /** Captures the applied state for a follower. */
+  create(): OutgoingSnapshot<Header>
+  /** False aborts the transfer, because rows that are read now no longer match this header. */
+  isCurrent?(header: Header): boolean
+  /** False rejects an incoming snapshot. Checked before the first chunk and after the last. */
+  accepts?(header: Header): boolean
+  /** The ranges in which the rows of an incoming snapshot must be. */
+  rangesOf(header: Header): readonly KeyRange[]
+  /** Stops all reads of the state machine's rows, then calls `proceed`, now or in a later input. */
+  prepareInstall(header: Header, proceed: () => void): void
+  /** Called after `proceed`. It is also needed by `recoverRaft`, so it must only depend on the disk. */
+  planInstall(): InstallPlan
+  /** Replaces the state in memory with the installed rows, then calls `resume`. */
+  reload(resume: () => void): void
+}
+
+export interface OutgoingSnapshot<Header> {
+  readonly header: Header
+  /** Puts of small rows that must be exactly those of the applied index. They form the first chunk. */
+  readonly head: readonly StoreOp[]
+  /** Scanned page by page while writes continue. At least one. */
+  readonly ranges: readonly KeyRange[]
+  /** Called when the transfer ends. A snapshot without it can be resumed after an interruption. */
+  readonly release?: () => void
+}
+
+export interface InstallPlan {
+  /** The state machine's rows that are deleted first. The host deletes the log. */
+  readonly clear: readonly KeyRange[]
+  /** Written in the batch that completes the installation. */
+  readonly finalOps: readonly StoreOp[]
+}

@@ -1,0 +1,135 @@
+/** The router's calls with promises, for the API servers. The callback versions document them. */
+
+import type { ExternalCaller } from '../../../runtime/index.ts'
+import { AdminClient } from './admin-client.ts'
+import type { Done, Outcome } from './outcome.ts'
+import type { RequestTrace } from './request-trace.ts'
+import { FlareRouter, type FlareRouterOptions } from './router.ts'
+
+export type { RegionDigests, ReplicaDigest } from './admin-client.ts'
+export type { WatchHandle, WatchListener, WatchRequest, WatchUpdate } from './change-feed.ts'
+export type { Outcome, Problem, ProblemReason } from './outcome.ts'
+export type { Checksum, ScanPage, ScanRange, ScanRequest } from './reader.ts'
+export type { CommitResult, NamedMutation } from './router.ts'
+export type { TimestampRange } from './timestamp-client.ts'
+export type { BatchPart, DeleteRangeResult, EventualPart, PartOutcome } from './writer.ts'
+
+/** A method's parameters without its callback. */
+type Args<Method> = Method extends (...args: [...infer A, Done<infer _>]) => void ? A : never
+
+function promisify<A extends unknown[], T>(
+  target: object,
+  method: (...args: [...A, Done<T>]) => void,
+  args: A,
+): Promise<Outcome<T>> {
+  return new Promise((resolve) => method.call(target, ...args, resolve))
+}
+
+export class AsyncFlareRouter {
+  readonly #router: FlareRouter
+
+  constructor(router: FlareRouter) {
+    this.#router = router
+  }
+
+  within(timeoutMs: number, trace?: RequestTrace): AsyncFlareRouter {
+    return new AsyncFlareRouter(this.#router.within(timeoutMs, trace))
+  }
+
+  watch(...args: Parameters<FlareRouter['watch']>) {
+    return this.#router.watch(...args)
+  }
+
+  get(...args: Args<FlareRouter['get']>) {
+    return promisify(this.#router, this.#router.get, args)
+  }
+
+  scan(...args: Args<FlareRouter['scan']>) {
+    return promisify(this.#router, this.#router.scan, args)
+  }
+
+  checksum(...args: Args<FlareRouter['checksum']>) {
+    return promisify(this.#router, this.#router.checksum, args)
+  }
+
+  write(...args: Args<FlareRouter['write']>) {
+    return promisify(this.#router, this.#router.write, args)
+  }
+
+  batch(...args: Args<FlareRouter['batch']>) {
+    return promisify(this.#router, this.#router.batch, args)
+  }
+
+  deleteRange(...args: Args<FlareRouter['deleteRange']>) {
+    return promisify(this.#router, this.#router.deleteRange, args)
+  }
+
+  commit(...args: Args<FlareRouter['commit']>) {
+    return promisify(this.#router, this.#router.commit, args)
+  }
+
+  rawGet(...args: Args<FlareRouter['rawGet']>) {
+    return promisify(this.#router, this.#router.rawGet, args)
+  }
+
+  rawScan(...args: Args<FlareRouter['rawScan']>) {
+    return promisify(this.#router, this.#router.rawScan, args)
+  }
+
+  rawBatch(...args: Args<FlareRouter['rawBatch']>) {
+    return promisify(this.#router, this.#router.rawBatch, args)
+  }
+
+  stamps(...args: Args<FlareRouter['stamps']>) {
+    return promisify(this.#router, this.#router.stamps, args)
+  }
+
+  namespaces(...args: Args<AdminClient['namespaces']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.namespaces, args)
+  }
+
+  createNamespace(...args: Args<AdminClient['createNamespace']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.createNamespace, args)
+  }
+
+  limitNamespace(...args: Args<AdminClient['limitNamespace']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.limitNamespace, args)
+  }
+
+  turnNamespace(...args: Args<AdminClient['turnNamespace']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.turnNamespace, args)
+  }
+
+  dropNamespace(...args: Args<AdminClient['dropNamespace']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.dropNamespace, args)
+  }
+
+  regions(...args: Args<AdminClient['regions']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.regions, args)
+  }
+
+  actOnRegion(...args: Args<AdminClient['actOnRegion']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.actOnRegion, args)
+  }
+
+  explain(...args: Args<AdminClient['explain']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.explain, args)
+  }
+
+  digest(...args: Args<AdminClient['digest']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.digest, args)
+  }
+
+  stores(...args: Args<AdminClient['stores']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.stores, args)
+  }
+
+  setStore(...args: Args<AdminClient['setStore']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.setStore, args)
+  }
+}
+
+export const createAsyncFlareRouter = (
+  external: ExternalCaller,
+  options: FlareRouterOptions,
+): AsyncFlareRouter => new AsyncFlareRouter(FlareRouter.create(external, options))

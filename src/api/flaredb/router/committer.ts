@@ -1,0 +1,152 @@
+/**
+ * Runs the two-phase commit of one transaction by performing the requests of the state machine in
+ * `core/txn`. All transaction commands are idempotent, so they are retried until the deadline.
+ */
+
+import type { Bytes } from '../../../base/bytes.ts'
+import { holdsKey } from '../../../core/region/descriptor.ts'
+import { physicalMs } from '../../../core/region/timestamps.ts'
+import type { RoutedRegion, Timestamp } from '../../../core/region/types.ts'
+import { TxnCommit } from '../../../core/txn/commit.ts'
+import type { TxnAnswer, TxnAsk, TxnMutation, TxnOutcome } from '../../../core/txn/types.ts'
+import type { Backoff } from './backoff.ts'
+import type { Clients } from './clients.ts'
+import { andThen, type Failure, type OnFailure, runAll, success } from './outcome.ts'
+
+type Respond = (response: TxnAnswer) => void
+
+interface CommitRequest {
+  readonly start: Timestamp
+  /** At least one, and at most one for each key of a namespace. */
+  readonly mutations: readonly TxnMutation[]
+  readonly backoff: Backoff
+  readonly done: (outcome: TxnOutcome) => void
+}
+
+const failed = ({ problem }: Failure): TxnAnswer => ({ type: 'failed', text: problem.text })
+
+export class Committer {
+  readonly #clients: Clients
+  readonly #request: CommitRequest
+  readonly #machine: TxnCommit
+  #finished = false
+
+  constructor(clients: Clients, request: CommitRequest) {
+    this.#clients = clients
+    this.#request = request
+    const { start, mutations } = request
+    this.#machine = new TxnCommit({ start, mutations, elapsedMs: this.#elapsedMs() })
+  }
+
+  run(): void {
+    this.#advance()
+    this.#scheduleHeartbeat()
+  }
+
+  #advance(): void {
+    for (const step of this.#machine.take()) {
+      if (step.type === 'end') {
+        this.#finished = true
+        this.#request.done(step.outcome)
+        continue
+      }
+      this.#perform(step, (response) => {
+        this.#machine.answer(step.ask, response)
+        this.#advance()
+      })
+    }
+  }
+
+  #perform(step: Exclude<TxnAsk, { readonly type: 'end' }>, respond: Respond): void {
+    const { external, timestamps, locks } = this.#clients
+    const { backoff } = this.#request
+    switch (step.type) {
+      case 'group':
+        this.#groupByRegion(step.mutations, respond)
+        return
+      case 'command':
+        this.#sendCommand(step, false, respond)
+        return
+      case 'stamp':
+        timestamps.next(backoff, (now) =>
+          respond(now.ok ? { type: 'stamp', stamp: now.value } : failed(now)),
+        )
+        return
+      case 'clear':
+        locks.resolve(
+          step.locks,
+          { namespace: step.namespace, reader: undefined, backoff },
+          (alive) =>
+            respond(alive.ok ? { type: 'cleared', wait: alive.value.length > 0 } : failed(alive)),
+        )
+        return
+      case 'pause': {
+        const resume = () => respond({ type: 'paused' })
+        if (step.ms < backoff.remainingMs && external.after(step.ms, resume)) return
+        respond({ type: 'failed', text: 'another transaction locked a key until the deadline' })
+      }
+    }
+  }
+
+  #groupByRegion(mutations: readonly TxnMutation[], respond: Respond): void {
+    const parts: (readonly TxnMutation[])[] = []
+    runAll(
+      [...Map.groupBy(mutations, ({ namespace }) => namespace)],
+      ([namespace, items], finish) =>
+        this.#clients.cache.groupByRegion(namespace, items, this.#request.backoff, (groups) => {
+          if (groups.ok) parts.push(...groups.value.map((group) => group.items))
+          finish(groups.ok ? success(undefined) : groups)
+        }),
+      (failure) => respond(failed(failure)),
+      () => respond({ type: 'grouped', parts }),
+    )
+  }
+
+  /** @param resent An earlier attempt may have been applied. */
+  #sendCommand(
+    step: Extract<TxnAsk, { readonly type: 'command' }>,
+    resent: boolean,
+    respond: Respond,
+  ): void {
+    const { backoff } = this.#request
+    const { namespace, keys, command } = step
+    let maybeApplied = resent
+    const fail: OnFailure = (failure) =>
+      respond(maybeApplied ? { type: 'unknown' } : failed(failure))
+    const retry = () => this.#sendCommand(step, maybeApplied, respond)
+    const send = (region: RoutedRegion): void => {
+      if (!keys.every((key) => holdsKey(region.descriptor, key))) {
+        respond({ type: 'moved', lost: maybeApplied })
+        return
+      }
+      this.#clients.sender.write(region, command, { idempotent: true, backoff }, (response) => {
+        if (response.type === 'reply') {
+          respond({ type: 'result', result: response.value, lost: maybeApplied })
+        } else if (response.type === 'failed') fail(response.failure)
+        else {
+          maybeApplied ||= response.maybeApplied
+          backoff.retry(response.afterMs, response.failure, retry, fail)
+        }
+      })
+    }
+    this.#clients.cache.locate({ namespace, key: keys[0] as Bytes }, backoff, andThen(fail, send))
+  }
+
+  /** Extends the TTL of the transaction's locks each time that half of it has passed. */
+  #scheduleHeartbeat(): void {
+    if (this.#finished) return
+    this.#clients.external.after(this.#machine.ttlMs / 2, () => {
+      if (this.#finished) return
+      this.#machine.keepAlive(this.#elapsedMs())
+      this.#advance()
+      this.#scheduleHeartbeat()
+    })
+  }
+
+  /** The age of the transaction by the oracle's clock. */
+  #elapsedMs(): number {
+    const nowMs = this.#clients.timestamps.estimatePhysicalMs()
+    if (nowMs === undefined) return 0
+    return Math.max(0, Math.round(nowMs - physicalMs(this.#request.start)))
+  }
+}

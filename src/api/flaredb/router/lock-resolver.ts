@@ -1,0 +1,105 @@
+/**
+ * Resolves the locks that block a read or write, as in Percolator and TiKV's `LockResolver`. It checks
+ * each transaction's status at its primary key, then commits or rolls back the locks of finished and
+ * expired transactions. A live transaction is pushed to commit above a reader; a writer must wait.
+ */
+
+import type {
+  Lock,
+  NamespaceId,
+  RegionCommand,
+  RegionResult,
+  Timestamp,
+} from '../../../core/region/types.ts'
+import type { Backoff } from './backoff.ts'
+import { andThen, type Done, errorOutcome, runAll, success } from './outcome.ts'
+import type { RegionCache, RegionGroup } from './region-cache.ts'
+import { handleResponse, type RegionSender } from './region-sender.ts'
+import type { TimestampClient } from './timestamp-client.ts'
+
+interface BlockedCall {
+  readonly namespace: NamespaceId
+  /** The reader's timestamp; undefined for a writer. */
+  readonly reader: Timestamp | undefined
+  readonly backoff: Backoff
+}
+
+const PRIMARY_DROPPED = errorOutcome(
+  'locked',
+  'a key is locked by a transaction whose primary key was in a dropped namespace; the lock is removed shortly, so retry',
+)
+
+export class LockResolver {
+  readonly #cache: RegionCache
+  readonly #sender: RegionSender
+  readonly #timestamps: TimestampClient
+
+  constructor(cache: RegionCache, sender: RegionSender, timestamps: TimestampClient) {
+    this.#cache = cache
+    this.#sender = sender
+    this.#timestamps = timestamps
+  }
+
+  /** Returns the start timestamps of the transactions that are still alive. */
+  resolve(locks: readonly Lock[], call: BlockedCall, done: Done<readonly Timestamp[]>): void {
+    const transactions = [...Map.groupBy(locks, ({ start }) => start).values()]
+    const alive: Timestamp[] = []
+    const resolveOne = (txnLocks: readonly Lock[], now: Timestamp, finish: Done<void>): void => {
+      const lock = txnLocks[0] as Lock
+      this.#checkStatus(lock, now, call, (status) => {
+        if (!status.ok) finish(status.problem.reason === 'not-found' ? PRIMARY_DROPPED : status)
+        else if (status.value.op !== 'txn-is' || status.value.fate === 'alive') {
+          alive.push(lock.start)
+          finish(success(undefined))
+        } else this.#release(txnLocks, status.value.commit, call, finish)
+      })
+    }
+    const resolveAll = (now: Timestamp): void =>
+      runAll(
+        transactions,
+        (txnLocks, finish) => resolveOne(txnLocks, now, finish),
+        done,
+        () => done(success(alive)),
+      )
+    this.#timestamps.next(call.backoff, andThen(done, resolveAll))
+  }
+
+  #checkStatus(lock: Lock, now: Timestamp, call: BlockedCall, done: Done<RegionResult>): void {
+    const { primary, primaryNamespace, start } = lock
+    const { reader, backoff } = call
+    const command: RegionCommand = { op: 'check-txn', primary, start, now, reader }
+    const retry = () => this.#checkStatus(lock, now, call, done)
+    const onResponse = handleResponse<RegionResult>(backoff, retry, done, (status) =>
+      done(success(status)),
+    )
+    this.#cache.locate({ namespace: primaryNamespace, key: primary }, backoff, (region) => {
+      if (!region.ok) done(region)
+      else this.#sender.write(region.value, command, { idempotent: true, backoff }, onResponse)
+    })
+  }
+
+  /** Commits one transaction's locks at `commit`, or rolls them back if that is undefined. */
+  #release(
+    locks: readonly Lock[],
+    commit: Timestamp | undefined,
+    { namespace, backoff }: BlockedCall,
+    done: Done<void>,
+  ): void {
+    const { start } = locks[0] as Lock
+    const releaseGroup = ({ region, items }: RegionGroup<Lock>, finish: Done<void>): void => {
+      const keys = items.map(({ key }) => key)
+      const command: RegionCommand =
+        commit === undefined
+          ? { op: 'rollback', start, keys }
+          : { op: 'commit', start, commit, keys }
+      // No retry here: the caller's own retry finds any lock that remains.
+      this.#sender.write(region, command, { idempotent: true, backoff }, (response) =>
+        finish(response.type === 'failed' ? response.failure : success(undefined)),
+      )
+    }
+    this.#cache.groupByRegion(namespace, locks, backoff, (groups) => {
+      if (groups.ok) runAll(groups.value, releaseGroup, done, () => done(success(undefined)))
+      else done(groups)
+    })
+  }
+}

@@ -1,0 +1,290 @@
+/**
+ * Reads across regions: from the leaders of a strong namespace, or from any replicas of an eventual
+ * one. Without a timestamp, each region returns its latest data. If such a read meets a lock, it is
+ * repeated at a new timestamp, at which it can bypass live transactions.
+ */
+
+import { type Bytes, compareBytes, EMPTY } from '../../../base/bytes.ts'
+import type { EventualQuery } from '../../../core/eventual/types.ts'
+import { NO_ROWS } from '../../../core/region/packed-rows.ts'
+import type {
+  FoundRow,
+  Lock,
+  NamespaceId,
+  NamespaceMode,
+  PackedRows,
+  RegionAnswer,
+  RoutedRegion,
+  Timestamp,
+} from '../../../core/region/types.ts'
+import type { Backoff } from './backoff.ts'
+import type { Clients } from './clients.ts'
+import {
+  andThen,
+  type Done,
+  errorOutcome,
+  type Failure,
+  type OnFailure,
+  runAll,
+  success,
+} from './outcome.ts'
+import type { RegionGroup } from './region-cache.ts'
+import { handleResponse } from './region-sender.ts'
+
+/** A scan page ends once its rows reach this size. */
+const PAGE_BYTES = 1024 * 1024
+/** The limit of a query's `passing` list. */
+const MAX_BYPASSED_TRANSACTIONS = 1024
+
+const LOCKED = errorOutcome(
+  'locked',
+  'the keys were locked by transactions until the deadline; retry',
+)
+
+export interface ScanRange {
+  readonly from: Bytes
+  /** Exclusive. Empty means the end of the namespace. */
+  readonly to: Bytes
+}
+
+export interface ScanRequest extends ScanRange {
+  /** The maximum number of rows; at least 1. */
+  readonly limit: number
+  readonly reverse: boolean
+  readonly keysOnly: boolean
+  /** Undefined reads the latest data of each region, which is not a snapshot across regions. */
+  readonly at: Timestamp | undefined
+}
+
+export interface ScanPage {
+  readonly rows: PackedRows
+  /** The `from` of the next page, or its `to` in a reverse scan. Undefined on the last page. */
+  readonly next: Bytes | undefined
+}
+
+export interface Checksum {
+  readonly rows: number
+  readonly bytes: number
+  /** Independent of region boundaries. */
+  readonly hash: bigint
+  /** The timestamp of the snapshot. */
+  readonly at: Timestamp
+}
+
+interface Snapshot {
+  readonly at: Timestamp | undefined
+  /** Start timestamps of live transactions that will commit above `at`. Their locks are ignored. */
+  readonly passing: readonly Timestamp[]
+}
+
+interface IndexedKey {
+  readonly key: Bytes
+  readonly index: number
+}
+
+interface PageBuffer {
+  readonly parts: Bytes[]
+  count: number
+  bytes: number
+}
+
+/** Performs one read call. */
+export class Reader {
+  readonly #clients: Clients
+  readonly #namespace: NamespaceId
+  readonly #mode: NamespaceMode
+  readonly #backoff: Backoff
+
+  constructor(clients: Clients, namespace: NamespaceId, mode: NamespaceMode, backoff: Backoff) {
+    this.#clients = clients
+    this.#namespace = namespace
+    this.#mode = mode
+    this.#backoff = backoff
+  }
+
+  /** Returns the rows that exist, in the order of `keys`. */
+  get(keys: readonly Bytes[], at: Timestamp | undefined, done: Done<readonly FoundRow[]>): void {
+    const indexed = keys.map((key, index) => ({ key, index }))
+    const rows: (FoundRow | undefined)[] = new Array(keys.length)
+    this.#getKeys({ at, passing: [] }, indexed, rows, (outcome) =>
+      done(outcome.ok ? success(rows.filter((row) => row !== undefined)) : outcome),
+    )
+  }
+
+  scan(request: ScanRequest, done: Done<ScanPage>): void {
+    const page = { parts: [], count: 0, bytes: 0 }
+    if (isEmptyRange(request)) done(success({ rows: NO_ROWS, next: undefined }))
+    else this.#continueScan({ at: request.at, passing: [] }, request, page, done)
+  }
+
+  checksum(range: ScanRange, at: Timestamp, done: Done<Checksum>): void {
+    const sum = { rows: 0, bytes: 0, hash: 0n, at }
+    if (isEmptyRange(range)) done(success(sum))
+    else this.#continueChecksum({ at, passing: [] }, range, sum, done)
+  }
+
+  #getKeys(
+    snapshot: Snapshot,
+    keys: readonly IndexedKey[],
+    rows: (FoundRow | undefined)[],
+    done: Done<void>,
+  ): void {
+    const getGroup = ({ region, items }: RegionGroup<IndexedKey>, finish: Done<void>): void => {
+      const query = { op: 'get', keys: items.map(({ key }) => key) } as const
+      const retry = (next: Snapshot) => this.#getKeys(next, items, rows, finish)
+      this.#query(region, query, snapshot, retry, finish, ({ rows: found, looked }) => {
+        let position = 0
+        for (const { key, index } of items.slice(0, looked)) {
+          const row = found[position]
+          if (row === undefined || compareBytes(row.key, key) !== 0) continue
+          rows[index] = row
+          position++
+        }
+        if (looked >= items.length) finish(success(undefined))
+        else this.#getKeys(snapshot, items.slice(looked), rows, finish)
+      })
+    }
+    this.#clients.cache.groupByRegion(this.#namespace, keys, this.#backoff, (groups) => {
+      if (groups.ok) runAll(groups.value, getGroup, done, () => done(success(undefined)))
+      else done(groups)
+    })
+  }
+
+  #continueScan(
+    snapshot: Snapshot,
+    request: ScanRequest,
+    page: PageBuffer,
+    done: Done<ScanPage>,
+  ): void {
+    const { reverse, keysOnly } = request
+    const retry = (next: Snapshot) => this.#continueScan(next, request, page, done)
+    this.#locateStart(request, reverse, done, (region) => {
+      const limit = request.limit - page.count
+      const query = { op: 'scan', ...clip(request, region), limit, reverse, keysOnly } as const
+      this.#query(region, query, snapshot, retry, done, (reply) => {
+        page.count += reply.rows.count
+        for (const part of reply.rows.parts) {
+          page.parts.push(part)
+          page.bytes += part.length
+        }
+        const next = reply.next ?? nextBoundary(request, region, reverse)
+        if (next === undefined || page.count >= request.limit || page.bytes >= PAGE_BYTES) {
+          done(success({ rows: { count: page.count, parts: page.parts }, next }))
+          return
+        }
+        this.#backoff.reset()
+        const rest = reverse ? { ...request, to: next } : { ...request, from: next }
+        this.#continueScan(snapshot, rest, page, done)
+      })
+    })
+  }
+
+  #continueChecksum(
+    snapshot: Snapshot,
+    range: ScanRange,
+    sum: Checksum,
+    done: Done<Checksum>,
+  ): void {
+    const retry = (next: Snapshot) => this.#continueChecksum(next, range, sum, done)
+    this.#locateStart(range, false, done, (region) => {
+      const query = { op: 'checksum', ...clip(range, region) } as const
+      this.#query(region, query, snapshot, retry, done, (reply) => {
+        const total = {
+          at: sum.at,
+          rows: sum.rows + reply.rows,
+          bytes: sum.bytes + reply.bytes,
+          hash: BigInt.asUintN(64, sum.hash + reply.hash),
+        }
+        const from = reply.next ?? nextBoundary(range, region, false)
+        this.#backoff.reset()
+        if (from === undefined) done(success(total))
+        else this.#continueChecksum(snapshot, { ...range, from }, total, done)
+      })
+    })
+  }
+
+  #locateStart(
+    { from, to }: ScanRange,
+    reverse: boolean,
+    fail: OnFailure,
+    next: (region: RoutedRegion) => void,
+  ): void {
+    const position = { namespace: this.#namespace, key: reverse ? to : from, below: reverse }
+    this.#clients.cache.locate(position, this.#backoff, andThen(fail, next))
+  }
+
+  /** Queries one region. Calls `retry` after a routing error, or once locks have been resolved. */
+  #query<Query extends EventualQuery>(
+    region: RoutedRegion,
+    query: Query,
+    snapshot: Snapshot,
+    retry: (snapshot: Snapshot) => void,
+    fail: OnFailure,
+    next: (reply: Extract<RegionAnswer, { op: Query['op'] }>) => void,
+  ): void {
+    const backoff = this.#backoff
+    const onReply = (reply: RegionAnswer): void => {
+      if (reply.op === 'locked') this.#resolveLocks(reply.locks, snapshot, retry, fail)
+      else if (reply.op === 'too-old') fail(tooOld(reply.safePoint))
+      else next(reply as Extract<RegionAnswer, { op: Query['op'] }>)
+    }
+    const { epoch } = region.descriptor
+    const anyReplica = this.#mode === 'eventual'
+    this.#clients.sender.send<'read' | 'eventual-read'>(
+      region,
+      anyReplica
+        ? { kind: 'eventual-read', epoch, query }
+        : { kind: 'read', epoch, query: { at: snapshot.at, passing: snapshot.passing, ...query } },
+      { idempotent: true, anyReplica, backoff },
+      handleResponse(backoff, () => retry(snapshot), fail, onReply),
+    )
+  }
+
+  #resolveLocks(
+    locks: readonly Lock[],
+    { at, passing }: Snapshot,
+    retry: (snapshot: Snapshot) => void,
+    fail: OnFailure,
+  ): void {
+    const backoff = this.#backoff
+    const resolveAt = (reader: Timestamp): void => {
+      const onResolved = (alive: readonly Timestamp[]): void => {
+        const bypassed = [...new Set([...passing, ...alive])].slice(-MAX_BYPASSED_TRANSACTIONS)
+        backoff.retry(0, LOCKED, () => retry({ at: reader, passing: bypassed }), fail)
+      }
+      const call = { namespace: this.#namespace, reader, backoff }
+      this.#clients.locks.resolve(locks, call, andThen(fail, onResolved))
+    }
+    // A new timestamp is above every write that was acknowledged before the read began.
+    if (at === undefined) this.#clients.timestamps.next(backoff, andThen(fail, resolveAt))
+    else resolveAt(at)
+  }
+}
+
+export const tooOld = (safePoint: Timestamp): Failure =>
+  errorOutcome(
+    'too-old',
+    `versions at or below ${safePoint} were garbage-collected: use a newer timestamp`,
+  )
+
+export const isEmptyRange = ({ from, to }: ScanRange): boolean =>
+  to.length > 0 && compareBytes(from, to) >= 0
+
+/** The key at which a range continues in the next region; undefined if it ends in this one. */
+export function nextBoundary(
+  range: ScanRange,
+  { descriptor: { from, to } }: RoutedRegion,
+  reverse: boolean,
+): Bytes | undefined {
+  if (reverse) return compareBytes(range.from, from) < 0 ? from : undefined
+  if (to.length === 0) return undefined
+  return range.to.length === 0 || compareBytes(range.to, to) > 0 ? to : undefined
+}
+
+/** The part of a range within a region. In the result, an empty `to` is the end of the region. */
+function clip(range: ScanRange, region: RoutedRegion): ScanRange {
+  return {
+    from: nextBoundary(range, region, true) ?? range.from,
+    to: nextBoundary(range, region, false) === undefined ? range.to : EMPTY,
+  }
+}

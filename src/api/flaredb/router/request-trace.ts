@@ -1,0 +1,72 @@
+/** What one call did, for the slow-request log, per-namespace metrics and routing hints. */
+
+import type { NodeName } from '../../../base/ids.ts'
+import type { RegionId } from '../../../core/region/types.ts'
+import { LEADER_TOLD } from '../../../wire/flare-routes.ts'
+
+const MAX_TRACED_REGIONS = 16
+
+export class RequestTrace {
+  // Arrays, because every call has a trace and sets would dominate its cost.
+  readonly #namespaces: string[] = []
+  readonly #regions: RegionId[] = []
+  readonly #wantsLeaderHint: boolean
+  #requests = 0
+  #leaderHint: string | undefined
+  #backoffs = 0
+  #backoffMs = 0
+
+  /** @param wantsLeaderHint The client routes requests to region leaders itself. */
+  constructor(wantsLeaderHint = false) {
+    this.#wantsLeaderHint = wantsLeaderHint
+  }
+
+  /** The first existing namespace that the call used. */
+  get namespace(): string | undefined {
+    return this.#namespaces[0]
+  }
+
+  /** Response metadata that names the leader, if the call was one request to another node. */
+  get metadata(): Readonly<Record<string, string>> | undefined {
+    const hint = this.#leaderHint
+    if (!this.#wantsLeaderHint || this.#requests !== 1 || hint === undefined) return undefined
+    return { [LEADER_TOLD]: hint }
+  }
+
+  recordNamespace(namespace: string): void {
+    if (!this.#namespaces.includes(namespace)) this.#namespaces.push(namespace)
+  }
+
+  recordRequest(region: RegionId): void {
+    this.#requests += 1
+    if (this.#regions.length < MAX_TRACED_REGIONS && !this.#regions.includes(region)) {
+      this.#regions.push(region)
+    }
+  }
+
+  recordRemoteLeader(region: RegionId, leader: NodeName): void {
+    this.#leaderHint = `${region} ${leader}`
+  }
+
+  recordBackoff(delayMs: number): void {
+    this.#backoffs += 1
+    this.#backoffMs += delayMs
+  }
+
+  /** Adds the trace of a batch that this call was part of. */
+  merge(batch: RequestTrace): void {
+    for (const region of batch.#regions) this.recordRequest(region)
+    this.#leaderHint = batch.#leaderHint ?? this.#leaderHint
+  }
+
+  /** Log fields. They contain no keys or values. */
+  fields(): object {
+    return {
+      namespace: this.#namespaces.join(' ') || undefined,
+      regions: this.#regions,
+      asked: this.#requests,
+      pauses: this.#backoffs,
+      pausedMs: Math.round(this.#backoffMs),
+    }
+  }
+}

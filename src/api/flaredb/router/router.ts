@@ -1,0 +1,294 @@
+/**
+ * Routes FlareDB calls to regions, the placement driver and the timestamp oracle, like TiKV's
+ * client-go. A router belongs to one shard and holds only caches. Its callbacks run in that shard's
+ * turns, so the simulator can use it directly.
+ *
+ * Namespaces are given by name, and '' is the default one. Callers must have checked the sizes of keys
+ * and values. No call throws, and a failed write may have been applied only if it is `undetermined`.
+ */
+
+import type { Bytes } from '../../../base/bytes.ts'
+import type { NodeName } from '../../../base/ids.ts'
+import type {
+  FoundRow,
+  Namespace,
+  NamespaceId,
+  NamespaceMode,
+  SessionMark,
+  Timestamp,
+  WriteOp,
+} from '../../../core/region/types.ts'
+import type { TxnMutation, TxnOutcome } from '../../../core/txn/types.ts'
+import type { ExternalCaller } from '../../../runtime/index.ts'
+import { AdminClient, namespaceOrDefault } from './admin-client.ts'
+import { Backoff } from './backoff.ts'
+import {
+  ChangeFeed,
+  type WatchHandle,
+  type WatchListener,
+  type WatchRequest,
+} from './change-feed.ts'
+import { type Clients, createClients } from './clients.ts'
+import { Committer } from './committer.ts'
+import {
+  andThen,
+  type Done,
+  errorOutcome,
+  type Failure,
+  type OnFailure,
+  success,
+} from './outcome.ts'
+import {
+  type Checksum,
+  isEmptyRange,
+  Reader,
+  type ScanPage,
+  type ScanRange,
+  type ScanRequest,
+} from './reader.ts'
+import type { RequestTrace } from './request-trace.ts'
+import type { TimestampRange } from './timestamp-client.ts'
+import { WriteBatcher } from './write-batcher.ts'
+import {
+  type BatchPart,
+  type DeleteRangeResult,
+  type EventualBatch,
+  type EventualPart,
+  type WriteResult,
+  Writer,
+} from './writer.ts'
+
+export interface FlareRouterOptions {
+  readonly node: NodeName
+  /** The longest that a call may take, including retries. */
+  readonly timeoutMs: number
+}
+
+export type NamedMutation = Omit<TxnMutation, 'namespace'> & { readonly namespace: string }
+
+/** The transaction has either committed completely, or will never commit. */
+export type CommitResult = Exclude<TxnOutcome, { readonly type: 'undetermined' }>
+
+const COMMIT_UNDETERMINED = errorOutcome(
+  'undetermined',
+  'the reply to this commit was lost, so it may have been applied; read before writing again',
+)
+
+export class FlareRouter {
+  readonly #clients: Clients
+  readonly #batcher: WriteBatcher
+  readonly #timeoutMs: number
+  readonly #trace: RequestTrace | undefined
+
+  private constructor(
+    clients: Clients,
+    batcher: WriteBatcher,
+    timeoutMs: number,
+    trace?: RequestTrace,
+  ) {
+    this.#clients = clients
+    this.#batcher = batcher
+    this.#timeoutMs = timeoutMs
+    this.#trace = trace
+  }
+
+  static create(external: ExternalCaller, { node, timeoutMs }: FlareRouterOptions): FlareRouter {
+    const clients = createClients(external, node)
+    return new FlareRouter(clients, new WriteBatcher(clients), timeoutMs)
+  }
+
+  /** Returns a view of this router whose calls take at most `timeoutMs` and record into `trace`. */
+  within(timeoutMs: number, trace?: RequestTrace): FlareRouter {
+    return new FlareRouter(
+      this.#clients,
+      this.#batcher,
+      Math.min(timeoutMs, this.#timeoutMs),
+      trace,
+    )
+  }
+
+  get admin(): AdminClient {
+    return new AdminClient(this.#clients, () => this.#createBackoff())
+  }
+
+  /** Returns the rows that exist, in the order of `keys`. Without `at`, reads the latest data. */
+  get(
+    namespace: string,
+    keys: readonly Bytes[],
+    at: Timestamp | undefined,
+    done: Done<readonly FoundRow[]>,
+  ): void {
+    this.#prepare(namespace, 'strong', at, done, (id, backoff) =>
+      new Reader(this.#clients, id, 'strong', backoff).get(keys, at, done),
+    )
+  }
+
+  scan(namespace: string, request: ScanRequest, done: Done<ScanPage>): void {
+    const at = isEmptyRange(request) ? undefined : request.at
+    this.#prepare(namespace, 'strong', at, done, (id, backoff) =>
+      new Reader(this.#clients, id, 'strong', backoff).scan(request, done),
+    )
+  }
+
+  /** Without `at`, uses a snapshot at a new timestamp. */
+  checksum(
+    namespace: string,
+    range: ScanRange,
+    at: Timestamp | undefined,
+    done: Done<Checksum>,
+  ): void {
+    this.#prepare(namespace, 'strong', at, done, (id, backoff) => {
+      const run = (timestamp: Timestamp): void =>
+        new Reader(this.#clients, id, 'strong', backoff).checksum(range, timestamp, done)
+      if (at === undefined) this.#clients.timestamps.next(backoff, andThen(done, run))
+      else run(at)
+    })
+  }
+
+  write(
+    namespace: string,
+    op: WriteOp,
+    session: SessionMark | undefined,
+    done: Done<WriteResult>,
+  ): void {
+    const unwrap = (parts: readonly BatchPart[]): void => {
+      const { outcome } = parts[0] as BatchPart
+      done(outcome.type === 'failed' ? { ok: false, problem: outcome.problem } : success(outcome))
+    }
+    this.batch(namespace, [op], session, andThen(done, unwrap))
+  }
+
+  /** Atomic within each region, but not across regions. */
+  batch(
+    namespace: string,
+    ops: readonly WriteOp[],
+    session: SessionMark | undefined,
+    done: Done<readonly BatchPart[]>,
+  ): void {
+    this.#prepare(namespace, 'strong', session?.session, done, (id, backoff) =>
+      new Writer(this.#clients, id, backoff).writeStrong(ops, session, this.#batcher, done),
+    )
+  }
+
+  deleteRange(
+    namespace: string,
+    range: ScanRange,
+    limit: number,
+    done: Done<DeleteRangeResult>,
+  ): void {
+    this.#prepare(namespace, 'strong', undefined, done, (id, backoff) =>
+      new Writer(this.#clients, id, backoff).deleteRange(range, limit, done),
+    )
+  }
+
+  /** Reads the current state of any replica of an eventual namespace. */
+  rawGet(namespace: string, keys: readonly Bytes[], done: Done<readonly FoundRow[]>): void {
+    this.#prepare(namespace, 'eventual', undefined, done, (id, backoff) =>
+      new Reader(this.#clients, id, 'eventual', backoff).get(keys, undefined, done),
+    )
+  }
+
+  rawScan(namespace: string, request: Omit<ScanRequest, 'at'>, done: Done<ScanPage>): void {
+    this.#prepare(namespace, 'eventual', undefined, done, (id, backoff) =>
+      new Reader(this.#clients, id, 'eventual', backoff).scan({ ...request, at: undefined }, done),
+    )
+  }
+
+  /** Writes to an eventual namespace. Keys replicate independently; results are per region. */
+  rawBatch(namespace: string, batch: EventualBatch, done: Done<readonly EventualPart[]>): void {
+    this.#prepare(namespace, 'eventual', undefined, done, (id, backoff) =>
+      new Writer(this.#clients, id, backoff).writeEventual(batch, done),
+    )
+  }
+
+  /** Opens a change feed on a strong namespace. The timeout applies to each poll of a region. */
+  watch(namespace: string, request: WatchRequest, listener: WatchListener): WatchHandle {
+    const feed = new ChangeFeed(this.#clients, request, this.#timeoutMs, listener)
+    const { since } = request
+    this.#prepare(namespace, 'strong', since, feed.fail, (id, backoff) => {
+      const start = (timestamp: Timestamp): void => feed.start(id, timestamp)
+      if (isEmptyRange(request)) feed.fail(errorOutcome('invalid', 'the range is empty'))
+      else if (since !== undefined) start(since)
+      else this.#clients.timestamps.next(backoff, andThen(feed.fail, start))
+    })
+    return feed
+  }
+
+  stamps(count: number, done: Done<TimestampRange>): void {
+    this.#clients.timestamps.allocate(count, this.#createBackoff(), done)
+  }
+
+  /**
+   * Commits a transaction that read at `start`. It needs at least one mutation and at most one per
+   * key, and all its namespaces must be strong.
+   */
+  commit(start: Timestamp, mutations: readonly NamedMutation[], done: Done<CommitResult>): void {
+    const backoff = this.#createBackoff()
+    const onOutcome = (outcome: TxnOutcome): void =>
+      done(outcome.type === 'undetermined' ? COMMIT_UNDETERMINED : success(outcome))
+    this.#resolveNamespaces(mutations, new Map(), done, (resolved) =>
+      this.#clients.timestamps.validate(start, backoff, done, () =>
+        new Committer(this.#clients, {
+          start,
+          mutations: resolved,
+          backoff,
+          done: onOutcome,
+        }).run(),
+      ),
+    )
+  }
+
+  #createBackoff(): Backoff {
+    return new Backoff(this.#clients.external, this.#timeoutMs, this.#trace)
+  }
+
+  #resolveNamespaces(
+    mutations: readonly NamedMutation[],
+    ids: Map<string, NamespaceId>,
+    fail: OnFailure,
+    next: (mutations: readonly TxnMutation[]) => void,
+  ): void {
+    const name = mutations.find(({ namespace }) => !ids.has(namespace))?.namespace
+    if (name === undefined) {
+      next(
+        mutations.map((each) => ({ ...each, namespace: ids.get(each.namespace) as NamespaceId })),
+      )
+      return
+    }
+    this.#prepare(name, 'strong', undefined, fail, (id) =>
+      this.#resolveNamespaces(mutations, ids.set(name, id), fail, next),
+    )
+  }
+
+  /** Begins a call: resolves the namespace, checks its mode and validates the client's timestamp. */
+  #prepare(
+    name: string,
+    mode: NamespaceMode,
+    timestamp: Timestamp | undefined,
+    fail: OnFailure,
+    run: (id: NamespaceId, backoff: Backoff) => void,
+  ): void {
+    const { cache, timestamps } = this.#clients
+    const backoff = this.#createBackoff()
+    const checkMode = (reloaded: boolean): Done<Namespace> =>
+      andThen(fail, (namespace) => {
+        this.#trace?.recordNamespace(namespace.name)
+        if (namespace.mode === mode || namespace.to === mode) {
+          timestamps.validate(timestamp, backoff, fail, () => run(namespace.id, backoff))
+        } else if (reloaded) fail(wrongMode(namespace))
+        else cache.reloadNamespace(namespaceOrDefault(name), backoff, checkMode(true))
+      })
+    cache.getNamespace(namespaceOrDefault(name), backoff, checkMode(false))
+  }
+}
+
+function wrongMode({ name, mode }: Namespace): Failure {
+  const advice =
+    mode === 'eventual'
+      ? 'versions, compare-and-swap and transactions need a strong one; use KvRaw'
+      : 'KvRaw is for eventual ones; use Kv or KvCas'
+  return errorOutcome(
+    'namespace-mode',
+    `namespace ${name} is ${mode}: ${advice}, or another namespace`,
+  )
+}

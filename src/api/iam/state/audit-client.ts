@@ -1,0 +1,144 @@
+/**
+ * One thread's client of the audit logs. Access decisions are buffered and appended to the node's
+ * chain in batches. Events that are reported to a client wait until their record is durable.
+ */
+
+import { rangeOf } from '../../../actors/chainfire/system/requests.ts'
+import { auditActor, MAX_APPEND_RECORDS } from '../../../actors/iam/audit/protocol.ts'
+import type { NodeName } from '../../../base/ids.ts'
+import type { Checkpoint } from '../../../core/audit/checkpoint.ts'
+import { Desk, type DeskOptions } from '../../../core/audit/desk.ts'
+import type { AuditPage, AuditQuery } from '../../../core/audit/page.ts'
+import type { AuditRecord } from '../../../core/audit/record.ts'
+import { bad, good, type Outcome } from '../../../core/iam/outcome.ts'
+import type { ExternalCaller } from '../../../runtime/index.ts'
+import { checkpointShape, fitted, NODE_CHAINS } from '../../../wire/audit-records.ts'
+import { Backoff } from '../../flaredb/router/backoff.ts'
+import { LinkAwareCaller } from '../../flaredb/router/link-aware-caller.ts'
+import { type RangeReader, readAdminChain } from './admin-chain.ts'
+import { SystemGroupClient, type SystemGroupOptions } from './system-group.ts'
+
+const FLUSH_DELAY_MS = 50
+const RETRY_MS = 500
+const TIMEOUT_MS = 5000
+
+export interface AuditClientOptions extends SystemGroupOptions {
+  readonly external: ExternalCaller
+  readonly buffer: DeskOptions
+}
+
+export class AuditClient {
+  /** The node whose chain receives the records. */
+  readonly node: NodeName
+  readonly #external: ExternalCaller
+  readonly #buffer: Desk
+  readonly #asks: LinkAwareCaller
+  readonly #group: SystemGroupClient
+  /** A flush is scheduled or in flight. */
+  #flushing = false
+
+  constructor({ node, founders, external, buffer }: AuditClientOptions) {
+    this.node = node
+    this.#external = external
+    this.#buffer = new Desk(buffer)
+    this.#asks = new LinkAwareCaller(external)
+    this.#group = new SystemGroupClient(external, { node, founders })
+  }
+
+  /** The number of records that may not be durable yet. */
+  get pendingRecords(): number {
+    return this.#buffer.waiting
+  }
+
+  /** Records an allowed call. Returns false if the buffer is full, so the call must be rejected. */
+  recordAllowed(createRecord: () => AuditRecord): boolean {
+    const mayProceed = this.#buffer.allowed(() => fitted(createRecord()))
+    this.#ensureFlush()
+    return mayProceed
+  }
+
+  /** Records a call that was denied or failed. */
+  recordDenied(record: AuditRecord): void {
+    this.#buffer.denied(fitted(record), this.#external.nowMs())
+    this.#ensureFlush()
+  }
+
+  /** Appends a record at once. Unless it is durable, the event must not be reported to a client. */
+  recordEvent(record: AuditRecord, done: (durable: boolean) => void): void {
+    this.#append([fitted(record)], done)
+  }
+
+  /** Flushes all buffered records at shutdown. It gives up on the first failure. */
+  close(done: () => void): void {
+    const records = this.#buffer.take(this.#external.nowMs(), MAX_APPEND_RECORDS, true)
+    if (records.length === 0) done()
+    else this.#appendBuffered(records, (durable) => (durable ? this.close(done) : done()))
+  }
+
+  /** Reads one page of a node's chain. */
+  read(node: NodeName, query: AuditQuery): Promise<Outcome<AuditPage>> {
+    const unavailable = `the audit log of ${node} is unavailable: retry, or connect to ${node} directly`
+    return new Promise((resolve) =>
+      this.#asks.ask(auditActor.ref(node, node), { kind: 'read', ...query }, TIMEOUT_MS, (result) =>
+        resolve(result.ok ? good(result.value) : bad('unavailable', unavailable)),
+      ),
+    )
+  }
+
+  /** Reads one page of the chain of administrative changes. */
+  readAdmin(query: AuditQuery): Promise<Outcome<AuditPage>> {
+    return readAdminChain(this.#createReader(), query)
+  }
+
+  /** Returns the latest published checkpoint of every chain, including those of former nodes. */
+  async chains(): Promise<Outcome<readonly Checkpoint[]>> {
+    const rows = await this.#createReader()(rangeOf(NODE_CHAINS.from, NODE_CHAINS.to))
+    return rows.ok ? good(rows.value.map(({ value }) => checkpointShape.decode(value))) : rows
+  }
+
+  /** All reads of one reader share a deadline. */
+  #createReader(): RangeReader {
+    const attempt = new Backoff(this.#external, TIMEOUT_MS)
+    return (range) =>
+      new Promise((resolve) =>
+        this.#group.view([range], attempt, (view) =>
+          resolve(view.ok ? good(view.value.ranges[0] ?? []) : view),
+        ),
+      )
+  }
+
+  #ensureFlush(): void {
+    if (!this.#flushing && this.#buffer.waiting > 0) this.#scheduleFlush(FLUSH_DELAY_MS)
+  }
+
+  #scheduleFlush(afterMs: number): void {
+    this.#flushing = this.#external.after(afterMs, () => this.#flush())
+  }
+
+  #flush(): void {
+    const records = this.#buffer.take(this.#external.nowMs(), MAX_APPEND_RECORDS)
+    if (records.length > 0) {
+      this.#appendBuffered(records, (durable) =>
+        durable ? this.#flush() : this.#scheduleFlush(RETRY_MS),
+      )
+      return
+    }
+    // The buffer may still hold denials back, to merge them with identical ones.
+    this.#flushing = false
+    this.#ensureFlush()
+  }
+
+  /** Records whose append failed or timed out are requeued: a duplicate is better than a loss. */
+  #appendBuffered(records: readonly AuditRecord[], done: (durable: boolean) => void): void {
+    this.#append(records, (durable) => {
+      if (durable) this.#buffer.noted(records)
+      else this.#buffer.notTaken(records)
+      done(durable)
+    })
+  }
+
+  #append(records: readonly AuditRecord[], done: (durable: boolean) => void): void {
+    const actor = auditActor.ref(this.node, this.node)
+    this.#external.ask(actor, { kind: 'append', records }, TIMEOUT_MS, ({ ok }) => done(ok))
+  }
+}

@@ -1,0 +1,183 @@
+/**
+ * Keeps a node's caches of IAM records current: loads all records once, then polls the change log.
+ * Each poll is a linearizable read, so the caches are complete up to the time when it was sent.
+ */
+
+import { type Found, rangeOf } from '../../../actors/chainfire/system/requests.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import type { RangeRequest } from '../../../core/kv/types.ts'
+import type { ExternalCaller } from '../../../runtime/index.ts'
+import {
+  CHANGE_LOG,
+  changeKey,
+  changeRecord,
+  FOLLOWED,
+  HEAD_KEY,
+  headIn,
+} from '../../../wire/iam-ledger.ts'
+import { Backoff } from '../../flaredb/router/backoff.ts'
+import { SystemGroupClient, type SystemGroupOptions, type View } from './system-group.ts'
+
+/** From the end of one poll to the start of the next. */
+const POLL_INTERVAL_MS = 300
+const READ_TIMEOUT_MS = 2_000
+const PAGE_ROWS = 500
+const PAGE_CHANGES = 100
+
+/** A cache of some of the records. */
+export interface RecordListener {
+  /** A full reload starts. */
+  onReload(): void
+  /** A row was written, or deleted if `value` is undefined. */
+  onRow(key: string, value: Bytes | undefined, revision: number): void
+  /** The rows reported so far form the complete state after the change at `revision`. */
+  onRevision(revision: number): void
+}
+
+interface Waiter {
+  readonly sinceMs: number
+  /** Starts a poll instead of waiting for the next regular one. */
+  readonly urgent: boolean
+  readonly done: (isCurrent: boolean) => void
+}
+
+export class ChangePoller {
+  readonly #external: ExternalCaller
+  readonly #group: SystemGroupClient
+  readonly #listeners: RecordListener[] = []
+  #changes: number | undefined
+  #confirmedMs = Number.NEGATIVE_INFINITY
+  #polling = false
+  #nextPollMs = Number.NEGATIVE_INFINITY
+  #waiters: Waiter[] = []
+
+  constructor(external: ExternalCaller, options: SystemGroupOptions) {
+    this.#external = external
+    this.#group = new SystemGroupClient(external, options)
+  }
+
+  /** Must be called before polling starts. */
+  listen(listener: RecordListener): void {
+    this.#listeners.push(listener)
+  }
+
+  /** Every change acknowledged before this monotonic time has been reported. */
+  get confirmedMs(): number {
+    return this.#confirmedMs
+  }
+
+  /** The number of the last reported change; undefined until a full load completes. */
+  get changes(): number | undefined {
+    return this.#changes
+  }
+
+  /** Starts polling, or resumes it if its timer could not be set. Cheap enough for every request. */
+  ensurePolling(): void {
+    if (this.#external.nowMs() > this.#nextPollMs + POLL_INTERVAL_MS) this.#poll()
+  }
+
+  /** Calls back once all changes acknowledged before now are reported, or with false on failure. */
+  refresh(done: (isCurrent: boolean) => void): void {
+    this.#waiters.push({ sinceMs: this.#external.nowMs(), urgent: true, done })
+    this.#poll()
+  }
+
+  /** Like `refresh`, but waits for a regular poll, so unauthenticated callers cannot add load. */
+  awaitNextPoll(done: (isCurrent: boolean) => void): void {
+    this.#waiters.push({ sinceMs: this.#external.nowMs(), urgent: false, done })
+    this.ensurePolling()
+  }
+
+  #poll(): void {
+    if (this.#polling) return
+    this.#polling = true
+    const startMs = this.#external.nowMs()
+    if (this.#changes === undefined) this.#load(startMs)
+    else this.#catchUp(startMs, this.#changes)
+  }
+
+  #catchUp(startMs: number, known: number): void {
+    const nextKey = changeKey(known + 1)
+    this.#view([rangeOf(HEAD_KEY), rangeOf(nextKey, CHANGE_LOG.to, PAGE_CHANGES)], ({ ranges }) => {
+      const [head, changes = []] = ranges
+      const newest = headIn(head?.[0]?.value).changes
+      if (newest < known || (newest > known && changes[0]?.key !== nextKey)) {
+        // The log no longer has the next change, or the group has a different history.
+        this.#changes = undefined
+        this.#load(startMs)
+        return
+      }
+      for (const { value, modRevision } of changes) {
+        for (const row of changeRecord.decode(value)) this.#emit(row.key, row.value, modRevision)
+        for (const listener of this.#listeners) listener.onRevision(modRevision)
+      }
+      this.#changes = known + changes.length
+      if (this.#changes < newest) this.#catchUp(startMs, this.#changes)
+      else this.#onConfirmed(startMs)
+    })
+  }
+
+  #load(startMs: number): void {
+    this.#view(
+      [rangeOf(HEAD_KEY), rangeOf(FOLLOWED.from, FOLLOWED.to, PAGE_ROWS)],
+      ({ ranges, revision }) => {
+        for (const listener of this.#listeners) listener.onReload()
+        const head = ranges[0]?.[0]
+        this.#loadPages(ranges[1] ?? [], revision, () => {
+          this.#changes = headIn(head?.value).changes
+          for (const listener of this.#listeners) listener.onRevision(head?.modRevision ?? 0)
+          this.#onConfirmed(startMs)
+        })
+      },
+    )
+  }
+
+  /** Reports `rows` and all following pages at `revision`. */
+  #loadPages(rows: readonly Found[], revision: number, done: () => void): void {
+    for (const { key, value, modRevision } of rows) this.#emit(key, value, modRevision)
+    const last = rows.at(-1)
+    if (last === undefined || rows.length < PAGE_ROWS) {
+      done()
+      return
+    }
+    const next = { ...rangeOf(`${last.key}\0`, FOLLOWED.to, PAGE_ROWS), revision }
+    this.#view([next], ({ ranges }) => this.#loadPages(ranges[0] ?? [], revision, done))
+  }
+
+  #emit(key: string, value: Bytes | undefined, revision: number): void {
+    if (key === HEAD_KEY) return
+    for (const listener of this.#listeners) listener.onRow(key, value, revision)
+  }
+
+  #view(ranges: readonly RangeRequest[], onView: (view: View) => void): void {
+    this.#group.view(ranges, new Backoff(this.#external, READ_TIMEOUT_MS), (view) => {
+      if (view.ok) onView(view.value)
+      else this.#onFailed()
+    })
+  }
+
+  #onConfirmed(startMs: number): void {
+    this.#confirmedMs = startMs
+    const ready = this.#waiters.filter(({ sinceMs }) => sinceMs <= startMs)
+    this.#waiters = this.#waiters.filter(({ sinceMs }) => sinceMs > startMs)
+    this.#scheduleNextPoll()
+    for (const { done } of ready) done(true)
+    if (this.#waiters.some(({ urgent }) => urgent)) this.#poll()
+  }
+
+  #onFailed(): void {
+    const waiters = this.#waiters
+    this.#waiters = []
+    this.#scheduleNextPoll()
+    for (const { done } of waiters) done(false)
+  }
+
+  #scheduleNextPoll(): void {
+    this.#polling = false
+    const dueMs = this.#external.nowMs() + POLL_INTERVAL_MS
+    this.#nextPollMs = dueMs
+    this.#external.after(POLL_INTERVAL_MS, () => {
+      if (this.#nextPollMs === dueMs) this.#poll()
+    })
+  }
+}

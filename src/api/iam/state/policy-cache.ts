@@ -1,0 +1,173 @@
+/**
+ * One thread's cached copy of the IAM policy, and changes of the policy. A change is validated against
+ * exactly the state that it is committed on, so concurrent changes cannot break an invariant together.
+ */
+
+import { bad, good, type Outcome } from '../../../core/iam/outcome.ts'
+import { PolicyBook } from '../../../core/iam/policy/book.ts'
+import { type ChangeOutcome, change, type Operation } from '../../../core/iam/policy/change.ts'
+import type { Draft } from '../../../core/iam/policy/draft.ts'
+import type { Snapshot } from '../../../core/iam/snapshot.ts'
+import type { Asked, Permission, PrincipalRef, ResourceRef } from '../../../core/iam/types.ts'
+import type { ExternalCaller } from '../../../runtime/index.ts'
+import { namedIn, recordBytes, recordIn, recordKey } from '../../../wire/iam/records.ts'
+import { type AdminNote, HEAD_KEY, headIn } from '../../../wire/iam-ledger.ts'
+import { ChangePoller } from './change-poller.ts'
+import { RecordStore, type RecordStoreOptions } from './record-store.ts'
+
+export interface PolicyOptions extends RecordStoreOptions {
+  /** The cached policy is not used once it was last confirmed longer ago than this. */
+  readonly maxStalenessMs: number
+}
+
+export interface Grantor {
+  readonly principal: PrincipalRef
+  readonly ceiling: readonly Permission[] | undefined
+  readonly sourceIp?: string | undefined
+}
+
+export interface PolicyChange {
+  readonly operations: readonly Operation[]
+  readonly note: AdminNote
+  /** The caller, who must hold every permission that the change grants. Undefined skips the check. */
+  readonly by: Grantor | undefined
+}
+
+type Rejection = Extract<ChangeOutcome, { readonly ok: false }>
+
+export type PolicyOutcome =
+  | { readonly ok: true; readonly draft: Draft; readonly revision: number }
+  | Rejection
+
+/** How often a change is retried because another one was committed first. */
+const MAX_RETRIES = 20
+
+const UNAVAILABLE = bad(
+  'unavailable',
+  'the policy is unavailable: a majority of the initial members must be running',
+)
+const CONTENDED: Rejection = {
+  ok: false,
+  problem: { reason: 'conflict', text: 'too many concurrent changes of the policy: try again' },
+  operation: undefined,
+}
+
+export class PolicyCache {
+  /** Reports all cached IAM records, not only those of the policy. */
+  readonly poller: ChangePoller
+  readonly store: RecordStore
+  readonly #external: ExternalCaller
+  readonly #maxStalenessMs: number
+  #book = new PolicyBook()
+  /** Filled during a full reload. Decisions use the old copy until this one is complete. */
+  #loading: PolicyBook | undefined
+
+  constructor(external: ExternalCaller, options: PolicyOptions) {
+    this.#external = external
+    this.#maxStalenessMs = options.maxStalenessMs
+    this.store = new RecordStore(external, options)
+    this.poller = new ChangePoller(external, options)
+    this.poller.listen({
+      onReload: () => {
+        this.#loading = new PolicyBook()
+      },
+      onRevision: (revision) => {
+        this.#book = this.#loading ?? this.#book
+        this.#loading = undefined
+        this.#book.reached(revision)
+      },
+      onRow: (key, value, revision) => {
+        const name = namedIn(key)
+        if (name === undefined) return
+        const policy = this.#loading ?? this.#book
+        const record = value && recordIn(key, value)
+        if (record === undefined) policy.remove(name.of, name.id, revision)
+        else policy.put(record, revision)
+      },
+    })
+  }
+
+  get book(): PolicyBook {
+    return this.#book
+  }
+
+  /** Undefined if the policy is not loaded or too stale. */
+  get snapshot(): Snapshot | undefined {
+    this.poller.ensurePolling()
+    return this.ageMs <= this.#maxStalenessMs ? this.#book.snapshot : undefined
+  }
+
+  /** Time since the policy was last confirmed to be current; infinite before it is loaded. */
+  get ageMs(): number {
+    return this.#external.nowMs() - this.poller.confirmedMs
+  }
+
+  /** Resolves which projects own a key or another resource that the cluster itself stores. */
+  located(resource: ResourceRef): Pick<Asked, 'resource' | 'parts'> {
+    return this.#book.tenancy.located(resource)
+  }
+
+  /** Returns the policy at `revision` or later. */
+  async atLeast(revision: number): Promise<Outcome<Snapshot>> {
+    const { snapshot } = this
+    if (snapshot !== undefined && snapshot.revision >= revision) return good(snapshot)
+    const newest = await this.newest()
+    const isFuture = newest.ok && newest.value.revision < revision
+    return isFuture ? bad('invalid', `there is no revision ${revision} yet`) : newest
+  }
+
+  /** Returns a policy that includes every change acknowledged before this call. */
+  newest(): Promise<Outcome<Snapshot>> {
+    return new Promise((resolve) =>
+      this.poller.refresh((isCurrent) =>
+        resolve(isCurrent ? good(this.#book.snapshot) : UNAVAILABLE),
+      ),
+    )
+  }
+
+  /** Validates operations against the cached policy without committing them. */
+  validate(
+    operations: readonly Operation[],
+    by: Grantor | undefined,
+    nowMs: number,
+  ): ChangeOutcome {
+    return change(this.#book, operations, by && { ...by, snapshot: this.#book.snapshot, nowMs })
+  }
+
+  async change(request: PolicyChange): Promise<PolicyOutcome> {
+    for (let retries = 0; retries <= MAX_RETRIES; retries++) {
+      const newest = await this.newest()
+      if (!newest.ok) return { ...newest, operation: undefined }
+      const outcome = await this.#commit(request)
+      if (outcome !== 'stale') return outcome
+    }
+    return CONTENDED
+  }
+
+  /** Returns `stale` if the cache lacks a committed change. */
+  async #commit({ operations, by, note }: PolicyChange): Promise<PolicyOutcome | 'stale'> {
+    let rejection: Rejection | undefined
+    const committed = await this.store.change<Draft | 'stale'>([], (found) => {
+      if (headIn(found.get(HEAD_KEY)?.value).changes !== this.poller.changes) {
+        return good({ rows: [], value: 'stale' })
+      }
+      const validated = this.validate(operations, by, note.atMs)
+      if (!validated.ok) {
+        rejection = validated
+        return validated
+      }
+      const rows = validated.draft.changes.map(({ of, id, now }) => ({
+        key: recordKey(of, id),
+        value: now && recordBytes(now),
+        ...(now && { told: JSON.stringify(now.record) }),
+      }))
+      return good({ rows, note, value: validated.draft })
+    })
+    if (!committed.ok) return rejection ?? { ...committed, operation: undefined }
+    const { value: draft, revision } = committed.value
+    if (draft === 'stale') return draft
+    // The caller's next request to this thread must see the change.
+    await this.newest()
+    return { ok: true, draft, revision }
+  }
+}

@@ -1,0 +1,205 @@
+/**
+ * Reads and optimistic transactions on IAM's records, from any node. A transaction reads its keys,
+ * computes the changes, and commits them if none of the keys has changed; otherwise it starts over.
+ *
+ * An administrative change and its audit record are committed together. Every change of the records
+ * that nodes cache also updates the head row, which orders those changes totally.
+ */
+
+import { deleteOf, putOf, rangeOf, unchanged } from '../../../actors/chainfire/system/requests.ts'
+import { assert } from '../../../base/assert.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import { bad, type Done, good, type Outcome } from '../../../core/iam/outcome.ts'
+import type { RangeRequest } from '../../../core/kv/types.ts'
+import type { ExternalCaller } from '../../../runtime/index.ts'
+import {
+  type AdminNote,
+  accompanying,
+  HEAD_KEY,
+  isFollowed,
+  type LedgerPut,
+} from '../../../wire/iam-ledger.ts'
+import { Backoff } from '../../flaredb/router/backoff.ts'
+import { SystemGroupClient, type SystemGroupOptions, tryEncode, type View } from './system-group.ts'
+
+export interface RecordStoreOptions extends SystemGroupOptions {
+  /** The deadline of a call, including its retries. */
+  readonly timeoutMs: number
+}
+
+export interface StoredRow {
+  readonly key: string
+  readonly value: Bytes
+  /** The revision of its last modification. */
+  readonly revision: number
+}
+
+/** The rows that exist, by key. */
+export type StoredRows = ReadonlyMap<string, StoredRow>
+
+export interface Mutation<T> {
+  readonly rows: readonly LedgerPut[]
+  readonly value: T
+  /** The audit record of an administrative change. Token events are audited separately. */
+  readonly note?: AdminNote
+}
+
+/** Computes a transaction's writes from the rows that it read. It may be called repeatedly. */
+export type PlanMutation<T> = (found: StoredRows) => Outcome<Mutation<T>>
+
+export interface Committed<T> {
+  readonly value: T
+  /** The revision of the commit, or of the read if there was nothing to write. */
+  readonly revision: number
+}
+
+export interface RowPage {
+  readonly rows: readonly StoredRow[]
+  readonly revision: number
+}
+
+export interface RowRange {
+  readonly from: string
+  readonly to: string
+  readonly limit: number
+  /** The revision of an earlier page, to read from the same snapshot. Default: the latest. */
+  readonly revision?: number
+}
+
+interface Transaction<T> {
+  readonly keys: readonly string[]
+  readonly plan: PlanMutation<T>
+  readonly attempt: Backoff
+  readonly done: Done<Committed<T>>
+  conflicts: number
+}
+
+const MAX_CONFLICTS = 50
+const MAX_QUEUED_CHANGES = 1_000
+
+const CONTENDED = bad('conflict', 'too many concurrent changes of the same records: try again')
+const QUEUE_FULL = bad(
+  'unavailable',
+  `${MAX_QUEUED_CHANGES} changes are already queued on this node: try again`,
+)
+
+export class RecordStore {
+  readonly #external: ExternalCaller
+  readonly #group: SystemGroupClient
+  readonly #timeoutMs: number
+  readonly #queue: (() => void)[] = []
+  #changing = false
+
+  constructor(external: ExternalCaller, options: RecordStoreOptions) {
+    this.#external = external
+    this.#group = new SystemGroupClient(external, options)
+    this.#timeoutMs = options.timeoutMs
+  }
+
+  /** Reads all keys from one linearizable snapshot. */
+  async read(keys: readonly string[]): Promise<Outcome<StoredRows>> {
+    const view = await this.#view(keys.map((key) => rangeOf(key)))
+    return view.ok ? good(indexRows(view.value)) : view
+  }
+
+  async page({ from, to, limit, revision = 0 }: RowRange): Promise<Outcome<RowPage>> {
+    const view = await this.#view([{ ...rangeOf(from, to, limit), revision }])
+    if (!view.ok) return view
+    return good({ revision: view.value.revision, rows: [...indexRows(view.value).values()] })
+  }
+
+  /**
+   * Changes records that nodes cache. `keys` are all the keys that `plan` depends on. Changes run
+   * one at a time, because concurrent ones would always conflict on the head row.
+   */
+  change<T>(keys: readonly string[], plan: PlanMutation<T>): Promise<Outcome<Committed<T>>> {
+    const attempt = this.#createAttempt()
+    return new Promise((resolve) => {
+      const done: Done<Committed<T>> = (outcome) => {
+        this.#changing = false
+        this.#queue.shift()?.()
+        resolve(outcome)
+      }
+      const start = (): void => {
+        this.#changing = true
+        this.#run({ keys: [HEAD_KEY, ...keys], plan, attempt, done, conflicts: 0 })
+      }
+      if (!this.#changing) start()
+      else if (this.#queue.length < MAX_QUEUED_CHANGES) this.#queue.push(start)
+      else resolve(QUEUE_FULL)
+    })
+  }
+
+  /** Changes records that nodes do not cache, without an audit record. Calls run concurrently. */
+  changeUncached<T>(
+    keys: readonly string[],
+    plan: PlanMutation<T>,
+  ): Promise<Outcome<Committed<T>>> {
+    const attempt = this.#createAttempt()
+    return new Promise((done) => this.#run({ keys, plan, attempt, done, conflicts: 0 }))
+  }
+
+  #run<T>(txn: Transaction<T>): void {
+    const ranges = txn.keys.map((key) => rangeOf(key))
+    this.#group.view(ranges, txn.attempt, (view) => {
+      if (!view.ok) {
+        txn.done(view)
+        return
+      }
+      const found = indexRows(view.value)
+      const mutation = tryEncode(() => txn.plan(found))
+      if (!mutation.ok) txn.done(mutation)
+      else if (mutation.value.rows.length > 0) this.#commit(txn, found, mutation.value)
+      else txn.done(good({ value: mutation.value.value, revision: view.value.revision }))
+    })
+  }
+
+  #commit<T>(txn: Transaction<T>, found: StoredRows, mutation: Mutation<T>): void {
+    const { keys, attempt, done } = txn
+    const compare = keys.map((key) => unchanged(key, found.get(key)?.revision ?? 0))
+    const rows = tryEncode(() => good(rowsToWrite(keys, found, mutation)))
+    if (!rows.ok) {
+      done(rows)
+      return
+    }
+    const ops = rows.value.map((row) =>
+      row.value === undefined ? deleteOf(row.key) : putOf(row.key, row.value),
+    )
+    this.#group.write(compare, ops, attempt, (written) => {
+      if (!written.ok) done(written)
+      else if (written.value !== 'conflict')
+        done(good({ value: mutation.value, revision: written.value }))
+      else if (txn.conflicts++ === MAX_CONFLICTS) done(CONTENDED)
+      else attempt.retry(0, CONTENDED, () => this.#run(txn), done)
+    })
+  }
+
+  #view(ranges: readonly RangeRequest[]): Promise<Outcome<View>> {
+    return new Promise((resolve) => this.#group.view(ranges, this.#createAttempt(), resolve))
+  }
+
+  #createAttempt(): Backoff {
+    return new Backoff(this.#external, this.#timeoutMs)
+  }
+}
+
+/** Adds the head, change log and audit rows to a transaction that read the head. */
+function rowsToWrite(
+  keys: readonly string[],
+  found: StoredRows,
+  { rows, note }: Mutation<unknown>,
+): readonly LedgerPut[] {
+  if (keys.includes(HEAD_KEY))
+    return [...rows, ...accompanying(found.get(HEAD_KEY)?.value, rows, note)]
+  assert(
+    note === undefined && !rows.some(({ key }) => isFollowed(key)),
+    'cached or audited records change only together with the head',
+  )
+  return rows
+}
+
+function indexRows({ ranges }: View): StoredRows {
+  return new Map(
+    ranges.flat().map(({ key, value, modRevision: revision }) => [key, { key, value, revision }]),
+  )
+}

@@ -1,0 +1,158 @@
+/**
+ * Envelopes and their encoding, derived from the actors' protocols.
+ *
+ * An encoded envelope is a tuple that survives structured clone and msgpack:
+ *
+ *     [type, to.node, to.kind, to.key, from.node, from.kind, from.key, kind, payload, id?, run?]
+ *
+ * A message is checked against its receiver's protocol, and a reply against its sender's.
+ */
+
+import { assert, must } from '../base/assert.ts'
+import { count, MalformedMessage, oneOf, type Schema, text, within } from '../base/schema.ts'
+import {
+  type ActorKind,
+  type Address,
+  type AskResult,
+  type Definition,
+  type Message,
+  nodeNameSchema,
+} from './protocol.ts'
+
+interface Route {
+  readonly to: Address
+  readonly from: Address
+}
+
+/** Matches a reply to its request. `run` tells apart the runs of the caller's shard. */
+export interface RequestId {
+  readonly id: number
+  readonly run: number
+}
+
+export interface MessageEnvelope extends Route {
+  readonly type: 'message'
+  readonly message: Message
+}
+
+export interface RequestEnvelope extends Route, RequestId {
+  readonly type: 'request'
+  readonly message: Message
+}
+
+export interface ReplyEnvelope extends Route, RequestId {
+  readonly type: 'reply'
+  /** The kind of the request. */
+  readonly kind: string
+  readonly result: AskResult<unknown, unknown>
+}
+
+export type Envelope = MessageEnvelope | RequestEnvelope | ReplyEnvelope
+
+export const kindOf = (envelope: Envelope): string =>
+  envelope.type === 'reply' ? envelope.kind : envelope.message.kind
+
+export function replyTo(request: RequestEnvelope, result: ReplyEnvelope['result']): ReplyEnvelope {
+  const { to, from, id, run, message } = request
+  return { type: 'reply', to: from, from: to, id, run, kind: message.kind, result }
+}
+
+const envelopeType = oneOf('message', 'request', 'reply')
+const replyStatus = oneOf('ok', 'rejected', 'overloaded', 'unreachable', 'failed', 'timeout')
+const name = text(256)
+
+export class Codec {
+  readonly #protocols = new Map<string, ReadonlyMap<string, Definition>>()
+
+  constructor(kinds: readonly ActorKind[]) {
+    for (const { kind, protocol } of kinds) {
+      assert(!this.#protocols.has(kind), `actor kind ${kind} is registered twice`)
+      this.#protocols.set(kind, new Map(Object.entries(protocol)))
+    }
+  }
+
+  /** Looks up the definition of an envelope's message, or of the request that it replies to. */
+  definitionOf(envelope: Envelope): Definition | undefined {
+    const owner = envelope.type === 'reply' ? envelope.from : envelope.to
+    return this.#protocols.get(owner.kind)?.get(kindOf(envelope))
+  }
+
+  /** Throws if the protocol has no such message. Field values are trusted; `decode` checks them. */
+  encode(envelope: Envelope): unknown[] {
+    const { type, to, from } = envelope
+    const kind = kindOf(envelope)
+    const definition = this.definitionOf(envelope)
+    const payload =
+      type === 'reply'
+        ? encodeResult(definition, envelope.result)
+        : must(definition, 'the protocol has no such message').body.encode(envelope.message)
+    const tag = envelopeType.encode(type)
+    const tuple = [tag, to.node, to.kind, to.key, from.node, from.kind, from.key, kind, payload]
+    if (type !== 'message') tuple.push(envelope.id, envelope.run)
+    return tuple
+  }
+
+  /** Throws `MalformedMessage`, which names the field, unless the tuple fits its protocol. */
+  decode(tuple: unknown): Envelope {
+    if (!Array.isArray(tuple)) throw new MalformedMessage('', 'a tuple')
+    const type = envelopeType.decode(tuple[0])
+    const length = type === 'message' ? 9 : 11
+    if (tuple.length !== length) throw new MalformedMessage('', `a tuple of ${length}`)
+    const to = decodeAddress(tuple, 1)
+    const from = decodeAddress(tuple, 4)
+    const kind = name.decode(tuple[7])
+    try {
+      if (type === 'message') {
+        return { type, to, from, message: this.#decodeMessage(type, to, kind, tuple[8]) }
+      }
+      const id = count.decode(tuple[9])
+      const run = count.decode(tuple[10])
+      if (type === 'request') {
+        return { type, to, from, id, run, message: this.#decodeMessage(type, to, kind, tuple[8]) }
+      }
+      const definition = this.#protocols.get(from.kind)?.get(kind)
+      return { type, to, from, id, run, kind, result: decodeResult(definition, tuple[8]) }
+    } catch (error) {
+      throw within(kind, error)
+    }
+  }
+
+  #decodeMessage(type: Definition['type'], to: Address, kind: string, payload: unknown): Message {
+    const protocol = this.#protocols.get(to.kind)
+    // Nodes may run different actor kinds. The router turns this envelope into a dead letter.
+    if (protocol === undefined) return { kind }
+    const definition = protocol.get(kind)
+    if (definition?.type !== type) throw new MalformedMessage('', `a ${type} of ${to.kind}`)
+    return definition.body.decodeWith(payload, { kind })
+  }
+}
+
+function decodeAddress(tuple: readonly unknown[], offset: number): Address {
+  return {
+    node: nodeNameSchema.decode(tuple[offset]),
+    kind: name.decode(tuple[offset + 1]),
+    key: name.decode(tuple[offset + 2]),
+  }
+}
+
+function resultSchema(definition: Definition | undefined, ok: boolean): Schema<unknown> {
+  if (definition?.type !== 'request') throw new MalformedMessage('', 'a known request')
+  return ok ? definition.reply : definition.error
+}
+
+function encodeResult(definition: Definition | undefined, result: ReplyEnvelope['result']) {
+  if (result.ok) {
+    return [replyStatus.encode('ok'), resultSchema(definition, true).encode(result.value)]
+  }
+  const error =
+    result.reason === 'rejected' ? resultSchema(definition, false).encode(result.error) : null
+  return [replyStatus.encode(result.reason), error]
+}
+
+function decodeResult(definition: Definition | undefined, tuple: unknown): ReplyEnvelope['result'] {
+  if (!Array.isArray(tuple) || tuple.length !== 2) throw new MalformedMessage('', 'a reply')
+  const reason = replyStatus.decode(tuple[0])
+  if (reason === 'ok') return { ok: true, value: resultSchema(definition, true).decode(tuple[1]) }
+  if (reason !== 'rejected') return { ok: false, reason }
+  return { ok: false, reason, error: resultSchema(definition, false).decode(tuple[1]) }
+}

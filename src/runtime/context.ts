@@ -1,0 +1,365 @@
+/**
+ * The `Context` of one generation of an actor.
+ *
+ * Writes, messages and reads are buffered while an input runs. `commit` performs them in order when
+ * it returns; if it throws, `close` discards them.
+ */
+
+import { assert } from '../base/assert.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Log } from '../base/ports/log.ts'
+import type { Meter } from '../base/ports/meter.ts'
+import { keyName } from '../storage/key-name.ts'
+import type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
+import type { AskOptions, Context, Task, Timer } from './actor.ts'
+import type { Cell } from './cell.ts'
+import { type Envelope, type RequestEnvelope, replyTo } from './codec.ts'
+import type { Compactions } from './compactions.ts'
+import type { Deadlines, TimerDeadline } from './deadlines.ts'
+import type { DiskQueue } from './disk-queue.ts'
+import type { DurabilityQueue } from './durability-queue.ts'
+import type { Host } from './host.ts'
+import {
+  type ActorKind,
+  type ActorRef,
+  type Address,
+  type Caller,
+  formatAddress,
+  type Lane,
+  type Message,
+  type Protocol,
+} from './protocol.ts'
+import type { OnResult, Router } from './router.ts'
+import type { TurnClock } from './turn.ts'
+
+/** The parts of a shard that all its contexts share. */
+export interface ShardServices {
+  readonly host: Host
+  readonly clock: TurnClock
+  readonly router: Router
+  readonly disk: DiskQueue
+  readonly durability: DurabilityQueue
+  readonly compactions: Compactions<Cell>
+  readonly timers: Deadlines<TimerDeadline>
+  readonly maxPendingRequests: number
+  schedule(cell: Cell): void
+  start(kind: string, key: string): void
+  stop(kind: string, key: string): void
+  fatal(reason: string): never
+}
+
+export class ActorContext implements Context<Protocol> {
+  readonly self: ActorRef<Protocol>
+  readonly generation: number
+  readonly #cell: Cell
+  readonly #shard: ShardServices
+  readonly #startedTimers = new Set<Timer>()
+  #effects: (() => void)[] = []
+  /** Writes of the current input. They are indexed by key only if the input also reads. */
+  #unindexedWrites: (readonly StoreOp[])[] = []
+  readonly #writesByKey = new Map<string, StoreOp>()
+  #state: 'idle' | 'in-input' | 'closed' = 'idle'
+  #pendingRequests = 0
+  #log: Log | undefined
+
+  constructor(cell: Cell, shard: ShardServices) {
+    this.self = cell.definition.ref(cell.address.node, cell.address.key)
+    this.generation = cell.generation
+    this.#cell = cell
+    this.#shard = shard
+  }
+
+  beginInput(): void {
+    assert(this.#state === 'idle', 'an actor handles one input at a time')
+    this.#state = 'in-input'
+  }
+
+  commit(): void {
+    this.#state = 'idle'
+    if (this.#effects.length === 0) return
+    const effects = this.#effects
+    this.#effects = []
+    if (this.#unindexedWrites.length > 0) this.#unindexedWrites = []
+    if (this.#writesByKey.size > 0) this.#writesByKey.clear()
+    this.#shard.disk.beginGroup()
+    for (const effect of effects) effect()
+  }
+
+  /** Ends the generation. None of its continuations runs afterwards. */
+  close(): void {
+    this.#state = 'closed'
+    for (const timer of this.#startedTimers) timer.cancel()
+    if (this.#pendingRequests > 0) this.#shard.router.cancelRequests(this)
+    this.#cell.mailbox.remove((input) => input.type === 'continuation')
+  }
+
+  callerOf(request: RequestEnvelope): Caller<unknown, unknown> {
+    return new RequestCaller(request, this.#send)
+  }
+
+  get nowMs(): number {
+    return this.#shard.clock.nowMs
+  }
+
+  get wallMs(): number {
+    return this.#shard.clock.wallMs
+  }
+
+  get wallUnverified(): boolean {
+    return this.#shard.clock.wallUnverified
+  }
+
+  get systemMs(): number {
+    return this.#shard.clock.systemMs
+  }
+
+  get diskWaitMs(): number {
+    return this.#shard.disk.waitMs(this.nowMs)
+  }
+
+  get log(): Log {
+    this.#log ??= withActorField(this.#shard.host.log, formatAddress(this.self))
+    return this.#log
+  }
+
+  get meter(): Meter {
+    return this.#shard.host.meter
+  }
+
+  stopwatchUs(): number {
+    return this.#shard.host.stopwatchUs()
+  }
+
+  random(bound: number): number {
+    return this.#shard.host.random.below(bound)
+  }
+
+  setWallMs(wallMs: number, verified: boolean): void {
+    this.#shard.clock.setWallMs(wallMs, verified)
+  }
+
+  send(to: Address, message: Message): void {
+    this.#send({ type: 'message', to, from: this.self, message }, false)
+  }
+
+  sendNow(to: Address, message: Message): void {
+    this.#send({ type: 'message', to, from: this.self, message }, true)
+  }
+
+  ask(to: Address, message: Message, options: AskOptions, onResult: OnResult): void {
+    this.#defer(() => {
+      const { router, maxPendingRequests } = this.#shard
+      if (this.#pendingRequests >= maxPendingRequests) {
+        this.#resume(() => onResult({ ok: false, reason: 'overloaded' }))
+        return
+      }
+      this.#pendingRequests++
+      const route = { to, from: this.self, message }
+      const request = router.createRequest(
+        this,
+        route,
+        this.nowMs + options.timeoutMs,
+        (result) => {
+          this.#pendingRequests--
+          this.#resume(() => onResult(result))
+        },
+      )
+      this.#route(request, options.now === true)
+    })
+  }
+
+  write(ops: readonly StoreOp[]): void {
+    this.#write(ops, false)
+  }
+
+  writeLazily(ops: readonly StoreOp[]): void {
+    this.#write(ops, true)
+  }
+
+  whenDurable(callback: () => void): void {
+    this.#defer(() => this.#shard.durability.afterTurn(() => this.#resume(callback)))
+  }
+
+  whenAllDurable(callback: () => void): void {
+    this.#defer(() => {
+      this.#shard.durability.afterWrite(this.#cell.lastWrite, () => this.#resume(callback))
+    })
+  }
+
+  read(key: Bytes): Bytes | undefined {
+    this.#assertInInput()
+    const { disk, host } = this.#shard
+    if (this.#unindexedWrites.length > 0) {
+      for (const ops of this.#unindexedWrites.splice(0)) {
+        for (const op of ops) this.#writesByKey.set(keyName(op.key), op)
+      }
+    }
+    const own = this.#writesByKey.size === 0 ? undefined : this.#writesByKey.get(keyName(key))
+    if (own === undefined) return disk.overlay.read(host.store, key)
+    return own.type === 'put' ? own.value : undefined
+  }
+
+  fetch(keys: readonly Bytes[], onValues: (values: readonly (Bytes | undefined)[]) => void): void {
+    this.#defer(() => {
+      const { disk, host } = this.#shard
+      disk.overlay.fetch(host.store, keys, (error, values = []) => {
+        if (error !== undefined) this.fatal(`failed to read from the store: ${error.message}`)
+        this.#resume(() => onValues(values))
+      })
+    })
+  }
+
+  scan(range: KeyRange, limit: PageLimit, onPage: (page: Page) => void): void {
+    assert(limit.rows > 0, 'a page holds at least one row')
+    this.#defer(() => {
+      const { disk, host } = this.#shard
+      disk.overlay.scan(host.store, range, limit, (error, page) => {
+        if (error !== undefined) this.fatal(`failed to scan the store: ${error.message}`)
+        this.#resume(() => onPage(page ?? { rows: [], more: false }))
+      })
+    })
+  }
+
+  compact(range: KeyRange): void {
+    this.#defer(() => this.#shard.compactions.ask(this.#cell, range))
+  }
+
+  // Timers and tasks take effect at once: if the input throws, `close` cancels them anyway.
+
+  createTimer(callback: () => void): Timer {
+    let current: TimerDeadline | undefined
+    const timer: Timer = {
+      get pending() {
+        return current !== undefined
+      },
+      start: (afterMs) => {
+        this.#assertInInput()
+        assert(Number.isFinite(afterMs) && afterMs >= 0, 'a timer delay is finite and not negative')
+        timer.cancel()
+        const run = (): void => {
+          // The timer may have been cancelled or restarted while this input was queued.
+          if (current !== deadline) return
+          timer.cancel()
+          callback()
+        }
+        const deadline = { at: this.nowMs + afterMs, live: true, fire: () => this.#resume(run) }
+        current = deadline
+        this.#shard.timers.add(deadline)
+        this.#startedTimers.add(timer)
+      },
+      cancel: () => {
+        if (current?.live) this.#shard.timers.cancel(current)
+        current = undefined
+        this.#startedTimers.delete(timer)
+      },
+    }
+    return timer
+  }
+
+  createTask(lane: Lane, callback: () => void): Task {
+    let queued = false
+    const run = (): void => {
+      queued = false
+      callback()
+    }
+    return {
+      schedule: () => {
+        this.#assertInInput()
+        if (queued) return
+        queued = true
+        this.#resume(run, lane)
+      },
+    }
+  }
+
+  start({ kind }: ActorKind, key: string): void {
+    this.#defer(() => this.#shard.start(kind, key))
+  }
+
+  stop({ kind }: ActorKind, key: string): void {
+    this.#defer(() => this.#shard.stop(kind, key))
+  }
+
+  mark(name: string): void {
+    this.#shard.host.mark(name)
+  }
+
+  fatal(reason: string): never {
+    return this.#shard.fatal(reason)
+  }
+
+  readonly #send = (envelope: Envelope, now: boolean): void => {
+    this.#defer(() => this.#route(envelope, now))
+  }
+
+  /** A local actor gets the envelope at once: whatever it causes waits for the same batch. */
+  #route(envelope: Envelope, now: boolean): void {
+    const { router, durability } = this.#shard
+    if (now || router.isLocalActor(envelope.to)) router.route(envelope)
+    else durability.afterTurn(() => router.route(envelope))
+  }
+
+  #write(ops: readonly StoreOp[], lazy: boolean): void {
+    if (ops.length === 0) return
+    this.#defer(() => {
+      this.#cell.lastWrite = this.#shard.disk.write(ops, lazy)
+    })
+    this.#unindexedWrites.push(ops)
+  }
+
+  #defer(effect: () => void): void {
+    this.#assertInInput()
+    this.#effects.push(effect)
+  }
+
+  /** Queues a continuation as an input of this generation. */
+  #resume(run: () => void, lane: Lane = 'system'): void {
+    if (this.#state === 'closed') return
+    this.#cell.mailbox.push(lane, { type: 'continuation', run })
+    this.#shard.schedule(this.#cell)
+  }
+
+  #assertInInput(): void {
+    assert(this.#state === 'in-input', 'a context works only in a handler or a continuation')
+  }
+}
+
+class RequestCaller implements Caller<unknown, unknown> {
+  readonly #request: RequestEnvelope
+  readonly #send: (reply: Envelope, now: boolean) => void
+
+  constructor(request: RequestEnvelope, send: (reply: Envelope, now: boolean) => void) {
+    // Only the kind is kept, so that a waiting caller does not retain a large message.
+    this.#request = { ...request, message: { kind: request.message.kind } }
+    this.#send = send
+  }
+
+  get address(): Address {
+    return this.#request.from
+  }
+
+  reply(value: unknown): void {
+    this.#send(replyTo(this.#request, { ok: true, value }), false)
+  }
+
+  replyNow(value: unknown): void {
+    this.#send(replyTo(this.#request, { ok: true, value }), true)
+  }
+
+  reject(error: unknown): void {
+    this.#send(replyTo(this.#request, { ok: false, reason: 'rejected', error }), false)
+  }
+
+  rejectNow(error: unknown): void {
+    this.#send(replyTo(this.#request, { ok: false, reason: 'rejected', error }), true)
+  }
+}
+
+function withActorField(log: Log, actor: string): Log {
+  return {
+    debug: (fields, message) => log.debug({ actor, ...fields }, message),
+    info: (fields, message) => log.info({ actor, ...fields }, message),
+    warn: (fields, message) => log.warn({ actor, ...fields }, message),
+    error: (fields, message) => log.error({ actor, ...fields }, message),
+  }
+}

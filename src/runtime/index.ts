@@ -1,0 +1,45 @@
+/** The public API of the actor runtime. */
+
+export {
+  type Actor,
+  type ActorDefinition,
+  type ActorOptions,
+  type AskOptions,
+  type Context,
+  defineActor,
+  type Placement,
+  type RestartPolicy,
+  type Task,
+  type Timer,
+} from './actor.ts'
+export { askAsync, type ExternalCaller, type Port } from './external.ts'
+export { shardOfKey } from './placement.ts'
+export {
+  type ActorKind,
+  type ActorRef,
+  type Address,
+  type AskFailure,
+  type AskResult,
+  actorRef,
+  type Caller,
+  type CallerOf,
+  declareActor,
+  dispatch,
+  type ErrorOf,
+  formatAddress,
+  type Handlers,
+  handleAll,
+  handleRequests,
+  type Lane,
+  type MessageOf,
+  message,
+  nodeNameSchema,
+  type OneWayKind,
+  type Protocol,
+  type ReplyOf,
+  type RequestKind,
+  type ResultOf,
+  request,
+  type SenderOf,
+} from './protocol.ts'
+export { ScopedContext } from './scoped-context.ts'

@@ -1,0 +1,73 @@
+/** Disk admission of Chainfire's commands. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { bundleOf, encodeCommand } from '../../../../src/actors/chainfire/command.ts'
+import { hostLimits } from '../../../../src/actors/chainfire/group/replica.ts'
+import { needsSpace } from '../../../../src/actors/chainfire/group/writes.ts'
+import { GROUP_LIMITS } from '../../../../src/actors/options.ts'
+import { DiskAdmission } from '../../../../src/actors/raft-host/admission.ts'
+import type { Bytes } from '../../../../src/base/bytes.ts'
+import type { Command, RequestOp } from '../../../../src/core/kv/types.ts'
+import type { StoreStats } from '../../../../src/storage/store.ts'
+import { bytes, put } from '../../../support/requests.ts'
+
+const MIB = 2 ** 20
+
+function admissionWith(disk: Partial<StoreStats>) {
+  const stats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 1024 * MIB, ...disk }
+  const admission = new DiskAdmission({ nowMs: 1000 }, hostLimits(GROUP_LIMITS), () => stats)
+  const checkEncoded = (command: Bytes) => admission.checkWrite(() => needsSpace(command))
+  return {
+    check: (command: Command) => checkEncoded(encodeCommand(command)),
+    checkEncoded,
+    admitsBulk: () => admission.admitsBulk(),
+  }
+}
+
+const request = { key: bytes('k'), rangeEnd: bytes(''), prevKv: false }
+const remove: Command = { op: 'delete-range', request }
+const txn = (...success: RequestOp[]): Command => ({
+  op: 'txn',
+  request: { compare: [], success, failure: [] },
+})
+const putOp = put('k', 'v') as RequestOp
+
+test('as level 0 files pile up, bulk work is delayed first and then writes are refused', () => {
+  const verdicts = (levelZeroFiles: number) => {
+    const { check, admitsBulk } = admissionWith({ levelZeroFiles })
+    return [admitsBulk(), check(put('k', 'v')), check(remove)]
+  }
+  assert.deepEqual(verdicts(4), [true, undefined, undefined])
+  assert.deepEqual(verdicts(7), [false, undefined, undefined])
+  assert.deepEqual(verdicts(11), [false, 'overloaded', 'overloaded'])
+})
+
+test('N2 on a nearly full disk only commands that free space are admitted, down to a reserve', () => {
+  const lowSpace = admissionWith({ freeBytes: 200 * MIB })
+  for (const command of [
+    put('k', 'v'),
+    { op: 'lease-grant', id: 1n, ttl: 5 } as const,
+    txn(putOp),
+    txn({ op: 'txn', request: { compare: [], success: [], failure: [putOp] } }),
+  ]) {
+    assert.equal(lowSpace.check(command), 'no-space', command.op)
+  }
+  for (const command of [
+    remove,
+    { op: 'compact', revision: 3 } as const,
+    { op: 'lease-revoke', id: 1n, term: 0, granted: 0 } as const,
+    txn({ op: 'delete-range', request }),
+  ]) {
+    assert.equal(lowSpace.check(command), undefined, command.op)
+  }
+  assert.equal(admissionWith({ freeBytes: 100 * MIB }).check(remove), 'no-space')
+})
+
+test('N2 the commands of a bundle are checked too', () => {
+  const { checkEncoded } = admissionWith({ freeBytes: 200 * MIB })
+  const many = (command: Command): Bytes =>
+    bundleOf(Array.from({ length: 200 }, () => encodeCommand(command)))
+  assert.equal(checkEncoded(many(remove)), undefined)
+  assert.equal(checkEncoded(many(put('k', 'v'))), 'no-space')
+})

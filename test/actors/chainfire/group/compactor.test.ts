@@ -1,0 +1,29 @@
+/** When the disk space of scrubbed versions is reclaimed. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SpaceReclaimer } from '../../../../src/actors/chainfire/group/compactor.ts'
+import { groupId } from '../../../../src/base/ids.ts'
+import { GroupKeys } from '../../../../src/storage/keyspace.ts'
+import type { KeyRange } from '../../../../src/storage/store.ts'
+
+const keys = new GroupKeys(groupId('g'))
+
+test('space is reclaimed once many versions are dead and enough was written', () => {
+  const compacted: KeyRange[] = []
+  const context = {
+    compact: (range: KeyRange) => compacted.push(range),
+    createTimer: (callback: () => void) => ({ pending: false, start: callback, cancel: () => {} }),
+  }
+  const reclaimer = new SpaceReclaimer(context, keys, 1000)
+  const scrub = (from: number, to: number): KeyRange[] => {
+    const versions = Array.from({ length: to - from }, (_, i) => ({ main: from + i, sub: 0 }))
+    reclaimer.countDead(versions, 100)
+    reclaimer.onScrubbed()
+    return compacted.splice(0)
+  }
+  reclaimer.countApplied(5000)
+  assert.deepEqual(scrub(10, 20), [], 'only 10 dead versions for 100 live keys')
+  assert.deepEqual(scrub(30, 50), [{ from: keys.revision(10, 0), to: keys.revision(50, 0) }])
+  assert.deepEqual(scrub(50, 90), [], 'nothing was written since the last time')
+})

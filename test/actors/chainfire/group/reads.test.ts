@@ -1,0 +1,67 @@
+/** Read-only transactions, and compactions that wait for the scrub. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { inspect } from 'node:util'
+import type { NodeName } from '../../../../src/base/ids.ts'
+import type { RequestOp, TxnRequest } from '../../../../src/core/kv/types.ts'
+import { InlineCluster } from '../../../support/inline-cluster.ts'
+import { put, range, text } from '../../../support/requests.ts'
+import { unwrap } from './helpers.ts'
+
+const readOnlyTxn = (serializable: boolean, ...keys: readonly string[]): TxnRequest => ({
+  compare: [],
+  success: keys.map((key): RequestOp => ({ op: 'range', request: range(key, { serializable }) })),
+  failure: [],
+})
+
+const values = async (cluster: InlineCluster, node: NodeName, request: TxnRequest) => {
+  const response = unwrap(await cluster.answer(cluster.face(node).view(request)))
+  return response.responses.map((result) => {
+    assert.ok(result.op === 'range')
+    return result.response.kvs.map((kv) => text(kv.value)).join()
+  })
+}
+
+test('X11 every member serves a linearizable read-only transaction without a log entry', async () => {
+  const cluster = new InlineCluster({ nodes: 3 })
+  const leader = await cluster.leader()
+  unwrap(await cluster.answer(cluster.face(leader).write(put('a', '1'))))
+  for (let i = 0; i < 5; i++) {
+    unwrap(await cluster.answer(cluster.face(leader).write(put('b', `${i}`))))
+    const { lastIndex } = await cluster.status(leader)
+    for (const name of cluster.names) {
+      assert.deepEqual(await values(cluster, name, readOnlyTxn(false, 'a', 'b', 'c')), [
+        '1',
+        `${i}`,
+        '',
+      ])
+    }
+    assert.equal((await cluster.status(leader)).lastIndex, lastIndex)
+  }
+})
+
+test('X11 without a quorum only a transaction of serializable ranges succeeds', async () => {
+  const cluster = new InlineCluster({ nodes: 3 })
+  const leader = await cluster.leader()
+  unwrap(await cluster.answer(cluster.face(leader).write(put('a', '1'))))
+  for (const name of cluster.names) if (name !== leader) cluster.crash(name)
+  const lost = await cluster.answer(cluster.face(leader).view(readOnlyTxn(false, 'a')))
+  assert.ok(!lost.ok && 'unavailable' in lost, inspect(lost))
+  assert.deepEqual(await values(cluster, leader, readOnlyTxn(true, 'a')), ['1'])
+})
+
+test('K16 a physical compaction completes once the superseded rows are deleted', async () => {
+  const limits = { scrubVersions: 10, scrubPauseMs: 50 }
+  const cluster = new InlineCluster({ nodes: 1, limits })
+  const leader = await cluster.leader()
+  const face = cluster.face(leader)
+  for (let i = 0; i < 60; i++) unwrap(await cluster.answer(face.write(put('a', `${i}`))))
+  const { revision } = await cluster.status(leader)
+  unwrap(await cluster.answer(face.write({ op: 'compact', revision })))
+  const { kv } = cluster.group(leader)
+  assert.ok(kv.scrubbedRevision < revision, 'the scrub is still running')
+  unwrap(await cluster.answer(face.scrubbed(revision)))
+  assert.equal(kv.scrubbedRevision, revision)
+  unwrap(await cluster.answer(face.scrubbed(revision)))
+})

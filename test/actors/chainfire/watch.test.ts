@@ -1,0 +1,144 @@
+/** Watch streams on an inline cluster, through the hub, the server and the client. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { inspect } from 'node:util'
+import type { WatchResponse } from '../../../src/api/chainfire/router/chainfire.ts'
+import type { NodeName } from '../../../src/base/ids.ts'
+import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
+import { bytes, put, text, watchFrom } from '../../support/requests.ts'
+
+async function startCluster(nodes = 3) {
+  const cluster = new InlineCluster({ nodes })
+  const leader = await cluster.leader()
+  const write = async (key: string, value: string) => {
+    const outcome = await cluster.answer(cluster.face(leader).write(put(key, value)))
+    assert.ok(outcome.ok, inspect(outcome))
+  }
+  return { cluster, leader, write }
+}
+
+const eventsOf = (responses: readonly WatchResponse[]): string[] =>
+  responses.flatMap(({ events }) => events.map(({ kv }) => `${kv.modRevision}=${text(kv.value)}`))
+
+test("a watch on any node receives the leader's writes in order", async () => {
+  const { cluster, write } = await startCluster()
+  for (const name of cluster.names) {
+    const responses: WatchResponse[] = []
+    const stream = cluster.face(name).watch(100, (response) => responses.push(response))
+    stream.create(watchFrom(`from-${name}`, 0))
+    await cluster.world.advance(20)
+    assert.ok(responses[0]?.created)
+    for (const value of ['a', 'b', 'c']) await write(`from-${name}`, value)
+    await cluster.world.advance(200)
+    assert.deepEqual(
+      eventsOf(responses).map((event) => event.split('=')[1]),
+      ['a', 'b', 'c'],
+    )
+    stream.close()
+  }
+})
+
+test('a watch from an earlier revision replays history and then continues live', async () => {
+  const { cluster, leader, write } = await startCluster()
+  for (const value of ['a', 'b', 'c']) await write('k', value)
+  const follower = cluster.names.find((name) => name !== leader) as NodeName
+  const responses: WatchResponse[] = []
+  const stream = cluster.face(follower).watch(100, (response) => responses.push(response))
+  stream.create(watchFrom('k', 3, { prevKv: true }))
+  await cluster.world.advance(200)
+  await write('k', 'd')
+  await cluster.world.advance(200)
+  assert.deepEqual(eventsOf(responses), ['3=b', '4=c', '5=d'])
+  const previous = responses.flatMap(({ events }) => events.map(({ prevKv }) => prevKv))
+  assert.deepEqual(
+    previous.map((kv) => kv && text(kv.value)),
+    ['a', 'b', 'c'],
+  )
+})
+
+test('a watch from a compacted revision is canceled with the compact revision', async () => {
+  const { cluster, leader, write } = await startCluster(1)
+  for (const value of ['a', 'b', 'c', 'd']) await write('k', value)
+  await cluster.answer(cluster.face(leader).write({ op: 'compact', revision: 4 }))
+  const responses: WatchResponse[] = []
+  const stream = cluster.face(leader).watch(100, (response) => responses.push(response))
+  stream.create(watchFrom('k', 2))
+  await cluster.world.advance(200)
+  assert.deepEqual(
+    responses.map(({ created, canceled, compactRevision }) => [created, canceled, compactRevision]),
+    [
+      [true, false, 0],
+      [false, true, 4],
+    ],
+  )
+})
+
+test('no event is lost or duplicated when the group or the hub restarts', async () => {
+  for (const kind of ['raft-group', 'watch-hub'] as const) {
+    const { cluster, leader, write } = await startCluster(1)
+    const responses: WatchResponse[] = []
+    const stream = cluster.face(leader).watch(1000, (response) => responses.push(response))
+    stream.create({ ...watchFrom('a', 2), rangeEnd: bytes('z') })
+    const values: string[] = []
+    for (let i = 0; i < 12; i++) {
+      if (i === 6) {
+        assert.ok(cluster.node(leader).shard(1).throwNext(kind, CHAINFIRE))
+        await cluster.world.advance(3000)
+        await cluster.leader()
+      }
+      await write('k', `v${i}`)
+      values.push(`v${i}`)
+    }
+    await cluster.world.advance(3000)
+    assert.deepEqual(
+      eventsOf(responses).map((event) => event.split('=')[1]),
+      values,
+      kind,
+    )
+  }
+})
+
+test("streams resume after their messages overflow the server's mailbox", async () => {
+  const { cluster, leader, write } = await startCluster(1)
+  const received = Array.from({ length: 6000 }, () => [] as WatchResponse[])
+  const streams = received.map((responses) =>
+    cluster.face(leader).watch(10, (response) => responses.push(response)),
+  )
+  for (const stream of streams) stream.create(watchFrom('k', 0))
+  await cluster.world.advance(3000)
+  await write('k', 'v')
+  await cluster.world.advance(1000)
+  for (const responses of received) {
+    assert.deepEqual(
+      responses.map(({ created }) => created),
+      [true, false],
+    )
+    assert.deepEqual(eventsOf(responses), ['2=v'])
+  }
+  for (const stream of streams) stream.close()
+})
+
+test('a stream keeps its full window across repeated server restarts', async () => {
+  const { cluster, leader, write } = await startCluster(1)
+  const watchers = 10
+  const received: string[] = []
+  const stream = cluster.face(leader).watch(4, (response) => {
+    received.push(...eventsOf([response]))
+    // A slow consumer.
+    cluster
+      .node(leader)
+      .external(1)
+      .after(5, () => stream.consumed(1))
+  })
+  for (let i = 0; i < watchers; i++) stream.create(watchFrom('k', 0))
+  await cluster.world.advance(500)
+  for (let round = 0; round < 5; round++) {
+    await write('k', `${round}`)
+    assert.ok(cluster.node(leader).shard(1).throwNext('watch-server', '1'))
+    await write('k', `${round}`)
+    await cluster.world.advance(3000)
+  }
+  assert.equal(received.length, 10 * watchers)
+  assert.equal(new Set(received).size, 10)
+})

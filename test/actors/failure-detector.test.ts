@@ -1,0 +1,144 @@
+/** The failure detector of one shard, on a fake context. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { defineFailureDetector } from '../../src/actors/failure-detector/actor.ts'
+import {
+  type FailureDetectorProtocol,
+  failureDetectorActor,
+  type LivenessProtocol,
+  livenessProtocol,
+} from '../../src/actors/failure-detector/protocol.ts'
+import { nodeName } from '../../src/base/ids.ts'
+import { MeterBook } from '../../src/base/meter-book.ts'
+import {
+  type Address,
+  type Context,
+  declareActor,
+  type MessageOf,
+  type Protocol,
+} from '../../src/runtime/index.ts'
+
+const [n1, n2, n3] = [nodeName('n1'), nodeName('n2'), nodeName('n3')]
+const subscriber = declareActor('subscriber', livenessProtocol).ref(n1, 'g')
+const ROUND_TRIP = 'etcd_network_peer_round_trip_time_seconds{To="n2"}'
+
+type Message = MessageOf<FailureDetectorProtocol & LivenessProtocol>
+
+/** Starts the detector of n1's only worker, with one subscriber that monitors n2. */
+function setUp() {
+  const meter = new MeterBook()
+  const sent: { to: Address; message: Message }[] = []
+  const notifications: string[] = []
+  const time = { nowMs: 0, stopwatchUs: 0 }
+  let onTimer = () => {}
+  const send = (to: Address, message: Message) => {
+    sent.push({ to, message })
+    if (message.kind === 'liveness') notifications.push(`${message.node} ${message.state}`)
+  }
+  const context = {
+    self: failureDetectorActor.ref(n1, '1'),
+    generation: 1,
+    meter,
+    get nowMs() {
+      return time.nowMs
+    },
+    stopwatchUs: () => time.stopwatchUs,
+    createTimer: (callback: () => void) => {
+      onTimer = callback
+      return { start: () => {} }
+    },
+    send,
+    sendNow: send,
+  } as unknown as Context<Protocol>
+  const { handlers } = defineFailureDetector(1, () => [subscriber]).create(context)
+  const receive = (message: Message, node = n2) =>
+    handlers[message.kind]?.(message, failureDetectorActor.ref(node, '0'))
+  const subscribe = () => receive({ kind: 'subscribe', subscriber, nodes: [n2] }, n1)
+  const tick = () => {
+    time.nowMs += 100
+    onTimer()
+  }
+  subscribe()
+  return {
+    time,
+    sent,
+    receive,
+    subscribe,
+    /** Advances by one second, and returns the sequence number of its only ping. */
+    runSecond(): number {
+      for (let i = 0; i < 10; i++) tick()
+      const [ping, ...others] = sent.splice(0).filter(({ message }) => message.kind === 'ping')
+      assert.deepEqual([ping?.to, others], [failureDetectorActor.ref(n2, '0'), []])
+      assert.ok(ping?.message.kind === 'ping')
+      return ping.message.sequence
+    },
+    /** Advances by one tick, and returns its heartbeats as [shard, wantsHeartbeats]. */
+    nextHeartbeats() {
+      sent.length = 0
+      tick()
+      return sent.flatMap(({ to, message }) =>
+        message.kind === 'heartbeat' ? [[`${to.node} ${to.key}`, message.wantsHeartbeats]] : [],
+      )
+    },
+    takeNotifications: () => notifications.splice(0),
+    roundTripSum: () => meter.read().histograms.find(([name]) => name === ROUND_TRIP)?.[1].sum,
+  }
+}
+
+test('a new failure detector asks its subscribers to subscribe again', () => {
+  assert.deepEqual(setUp().sent, [{ to: subscriber, message: { kind: 'resubscribe' } }])
+})
+
+test('each monitored node is pinged once a second, and the round trip is measured', () => {
+  const { runSecond, time, receive, roundTripSum } = setUp()
+  for (let round = 1; round <= 2; round++) {
+    const sequence = runSecond()
+    time.stopwatchUs += 1500
+    receive({ kind: 'pong', workers: 1, sequence })
+    assert.equal(roundTripSum(), round * 0.0015)
+  }
+})
+
+test('a pong for an earlier ping is not measured', () => {
+  const { runSecond, time, receive, roundTripSum } = setUp()
+  const sequence = runSecond()
+  runSecond()
+  time.stopwatchUs += 10
+  receive({ kind: 'pong', workers: 1, sequence })
+  assert.equal(roundTripSum(), undefined)
+})
+
+test('a pong echoes the sequence number of its ping', () => {
+  const { receive, sent } = setUp()
+  receive({ kind: 'ping', sequence: 9 })
+  assert.deepEqual(sent.at(-1)?.message, { kind: 'pong', workers: 1, sequence: 9 })
+})
+
+test('an unmonitored shard that wants heartbeats gets them until it becomes silent', () => {
+  const { receive, nextHeartbeats } = setUp()
+  const heartbeat = (wantsHeartbeats: boolean) =>
+    receive({ kind: 'heartbeat', shard: 4, generation: 1, wantsHeartbeats }, n3)
+  heartbeat(true)
+  assert.deepEqual(nextHeartbeats(), [['n3 4', false]])
+  heartbeat(false)
+  assert.deepEqual(nextHeartbeats(), [], 'two shards must not keep answering each other')
+  heartbeat(true)
+  for (let i = 0; i < 11; i++) assert.deepEqual(nextHeartbeats(), [['n3 4', false]])
+  assert.deepEqual(nextHeartbeats(), [])
+})
+
+test('a node that was already down at start is reported silent until it responds', () => {
+  const { runSecond, receive, subscribe, takeNotifications } = setUp()
+  runSecond()
+  assert.deepEqual(takeNotifications(), [])
+  const sequence = runSecond()
+  assert.deepEqual(takeNotifications(), ['n2 silent'])
+  subscribe()
+  assert.deepEqual(takeNotifications(), ['n2 silent'], 'a later subscriber is notified too')
+  receive({ kind: 'pong', workers: 1, sequence })
+  assert.deepEqual(takeNotifications(), ['n2 heard'])
+  runSecond()
+  runSecond()
+  assert.deepEqual(takeNotifications(), ['n2 silent'], 'a pong does not replace heartbeats')
+})

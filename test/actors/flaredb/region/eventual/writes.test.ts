@@ -1,0 +1,127 @@
+/** Client reads and writes on the replicas of an eventual region. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { NodeName } from '../../../../../src/base/ids.ts'
+import { unpackRows } from '../../../../../src/core/region/packed-rows.ts'
+import { EventualCluster } from '../../../../support/eventual-cluster.ts'
+import { put, refusalOf, scanAll } from '../../../../support/region-cluster.ts'
+import { bytes, text } from '../../../../support/requests.ts'
+
+type Three = [NodeName, NodeName, NodeName]
+
+test('any replica accepts a write, and all replicas have it within a second', async () => {
+  const cluster = await EventualCluster.with()
+  for (const name of cluster.names) {
+    await cluster.writeAt(name, [[`at ${name}`, name]])
+    assert.equal(await cluster.readAt(name, `at ${name}`), name, 'a replica reads its own write')
+  }
+  await cluster.world.advance(1000)
+  const all = ['at n1=n1', 'at n2=n2', 'at n3=n3']
+  for (const name of cluster.names) assert.deepEqual(await cluster.disk(name), all)
+  for (const name of cluster.names) assert.equal((await cluster.eventualStatus(name)).lagMs, 0)
+})
+
+test('the last write or delete of a key wins, whichever replica accepted it', async () => {
+  const cluster = await EventualCluster.with()
+  const [n1, n2, n3] = cluster.names as Three
+  await cluster.writeAt(n1, [['k', 'first']])
+  await cluster.world.advance(500)
+  await cluster.writeAt(n2, [['k', 'second']])
+  await cluster.world.advance(500)
+  assert.equal(await cluster.readAt(n1, 'k'), 'second')
+  await cluster.writeAt(n3, [['k', undefined]])
+  await cluster.converge()
+  assert.equal(await cluster.readAt(n1, 'k'), undefined)
+  assert.deepEqual(await cluster.disk(n1), ['k-'])
+})
+
+test('concurrent writes of a key on all replicas converge to one value', async () => {
+  const cluster = await EventualCluster.with()
+  await Promise.all(
+    cluster.names.flatMap((name) =>
+      ['a', 'b', 'c'].map((value) => cluster.tryWriteAt(name, [['k', `${name} ${value}`]])),
+    ),
+  )
+  await cluster.converge()
+  const [n1] = cluster.names as Three
+  assert.match(
+    (await cluster.readAt(n1, 'k')) ?? '',
+    /^n\d c$/,
+    'the last write of one replica wins',
+  )
+})
+
+test('a write exceeds the version that the client has read, unless that is far in the future', async () => {
+  const cluster = await EventualCluster.with()
+  const [n1, n2] = cluster.names as Three
+  const { version } = await cluster.writeAt(n1, [['k', 'read']])
+  const ahead = (version + (400n << 16n)) as typeof version
+  const next = await cluster.writeAt(n2, [['k', 'written']], { after: ahead })
+  assert.ok(next.version > ahead)
+  const far = (version + (60_000n << 16n)) as typeof version
+  const rejected = await cluster.tryWriteAt(n2, [['k', 'never']], { after: far })
+  assert.equal(refusalOf(rejected)?.reason, 'future-version')
+  await cluster.converge()
+  assert.equal(await cluster.readAt(n1, 'k'), 'written')
+})
+
+test('the last operation on a key in a batch wins, and the reply tells which keys existed', async () => {
+  const cluster = await EventualCluster.with()
+  const [n1, n2] = cluster.names as Three
+  await cluster.writeAt(n1, [['b', 'old']])
+  const { existed } = await cluster.writeAt(
+    n1,
+    [
+      ['a', 'one'],
+      ['b', undefined],
+      ['a', 'two'],
+    ],
+    { checkExisting: true },
+  )
+  assert.deepEqual(existed, [false, true, false])
+  await cluster.converge()
+  assert.deepEqual(await cluster.disk(n2), ['a=two', 'b-'])
+})
+
+test('expired and deleted rows are hidden from gets and scans', async () => {
+  const cluster = await EventualCluster.with()
+  const [n1, n2] = cluster.names as Three
+  await cluster.writeAt(n1, [['short', 'x']], { ttlMs: 5000 })
+  await cluster.writeAt(n1, [
+    ['a', '1'],
+    ['b', '2'],
+    ['c', '3'],
+    ['d', undefined],
+  ])
+  await cluster.converge()
+  assert.equal(await cluster.readAt(n2, 'short'), 'x')
+  await cluster.world.advance(6000)
+  assert.equal(await cluster.readAt(n2, 'short'), undefined)
+  const scan = async (overrides: object) => {
+    const query = { op: 'scan', from: bytes(''), to: bytes(''), limit: 2, reverse: false } as const
+    const answer = await cluster.queryAt(n2, { ...query, keysOnly: false, ...overrides })
+    assert.ok(answer.op === 'scan')
+    return {
+      rows: unpackRows(answer.rows).map(({ key, value }) => `${text(key)}=${text(value)}`),
+      next: answer.next && text(answer.next),
+    }
+  }
+  assert.deepEqual(await scan({}), { rows: ['a=1', 'b=2'], next: 'b\0' })
+  assert.deepEqual(await scan({ from: bytes('b\0') }), { rows: ['c=3'], next: undefined })
+  assert.deepEqual(await scan({ reverse: true }), { rows: ['c=3', 'b=2'], next: 'b' })
+  assert.deepEqual(await scan({ reverse: true, to: bytes('b') }), {
+    rows: ['a=1'],
+    next: undefined,
+  })
+})
+
+test('an eventual region rejects strong requests and stale epochs', async () => {
+  const cluster = await EventualCluster.with()
+  const [n1] = cluster.names as Three
+  const command = { op: 'write', ops: [put('k', 'v')], marks: [] } as const
+  assert.equal(refusalOf(await cluster.tryWrite(n1, command))?.reason, 'eventual-namespace')
+  assert.equal(refusalOf(await cluster.tryRead(n1, scanAll))?.reason, 'eventual-namespace')
+  const stale = await cluster.tryWriteAt(n1, [['k', 'v']], { version: 0 })
+  assert.equal(refusalOf(stale)?.reason, 'epoch')
+})

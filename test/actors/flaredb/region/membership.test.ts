@@ -1,0 +1,250 @@
+/** Membership changes: peers are added, catch up, replace voters and are destroyed for good. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { storeActor } from '../../../../src/actors/flaredb/store/protocol.ts'
+import { type NodeName, nodeName, peerId } from '../../../../src/base/ids.ts'
+import { FIRST, RegionCluster, refusalOf, rowsOf } from '../../../support/region-cluster.ts'
+
+const [n3, n4] = [nodeName('n3'), nodeName('n4')]
+const NEW = peerId(13)
+const add = { order: 'add-learner', peer: NEW, store: n4, incarnation: 'n4-first' } as const
+
+async function regionOnThreeNodes(limits = {}): Promise<RegionCluster> {
+  const cluster = new RegionCluster({ nodes: 4, workers: 2, limits })
+  await cluster.found(cluster.names.slice(0, 3))
+  for (let i = 0; i < 30; i++) await cluster.put(`k${i}`, `value ${i}`)
+  return cluster
+}
+
+/** Adds a learner on n4 and waits until it has caught up. */
+async function addLearner(cluster: RegionCluster): Promise<void> {
+  assert.equal(await cluster.order(add), undefined)
+  const caughtUp = () =>
+    cluster.peer(n4)?.state.appliedIndex ===
+    cluster.peer(cluster.names[0] as NodeName)?.state.appliedIndex
+  await cluster.until(caughtUp, 'the learner has caught up')
+}
+
+/** Swaps the roles of this node's voter and the new learner, then removes the former voter. */
+async function replaceVoter(cluster: RegionCluster, name: NodeName): Promise<void> {
+  const gone = cluster.peer(name)?.status.self
+  assert.ok(gone !== undefined)
+  const leads = (await cluster.serving()) === name
+  if (leads) await cluster.order({ order: 'transfer', to: peerId(10) })
+  await cluster.until(
+    () => cluster.peer(name)?.status.role !== 'leader',
+    'the leader has stepped down',
+  )
+  assert.equal(await cluster.order({ order: 'switch', promote: [NEW], demote: [gone] }), undefined)
+  const settled = () => {
+    const { descriptor, joint } = cluster.peer(n4)?.status ?? {}
+    return (
+      joint === false && descriptor?.peers.find(({ peer }) => peer === gone)?.role === 'learner'
+    )
+  }
+  await cluster.until(settled, 'the joint configuration is left')
+  assert.equal(await cluster.order({ order: 'remove', peer: gone }), undefined)
+}
+
+const rowsOn = async (cluster: RegionCluster, name: NodeName): Promise<number> =>
+  (await rowsOf(cluster, name)).length
+
+test('a new learner is created on its store and initialized by a snapshot', async () => {
+  const cluster = await regionOnThreeNodes()
+  await addLearner(cluster)
+  assert.equal(cluster.marks.get('raft.snapshot-installed'), 1)
+  await cluster.put('later', 'too')
+  await cluster.world.advance(500)
+  const [first, second] = [cluster.names[0] as NodeName, n4].map((it) =>
+    cluster.peer(it)?.state.meta(),
+  )
+  assert.deepEqual(first, second)
+  assert.equal(await rowsOn(cluster, n4), await rowsOn(cluster, cluster.names[0] as NodeName))
+})
+
+test('a voter is replaced by joint consensus, and its tombstone prevents its recreation', async () => {
+  const cluster = await regionOnThreeNodes()
+  await addLearner(cluster)
+  await replaceVoter(cluster, n3)
+  await cluster.until(() => cluster.peer(n3) === undefined, 'the removed peer is gone')
+  assert.equal(await rowsOn(cluster, n3), 0)
+  cluster.crash(n3)
+  cluster.start(n3)
+  await cluster.world.advance(1000)
+  assert.equal(cluster.peer(n3), undefined)
+  const descriptor = cluster.descriptorOf(FIRST, n4)
+  const create = { kind: 'create-peer', descriptor, peer: peerId(12) } as const
+  const refusal = refusalOf(await cluster.ask(n3, storeActor.ref(n3, n3), create))
+  assert.match(refusal ?? '', /peer 12 has a tombstone/)
+  for (let i = 0; i < 30; i++) assert.equal(await cluster.get(`k${i}`), `value ${i}`)
+})
+
+test('a store can host the region again under a higher peer id', async () => {
+  const cluster = await regionOnThreeNodes()
+  await addLearner(cluster)
+  await replaceVoter(cluster, n3)
+  await cluster.until(() => cluster.peer(n3) === undefined, 'the removed peer is gone')
+  const back = { ...add, peer: peerId(14), store: n3, incarnation: 'n3-first' } as const
+  assert.equal(await cluster.order(back), undefined)
+  await cluster.until(
+    () => (cluster.peer(n3)?.state.appliedIndex ?? 0) > 5,
+    'the new peer has caught up',
+  )
+  assert.equal(await rowsOn(cluster, n3), 30)
+})
+
+test('a store that was down while its peer was removed and re-added creates the new peer', async () => {
+  const cluster = await regionOnThreeNodes()
+  await addLearner(cluster)
+  if ((await cluster.serving()) === n3) await cluster.order({ order: 'transfer', to: peerId(10) })
+  await cluster.until(
+    () => cluster.peer(n3)?.status.role !== 'leader',
+    'the leader has stepped down',
+  )
+  cluster.crash(n3)
+  await cluster.order({ order: 'switch', promote: [NEW], demote: [peerId(12)] })
+  await cluster.world.advance(1000)
+  await cluster.order({ order: 'remove', peer: peerId(12) })
+  await cluster.world.advance(1000)
+  const again = { ...add, peer: peerId(14), store: n3, incarnation: 'n3-first' } as const
+  assert.equal(await cluster.order(again), undefined)
+  cluster.start(n3)
+  await cluster.until(() => cluster.peer(n3)?.status.self === peerId(14), 'the new peer runs')
+  await cluster.world.advance(1000)
+  assert.equal(await rowsOn(cluster, n3), 30)
+})
+
+test('a peer that was removed while down is destroyed after its restart', async () => {
+  const cluster = await regionOnThreeNodes()
+  await addLearner(cluster)
+  const third = cluster.peer(n3)?.status.self
+  if ((await cluster.serving()) === n3) {
+    await cluster.order({ order: 'transfer', to: peerId(10) })
+    await cluster.world.advance(1000)
+  }
+  cluster.crash(n3)
+  await cluster.order({ order: 'switch', promote: [NEW], demote: [third as typeof NEW] })
+  await cluster.world.advance(1000)
+  assert.equal(await cluster.order({ order: 'remove', peer: third as typeof NEW }), undefined)
+  await cluster.world.advance(1000)
+  cluster.start(n3)
+  await cluster.until(() => cluster.marks.has('region.expelled'), 'the peer is destroyed')
+  assert.equal(await rowsOn(cluster, n3), 0)
+})
+
+test('no peer is created for an addition that is lost with its leader', async () => {
+  const cluster = await regionOnThreeNodes()
+  const leader = await cluster.serving()
+  const others = cluster.names.filter((name) => name !== leader && name !== n4)
+  cluster.onCommit = (name) => {
+    const learners = cluster.peer(leader)?.raft.core.configuration.learners
+    if (!others.includes(name) || !learners?.includes(NEW)) return true
+    cluster.crash(name)
+    return false
+  }
+  await cluster.order(add)
+  await cluster.until(
+    () => others.every((name) => cluster.node(name).ended),
+    'only the leader has the entry',
+  )
+  await cluster.world.advance(700)
+  cluster.crash(leader)
+  cluster.onCommit = undefined
+  for (const name of others) cluster.start(name)
+  const newLeader = await cluster.serving()
+  cluster.start(leader)
+  await cluster.world.advance(2000)
+  assert.equal(cluster.peer(newLeader)?.status.descriptor.peers.length, 3)
+  assert.equal(cluster.peer(n4), undefined)
+})
+
+test('a leader sends no snapshot to a learner before it has applied its addition', async () => {
+  const cluster = await regionOnThreeNodes()
+  const leader = await cluster.serving()
+  const others = cluster.names.filter((name) => name !== leader && name !== n4)
+  const hasApplied = (name: NodeName) => cluster.peer(name)?.status.descriptor.peers.length === 4
+  cluster.onCommit = (name) => {
+    if (name === n4) cluster.world.cut(leader, n4)
+    if (name === leader && hasApplied(leader)) for (const other of others) cluster.crash(other)
+    return true
+  }
+  await cluster.order(add)
+  await cluster.until(() => cluster.peer(n4) !== undefined, 'the learner is created')
+  cluster.crash(leader)
+  const leads = (name: NodeName) => cluster.peer(name)?.status.role === 'leader'
+  cluster.onCommit = (name) => {
+    if (!others.includes(name) || leads(name) || !others.some(leads)) return true
+    cluster.crash(name)
+    return false
+  }
+  for (const name of others) cluster.start(name)
+  await cluster.until(
+    () => others.some((name) => cluster.node(name).ended),
+    'the new leader has no quorum',
+  )
+  await cluster.world.advance(500)
+  assert.equal(cluster.marks.get('raft.snapshot-installed'), undefined)
+  cluster.onCommit = undefined
+  for (const name of cluster.names) if (cluster.node(name).ended) cluster.start(name)
+  cluster.world.cut(leader, n4, false)
+  await addLearner(cluster)
+})
+
+test('operators from a deposed placement driver are rejected', async () => {
+  const cluster = await regionOnThreeNodes()
+  const to = cluster.names.findIndex(
+    (name) => name !== n4 && cluster.peer(name)?.status.role !== 'leader',
+  )
+  const transfer = { order: 'transfer', to: peerId(10 + to) } as const
+  assert.equal(await cluster.order(transfer, FIRST, 7), undefined)
+  await cluster.world.advance(1000)
+  assert.match((await cluster.order(add, FIRST, 6)) ?? '', /superseded by term 7/)
+  for (const name of cluster.names.slice(0, 3)) {
+    assert.equal(cluster.peer(name)?.state.driverEpoch, 7)
+  }
+})
+
+test('a snapshot is installed completely after a crash at any batch', async () => {
+  let resumed = 0
+  for (let batches = 0; batches < 40; batches++) {
+    const cluster = await regionOnThreeNodes()
+    let left = batches
+    cluster.onCommit = (name) => {
+      if (name !== n4 || left-- > 0) return true
+      cluster.crash(n4)
+      return false
+    }
+    await cluster.order(add)
+    await cluster.world.advance(1500)
+    cluster.onCommit = undefined
+    if (cluster.node(n4).ended) cluster.start(n4)
+    await addLearner(cluster)
+    assert.equal(await rowsOn(cluster, n4), 30, `crashed after ${batches} batches`)
+    resumed += cluster.marks.get('region.install-resumed') ?? 0
+  }
+  assert.ok(resumed > 0, `some crash interrupted the installation`)
+})
+
+test('an interrupted snapshot transfer resumes where it stopped', async () => {
+  const cluster = await regionOnThreeNodes({ snapshotChunkBytes: 200 })
+  const leader = await cluster.serving()
+  let batches = 0
+  cluster.onCommit = (name) => {
+    if (name === n4 && ++batches === 8) cluster.world.cut(leader, n4)
+    return true
+  }
+  await cluster.order(add)
+  await cluster.until(() => batches >= 8, 'half of the snapshot is staged')
+  await cluster.world.advance(60_000)
+  assert.equal(cluster.marks.get('raft.snapshot-installed'), undefined)
+  await cluster.put('meanwhile', 'written')
+  cluster.world.cut(leader, n4, false)
+  await addLearner(cluster)
+  assert.equal(cluster.marks.get('region.snapshot-resumed'), 1)
+  assert.equal(cluster.marks.get('raft.snapshot-installed'), 1)
+  // Applied rows reach the disk with the next batch.
+  await cluster.put('next', 'batch')
+  await cluster.world.advance(500)
+  assert.deepEqual([await rowsOn(cluster, leader), await rowsOn(cluster, n4)], [31, 31])
+})

@@ -1,0 +1,233 @@
+/** Splits: whatever crashes, both resulting regions serve their data on all nodes. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
+import { type NodeName, peerId } from '../../../../src/base/ids.ts'
+import { type Log, SILENT } from '../../../../src/base/ports/log.ts'
+import { regionId } from '../../../../src/core/region/types.ts'
+import { shardOfKey } from '../../../../src/runtime/index.ts'
+import {
+  FIRST,
+  put,
+  RegionCluster,
+  type RegionClusterOptions,
+  refusalOf,
+  scanAll,
+} from '../../../support/region-cluster.ts'
+import { bytes, text } from '../../../support/requests.ts'
+
+const CHILD = regionId(2)
+const WORKERS = 2
+assert.notEqual(shardOfKey('1', WORKERS), shardOfKey('2', WORKERS), 'on different shards')
+
+/** The child gets the keys below `m`. */
+const SPLIT = {
+  order: 'split',
+  keys: [bytes('m')],
+  children: [{ region: CHILD, peers: [peerId(20), peerId(21), peerId(22)] }],
+} as const
+
+async function filled(more: Partial<RegionClusterOptions> = {}): Promise<RegionCluster> {
+  const cluster = new RegionCluster({ nodes: 3, workers: WORKERS, ...more })
+  await cluster.found()
+  for (const key of ['a', 'f', 'm', 'z']) await cluster.put(key, key)
+  return cluster
+}
+
+async function assertBothServe(cluster: RegionCluster): Promise<void> {
+  assert.deepEqual(await cluster.keys(CHILD), ['a', 'f'])
+  assert.deepEqual(await cluster.keys(FIRST), ['m', 'z'])
+  await cluster.put('b', 'new', CHILD)
+  await cluster.put('n', 'new', FIRST)
+  assert.equal(await cluster.get('b', CHILD), 'new')
+  assert.equal(await cluster.get('n', FIRST), 'new')
+}
+
+async function assertPeersAgree(cluster: RegionCluster): Promise<void> {
+  await cluster.world.advance(2000)
+  for (const region of [FIRST, CHILD]) {
+    const states = cluster.names.map((name) => cluster.peer(name, region)?.state.meta())
+    for (const state of states) assert.deepEqual(state, states[0])
+  }
+}
+
+test('after a split both regions serve their keys, and the right one keeps the id', async () => {
+  const cluster = await filled()
+  const leader = await cluster.serving()
+  assert.equal(await cluster.order(SPLIT), undefined)
+  assert.equal(
+    await cluster.serving(CHILD),
+    leader,
+    'the child is led on the same node as its parent',
+  )
+  await assertBothServe(cluster)
+  await assertPeersAgree(cluster)
+  const descriptors = [FIRST, CHILD].map((item) => cluster.peer(leader, item)?.status.descriptor)
+  assert.deepEqual(
+    descriptors.map((item) => item?.epoch),
+    [
+      { version: 2, confVer: 1 },
+      { version: 2, confVer: 1 },
+    ],
+  )
+})
+
+test('a child garbage-collects versions that it inherited', async () => {
+  const cluster = await filled()
+  const old = await cluster.put('a', 'old')
+  const last = await cluster.put('a', 'new')
+  assert.ok(old.op === 'written' && last.op === 'written')
+  await cluster.order(SPLIT)
+  const leader = await cluster.serving(CHILD)
+  const safePoint = last.version
+  cluster.tell(regionActor.ref(leader, `${CHILD}`), { kind: 'safe-point', safePoint })
+  await cluster.until(
+    () => cluster.peer(leader, CHILD)?.state.safePoint === safePoint,
+    'GC has run',
+  )
+  const before = { ...scanAll, at: old.version }
+  assert.deepEqual(await cluster.read(before, CHILD), { op: 'too-old', safePoint })
+})
+
+test('a request with the epoch before the split returns both regions', async () => {
+  const cluster = await filled()
+  const leader = await cluster.serving()
+  await cluster.order(SPLIT)
+  await cluster.serving(CHILD)
+  const refused = refusalOf(await cluster.tryRead(leader, scanAll, FIRST, 1))
+  assert.ok(refused?.reason === 'epoch')
+  assert.deepEqual(
+    refused.regions.map(({ descriptor: { id, from, to } }) => [id, text(from), text(to)]),
+    [
+      [CHILD, '', 'm'],
+      [FIRST, 'm', ''],
+    ],
+  )
+  const outside = { op: 'write', ops: [put('a', '2')], marks: [] } as const
+  assert.equal(refusalOf(await cluster.tryWrite(leader, outside))?.reason, 'epoch')
+})
+
+test('a follower that was down during the split applies it after its restart', async () => {
+  const cluster = await filled()
+  const leader = await cluster.serving()
+  const down = cluster.names.find((name) => name !== leader) as NodeName
+  cluster.crash(down)
+  await cluster.order(SPLIT)
+  await assertBothServe(cluster)
+  cluster.start(down)
+  await cluster.until(() => cluster.peer(down, CHILD) !== undefined, 'the child is running')
+  await assertPeersAgree(cluster)
+})
+
+/** Crashes all nodes once their disks have together committed this many more batches. */
+function crashAllAfter(cluster: RegionCluster, batches: number): void {
+  let left = batches
+  cluster.onCommit = () => {
+    if (left-- > 0) return true
+    for (const name of cluster.names) cluster.crash(name)
+    return false
+  }
+}
+
+test('a split is atomic if all nodes crash at any batch', async () => {
+  for (let batches = 0; batches < 12; batches++) {
+    const cluster = await filled()
+    await cluster.world.advance(500)
+    crashAllAfter(cluster, batches)
+    await cluster.order(SPLIT).catch(() => {})
+    await cluster.world.advance(3000)
+    cluster.onCommit = undefined
+    for (const name of cluster.names) cluster.start(name)
+    await cluster.serving()
+    await cluster.world.advance(3000)
+    const { version } = cluster.peer(await cluster.serving())?.status.descriptor.epoch ?? {}
+    if (version === 1) assert.deepEqual(await cluster.keys(), ['a', 'f', 'm', 'z'], `${batches}`)
+    else await assertBothServe(cluster)
+    if (version === 2) await assertPeersAgree(cluster)
+  }
+})
+
+test('a follower that missed a split gets both regions by snapshot', async () => {
+  const region = { logEntries: 10, keepEntries: 0 }
+  const cluster = await filled({ region })
+  const leader = await cluster.serving()
+  const down = cluster.names.find((name) => name !== leader) as NodeName
+  await cluster.lose(down)
+  await cluster.order(SPLIT)
+  await assertBothServe(cluster)
+  for (let i = 0; i < 30; i++) {
+    await cluster.put('n', `${i}`, FIRST)
+    await cluster.put('b', `${i}`, CHILD)
+  }
+  cluster.start(down)
+  await cluster.until(() => cluster.peer(down, CHILD) !== undefined, 'the child is running')
+  await assertPeersAgree(cluster)
+  assert.equal(cluster.marks.get('raft.snapshot-installed'), 2)
+  for (const region of [FIRST, CHILD]) {
+    const self = cluster.peer(down, region)?.status.self
+    assert.equal(
+      await cluster.order({ order: 'transfer', to: self ?? peerId(0) }, region),
+      undefined,
+    )
+    await cluster.until(() => cluster.peer(down, region)?.status.serving === true, 'it serves')
+  }
+  assert.deepEqual(await cluster.keys(CHILD), ['a', 'b', 'f'])
+  assert.deepEqual(await cluster.keys(FIRST), ['m', 'n', 'z'])
+})
+
+test('a growing region splits repeatedly under load', async () => {
+  const cluster = new RegionCluster({
+    nodes: 3,
+    workers: WORKERS,
+    driver: true,
+    region: { splitBytes: 20_000, maxBytes: 30_000 },
+  })
+  const first = await cluster.foundByDriver()
+  const value = 'v'.repeat(500)
+  const written = new Set<string>()
+  for (let i = 0; i < 200; i++) {
+    const key = `key ${(i * 7919) % 1000}`
+    await cluster.putAnywhere(key, value)
+    written.add(key)
+  }
+  await cluster.world.advance(10_000)
+  const regions = await cluster.routes(first.namespace)
+  assert.ok(regions.length >= 4, `${regions.length} regions`)
+  const found: string[] = []
+  for (const { descriptor } of regions) found.push(...(await cluster.keys(descriptor.id)))
+  assert.deepEqual(found, [...written].sort())
+})
+
+test('a region that stays hot splits at the median of its load', async () => {
+  const cluster = new RegionCluster({
+    nodes: 3,
+    driver: true,
+    region: { splitOps: 20 },
+  })
+  const first = await cluster.foundByDriver()
+  const key = (i: number): string => `key ${String(i % 20).padStart(2, '0')}`
+  for (let i = 0; i < 2000 && (await cluster.routes(first.namespace)).length < 2; i++) {
+    await cluster.putAnywhere(key(i), 'v')
+    if (i % 10 === 0) await cluster.world.advance(100)
+  }
+  const regions = await cluster.routes(first.namespace)
+  assert.equal(regions.length, 2)
+  const at = text(regions[1]?.descriptor.from ?? bytes(''))
+  assert.ok(at > key(4) && at < key(15), at)
+})
+
+test('an oversized region keeps trying to split although it rejects writes', async () => {
+  const logged: string[] = []
+  const log: Log = { ...SILENT, info: (_, message) => logged.push(message) }
+  // Without a placement driver, the region gets no ids.
+  const cluster = new RegionCluster({ nodes: 3, region: { splitBytes: 4096, maxBytes: 4096 }, log })
+  await cluster.found()
+  for (const key of ['a', 'b', 'c']) await cluster.put(key, 'v'.repeat(2000))
+  const command = { op: 'write', ops: [put('d', '1')], marks: [] } as const
+  const full = await cluster.tryWrite(await cluster.serving(), command)
+  assert.equal(refusalOf(full)?.reason, 'busy')
+  await cluster.world.advance(30_000)
+  const attempts = logged.filter((message) => message === 'split abandoned')
+  assert.ok(attempts.length >= 3, `${attempts.length} attempts`)
+})

@@ -1,0 +1,47 @@
+/** Batching of a region's requests to the timestamp oracle. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
+import { TimestampBatcher } from '../../../../src/actors/flaredb/region/timestamp-batcher.ts'
+import { type Timestamp, timestamp } from '../../../../src/core/region/types.ts'
+
+function setUp() {
+  const requests: { readonly count: number; reply(first: Timestamp): void }[] = []
+  const results: [number, Timestamp | undefined][] = []
+  const context = { nowMs: 1000, stopwatchUs: () => 0, meter: { observe() {} } }
+  const replica = {
+    context,
+    host: { flushSoon() {} },
+    requestTimestamps: (count: number, reply: () => void) => requests.push({ count, reply }),
+  } as unknown as Replica
+  const batcher = new TimestampBatcher<number>(replica, (item, stamp) =>
+    results.push([item, stamp]),
+  )
+  const add = (...items: readonly number[]): void => {
+    for (const item of items) batcher.add(item)
+    batcher.flush()
+  }
+  return { context, requests, results, add, counts: () => requests.map(({ count }) => count) }
+}
+
+test('items that arrive while a request is in flight share the next request', () => {
+  const { requests, results, add, counts } = setUp()
+  add(1)
+  add(2)
+  add(3, 4)
+  assert.deepEqual(counts(), [1])
+  requests[0]?.reply(timestamp(10n))
+  assert.deepEqual(results, [[1, 10n]])
+  add()
+  assert.deepEqual(counts(), [1, 3])
+})
+
+test('a request without a reply delays the next one only briefly', () => {
+  const { context, add, counts } = setUp()
+  add(1)
+  add(2)
+  context.nowMs += 100
+  add()
+  assert.deepEqual(counts(), [1, 1])
+})

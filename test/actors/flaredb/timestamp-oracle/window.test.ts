@@ -1,0 +1,188 @@
+/** Acquiring and extending the TSO window while an earlier leader may still write. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { KvProtocol } from '../../../../src/actors/chainfire/group/protocol.ts'
+import { type RefusalReason, refused } from '../../../../src/actors/chainfire/schemas.ts'
+import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
+import { textOf } from '../../../../src/actors/chainfire/system/requests.ts'
+import { encodeEpoch, windowRecord } from '../../../../src/actors/flaredb/system-records.ts'
+import { oracleActor } from '../../../../src/actors/flaredb/timestamp-oracle/protocol.ts'
+import { TimestampWindow } from '../../../../src/actors/flaredb/timestamp-oracle/window.ts'
+import { nodeName } from '../../../../src/base/ids.ts'
+import { UNMETERED } from '../../../../src/base/ports/meter.ts'
+import type { KeyValue } from '../../../../src/core/kv/types.ts'
+import { Oracle } from '../../../../src/core/oracle/oracle.ts'
+import type { Context, MessageOf, ResultOf } from '../../../../src/runtime/index.ts'
+import { decodeCommand } from '../../../../src/actors/chainfire/command.ts'
+import { bytes } from '../../../support/requests.ts'
+
+const NOW_MS = 1_700_000_000_000
+const header = { revision: 9, term: 3 }
+
+type Request = MessageOf<KvProtocol, 'view' | 'write'>
+type Result = ResultOf<KvProtocol, 'view' | 'write'>
+
+/** A window of 1000 ms whose requests and retry timer the test completes. */
+class Fixture {
+  readonly oracle = new Oracle(1000)
+  readonly requests: { request: Request; onResult: (result: Result) => void }[] = []
+  readonly timer = {
+    pending: false,
+    fire: () => {},
+    start() {
+      this.pending = true
+    },
+    cancel() {
+      this.pending = false
+    },
+  }
+  readonly context = {
+    self: oracleActor.ref(nodeName('n1'), SYSTEM),
+    wallMs: NOW_MS,
+    meter: UNMETERED,
+    sendNow: () => {},
+    createTimer: (fire: () => void) => Object.assign(this.timer, { fire }),
+    ask: (_to: unknown, request: Request, _options: unknown, onResult: (result: Result) => void) =>
+      this.requests.push({ request, onResult }),
+  }
+  readonly window = new TimestampWindow(this.context as unknown as Context, this.oracle, {
+    workers: 0,
+    timeoutMs: 1000,
+    onProgress: () => {},
+  })
+
+  complete(result: Result): void {
+    const next = this.requests.shift()
+    assert.ok(next, 'a request is in flight')
+    next.onResult(result)
+  }
+
+  /** Checks that the window is waiting for its retry timer, and fires it. */
+  fireRetry(): void {
+    assert.deepEqual([this.timer.pending, this.requests.length], [true, 0])
+    this.timer.pending = false
+    this.timer.fire()
+  }
+
+  /** The comparisons and keys of the transaction in flight. */
+  get transaction(): { compared: Record<string, unknown>; put: string[] } {
+    const request = this.requests[0]?.request
+    assert.ok(request?.kind === 'write')
+    const command = decodeCommand(request.command)
+    assert.ok(command.op === 'txn')
+    const { compare, success } = command.request
+    const compared = compare.map(({ key, operand }) => [textOf(key), operand.value])
+    const put = success.flatMap((op) => (op.op === 'put' ? [textOf(op.request.key)] : []))
+    return { compared: Object.fromEntries(compared), put }
+  }
+
+  /** Acquires a window that ends at NOW_MS + 1000, and advances close to its end. */
+  acquireAndAge(): void {
+    this.window.acquire(3)
+    this.complete(storedWindow(NOW_MS - 900, 7))
+    this.complete(written(true))
+    this.context.wallMs = NOW_MS + 900
+  }
+}
+
+const row = (key: string, value: Uint8Array, modRevision: number): KeyValue => ({
+  key: bytes(key),
+  value,
+  createRevision: 1,
+  modRevision,
+  version: 1,
+  lease: 0n,
+})
+
+function view(...ranges: readonly (readonly KeyValue[])[]): Result {
+  const responses = ranges.map(
+    (kvs) =>
+      ({ op: 'range', revision: 9, response: { kvs, more: false, count: kvs.length } }) as const,
+  )
+  return { ok: true, value: { header, response: { succeeded: true, responses } } }
+}
+
+const written = (succeeded: boolean): Result => ({
+  ok: true,
+  value: { header, result: { op: 'txn', response: { succeeded, responses: [] } } },
+})
+
+const rejected = (reason: RefusalReason): Result => ({
+  ok: false,
+  reason: 'rejected',
+  error: refused(reason),
+})
+
+const storedWindow = (endMs: number, revision: number): Result =>
+  view(
+    [row('flare/epoch', encodeEpoch(2), 5)],
+    [row('flare/tso', windowRecord.encode({ endMs, timeMs: endMs - 1000 }), revision)],
+  )
+
+test('the window is acquired only if the epoch and window are unchanged since they were read', () => {
+  const fixture = new Fixture()
+  fixture.window.acquire(3)
+  fixture.complete(storedWindow(NOW_MS + 500, 7))
+  assert.deepEqual(fixture.transaction, {
+    compared: { 'flare/epoch': 5, 'flare/tso': 7 },
+    put: ['flare/epoch', 'flare/tso'],
+  })
+  // The previous leader has extended the window in the meantime.
+  fixture.complete(written(false))
+  assert.equal(fixture.oracle.term, undefined)
+  fixture.fireRetry()
+  fixture.complete(storedWindow(NOW_MS + 2000, 8))
+  fixture.complete(written(true))
+  assert.equal(fixture.oracle.term, 3)
+  assert.ok((fixture.oracle.take(1, NOW_MS) as bigint) >> 16n >= BigInt(NOW_MS + 2000))
+})
+
+test('a higher epoch ends the attempt, and a result after release is ignored', () => {
+  const fixture = new Fixture()
+  fixture.window.acquire(3)
+  fixture.complete(view([row('flare/epoch', encodeEpoch(4), 5)], []))
+  assert.equal(fixture.requests.length, 0)
+  fixture.window.acquire(5)
+  fixture.window.release()
+  fixture.complete(storedWindow(NOW_MS, 7))
+  assert.equal(fixture.requests.length, 0)
+})
+
+test('after an extension with an unknown outcome, the window is read again', () => {
+  const fixture = new Fixture()
+  fixture.acquireAndAge()
+  fixture.oracle.take(1, NOW_MS)
+  fixture.window.extend()
+  assert.deepEqual(Object.keys(fixture.transaction.compared), ['flare/epoch'])
+  assert.equal(fixture.oracle.take(1, NOW_MS + 1100), undefined, 'the extension is not durable')
+  fixture.complete(rejected('timeout'))
+  assert.equal(fixture.oracle.term, undefined)
+  fixture.fireRetry()
+  assert.equal(fixture.requests[0]?.request.kind, 'view')
+})
+
+test('a refused extension keeps the current window, and is retried after a delay', () => {
+  const fixture = new Fixture()
+  fixture.acquireAndAge()
+  fixture.window.extend()
+  fixture.complete(rejected('overloaded'))
+  assert.notEqual(fixture.oracle.take(1, NOW_MS + 900), undefined)
+  fixture.window.extend()
+  fixture.fireRetry()
+  assert.deepEqual(fixture.transaction.put, ['flare/tso'])
+  fixture.complete(written(true))
+  assert.notEqual(fixture.oracle.take(1, NOW_MS + 1100), undefined)
+})
+
+test('failed reads are retried after a delay, until the window is released', () => {
+  const fixture = new Fixture()
+  fixture.window.acquire(3)
+  for (let i = 0; i < 3; i++) {
+    fixture.complete(rejected('no-leader'))
+    fixture.fireRetry()
+  }
+  fixture.complete(rejected('no-leader'))
+  fixture.window.release()
+  assert.deepEqual([fixture.timer.pending, fixture.requests.length], [false, 0])
+})

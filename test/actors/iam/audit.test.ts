@@ -1,0 +1,254 @@
+/** A node's audit log: durability, queries, checkpoints, countersigning and retention. */
+
+import assert from 'node:assert/strict'
+import { beforeEach, describe, it } from 'node:test'
+import { inspect } from 'node:util'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { deleteOf, putOf } from '../../../src/actors/chainfire/system/requests.ts'
+import { auditActor } from '../../../src/actors/iam/audit/protocol.ts'
+import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
+import { nodeName } from '../../../src/base/ids.ts'
+import type { Checkpoint } from '../../../src/core/audit/checkpoint.ts'
+import { ANY_RECORD, type AuditFilter } from '../../../src/core/audit/filter.ts'
+import type { AuditPage, AuditQuery } from '../../../src/core/audit/page.ts'
+import { type AuditRecord, PLAIN_RECORD } from '../../../src/core/audit/record.ts'
+import type { ChainVerdict } from '../../../src/core/audit/verify.ts'
+import { good } from '../../../src/core/iam/outcome.ts'
+import type { RequestOp } from '../../../src/core/kv/types.ts'
+import { AuditCheck } from '../../../src/storage/audit-check.ts'
+import { linkKey, linkRange } from '../../../src/storage/audit-rows.ts'
+import type { Page, StoreOp } from '../../../src/storage/store.ts'
+import { checkpointShape, nodeChainKey } from '../../../src/wire/audit-records.ts'
+import {
+  ADMIN_CHAIN,
+  type AdminNote,
+  accompanying,
+  adminKey,
+  HEAD_KEY,
+} from '../../../src/wire/iam-ledger.ts'
+import { signerOf } from '../../../src/wire/signatures.ts'
+import { RegionCluster, type RegionClusterOptions } from '../../support/region-cluster.ts'
+import { bytes, range } from '../../support/requests.ts'
+
+const N1 = nodeName('n1')
+const AUDIT = auditActor.ref(N1, N1)
+const AUDITED = {
+  signingSeed: new Uint8Array(32).fill(7),
+  checkpointMs: 1000,
+  checkpointRecords: 100,
+  keepBytes: 0,
+}
+
+const NOTE: AdminNote = {
+  atMs: 1,
+  actor: 'user/ada',
+  action: 'iam:role:create',
+  target: 'role/reader',
+  source: '',
+  reason: '',
+}
+
+const denial = (at: number, id: string): AuditRecord => ({
+  ...PLAIN_RECORD,
+  atMs: at,
+  untilMs: at,
+  kind: 'authz',
+  principal: { kind: 'user', id },
+  action: 'kv:key:read',
+  resource: { kind: 'key', id: 'secret', org: 'acme' },
+  outcome: 'denied',
+  reason: 'no-permission',
+  details: { attempt: at },
+})
+
+class AuditCluster {
+  readonly cluster: RegionCluster
+
+  constructor(options: Partial<RegionClusterOptions> = {}) {
+    this.cluster = new RegionCluster({ nodes: 3, audit: AUDITED, ...options })
+  }
+
+  async append(...records: AuditRecord[]): Promise<number> {
+    const result = await this.cluster.ask(N1, AUDIT, { kind: 'append', records })
+    assert.ok(result.ok, inspect(result))
+    return result.value
+  }
+
+  async read(
+    filter: Partial<AuditFilter>,
+    overrides: Partial<AuditQuery> = {},
+  ): Promise<AuditPage> {
+    const query = { order: 'oldest', from: undefined, limit: 100, ...overrides } as const
+    const request = { kind: 'read', filter: { ...ANY_RECORD, ...filter }, ...query } as const
+    const result = await this.cluster.ask(N1, AUDIT, request)
+    assert.ok(result.ok, inspect(result))
+    return result.value
+  }
+
+  /** The node's checkpoint in the system group. */
+  async published(node = N1): Promise<Checkpoint | undefined> {
+    const key = nodeChainKey(`${node}/${node}-first`)
+    const other = this.cluster.face(nodeName('n2'), SYSTEM)
+    const outcome = await this.cluster.answer(other.range(range(key)))
+    assert.ok(outcome.ok)
+    const [found] = outcome.value.kvs
+    return found && checkpointShape.decode(found.value)
+  }
+
+  /** Verifies the chain on disk against its local and published checkpoints. */
+  async verify(node = N1): Promise<ChainVerdict> {
+    const { store } = this.cluster.node(node)
+    const { publicKey } = signerOf(AUDITED.signingSeed)
+    const published = await this.published(node)
+    const check = new AuditCheck(
+      { chain: `${node}/${node}-first`, publicKey },
+      (key) => store.get(key),
+      published === undefined ? [] : [published],
+    )
+    const page = await new Promise<Page | undefined>((resolve) =>
+      store.scan(linkRange(1, 1e9), { rows: 1e6, bytes: 1e9 }, (_, found) => resolve(found)),
+    )
+    check.take(page?.rows ?? [])
+    return check.close()
+  }
+}
+
+const faultsOf = ({ findings }: ChainVerdict): string[] =>
+  findings.map(({ fault, seq, to }) => `${fault} ${seq}${to === seq ? '' : `-${to}`}`)
+
+describe("a node's audit log", () => {
+  it('K4 finds records by time after a record with a wrong timestamp', async () => {
+    const audit = new AuditCluster()
+    const [day, now] = [86_400_000, audit.cluster.world.clock.wallMs()]
+    await audit.append(...[now, now + day, now - day, now + 1].map((at) => denial(at, 'eve')))
+    for (const order of ['oldest', 'newest'] as const) {
+      const filter = { principal: 'user/eve', fromMs: now, toMs: now + 2 }
+      assert.equal((await audit.read(filter, { order })).records.length, 2, order)
+    }
+  })
+
+  it('stores acknowledged records in order and filters them', async () => {
+    const audit = new AuditCluster()
+    assert.equal(await audit.append(denial(10, 'eve'), denial(20, 'mallory')), 3)
+    assert.equal(await audit.append(denial(30, 'eve')), 4)
+    const all = await audit.read({})
+    assert.deepEqual(
+      all.records.map(([seq, { action }]) => [seq, action]),
+      [
+        [1, 'audit:chain:begin'],
+        [2, 'kv:key:read'],
+        [3, 'kv:key:read'],
+        [4, 'kv:key:read'],
+      ],
+    )
+    const newest = { order: 'newest', limit: 1 } as const
+    const eve = await audit.read({ principal: 'user/eve', action: 'kv:*' }, newest)
+    assert.deepEqual(eve.records, [[4, denial(30, 'eve')]])
+    const before = await audit.read({ principal: 'user/eve' }, { ...newest, from: eve.next })
+    assert.deepEqual(before.records, [[2, denial(10, 'eve')]])
+    assert.deepEqual((await audit.read({ outcome: 'allowed', kind: 'authz' })).records, [])
+    assert.deepEqual(faultsOf(await audit.verify()), [])
+  })
+
+  it('continues the chain after a crash and records the restart', async () => {
+    const audit = new AuditCluster()
+    await audit.append(denial(10, 'eve'))
+    audit.cluster.crash(N1)
+    audit.cluster.start(N1)
+    assert.equal(await audit.append(denial(20, 'eve')), 4)
+    const { records } = await audit.read({ kind: 'audit' })
+    assert.deepEqual(
+      records.map(([seq]) => seq),
+      [1, 3],
+    )
+    assert.deepEqual(faultsOf(await audit.verify()), [])
+  })
+
+  it('publishes checkpoints, so that a truncated chain is detected', async () => {
+    const audit = new AuditCluster()
+    await audit.cluster.leader(20_000, SYSTEM)
+    for (let i = 0; i < 5; i++) await audit.append(denial(i, 'eve'))
+    await audit.cluster.until(
+      () => audit.cluster.node(N1).shard(1).inspectActor(auditActor, N1) !== undefined,
+      'the audit actor runs',
+    )
+    await audit.cluster.world.advance(5_000)
+    assert.equal((await audit.published())?.seq, 6)
+    // Truncate the chain on disk.
+    const { store } = audit.cluster.node(N1)
+    const deletes = [4, 5, 6].map((seq): StoreOp => ({ type: 'delete', key: linkKey(seq) }))
+    await new Promise<void>((resolve) => store.commit(deletes, () => resolve()))
+    assert.deepEqual(faultsOf(await audit.verify()), ['missing 4-6'])
+  })
+
+  describe('security 28: the chain of administrative changes', () => {
+    let audit: AuditCluster
+    const signed = (): unknown => {
+      const state = audit.cluster.node(N1).shard(1).inspectActor(auditActor, N1)
+      return (state as { readonly changes?: number } | undefined)?.changes
+    }
+    /** Commits three changes and waits until they are countersigned. */
+    beforeEach(async () => {
+      audit = new AuditCluster()
+      const { cluster } = audit
+      await cluster.leader(20_000, SYSTEM)
+      const options = { node: N1, founders: cluster.names, timeoutMs: 8_000 }
+      const store = new RecordStore(cluster.node(N1).external(1), options)
+      for (const id of ['a', 'b', 'c']) {
+        const rows = [{ key: `iam/test/${id}`, value: bytes(id) }]
+        const changed = store.change([], () => good({ rows, note: NOTE, value: undefined }))
+        assert.ok((await cluster.answer(changed)).ok)
+      }
+      await cluster.until(() => signed() === 3, 'three changes are signed')
+    })
+    /** Acts as an attacker with write access to the system group. */
+    const tamper = async (...success: readonly RequestOp[]): Promise<void> => {
+      const request = { compare: [], success, failure: [] }
+      const chainfire = audit.cluster.face(N1, SYSTEM)
+      assert.ok((await audit.cluster.answer(chainfire.write({ op: 'txn', request }))).ok)
+      await audit.cluster.world.advance(5_000)
+    }
+    const failures = async (): Promise<unknown> => {
+      const { records } = await audit.read({ outcome: 'failed' })
+      assert.equal(signed(), 3)
+      return records.map(([, { action, reason }]) => [action, reason])
+    }
+    const alarm = [
+      ['audit:changes:verify', 'the chain does not match its signed checkpoint from change 1 on'],
+    ]
+
+    it('is reported if it is rewritten with a matching head', async () => {
+      const forged = accompanying(undefined, [], { ...NOTE, actor: 'nobody' })
+      await tamper(
+        ...forged.flatMap(({ key, value }) => (value === undefined ? [] : putOf(key, value))),
+      )
+      assert.deepEqual(await failures(), alarm)
+    })
+
+    it('is reported if its head or a record is malformed', async () => {
+      await tamper(putOf(HEAD_KEY, bytes('x')), putOf(adminKey(4), bytes('y')))
+      assert.deepEqual(await failures(), [
+        ['audit:changes:verify', 'the chain does not match its signed checkpoint from change 4 on'],
+      ])
+    })
+
+    it('is reported if it is deleted together with its head', async () => {
+      const { from, to } = ADMIN_CHAIN
+      const request = { key: bytes(from), rangeEnd: bytes(to), prevKv: false }
+      await tamper({ op: 'delete-range', request }, deleteOf(HEAD_KEY))
+      assert.deepEqual(await failures(), alarm)
+    })
+  })
+
+  it('deletes the oldest records beyond its size limit and signs the new start', async () => {
+    const audit = new AuditCluster({ audit: { ...AUDITED, keepBytes: 20_000 } })
+    const many = Array.from({ length: 500 }, (_, i) => denial(i, 'eve'))
+    await audit.append(...many)
+    await audit.cluster.world.advance(5_000)
+    const { records } = await audit.read({}, { limit: 1 })
+    const first = records[0]?.[0] ?? 0
+    assert.ok(first > 300 && first < 480, `begins at ${first}`)
+    const result = await audit.verify()
+    assert.deepEqual([faultsOf(result), result.first, result.last], [[], first, 501])
+  })
+})

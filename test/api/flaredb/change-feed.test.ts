@@ -1,0 +1,234 @@
+/** Change feeds over real actors: splits, leader crashes, transactions and slow listeners. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
+import type {
+  Problem,
+  WatchHandle,
+  WatchRequest,
+} from '../../../src/api/flaredb/router/async-router.ts'
+import { EMPTY } from '../../../src/base/bytes.ts'
+import type { NodeName } from '../../../src/base/ids.ts'
+import type { Change } from '../../../src/core/region/feed/types.ts'
+import { namespaceId, regionId, type Timestamp } from '../../../src/core/region/types.ts'
+import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
+import { key, text } from '../../support/scripted-regions.ts'
+
+/** Collects responses. Unless `eager`, the test must request each one. */
+class Listener {
+  readonly changes: Change[] = []
+  readonly responseSizes: number[] = []
+  resolved: Timestamp | undefined
+  problem: Problem | undefined
+  readonly #watching: WatchHandle
+  readonly #world: FlareWorld
+  #open = false
+
+  constructor(
+    world: FlareWorld,
+    request: Partial<WatchRequest> = {},
+    eager = true,
+    node?: NodeName,
+  ) {
+    this.#world = world
+    const defaults = { from: EMPTY, to: EMPTY, since: undefined, keysOnly: false, previous: false }
+    const paced = { ...defaults, everyMs: 500, holdMs: 0, ...request }
+    this.#watching = world.flare(node).watch('', paced, {
+      onUpdate: ({ changes, resolved }) => {
+        const before = this.resolved
+        assert.ok(before === undefined || resolved >= before, 'resolved went back')
+        for (const { version } of changes) assert.ok(before === undefined || version > before)
+        this.changes.push(...changes)
+        this.responseSizes.push(changes.length)
+        this.resolved = resolved
+        if (eager) setImmediate(() => this.more())
+      },
+      onError: (problem) => {
+        this.problem = problem
+      },
+    })
+    this.#open = true
+  }
+
+  more(): void {
+    if (this.#open) this.#watching.requestNext()
+  }
+
+  close(): void {
+    this.#open = false
+    this.#watching.close()
+  }
+
+  get shown(): string[] {
+    return this.changes.map((each) => `${text(each.key)}=${text(each.value)}`)
+  }
+
+  async until(holds: () => boolean, what: string): Promise<void> {
+    await this.#world.cluster.until(holds, what)
+    assert.equal(this.problem, undefined)
+  }
+
+  async received(changes: number): Promise<void> {
+    await this.until(() => this.changes.length >= changes, `${changes} changes: ${this.shown}`)
+  }
+
+  async resolvedTo(stamp: Timestamp): Promise<void> {
+    await this.until(() => (this.resolved ?? 0n) >= stamp, 'the resolved timestamp advances')
+  }
+}
+
+test('a feed delivers every change in its range, from now or from a timestamp', async () => {
+  const world = new FlareWorld()
+  await world.put('a', '0')
+  const since = await world.stamp()
+  await world.put('a', '1')
+  const past = new Listener(world, { since, previous: true })
+  await past.received(1)
+  const fresh = new Listener(world, { from: key('a'), to: key('b') })
+  await fresh.until(() => fresh.resolved !== undefined, 'the feed starts')
+  for (const node of world.cluster.names) await world.put('a', node, node)
+  await world.value(
+    world.flare().write('', { ...putOf('a', ''), action: 'delete', value: EMPTY }, undefined),
+  )
+  await world.put('c', 'elsewhere')
+  await past.received(6)
+  await fresh.received(4)
+  const written = world.cluster.names.map((node) => `a=${node}`)
+  assert.deepEqual(fresh.shown, [...written, 'a='])
+  assert.deepEqual(past.shown, ['a=1', ...written, 'a=', 'c=elsewhere'])
+  const before = past.changes.map(({ previous }) => previous && text(previous.value))
+  assert.deepEqual(before, ['0', '1', ...world.cluster.names, undefined])
+  const later = await world.stamp()
+  await past.resolvedTo(later)
+  assert.equal(past.changes.length, 6)
+})
+
+test('a feed misses nothing across a split and a leader crash', async () => {
+  const world = new FlareWorld()
+  await world.put('a', '0')
+  const listener = new Listener(world)
+  await listener.until(() => listener.resolved !== undefined, 'the feed starts')
+  const written: string[] = []
+  const put = async (name: string, value: string, node?: NodeName): Promise<void> => {
+    await world.put(name, value, node)
+    written.push(`${name}=${value}`)
+  }
+  for (let i = 0; i < 5; i++) for (const name of ['a', 'z']) await put(name, `${i}`)
+  await world.split('m')
+  for (let i = 5; i < 10; i++) for (const name of ['a', 'z']) await put(name, `${i}`)
+  const [, doomed, other] = world.cluster.names as [NodeName, NodeName, NodeName]
+  if ((await world.cluster.serving(regionId(1))) !== doomed) {
+    const transfer = { action: 'transfer', to: doomed } as const
+    await world.value(world.flare().actOnRegion(regionId(1), transfer))
+    const led = () => world.cluster.peer(doomed)?.status.serving === true
+    await world.cluster.until(led, 'the leadership is transferred')
+  }
+  world.cluster.crash(doomed)
+  for (let i = 10; i < 15; i++) for (const name of ['a', 'z']) await put(name, `${i}`, other)
+  await listener.received(written.length)
+  assert.deepEqual(listener.shown.toSorted(), written.toSorted())
+  for (const name of ['a', 'z']) {
+    const own = listener.shown.filter((each) => each.startsWith(name))
+    assert.deepEqual(
+      own,
+      written.filter((each) => each.startsWith(name)),
+    )
+  }
+})
+
+test('a transaction is resolved atomically, and a long one does not stall the feed', async () => {
+  const world = new FlareWorld()
+  await world.put('a', '0')
+  await world.split('m')
+  const listener = new Listener(world)
+  await listener.until(() => listener.resolved !== undefined, 'the feed starts')
+  const start = await world.stamp()
+  const done = await world.commit(start, [mutationOf('a', '1'), mutationOf('z', '1')])
+  assert.ok(done.type === 'committed')
+  await listener.resolvedTo(done.at)
+  assert.deepEqual(listener.shown.toSorted(), ['a=1', 'z=1'])
+  assert.deepEqual(
+    listener.changes.map(({ version }) => version),
+    [done.at, done.at],
+  )
+  const liveStart = await world.stamp()
+  const locked = await world.cluster.write(
+    {
+      op: 'prewrite',
+      start: liveStart,
+      primary: key('b'),
+      primaryNamespace: namespaceId(1),
+      ttlMs: 60_000,
+      mutations: [{ key: key('b'), action: 'put', value: key('late') }],
+      onePhase: false,
+    },
+    await regionOf(world, 'b'),
+  )
+  assert.equal(locked.op, 'prewritten')
+  await world.put('c', 'meanwhile')
+  await listener.received(3)
+  const now = await world.stamp()
+  await listener.resolvedTo(now)
+  assert.equal(listener.shown.at(-1), 'c=meanwhile')
+})
+
+test('a listener gets no response until it requests one', async () => {
+  const world = new FlareWorld()
+  await world.put('a', '0')
+  const listener = new Listener(world, {}, false)
+  await listener.until(() => listener.resolved !== undefined, 'the feed starts')
+  for (let i = 0; i < 20; i++) await world.put('a', `${i}`)
+  await world.cluster.world.advance(2000)
+  assert.deepEqual(listener.responseSizes, [0])
+  listener.more()
+  await world.cluster.world.advance(2000)
+  assert.equal(listener.responseSizes.length, 2)
+  while (listener.changes.length < 20) {
+    listener.more()
+    await world.cluster.world.advance(100)
+  }
+  assert.equal(listener.shown.at(-1), 'a=19')
+})
+
+test('a feed fails if it starts below the safe point or its range is empty', async () => {
+  const world = new FlareWorld()
+  const old = await world.stamp()
+  await world.put('a', '0')
+  const safePoint = await world.stamp()
+  await world.put('a', '1')
+  const leader = await world.cluster.serving()
+  const external = world.cluster.node(leader).external(1)
+  external.send(regionActor.ref(leader, '1'), { kind: 'safe-point', safePoint })
+  await world.cluster.until(
+    () => world.cluster.peer(leader)?.state.safePoint === safePoint,
+    'the safe point is applied',
+  )
+  const late = new Listener(world, { since: old })
+  await world.cluster.until(() => late.problem !== undefined, 'the feed fails')
+  assert.equal(late.problem?.reason, 'too-old')
+  const just = new Listener(world, { since: safePoint })
+  await just.received(1)
+  const empty = new Listener(world, { from: key('b'), to: key('a') })
+  await world.cluster.until(() => empty.problem?.reason === 'invalid', 'the feed fails')
+})
+
+test('a region drops its change buffer and quiesces after the last feed closes', async () => {
+  const world = new FlareWorld()
+  await world.put('a', '0')
+  const listener = new Listener(world)
+  await listener.until(() => listener.resolved !== undefined, 'the feed starts')
+  const leader = await world.cluster.serving()
+  const ring = () => world.cluster.peer(leader)?.ring
+  await listener.until(() => ring() !== undefined, 'changes are kept')
+  listener.close()
+  const isQuiescent = () => world.cluster.peer(leader)?.status.quiescent === true
+  await world.cluster.until(() => ring() === undefined && isQuiescent(), 'the region quiesces')
+})
+
+async function regionOf(world: FlareWorld, name: string) {
+  const { regions } = await world.value(world.flare().regions('', regionId(0), 10))
+  return regions.find(
+    ({ descriptor: { from, to } }) => text(from) <= name && (to.length === 0 || name < text(to)),
+  )?.descriptor.id
+}

@@ -1,0 +1,137 @@
+/** The router over real actors on three inline nodes: splits, failover, transactions and locks. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { inspect } from 'node:util'
+import type { Outcome } from '../../../src/api/flaredb/router/async-router.ts'
+import { EMPTY } from '../../../src/base/bytes.ts'
+import type { NodeName } from '../../../src/base/ids.ts'
+import { unpackRows } from '../../../src/core/region/packed-rows.ts'
+import {
+  namespaceId,
+  type RegionCommand,
+  regionId,
+  timestamp,
+} from '../../../src/core/region/types.ts'
+import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
+import { key, text } from '../../support/scripted-regions.ts'
+
+async function splitWorld(): Promise<FlareWorld> {
+  const world = new FlareWorld()
+  await world.put('a', '1')
+  await world.put('z', '1')
+  await world.split('m')
+  return world
+}
+
+test('every node reads what any node wrote, across a split and a leader crash', async () => {
+  const world = await splitWorld()
+  const { names } = world.cluster
+  for (const node of names) {
+    await world.put('a', node, node)
+    for (const other of names) {
+      assert.deepEqual(await world.read(['a', 'z'], undefined, other), [node, '1'])
+    }
+  }
+  const leader = await world.cluster.serving(regionId(1))
+  world.cluster.crash(leader)
+  const [one, two] = names.filter((name) => name !== leader) as [NodeName, NodeName]
+  await world.put('z', 'without it', one)
+  assert.deepEqual(await world.read(['a', 'z'], undefined, two), [names[2], 'without it'])
+})
+
+test('a transaction over two regions is atomic', async () => {
+  const world = await splitWorld()
+  const [start, other] = [await world.stamp(), await world.stamp()]
+  const done = await world.commit(start, [mutationOf('a', '2'), mutationOf('z', '2')])
+  assert.equal(done.type, 'committed')
+  assert.deepEqual(await world.read(['a', 'z']), ['2', '2'])
+  assert.deepEqual(await world.read(['a', 'z'], start), ['1', '1'])
+  const late = await world.commit(other, [mutationOf('b', '3'), mutationOf('z', '3')])
+  assert.ok(late.type === 'aborted' && late.reason === 'conflict' && late.again, inspect(late))
+  assert.deepEqual(await world.read(['b', 'z']), ['2'])
+})
+
+test('readers bypass the locks of a dead client, and a writer resolves them once they expire', async () => {
+  const world = await splitWorld()
+  const start = await world.stamp()
+  const mutation = (name: string) =>
+    ({ key: key(name), action: 'put', value: key('dead') }) as const
+  const prewrite = (name: string): RegionCommand => ({
+    op: 'prewrite',
+    start,
+    primary: key('a'),
+    primaryNamespace: namespaceId(1),
+    ttlMs: 3000,
+    mutations: [mutation(name)],
+    onePhase: false,
+  })
+  const { regions } = await world.value(world.flare().regions('', regionId(0), 10))
+  const idOf = (name: string) =>
+    regions.find(({ descriptor: { from, to } }) => {
+      const at = name
+      return text(from) <= at && (to.length === 0 || at < text(to))
+    })?.descriptor.id
+  for (const name of ['a', 'z']) {
+    const locked = await world.cluster.write(prewrite(name), idOf(name))
+    assert.equal(locked.op, 'prewritten')
+  }
+  const nowMs = () => world.cluster.world.clock.monotonicMs()
+  const lockedMs = nowMs()
+  // Readers bypass a live transaction, which must then commit above them.
+  assert.deepEqual(await world.read(['a', 'z']), ['1', '1'])
+  const page = await world.value(
+    world.flare().scan('', {
+      from: EMPTY,
+      to: EMPTY,
+      limit: 10,
+      reverse: false,
+      keysOnly: false,
+      at: undefined,
+    }),
+  )
+  assert.deepEqual(
+    unpackRows(page.rows).map((row) => text(row.value)),
+    ['1', '1'],
+  )
+  assert.ok(nowMs() - lockedMs < 1500, 'readers waited')
+  // Writers wait until it expires.
+  await world.put('z', 'after')
+  assert.ok(nowMs() - lockedMs >= 2500, 'a live transaction was rolled back')
+  assert.deepEqual(await world.read(['a', 'z']), ['1', 'after'])
+})
+
+test('only one of two conflicting transactions commits', async () => {
+  const world = await splitWorld()
+  const [one, two] = [await world.stamp(), await world.stamp()]
+  const commits = [one, two].map((start) =>
+    world.flare().commit(start, [mutationOf('a', `${start}`), mutationOf('z', `${start}`)]),
+  )
+  const outcomes = await world.cluster.answer(Promise.all(commits))
+  const committed = outcomes.filter((result) => result.ok && result.value.type === 'committed')
+  assert.equal(committed.length, 1, inspect(outcomes))
+  const values = await world.read(['a', 'z'])
+  assert.equal(values[0], values[1])
+})
+
+test('a future timestamp is rejected in every call, and writes continue', async () => {
+  const world = new FlareWorld()
+  await world.put('a', '1')
+  const future = timestamp((await world.stamp()) + 10n ** 12n)
+  const flare = world.flare()
+  const scan = { from: EMPTY, to: EMPTY, limit: 1, reverse: false, keysOnly: false, at: future }
+  const session = { session: future, sequence: 1, answeredBelow: 0 }
+  const calls: readonly Promise<Outcome<unknown>>[] = [
+    flare.get('', [key('a')], future),
+    flare.scan('', scan),
+    flare.checksum('', { from: EMPTY, to: EMPTY }, future),
+    flare.commit(future, [mutationOf('a', '2')]),
+    flare.write('', putOf('a', '2'), session),
+  ]
+  for (const call of calls) {
+    const result = await world.outcome(call)
+    assert.equal(result.ok ? 'done' : result.problem.reason, 'invalid', inspect(result))
+  }
+  await world.put('a', '3')
+  assert.deepEqual(await world.read(['a'], await world.stamp()), ['3'])
+})

@@ -1,0 +1,49 @@
+/** The GC safe point over real actors. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
+import { holdsKey } from '../../../src/core/region/descriptor.ts'
+import {
+  namespaceId,
+  type RegionCommand,
+  regionId,
+  type Timestamp,
+} from '../../../src/core/region/types.ts'
+import { FlareWorld } from '../../support/flare-world.ts'
+import { key } from '../../support/scripted-regions.ts'
+
+const MINUTE = 60_000
+
+test('the safe point stops below a lock in any region, and advances once the lock is removed', async () => {
+  const placement = { ...FLARE_OPTIONS.placement, keepVersionsMs: 1000 }
+  const world = new FlareWorld({ flare: { ...FLARE_OPTIONS, placement } })
+  const { cluster } = world
+  await world.put('a', '1')
+  await world.split('m')
+  const { regions } = await world.value(world.flare().regions('', regionId(0), 10))
+  const region = regions.find(({ descriptor }) => holdsKey(descriptor, key('a')))?.descriptor.id
+  const passes = async (stamp: Timestamp): Promise<void> => {
+    for (let i = 0; i < 8 && (await world.safePoint()) <= stamp; i++)
+      await cluster.world.advance(10_000)
+    assert.ok((await world.safePoint()) > stamp, 'the safe point did not advance')
+  }
+  await passes(await world.stamp())
+
+  const start = await world.stamp()
+  const keys = [key('a')]
+  const lock: RegionCommand = {
+    op: 'prewrite',
+    start,
+    primary: key('a'),
+    primaryNamespace: namespaceId(1),
+    ttlMs: 4 * MINUTE,
+    mutations: [{ key: key('a'), action: 'put', value: key('2') }],
+    onePhase: false,
+  }
+  assert.equal((await cluster.write(lock, region)).op, 'prewritten')
+  await cluster.world.advance(2 * MINUTE)
+  assert.equal(await world.safePoint(), start - 1n)
+  await cluster.write({ op: 'rollback', start, keys }, region)
+  await passes(start)
+})

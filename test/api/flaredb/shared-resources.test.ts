@@ -1,0 +1,137 @@
+/** No tenant can exhaust what all tenants share: the timestamp oracle and the GC safe point. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
+import { TIMESTAMPS_BULK_WAITING_MAX } from '../../../src/api/flare/limits.ts'
+import { TimestampRequests } from '../../../src/api/flare/timestamp-requests.ts'
+import { EMPTY } from '../../../src/base/bytes.ts'
+import { MAX_STAMPS } from '../../../src/core/oracle/oracle.ts'
+import type { SafePointRecord } from '../../../src/core/placement/records.ts'
+import { advanced, HOLD_MS_MAX, HOLDS_MAX, held } from '../../../src/core/placement/safe-point.ts'
+import { compose, LATEST, NEVER, physicalMs } from '../../../src/core/region/timestamps.ts'
+import { type RegionCommand, regionId } from '../../../src/core/region/types.ts'
+import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
+import { key } from '../../support/scripted-regions.ts'
+
+test('a flood of the largest requests does not move the oracle faster than time', async () => {
+  const world = new FlareWorld()
+  const { cluster } = world
+  const external = cluster.node(cluster.names[0] as never).external(1)
+  const first = await world.stamp()
+  const beganMs = external.nowMs()
+  const flood = cluster.names.flatMap((node) =>
+    Array.from({ length: 100 }, () => world.flare(node).stamps(MAX_STAMPS)),
+  )
+  const answers = await cluster.answer(Promise.all(flood), 60_000)
+  assert.ok(answers.every(({ ok }) => ok))
+  const aheadMs = physicalMs(await world.stamp()) - physicalMs(first) - (external.nowMs() - beganMs)
+  assert.ok(aheadMs < 100, `${aheadMs} ms ahead`)
+})
+
+test('a single timestamp does not wait behind bulk requests, and their queue is bounded', async () => {
+  const world = new FlareWorld()
+  await world.stamp()
+  const requests = new TimestampRequests()
+  let served = 0
+  const bulk = Array.from({ length: TIMESTAMPS_BULK_WAITING_MAX + 5 }, async () => {
+    if ((await requests.draw(world.flare(), MAX_STAMPS)).ok) served++
+  })
+  await world.cluster.world.advance(100)
+  const before = served
+  const single = requests.draw(world.flare(), 1).then(() => served - before)
+  assert.ok((await world.cluster.answer(single)) <= 2)
+  await world.cluster.answer(Promise.all(bulk), 60_000)
+  assert.equal(served, TIMESTAMPS_BULK_WAITING_MAX)
+})
+
+test('timestamps from the future are rejected wherever a client can give one', async () => {
+  const world = new FlareWorld()
+  const flare = world.flare()
+  await world.put('a', '1')
+  await world.value(flare.createNamespace('cache', 'eventual'))
+  const at = compose(physicalMs(await world.stamp()) + 600_000, 0)
+  const range = { from: EMPTY, to: EMPTY }
+  const watched = new Promise((ended) => {
+    const request = {
+      ...range,
+      since: at,
+      keysOnly: false,
+      previous: false,
+      everyMs: 100,
+      holdMs: 1,
+    }
+    flare.watch('', request, { onUpdate: ended, onError: ended })
+  })
+  const ops = [{ key: key('a'), action: 'put', value: EMPTY, ttlMs: 0 } as const]
+  const answers = [
+    watched,
+    flare.get('', [key('a')], at),
+    flare.scan('', { ...range, at, limit: 1, reverse: false, keysOnly: false }),
+    flare.checksum('', range, at),
+    flare.commit(at, [mutationOf('a', '2')]),
+    flare.write('', putOf('a', '2'), { session: at, sequence: 1, answeredBelow: 0 }),
+    flare.rawBatch('cache', { ops, after: at, checkExisting: false }),
+  ]
+  for (const answer of await world.cluster.answer(Promise.all(answers), 60_000)) {
+    assert.match(JSON.stringify(answer), /"reason":"invalid"/)
+  }
+  assert.ok((await world.stamp()) < at)
+})
+
+test('a hold that never advances delays the safe point by one hour at most', () => {
+  const holds = [{ service: 'stuck', at: compose(1000, 0), untilMs: Number.MAX_SAFE_INTEGER }]
+  const at = (nowMs: number) =>
+    advanced({ safePoint: NEVER, holds }, compose(nowMs, 0), { keepMs: 500, oldestLock: LATEST })
+  assert.equal(physicalMs(at(HOLD_MS_MAX).safePoint), 1000)
+  assert.equal(physicalMs(at(3 * HOLD_MS_MAX).safePoint), 2 * HOLD_MS_MAX - 500)
+})
+
+test('a hold counts however many others there are', () => {
+  let record: SafePointRecord | undefined = { safePoint: NEVER, holds: [] }
+  for (let i = 0; i < HOLDS_MAX + 10; i++) {
+    const isVictim = i === HOLDS_MAX + 5
+    const hold = { at: compose(isVictim ? 10 : 20, 0), untilMs: isVictim ? 900 : 100 }
+    record = record && held(record, { service: `watch/${i}`, ...hold })
+  }
+  assert.equal(record?.holds.length, HOLDS_MAX + 1)
+  const { safePoint } = advanced(record, compose(500, 0), { keepMs: 0, oldestLock: LATEST })
+  assert.equal(physicalMs(safePoint), 10)
+})
+
+test('a lock whose primary key was in a dropped namespace does not stop the safe point', async () => {
+  const placement = { ...FLARE_OPTIONS.placement, keepVersionsMs: 1000 }
+  const world = new FlareWorld({ flare: { ...FLARE_OPTIONS, placement } })
+  const { cluster } = world
+  await world.put('a', '1')
+  const { regions } = await world.value(world.flare().regions('', regionId(0), 1))
+  const doomed = await world.value(world.flare().createNamespace('doomed', 'strong'))
+  const start = await world.stamp()
+  const lock: RegionCommand = {
+    op: 'prewrite',
+    start,
+    primary: key('p'),
+    primaryNamespace: doomed.id,
+    ttlMs: 3000,
+    mutations: [{ key: key('a'), action: 'put', value: key('2') }],
+    onePhase: false,
+  }
+  assert.equal((await cluster.write(lock, regions[0]?.descriptor.id)).op, 'prewritten')
+  await world.value(world.flare().dropNamespace('doomed', false))
+  const blocked = await world.outcome(world.flare().get('', [key('a')], undefined))
+  assert.equal(!blocked.ok && blocked.problem.reason, 'locked')
+  await cluster.world.advance(90_000)
+  assert.ok((await world.safePoint()) > start)
+  assert.deepEqual(await world.read(['a']), ['1'])
+})
+
+test("an acknowledged transaction survives the drop of its primary key's namespace", async () => {
+  const world = new FlareWorld()
+  const flare = world.flare()
+  await world.put('a', '1')
+  await world.value(flare.createNamespace('doomed', 'strong'))
+  const mutations = [{ ...mutationOf('p', '1'), namespace: 'doomed' }, mutationOf('a', '2')]
+  await world.value(flare.commit(await world.stamp(), mutations))
+  await world.value(flare.dropNamespace('doomed', false))
+  assert.deepEqual(await world.read(['a']), ['2'])
+})

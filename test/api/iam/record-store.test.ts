@@ -1,0 +1,133 @@
+/** Transactions on IAM's records in the system group, and their audit records. */
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { type PlanMutation, RecordStore } from '../../../src/api/iam/state/record-store.ts'
+import { type NodeName, nodeName } from '../../../src/base/ids.ts'
+import { bad, good, type Outcome } from '../../../src/core/iam/outcome.ts'
+import {
+  ADMIN_CHAIN,
+  type AdminNote,
+  adminRecordIn,
+  HEAD_KEY,
+  headIn,
+} from '../../../src/wire/iam-ledger.ts'
+import { RegionCluster } from '../../support/region-cluster.ts'
+import { bytes, text } from '../../support/requests.ts'
+
+const note: AdminNote = {
+  atMs: 1_700_000_000_000,
+  actor: 'user/ada',
+  action: 'iam:role:create',
+  target: 'role/reader',
+  source: '10.0.0.1',
+  reason: '',
+}
+const ALL = { from: ADMIN_CHAIN.from, to: ADMIN_CHAIN.to, limit: 1_000 }
+
+describe('the IAM record store', () => {
+  const cluster = new RegionCluster({ nodes: 3 })
+  const nonMember = nodeName('s1')
+  const storeAt = (node: NodeName, timeoutMs = 8_000): RecordStore =>
+    new RecordStore(cluster.node(node).external(1), { node, founders: cluster.names, timeoutMs })
+  const succeed = async <T>(call: Promise<Outcome<T>>): Promise<T> => {
+    const outcome = await cluster.answer(call)
+    assert.ok(outcome.ok, outcome.ok ? '' : outcome.problem.text)
+    return outcome.value
+  }
+  /** Increments a decimal counter that starts at 0. */
+  const increment =
+    (key: string, noted = note): PlanMutation<number> =>
+    (found) => {
+      const value = Number(text(found.get(key)?.value ?? bytes('0'))) + 1
+      return good({ rows: [{ key, value: bytes(String(value)) }], note: noted, value })
+    }
+  const records = async () => {
+    const { rows } = await succeed(storeAt(nonMember).page(ALL))
+    return rows.map(({ value }) => adminRecordIn(value))
+  }
+
+  before(async () => {
+    await cluster.leader(20_000, SYSTEM)
+    // A node that is not a member of the system group.
+    cluster.start(nonMember)
+    await cluster.world.advance(1_000)
+  })
+  after(() => {
+    for (const name of [...cluster.names, nonMember])
+      if (!cluster.node(name).ended) cluster.crash(name)
+  })
+
+  it('security 27: a change on any node is visible on all nodes and is audited', async () => {
+    for (const [at, node] of [...cluster.names, nonMember].entries()) {
+      const { value, revision } = await succeed(storeAt(node).change(['iam/a'], increment('iam/a')))
+      assert.equal(value, at + 1)
+      for (const reader of [...cluster.names, nonMember]) {
+        const row = (await succeed(storeAt(reader).read(['iam/a', 'iam/none']))).get('iam/a')
+        assert.deepEqual([row && text(row.value), row?.revision], [String(value), revision])
+      }
+    }
+    const audited = await records()
+    assert.deepEqual(
+      audited.map(({ number }) => number),
+      [1, 2, 3, 4],
+    )
+    const rows = [{ key: 'iam/a', deleted: false, told: undefined }]
+    assert.deepEqual(audited[0], { ...note, number: 1, rows })
+  })
+
+  it('loses no change or audit record under contention', async () => {
+    const before = (await records()).length
+    const stores = [...cluster.names, nonMember].map((node) => storeAt(node))
+    const values = await Promise.all(
+      Array.from({ length: 40 }, (_, i) =>
+        succeed((stores[i % 4] as RecordStore).change(['iam/b'], increment('iam/b'))),
+      ),
+    )
+    const counted = values.map(({ value }) => value).sort((a, b) => a - b)
+    assert.deepEqual(
+      counted,
+      Array.from({ length: 40 }, (_, i) => i + 1),
+    )
+    assert.equal((await records()).length, before + 40)
+    const head = (await succeed(storeAt(nonMember).read([HEAD_KEY]))).get(HEAD_KEY)
+    assert.equal(headIn(head?.value).records, before + 40)
+  })
+
+  it('writes nothing if a transaction is rejected or has no changes', async () => {
+    const before = await records()
+    const store = storeAt(nonMember)
+    const no = await cluster.answer(store.change(['iam/a'], () => bad('denied', 'not allowed')))
+    assert.deepEqual(no, bad('denied', 'not allowed'))
+    await succeed(store.change(['iam/a'], () => good({ rows: [], note, value: 0 })))
+    assert.deepEqual(await records(), before)
+  })
+
+  it('changes uncached records without updating the head or auditing', async () => {
+    const before = await succeed(storeAt(nonMember).read([HEAD_KEY]))
+    const key = 'iam-kept/family/f1'
+    const keep: PlanMutation<number> = (found) => {
+      const value = Number(text(found.get(key)?.value ?? bytes('0'))) + 1
+      return good({ rows: [{ key, value: bytes(String(value)) }], value })
+    }
+    const stores = cluster.names.map((node) => storeAt(node))
+    await Promise.all(
+      Array.from({ length: 12 }, (_, i) =>
+        succeed((stores[i % 3] as RecordStore).changeUncached([key], keep)),
+      ),
+    )
+    const found = await succeed(storeAt(nonMember).read([key, HEAD_KEY]))
+    assert.equal(text(found.get(key)?.value ?? bytes('')), '12')
+    assert.deepEqual(found.get(HEAD_KEY), before.get(HEAD_KEY))
+  })
+
+  it('survives one failed node and reports unavailability without a majority', async () => {
+    const [first, second, third] = cluster.names as [NodeName, NodeName, NodeName]
+    cluster.crash(first)
+    await succeed(storeAt(nonMember).change(['iam/a'], increment('iam/a')))
+    cluster.crash(second)
+    const outcome = await cluster.answer(storeAt(third).change(['iam/a'], increment('iam/a')))
+    assert.deepEqual([outcome.ok, !outcome.ok && outcome.problem.reason], [false, 'unavailable'])
+  })
+})

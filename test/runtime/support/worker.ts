@@ -1,0 +1,41 @@
+/** The entry point of worker threads in the thread tests. */
+
+import { SILENT } from '../../../src/base/ports/log.ts'
+import { UNMETERED } from '../../../src/base/ports/meter.ts'
+import type { ShardParts, WorkerTask } from '../../../src/runtime/threads/parts.ts'
+import { runWorkerShard } from '../../../src/runtime/threads/worker-shard.ts'
+import { openLevelStore } from '../../../src/storage/level/level-store.ts'
+import { FRAMES } from '../../../src/wire/frame.ts'
+import { defineCounter, echo, programOf, relay } from './actors.ts'
+
+export interface ToyConfig {
+  readonly directory: string
+  readonly counters: readonly string[]
+}
+
+export function toyParts(config: ToyConfig): ShardParts {
+  return {
+    program: programOf([defineCounter(config.counters), relay, echo], { local: 'plain' }),
+    frames: FRAMES,
+    log: SILENT,
+    meter: UNMETERED,
+    openStore: async () => {
+      const store = await openLevelStore({ directory: config.directory, sync: true })
+      return { store, close: () => store.close() }
+    },
+    services: {
+      hang: (ms) => {
+        const end = performance.now() + (ms as number)
+        while (performance.now() < end);
+      },
+      'throw-outside': () => {
+        setImmediate(() => {
+          throw new Error('a bug outside of any actor')
+        })
+      },
+    },
+  }
+}
+
+export const runShard = (task: WorkerTask): Promise<void> =>
+  runWorkerShard(task, () => toyParts(task.config as ToyConfig))
