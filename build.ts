@@ -1,8 +1,9 @@
 /**
- * `npm run build`: what a package has in the place of the sources, in `dist`.
+ * `npm run build`: builds the package into `dist`.
  *
- * The program is gathered in few files, with all packages that are code alone: each thread of a node loads it anew, and finding
- * a thousand files took most of that. The clients, for other programs, come with their types and without others' packages.
+ * The program is bundled with its pure JavaScript dependencies, because every thread loads it and
+ * resolving a thousand files dominated startup. The client libraries ship with type declarations,
+ * and their dependencies stay external.
  */
 
 import { execFileSync } from 'node:child_process'
@@ -10,7 +11,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { join } from 'node:path'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 
-/** Bring parts that are no JavaScript, or files that they open or start themselves. */
+/** Not bundled: they have native addons, or load their own files by path. */
 const INSTALLED = [
   '@node-rs/crc32',
   'classic-level',
@@ -20,10 +21,10 @@ const INSTALLED = [
   'pino',
   'piscina',
 ]
-/** What only benches compare with, from a clone. */
+/** Used only by benchmarks, in a clone. */
 const COMPARED = ['@cedar-policy/cedar-wasm', 'casbin']
 
-/** What is started by name. */
+/** Entry points that are spawned by path. */
 const PROGRAM = [
   'src/cli/main.ts',
   'src/node/worker.ts',
@@ -33,7 +34,7 @@ const PROGRAM = [
   'bench/bare/writer.ts',
   'bench/iam/contestant.ts',
 ]
-/** As `exports` in the manifest names them. */
+/** Must match `exports` in package.json. */
 const CLIENTS = ['src/client/index.ts', 'src/client/flare/index.ts', 'src/client/policy.ts']
 const DASHBOARD = 'src/admin/dashboard'
 
@@ -49,8 +50,8 @@ const COMMON: BuildOptions = {
 }
 
 /**
- * Imported as a module, Node's `http` has every name of it looked up, and one of them loads an HTTP client of its own: 40 ms
- * for each thread. Asked for in this way it does not.
+ * An ESM import of `node:http` evaluates all its getters, one of which loads undici and costs 40 ms
+ * per thread. `getBuiltinModule` avoids that.
  */
 const PLAIN_HTTP: Plugin = {
   name: 'plain-http',
@@ -62,7 +63,7 @@ const PLAIN_HTTP: Plugin = {
   },
 }
 
-/** Into `<directory>/dist`. */
+/** Bundles the program into `<directory>/dist`. */
 export async function buildProgram(directory: string): Promise<void> {
   const dist = join(directory, 'dist')
   const { metafile } = await build({
@@ -70,7 +71,7 @@ export async function buildProgram(directory: string): Promise<void> {
     entryPoints: PROGRAM,
     external: [...INSTALLED, ...COMPARED],
     plugins: [PLAIN_HTTP],
-    // Packages of the older kind ask for Node's own modules by this name.
+    // Bundled CommonJS packages need `require` for Node's built-in modules.
     banner: {
       js: "import { createRequire as requireOf } from 'node:module'; const require = requireOf(import.meta.url);",
     },
@@ -95,7 +96,7 @@ async function buildClients(): Promise<void> {
   execFileSync(tsc, ['-p', 'tsconfig.build.json'], { cwd: import.meta.dirname, stdio: 'inherit' })
 }
 
-/** Of the packages whose code is in the program. */
+/** Collects the licenses of all bundled packages. */
 function licensesOf({ inputs }: Metafile): string {
   const folders = Object.keys(inputs).flatMap(
     (path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],

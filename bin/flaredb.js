@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** `flaredb` is `plasma flare`. */
+/** `flaredb` is an alias for `plasma flare`. */
 
 process.argv.splice(2, 0, 'flare')
 await import('./plasma.js')

@@ -1,6 +1,6 @@
 /**
- * Imports among the files of this package say in full where a file is. Told so, Node spares the search that it makes
- * for each of them: a quarter of what loading a node takes. Others' imports, and those of an older Node, go as always.
+ * A resolve hook for this package's relative imports, which are always complete paths. Skipping
+ * Node's file lookup saves a quarter of a node's load time. Other imports resolve as usual.
  */
 
 import module from 'node:module'

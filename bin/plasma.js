@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * The launcher. Plain JavaScript, because the Node that starts it may be an old one: then it runs
- * itself again on the Node that the package brings. In a clone it runs the sources, packed the build.
+ * The launcher. It is plain JavaScript so that an old Node can start it, in which case it switches
+ * to the bundled Node. It runs the sources in a clone, and `dist` in a package.
  */
 
 import { spawn } from 'node:child_process'
@@ -15,7 +15,7 @@ import './imports.js'
 const NEEDED = 24
 /** The only V8 flag that Plasma sets. Without it, the young generation of each thread grows to 128 MB. */
 const YOUNG_HEAP = '--max-semi-space-size=16'
-/** In every process and thread, before anything of ours is loaded. */
+/** Preloaded in every process and thread. */
 const IMPORTS = `--import=${new URL('imports.js', import.meta.url)}`
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const source = join(root, 'src/cli/main.ts')
@@ -31,16 +31,21 @@ if (Number(process.versions.node.split('.')[0]) >= NEEDED) {
   runOn(bundledNode())
 }
 
-/** For whatever Node this process starts or becomes. Says whether this one was started so. */
+/**
+ * Sets NODE_OPTIONS for child processes and re-execution. Returns whether they were already set.
+ */
 function setNodeOptions() {
   const options = process.env.NODE_OPTIONS ?? ''
   if (options.includes(IMPORTS)) return true
-  // Of an option that is there twice, the last one counts: the user's.
+  // The last occurrence of an option wins, so the user's options come last.
   process.env.NODE_OPTIONS = `${YOUNG_HEAP} ${IMPORTS} ${options}`.trim()
   return false
 }
 
-/** In the same process. Windows cannot, and a pipe to the parent would not survive it: such a node takes more memory. */
+/**
+ * Re-executes to apply NODE_OPTIONS. Skipped on Windows and with a parent pipe, which would not
+ * survive; the node then uses more memory.
+ */
 function startAnew() {
   if (process.platform === 'win32' || process.env.PLASMA_PARENT_FD) return
   const [node, ...args] = process.argv
@@ -48,14 +53,14 @@ function startAnew() {
 }
 
 /**
- * Compiled code is kept in the user's cache, so that the next start takes half the time, and no thread of a
- * node carries a compiler for the sources. Off with Node's own NODE_DISABLE_COMPILE_CACHE=1.
+ * The compile cache halves startup time, and spares each thread from loading the TypeScript
+ * stripper. NODE_DISABLE_COMPILE_CACHE=1 disables it.
  */
 function keepCompiled() {
   const cache = process.env.XDG_CACHE_HOME ?? defaultCache()
   if (cache === undefined) return
   const { directory } = module.enableCompileCache(join(cache, 'plasma'))
-  // Threads and processes of this one look here.
+  // Inherited by worker threads and child processes.
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE ??= directory
 }
 
@@ -79,14 +84,14 @@ function bundledNode() {
     }
   }
   console.error(
-    `plasma needs Node ${NEEDED} or newer, and this is ${process.version}; ` +
-      `install one, or let npm install optional dependencies`,
+    `plasma requires Node ${NEEDED} or newer, but this is ${process.version}; ` +
+      'upgrade Node, or let npm install optional dependencies',
   )
   process.exit(1)
 }
 
 function runOn(node) {
-  // The pipe closes with this process, however it ends, and the other ends with the pipe.
+  // The pipe closes however this process exits, and the child then exits too.
   const child = spawn(node, [main, ...process.argv.slice(2)], {
     stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
     env: { ...process.env, PLASMA_PARENT_FD: '3' },

@@ -1,6 +1,6 @@
 /**
- * What a server tells tools about its services: each .proto file's descriptor with the names it defines, as a
- * module of plain data.
+ * Generates the data module for gRPC reflection: each .proto file's descriptor and the symbols it
+ * defines.
  */
 
 interface Message {
@@ -9,7 +9,7 @@ interface Message {
   readonly enumType?: readonly { readonly name: string }[]
 }
 
-/** The JSON form of a FileDescriptorProto, as far as it is read here. */
+/** The fields used from the JSON form of a FileDescriptorProto. */
 interface File {
   readonly name: string
   readonly package: string
@@ -22,7 +22,7 @@ interface File {
   }[]
 }
 
-/** From the same FileDescriptorSet in both of its forms. */
+/** Takes the JSON and binary encodings of the same FileDescriptorSet. */
 export function descriptorModule(json: string, binary: Uint8Array): string {
   const files = (JSON.parse(json) as { readonly file: readonly File[] }).file
   const coded = partsOf(binary)
@@ -64,12 +64,12 @@ function namesIn(room: string, { name, nestedType, enumType }: Message): string[
   return [own, ...nested, ...(enumType ?? []).map((one) => `${own}.${one.name}`)]
 }
 
-/** A FileDescriptorSet is field 1 again and again, each with its length. */
+/** Splits a FileDescriptorSet, which is a repeated length-delimited field 1. */
 function partsOf(binary: Uint8Array): Uint8Array[] {
   const parts: Uint8Array[] = []
   let at = 0
   while (at < binary.length) {
-    if (binary[at++] !== 0x0a) throw new Error('a FileDescriptorSet has another shape than known')
+    if (binary[at++] !== 0x0a) throw new Error('unexpected field in FileDescriptorSet')
     let length = 0
     for (let shift = 0; ; shift += 7) {
       const byte = binary[at++] as number

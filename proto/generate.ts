@@ -1,6 +1,6 @@
 /**
- * `npm run proto`: generates src/wire/proto from the .proto files here, with buf and a plugin that both come
- * from node_modules. `--check` generates into a temporary directory and fails on any difference.
+ * `npm run proto`: generates src/wire/proto from the .proto files with buf and ts-proto. `--check`
+ * fails if the generated files are out of date.
  */
 
 import { spawnSync } from 'node:child_process'
@@ -43,14 +43,17 @@ function generate(into: string): void {
   writeFileSync(join(into, 'descriptors.ts'), descriptorModule(json, binary))
 }
 
-/** Every decoded message begins with empty fields: to make new ones each time is a good part of the work. */
+/**
+ * Shares one empty array as the default of bytes fields, because allocating them is a large part of
+ * decoding.
+ */
 function shareEmptyBytes(path: string): void {
   const text = readFileSync(path, 'utf8')
   const shared = text.replaceAll('new Uint8Array(0)', 'NO_BYTES')
   if (shared !== text) writeFileSync(path, `${shared}\nconst NO_BYTES = new Uint8Array(0);\n`)
 }
 
-/** What it prints. */
+/** Runs buf and returns its standard output. */
 function buf(...args: readonly string[]): Buffer {
   const env = { ...process.env, PATH: `${BIN}${delimiter}${process.env.PATH}` }
   const done = spawnSync(join(BIN, 'buf'), args, { env })
@@ -58,7 +61,7 @@ function buf(...args: readonly string[]): Buffer {
   throw new Error(`buf ${args[0]} failed: ${done.stderr || done.error}`)
 }
 
-/** Files that one side has and the other has not, or has with other text. */
+/** Lists the files that are missing, extra or different. */
 function differences(fresh: string): string[] {
   const names = new Set([...filesOf(fresh), ...filesOf(OUTPUT)])
   return [...names].filter((name) => read(join(fresh, name)) !== read(join(OUTPUT, name)))

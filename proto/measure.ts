@@ -1,6 +1,6 @@
 /**
- * Which protobuf codec the doors should use: encodes and decodes etcd's hot messages with generated code
- * (ts-proto, with its own writer and with the doors'), and with protobuf-es' reflection over a descriptor set. `node proto/measure.ts`
+ * Benchmarks protobuf codecs on etcd's hot messages: ts-proto with its own writer and with ours,
+ * and protobuf-es reflection. Run with `node proto/measure.ts`.
  */
 
 import { spawnSync } from 'node:child_process'

@@ -1,6 +1,7 @@
 /**
- * A small Kubernetes on FlareDB: a user makes pods, a scheduler that watches them finds each a node, and nobody
- * overwrites what he has not seen. `npm run example examples/objects/main.ts`, while `npm start` runs.
+ * A miniature Kubernetes on FlareDB: a scheduler watches pods and assigns them to nodes, and
+ * optimistic concurrency prevents lost updates. Run `npm start`, then `npm run example
+ * examples/objects/main.ts`.
  */
 
 import { styleText } from 'node:util'
@@ -19,34 +20,34 @@ const db = connect({ endpoints })
 const pods = new Objects<Pod>(db, 'acme/shop/pods/default')
 for (const left of (await pods.list()).items) await pods.delete(left)
 
-say('Ten pods are made, and the scheduler, who watches, gives each a node')
+say('Create ten pods; the scheduler watches them and assigns each to a node')
 const { resourceVersion } = await pods.list()
 const scheduled = schedule(resourceVersion)
 for (let i = 0; i < 10; i++) await pods.create(`web-${i}`, { image: 'shop:1' })
 await scheduled
 
-say('The same list in pages of four, all of one moment')
+say('List the pods in pages of four, from one snapshot')
 for (let token: string | undefined = ''; token !== undefined; ) {
   const page = await pods.list({ limit: 4, token })
   console.log(`  ${page.items.map(({ name, spec }) => `${name} on ${spec.node}`).join(', ')}`)
   token = page.token
 }
 
-say('Ann and Bob both read web-0 and change it; Bob comes second')
+say('Ann and Bob both read web-0 and update it; Bob is second')
 const read = (await pods.get('web-0')) as Stored<Pod>
 const anns = await pods.update(read, { ...read.spec, image: 'shop:2' })
-console.log(`  Ann's is written: ${anns.spec.image}, version ${anns.resourceVersion}`)
+console.log(`  Ann's update succeeded: ${anns.spec.image}, version ${anns.resourceVersion}`)
 try {
   await pods.update(read, { ...read.spec, image: 'shop:1-fixed' })
 } catch (error) {
   if (!(error instanceof Conflict)) throw error
   console.log(
-    `  ${styleText('yellow', "Bob's is refused")}: ${error.message}, not ${read.resourceVersion}`,
+    `  ${styleText('yellow', "Bob's update was rejected")}: ${error.message}, not ${read.resourceVersion}`,
   )
 }
 db.close()
 
-/** Until ten pods have a node. */
+/** Returns when all ten pods are scheduled. */
 async function schedule(since: bigint): Promise<void> {
   let placed = 0
   for await (const event of pods.watch(since)) {
@@ -62,7 +63,7 @@ async function schedule(since: bigint): Promise<void> {
 function show({ type, object: { name, spec } }: Event<Pod>): void {
   const sign = type === 'ADDED' ? styleText('green', '+') : styleText('cyan', '~')
   console.log(
-    `  ${sign} ${name} ${spec.node === undefined ? 'waits for a node' : `runs on ${spec.node}`}`,
+    `  ${sign} ${name} ${spec.node === undefined ? 'is pending' : `runs on ${spec.node}`}`,
   )
 }
 

@@ -1,6 +1,7 @@
 /**
- * Objects as Kubernetes keeps them, in FlareDB: JSON under `k8s/{org}/{project}/{resource}/{namespace}/{name}`,
- * changed only by who has seen the latest version, listed in pages, watched from a list on.
+ * Kubernetes-style object storage on FlareDB: JSON under
+ * `k8s/{org}/{project}/{resource}/{namespace}/{name}`, with optimistic concurrency, paginated lists
+ * and watches.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -9,16 +10,16 @@ import { type FlareClient, type Row, textOf, VersionMismatch } from 'plasma/flar
 export interface Stored<T> {
   readonly name: string
   readonly uid: string
-  /** That of FlareDB's row: another one after every change. */
+  /** The version of the FlareDB row, which changes with every write. */
   readonly resourceVersion: bigint
   readonly spec: T
 }
 
 export interface Page<T> {
   readonly items: readonly Stored<T>[]
-  /** The moment that this list shows: a watch goes on from here. */
+  /** The snapshot timestamp of the list. Start a watch from it. */
   readonly resourceVersion: bigint
-  /** Brings the next page, of the same moment; undefined: that was all. */
+  /** The continuation token for the same snapshot; undefined on the last page. */
   readonly token: string | undefined
 }
 
@@ -46,7 +47,7 @@ export class Objects<T> {
     return row && this.#objectOf(row)
   }
 
-  /** Throws `Conflict` if somebody else has changed the object since it was read. */
+  /** Throws `Conflict` if the object changed since it was read. */
   update(object: Stored<T>, spec: T): Promise<Stored<T>> {
     return this.#write({ ...object, spec })
   }
@@ -67,7 +68,7 @@ export class Objects<T> {
     }
   }
 
-  /** Everything that happens after a version, in order for each object; goes on when a node dies. */
+  /** Yields all events after a version, in order per object. Survives node failures. */
   async *watch(since: bigint, signal?: AbortSignal): AsyncGenerator<Event<T>, void, void> {
     const range = { prefix: this.#prefix, since, previous: true, signal }
     for await (const change of this.#db.namespace().watch(range)) {
@@ -92,7 +93,7 @@ export class Objects<T> {
   }
 }
 
-/** What an API server answers with 409: read the object again, and think again. */
+/** The equivalent of HTTP 409: read the object again and retry. */
 export class Conflict extends Error {}
 
 const throwConflict = (name: string) => (error: unknown) => {

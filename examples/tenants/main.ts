@@ -1,6 +1,6 @@
 /**
- * Two tenants on one cluster, from nothing: who reaches what, and who is refused. `npm run example examples/tenants/main.ts`,
- * while examples/guarded runs, and with the API key of an administrator in PLASMA_TOKEN.
+ * Sets up two tenants and shows which requests are allowed and denied. Start examples/guarded, set
+ * PLASMA_TOKEN to an administrator's API key, and run `npm run example examples/tenants/main.ts`.
  */
 
 import { styleText } from 'node:util'
@@ -9,11 +9,11 @@ import { Table } from './table.ts'
 
 const { PLASMA_TOKEN } = process.env
 if (PLASMA_TOKEN === undefined) {
-  console.error('PLASMA_TOKEN must hold an API key of an administrator: see examples/guarded')
+  console.error("set PLASMA_TOKEN to an administrator's API key; see examples/guarded")
   process.exit(1)
 }
 
-// Ids of people who are gone are never used again, so each run has tenants of its own.
+// The ids of deleted users cannot be reused, so each run creates new tenants.
 const run = Date.now().toString(36)
 const [acme, rival] = [`acme-${run}`, `rival-${run}`]
 const shop = `${acme}/shop`
@@ -24,7 +24,7 @@ const root = new Person('root', PLASMA_TOKEN)
 const table = new Table()
 
 table.begin('set-up')
-await table.may(root, 'makes the orgs acme and rival, and the project shop in acme', () =>
+await table.may(root, 'creates the orgs acme and rival, and the project acme/shop', () =>
   root.client.iam.create(
     { of: 'org', record: { id: acme, title: 'Acme' } },
     { of: 'org', record: { id: rival, title: 'Rival' } },
@@ -54,38 +54,40 @@ const writeKey = ({ client }: Person) => client.kv.put(`${shop}/teapots`, '7')
 
 table.begin('cross-tenant denial')
 await table.mayNot(eve, 'reads a key of shop', readKey)
-await table.mayNot(eve, 'looks up shop', () => eve.client.iam.record('project', shop))
+await table.mayNot(eve, 'reads the project shop', () => eve.client.iam.record('project', shop))
 await table.mayNot(eve, 'makes herself admin of acme', () => eve.gives(eve, 'OrgAdmin', inAcme))
 
 table.begin('project roles')
 await table.may(bob, 'writes a key of shop', writeKey)
 await table.mayNot(bob, 'makes sam a member', () => bob.gives(sam, 'ProjectMember', inShop))
-await table.may(ada, 'writes over it', writeKey)
+await table.may(ada, 'overwrites that key', writeKey)
 
 table.begin('inheritance')
 for (const who of [root, olga, ada]) {
-  await table.may(who, 'starts a machine in shop, by a role above it or at it', startMachine)
+  await table.may(who, 'starts a VM in shop, with a direct or inherited role', startMachine)
 }
-await table.mayNot(sam, 'starts a machine in shop', startMachine)
+await table.mayNot(sam, 'starts a VM in shop', startMachine)
 
 table.begin('custom role')
-await table.may(olga, 'makes a role of her own, for storage, and gives it to sam', async () => {
+await table.may(olga, 'creates a custom storage role and grants it to sam', async () => {
   const id = `${acme}/storage-operator`
   const permissions = [{ actions: ['storage:bucket:*'], resources: ['*'] }]
   await olga.client.iam.create({ of: 'role', record: { id, title: '', permissions } })
   await olga.gives(sam, id, inAcme)
 })
-await table.may(sam, 'makes a bucket in shop', makeBucket)
+await table.may(sam, 'creates a bucket in shop', makeBucket)
 await table.mayNot(sam, 'reads a key of shop', readKey)
 
 table.begin('combined bindings')
-await table.may(olga, 'lets sam look at shop, too', () => olga.gives(sam, 'ProjectViewer', inShop))
-await table.may(sam, 'makes a bucket in shop', makeBucket)
+await table.may(olga, 'also makes sam a viewer of shop', () =>
+  olga.gives(sam, 'ProjectViewer', inShop),
+)
+await table.may(sam, 'creates a bucket in shop', makeBucket)
 await table.may(sam, 'reads a key of shop', readKey)
 await table.mayNot(sam, 'writes a key of shop', writeKey)
 
 for (const { client } of [root, olga, ada, bob, sam, eve]) client.close()
 const isRight = table.surprises === 0
-const verdict = isRight ? 'Everybody reaches what is his' : 'Not everybody reaches what is his'
+const verdict = isRight ? 'All decisions were as expected' : 'Some decisions were not as expected'
 console.log(styleText(isRight ? 'green' : 'red', `\n${verdict}`))
 process.exitCode = isRight ? 0 : 1

@@ -1,9 +1,9 @@
-/** Somebody with an account, who shows the cluster an API key of his own with each call. */
+/** A user with a client that authenticates with the user's API key. */
 
 import { connect, type PlasmaClient } from 'plasma/chainfire'
 import { endpoints } from '../endpoints.ts'
 
-/** Nothing named is the whole cluster. */
+/** An empty scope is the whole cluster. */
 interface Place {
   readonly org?: string
   readonly project?: string
@@ -20,7 +20,7 @@ export class Person {
     this.client = connect({ endpoints, token: apiKey })
   }
 
-  /** An account in an org, and a key for it. */
+  /** Creates a user in an org, with an API key. */
   async hires(name: string, org: string): Promise<Person> {
     const { iam, tokens } = this.client
     const id = `${org}/${name}`
@@ -36,16 +36,16 @@ export class Person {
     return new Person(name, secret, id)
   }
 
-  /** A role at a place, and below it. */
+  /** Grants a role in a scope and everything under it. */
   async gives(to: Person, role: string, scope: Place): Promise<void> {
     const principal = { kind: 'user', id: to.#id } as const
     const binding = { id: '', principal, role, scope, effect: 'allow' } as const
     await this.client.iam.create({ of: 'binding', record: binding })
-    // All nodes hear of it within half a second; this question is answered when that of `to` has.
+    // A fully consistent request waits until the grantee's node has the new binding.
     await to.mayDo('iam:org:get', 'any')
   }
 
-  /** Whether he may do this to a thing in a project, by all that was changed until now. */
+  /** Checks an action on a resource in a project, against the latest policy. */
   async mayDo(action: string, project: string): Promise<boolean> {
     const [orgId = '', projectId = ''] = project.split('/')
     const [, kind = ''] = action.split(':')

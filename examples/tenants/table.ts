@@ -1,21 +1,21 @@
-/** What people try, line by line: what the cluster answered, and whether it should have. */
+/** Prints one row per request, with its decision and whether that was expected. */
 
 import { styleText } from 'node:util'
 import { CallFailed } from 'plasma/chainfire'
 import type { Person } from './person.ts'
 
-/** True and false are answers; what is neither was done, unless the cluster refuses it. */
+/** Counts as denied if it returns false or the cluster rejects it. */
 type Try = (who: Person) => Promise<unknown>
 
 const WIDTHS = [21, 6, 62]
 
 export class Table {
-  /** Answers that are not what they should be. */
+  /** The number of unexpected decisions. */
   surprises = 0
   #scenario = ''
 
   constructor() {
-    this.#line('scenario', 'who', 'does', 'answer')
+    this.#line('scenario', 'user', 'action', 'result')
   }
 
   begin(scenario: string): void {
@@ -27,14 +27,14 @@ export class Table {
   }
 
   mayNot(who: Person, does: string, tries: Try): Promise<void> {
-    return this.#row(who, does, tries, 'refused')
+    return this.#row(who, does, tries, 'denied')
   }
 
   async #row(who: Person, does: string, tries: Try, expected: string): Promise<void> {
-    const answer = (await isAllowed(who, tries)) ? 'allowed' : 'refused'
+    const answer = (await isAllowed(who, tries)) ? 'allowed' : 'denied'
     if (answer !== expected) this.surprises++
     const word = styleText(answer === 'allowed' ? 'green' : 'yellow', answer)
-    const note = answer === expected ? '' : styleText('red', ` and should be ${expected}`)
+    const note = answer === expected ? '' : styleText('red', ` (expected ${expected})`)
     this.#line(this.#scenario, who.name, does, word + note)
     this.#scenario = ''
   }

@@ -6,7 +6,7 @@ import { endpoints } from '../endpoints.ts'
 import { Lock } from './lock.ts'
 
 const VM = 'acme/shop/web'
-/** Of the lease. Thirty are usual; who watches an example is less patient. */
+/** The lease TTL. 30 is typical; this is shorter to keep the example quick. */
 const SECONDS = 6
 
 const [, , host = 'host'] = process.argv
@@ -34,7 +34,7 @@ while (!lock.over.aborted) {
   say(`web beats: ${++beats}`)
   await sleep(500)
 }
-say('holds the lock no more, and stops web')
+say('no longer holds the lock, and stops web')
 cluster.close()
 
 function say(what: string): void {

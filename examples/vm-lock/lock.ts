@@ -1,6 +1,7 @@
 /**
- * A lock in Chainfire that goes with its holder: its key hangs on a lease, which ends when nobody renews it. A holder
- * that was paused learns late that it has lost the lock; so it writes through the lock, and the cluster looks then.
+ * A distributed lock on Chainfire. Its key is attached to a lease, so it is released if the holder
+ * dies. A paused holder may not notice that it lost the lock, so writes are fenced by the lock's
+ * revision.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -10,7 +11,7 @@ export class Lock {
   readonly #cluster: PlasmaClient
   readonly #key: string
   readonly #lease: bigint
-  /** At which the key was made: that of another holder is another. */
+  /** The key's create revision, which serves as the fencing token. */
   readonly #revision: number
   readonly #over = new AbortController()
 
@@ -21,7 +22,7 @@ export class Lock {
     this.#revision = revision
   }
 
-  /** Waits until nobody holds it: at most `ttl` seconds after a holder's death. */
+  /** Waits for the lock. It becomes free at most `ttl` seconds after its holder dies. */
   static async take(cluster: PlasmaClient, key: string, holder: string, ttl = 30): Promise<Lock> {
     for (;;) {
       const askedMs = performance.now()
@@ -40,12 +41,12 @@ export class Lock {
     }
   }
 
-  /** Aborts when the lock is lost or released: then its holder stops what it does. */
+  /** Aborts when the lock is lost or released. The holder must then stop its work. */
   get over(): AbortSignal {
     return this.#over.signal
   }
 
-  /** Does all of it if the lock is still held; false: it is not, and nothing was done. */
+  /** Applies the operations atomically if the lock is still held, and returns whether it was. */
   async write(...operations: readonly Operation[]): Promise<boolean> {
     const held = { key: this.#key, target: 'create', is: '=', to: this.#revision } as const
     return (await this.#cluster.kv.txn({ compare: [held], success: operations })).succeeded
@@ -62,7 +63,7 @@ export class Lock {
     while (!this.over.aborted && performance.now() < endsMs) {
       const nowMs = performance.now()
       const ttl = await this.#cluster.lease.keepAlive(this.#lease, { timeoutMs }).catch(() => {})
-      if (ttl !== undefined) endsMs = nowMs + 1000 * ttl // 0: the lease is gone
+      if (ttl !== undefined) endsMs = nowMs + 1000 * ttl // 0 if the lease has expired
       await sleep(timeoutMs, undefined, { ref: false })
     }
     this.#over.abort()

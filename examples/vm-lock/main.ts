@@ -1,6 +1,6 @@
 /**
- * Two hosts want to run the same virtual machine, and only one may. The first is killed without a word, and the second
- * takes over. `npm run example examples/vm-lock/main.ts`, while `npm start` runs.
+ * Two hosts compete to run one virtual machine. The first is killed, and the second takes over. Run
+ * `npm start`, then `npm run example examples/vm-lock/main.ts`.
  */
 
 import { type ChildProcess, fork } from 'node:child_process'
@@ -19,7 +19,7 @@ const berlin = start('berlin', 'magenta')
 await says(berlin, 'waits')
 await says(amsterdam, 'web beats')
 
-console.log(styleText('red', 'kill -9   amsterdam; its lease ends within six seconds'))
+console.log(styleText('red', 'kill -9   amsterdam; its lease expires within six seconds'))
 amsterdam.process.kill('SIGKILL')
 await says(berlin, 'web beats')
 

@@ -1,4 +1,4 @@
-/** Asks a node for its status over HTTP, plain or in TLS. */
+/** Fetches a node's status over HTTP or HTTPS. */
 
 import { readFileSync } from 'node:fs'
 import { get as getPlain, type IncomingMessage } from 'node:http'
@@ -13,23 +13,22 @@ import type { Credentials } from './credentials.ts'
 const PATIENCE_MS = 2000
 
 export interface Target {
-  /** `http://host:port`, or `https`. */
+  /** `http://host:port` or `https://host:port`. */
   readonly url: string
-  /** Read anew each time: certificates are renewed. */
+  /** Called for every request, because certificates may be rotated. */
   credentials(): Credentials | undefined
-  /** Who asks. */
   readonly token?: string | undefined
 }
 
 export interface Answer {
   readonly report: StatusReport | undefined
-  /** Why there is none, where whoever asks can mend it. */
+  /** Why there is no report, if the user can fix the cause. */
   readonly failure?: string | undefined
 }
 
-const NOBODY = 'it wants to know who asks; give --token, or PLASMA_TOKEN'
+const NOBODY = 'authentication required; use --token or set PLASMA_TOKEN'
 
-/** What the node tells; nothing if it does not answer. */
+/** Never rejects: the report is undefined if the node is unreachable or denies the request. */
 export async function askStatus({ url, credentials, token }: Target): Promise<Answer> {
   try {
     const { status, body } = await getPage(`${url}/status`, credentials(), token)
@@ -40,7 +39,7 @@ export async function askStatus({ url, credentials, token }: Target): Promise<An
   }
 }
 
-/** Where a node answers HTTP: by its config, or by what it wrote when the config leaves it open. */
+/** The node's HTTP URL, from its config or, if the port is 0, from its `ready.json`. */
 export function httpUrl({ data, http, tls }: NodeConfig): string {
   const scheme = tls !== undefined && http.tls ? 'https' : 'http'
   const written = http.port === 0 ? readReady(data)?.http : undefined
@@ -73,14 +72,14 @@ function get(text: string, given: RequestOptions): Promise<IncomingMessage> {
   })
 }
 
-/** A node that is not there, or is too slow, is down: that says enough. */
+/** Explains TLS errors. Other errors need no text, because the node is shown as down. */
 function mendable(error: unknown): string | undefined {
   const code = error instanceof Error && 'code' in error ? String(error.code) : ''
   if (/TLSV1.*(CERTIFICATE|UNKNOWN_CA)/.test(code)) {
-    return 'it refuses the certificate of this client, or wants one; give --cert and --key'
+    return 'client certificate missing or rejected; use --cert and --key'
   }
   if (/CERT|SIGNATURE|ALTNAME/.test(code)) {
-    return `its certificate is not trusted (${code}); give the --cacert that signed it`
+    return `server certificate is not trusted (${code}); use --cacert`
   }
   return undefined
 }

@@ -1,7 +1,4 @@
-/**
- * A certificate authority for one cluster, and the certificates that it issues: X.509 with P-256 keys, as
- * PEM. It keeps nothing; whoever holds its key can issue more.
- */
+/** A stateless certificate authority that issues X.509 certificates with P-256 keys. */
 
 import { createHash, randomBytes, webcrypto } from 'node:crypto'
 import { BitString, Integer, OctetString, Utf8String } from 'asn1js'
@@ -18,18 +15,18 @@ import {
 } from 'pkijs'
 import { parseIp } from '../base/ip.ts'
 
-/** Both in PEM; the key in PKCS #8. */
+/** PEM-encoded. The key is in PKCS #8 format. */
 export interface Issued {
   readonly cert: string
   readonly key: string
 }
 
 export interface Wish {
-  /** The subject's common name: who a client is. */
+  /** The subject's common name. */
   readonly name: string
-  /** Host names and addresses that a server is reached by; none for one that only calls. */
+  /** Host names and IP addresses of a server. Empty for a client certificate. */
   readonly hosts: readonly string[]
-  /** Names its owner to the cluster: `spiffe://demo/service-account/ci`. */
+  /** The SPIFFE ID, such as `spiffe://demo/service-account/ci`. */
   readonly uri?: string
   readonly days: number
 }
@@ -38,7 +35,7 @@ type Key = webcrypto.CryptoKey
 type KeyPair = webcrypto.CryptoKeyPair
 
 const DAY_MS = 86_400_000
-/** Clocks of machines differ: valid from a little earlier on. */
+/** Certificates are backdated to tolerate clock skew. */
 const EARLIER_MS = 3_600_000
 
 const ECDSA = { name: 'ECDSA', namedCurve: 'P-256' }
@@ -53,7 +50,7 @@ const OID = {
   serverAuth: '1.3.6.1.5.5.7.3.1',
   clientAuth: '1.3.6.1.5.5.7.3.2',
 }
-/** The first bits of a BIT STRING: digitalSignature; and keyCertSign with cRLSign. */
+/** Key usage bits (RFC 5280, 4.2.1.3): digitalSignature, and keyCertSign with cRLSign. */
 const SIGN = { bits: 0x80, unused: 7 }
 const SIGN_CERTIFICATES = { bits: 0x06, unused: 1 }
 
@@ -81,7 +78,7 @@ export class Authority {
     return new Authority(await inPem(certificate, keys), certificate, keys.privateKey)
   }
 
-  /** Good for both ends of a connection: nodes are called, and call. */
+  /** Server certificates also allow client authentication, because nodes act as both. */
   async issue(wish: Wish): Promise<Issued> {
     const keys = await newKeys()
     const certificate = await draft(wish, keys.publicKey)
@@ -108,7 +105,7 @@ export class Authority {
 const newKeys = (): Promise<KeyPair> =>
   webcrypto.subtle.generateKey(ECDSA, true, ['sign', 'verify'])
 
-/** All but the issuer and what the certificate is good for. */
+/** A certificate without issuer, extensions and signature. */
 async function draft({ name, days }: Wish, publicKey: Key): Promise<Certificate> {
   const certificate = new Certificate()
   certificate.version = 2
@@ -125,7 +122,7 @@ async function draft({ name, days }: Wish, publicKey: Key): Promise<Certificate>
   return certificate
 }
 
-/** As an ASN.1 integer must be, to be more than zero and of no needless length. */
+/** Sets the leading bits so that the ASN.1 integer is positive and minimally encoded. */
 function positive(bytes: Uint8Array): ArrayBuffer {
   const first = ((bytes[0] as number) & 0x3f) | 0x40
   return Uint8Array.from([first, ...bytes.subarray(1)]).buffer
@@ -143,7 +140,7 @@ function keyUsage({ bits, unused }: { bits: number; unused: number }): Extension
   return extension(OID.keyUsage, true, new BitString({ valueHex, unusedBits: unused }))
 }
 
-/** Tells keys apart, and no more: RFC 7093's first method. */
+/** The key identifier, by method 1 of RFC 7093. */
 function keyIdentifier({ subjectPublicKeyInfo }: Certificate): OctetString {
   const key = subjectPublicKeyInfo.subjectPublicKey.valueBlock.valueHexView
   const hash = createHash('sha256').update(key).digest().subarray(0, 20)

@@ -1,4 +1,4 @@
-/** The values of an option that may be repeated. */
+/** Accumulates the values of a repeatable option. */
 export const collect = (value: string, before: readonly string[] = []): readonly string[] => [
   ...before,
   value,

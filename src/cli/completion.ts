@@ -1,6 +1,6 @@
 /**
- * `plasma completion SHELL`: a script by which the shell completes commands, options and their choices. All of it is written down in the
- * script, so that a Tab starts no program; whoever updates plasma opens a new shell.
+ * `plasma completion SHELL`: generates a completion script for commands, options and choices. The
+ * script is self-contained, so pressing Tab starts no process.
  */
 
 import type { Command } from 'commander'
@@ -25,7 +25,7 @@ complete -o default -F _plasma plasma flaredb`
 
 const zsh = (
   entries: readonly Entry[],
-): string => `# Completes plasma and flaredb in zsh. In ~/.zshrc, behind compinit: source <(plasma completion zsh)
+): string => `# Completes plasma and flaredb in zsh. In ~/.zshrc, after compinit: source <(plasma completion zsh)
 ${wordsFunction(entries)}
 _plasma() {
   local at=plasma word
@@ -68,7 +68,7 @@ for command in plasma flaredb
   complete -c $command -n '__plasma >/dev/null' -f -a '(__plasma)'
 end`
 
-/** The words behind a place, for shells that read what sh does. */
+/** The POSIX shell function that prints the completions for a command path. */
 const wordsFunction = (entries: readonly Entry[]): string => `_plasma_words() {
   case "$1" in
 ${entries.map(([path, words]) => `    ${quoted(path)}) echo ${quoted(words.join(' '))} ;;`).join('\n')}
@@ -77,7 +77,6 @@ ${entries.map(([path, words]) => `    ${quoted(path)}) echo ${quoted(words.join(
 }
 `
 
-/** How each shell looks up what may follow, and what it is told. */
 const SHELLS = { bash, zsh, fish }
 export type Shell = keyof typeof SHELLS
 
@@ -86,7 +85,9 @@ export const completionFor = (shell: Shell, program: Command): string =>
 
 type Entry = readonly [path: string, words: readonly string[]]
 
-/** What may follow a command; and what an option may be, under its name and `=`. */
+/**
+ * Lists the completions of each command path, and the choices of each option under `PATH --flag=`.
+ */
 function entriesOf(command: Command, path: string): readonly Entry[] {
   const { commands, options } = command
   const names = commands.map((each) => each.name())

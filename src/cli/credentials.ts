@@ -1,4 +1,4 @@
-/** With what the command line speaks TLS to nodes: what its flags name, or what a node's own config does. */
+/** The CLI's TLS credentials, from flags or from a node's config. */
 
 import { readFileSync } from 'node:fs'
 import type { RequestOptions } from 'node:https'
@@ -14,10 +14,10 @@ export type Credentials = Pick<
   'ca' | 'cert' | 'key' | 'checkServerIdentity' | 'allowPartialTrustChain'
 >
 
-/** The OID of the extended key usage. */
+/** The OID of the clientAuth extended key usage. */
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 
-/** Named as etcdctl's. */
+/** The same flags as etcdctl. */
 export interface CredentialFlags {
   readonly cacert?: string
   readonly cert?: string
@@ -27,16 +27,24 @@ export interface CredentialFlags {
 export const withCredentialFlags = (command: Command): Command =>
   command
     .addOption(
-      new Option('--cacert <file>', 'who signed the certificates of nodes').env('PLASMA_CACERT'),
+      new Option('--cacert <file>', 'verify server certificates using this CA bundle').env(
+        'PLASMA_CACERT',
+      ),
     )
-    .addOption(new Option('--cert <file>', 'a certificate to show to nodes').env('PLASMA_CERT'))
-    .addOption(new Option('--key <file>', 'its private key').env('PLASMA_KEY'))
+    .addOption(
+      new Option('--cert <file>', 'identify the client using this TLS certificate file').env(
+        'PLASMA_CERT',
+      ),
+    )
+    .addOption(
+      new Option('--key <file>', 'identify the client using this TLS key file').env('PLASMA_KEY'),
+    )
 
-/** Undefined when no flag is given. */
+/** Returns undefined if no TLS flag is set. */
 export function credentialsOf({ cacert, cert, key }: CredentialFlags): ClientTls | undefined {
   if (cacert === undefined && cert === undefined && key === undefined) return undefined
   if ((cert === undefined) !== (key === undefined)) {
-    throw new NodeRefused('--cert and --key go together; give both, or neither')
+    throw new NodeRefused('--cert and --key must be used together')
   }
   return {
     ca: readNamed('--cacert', cacert),
@@ -46,15 +54,15 @@ export function credentialsOf({ cacert, cert, key }: CredentialFlags): ClientTls
 }
 
 /**
- * Whoever may read a node's config may read its key, and knows its certificate: that one is trusted under
- * whatever address the node listens on.
+ * Uses the node's own certificate and key, which a user who can read its config can also read. That
+ * exact certificate is trusted regardless of the host name.
  */
 export function credentialsOfNode({ tls }: NodeConfig): Credentials | undefined {
   if (tls === undefined) return undefined
   const { cert, key, ca } = readTlsFiles(tls).files
   const [leaf] = certificatesIn(cert)
   const own = leaf?.raw
-  // A node that asks for certificates would reject one that is for servers only.
+  // A node that requires client certificates would reject a server-only certificate.
   const isForClients = leaf?.keyUsage?.includes(CLIENT_AUTH) ?? true
   return {
     ca: ca === undefined ? [cert] : [cert, ca],
@@ -71,6 +79,6 @@ function readNamed(flag: string, file: string | undefined): string | undefined {
     return readFileSync(file, 'utf8')
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? error.code : error
-    throw new NodeRefused(`${flag} ${file} cannot be read (${code}); mend the path`)
+    throw new NodeRefused(`cannot read ${flag} ${file} (${code})`)
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Writes the files of a new cluster: a config for each node, with a secret that nobody else knows, and
- * certificates if TLS is wished.
+ * `plasma init`: writes a config file for each node of a new cluster, with a random shared secret
+ * and optional TLS certificates.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -14,17 +14,16 @@ import { NodeRefused } from '../node/refused.ts'
 import type { NewFile } from './new-certificates.ts'
 
 export interface InitOptions {
-  /** Names with commas between. */
+  /** Comma-separated node names. */
   readonly nodes: string
   readonly name: string
   readonly host: string
-  /** The host that clients are told to dial. */
+  /** The host to advertise to clients. */
   readonly advertise?: string
   /** Client port of the first node. */
   readonly port: string
-  /** Who may do what: by a policy, or everybody everything. */
   readonly access: NodeConfig['access']
-  /** An authority of the cluster's own, and certificates for the nodes and one client. */
+  /** Whether to generate a CA, node certificates and a client certificate. */
   readonly tls?: boolean
 }
 
@@ -42,10 +41,10 @@ interface NewCluster {
 const HTTP_OFFSET = 5702
 const LINK_OFFSET = 22_412
 const STEP = 100
-/** Where certificates lie, beside the configs. */
+/** The certificate directory, relative to the config files. */
 export const CERTIFICATES = 'certs'
 
-/** The paths written. Overwrites nothing. */
+/** Returns the paths written. Fails without writing anything if one of them exists. */
 export async function initCluster(directory: string, options: InitOptions): Promise<string[]> {
   const cluster = newCluster(options)
   const configs = cluster.names.map((name, i) => ({
@@ -57,7 +56,7 @@ export async function initCluster(directory: string, options: InitOptions): Prom
   const files = [...configs, ...(cluster.tls ? await certificatesOf(directory, cluster) : [])]
   const there = files.find(({ path }) => existsSync(path))
   if (there !== undefined) {
-    throw new NodeRefused(`${there.path} is there already; remove it, or choose another directory`)
+    throw new NodeRefused(`${there.path} already exists; remove it or choose another directory`)
   }
   for (const { path, text, secret } of files) {
     mkdirSync(dirname(path), { recursive: true })
@@ -81,7 +80,9 @@ function newCluster(options: InitOptions): NewCluster {
   const names = nodes.split(',').map((each) => each.trim())
   const first = Number(port)
   if (!Number.isInteger(first) || first < 1 || first + LINK_OFFSET + STEP * names.length > 65_535) {
-    throw new NodeRefused(`--port ${port} leaves no room for the others; take one near 2379`)
+    throw new NodeRefused(
+      `--port ${port} is out of range for the ports derived from it; use one near 2379`,
+    )
   }
   const secret = randomBytes(24).toString('base64url')
   return { names, cluster: name, host, advertise: given?.host, first, secret, access, tls }
@@ -125,7 +126,7 @@ const tlsText = (name: string): string => `tls:
   clientAuth: required
 `
 
-/** What a node would refuse is not written. The texts differ in nothing that could be wrong in one alone. */
+/** Validates one config. The others differ only in node name and ports. */
 function refuseMistakes(text: string): void {
   try {
     checkConfig({ file: 'config', text, environment: {}, sets: [] })

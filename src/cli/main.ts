@@ -1,4 +1,4 @@
-/** The command line: names the commands, and turns what they throw into one line and an exit code. */
+/** The CLI entry point: registers the commands, and maps errors to a message and an exit code. */
 
 import { Argument, Command, CommanderError, Option } from 'commander'
 import { ConfigError } from '../config/problem.ts'
@@ -12,15 +12,16 @@ import { addSkipEntryCommand } from './skip-entry.ts'
 import { versionOfPackage } from './version.ts'
 import { withWhoFlag } from './who-flags.ts'
 
-// What packages will have to change (grpc-js names an address in TLS) is no news for who runs a command.
+// Deprecation warnings from dependencies (grpc-js uses IP addresses for SNI) are of no use to
+// users.
 process.noDeprecation = true
-// Whoever reads has seen enough: `head`, or a pager that was left.
+// EPIPE means that the reader, such as `head` or a pager, has exited.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error
   process.exit()
 })
 
-/** Completion tells of all commands. */
+/** Whether a command's module must be loaded. Completion needs all of them. */
 const isAsked = (name: string): boolean => [name, 'completion'].includes(process.argv[2] ?? '')
 
 const program = new Command('plasma')
@@ -31,33 +32,33 @@ const program = new Command('plasma')
 
 program
   .command('init')
-  .description('write the config files of a new cluster, with a random secret')
-  .argument('[directory]', 'where to write them', '.')
-  .option('--nodes <names>', 'names of the nodes, with commas between', 'n1,n2,n3')
-  .option('--name <name>', 'name of the cluster', 'plasma')
+  .description('Generate the config files of a new cluster')
+  .argument('[directory]', 'output directory', '.')
+  .option('--nodes <names>', 'comma-separated node names', 'n1,n2,n3')
+  .option('--name <name>', 'cluster name', 'plasma')
   .option('--host <host>', 'address that all nodes listen on', '127.0.0.1')
-  .option('--advertise <host>', 'host that clients are told to dial, if it differs')
-  .option('--port <port>', 'client port of the first node; the next have 100 more each', '2379')
+  .option('--advertise <host>', 'host to advertise to clients, if different from --host')
+  .option('--port <port>', 'client port of the first node; each further node adds 100', '2379')
   .addOption(
-    new Option('--access <who>', 'who may do what: iam by a policy, open everybody everything')
+    new Option('--access <mode>', 'access control: iam enforces a policy, open allows everything')
       .choices(['iam', 'open'])
       .default('iam'),
   )
-  .option('--tls', 'make a certificate authority, and certificates for the nodes and a client')
+  .option('--tls', 'generate a CA, node certificates and a client certificate')
   .action(async (directory: string, options) => {
     for (const file of await initCluster(directory, options)) console.log(`wrote ${file}`)
-    console.log(`start them all: plasma up ${directory}`)
+    console.log(`start the cluster: plasma up ${directory}`)
     if (options.access === 'open') return
-    console.log('make the first administrator: plasma iam bootstrap NAME --token CREDENTIAL')
-    console.log('CREDENTIAL: one node writes it to bootstrap-credential in its data directory')
+    console.log('create the first administrator: plasma iam bootstrap NAME --token CREDENTIAL')
+    console.log('CREDENTIAL is in the file bootstrap-credential in the data directory of one node')
   })
 
 program
   .command('node')
-  .description('run one node')
-  .requiredOption('-c, --config <file>', 'its config file')
-  .option('--set <key=value>', 'override one key of the config; may be repeated', collect)
-  .option('--rejoin', 'come back as a new member after the data directory was lost')
+  .description('Run a node')
+  .requiredOption('-c, --config <file>', 'config file')
+  .option('--set <key=value>', 'override a config key (repeatable)', collect)
+  .option('--rejoin', 'rejoin as a new member after the data directory was lost')
   .option('--update-settings', 'accept a change of access, flare.enabled or iam.issuer')
   .action(async (options) => {
     const { runNodeCommand } = await import('./node.ts')
@@ -67,9 +68,9 @@ program
 
 program
   .command('up')
-  .description('run every node of a directory, one process each; they end with this one')
-  .argument('<directory>', 'where the config files are')
-  .option('--set <key=value>', 'override one key of every config; may be repeated', collect)
+  .description('Run all nodes configured in a directory as child processes')
+  .argument('<directory>', 'directory with the config files')
+  .option('--set <key=value>', 'override a config key on every node (repeatable)', collect)
   .action(async (directory: string, options) => {
     const { runUp } = await import('./up.ts')
     process.exitCode = await runUp(directory, options.set ?? [])
@@ -77,12 +78,8 @@ program
 
 const status = program
   .command('status')
-  .description('show the nodes, their roles, shards and groups')
-  .argument(
-    '[place]',
-    'a directory of config files, one config file, or host:port of HTTP, https:// before it for TLS',
-    '.',
-  )
+  .description('Show the status of nodes, shards and Raft groups')
+  .argument('[target]', 'config directory, config file, or HTTP address ([https://]host:port)', '.')
   .option('--json', 'print JSON instead of tables')
 
 withCredentialFlags(withWhoFlag(status)).action(async (place: string, options) => {
@@ -94,29 +91,29 @@ addSkipEntryCommand(program)
 
 program
   .command('config')
-  .description('about config files')
+  .description('Inspect the config file format')
   .command('schema')
-  .description('print the JSON Schema of a config file, for editors')
+  .description('Print the JSON Schema of the config file')
   .action(() => console.log(JSON.stringify(configJsonSchema(), null, 2)))
 
 const flare = program
   .command('flare')
-  .description('use and look after FlareDB: keys, namespaces, regions, stores')
-// They bring the client along, which no other command needs.
+  .description('Use and manage FlareDB: keys, namespaces, regions and stores')
+// Loaded on demand, because they import the gRPC client.
 if (isAsked('flare')) (await import('./flare/command.ts')).addFlareCommands(flare)
 
-const iam = program.command('iam').description('what a policy decides, why, and for whom')
+const iam = program.command('iam').description('Manage identities, policies and the audit log')
 if (isAsked('iam')) (await import('./iam/command.ts')).addIamCommands(iam)
 
 const smoke = program
   .command('smoke')
-  .description('try what a cluster is for: on three nodes of its own, or on one that runs')
+  .description('Run smoke tests on a temporary or an existing cluster')
 if (isAsked('smoke')) (await import('./smoke/command.ts')).defineSmoke(smoke)
 
 program
   .command('completion')
-  .description('print what makes a shell complete these commands: source <(plasma completion bash)')
-  .addArgument(new Argument('<shell>', 'which one').choices(['bash', 'zsh', 'fish']))
+  .description('Print a shell completion script: source <(plasma completion bash)')
+  .addArgument(new Argument('<shell>', 'shell type').choices(['bash', 'zsh', 'fish']))
   .action(async (shell: Shell) => {
     const { completionFor } = await import('./completion.ts')
     console.log(completionFor(shell, program))
@@ -124,7 +121,7 @@ program
 
 program
   .command('sim')
-  .description('run the simulator')
+  .description('Run the deterministic simulator')
   .helpOption(false)
   .allowUnknownOption()
   .argument('[args...]')
@@ -135,7 +132,7 @@ program
 
 program
   .command('bench')
-  .description('measure, alone or against etcd')
+  .description('Run benchmarks, optionally against etcd')
   .helpOption(false)
   .allowUnknownOption()
   .argument('[args...]')
@@ -148,16 +145,16 @@ try {
   // Node has already replaced the bytes of an argument that are not UTF-8.
   const damaged = process.argv.slice(2).findIndex((argument) => argument.includes('\ufffd'))
   if (damaged >= 0) {
-    const fix = 'give such keys and values with --hex'
+    const fix = 'use --hex for binary keys and values'
     throw new NodeRefused(`argument ${damaged + 1} is not valid UTF-8, or contains U+FFFD; ${fix}`)
   }
   await program.parseAsync()
 } catch (error) {
-  // At once: what had started before it failed, threads above all, would keep the process.
+  // Exit now, because worker threads that already started would keep the process alive.
   process.exit(explain(error))
 }
 
-/** Prints what users can mend as it is; anything else is a fault of ours and keeps its stack. */
+/** Prints user errors as a message, and anything else, which is a bug, with its stack trace. */
 function explain(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode
   if (error instanceof ConfigError || error instanceof NodeRefused) {

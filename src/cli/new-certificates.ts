@@ -1,4 +1,4 @@
-/** The certificates of a new cluster, as files: its authority, one for each node, one for a client. */
+/** Generates the certificate files of a new cluster: a CA, one per node, and one for a client. */
 
 import { hostname } from 'node:os'
 import { join } from 'node:path'
@@ -8,11 +8,11 @@ import { Authority, type Issued } from './certificates.ts'
 export interface NewFile {
   readonly path: string
   readonly text: string
-  /** For nobody else's eyes. */
+  /** Whether only the owner may read the file. */
   readonly secret: boolean
 }
 
-/** Renewing the authority means telling every client: that should be rare. */
+/** Long, because replacing the CA affects every client. */
 const AUTHORITY_DAYS = 3650
 const DAYS = 825
 
@@ -46,7 +46,7 @@ export async function newCertificates(
   return [...pair('ca', authority.issued), ...nodes.flat(), ...pair('client', client)]
 }
 
-/** Whatever a client may call a node by, as far as it is known here. */
+/** All known names and addresses by which clients may reach the node. */
 function hostsOf(name: string, host: string, advertise = name): string[] {
   const bound = isWildcard(host) ? machineAddresses() : [withoutZone(host)]
   return [...new Set([name, 'localhost', hostname(), '127.0.0.1', '::1', ...bound, advertise])]

@@ -1,4 +1,6 @@
-/** `plasma node`: one node in this process, until a signal, its parent's end, or a fatal error. */
+/**
+ * `plasma node`: runs a node in this process until a signal, the parent's exit or a fatal error.
+ */
 
 import { loadConfig } from '../config/load.ts'
 import { startNode } from '../node/start.ts'
@@ -13,14 +15,14 @@ export interface NodeCommandOptions {
   readonly updateSettings: boolean
 }
 
-/** Resolves when the node runs; the process ends by the signals. */
+/** Resolves once the node is running. The signal handlers exit the process. */
 export async function runNodeCommand(options: NodeCommandOptions): Promise<void> {
   const config = loadConfig({
     file: options.config,
     environment: process.env,
     sets: options.set,
   })
-  // A parent that was killed leaves no time to be polite, and nobody to wait for it.
+  // The parent was killed, so nothing waits for a graceful shutdown.
   whenParentEnds(() => process.exit(0))
   const node = await startNode(config, { ...options, version: versionOfPackage() })
   const end = (again: boolean): void => {
@@ -33,6 +35,6 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
       },
     )
   }
-  // On a terminal a hang-up says that the terminal is gone.
+  // On a terminal, SIGHUP means that the terminal closed. Otherwise it reloads the certificates.
   onWishToEnd(end, process.stdout.isTTY ? undefined : node.renew)
 }

@@ -1,4 +1,4 @@
-/** The nodes that a place on the command line means: a directory, one config file, or an address. */
+/** Loads the node configs that a command-line argument names. */
 
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,7 +11,7 @@ export interface KnownNode {
   readonly config: NodeConfig
 }
 
-/** Config files of a directory, in the order of their names. */
+/** Loads one config file, or all config files of a directory in name order. */
 export function nodesOf(place: string, sets: readonly string[]): KnownNode[] {
   const files = isDirectory(place)
     ? readdirSync(place)
@@ -20,7 +20,7 @@ export function nodesOf(place: string, sets: readonly string[]): KnownNode[] {
         .map((name) => join(place, name))
     : [place]
   if (files.length === 0) {
-    throw new NodeRefused(`${place} holds no config file; write some with plasma init ${place}`)
+    throw new NodeRefused(`no config files in ${place}; create them with plasma init ${place}`)
   }
   const nodes = files.map((file) => ({
     file,
@@ -30,7 +30,7 @@ export function nodesOf(place: string, sets: readonly string[]): KnownNode[] {
     const other = nodes.findIndex((node) => node.config.node === config.node)
     if (other !== i) {
       throw new NodeRefused(
-        `${file} and ${nodes[other]?.file} are both of node ${config.node}; name them apart`,
+        `${file} and ${nodes[other]?.file} both configure node ${config.node}; node names must be unique`,
       )
     }
   }

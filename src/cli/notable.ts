@@ -1,4 +1,7 @@
-/** What a node logged, as one short line for a person; undefined for what a picture shows anyway. */
+/**
+ * Formats node log records as short lines for the live view, dropping those that its table makes
+ * redundant.
+ */
 
 import colors from 'picocolors'
 
@@ -32,19 +35,19 @@ function sentenceOf({ level, msg, ...record }: LogRecord): string | undefined {
   if (level < WARN && isOfOtherGroup(record.actor)) return undefined
   switch (msg) {
     case 'role':
-      return record.role === 'leader' ? `leads, in term ${record.term}` : undefined
+      return record.role === 'leader' ? `became leader in term ${record.term}` : undefined
     case 'link is up':
       return `link to ${record.peer} is up`
     case 'link is down':
       return `link to ${record.peer} is down: ${record.reason}`
     case 'ended':
-      return `ended with code ${record.code}`
+      return `exited with code ${record.code}`
     default:
       return level < WARN || record.reason === undefined ? msg : `${msg}: ${record.reason}`
   }
 }
 
-/** What goes on in groups other than Chainfire's: there may be hundreds. */
+/** Groups other than Chainfire's are hidden, because there may be hundreds. */
 function isOfOtherGroup(actor: string | undefined): boolean {
   return /\braft-group\//.test(actor ?? '') && !actor?.endsWith('/chainfire')
 }

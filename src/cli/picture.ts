@@ -1,6 +1,6 @@
 /**
- * The live picture of `plasma up` on a terminal: Chainfire in a line, the nodes as a table, and the last
- * notable things that nodes logged. It asks the nodes over HTTP, as anybody may, and keeps nothing else.
+ * The live view of `plasma up`: a Chainfire summary, a node table and recent log lines. It polls
+ * each node's HTTP status.
  */
 
 import logUpdate from 'log-update'
@@ -14,7 +14,7 @@ import { type Asked, chainfireLine, chainfireOf, nodesTable } from './tables.ts'
 
 const LOOK_EVERY_MS = 500
 const LINES = 8
-/** Looks that a rate is taken over: two seconds, so that it can be read. */
+/** The rate is averaged over two seconds to keep it readable. */
 const RATE_LOOKS = 5
 
 interface Look {
@@ -39,14 +39,14 @@ export class Picture {
     void this.#look()
   }
 
-  /** Looks no more: what follows is the end of the cluster, not its state. */
+  /** Stops polling when shutdown begins. */
   freeze(): void {
     this.#stopped = true
     clearTimeout(this.#timer)
-    this.#draw(colors.dim('ending; Ctrl-C again waits no longer'))
+    this.#draw(colors.dim('shutting down; press Ctrl-C again to force'))
   }
 
-  /** Leaves the last picture on the terminal, with what the nodes said last. */
+  /** Leaves the last frame on the terminal. */
   stop(): void {
     this.#stopped = true
     clearTimeout(this.#timer)
@@ -54,7 +54,6 @@ export class Picture {
     logUpdate.done()
   }
 
-  /** A line that a node logged. */
   take(line: string): void {
     const text = notable(line)
     if (text === undefined) return
@@ -75,7 +74,7 @@ export class Picture {
     )
     if (this.#stopped) return
     this.#remember()
-    this.#draw(colors.dim('Ctrl-C ends the cluster'))
+    this.#draw(colors.dim('press Ctrl-C to stop the cluster'))
     this.#timer = setTimeout(() => this.#look(), LOOK_EVERY_MS)
   }
 
@@ -92,7 +91,7 @@ export class Picture {
     if (this.#looks.length > RATE_LOOKS) this.#looks.shift()
   }
 
-  /** How fast the newest revision grew: each put is one. */
+  /** Estimated from the growth of the revision. */
   #putsPerSecond(): number {
     const first = this.#looks[0]
     const last = this.#looks.at(-1)

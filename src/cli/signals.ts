@@ -1,14 +1,13 @@
 /**
- * The wish to end, from signals. A terminal sends Ctrl-C to every process in front of it, and npm, the
- * launcher and `plasma up` pass theirs on, so one wish may arrive several times within a moment: that
- * is still one. Only a later signal is a second wish.
+ * Shutdown on signals. A terminal sends Ctrl-C to the whole foreground process group, and npm, the
+ * launcher and `plasma up` each forward it, so signals in quick succession count as one.
  */
 
 const MOMENT_MS = 1500
 
 /**
- * Calls back with false at the first wish, with true at each later one: wait no longer. A hang-up is a wish
- * to end, too, unless there is something else to do then.
+ * Calls `end` with false for the first signal and true (force) for later ones. SIGHUP also shuts
+ * down, unless `hangUp` is given.
  */
 export function onWishToEnd(end: (again: boolean) => void, hangUp?: () => void): void {
   let firstMs: number | undefined

@@ -7,25 +7,27 @@ import { collect } from './collect.ts'
 export function addSkipEntryCommand(program: Command): void {
   program
     .command('skip-entry')
-    .description('on a stopped node: skip a log entry that no member can apply (docs/recovery.md)')
-    .requiredOption('-c, --config <file>', 'the config file of that node')
+    .description(
+      'Skip a log entry that no member can apply, on a stopped node (see docs/recovery.md)',
+    )
+    .requiredOption('-c, --config <file>', "the stopped node's config file")
     .requiredOption(
       '--group <name>',
       'the Raft group, as logged',
-      matching(/^[a-z][a-z0-9-]{0,63}$/, 'Give chainfire, system or region-ID.'),
+      matching(/^[a-z][a-z0-9-]{0,63}$/, 'Expected chainfire, system or region-ID.'),
     )
     .requiredOption(
       '--index <number>',
       'the index of the entry, as logged',
-      matching(/^[1-9]\d{0,14}$/, 'Give a positive integer.'),
+      matching(/^[1-9]\d{0,14}$/, 'Expected a positive integer.'),
     )
     .requiredOption(
       '--checksum <hex>',
       'the checksum of the entry, as logged',
-      matching(/^[0-9a-f]{14}$/, 'Give the 14 hex digits from the log.'),
+      matching(/^[0-9a-f]{14}$/, 'Expected the 14 hex digits from the log.'),
     )
     .option('--dry-run', 'check and show the entry, but do not skip it')
-    .option('--set <key=value>', 'override one key of the config; may be repeated', collect)
+    .option('--set <key=value>', 'override a config key (repeatable)', collect)
     .action(async ({ config: file, group, index, checksum, dryRun = false, set = [] }) => {
       const { loadConfig } = await import('../config/load.ts')
       const { skipEntry } = await import('../node/skip-entry.ts')

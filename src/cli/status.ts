@@ -1,4 +1,4 @@
-/** `plasma status`: what every node of a place tells, as tables or JSON. */
+/** `plasma status`: prints the status of each node as tables or JSON. */
 
 import { glanceAt } from '../node/glance.ts'
 import { askStatus, httpUrl } from './ask.ts'
@@ -11,7 +11,7 @@ export interface StatusOptions extends CredentialFlags {
   readonly token?: string
 }
 
-/** The exit code: 1 when a node did not answer. */
+/** Returns the exit code: 1 if a node did not respond. */
 export async function runStatus(place: string, options: StatusOptions): Promise<number> {
   const asked = await Promise.all(askedIn(place, options))
   if (options.json) console.log(JSON.stringify(asked, null, 2))

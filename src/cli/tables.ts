@@ -1,16 +1,15 @@
-/** Status as tables. Pure: reports in, text out. */
+/** Formats status reports as tables. */
 
 import Table, { type HorizontalAlignment } from 'cli-table3'
 import colors from 'picocolors'
 import type { GroupReport, ShardReport, StatusReport } from '../node/status-report.ts'
 import type { Answer } from './ask.ts'
 
-/** One node as asked: what it told, or nothing, and why. */
 export interface Asked extends Answer {
   readonly name: string
 }
 
-/** Chainfire as a whole: who leads, how far it is, and how fast. */
+/** A one-line summary of Chainfire: leader, revision and write rate. */
 export function chainfireLine(asked: readonly Asked[], putsPerSecond: number): string {
   const groups = asked.flatMap(({ name, report }) => {
     const group = report && chainfireOf(report)
@@ -24,7 +23,7 @@ export function chainfireLine(asked: readonly Asked[], putsPerSecond: number): s
   const parts = [
     leader === undefined
       ? colors.yellow('no leader')
-      : `${colors.green(leader.name)} leads in term ${leader.term}`,
+      : `leader ${colors.green(leader.name)}, term ${leader.term}`,
     `revision ${revision}`,
     `${putsPerSecond.toFixed(0)} puts/s`,
   ]
@@ -68,7 +67,7 @@ export function nodesTable(asked: readonly Asked[]): string {
   const warnings = asked
     .filter(({ report }) => report?.noSync)
     .map(({ name }) =>
-      colors.red(` ${name}: unsafe.noSync is on: acknowledged writes are lost with the machine`),
+      colors.red(` ${name}: unsafe.noSync is on: a machine crash can lose acknowledged writes`),
     )
   const failures = asked
     .filter(({ failure }) => failure !== undefined)
@@ -84,7 +83,7 @@ const SHARD_COLUMNS: readonly Column[] = [
   ['actors', 'right'],
   ['clients', 'right'],
   ['regions', 'right'],
-  ['leads', 'right'],
+  ['leaders', 'right'],
   ['groups', 'left'],
 ]
 
@@ -114,11 +113,11 @@ export function chainfireOf(report: StatusReport): GroupReport | undefined {
 
 export type Column = readonly [head: string, align: HorizontalAlignment]
 
-/** Columns alone, without a line: the eye finds them. */
+/** A borderless table with upper-case headings, like kubectl's. */
 export function plainTable(columns: readonly Column[]): Table.Table {
   const none = Object.fromEntries(LINES.map((line) => [line, '']))
   return new Table({
-    head: columns.map(([head]) => colors.dim(head)),
+    head: columns.map(([head]) => colors.dim(head.toUpperCase())),
     colAligns: columns.map(([, align]) => align),
     style: { head: [], border: [], 'padding-left': 1, 'padding-right': 1 },
     chars: none,
@@ -130,7 +129,7 @@ const LINES = ['top', 'bottom', 'left', 'right', 'mid']
   .concat('middle')
 
 function roleText({ role, quiescent }: GroupReport): string {
-  const text = quiescent ? `${role}, quiet` : role
+  const text = quiescent ? `${role}, quiescent` : role
   if (role === 'leader') return colors.green(text)
   return role === 'follower' || role === 'learner' ? text : colors.yellow(text)
 }
@@ -143,7 +142,7 @@ function linksText({ links }: StatusReport): string {
 function actorsText({ actors, fallen }: ShardReport): string {
   return fallen.length === 0
     ? String(actors)
-    : colors.red(`${actors}, fallen: ${fallen.join('; ')}`)
+    : colors.red(`${actors}, failed: ${fallen.join('; ')}`)
 }
 
 function groupText({ group, role }: GroupReport): string {

@@ -1,7 +1,7 @@
 /**
- * `plasma up`: every node of a directory as a process of its own. On a terminal it shows a live
- * picture of the cluster, piped it passes the nodes' log lines on. The nodes end with this process,
- * whatever ends it: they hold the other end of a pipe.
+ * `plasma up`: runs each node of a directory as a child process. It shows a live view on a
+ * terminal, and forwards the nodes' logs otherwise. The nodes exit with this process, even after
+ * SIGKILL.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -19,7 +19,7 @@ export interface Running {
   readonly ended: Promise<number>
 }
 
-/** Ends when all nodes have ended; the exit code is 0 if they were asked to. */
+/** Resolves with an exit code when all nodes have exited: 0 after a clean shutdown. */
 export async function runUp(directory: string, sets: readonly string[]): Promise<number> {
   const nodes = nodesOf(directory, sets)
   const picture = process.stdout.isTTY ? new Picture(nodes) : undefined
@@ -39,7 +39,7 @@ export async function runUp(directory: string, sets: readonly string[]): Promise
       const code = await ended
       if (asked) return code
       tell(endOf(node, code))
-      // A node that was refused would leave a cluster that nobody wanted.
+      // Do not leave a partial cluster running after a configuration error.
       if (code === REFUSED) stop()
       return code
     }),
@@ -48,7 +48,7 @@ export async function runUp(directory: string, sets: readonly string[]): Promise
   return codes.find((code) => code !== 0) ?? 0
 }
 
-/** The exit code of a node that did not start because of what its user can mend. */
+/** The exit code of a node that failed to start because of a user error. */
 const REFUSED = 1
 
 export function startNode(
@@ -62,7 +62,7 @@ export function startNode(
     [process.argv[1] as string, 'node', '--config', node.file, ...overrides],
     {
       stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
-      // glibc gives each thread an arena of its own, and seldom gives memory back from so many.
+      // glibc creates a malloc arena per thread, and rarely returns their memory to the system.
       env: { MALLOC_ARENA_MAX: '2', ...process.env, [PARENT_FD]: '3' },
     },
   )
@@ -73,13 +73,13 @@ export function startNode(
   return { node, process: child, ended }
 }
 
-/** In the shape of the nodes' own log: an error, by pino's numbers. */
+/** A pino error record, in the same format as the nodes' logs. */
 function endOf({ config }: KnownNode, code: number): string {
   const time = new Date().toISOString()
   return JSON.stringify({ level: 50, time, node: config.node, code, msg: 'ended' })
 }
 
-/** The nodes end with this process, so it must survive a failing output as they do. */
+/** Tolerates write errors on stdout, because a crash of this process would stop the nodes. */
 function passOn(): (line: string) => void {
   const writer = openStandardOutput()
   return (line) => writer.write(`${line}\n`)

@@ -1,4 +1,4 @@
-/** The version that the package's manifest names. */
+/** Reads the version from package.json. */
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

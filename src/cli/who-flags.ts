@@ -1,4 +1,4 @@
-/** The flags of a command that talks to a cluster as somebody. */
+/** The endpoint and authentication flags of client commands. */
 
 import { type Command, Option } from 'commander'
 import type { CredentialFlags } from './credentials.ts'
@@ -10,7 +10,7 @@ export interface WhoFlags extends CredentialFlags {
 
 export const withWhoFlag = (command: Command): Command =>
   command.addOption(
-    new Option('--token <text>', 'who asks: an access token or API key, instead of the login').env(
+    new Option('--token <text>', 'access token or API key (overrides the saved login)').env(
       'PLASMA_TOKEN',
     ),
   )

@@ -1,14 +1,14 @@
-/** Who a command is to a cluster: by its flag, or by an earlier `plasma iam login`. */
+/** Resolves a command's token from `--token` or from the saved login. */
 
 import type { TokenSource } from '../client/endpoints.ts'
 import { loginAt } from './iam/login-file.ts'
 import type { WhoFlags } from './who-flags.ts'
 
-/** Undefined: nobody has logged in. */
+/** Returns undefined if there is neither a token nor a login. */
 export async function tokenOf(flags: WhoFlags): Promise<string | undefined> {
-  // An empty one in the environment is none.
+  // An empty PLASMA_TOKEN counts as unset.
   if (flags.token || loginAt(flags.endpoints) === undefined) return flags.token
-  // Most commands need none of it.
+  // Loaded on demand, because it imports the gRPC client.
   const { loggedIn } = await import('./iam/renewal.ts')
   return loggedIn(flags)
 }

@@ -1,4 +1,4 @@
-/** All records that fit a question, page by page. */
+/** Iterates over the audit records that match a query. */
 
 import type { AuditFilter, AuditRecord } from '../wire/proto/iam/v1/audit.ts'
 import type { Iam } from './iam.ts'
@@ -6,7 +6,7 @@ import type { Iam } from './iam.ts'
 export type { AuditRecord }
 
 export interface AuditQuestion {
-  /** A node, or `admin` for changes of the administration. */
+  /** A node name, or `admin` for administrative changes. */
   readonly node: string
   readonly filter: Partial<AuditFilter>
   readonly newestFirst: boolean
@@ -15,7 +15,7 @@ export interface AuditQuestion {
 const ANY: AuditFilter = { fromMs: 0n, toMs: 0n, kind: '', principal: '', action: '', outcome: '' }
 const PAGE = 1000
 
-/** `damaged` is told of records that cannot be read any more. */
+/** Calls `damaged` for each record that cannot be read. */
 export async function* auditRecords(
   iam: Iam,
   question: AuditQuestion,

@@ -1,4 +1,4 @@
-/** Who is in the cluster, and how each of them does. */
+/** The cluster API: members and endpoint status. */
 
 import { ClusterDefinition, type Member } from '../wire/proto/etcdserverpb/cluster.ts'
 import { MaintenanceDefinition } from '../wire/proto/etcdserverpb/maintenance.ts'
@@ -8,7 +8,7 @@ export interface EndpointStatus {
   readonly version: string
   readonly memberId: bigint
   readonly clusterId: bigint
-  /** 0n: the endpoint knows of none. */
+  /** 0n if the endpoint knows no leader. */
   readonly leaderId: bigint
   readonly revision: number
   readonly raftTerm: number
@@ -32,7 +32,7 @@ export class Cluster {
     return answer.members
   }
 
-  /** Of one endpoint: name it, or take the one in use. */
+  /** The status of `options.endpoint`, or of the current endpoint. */
   async status(options: CallOptions = {}): Promise<EndpointStatus> {
     const { fullName, methods } = MaintenanceDefinition
     const answer = await this.#endpoints.read(fullName, methods.status, {}, options)

@@ -1,4 +1,4 @@
-/** The client's front: `connect({ endpoints })`. */
+/** The client for Chainfire and IAM. */
 
 import { Cluster } from './cluster.ts'
 import { type ClientTls, Endpoints, type TokenSource } from './endpoints.ts'
@@ -10,13 +10,15 @@ import { Tokens } from './tokens.ts'
 import { type WatchBatch, type WatchOptions, watch } from './watch.ts'
 
 export interface ConnectOptions {
-  /** `host:port`, `http://` or `https://` before it; one is enough, more survive the loss of one. */
+  /**
+   * `host:port`, optionally prefixed with `http://` or `https://`. Requests fail over between them.
+   */
   readonly endpoints: readonly string[]
-  /** Makes TLS of endpoints without a scheme. */
+  /** Enables TLS for endpoints without a scheme. */
   readonly tls?: ClientTls | undefined
-  /** Shows the cluster who asks: a token, an API key, or the bootstrap credential. A function can renew a token. */
+  /** An access token, an API key or the bootstrap credential. Pass a function to renew tokens. */
   readonly token?: TokenSource | undefined
-  /** Milliseconds a call may take with all its tries; 10 000 unless given. */
+  /** The timeout per request, including retries. Default: 10 000. */
   readonly timeoutMs?: number
 }
 
@@ -37,16 +39,16 @@ export class PlasmaClient {
     this.tokens = new Tokens(this.#endpoints)
   }
 
-  /** Events of a key or range; ends when `signal` aborts or the iteration is left. */
+  /** Watches a key or range until `signal` aborts or the caller stops iterating. */
   watch(key: Text, options: WatchOptions = {}): AsyncGenerator<WatchBatch, void, void> {
     return watch(this.#endpoints, key, options)
   }
 
-  /** Ends every connection; watches end with it. */
+  /** Closes all connections, which also ends all watches. */
   close(): void {
     this.#endpoints.close()
   }
 }
 
-/** Connects lazily, with the first call. */
+/** Connects lazily, on the first request. */
 export const connect = (options: ConnectOptions): PlasmaClient => new PlasmaClient(options)

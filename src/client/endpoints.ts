@@ -1,7 +1,6 @@
 /**
- * The endpoints of one cluster: calls go to one of them, and on to the next when it fails. Reads are tried
- * again; a write only while it is certain that nobody has done it, or where the cluster knows it again. Of a write
- * that fails after a try that was not answered it is open whether it was done.
+ * The gRPC connections to a cluster, with failover and retries. Reads are always retried. A write
+ * is retried only if it certainly was not applied, or if it is idempotent.
  */
 
 import { createSecureContext } from 'node:tls'
@@ -27,34 +26,37 @@ export interface UnaryMethod<Request, Response> {
   readonly responseType: { decode(bytes: Uint8Array): Response }
 }
 
-/** Where a call had better go, and what it says and hears beside its message. */
+/** Routes a request to a preferred endpoint, and exchanges routing metadata. */
 export interface Heading {
-  /** The first try goes to this endpoint, should it be connected. */
+  /** The endpoint for the first attempt, if it is connected. */
   readonly first: string | undefined
   readonly fields: Readonly<Record<string, string>>
   hears(fields: Metadata): void
-  /** The first one did not answer. */
+  /** Called if the preferred endpoint does not respond. */
   lost(): void
 }
 
 export interface CallOptions {
-  /** Milliseconds for the call with all its tries. */
+  /** The timeout for the request, including retries. */
   readonly timeoutMs?: number
-  /** Milliseconds after which a repeatable call goes to the next endpoint, should this one hang; never, if not given. */
+  /** The timeout per attempt of an idempotent request, after which it fails over. Default: none. */
   readonly tryMs?: number
-  /** Only this endpoint, no other. */
+  /** Sends the request to this endpoint only. */
   readonly endpoint?: string
   readonly heading?: Heading | undefined
 }
 
 export interface WriteOptions extends CallOptions {
-  /** Harmless twice: may go again although an answer was lost. */
+  /** Whether the write may be retried after a lost response. */
   readonly repeatable?: boolean
 }
 
 export interface Written<Response> {
   readonly response: Response
-  /** An earlier try was not answered: should this answer refuse, that one may have been done all the same. */
+  /**
+   * An earlier attempt got no response, so it may have been applied even if this response is a
+   * rejection.
+   */
   readonly lost: boolean
 }
 
@@ -66,23 +68,23 @@ interface Call<Request, Response> {
   readonly options: CallOptions
 }
 
-/** Certificates as PEM: what `--cacert`, `--cert` and `--key` name for etcdctl. */
+/** PEM contents, as in etcdctl's `--cacert`, `--cert` and `--key`. */
 export interface ClientTls {
-  /** Who must have signed the servers' certificates; those that Node trusts, if not given. */
+  /** The CAs that verify server certificates. Default: Node's trust store. */
   readonly ca?: string | undefined
-  /** The client's own, for servers that ask for one. */
+  /** The client certificate, for mutual TLS. */
   readonly cert?: string | undefined
   readonly key?: string | undefined
 }
 
-/** How all tries ended. `lost`: one before the last was not answered. */
+/** The result of the last attempt, and whether an earlier one got no response. */
 type Tried<Response> =
   | { readonly response: Response; readonly lost: boolean; readonly failure: undefined }
   | { readonly lost: boolean; readonly failure: CallFailed }
 
 export interface AnswerStream<Response> {
   readonly stream: ClientReadableStream<Response>
-  /** The next call goes to another endpoint. */
+  /** Moves later requests to another endpoint. */
   leave(): void
   failure(error: ServiceError): CallFailed
 }
@@ -96,7 +98,7 @@ interface Connection {
 export type TokenSource = string | (() => Promise<string>)
 
 export interface EndpointsOptions {
-  /** `host:port`, `http://` or `https://` before it. */
+  /** `host:port`, optionally prefixed with `http://` or `https://`. */
   readonly endpoints: readonly string[]
   readonly tls: ClientTls | undefined
   readonly token?: TokenSource | undefined
@@ -104,14 +106,14 @@ export interface EndpointsOptions {
 }
 
 const BACKOFF_MS = 25
-/** With less time left, another try would only hide why the last one failed. */
+/** With less time left, another attempt would only hide why the last one failed. */
 const LEAST_LEFT_MS = 250
 const UNLIMITED = {
   'grpc.max_receive_message_length': -1,
   'grpc.max_send_message_length': -1,
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
-  // Two clients of one process share no connection, so that closing one does not disturb the other.
+  // Clients share no connections, so closing one does not affect another.
   'grpc.use_local_subchannel_pool': 1,
 }
 
@@ -142,7 +144,7 @@ export class Endpoints {
     return this.#clients.map(({ endpoint }) => endpoint)
   }
 
-  /** The endpoint that the next call goes to, and its channel, for streams. */
+  /** The connection that the next request uses. */
   current(): Connection {
     return this.#clients[this.#current] as Connection
   }
@@ -151,7 +153,7 @@ export class Endpoints {
     this.#current = (this.#current + 1) % this.#clients.length
   }
 
-  /** Many answers to one request, by the endpoint in use. */
+  /** Opens a server stream on the current endpoint. */
   stream<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
@@ -170,7 +172,7 @@ export class Endpoints {
     return { stream, leave, failure: (error) => failureOf(at.endpoint, error) }
   }
 
-  /** Tries endpoint after endpoint until the deadline. Rejects with `CallFailed`. */
+  /** Retries across endpoints until the deadline. Rejects with `CallFailed`. */
   async read<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
@@ -183,7 +185,10 @@ export class Endpoints {
     return tried.response
   }
 
-  /** Sends to an endpoint that is connected; again only if it said that it did nothing, or if it is repeatable. */
+  /**
+   * Retries only if the write certainly was not applied, or is `repeatable`. Rejects with
+   * `CallFailed`.
+   */
   async write<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
@@ -218,7 +223,7 @@ export class Endpoints {
         if (better !== undefined && LOST.has(error.code)) heading?.lost()
         if (!this.#again(error, repeatable, deadline)) return { lost, failure: error }
         lost ||= error.outcome === 'unknown'
-        // Of many calls that fail together, the first goes on to the next endpoint and takes the others along.
+        // When concurrent requests fail together, only the first one rotates the endpoint.
         if (endpoint === undefined && at === this.current()) this.rotate()
         await new Promise((resolve) => setTimeout(resolve, BACKOFF_MS))
       }
@@ -231,7 +236,7 @@ export class Endpoints {
     return repeatable && (LOST.has(error.code) || error.isUndetermined)
   }
 
-  /** One that is being connected is not waited for. */
+  /** Returns the connection only if it is ready now. */
   #better(endpoint: string | undefined): Connection | undefined {
     const found = this.#clients.find((one) => one.endpoint === endpoint)
     const state = found?.client.getChannel().getConnectivityState(true)
@@ -241,7 +246,7 @@ export class Endpoints {
   #pick(endpoint: string | undefined): Connection {
     if (endpoint === undefined) return this.current()
     const found = this.#clients.find((one) => one.endpoint === endpoint)
-    if (!found) throw new Error(`${endpoint} is none of this client's endpoints`)
+    if (!found) throw new Error(`${endpoint} is not one of this client's endpoints`)
     return found
   }
 }
@@ -249,7 +254,7 @@ export class Endpoints {
 const pathOf = (service: string, { name }: { readonly name: string }): string =>
   `/${service}/${name}`
 
-/** With every call, streams too. */
+/** Adds the bearer token to every request and stream. */
 const showing =
   (token: TokenSource): Interceptor =>
   (options, next) =>
@@ -275,12 +280,14 @@ function secureBy({ ca, cert, key }: ClientTls = {}): ChannelCredentials {
   return credentials.createFromSecureContext(createSecureContext({ ...trust, cert, key }))
 }
 
-/** After these a repeatable call goes again, while there is time. */
+/** The statuses after which an idempotent request is retried. */
 const LOST = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXCEEDED])
 
 const CONNECT_MS = 1_000
 
-/** A write that leaves only over a standing connection was certainly not sent when there is none. */
+/**
+ * Waits for the connection first, so that a connection failure proves that a write was not sent.
+ */
 function connected(at: Connection, deadline: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const until = Math.min(deadline, Date.now() + CONNECT_MS)
@@ -292,7 +299,10 @@ function connected(at: Connection, deadline: number): Promise<void> {
   })
 }
 
-/** Left to gRPC, a failure here would be INTERNAL, after which a write counts as possibly done. */
+/**
+ * Encodes before the call. gRPC would report a failure as INTERNAL, which makes a write
+ * undetermined.
+ */
 function encoded<Request>(
   at: Connection,
   method: UnaryMethod<Request, unknown>,

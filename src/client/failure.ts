@@ -1,16 +1,17 @@
-/** What a call can end in besides its answer, and whether it may have happened nevertheless. */
+/** Request failures, classified by whether the request may have been applied. */
 
 import { type ServiceError, status } from '@grpc/grpc-js'
 
 /**
- * `refused`: the cluster understood and said no. `not-done`: nobody did anything, another try is safe.
- * `unknown`: a write may or may not have happened.
+ * - `refused`: the cluster rejected the request.
+ * - `not-done`: the request was not applied, and is safe to retry.
+ * - `unknown`: a write may or may not have been applied.
  */
 export type FailureOutcome = 'refused' | 'not-done' | 'unknown'
 
 export class CallFailed extends Error {
   override readonly name = 'CallFailed'
-  /** gRPC's number and name of the status. */
+  /** The gRPC status code. */
   readonly code: number
   readonly codeName: string
   readonly outcome: FailureOutcome
@@ -24,19 +25,22 @@ export class CallFailed extends Error {
     this.outcome = outcome
   }
 
-  /** FlareDB and IAM say themselves that nobody knows; it may later, of a write that it knows again. */
+  /**
+   * Whether FlareDB or IAM reported an unknown outcome. Retrying an idempotent write may resolve
+   * it.
+   */
   get isUndetermined(): boolean {
     return reasonIn(this.message) === 'undetermined'
   }
 
-  /** The same after an earlier try that was not answered: whatever this one was told, that one may have written. */
+  /** Returns this failure with an unknown outcome, because an earlier attempt got no response. */
   afterLost(): CallFailed {
-    const text = `${this.message}; an earlier try was not answered, so it may have been done`
+    const text = `${this.message}; an earlier attempt got no response and may have been applied`
     return new CallFailed(this.endpoint, this.code, text, 'unknown')
   }
 }
 
-/** Statuses after which it is open whether a write took place. */
+/** Statuses that leave the outcome of a write unknown. */
 const OPEN = new Set<number>([
   status.UNAVAILABLE,
   status.DEADLINE_EXCEEDED,
@@ -44,7 +48,7 @@ const OPEN = new Set<number>([
   status.UNKNOWN,
   status.INTERNAL,
 ])
-/** Texts of the server that say that it proposed nothing. */
+/** etcd errors which guarantee that nothing was proposed. */
 const NOTHING_DONE = new Set(['etcdserver: no leader', 'etcdserver: too many requests'])
 
 export function failureOf(endpoint: string, error: ServiceError): CallFailed {
@@ -52,7 +56,7 @@ export function failureOf(endpoint: string, error: ServiceError): CallFailed {
   return new CallFailed(endpoint, error.code, text, outcomeOf(error.code, text))
 }
 
-/** FlareDB's and IAM's own word for why, at the beginning of their texts. */
+/** FlareDB and IAM prefix their status messages with a reason. */
 const OWN_REASON = /^(?:flaredb|iam): ([a-z-]+): /
 const reasonIn = (text: string): string | undefined => OWN_REASON.exec(text)?.[1]
 const OWN_NOTHING_DONE = new Set(['unavailable', 'overloaded'])

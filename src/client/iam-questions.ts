@@ -1,4 +1,4 @@
-/** Questions about decisions and their answers, between the vocabulary of policies and protobuf. */
+/** Converts authorization requests and responses between policy types and protobuf messages. */
 
 import type { Considered, Explanation } from '../core/iam/explain.ts'
 import type { WhatCan } from '../core/iam/reverse.ts'
@@ -12,7 +12,7 @@ import {
 } from '../wire/iam/shapes.ts'
 import * as wire from '../wire/proto/iam/v1/iam.ts'
 
-/** Decided with every change that was answered before. */
+/** The decision reflects every change acknowledged before the request. */
 const NEWEST: wire.Consistency = { atLeast: 0n, full: true }
 
 export const authorizeRequest = ({

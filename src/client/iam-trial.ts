@@ -1,4 +1,4 @@
-/** A change of the policy that is not made: what decisions would be with it. */
+/** Evaluates requests against a proposed policy change, without applying it. */
 
 import type { PolicyRecord, RecordKind } from '../core/iam/policy/records.ts'
 import type { Asked } from '../core/iam/types.ts'
@@ -9,12 +9,12 @@ import type { Iam } from './iam.ts'
 import { authorizeRequest } from './iam-questions.ts'
 
 export interface Proposal {
-  /** Made, or put in the place of those with their ids. */
+  /** Records to create or replace. */
   readonly put: readonly PolicyRecord[]
   readonly remove: readonly { readonly kind: RecordKind; readonly id: string }[]
 }
 
-/** As many as a cluster decides at once. */
+/** The server's limit per request. */
 const QUESTIONS_MAX = 1_000
 
 export class Trial {
@@ -38,7 +38,7 @@ export class Trial {
     return new Trial(iam, operations)
   }
 
-  /** In the order of the questions. Without any the change is looked at all the same, and refused if it could not be made. */
+  /** Returns results in request order. The proposal is validated even if there are no requests. */
   async ask(asked: readonly Asked[]): Promise<readonly SimulatedAnswer[]> {
     const answers: SimulatedAnswer[] = []
     for (let at = 0; at === 0 || at < asked.length; at += QUESTIONS_MAX) {

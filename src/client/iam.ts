@@ -1,4 +1,4 @@
-/** IAM: decisions, and the records that decide. Messages are those of proto/iam/v1/iam.proto. */
+/** The IAM client: authorization, policy records and the audit log. See proto/iam/v1/iam.proto. */
 
 import type { PolicyRecord, RecordKind } from '../core/iam/policy/records.ts'
 import { policyRecordOf, wireRecord } from '../wire/iam/records.ts'
@@ -32,7 +32,7 @@ import type { Endpoints, UnaryMethod } from './endpoints.ts'
 
 const PAGE = 1_000
 
-/** A record with the revision of its last change; 0: it is built in. */
+/** A record and the revision of its last change, which is 0 for a built-in record. */
 export interface Kept {
   readonly record: PolicyRecord
   readonly revision: number
@@ -49,7 +49,7 @@ const AUDIT = IamAuditDefinition
 
 export interface Change {
   readonly record: PolicyRecord
-  /** Of the record whose place it takes, which must not have changed since; undefined: it is a new one. */
+  /** For an update, the revision that the record must still have. Undefined to create it. */
   readonly revision?: number
 }
 
@@ -62,7 +62,7 @@ export class Iam {
     this.#reason = reason
   }
 
-  /** The same; why records are changed by it stands in the audit. */
+  /** Returns a client that records `reason` in the audit log with each change. */
   because(reason = ''): Iam {
     return new Iam(this.#endpoints, reason)
   }
@@ -102,7 +102,7 @@ export class Iam {
     return this.#ask(ADMIN.fullName, ADMIN.methods.list, request)
   }
 
-  /** One page of who did what. */
+  /** Returns one page of audit records. */
   listAudit(request: ListAuditRequest): Promise<ListAuditResponse> {
     return this.#ask(AUDIT.fullName, AUDIT.methods.listAudit, request)
   }
@@ -111,13 +111,13 @@ export class Iam {
     return (await this.#ask(AUDIT.fullName, AUDIT.methods.listChains, {})).chains
   }
 
-  /** All of it or nothing; sent once, unless it was certainly not done. */
+  /** Atomic. Retried only if it certainly was not applied. */
   async change(request: ChangeRequest): Promise<ChangeResponse> {
     const { fullName, methods } = ADMIN
     return (await this.#endpoints.write(fullName, methods.change, request)).response
   }
 
-  /** All of a kind, page by page; only those of an org or project, if one is named. */
+  /** Iterates over all records of a kind, optionally within an org or project. */
   async *records(kind: RecordKind, within = ''): AsyncGenerator<Kept, void, void> {
     for (let pageToken = ''; ; ) {
       const page = await this.list({ kind, within, pageSize: PAGE, pageToken })
@@ -131,18 +131,18 @@ export class Iam {
     return keptOf(await this.get({ kind, id }))
   }
 
-  /** All of them or none. */
+  /** Atomic. */
   create(...records: readonly PolicyRecord[]): Promise<readonly Kept[]> {
     return this.write(records.map((record) => ({ record })))
   }
 
-  /** Refused if the record was changed since this revision. */
+  /** Fails if the record changed after the given revision. */
   async update(kept: Kept): Promise<Kept> {
     const [now] = await this.write([kept])
     return now as Kept
   }
 
-  /** All of them or none. */
+  /** Atomic. */
   async write(changes: readonly Change[]): Promise<readonly Kept[]> {
     const operations = changes.map(
       ({ record, revision }): Operation => ({

@@ -1,4 +1,4 @@
-/** What the package offers as `plasma/chainfire`. */
+/** The `plasma/chainfire` package export. */
 
 export type { Member } from '../wire/proto/etcdserverpb/cluster.ts'
 export type { Cluster, EndpointStatus } from './cluster.ts'

@@ -1,16 +1,16 @@
-/** The key pair of a principal in a file of its own: made here, used here, its private half seen by nobody else. */
+/** A principal's key pair file. The private key is generated and used locally, and never sent. */
 
 import { randomUUID } from 'node:crypto'
 import { SKEW_SECONDS, signJwt } from '../wire/tokens/jwt.ts'
 import { newOwnKey, openOwnKey } from '../wire/tokens/signing-key.ts'
 
 export interface KeyFile {
-  /** `service-account/ci`. */
+  /** Such as `service-account/ci`. */
   readonly principal: string
-  /** Whom its assertions are for: the cluster, as its tokens name it. */
+  /** The cluster's token issuer, which is the audience of assertions. */
   readonly issuer: string
   readonly kid: string
-  /** Both halves, as JWK has them. */
+  /** The public and private key, as in a JWK. */
   readonly x: string
   readonly d: string
 }
@@ -24,9 +24,9 @@ export const newKeyFile = async (principal: string, issuer: string): Promise<Key
 export const publicKeyOf = ({ x }: KeyFile): Uint8Array =>
   new Uint8Array(Buffer.from(x, 'base64url'))
 
-/** Proves for a minute who has the file. */
+/** Signs a JWT assertion (RFC 7523) that is valid for one minute. */
 export async function assertionBy(file: KeyFile): Promise<string> {
-  // A node whose clock is behind must not think that it comes from the future.
+  // Backdated, so that a node with a slow clock accepts it.
   const iat = Math.floor(Date.now() / 1000) - SKEW_SECONDS / 2
   const { principal, issuer: aud } = file
   const claims = { iss: principal, sub: principal, aud, iat, exp: iat + 60, jti: randomUUID() }

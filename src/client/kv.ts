@@ -1,4 +1,4 @@
-/** Keys and values. */
+/** The Chainfire key-value API. */
 
 import {
   Compare_CompareResult,
@@ -39,7 +39,7 @@ export type Operation =
   | { readonly op: 'put'; readonly key: Text; readonly value: Text; readonly lease?: bigint }
   | { readonly op: 'delete'; readonly key: Text; readonly options?: Span }
 
-/** `version`, `create`, `mod`: 0 stands for a key that is not there. */
+/** For a key that does not exist, `version`, `create` and `mod` are 0. */
 export type Condition =
   | {
       readonly key: Text

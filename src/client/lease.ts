@@ -1,4 +1,4 @@
-/** Leases. Times are whole seconds. */
+/** The Chainfire lease API. TTLs are in seconds. */
 
 import { type ServiceError, status } from '@grpc/grpc-js'
 import {
@@ -11,11 +11,11 @@ import { CallFailed, failureOf } from './failure.ts'
 
 const SERVICE = LeaseDefinition.fullName
 const METHODS = LeaseDefinition.methods
-/** Another node may answer. */
+/** The statuses after which the next request uses another endpoint. */
 const LOST = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXCEEDED])
 
 export interface LeaseLeft {
-  /** -1: there is no such lease. */
+  /** -1 if the lease does not exist. */
   readonly ttl: number
   readonly grantedTtl: number
   readonly keys: readonly Uint8Array[]
@@ -28,7 +28,7 @@ export class Lease {
     this.#endpoints = endpoints
   }
 
-  /** Without an id the cluster picks one; a short ttl may be raised. */
+  /** Without an id, the cluster chooses one. It may raise a short TTL. */
   async grant(
     ttl: number,
     options: CallOptions & { readonly id?: bigint } = {},
@@ -47,7 +47,7 @@ export class Lease {
     await this.#endpoints.write(SERVICE, METHODS.leaseRevoke, { ID: id }, options)
   }
 
-  /** One renewal: the new time to live, 0 when the lease is gone. */
+  /** Renews the lease once. Returns the new TTL, or 0 if the lease has expired. */
   keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
     const { endpoint, client } = this.#endpoints.current()
     const call = client.makeBidiStreamRequest(
@@ -67,7 +67,14 @@ export class Lease {
         reject(failureOf(endpoint, error))
       })
       call.on('end', () => {
-        reject(new CallFailed(endpoint, status.UNKNOWN, 'the stream ended unanswered', 'unknown'))
+        reject(
+          new CallFailed(
+            endpoint,
+            status.UNKNOWN,
+            'the stream ended without a response',
+            'unknown',
+          ),
+        )
       })
       call.write({ ID: id })
     })

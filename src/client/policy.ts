@@ -1,6 +1,6 @@
 /**
- * What the package offers as `plasma/iam`: a program that decides itself, by the policy of a cluster or one of its own, as nodes do.
- * Nothing of it goes on record, and a copy does not hear of changes: whoever needs either asks a node.
+ * The `plasma/iam` package export: evaluates policies in process, with the same code as the nodes.
+ * Local decisions are not audited, and a snapshot does not follow later changes.
  */
 
 import { PolicyBook } from '../core/iam/policy/book.ts'
@@ -15,7 +15,7 @@ export type { Asked, Decision, Policy, PrincipalRef, ResourceRef } from '../core
 
 const TRIES = 10
 
-/** All of a cluster's policy as it was at one moment, for whoever may list its records. */
+/** Reads a consistent snapshot of a cluster's policy. Requires permission to list all records. */
 export async function policyOf(iam: Iam): Promise<Snapshot> {
   for (let tries = 0; tries < TRIES; tries++) {
     const revision = await revisionOf(iam)
@@ -26,7 +26,7 @@ export async function policyOf(iam: Iam): Promise<Snapshot> {
     book.reached(revision)
     if ((await revisionOf(iam)) === revision) return book.snapshot
   }
-  throw new Error(`the policy has changed each of the ${TRIES} times that it was read`)
+  throw new Error(`the policy changed during each of ${TRIES} attempts to read it`)
 }
 
 const revisionOf = async (iam: Iam): Promise<number> =>

@@ -1,4 +1,4 @@
-/** What users of the client hold in their hands: plain values, revisions as numbers, ids as bigints. */
+/** The client's value types. Revisions are numbers and ids are bigints. */
 
 import { type Bytes, prefixEnd } from '../base/bytes.ts'
 import type { KeyValue as KeyValueMessage } from '../wire/proto/mvccpb/kv.ts'
@@ -32,7 +32,7 @@ export function keyValueOf(message: KeyValueMessage): KeyValue {
   }
 }
 
-/** Where a range ends: nowhere else than at its key, after every key with this prefix, or at a key. */
+/** Extends a key to a range: all keys with that prefix, or all keys up to `rangeEnd`. */
 export interface Span {
   readonly prefix?: boolean
   readonly rangeEnd?: Text

@@ -1,4 +1,4 @@
-/** Tokens and credentials of IAM. Messages are those of proto/iam/v1/token.proto. */
+/** The IAM token and credential API. See proto/iam/v1/token.proto. */
 
 import {
   type CreateCredentialRequest,
@@ -26,7 +26,7 @@ export class Tokens {
     this.#endpoints = endpoints
   }
 
-  /** A refresh token is sent again when its answer is lost: for a moment it gives the same successor. */
+  /** Safe to retry: for a short time, a refresh token yields the same successor. */
   issue(request: IssueTokenRequest): Promise<IssueTokenResponse> {
     return this.#endpoints.read(TOKEN.fullName, TOKEN.methods.issueToken, request)
   }

@@ -1,6 +1,6 @@
 /**
- * Watching: an endless iteration over what happens to a key or a range, in order and without gaps. A lost
- * connection is made up for from the next endpoint, one revision after the last that was seen.
+ * Watches a key or range, in order and without gaps. After a connection failure, the watch resumes
+ * on the next endpoint from the revision after the last one seen.
  */
 
 import { type ClientDuplexStream, type ServiceError, status } from '@grpc/grpc-js'
@@ -16,7 +16,7 @@ import { CallFailed, failureOf } from './failure.ts'
 import { type KeyValue, keyValueOf, type Span, spanOf, type Text } from './shapes.ts'
 
 export interface WatchOptions extends Span {
-  /** Inclusive; without it, from now on. */
+  /** Inclusive. Default: the next revision. */
   readonly startRevision?: number
   readonly prevKv?: boolean
   readonly progressNotify?: boolean
@@ -30,7 +30,7 @@ export interface WatchEvent {
   readonly prevKv: KeyValue | undefined
 }
 
-/** What one response told: events, or none when it only says how far the watch has come. */
+/** One watch response. A progress notification has no events. */
 export interface WatchBatch {
   readonly revision: number
   readonly created: boolean
@@ -42,7 +42,7 @@ type Stream = ClientDuplexStream<WatchRequest, WatchResponse>
 const RETRY_MS = 100
 const PATH = `/${WatchDefinition.fullName}/${WatchDefinition.methods.watch.name}`
 
-/** Throws `CallFailed` when the watch cannot go on: compacted, refused. */
+/** Throws `CallFailed` if the watch is rejected or its revision was compacted. */
 export async function* watch(
   endpoints: Endpoints,
   key: Text,
@@ -63,7 +63,7 @@ export async function* watch(
       for await (const response of stream as AsyncIterable<WatchResponse>) {
         failIfEnded(endpoint, response)
         const batch = batchOf(response)
-        // Nothing happened before this: what comes after it must not be missed.
+        // The first response fixes the resume point, so that a reconnect misses no events.
         if (batch.events.length > 0 || next === 0) next = batch.revision + 1
         yield batch
       }

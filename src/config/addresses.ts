@@ -39,7 +39,7 @@ export const localAddress = (host: string, port: number): string =>
 
 export interface Advertised {
   readonly host: string
-  /** Undefined: the listener's own. */
+  /** Undefined to use the listener's port. */
   readonly port: number | undefined
 }
 
@@ -68,7 +68,10 @@ export interface Listening {
   readonly advertise?: string | undefined
 }
 
-/** `host:port` that other machines are told for a listener. Always valid as the authority of a URL. */
+/**
+ * The `host:port` that a listener advertises to other machines. Always valid as the authority of a
+ * URL.
+ */
 export function advertisedAddress(
   { host, port, advertise }: Listening,
   linksHost: string,

@@ -1,4 +1,6 @@
-/** A YAML file as plain values that know their lines; broken YAML is a `ConfigError` that names them. */
+/**
+ * Parses YAML into plain values, and maps paths to line numbers. Syntax errors throw `ConfigError`.
+ */
 
 import { isUtf8 } from 'node:buffer'
 import {
@@ -16,14 +18,14 @@ import { ConfigError, type ConfigProblem } from './problem.ts'
 
 export interface ReadDocument {
   readonly values: unknown
-  /** `file:line` of the value at this path, or else of the thing around it. */
+  /** `file:line` of the value at this path, or of its nearest existing parent. */
   whereIs(path: readonly PropertyKey[]): string
 }
 
 export interface ReadOptions {
-  /** How to mend YAML that is none. */
+  /** The hint to add to syntax errors. */
   readonly fix?: string
-  /** What stands for a text of the file, which was written at `where`. */
+  /** Transforms each string value. `where` is its `file:line`. */
   replace?(text: string, where: string): string
 }
 
@@ -61,7 +63,7 @@ export function readDocument(file: string, text: string, options: ReadOptions = 
   }
 }
 
-/** An alias without an anchor, or too many aliases, show only here. */
+/** Unresolved aliases and excessive aliasing are only detected here. */
 function valuesOf(file: string, document: Document): unknown {
   try {
     return document.toJS()
@@ -71,7 +73,7 @@ function valuesOf(file: string, document: Document): unknown {
   }
 }
 
-/** Where the deepest part of the path that is there begins; of a key rather than its value. */
+/** The offset of the deepest existing element of the path. For a map entry, that of its key. */
 function offsetOf(document: Document, path: readonly PropertyKey[]): number {
   let at: unknown = document.contents
   let offset = 0

@@ -1,6 +1,6 @@
 /**
- * From sources to a config that a node can run on, or to a `ConfigError` that names each problem with
- * its line and its fix. Precedence, weakest first: defaults, file, environment, `--set`.
+ * Loads and validates a node config. A `ConfigError` lists each problem with its location and a
+ * fix. Precedence, lowest first: defaults, file, environment, `--set`.
  */
 
 import { readFileSync } from 'node:fs'
@@ -18,7 +18,7 @@ export interface LoadOptions {
   readonly sets: readonly string[]
 }
 
-/** Reads a file and finds the files that it names in order; paths in the result are absolute. */
+/** Also validates the TLS files. Paths in the result are absolute. */
 export function loadConfig({ file, environment, sets }: LoadOptions): NodeConfig {
   const { config, merged } = parseConfig({
     file,
@@ -30,7 +30,7 @@ export function loadConfig({ file, environment, sets }: LoadOptions): NodeConfig
   return config
 }
 
-/** The same for a text that may not be a file yet. */
+/** Validates config text without reading any file. */
 export const checkConfig = (sources: ConfigSources): NodeConfig => parseConfig(sources).config
 
 interface ParsedConfig {
@@ -78,8 +78,8 @@ function readBytes(file: string): Buffer {
     return readFileSync(file)
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? String(error.code) : ''
-    const what = code === 'ENOENT' ? 'there is no such file' : `cannot be read (${code})`
-    const fix = code === 'ENOENT' ? 'write one with `plasma init`' : 'check its permissions'
+    const what = code === 'ENOENT' ? 'file not found' : `cannot be read (${code})`
+    const fix = code === 'ENOENT' ? 'create one with `plasma init`' : 'check its permissions'
     throw new ConfigError([{ where: file, path: '', what, fix }])
   }
 }
@@ -102,16 +102,16 @@ function explain(raw: unknown, merged: MergedConfig): ConfigProblem[] {
   const where = merged.whereIs(path)
   const named = path.join('.')
   if (issue.input === undefined) {
-    const fix = below.length > 0 ? `give it ${below.join(', ')}` : 'add it'
+    const fix = below.length > 0 ? `set ${below.join(', ')}` : 'add it'
     return [{ where, path: named, what: 'is missing', fix }]
   }
   if (below.length > 0) {
-    return [{ where, path: named, what: 'must hold keys', fix: `give it ${below.join(', ')}` }]
+    return [{ where, path: named, what: 'must be a mapping', fix: `set ${below.join(', ')}` }]
   }
   return [{ where, path: named, what: `${issue.message}${shown(named, issue.input)}` }]
 }
 
-/** The wrong value, for a message; a secret is never shown. */
+/** Formats the invalid value for a message. Secrets are never shown. */
 function shown(path: string, value: unknown): string {
   return path.startsWith('cluster.secret') ? '' : `, not ${JSON.stringify(value)}`
 }
@@ -119,6 +119,6 @@ function shown(path: string, value: unknown): string {
 function unknownKey(path: readonly PropertyKey[], merged: MergedConfig): ConfigProblem {
   const known = keysBelow(path.slice(0, -1))
   const near = nearest(String(path.at(-1)), known)
-  const fix = near === undefined ? `known here: ${known.join(', ')}` : `did you mean ${near}?`
-  return { where: merged.whereIs(path), path: path.join('.'), what: 'there is no such key', fix }
+  const fix = near === undefined ? `valid keys: ${known.join(', ')}` : `did you mean ${near}?`
+  return { where: merged.whereIs(path), path: path.join('.'), what: 'unknown key', fix }
 }

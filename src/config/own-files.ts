@@ -1,18 +1,18 @@
 /**
- * The program's own files that it opens or starts by name. They are where the sources are, or at the same place below
- * `dist`, where `build.ts` has put what it made of them.
+ * Locates files that the program opens or spawns by path: in the source tree, or at the same path
+ * under `dist` in a built package.
  */
 
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-/** False in a package, which has no sources. */
+/** False in a built package. */
 export const RUNS_SOURCES: boolean = import.meta.filename.endsWith('.ts')
 
-/** The directory with the manifest, in a clone as in a package. */
+/** The directory that contains package.json. */
 export const PACKAGE: string = nearestPackage(import.meta.dirname)
 
-/** `path` is that of the source, from the root of the package. */
+/** `path` is the source path, relative to the package root. */
 export function ownFile(path: string): string {
   return RUNS_SOURCES ? join(PACKAGE, path) : join(PACKAGE, 'dist', path.replace(/\.ts$/, '.js'))
 }

@@ -1,6 +1,6 @@
 /**
- * A policy in a YAML file: roles, groups, bindings and guardrails, checked like a config, each problem with its line.
- * Principals are written `user/ada`. What patterns and conditions mean is checked by whoever compiles the policy.
+ * Loads a YAML policy file: roles, groups, bindings and guardrails. This checks the structure only;
+ * patterns and conditions are validated when the policy is compiled.
  */
 
 import { readFileSync } from 'node:fs'
@@ -49,7 +49,7 @@ const condition: z.ZodType<Condition> = z.lazy(() =>
         of: z.strictObject({ from: z.int(), to: z.int(), east: z.int() }),
       }),
     ],
-    { error: 'must be all, any, not, or a test: a key, what it is, and of what' },
+    { error: 'must be all, any, not, or a comparison with the fields key, is and of' },
   ),
 )
 
@@ -93,7 +93,7 @@ const schema = z.strictObject({
     .default([]),
 })
 
-/** Throws `ConfigError`, a line for each problem. */
+/** Throws `ConfigError` with one line per problem. */
 export function loadPolicy(file: string): Policy {
   const { values: given, whereIs } = readDocument(file, utf8Of(file, readBytes(file)))
   const parsed = schema.safeParse(given)
@@ -109,12 +109,12 @@ export function loadPolicy(file: string): Policy {
   )
 }
 
-/** `user/ada`; an id may hold slashes. */
+/** Parses `kind/id`, such as `user/ada`. The id may contain slashes. */
 export function parsePrincipal(text: string): PrincipalRef {
   const slash = text.indexOf('/')
   const kind = KINDS.find((each) => each === text.slice(0, Math.max(0, slash)))
   if (kind === undefined || slash === text.length - 1) {
-    const what = `${JSON.stringify(text)} is no principal; write its kind and its id, like user/ada`
+    const what = `invalid principal ${JSON.stringify(text)}; expected kind/id, such as user/ada`
     throw new ConfigError([{ where: 'principal', path: '', what }])
   }
   return { kind, id: text.slice(slash + 1) }
@@ -125,7 +125,7 @@ function readBytes(file: string): Buffer {
     return readFileSync(file)
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? String(error.code) : ''
-    const what = code === 'ENOENT' ? 'there is no such file' : `cannot be read (${code})`
+    const what = code === 'ENOENT' ? 'file not found' : `cannot be read (${code})`
     throw new ConfigError([{ where: file, path: '', what }])
   }
 }

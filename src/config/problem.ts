@@ -1,4 +1,4 @@
-/** What is wrong with a config: where, what, and how to mend it, a line each. */
+/** Config errors. Each problem is one line with a location, a description and a fix. */
 
 export interface ConfigProblem {
   /** `file:line`, `environment PLASMA_X` or `--set x`. */
@@ -8,7 +8,7 @@ export interface ConfigProblem {
   readonly fix?: string
 }
 
-/** A problem of one key, before it is known where the key stands. */
+/** A problem with one key, before its location is resolved. */
 export interface BrokenRule {
   readonly path: readonly string[]
   readonly what: string
@@ -30,7 +30,7 @@ function formatProblem({ where, path, what, fix }: ConfigProblem): string {
   return `${where}: ${subject}${fix === undefined ? '' : `; ${fix}`}`
 }
 
-/** The known word nearest to a mistyped one, if any is near enough to be what was meant. */
+/** Returns the known word closest to a mistyped one, if any is close enough. */
 export function nearest(word: string, known: readonly string[]): string | undefined {
   const ranked = known
     .map((candidate) => ({ candidate, distance: editDistance(word, candidate) }))
@@ -39,7 +39,7 @@ export function nearest(word: string, known: readonly string[]): string | undefi
   return ranked[0]?.candidate
 }
 
-/** Levenshtein's distance, ignoring case. */
+/** The case-insensitive Levenshtein distance. */
 function editDistance(left: string, right: string): number {
   const a = left.toLowerCase()
   const b = right.toLowerCase()

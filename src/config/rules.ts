@@ -1,4 +1,4 @@
-/** What the keys of a config must satisfy together. */
+/** Validation rules that involve several config keys. */
 
 import { canonicalHost, isLoopback, isWildcard } from './addresses.ts'
 import type { BrokenRule } from './problem.ts'
@@ -11,12 +11,16 @@ const RULES: readonly Rule[] = [
   ({ cluster }) => {
     const twice = cluster.nodes.find((name, i) => cluster.nodes.indexOf(name) !== i)
     if (twice === undefined) return undefined
-    return { path: ['cluster', 'nodes'], what: `${twice} stands there twice`, fix: 'name it once' }
+    return {
+      path: ['cluster', 'nodes'],
+      what: `${twice} is listed twice`,
+      fix: 'remove the duplicate',
+    }
   },
-  // A node of another name is a store of FlareDB.
+  // With FlareDB enabled, a node outside `cluster.nodes` joins as a store.
   ({ cluster, node, flare }) => {
     if (cluster.nodes.includes(node) || flare.enabled) return undefined
-    const what = `${node} is not among cluster.nodes`
+    const what = `${node} is not in cluster.nodes`
     return { path: ['node'], what, fix: `use one of ${cluster.nodes.join(', ')}` }
   },
   ({ client, http, links }) => {
@@ -26,7 +30,7 @@ const RULES: readonly Rule[] = [
     )
     if (twice === undefined) return undefined
     const what = `port ${twice.port} is used twice in this file`
-    return { path: ['http', 'port'], what, fix: 'give client, http and links ports of their own' }
+    return { path: ['http', 'port'], what, fix: 'use different ports for client, http and links' }
   },
   ({ cluster, links, node }) => {
     const alone = cluster.nodes.every((founder) => founder === node)
@@ -46,22 +50,22 @@ const RULES: readonly Rule[] = [
   ({ access, client, http }) => {
     const reached = [client, http].find(({ host }) => !isLoopback(host))
     if (access !== 'open' || reached === undefined) return undefined
-    const what = `is open while ${reached.host} lets other machines connect`
-    return { path: ['access'], what, fix: 'make it iam, or listen on 127.0.0.1' }
+    const what = `cannot be open while listening on ${reached.host}, which other machines can reach`
+    return { path: ['access'], what, fix: 'set it to iam, or listen on 127.0.0.1' }
   },
   ({ client, http, links, debug }) => {
-    // Their pages ask nobody who he is.
+    // The debug endpoints are unauthenticated.
     const open = debug.faults ? 'faults' : debug.groups > 0 ? 'groups' : undefined
     if (open === undefined || [client, http, links].every(({ host }) => isLoopback(host)))
       return undefined
-    const what = 'is refused while a listener is open to other machines'
+    const what = 'requires all listeners to be on loopback'
     return { path: ['debug', open], what, fix: 'listen on 127.0.0.1, or turn it off' }
   },
   ({ client, http }) => {
     const overlap = client.host !== http.host && [client.host, http.host].some(isWildcard)
     if (!overlap || client.port === 0 || client.port !== http.port) return undefined
     const what = `port ${http.port} is used twice: a wildcard host includes every other`
-    return { path: ['http', 'port'], what, fix: 'give client and http different ports' }
+    return { path: ['http', 'port'], what, fix: 'use different ports for client and http' }
   },
   ({ links }) => {
     if (!links.host.includes(':')) return undefined
@@ -76,13 +80,13 @@ const RULES: readonly Rule[] = [
   },
   ({ limits }) => {
     if (limits.bulkLevelZeroFiles <= limits.clientLevelZeroFiles) return undefined
-    const what = 'is above limits.clientLevelZeroFiles: bulk would go before clients'
-    return { path: ['limits', 'bulkLevelZeroFiles'], what, fix: 'lower it, or raise that' }
+    const what = 'must not exceed limits.clientLevelZeroFiles'
+    return { path: ['limits', 'bulkLevelZeroFiles'], what, fix: 'lower it, or raise that limit' }
   },
   ({ tls }) => {
     if (tls === undefined || tls.ca !== undefined || clientAuthOf(tls) === 'none') return undefined
-    const what = `is ${tls.clientAuth}, but tls.ca does not say who signs the certificates of clients`
-    return { path: ['tls', 'clientAuth'], what, fix: 'add tls.ca, or make it none' }
+    const what = `is ${tls.clientAuth}, but tls.ca is not set`
+    return { path: ['tls', 'clientAuth'], what, fix: 'set tls.ca, or set tls.clientAuth to none' }
   },
 ]
 

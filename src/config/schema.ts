@@ -1,6 +1,6 @@
 /**
- * The shape of a node's config file: every key, its bounds, its default, and a sentence on what it is
- * for, which `plasma config schema` shows in editors. What keys mean together stands in `rules.ts`.
+ * The schema of a node's config file: keys, bounds, defaults, and the descriptions that `plasma
+ * config schema` prints. Cross-key validation is in `rules.ts`.
  */
 
 import { availableParallelism } from 'node:os'
@@ -24,7 +24,7 @@ const MIB = 1024 * 1024
 const secret = z.string().min(8, { error: 'must have at least 8 characters' })
 
 function whole(least: number, most: number): z.ZodNumber {
-  const error = `must be a whole number from ${least} to ${most}`
+  const error = `must be an integer from ${least} to ${most}`
   return z.number({ error }).int({ error }).min(least, { error }).max(most, { error })
 }
 
@@ -34,34 +34,31 @@ function flag(): z.ZodBoolean {
 
 const cluster = z
   .strictObject({
-    name: name.describe('Name of the cluster; nodes of another name are refused'),
+    name: name.describe('Cluster name. Nodes with a different cluster name are rejected'),
     secret: z
       .union([secret, z.array(secret).min(1)], {
-        error: 'must be a text of at least 8 characters, or a list of such: current, next',
+        error: 'must be a string of at least 8 characters, or a list of them (current, next)',
       })
-      .describe('Admits nodes to the cluster. A list is current, then next, for changing it'),
+      .describe('Shared secret that authenticates nodes. To rotate it, use a list: current, next'),
     nodes: z
       .array(name)
       .min(1, { error: 'must name at least one node' })
       .max(9, { error: 'may name at most 9 nodes' })
       .describe('The initial members, in any order. Read only when the cluster is bootstrapped'),
   })
-  .describe('What all nodes of a cluster have in common')
+  .describe('Settings that must be the same on all nodes')
 
 const links = z
   .strictObject({
     host: host.describe('Address on which other nodes reach this one'),
-    port: port.describe('UDP port of the links between nodes'),
+    port: port.describe('UDP port for links between nodes'),
     bootstrap: z
       .array(z.string().regex(/^.+:\d{1,5}$/, { error: 'must be host:port, like 127.0.0.1:24791' }))
       .default([])
-      .describe('Link addresses of nodes to ask first; every member will do'),
-    compress: z
-      .boolean()
-      .default(true)
-      .describe('Whether large frames sent to other nodes are compressed'),
+      .describe('Link addresses used to discover the cluster. Any member is sufficient'),
+    compress: z.boolean().default(true).describe('Compress large frames sent to other nodes'),
   })
-  .describe('The encrypted links between nodes')
+  .describe('Encrypted links between nodes')
 
 const listener = z.strictObject({
   host: host.default('127.0.0.1'),
@@ -72,7 +69,7 @@ const listener = z.strictObject({
       error: 'must be a host or host:port that other machines can dial, like n1.example:2379',
     })
     .optional()
-    .describe('The host, or host:port, that other machines are told to dial'),
+    .describe('Host or host:port to advertise to other machines'),
 })
 
 const tls = z
@@ -80,97 +77,105 @@ const tls = z
     cert: z
       .string()
       .min(1)
-      .describe("PEM file: this node's certificate, then those between it and its CA"),
-    key: z.string().min(1).describe('PEM file: the private key of that certificate, not encrypted'),
+      .describe('Path to the PEM server certificate, followed by any intermediates'),
+    key: z.string().min(1).describe('Path to the unencrypted PEM private key'),
     ca: z
       .string()
       .min(1)
       .optional()
-      .describe('PEM file: who must have signed the certificates of clients'),
+      .describe('Path to the PEM CA bundle that verifies client certificates'),
     clientAuth: z
       .enum(['none', 'optional', 'required'], { error: 'must be none, optional or required' })
       .optional()
-      .describe('Whether clients must show a certificate; required when there is a ca, else none'),
+      .describe(
+        'Client certificate authentication. Default: required if ca is set, otherwise none',
+      ),
   })
-  .describe('TLS on the client port and the HTTP port; paths are relative to this file')
+  .describe('TLS for the client and HTTP ports. Paths are relative to this file')
 
 const raft = z.strictObject({
-  tickMs: whole(10, 10_000).default(100).describe('Length of a tick; heartbeats go out each tick'),
+  tickMs: whole(10, 10_000)
+    .default(100)
+    .describe('Raft tick and heartbeat interval, in milliseconds'),
   electionTicks: whole(3, 1000)
     .default(10)
-    .describe('Ticks without a leader before an election; drawn between this and twice this'),
+    .describe('Election timeout in ticks, randomized between this value and twice this value'),
   snapshotCount: whole(10, 10_000_000)
     .default(10_000)
-    .describe('Applied entries after which the log is cut'),
+    .describe('Number of applied entries that triggers log compaction'),
   catchUpEntries: whole(0, 10_000_000)
     .default(5_000)
-    .describe('Entries kept behind the cut, so that a slow follower needs no snapshot'),
+    .describe('Number of entries kept after compaction, so that slow followers need no snapshot'),
 })
 
 const limits = z
   .strictObject({
     maxRequestBytes: whole(1024, 2 * MIB)
       .default(1_572_864)
-      .describe('The largest request of a client'),
-    maxTxnOps: whole(1, 4096).default(128).describe('Operations in a transaction'),
+      .describe('Maximum size of a client request, in bytes'),
+    maxTxnOps: whole(1, 4096)
+      .default(128)
+      .describe('Maximum number of operations in a transaction'),
     maxConcurrentStreams: whole(1, 4_294_967_295)
       .default(4_294_967_295)
-      .describe('Calls under way on one connection'),
+      .describe('Maximum number of concurrent streams per connection'),
     requestTimeoutMs: whole(100, 600_000)
       .default(7_000)
-      .describe('After so long a request is told that it timed out'),
+      .describe('Server-side request timeout, in milliseconds'),
     keepRevisions: whole(0, Number.MAX_SAFE_INTEGER)
       .default(0)
       .describe(
-        'Revisions of history to keep, and up to twice as many; 0: all that no client compacts',
+        'Auto-compaction retention: keeps between this many revisions and twice as many. 0 disables it',
       ),
     maxWaiting: whole(1, 10_000_000)
       .default(20_000)
-      .describe('Reads, and writes, that may wait in one group before more are refused'),
+      .describe('Maximum number of pending reads, and of pending writes, per Raft group'),
     maxUncommittedBytes: whole(2 * MIB, 1024 * MIB)
       .default(64 * MIB)
-      .describe('Bytes proposed and not committed from which on writes are refused'),
+      .describe('Bytes of uncommitted proposals at which writes are rejected'),
     maxApplyLag: whole(128, 10_000_000)
       .default(5_000)
-      .describe('Entries committed and not applied from which on writes are refused'),
+      .describe('Number of committed but unapplied entries at which writes are rejected'),
     minFreeBytes: whole(0, 1024 * 1024 * MIB)
       .default(512 * MIB)
-      .describe('Free disk below which only what gives space back is written'),
+      .describe('Free disk space below which only writes that reclaim space are accepted'),
     clientLevelZeroFiles: whole(1, 12)
       .default(11)
       .describe(
-        "Files at LevelDB's level 0 from which on writes are refused; it stops itself at 12",
+        'Number of LevelDB level-0 files at which writes are rejected. LevelDB stalls at 12',
       ),
     bulkLevelZeroFiles: whole(1, 12)
       .default(7)
-      .describe('The same for scrubs and incoming snapshots, which wait'),
+      .describe('Number of LevelDB level-0 files at which scrubs and incoming snapshots pause'),
     snapshotChunkBytes: whole(1024, 2 * MIB)
       .default(MIB / 8)
-      .describe('Bytes of a snapshot in one message, about'),
+      .describe('Approximate size of a snapshot chunk, in bytes'),
     valueCacheBytes: whole(0, 1024 * MIB)
       .default(16 * MIB)
-      .describe('Values kept in memory for reads, in each group'),
+      .describe('Size of the value cache per Raft group, in bytes'),
     watchProgressMs: whole(100, 86_400_000)
       .default(600_000)
-      .describe('How often a watch that asked for it is told how far it is'),
+      .describe('Interval between watch progress notifications, in milliseconds'),
   })
-  .describe('What a node takes on before it refuses')
+  .describe('Resource limits and admission control')
 
 const flare = z.strictObject({
-  enabled: flag().default(true).describe('Whether this cluster has FlareDB'),
+  enabled: flag().default(true).describe('Enable FlareDB'),
   labels: z
     .array(label)
     .max(16, { error: 'may have at most 16 labels' })
     .default([])
-    .describe('Failure domains of this node, like zone=east-1; replicas are spread over them'),
-  replicas: whole(1, 9).default(3).describe('Replicas of a region, as far as there are stores'),
+    .describe('Failure domain labels, such as zone=east-1. Replicas are spread across them'),
+  replicas: whole(1, 9)
+    .default(3)
+    .describe('Number of replicas per region, limited by the number of stores'),
   deadSeconds: whole(10, 1_000_000)
     .default(1800)
-    .describe('A store not heard of for so long is given up: its replicas are made anew elsewhere'),
+    .describe("Seconds without a heartbeat after which a store's replicas are replaced"),
   regionBytes: whole(MIB, 1024 * MIB)
     .default(64 * MIB)
-    .describe('A region of about this size splits; the same on all nodes'),
-  merge: flag().default(true).describe('Small regions beside each other merge by themselves'),
+    .describe('Approximate size at which a region splits. Must be the same on all nodes'),
+  merge: flag().default(true).describe('Automatically merge small adjacent regions'),
 })
 
 const log = z.strictObject({
@@ -179,28 +184,32 @@ const log = z.strictObject({
     .default('info'),
   slowMs: whole(0, 600_000)
     .default(500)
-    .describe('Calls of clients that take as long are logged, without keys and values; 0: none'),
+    .describe(
+      'Log client requests that take at least this many milliseconds, without keys or values. 0 disables it',
+    ),
 })
 
 const debug = z.strictObject({
   faults: flag()
     .default(false)
-    .describe('Adds HTTP calls that break things; only on loopback addresses'),
+    .describe('Enable HTTP endpoints for fault injection. Requires loopback listeners'),
   groups: whole(0, 1000)
     .default(0)
-    .describe('Extra Raft groups g1 to gN with the same voters, for tests and benches'),
+    .describe(
+      'Number of extra Raft groups (g1 to gN) with the same voters, for tests and benchmarks',
+    ),
 })
 
 const unsafe = z.strictObject({
   noSync: flag()
     .default(false)
-    .describe('Never wait for the disk: acknowledged writes are lost with the machine'),
+    .describe('Disable fsync. A machine crash can lose acknowledged writes'),
 })
 
 const access = z
   .enum(['open', 'iam'], { error: 'must be open or iam' })
   .describe(
-    'Who may do what on the client port. iam: what the policy allows; open: everybody everything, as no node does unasked',
+    'Access control for clients: iam enforces the policy, open allows every request. There is no default',
   )
 
 const iam = z.strictObject({
@@ -213,17 +222,15 @@ const iam = z.strictObject({
     ),
   maxStaleness: whole(5, 3_600)
     .default(30)
-    .describe('Seconds for which a node goes on deciding when it is cut off from the policy'),
+    .describe('Seconds for which a node keeps authorizing requests without policy updates'),
   callsPerSecond: whole(0, 1_000_000)
     .default(0)
-    .describe(
-      'Calls of one caller on each thread of a node, beyond which he is told to wait; 0: any number',
-    ),
+    .describe('Rate limit per caller on each thread of a node. 0 disables it'),
   issuer: z
-    .url({ protocol: /^https?$/, error: 'must be an address, like https://plasma.example' })
+    .url({ protocol: /^https?$/, error: 'must be a URL, like https://plasma.example' })
     .optional()
     .describe(
-      'Who issues tokens, as they say it: the address of the HTTP ports for others; the same on all nodes',
+      'Issuer claim of tokens: the public URL of the HTTP ports. Must be the same on all nodes',
     ),
 })
 
@@ -232,31 +239,36 @@ const audit = z
     allows: whole(0, 1_000_000)
       .default(100)
       .describe(
-        'Each allowed decision of so many is noted, 1 all, 0 none; refusals and changes always are',
+        'Record one in this many allowed decisions (1 for all, 0 for none). Denials and changes are always recorded',
       ),
     whenFull: z
       .enum(['deny', 'drop-allows'], { error: 'must be deny or drop-allows' })
       .default('drop-allows')
       .describe(
-        'What becomes of a call that is allowed and finds no room in the audit: deny refuses it, drop-allows counts it',
+        'How to handle an allowed request when the audit buffer is full: deny rejects it, drop-allows serves it and only counts it',
       ),
     keepBytes: whole(0, 1024 * 1024 * MIB)
       .default(1024 * MIB)
-      .describe('Bytes of records beyond which a node removes its oldest; 0: never'),
+      .describe(
+        'Audit log size in bytes above which a node deletes its oldest records. 0 keeps all',
+      ),
   })
-  .describe('Where access is iam: who did what')
+  .describe('Audit log settings, used when access is iam')
 
 const shards = z
   .union([z.literal('auto'), whole(0, 64)], {
-    error: 'must be auto, or a whole number from 0 to 64',
+    error: 'must be auto, or an integer from 0 to 64',
   })
   .default('auto')
   .transform((given) => (given === 'auto' ? shardsFor(availableParallelism()) : given))
   .describe(
-    'Worker threads that carry actors; auto: half of the cores and 4 at most, but none on up to two; 0 keeps everything on the main thread',
+    'Number of worker threads that run actors. auto uses half of the cores, at most 4, and none with up to two cores. 0 runs everything on the main thread',
   )
 
-/** Threads beyond the cores only take turns: on two cores one worker makes a put a fifth slower (docs/performance.md). */
+/**
+ * More threads than cores only add contention: on two cores, one worker slows puts by a fifth
+ * (docs/performance.md).
+ */
 export const shardsFor = (cores: number): number =>
   cores <= 2 ? 0 : Math.min(4, Math.floor(cores / 2))
 
@@ -264,12 +276,12 @@ export const configSchema = z.strictObject({
   cluster,
   node: name.describe('Name of this node'),
   data: z.string().min(1).describe('Data directory, relative to this file'),
-  client: listener.describe('Where etcd clients connect; port 0 picks a free one'),
+  client: listener.describe('Listener for etcd and other gRPC clients. Port 0 picks a free port'),
   http: listener
     .extend({
-      tls: flag().default(true).describe('Whether this port speaks TLS where the client port does'),
+      tls: flag().default(true).describe('Use TLS on this port if the client port does'),
     })
-    .describe('Health, metrics and status; port 0 picks a free one'),
+    .describe('Listener for health, metrics and status. Port 0 picks a free port'),
   tls: tls.optional(),
   access,
   iam: iam.prefault({}),
@@ -293,7 +305,7 @@ export function configJsonSchema(): object {
   return z.toJSONSchema(configSchema, { io: 'input', target: 'draft-2020-12' })
 }
 
-/** Every key that holds a value rather than more keys, as its path: `['client', 'port']`. */
+/** The path of every leaf key, such as `['client', 'port']`. */
 export function leafPaths(): string[][] {
   return leavesOf(z.toJSONSchema(configSchema, { io: 'input' }), [])
 }
@@ -316,7 +328,7 @@ function leavesOf(schema: unknown, path: readonly string[]): string[][] {
   return Object.entries(properties).flatMap(([key, inner]) => leavesOf(inner, [...path, key]))
 }
 
-/** The keys that may stand below a path; empty when it holds a value. */
+/** The valid keys under a path. Empty for a leaf. */
 export function keysBelow(path: readonly PropertyKey[]): string[] {
   const depth = path.length
   const below = leafPaths().filter((leaf) => path.every((step, i) => leaf[i] === step))

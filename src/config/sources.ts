@@ -1,6 +1,6 @@
 /**
- * The three sources of a config, weakest first: file, environment, `--set`. They are merged into one
- * plain object, and every value remembers where it came from, so that a problem can name the place.
+ * Merges the config file, the environment and `--set`, in rising precedence. It tracks the origin
+ * of each value for error messages.
  */
 
 import { parseDocument } from 'yaml'
@@ -11,7 +11,7 @@ import { holdsString, leafPaths } from './schema.ts'
 export type Environment = Readonly<Record<string, string | undefined>>
 
 export interface ConfigSources {
-  /** How the file is called in messages. */
+  /** The file name to use in messages. */
   readonly file: string
   readonly text: string
   readonly environment: Environment
@@ -23,7 +23,7 @@ type Tree = { [key: string]: unknown }
 
 export interface MergedConfig {
   readonly values: unknown
-  /** Where the value at this path, or else the thing around it, was written. */
+  /** The origin of the value at this path, or of its nearest existing parent. */
   whereIs(path: readonly PropertyKey[]): string
 }
 
@@ -54,7 +54,7 @@ function overrideValue(path: readonly string[], text: string): unknown {
   return typeof value !== 'string' && holdsString(path) ? text : value
 }
 
-/** `$NAME`, `${NAME}` and `${NAME:-default}` in texts of the file stand for the environment's value. */
+/** Expands `$NAME`, `${NAME}` and `${NAME:-default}` from the environment. */
 function substituteVariables(
   text: string,
   where: string,
@@ -105,7 +105,7 @@ function parseSet(set: string, leaves: readonly (readonly string[])[]): Override
   if (!known.includes(key)) {
     const near = nearest(key, known)
     const fix = near === undefined ? 'see `plasma config schema`' : `did you mean ${near}?`
-    throw new ConfigError([{ where, path: '', what: 'there is no such key', fix }])
+    throw new ConfigError([{ where, path: '', what: 'unknown key', fix }])
   }
   return { path: key.split('.'), text: set.slice(equals + 1), where }
 }

@@ -1,7 +1,4 @@
-/**
- * The files that `tls` names: read, and found to be what they are called. What TLS makes of them is left to
- * `src/api`.
- */
+/** Reads and validates the files of the `tls` config section. */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -10,7 +7,7 @@ import type { TlsConfig } from './schema.ts'
 
 export type ClientAuth = 'none' | 'optional' | 'required'
 
-/** What the files hold, as PEM. */
+/** PEM contents. */
 export interface TlsFiles {
   readonly cert: string
   readonly key: string
@@ -20,11 +17,11 @@ export interface TlsFiles {
 
 export interface ReadTls {
   readonly files: TlsFiles
-  /** None: the files may be used. */
+  /** Empty if the files are usable. */
   readonly problems: readonly BrokenRule[]
 }
 
-/** As etcd has it: whoever says who signs the certificates of clients wants to see them. */
+/** As in etcd, setting a CA requires client certificates by default. */
 export const clientAuthOf = ({ clientAuth, ca }: TlsConfig): ClientAuth =>
   clientAuth ?? (ca === undefined ? 'none' : 'required')
 
@@ -40,12 +37,12 @@ export function readTlsFiles(tls: TlsConfig): ReadTls {
   const ca = tls.ca === undefined ? undefined : read('ca', certificatesIn)
   if (problems.length === 0 && !belongTogether(cert, key)) {
     const what = `${tls.key} is not the key of the certificate in ${tls.cert}`
-    problems.push({ path: ['tls', 'key'], what, fix: 'name the two that were made together' })
+    problems.push({ path: ['tls', 'key'], what, fix: 'use a matching certificate and key' })
   }
   return { files: { cert, key, ca, clientAuth: clientAuthOf(tls) }, problems }
 }
 
-/** Every certificate of a PEM text, in its order. Throws when one is damaged, or there is none. */
+/** Parses all certificates in a PEM text. Throws if there is none, or one is malformed. */
 export function certificatesIn(pem: string): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs)
   if (blocks === null) throw new Error('no certificate')
@@ -82,17 +79,17 @@ function readOne(
 
 function unreadable(file: string, code: string): Omit<BrokenRule, 'path'> {
   if (code !== 'ENOENT') {
-    return { what: `${file} cannot be read (${code})`, fix: 'check who may read it' }
+    return { what: `${file} cannot be read (${code})`, fix: 'check its permissions' }
   }
-  const fix = 'mend the path, or make certificates with `plasma init --tls`'
-  return { what: `there is no file ${file}`, fix }
+  const fix = 'fix the path, or generate certificates with `plasma init --tls`'
+  return { what: `file ${file} not found`, fix }
 }
 
-/** Both forms of an encrypted key say so: in the first line, or in the one after it. */
+/** Encrypted keys contain `ENCRYPTED`, in the PKCS #8 label or the legacy Proc-Type header. */
 function unusable(file: string, text: string, what: string): Omit<BrokenRule, 'path'> {
   return /^-----BEGIN .*KEY-----$/m.test(text) && text.includes('ENCRYPTED')
-    ? { what: `${file} is encrypted`, fix: 'give a key without a passphrase' }
-    : { what: `${file} holds no ${what} in PEM`, fix: 'name the file that does' }
+    ? { what: `${file} is encrypted`, fix: 'use a key without a passphrase' }
+    : { what: `${file} contains no PEM ${what}`, fix: 'check the path' }
 }
 
 function belongTogether(cert: string, key: string): boolean {

@@ -1,4 +1,4 @@
-/** The commands that need no running node, and `status`, which looks at some. */
+/** Tests `plasma init`, `plasma status` and the top-level command line. */
 
 import assert from 'node:assert/strict'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
@@ -14,7 +14,7 @@ const plasma = (...args: readonly string[]) =>
   finish(process.execPath, [PLASMA, ...args], { timeoutMs: 30_000 })
 
 describe('plasma init', () => {
-  it('writes one config a node, with a secret of its own, and overwrites nothing', async () => {
+  it('writes one config per node with a shared random secret, and overwrites nothing', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'plasma-init-'))
     const done = await plasma('init', directory, '--nodes', 'a,b,c', '--name', 'mine')
     assert.equal(done.code, 0, done.stderr)
@@ -33,12 +33,16 @@ describe('plasma init', () => {
     assert.equal(accessOf('d'), 'open')
     const again = await plasma('init', directory, '--nodes', 'a')
     assert.equal(again.code, 1)
-    assert.match(again.stderr, /a\.yaml is there already/)
-    assert.equal(statSync(join(directory, 'a.yaml')).mode & 0o077, 0, 'others may read the secret')
+    assert.match(again.stderr, /a\.yaml already exists/)
+    assert.equal(
+      statSync(join(directory, 'a.yaml')).mode & 0o077,
+      0,
+      'only the owner may read the secret',
+    )
     rmSync(directory, { recursive: true })
   })
 
-  it('writes certificates with --tls: keys for nobody else, and each good for its use', async () => {
+  it('writes valid certificates and owner-only keys with --tls', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'plasma-init-'))
     const done = await plasma('init', directory, '--nodes', 'a,b', '--tls')
     assert.equal(done.code, 0, done.stderr)
@@ -59,18 +63,18 @@ describe('plasma init', () => {
     }
     const again = await plasma('init', directory, '--nodes', 'c', '--tls')
     assert.equal(again.code, 1)
-    assert.match(again.stderr, /ca\.crt is there already/)
+    assert.match(again.stderr, /ca\.crt already exists/)
     rmSync(directory, { recursive: true })
   })
 
-  it('writes nothing that a node would refuse', async () => {
+  it('writes nothing if the config would be invalid', async () => {
     const directory = join(tmpdir(), `plasma-init-${process.pid}`)
     const wrong: readonly (readonly [RegExp, ...string[]])[] = [
       [/cluster\.nodes\.1: must be 1 to 32 lower-case letters/, '--nodes', 'a,B'],
-      [/cluster\.nodes: a stands there twice/, '--nodes', 'a,a'],
+      [/cluster\.nodes: a is listed twice/, '--nodes', 'a,a'],
       [/cluster\.name: must be/, '--name', 'My cluster'],
       [/access: /, '--access', 'open', '--host', '10.0.0.1'],
-      [/--port 60000 leaves no room/, '--port', '60000'],
+      [/--port 60000 is out of range/, '--port', '60000'],
     ]
     for (const [line, ...args] of wrong) {
       const { code, stderr } = await plasma('init', directory, ...args)
@@ -82,7 +86,7 @@ describe('plasma init', () => {
 })
 
 describe('plasma status', () => {
-  it('shows every node and its groups, as tables and as JSON, and which is down', async () => {
+  it('shows nodes and groups as tables and JSON, and reports a node that is down', async () => {
     const cluster = await TestCluster.start({ sets: ['unsafe.noSync=true'] })
     try {
       await cluster.leader()
@@ -107,7 +111,7 @@ describe('plasma status', () => {
 })
 
 describe('plasma', () => {
-  it('has the commands that docs/cli.md has', async () => {
+  it('lists the same commands as docs/cli.md', async () => {
     const { stdout } = await plasma('--help')
     const listed = [...stdout.matchAll(/^ {2}([a-z][a-z-]*) (?!.*display help)/gm)].map(
       ([, name]) => name,
@@ -117,7 +121,7 @@ describe('plasma', () => {
     assert.deepEqual(told.sort(), listed.sort())
     assert.ok(listed.length > 0)
   })
-  it('measures nothing when a bench or a flag is not there, or help is asked for', async () => {
+  it('runs no benchmark for an unknown name, an invalid flag or --help', async () => {
     const asked = [
       ['nothing', /there is no bench «nothing»/, 1],
       ['flaredb --qick', /Unknown option '--qick'/, 1],
@@ -131,7 +135,7 @@ describe('plasma', () => {
     }
   })
 
-  it('names the command that was meant', async () => {
+  it('suggests the closest command for a typo', async () => {
     const { code, stderr } = await plasma('statsu')
     assert.notEqual(code, 0)
     assert.match(stderr, /Did you mean status\?/)

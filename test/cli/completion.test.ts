@@ -1,4 +1,4 @@
-/** Completion as each shell itself does it, by the script that `plasma completion` prints for it. */
+/** Runs the scripts from `plasma completion` in the real shells. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -9,13 +9,13 @@ import { finish } from '../support/child.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 import { PLASMA } from '../support/program.ts'
 
-/** How each is asked what Tab offers behind some words, the last of which is being written. */
+/** The arguments that make each shell print the completions of a command line. */
 const SHELLS = {
   bash: [
     '-c',
     `source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _plasma; printf '%s\\n' "\${COMPREPLY[@]}"`,
   ],
-  // Without a terminal its own part is played: to take what begins alike, or offer files.
+  // zsh's completion system needs a terminal, so its built-ins are stubbed.
   zsh: [
     '-fc',
     `compdef() {}; _files() {}; compadd() { print -l -- "\${(@M)found:#$PREFIX*}" }
@@ -45,7 +45,7 @@ for (const [shell, asking] of Object.entries(SHELLS)) {
       return stdout.split('\n').filter((word) => word !== '')
     }
 
-    it('offers commands, below commands and behind their options', async () => {
+    it('completes commands and subcommands, also after options', async () => {
       assert.deepEqual(await offered('plasma', 'sm'), ['smoke'])
       assert.deepEqual(await offered('plasma', 'iam', 'who'), ['whoami', 'who-can'])
       assert.deepEqual(await offered('plasma', 'iam', 'group', 'a'), ['add'])
@@ -53,11 +53,15 @@ for (const [shell, asking] of Object.entries(SHELLS)) {
       assert.deepEqual(await offered('flaredb', '-n', 'orders', 'ns', 'cr'), ['create'])
     })
 
-    it('offers options where one is begun, and the choices of one that has some', async () => {
+    it('completes options and their choices', async () => {
       assert.deepEqual(await offered('plasma', 'iam', 'bind', 'user/ada', '--un'), ['--until'])
       assert.deepEqual(await offered('plasma', 'init', '--access', ''), ['iam', 'open'])
       const files = await offered('plasma', 'iam', 'org', 'show', '')
-      assert.deepEqual(files, shell === 'fish' ? [`plasma.${shell}`] : [], 'files, by the shell')
+      assert.deepEqual(
+        files,
+        shell === 'fish' ? [`plasma.${shell}`] : [],
+        'file completion is left to the shell',
+      )
     })
   })
 }

@@ -1,4 +1,4 @@
-/** `flaredb` against a door over scripted regions: what it prints for people and programs, and its exit codes. */
+/** Tests the output and exit codes of `flaredb` against a server with scripted regions. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -22,7 +22,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
       env: { PLASMA_ENDPOINTS: door.endpoint, NO_COLOR: '1' },
       input,
     })
-  /** A command with its exit code and all that it prints; lines for people's eyes begin with `!`. */
+  /** Runs a command and returns its exit code and output. Lines from stderr start with `!`. */
   async function told(args: string, input?: string): Promise<string> {
     const { code, stdout, stderr } = await flaredb(args, input)
     const lines = [
@@ -32,29 +32,26 @@ describe('flaredb', { timeout: 120_000 }, () => {
     return [String(code), ...lines.filter((line) => line !== '')].join('\n')
   }
 
-  it('keys: put, get, cas, del', async () => {
+  it('puts, gets, swaps and deletes keys', async () => {
     assert.equal(await told('put a 1'), '0\nversion 1048578')
     assert.equal(
       await told('get a'),
       `0
- key  value  version  written
+ KEY  VALUE  VERSION  WRITTEN
  a    1      1048578  1970-01-01T00:00:00.016Z`,
     )
     assert.equal(await told('get a --json'), '0\n{"key":"a","value":"1","version":"1048578"}')
     assert.equal(await told('get a --raw'), '0\n1')
-    assert.equal(await told('get none'), '2\n! flaredb: there is no key none')
-    assert.equal(
-      await told('cas a 0 x'),
-      '3\n! flaredb: nothing was written: the version is 1048578',
-    )
+    assert.equal(await told('get none'), '2\n! flaredb: key none not found')
+    assert.equal(await told('cas a 0 x'), '3\n! flaredb: version mismatch: the version is 1048578')
     assert.equal(await told('cas z 0 x --json'), '0\n{"success":true,"version":"1048579"}')
     assert.equal(await told('cas z 0 x --json'), '3\n{"success":false,"current":"1048579"}')
     assert.equal(await told('cas z 1048579'), '0\ndeleted')
     assert.equal(await told('del a'), '0\ndeleted')
-    assert.match(await told('del'), /^1\n! flaredb: give a key, or a range/)
+    assert.match(await told('del'), /^1\n! flaredb: specify either a key or a range/)
   })
 
-  it('watch: changes as lines of JSON in a pipe, and how to go on when it ends', async () => {
+  it('watch prints JSON lines when piped', async () => {
     const { version } = JSON.parse((await told('put b0 0 --json')).slice(2))
     const listening = flaredb(`watch b --since ${version} --prev --limit 3`)
     await told('put b1 one')
@@ -74,16 +71,16 @@ describe('flaredb', { timeout: 120_000 }, () => {
         ['delete', 'b1', undefined, 'two'],
       ],
     )
-    assert.match(await told('watch --since x'), /^1\n! .*--since x is no whole number/)
+    assert.match(await told('watch --since x'), /^1\n! .*--since x is not an unsigned integer/)
   })
 
-  it('ranges: bytes that are no text stay readable; a limit says that there is more', async () => {
+  it('scan escapes binary data and reports truncation', async () => {
     await told('put s1 one')
     await told('put ff00 0a --hex')
     assert.match(await told('scan'), /\n s1 {6}one .*\n 0xff00 {2}\\n {5}/)
     assert.match(await told('scan --json'), /\n\{"key64":"\/wA=","value":"\\n","version":"\d+"\}$/)
     const last = await told('scan --reverse --limit 1 --keys-only --json')
-    assert.match(last, /^0\n\{"key64":"\/wA=","version":"\d+"\}\n! there is more/)
+    assert.match(last, /^0\n\{"key64":"\/wA=","version":"\d+"\}\n! more rows available/)
     const long = 'x'.repeat(70)
     await told(`put s2 ${long}`)
     assert.match(await told('scan s2'), / x{64}… \(70 B\) /)
@@ -92,14 +89,14 @@ describe('flaredb', { timeout: 120_000 }, () => {
     assert.equal(await told('del ff00 --hex'), '0\ndeleted')
   })
 
-  it('a batch names the outcome of each region’s part, by the positions of its lines', async () => {
+  it('batch reports the outcome per region, by line number', async () => {
     await told('put z 1')
     const lines = `{"op":"put","key":"b","value":{"x":1}}
 {"op":"delete","key":"z","expect":"1"}
 `
     assert.match(
       await told('batch', lines),
-      /^3\n operations {2}outcome .*\n 1 {11}done .*\n 2 {11}version-mismatch: the version is \d+$/,
+      /^3\n OPERATIONS {2}OUTCOME .*\n 1 {11}done .*\n 2 {11}version-mismatch: the version is \d+$/,
     )
     assert.equal(
       await told('batch', '{"key":"b"}'),
@@ -107,12 +104,12 @@ describe('flaredb', { timeout: 120_000 }, () => {
     )
   })
 
-  it('namespaces, regions, stores, timestamps', async () => {
+  it('manages namespaces, regions, stores and timestamps', async () => {
     assert.match(
       await told('ns ls'),
-      /^0\n namespace {2}id {2}mode .*\n default {5}1 {2}strong {8}2 .* 1\.0 GiB$/,
+      /^0\n NAMESPACE {2}ID {2}MODE .*\n default {5}1 {2}strong {8}2 .* 1\.0 GiB$/,
     )
-    assert.equal(await told('ns create more'), '0\nnamespace more is there: strong, id 2')
+    assert.equal(await told('ns create more'), '0\nnamespace more created: strong, id 2')
     assert.equal(
       await told('ns create default'),
       '1\n! flaredb: namespace default is there already',
@@ -126,7 +123,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
       '0\nnamespace default: strong, 64 MiB, 7 keys',
     )
     assert.match(await told('ns set default --max-bytes 1x'), /^1\n! .*such as 10GiB/)
-    assert.match(await told('ns set default'), /^1\n! .*say what to change/)
+    assert.match(await told('ns set default'), /^1\n! .*specify at least one of/)
     assert.match(
       await told('ns set default --mode weak --max-keys 9'),
       /^1\n! .*strong or eventual/,
@@ -139,11 +136,11 @@ describe('flaredb', { timeout: 120_000 }, () => {
     assert.equal(
       await told('region ls'),
       `0
- region  ns  from   to   epoch  leader  replicas  keys     size  doing
+ REGION  NS  FROM   TO   EPOCH  LEADER  REPLICAS  KEYS     SIZE  OPERATION
       1   1  start  m    1.1    n1      n1 n2 n3    10  4.0 KiB
       2   1  m      end  1.1    n2      n1 n2 n3    10  4.0 KiB`,
     )
-    assert.match(await told('region explain 1'), / balance {2}no {4}all stores hold as much$/)
+    assert.match(await told('region explain 1'), / balance {2}no {6}all stores hold as much$/)
     assert.equal(await told('region split 1 c d'), '0\nregion 1 is being split')
     assert.match(
       await told('store ls'),
@@ -156,7 +153,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
     assert.match(await told('tso 3 --json'), /^0\n\{"first":"\d+","count":3,"date":"1970-/)
   })
 
-  it('an eventual namespace takes the same commands but those that need versions', async () => {
+  it('an eventual namespace supports all commands that need no versions', async () => {
     door.cluster.mode = 'eventual'
     try {
       assert.match(await told('put e1 one'), /^0\nversion \d+$/)
@@ -177,7 +174,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
     }
   })
 
-  it('load, export, import: CSV with a header and quotes, JSON lines, bytes in base64', async () => {
+  it('loads, exports and imports CSV, JSON lines and base64 data', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'flaredb-cli-'))
     const file = (name: string): string => join(directory, name)
     writeFileSync(file('in.csv'), 'size,name,value\r\n7,c1,"a ""quoted"",\nline"\r\n8,c2,plain\r\n')
@@ -198,8 +195,11 @@ describe('flaredb', { timeout: 120_000 }, () => {
       (await flaredb('export --prefix c')).stdout,
       readFileSync(file('out.jsonl'), 'utf8'),
     )
-    assert.match(await told('load - --format jsonl', 'nonsense'), /^1\n! flaredb: line 1: no JSON/)
-    assert.match(await told(`load ${file('none.csv')}`), /^1\n! flaredb: there is no file/)
+    assert.match(
+      await told('load - --format jsonl', 'nonsense'),
+      /^1\n! flaredb: line 1: invalid JSON/,
+    )
+    assert.match(await told(`load ${file('none.csv')}`), /^1\n! flaredb: file .* not found/)
     rmSync(directory, { recursive: true })
   })
 
@@ -216,7 +216,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
     assert.equal(await told('get twice --raw'), '0\nlast')
   })
 
-  it('what is wrong is named: namespace, endpoint, command, argument', async () => {
+  it('reports an invalid namespace, endpoint, command or argument', async () => {
     assert.match(
       await told('get a -n nope'),
       /^1\n! flaredb: there is no namespace nope; create it/,
@@ -228,18 +228,18 @@ describe('flaredb', { timeout: 120_000 }, () => {
     )
     assert.match(await told('gte a'), /Did you mean get\?/)
     assert.match(await told('put a'), /^1\n! error: missing required argument 'value'$/)
-    assert.match(await told('get zz --hex'), /^1\n! flaredb: zz is no hexadecimal/)
+    assert.match(await told('get zz --hex'), /^1\n! flaredb: zz is not valid hexadecimal/)
     assert.equal(
       await told('put a --json'),
       `1\n! {"error":{"reason":"invalid","text":"missing required argument 'value'"}}`,
     )
     assert.equal(
       await told('tso x --json'),
-      '1\n! {"error":{"reason":"invalid","text":"count x is no number above 0"}}',
+      '1\n! {"error":{"reason":"invalid","text":"count x is not a positive number"}}',
     )
   })
 
-  it('a write that may have been done has a code of its own', async () => {
+  it('an undetermined write has its own exit code', async () => {
     door.cluster.intercept = (to) => (to.kind === 'region' ? 'reply-lost' : undefined)
     assert.match(await told('put lost 1'), /^4\n! flaredb: .*read before writing again$/)
     door.cluster.intercept = () => undefined

@@ -1,4 +1,4 @@
-/** `plasma iam` over a policy file: the answer, why, who, what; exit codes, and files that are none. */
+/** Tests the `plasma iam` queries against policy files. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -23,7 +23,7 @@ describe('plasma iam', { timeout: 60_000 }, () => {
     })
   const SHOP = '--org acme --project shop'
 
-  it('can: allowed with 0, refused with 7', async () => {
+  it('can exits with 0 if allowed and 7 if denied', async () => {
     const yes = await plasma(`can user/ada compute:vm:start vm/web-1 ${SHOP}`)
     assert.deepEqual([yes.code, yes.stdout], [0, 'allowed by admin-of-shop (roles/ProjectAdmin)\n'])
     const no = await plasma(`can user/zoe compute:vm:start vm/web-1 ${SHOP} --json`)
@@ -31,7 +31,7 @@ describe('plasma iam', { timeout: 60_000 }, () => {
     assert.equal(JSON.parse(no.stdout).reason, 'no-permission')
   })
 
-  it('can: a range, by its beginning or up to an end, as keys are named', async () => {
+  it('can checks a range given by --prefix or --end', async () => {
     const policy = join(directory, 'range.yaml')
     writeFileSync(
       policy,
@@ -49,16 +49,16 @@ bindings:
     assert.equal((await plasma(`${read}/ --prefix`, policy)).code, 7)
   })
 
-  it('explain: the rules, the one that decided, and what would change it', async () => {
+  it('explain shows the considered rules and the decision', async () => {
     const { code, stdout } = await plasma(`explain user/bob compute:vm:reboot vm/web-1 ${SHOP}`)
     assert.equal(code, 7)
-    assert.match(stdout, /on-call .* condition, not known: request\.ip/)
-    assert.match(stdout, /refused: no-permission/)
+    assert.match(stdout, /on-call .* condition, unknown: request\.ip/)
+    assert.match(stdout, /denied: no-permission/)
     const inside = await plasma(`can user/bob compute:vm:reboot vm/web-1 ${SHOP} --ip 10.9.9.9`)
     assert.equal(inside.stdout, 'allowed by on-call (roles/OnCall)\n')
   })
 
-  it('who-can and what-can', async () => {
+  it('who-can lists principals, and what-can lists permissions', async () => {
     const who = await plasma(`who-can compute:vm:stop vm/web-1 ${SHOP}`)
     assert.equal(who.stdout, 'user/ada\nuser/bob\n')
     const what = await plasma(`what-can user/eve vm/web-1 ${SHOP} --json`)
@@ -68,7 +68,7 @@ bindings:
     assert.deepEqual(guardrails, ['nobody-deletes-web-1'])
   })
 
-  it('a wrong file is told by its lines', async () => {
+  it('reports an invalid policy file with line numbers', async () => {
     const cases: readonly [text: string, told: RegExp][] = [
       ['roles:\n  - nam: x\n', /policy\.yaml:2: roles\.0/],
       [
@@ -89,6 +89,6 @@ bindings:
       assert.match(stderr, told)
     }
     const gone = await plasma('can user/ada a:b:c vm/1', join(directory, 'none.yaml'))
-    assert.match(gone.stderr, /there is no such file/)
+    assert.match(gone.stderr, /file not found/)
   })
 })

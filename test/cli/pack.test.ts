@@ -1,4 +1,4 @@
-/** The package as users get it: packed, installed in an empty directory, started by the host's own Node. */
+/** Packs the package, installs it in an empty directory, and runs it with the host's Node. */
 
 import assert from 'node:assert/strict'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { freePorts } from '../support/ports.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const INSTALL_MS = 150_000
-/** The path of somebody who never heard of this repository: the host's own Node, if it has one. */
+/** The PATH without this repository's node_modules, as a user would have it. */
 const PATH = (process.env.PATH ?? '')
   .split(delimiter)
   .filter((folder) => !folder.includes('node_modules'))
@@ -46,7 +46,7 @@ describe('the packed package', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('brings the build, the pages and the examples; no sources, and nothing a node left', () => {
+  it('contains the build, docs and example configs, but no sources or node data', () => {
     assert.deepEqual(readdirSync(installed).sort(), [
       'ARCHITECTURE.md',
       'GUARANTEES.md',
@@ -64,10 +64,13 @@ describe('the packed package', () => {
       examples.filter((path) => path.includes('.') && !path.endsWith('.yaml')),
       [],
     )
-    assert.ok(!examples.some((path) => path.endsWith('data')), 'keys of a node are in the package')
+    assert.ok(
+      !examples.some((path) => path.endsWith('data')),
+      'the package must not contain a data directory',
+    )
   })
 
-  it('writes a config and runs a node on it that takes a put, on the Node that it brings', async () => {
+  it('generates a config and serves a put on the bundled Node', async () => {
     const written = await plasma('init', 'mine', '--nodes', 'n1', '--access', 'open')
     assert.equal(written.code, 0, written.stderr)
     node = await startNode(directory)
@@ -94,7 +97,7 @@ describe('the packed package', () => {
     }
   })
 
-  it('brings the clients as plasma/flare and plasma/chainfire, decisions as plasma/iam, and flaredb', async () => {
+  it('provides plasma/flare, plasma/chainfire, plasma/iam and the flaredb command', async () => {
     const { client } = readReady(directory)
     const script = `import { connect, textOf } from 'plasma/flare'
 import { connect as connectChainfire } from 'plasma/chainfire'
@@ -120,7 +123,7 @@ db.close()`
     assert.deepEqual([told.code, told.stdout], [0, 'outside'], told.stderr)
   })
 
-  it('tells TypeScript what its clients take', async () => {
+  it('provides type declarations for the clients', async () => {
     const program = `import { connect } from 'plasma/chainfire'
 import { connect as connectFlare } from 'plasma/flare'
 import { decide } from 'plasma/iam'
@@ -139,14 +142,14 @@ decide(1, 2)`
     assert.equal(done.code, 0, done.stdout)
   })
 
-  it('ends its node clean on SIGTERM', async () => {
+  it('shuts down cleanly on SIGTERM', async () => {
     const { pid } = readReady(directory)
     const { code } = (await node?.stop()) ?? {}
     assert.equal(code, 0, node?.output)
     assert.ok(!isAlive(pid))
   })
 
-  it('leaves no node behind when its launcher is killed with -9', async () => {
+  it('stops the node when the launcher gets SIGKILL', async () => {
     node = await startNode(directory)
     const { pid } = readReady(directory)
     await node.stop('SIGKILL')
@@ -157,7 +160,7 @@ decide(1, 2)`
     )
   })
 
-  it('brings the simulator and the benches', async () => {
+  it('includes the simulator and the benchmarks', async () => {
     const schedule = join(installed, 'sim/schedules/one-way-partition.yaml')
     const played = await plasma('sim', 'run', schedule)
     assert.equal(played.code, 0, played.stderr)
@@ -183,6 +186,6 @@ async function startNode(directory: string): Promise<Child> {
 
 function readReady(directory: string): { client: string; http: string; pid: number } {
   const file = join(directory, 'mine/data/n1/ready.json')
-  assert.ok(existsSync(file), `${file} is not there`)
+  assert.ok(existsSync(file), `${file} does not exist`)
   return JSON.parse(readFileSync(file, 'utf8'))
 }

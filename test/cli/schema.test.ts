@@ -1,4 +1,4 @@
-/** `plasma config schema`: a JSON Schema that takes the examples, refuses what a node refuses, and is what docs/config.md tells. */
+/** Checks `plasma config schema` against the examples, invalid configs and docs/config.md. */
 
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
@@ -30,7 +30,7 @@ describe('plasma config schema', () => {
     validator = z.fromJSONSchema(schema as Parameters<typeof z.fromJSONSchema>[0])
   })
 
-  it('is JSON Schema of 2020-12, and takes every example', () => {
+  it('is JSON Schema 2020-12 and accepts every example', () => {
     assert.equal(schema.$schema, 'https://json-schema.org/draft/2020-12/schema')
     for (const example of examples()) {
       const { success, error } = validator.safeParse(example)
@@ -38,7 +38,7 @@ describe('plasma config schema', () => {
     }
   })
 
-  it('refuses keys that do not exist, values out of bounds, and what is missing', () => {
+  it('rejects unknown keys, out-of-range values and missing keys', () => {
     const [good] = examples()
     const { node: _node, ...nameless } = good as Record<string, unknown>
     const wrong = [{ ...good, shrads: 2 }, { ...good, shards: 65 }, { ...good, node: 1 }, nameless]
@@ -47,7 +47,7 @@ describe('plasma config schema', () => {
     }
   })
 
-  it('has every key, default and environment name that docs/config.md has, and no other', () => {
+  it('matches the keys, defaults and environment variables in docs/config.md', () => {
     const page = readFileSync(join(ROOT, 'docs/config.md'), 'utf8')
     const rows = [...page.matchAll(/^\| `([\w.]+)` \| (\S+) \| `(PLASMA_\w+)` \| /gm)]
     assert.deepEqual(
@@ -63,7 +63,7 @@ function examples(): Record<string, unknown>[] {
   return files.map((file) => parse(readFileSync(join(ROOT, file), 'utf8')))
 }
 
-/** Every key with a value of its own, as a row of the page. */
+/** Every leaf key, in the form of a row in docs/config.md. */
 function leavesOf(schema: JsonSchema, path: readonly string[]): object[] {
   if (schema.properties !== undefined) {
     const inner = Object.entries(schema.properties)

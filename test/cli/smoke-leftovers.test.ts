@@ -1,4 +1,4 @@
-/** `plasma smoke` as somebody who may make things and not remove them: what can go does, and all that cannot is told. */
+/** Runs `plasma smoke` with a token that can create IAM records but not delete them. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
@@ -9,7 +9,7 @@ import { PLASMA } from '../support/program.ts'
 
 const SCOPE = 'chainfire:* flare:* iam:*:create iam:project:get'
 
-it('a step that fails does not keep the others from tidying up', {
+it('cleanup continues after a failed step and reports every failure', {
   timeout: 170_000,
 }, async (t) => {
   const guarded = await startGuarded({ nodes: 1 })

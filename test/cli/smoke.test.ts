@@ -1,4 +1,4 @@
-/** `plasma smoke`: on nodes of its own, which it kills, and on a cluster that lacks a service. */
+/** Runs `plasma smoke` on a temporary cluster, and on an existing one that lacks a service. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -25,7 +25,7 @@ const smoke = async (...args: readonly string[]) => {
 }
 
 describe('plasma smoke', { timeout: 175_000 }, () => {
-  it('tries every service on three nodes of its own, and kills each of them', async () => {
+  it('checks every service on a temporary cluster, and kills each node', async () => {
     const { code, told, stderr } = await smoke()
     assert.deepEqual(
       told?.checks.filter(({ passed }) => !passed),
@@ -38,7 +38,7 @@ describe('plasma smoke', { timeout: 175_000 }, () => {
     assert.equal(told?.checks.filter(({ check }) => check.includes('is killed')).length, 3)
   })
 
-  it('fails for what a running cluster lacks, unless --only leaves it out, and tidies up', async () => {
+  it('fails for a missing service unless --only excludes it, and cleans up', async () => {
     const cluster = await TestCluster.start({ nodes: 1 })
     const client = connect({ endpoints: cluster.endpoints })
     try {
@@ -56,9 +56,9 @@ describe('plasma smoke', { timeout: 175_000 }, () => {
     }
   })
 
-  it('names the services when one is not known', async () => {
+  it('lists the valid services for an unknown one', async () => {
     const { code, stderr } = await smoke('--only', 'redis')
     assert.equal(code, 1)
-    assert.match(stderr, /redis names no service; there are chainfire, flaredb, iam/)
+    assert.match(stderr, /unknown service redis in --only; expected one of chainfire, flaredb, iam/)
   })
 })

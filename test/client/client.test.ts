@@ -1,4 +1,4 @@
-/** The client against real doors: its calls, and what it does when an endpoint fails. */
+/** Tests the Chainfire client against real servers, including endpoint failures. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -32,7 +32,7 @@ describe('the client', { timeout: 30_000 }, () => {
     await door.close()
   })
 
-  it('gets what it put, by key and by prefix', async () => {
+  it('reads its writes by key and by prefix', async () => {
     const { revision } = await client.kv.put('fruit/apple', 'red')
     await client.kv.put('fruit/pear', 'green')
     const { kvs } = await client.kv.get('fruit/apple')
@@ -47,7 +47,7 @@ describe('the client', { timeout: 30_000 }, () => {
     assert.equal((await client.kv.delete('fruit/', { prefix: true })).deleted, 2)
   })
 
-  it('transacts', async () => {
+  it('runs transactions', async () => {
     const create = () =>
       client.kv.txn({
         compare: [{ key: 'once', target: 'create', is: '=', to: 0 }],
@@ -62,7 +62,7 @@ describe('the client', { timeout: 30_000 }, () => {
     assert.equal(textOf(response.value.kvs[0]?.value as Uint8Array), 'mine')
   })
 
-  it('leases', async () => {
+  it('grants, renews, lists and revokes leases', async () => {
     const { id, ttl } = await client.lease.grant(60)
     assert.equal(ttl, 60)
     await client.kv.put('leased', 'x', { lease: id })
@@ -75,13 +75,13 @@ describe('the client', { timeout: 30_000 }, () => {
     assert.equal((await client.kv.get('leased')).count, 0)
   })
 
-  it('says who leads', async () => {
+  it('reports the leader', async () => {
     const [member] = await client.cluster.members()
     const told = await client.cluster.status()
     assert.deepEqual([told.version, told.leaderId], ['3.6.5', member?.ID])
   })
 
-  it('a refusal has code, text and outcome', async () => {
+  it('a rejection has a code, a message and an outcome', async () => {
     const failure = await failureOf(client.kv.get('a', { revision: 1_000_000 }))
     assert.deepEqual(
       [failure.codeName, failure.message, failure.outcome],
@@ -89,7 +89,7 @@ describe('the client', { timeout: 30_000 }, () => {
     )
   })
 
-  it('a watch past the compaction ends with an error', async () => {
+  it('a watch from a compacted revision fails', async () => {
     await client.kv.put('c', '1')
     const { revision } = await client.kv.put('c', '2')
     await client.kv.compact(revision)
@@ -102,7 +102,7 @@ describe('the client', { timeout: 30_000 }, () => {
 })
 
 describe('when endpoints fail', { timeout: 30_000 }, () => {
-  it('reads and writes go to the next one when there is no connection', async () => {
+  it('reads and writes fail over when there is no connection', async () => {
     const [nobody] = await freePorts(1)
     const door = await runDoor()
     const client = connect({ endpoints: [`127.0.0.1:${nobody}`, door.endpoint] })
@@ -113,7 +113,7 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
     await door.close()
   })
 
-  it('a write whose outcome is unknown is not tried again; a read is', async () => {
+  it('a read is retried, but a write with an unknown outcome is not', async () => {
     const door = await runDoor()
     let asked = 0
     const failing = (unavailable: Unavailable): Chainfire => ({
@@ -149,7 +149,7 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
     await door.close()
   })
 
-  it('a watch goes on elsewhere, without a gap and without saying anything twice', async () => {
+  it('a watch resumes on another endpoint without gaps or duplicates', async () => {
     const door = await runDoor()
     const first = await openDoorOver(door.chainfire)
     const client = connect({ endpoints: [`127.0.0.1:${first.port}`, door.endpoint] })

@@ -1,4 +1,4 @@
-/** Ranges as callers say them: whatever is given together narrows. */
+/** Tests how a prefix and explicit bounds combine into a range. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
@@ -10,7 +10,7 @@ const ends = (range: Range): string => {
   return `${textOf(startKey)}..${textOf(endKey)}`
 }
 
-it('a prefix, ends, or both: no key beyond any of them', () => {
+it('a range is the intersection of its prefix and bounds', () => {
   assert.equal(ends({}), '..')
   assert.equal(ends({ from: 'b', to: 'd' }), 'b..d')
   assert.equal(ends({ prefix: 'pods/' }), 'pods/..pods0')

@@ -1,4 +1,4 @@
-/** What a node advertises for every kind of host, and what `plasma init` writes for it. */
+/** Tests advertised addresses, and the addresses that `plasma init` writes. */
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'

@@ -1,4 +1,4 @@
-/** A config is right, or each thing wrong with it is named with its line and its fix. */
+/** Tests config loading, and the location and fix in each error. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -40,7 +40,7 @@ function load(text: string, environment = SECRET, sets: readonly string[] = []):
   return loadConfig({ file: join(directory, 'n1.yaml'), environment, sets })
 }
 
-/** The message without the directory. */
+/** Returns the error message with the directory removed. */
 function problem(text: string, environment = SECRET, sets: readonly string[] = []): string {
   try {
     load(text, environment, sets)
@@ -53,15 +53,15 @@ function problem(text: string, environment = SECRET, sets: readonly string[] = [
 
 const GUARDED = GOOD.replace('access: open', 'access: iam')
 
-describe('a good config', () => {
-  it('gets defaults, variables, and data beside its file', () => {
+describe('a valid config', () => {
+  it('applies defaults, expands variables and resolves the data directory', () => {
     const config = load(GOOD)
     assert.equal(config.cluster.secret, 'a secret of the test')
     assert.equal(config.data, join(directory, 'data/n1'))
     assert.deepEqual(config.client, { host: '127.0.0.1', port: 2379 })
     assert.deepEqual([config.raft.tickMs, config.unsafe.noSync], [100, false])
   })
-  it('gets limits as the groups and the doors have them', () => {
+  it('has the same default limits as the Raft groups and the API', () => {
     const { limits, raft } = load(GOOD)
     const known: Readonly<Record<string, number>> = { ...ETCD_LIMITS, ...GROUP_LIMITS }
     for (const [name, value] of Object.entries(limits)) assert.equal(value, known[name], name)
@@ -70,7 +70,7 @@ describe('a good config', () => {
       [known.tickMs, known.electionTicks, known.compactEntries, known.keepEntries],
     )
   })
-  it('file over default, environment over file, --set over environment', () => {
+  it('ranks --set over the environment, the file and the defaults', () => {
     const text = `${GOOD}shards: 1\n`
     assert.equal(load(text).shards, 1)
     const environment = { ...SECRET, PLASMA_SHARDS: '3', PLASMA_RAFT_TICK_MS: '50' }
@@ -78,58 +78,58 @@ describe('a good config', () => {
     assert.equal(load(text, environment).raft.tickMs, 50)
     assert.equal(load(text, environment, ['shards=0']).shards, 0)
   })
-  it('carries actors on half of the cores, from one to four, unless told otherwise', () => {
+  it('uses half of the cores for shards by default, at most four', () => {
     assert.deepEqual([1, 2, 4, 7, 8, 64].map(shardsFor), [0, 0, 2, 3, 4, 4])
     assert.equal(load(GOOD).shards, shardsFor(availableParallelism()))
   })
-  it('takes a default inside the file for a variable', () => {
+  it('supports a default value for a variable', () => {
     const text = GOOD.replace('$TEST_SECRET', `$\{TEST_SECRET:-the default secret}`)
     assert.equal(load(text, {}).cluster.secret, 'the default secret')
     assert.equal(load(text).cluster.secret, 'a secret of the test')
   })
-  it('takes a list of secrets: current, next', () => {
+  it('accepts a list of secrets for rotation', () => {
     const text = GOOD.replace('$TEST_SECRET', '[secret-one, secret-two]')
     assert.deepEqual(load(text).cluster.secret, ['secret-one', 'secret-two'])
   })
 })
 
-describe('a wrong config names line and fix', () => {
+describe('an invalid config is reported with line and fix', () => {
   const cases: readonly [name: string, text: string, expected: string][] = [
     [
       'a mistyped key',
       `${GOOD}shrads: 3\n`,
-      'n1.yaml:14: shrads: there is no such key; did you mean shards?',
+      'n1.yaml:14: shrads: unknown key; did you mean shards?',
     ],
     [
-      'a mistyped key inside',
+      'a mistyped nested key',
       GOOD.replace('{ port: 2379 }', '{ prot: 1, port: 2379 }'),
-      'n1.yaml:7: client.prot: there is no such key; did you mean port?',
+      'n1.yaml:7: client.prot: unknown key; did you mean port?',
     ],
     [
-      'a text for a number',
+      'a string instead of a number',
       GOOD.replace('2379', 'high'),
-      'n1.yaml:7: client.port: must be a whole number from 0 to 65535, not "high"',
+      'n1.yaml:7: client.port: must be an integer from 0 to 65535, not "high"',
     ],
     ['a missing key', GOOD.replace('node: n1\n', ''), 'n1.yaml:1: node: is missing; add it'],
     [
       'a missing section',
       GOOD.replace(/^http.*\n/m, ''),
-      'n1.yaml:1: http: is missing; give it host, port',
+      'n1.yaml:1: http: is missing; set host, port',
     ],
     [
-      'a value for a section',
+      'a scalar instead of a section',
       GOOD.replace(/^http.*/m, 'http: 8081'),
-      'n1.yaml:8: http: must hold keys; give it host, port',
+      'n1.yaml:8: http: must be a mapping; set host, port',
     ],
     [
-      'a stranger',
+      'a node that is not a member',
       GOOD.replace('node: n1', 'node: n9').concat('flare: { enabled: false }\n'),
-      'n1.yaml:5: node: n9 is not among cluster.nodes; use one of n1, n2',
+      'n1.yaml:5: node: n9 is not in cluster.nodes; use one of n1, n2',
     ],
     [
       'a port used twice',
       GOOD.replace('8081', '2379'),
-      'n1.yaml:8: http.port: port 2379 is used twice in this file; give client, http and links ports of their own',
+      'n1.yaml:8: http.port: port 2379 is used twice in this file; use different ports for client, http and links',
     ],
     ...['[::1]:24791', 'n2:0', 'n2:99999'].map((entry): [string, string, string] => [
       `the bootstrap entry ${entry}`,
@@ -137,41 +137,41 @@ describe('a wrong config names line and fix', () => {
       `n1.yaml:12: links.bootstrap: ${entry} is not a link address; use an IPv4 address or a host name, and a port from 1 to 65535`,
     ]),
     [
-      'bulk before clients',
+      'a bulk limit above the client limit',
       GOOD.concat('limits: { bulkLevelZeroFiles: 12 }\n'),
-      'n1.yaml:14: limits.bulkLevelZeroFiles: is above limits.clientLevelZeroFiles: bulk would go before clients; lower it, or raise that',
+      'n1.yaml:14: limits.bulkLevelZeroFiles: must not exceed limits.clientLevelZeroFiles; lower it, or raise that limit',
     ],
     [
-      'faults in the open',
+      'fault injection on a public listener',
       GUARDED.replace('http: { host: 127.0.0.1', 'http: { host: 0.0.0.0').concat(
         'debug: { faults: true }\n',
       ),
-      'n1.yaml:14: debug.faults: is refused while a listener is open to other machines; listen on 127.0.0.1, or turn it off',
+      'n1.yaml:14: debug.faults: requires all listeners to be on loopback; listen on 127.0.0.1, or turn it off',
     ],
     [
-      'groups for tests in the open',
+      'debug groups on a public listener',
       GUARDED.replace('http: { host: 127.0.0.1', 'http: { host: 0.0.0.0').concat(
         'debug: { groups: 2 }\n',
       ),
-      'n1.yaml:14: debug.groups: is refused while a listener is open to other machines; listen on 127.0.0.1, or turn it off',
+      'n1.yaml:14: debug.groups: requires all listeners to be on loopback; listen on 127.0.0.1, or turn it off',
     ],
     [
-      'access that nobody spoke of',
+      'a missing access mode',
       GOOD.replace('access: open\n', ''),
       'n1.yaml:1: access: is missing; add it',
     ],
     [
-      'everybody let in from anywhere',
+      'open access on a public client port',
       GOOD.replace('port: 2379', 'host: 0.0.0.0, port: 2379'),
-      'n1.yaml:13: access: is open while 0.0.0.0 lets other machines connect; make it iam, or listen on 127.0.0.1',
+      'n1.yaml:13: access: cannot be open while listening on 0.0.0.0, which other machines can reach; set it to iam, or listen on 127.0.0.1',
     ],
     [
-      'everybody shown the figures from anywhere',
+      'open access on a public HTTP port',
       GOOD.replace('http: { host: 127.0.0.1', 'http: { host: 0.0.0.0'),
-      'n1.yaml:13: access: is open while 0.0.0.0 lets other machines connect; make it iam, or listen on 127.0.0.1',
+      'n1.yaml:13: access: cannot be open while listening on 0.0.0.0, which other machines can reach; set it to iam, or listen on 127.0.0.1',
     ],
     [
-      'a short secret, unseen',
+      'a short secret, without showing it',
       GOOD.replace('$TEST_SECRET', 'hunter2'),
       'n1.yaml:3: cluster.secret: must have at least 8 characters',
     ],
@@ -187,14 +187,14 @@ describe('a wrong config names line and fix', () => {
     it(name, () => assert.equal(problem(text).split('\n')[0]?.slice(0, expected.length), expected))
   }
 
-  it('several at once, a line each', () => {
+  it('several problems, one per line', () => {
     const text = GOOD.replace('2379', 'high').replace('8081', '-1')
     assert.equal(problem(text).split('\n').length, 2)
   })
-  it('the place of an override rather than a line', () => {
+  it('an invalid override, by its origin', () => {
     assert.match(
       problem(GOOD, SECRET, ['shards=many']),
-      /^--set shards: shards: must be auto, or a whole/,
+      /^--set shards: shards: must be auto, or an integer/,
     )
     assert.match(
       problem(GOOD, SECRET, ['shards']),
@@ -204,14 +204,14 @@ describe('a wrong config names line and fix', () => {
     const environment = { ...SECRET, PLASMA_CLIENT_PORT: 'x' }
     assert.match(problem(GOOD, environment), /^environment PLASMA_CLIENT_PORT: client\.port: must/)
   })
-  it('a file that is not there', () => {
+  it('a missing file', () => {
     const file = join(directory, 'none.yaml')
-    assert.throws(() => loadConfig({ file, environment: {}, sets: [] }), /there is no such file/)
+    assert.throws(() => loadConfig({ file, environment: {}, sets: [] }), /file not found/)
   })
 })
 
 it('the JSON Schema describes the keys for editors', () => {
   const schema = JSON.stringify(configJsonSchema())
   assert.match(schema, /"additionalProperties":false/)
-  assert.match(schema, /Worker threads that carry actors/)
+  assert.match(schema, /worker threads that run actors/)
 })

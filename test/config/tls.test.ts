@@ -1,4 +1,4 @@
-/** `tls`: the files that it names are there, fit together, and are meant as etcd would mean them. */
+/** Tests the validation and defaults of the `tls` config section. */
 
 import assert from 'node:assert/strict'
 import { generateKeyPairSync } from 'node:crypto'
@@ -19,7 +19,7 @@ links: { host: 127.0.0.1, port: 24791 }
 tls:
 `
 
-describe('tls in a config', () => {
+describe('the tls section', () => {
   let certificates: TestCertificates
   before(async () => {
     certificates = await TestCertificates.make()
@@ -49,7 +49,7 @@ describe('tls in a config', () => {
     assert.fail('the config was accepted')
   }
 
-  it('finds its files beside the config', () => {
+  it('resolves paths relative to the config file', () => {
     const { tls } = load('cert: n1.crt', 'key: ./n1.key')
     assert.ok(tls)
     const { files, problems } = readTlsFiles(tls)
@@ -58,7 +58,7 @@ describe('tls in a config', () => {
     assert.match(files.key, /BEGIN PRIVATE KEY/)
   })
 
-  it('asks clients for certificates where a ca is named, unless told otherwise', () => {
+  it('requires client certificates by default if a CA is set', () => {
     const auth = (...lines: readonly string[]) => {
       const { tls } = load('cert: n1.crt', 'key: n1.key', ...lines)
       return tls && readTlsFiles(tls).files.clientAuth
@@ -71,54 +71,54 @@ describe('tls in a config', () => {
 
   const wrong: readonly [name: string, lines: readonly string[], expected: string][] = [
     [
-      'no such file',
+      'a missing file',
       ['cert: gone.crt', 'key: n1.key'],
-      'n1.yaml:9: tls.cert: there is no file gone.crt; mend the path, or make certificates with `plasma init --tls`',
+      'n1.yaml:9: tls.cert: file gone.crt not found; fix the path, or generate certificates with `plasma init --tls`',
     ],
     [
       'a file that cannot be read',
       ['cert: n1.crt', 'key: .'],
-      `n1.yaml:10: tls.key: DIRECTORY cannot be read (EISDIR); check who may read it`,
+      `n1.yaml:10: tls.key: DIRECTORY cannot be read (EISDIR); check its permissions`,
     ],
     [
-      'no certificate in the file',
+      'a file without a certificate',
       ['cert: notes.txt', 'key: n1.key'],
-      'n1.yaml:9: tls.cert: notes.txt holds no certificate in PEM; name the file that does',
+      'n1.yaml:9: tls.cert: notes.txt contains no PEM certificate; check the path',
     ],
     [
-      'no key in the file',
+      'a file without a key',
       ['cert: n1.crt', 'key: n1.crt'],
-      'n1.yaml:10: tls.key: n1.crt holds no private key in PEM; name the file that does',
+      'n1.yaml:10: tls.key: n1.crt contains no PEM private key; check the path',
     ],
     [
       'a key with a passphrase',
       ['cert: n1.crt', 'key: sealed.key'],
-      'n1.yaml:10: tls.key: sealed.key is encrypted; give a key without a passphrase',
+      'n1.yaml:10: tls.key: sealed.key is encrypted; use a key without a passphrase',
     ],
     [
       'a key of another certificate',
       ['cert: n1.crt', 'key: other.key'],
-      'n1.yaml:10: tls.key: other.key is not the key of the certificate in n1.crt; name the two that were made together',
+      'n1.yaml:10: tls.key: other.key is not the key of the certificate in n1.crt; use a matching certificate and key',
     ],
     [
-      'no certificate of an authority',
+      'a CA file without a certificate',
       ['cert: n1.crt', 'key: n1.key', 'ca: n1.key'],
-      'n1.yaml:11: tls.ca: n1.key holds no certificate in PEM; name the file that does',
+      'n1.yaml:11: tls.ca: n1.key contains no PEM certificate; check the path',
     ],
     [
-      'clients asked for what nobody may sign',
+      'client authentication without a CA',
       ['cert: n1.crt', 'key: n1.key', 'clientAuth: required'],
-      'n1.yaml:11: tls.clientAuth: is required, but tls.ca does not say who signs the certificates of clients; add tls.ca, or make it none',
+      'n1.yaml:11: tls.clientAuth: is required, but tls.ca is not set; set tls.ca, or set tls.clientAuth to none',
     ],
     [
-      'a word that clientAuth does not have',
+      'an unknown clientAuth value',
       ['cert: n1.crt', 'key: n1.key', 'clientAuth: always'],
       'n1.yaml:11: tls.clientAuth: must be none, optional or required, not "always"',
     ],
-    ['a key alone', ['key: n1.key'], 'n1.yaml:8: tls.cert: is missing; add it'],
+    ['a key without a certificate', ['key: n1.key'], 'n1.yaml:8: tls.cert: is missing; add it'],
   ]
   for (const [name, lines, expected] of wrong) {
-    it(`refuses ${name}, with line and fix`, () => {
+    it(`rejects ${name}, with line and fix`, () => {
       assert.equal(problem(...lines).replace(certificates.directory, 'DIRECTORY'), expected)
     })
   }

@@ -1,4 +1,4 @@
-/** `batch`: many writes in one call, atomic within each region. */
+/** `flaredb batch`: several writes in one request, atomic within each region. */
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
@@ -17,10 +17,10 @@ const PARTS = [
 export function addBatchCommand(flare: Command): void {
   flare
     .command('batch')
-    .description('put and delete keys in one call: atomic within each region, not beyond')
+    .description('Put and delete keys in one request (atomic per region only)')
     .argument(
       '[file]',
-      'lines like {"op":"put","key":"a","value":"1"} or {"op":"delete","key":"b","expect":"17"}',
+      'JSON lines, such as {"op":"put","key":"a","value":"1"} or {"op":"delete","key":"b","expect":"17"}',
       '-',
     )
     .action(runs(batch))
@@ -33,7 +33,8 @@ async function batch({ db, place, out }: Session, file: string) {
   for await (const line of jsonLines(file, ['op', 'expect', 'expires'])) {
     const key = Buffer.from(line.key).toString('latin1')
     const earlier = lineOfKey.get(key)
-    if (earlier !== undefined) throw line.rejection(`line ${earlier} writes the same key`)
+    if (earlier !== undefined)
+      throw line.rejection(`duplicate key, first written on line ${earlier}`)
     lineOfKey.set(key, line.at.line)
     ops.push(opIn(line, await times.toCluster(line.expiresMs())))
   }
@@ -55,7 +56,7 @@ async function batch({ db, place, out }: Session, file: string) {
   return codeOf(parts)
 }
 
-/** The worst of all parts. */
+/** The exit code for the most severe outcome. */
 function codeOf(parts: readonly PlacePart[]): number {
   const errors = parts.flatMap(({ error }) => error ?? [])
   if (errors.length === 0) return EXIT.ok

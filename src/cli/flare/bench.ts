@@ -1,4 +1,4 @@
-/** `bench`: how fast this cluster is, from here, right now. */
+/** `flaredb bench`: measures the throughput and latency of a running cluster. */
 
 import type { Command } from 'commander'
 import { VALUE_BYTES_MAX } from '../../client/flare/index.ts'
@@ -12,7 +12,7 @@ const COLUMNS = [
   ['operations/s', 'right'],
   ['p50 ms', 'right'],
   ['p99 ms', 'right'],
-  ['longest ms', 'right'],
+  ['max ms', 'right'],
   ['failed', 'right'],
 ] as const
 
@@ -29,18 +29,18 @@ interface Load {
 export function addBenchCommand(flare: Command): void {
   flare
     .command('bench')
-    .description('measure puts, gets, batches of 100 or scans of 100 rows; writes keys bench/…')
+    .description('Benchmark puts, gets, or 100-row batches or scans (writes keys under bench/)')
     .argument('[operation]', OPERATIONS.join(', '), 'put')
-    .option('--seconds <seconds>', 'for how long', '5')
-    .option('--clients <clients>', 'calls under way at a time', '16')
-    .option('--keys <keys>', 'different keys', '10000')
-    .option('--size <bytes>', 'of each value', '256')
+    .option('--seconds <seconds>', 'duration of the benchmark', '5')
+    .option('--clients <clients>', 'number of concurrent requests', '16')
+    .option('--keys <keys>', 'number of distinct keys', '10000')
+    .option('--size <bytes>', 'value size', '256')
     .action(runs(bench))
 }
 
 async function bench({ place, out, options }: Session, operation: string) {
   if (!OPERATIONS.includes(operation as Operation)) {
-    out.error('invalid', `bench knows ${OPERATIONS.join(', ')}, not ${operation}`)
+    out.error('invalid', `unknown operation ${operation}; expected one of ${OPERATIONS.join(', ')}`)
     return EXIT.refused
   }
   const clients = countOf('--clients', `${options.clients}`, 100_000)

@@ -1,4 +1,4 @@
-/** `plasma flare`, also called `flaredb`: the commands of FlareDB, one file for each noun. */
+/** `plasma flare`, also installed as `flaredb`: registers the FlareDB commands. */
 
 import type { Command } from 'commander'
 import { addBatchCommand } from './batch.ts'

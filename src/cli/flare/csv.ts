@@ -1,4 +1,4 @@
-/** The records of a CSV file (RFC 4180) as bytes, with the line on which each begins. */
+/** Reads a CSV file (RFC 4180) as records of bytes, each with its starting line number. */
 
 import { pipeline } from 'node:stream'
 import { CsvError, parse } from 'csv-parse'
@@ -7,7 +7,7 @@ import { chunksOf, LINE_BYTES_MAX, type Position, rejection } from './input.ts'
 
 export interface CsvRecord {
   readonly at: Position
-  /** Bytes of the file up to the end of this record. */
+  /** The file offset of the end of this record. */
   readonly offset: number
   readonly cells: readonly Buffer[]
 }
@@ -30,7 +30,7 @@ export async function* csvRecords(
   if (!/^[^"\r\n]+$/.test(separator)) {
     throw new NodeRefused('--separator must not be empty, a quote or a line break')
   }
-  // Counted here, because the parser takes a quoted CRLF for two lines.
+  // Lines are counted here, because the parser counts a quoted CRLF as two.
   let line = 1
   let recordBytes = 0
   const parser = parse({

@@ -1,15 +1,14 @@
 /**
- * Keys expire by the cluster's time, which can stay ahead of the date after a wrong clock was
- * corrected. Files hold times by this machine's clock, so that they do not carry that lead into
- * another cluster.
+ * Converts expiry times between cluster time and the local clock. Cluster time can stay ahead after
+ * a wrong clock was corrected, and files must not carry that offset into another cluster.
  */
 
 import { EXPIRY_MS_MAX, type FlareClient } from '../../client/flare/index.ts'
 
-/** Within this, the clocks count as equal, and times are copied exactly. */
+/** A smaller offset is ignored, so that times are copied exactly. */
 const TOLERANCE_MS = 5000
 
-/** Times are milliseconds since 1970; 0 is never. */
+/** Times are Unix milliseconds; 0 means no expiry. */
 export class ExpiryTimes {
   readonly #db: Pick<FlareClient, 'timestamp'>
   #leadMs: Promise<number> | undefined

@@ -1,4 +1,7 @@
-/** `fsck`: has each replica read its own disk, and says which are damaged, differ from the others or could not be asked. */
+/**
+ * `flaredb fsck`: has each replica hash its data, and reports corrupt, divergent and unreachable
+ * replicas.
+ */
 
 import type { Command } from 'commander'
 import { createLogUpdate } from 'log-update'
@@ -26,19 +29,19 @@ const COLUMNS = [
   ['rows', 'right'],
   ['size', 'right'],
   ['hash', 'left'],
-  ['verdict', 'left'],
+  ['status', 'left'],
 ] as const
 
-/** What a split or a collection disturbs is hashed anew so often. */
+/** Attempts for a digest that a split or garbage collection interrupted. */
 const TRIES = 4
-/** What differs is believed when it does so twice. */
+/** A mismatch is reported only if it is seen twice. */
 const LOOKS = 2
 
 export function addFsckCommand(flare: Command): void {
   flare
     .command('fsck')
-    .description('compare the replicas of each region, as they lie on their own disks')
-    .option('--all', 'of every namespace')
+    .description('Check that the replicas of each region have the same data on disk')
+    .option('--all', 'check all namespaces')
     .action(runs(fsck))
 }
 
@@ -82,7 +85,7 @@ async function compare(
   }
 }
 
-/** The hash that most replicas have is right; where none has a majority, all of them differ. */
+/** Compares each replica with the majority hash. Without a majority, all replicas differ. */
 function judge(replicas: readonly ReplicaDigest[]): readonly Checked[] {
   const counts = new Map<bigint, number>()
   for (const { state, hash } of replicas) {
@@ -141,7 +144,10 @@ const objectOf = (region: bigint, index: bigint, { replica, verdict }: Checked):
 
 function summary(regions: number, replicas: number, bad: number, unknown: number): string {
   const looked = `${replicas} replicas of ${regions} regions compared`
-  if (bad > 0) return colors.red(`${looked}: ${bad} damaged; empty that node's disk and --rejoin`)
-  if (unknown > 0) return colors.yellow(`${looked}: ${unknown} could not be asked`)
-  return `${looked}: all are the same`
+  if (bad > 0)
+    return colors.red(
+      `${looked}: ${bad} damaged; wipe the affected node's data directory and restart it with --rejoin`,
+    )
+  if (unknown > 0) return colors.yellow(`${looked}: ${unknown} could not be checked`)
+  return `${looked}: all consistent`
 }

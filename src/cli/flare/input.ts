@@ -1,15 +1,15 @@
-/** The bytes of an input file, and errors that name its line. `-` is standard input. */
+/** Reads input files, and builds errors that name a line. `-` is standard input. */
 
 import { createReadStream } from 'node:fs'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../client/flare/index.ts'
 import { NodeRefused } from '../../node/refused.ts'
 
-/** Holds the longest key and value with every byte escaped as `\u0000`. */
+/** Fits the longest key and value with every byte escaped as `\u0000`. */
 export const LINE_BYTES_MAX = 8 * 1024 * 1024
 
 export interface Position {
   readonly file: string
-  /** From 1; lines end at LF. */
+  /** 1-based. Lines end at LF. */
   readonly line: number
 }
 
@@ -21,7 +21,7 @@ export function checkSizes(at: Position, key: Uint8Array, value: Uint8Array | un
     throw rejection(at, `the key has ${key.length} bytes; it must have 1 to ${KEY_BYTES_MAX}`)
   }
   if (value !== undefined && value.length > VALUE_BYTES_MAX) {
-    throw rejection(at, `the value has ${value.length} bytes; ${VALUE_BYTES_MAX} at most`)
+    throw rejection(at, `the value has ${value.length} bytes; the limit is ${VALUE_BYTES_MAX}`)
   }
 }
 
@@ -38,7 +38,7 @@ export async function* chunksOf(file: string): AsyncGenerator<Buffer, void, void
     }
   } catch (error) {
     if (error instanceof NodeRefused) throw error
-    throw new NodeRefused(`${file} cannot be read: ${(error as Error).message}`)
+    throw new NodeRefused(`cannot read ${file}: ${(error as Error).message}`)
   }
   if (head !== undefined) yield withoutMark(file, head)
 }

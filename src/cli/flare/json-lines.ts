@@ -1,4 +1,4 @@
-/** Files with one JSON object on each line, read without changing or ignoring anything. */
+/** A strict JSON Lines reader: it rejects any input that it would otherwise alter or ignore. */
 
 import { jsonMembers } from '../../base/json-members.ts'
 import { EXPIRY_MS_MAX } from '../../client/flare/index.ts'
@@ -27,11 +27,12 @@ export async function* jsonLines(
       length += end - start
       start = end
       const at = { file, line }
-      if (length > LINE_BYTES_MAX) throw rejection(at, `it has more than ${LINE_BYTES_MAX} bytes`)
+      if (length > LINE_BYTES_MAX)
+        throw rejection(at, `the line is longer than ${LINE_BYTES_MAX} bytes`)
       if (chunk[end - 1] !== LF) continue
       const text = textIn(Buffer.concat(pieces))
       if (text === undefined) {
-        throw rejection(at, 'it is not valid UTF-8; put other bytes in key64 or value64, in base64')
+        throw rejection(at, 'not valid UTF-8; put binary data in key64 or value64 as base64')
       }
       offset += length
       if (text.trim() !== '') yield new JsonLine(at, offset, membersOf(at, text, allowed))
@@ -51,10 +52,10 @@ function membersOf(at: Position, text: string, allowed: readonly string[]): Map<
   try {
     JSON.parse(text)
   } catch (error) {
-    throw rejection(at, `no JSON: ${(error as Error).message.replace(/\s+/g, ' ')}`)
+    throw rejection(at, `invalid JSON: ${(error as Error).message.replace(/\s+/g, ' ')}`)
   }
   if (!text.trimStart().startsWith('{')) {
-    throw rejection(at, 'an object is needed, like {"key":"a","value":"1"}')
+    throw rejection(at, 'expected an object, such as {"key":"a","value":"1"}')
   }
   const members = new Map<string, string>()
   for (const { name, source, depth, isDuplicate } of jsonMembers(text)) {
@@ -72,11 +73,11 @@ function membersOf(at: Position, text: string, allowed: readonly string[]): Map<
 /** Every method throws `NodeRefused` with the position. */
 export class JsonLine {
   readonly at: Position
-  /** Bytes of the file up to the end of this line. */
+  /** The file offset of the end of this line. */
   readonly offset: number
   readonly key: Uint8Array
   readonly value: Uint8Array | undefined
-  /** Each value as it is written. */
+  /** The JSON source text of each member. */
   readonly #members: ReadonlyMap<string, string>
 
   constructor(at: Position, offset: number, members: ReadonlyMap<string, string>) {
@@ -84,7 +85,7 @@ export class JsonLine {
     this.offset = offset
     this.#members = members
     const key = this.#bytes('key')
-    if (key === undefined) throw this.rejection('it needs key or key64')
+    if (key === undefined) throw this.rejection('missing key or key64')
     this.key = key
     this.value = this.#bytes('value')
     checkSizes(at, key, this.value)
@@ -94,7 +95,9 @@ export class JsonLine {
     return rejection(this.at, text)
   }
 
-  /** The content of a string. Any other value as it is written, so that no number is rounded. */
+  /**
+   * Returns a string's content, or any other value's source text, so that numbers are not rounded.
+   */
   text(name: string): string | undefined {
     const source = this.#members.get(name)
     if (!source?.startsWith('"')) return source
@@ -103,11 +106,12 @@ export class JsonLine {
     throw this.rejection(`${name} has an unpaired surrogate, which UTF-8 cannot represent`)
   }
 
-  /** `op`, which is `put` by default. Only the operations in `writing` have a value. */
+  /** Returns `op` (default `put`). Only the operations in `writing` may have a value. */
   operation<Op extends string>(all: readonly Op[], writing: readonly Op[]): Op {
     const given = this.text('op') ?? 'put'
     const op = all.find((it) => it === given)
-    if (op === undefined) throw this.rejection(`op is one of ${all.join(', ')}, not ${given}`)
+    if (op === undefined)
+      throw this.rejection(`unknown op ${given}; expected one of ${all.join(', ')}`)
     if (writing.includes(op)) {
       if (this.value === undefined)
         throw this.rejection(`${op === 'insert' ? 'an' : 'a'} ${op} needs value or value64`)
@@ -117,7 +121,7 @@ export class JsonLine {
     return op
   }
 
-  /** `expect`: a version, as a string or a number. */
+  /** The expected version, given as a string or a number. */
   expect(): bigint | undefined {
     const text = this.text('expect')
     if (text === undefined) return undefined
@@ -125,7 +129,7 @@ export class JsonLine {
     throw this.rejection(`expect ${text} is not a version`)
   }
 
-  /** `expires`, in milliseconds since 1970; 0 without it. */
+  /** The expiry time in Unix milliseconds, or 0 if there is none. */
   expiresMs(): bigint {
     const text = this.text('expires')
     if (text === undefined) return 0n
@@ -139,8 +143,8 @@ export class JsonLine {
   #bytes(name: string): Uint8Array | undefined {
     const [text, coded] = [this.text(name), this.text(`${name}64`)]
     if (coded === undefined) return text === undefined ? undefined : Buffer.from(text)
-    if (text !== undefined) throw this.rejection(`it has both ${name} and ${name}64`)
-    // Node's decoder skips what it does not understand, so only encoding again shows a loss.
+    if (text !== undefined) throw this.rejection(`${name} and ${name}64 are mutually exclusive`)
+    // Node's decoder skips invalid characters, so re-encode to detect them.
     const bytes = Buffer.from(coded, 'base64')
     const padded = coded.padEnd(4 * Math.ceil(coded.length / 4), '=')
     const standard = padded.replaceAll('-', '+').replaceAll('_', '/')

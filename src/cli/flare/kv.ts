@@ -1,4 +1,4 @@
-/** `put`, `get`, `del`, `cas`, `scan`: keys and ranges. */
+/** The key and range commands: `put`, `get`, `del`, `cas` and `scan`. */
 
 import type { Command } from 'commander'
 import {
@@ -20,45 +20,47 @@ export const ROW = [
 export function addKeyCommands(flare: Command): void {
   flare
     .command('put')
-    .description('write a key')
+    .description('Put a key')
     .argument('<key>')
     .argument('<value>')
-    .option('--ttl <seconds>', 'the key is gone so much later')
+    .option('--ttl <seconds>', 'time to live of the key')
     .action(runs(put))
   flare
     .command('get')
-    .description('read a key')
+    .description('Get a key')
     .argument('<key>')
-    .option('--at <timestamp>', 'the snapshot at a timestamp')
-    .option('--raw', 'print the value alone, byte for byte')
+    .option('--at <timestamp>', 'read the snapshot at this timestamp')
+    .option('--raw', 'print only the raw value')
     .action(runs(get))
   flare
     .command('del')
-    .description('delete a key, or with --prefix, --from, --to a range')
+    .description('Delete a key, or a range given by --prefix, --from or --to')
     .argument('[key]')
-    .option('--prefix <prefix>', 'all keys that begin so')
-    .option('--from <key>', 'the first key')
-    .option('--to <key>', 'the first key not to delete')
+    .option('--prefix <prefix>', 'select keys with this prefix')
+    .option('--from <key>', 'start of the range (inclusive)')
+    .option('--to <key>', 'end of the range (exclusive)')
     .action(runs(del))
   flare
     .command('cas')
-    .description('write a key if it has a version; 0: if there is none')
+    .description(
+      'Compare and swap: write a key if it has the given version (0 if it must not exist)',
+    )
     .argument('<key>')
     .argument('<version>')
-    .argument('[value]', 'without it, delete the key')
-    .option('--ttl <seconds>', 'the key is gone so much later')
+    .argument('[value]', 'the new value; omit it to delete the key')
+    .option('--ttl <seconds>', 'time to live of the key')
     .action(runs(cas))
   flare
     .command('scan')
-    .description('read a range in the order of its keys')
+    .description('List a range of keys in order')
     .argument('[prefix]')
-    .option('--from <key>', 'the first key')
-    .option('--to <key>', 'the first key not to read')
-    .option('--limit <rows>', 'how many rows', '100')
-    .option('--all', 'without a limit')
-    .option('--reverse', 'from the end')
-    .option('--keys-only', 'without values')
-    .option('--at <timestamp>', 'the snapshot at a timestamp')
+    .option('--from <key>', 'start of the range (inclusive)')
+    .option('--to <key>', 'end of the range (exclusive)')
+    .option('--limit <rows>', 'maximum number of rows', '100')
+    .option('--all', 'list all rows, ignoring --limit')
+    .option('--reverse', 'list in descending order')
+    .option('--keys-only', 'omit values')
+    .option('--at <timestamp>', 'read the snapshot at this timestamp')
     .action(runs(scan))
 }
 
@@ -72,7 +74,7 @@ async function put({ place, out, options }: Session, key: string, value: string)
 async function get({ place, out, options }: Session, key: string) {
   const row = await place.get(out.bytes(key), atOf(options))
   if (row === undefined) {
-    out.error('not-found', `there is no key ${key}`)
+    out.error('not-found', `key ${key} not found`)
     return EXIT.notFound
   }
   if (options.raw) process.stdout.write(row.value)
@@ -83,7 +85,7 @@ async function get({ place, out, options }: Session, key: string) {
 async function del({ place, out, options }: Session, key: string | undefined) {
   const range = rangeOf(out, options, undefined)
   if ((key === undefined) === (range === undefined)) {
-    out.error('invalid', 'give a key, or a range by --prefix, --from or --to')
+    out.error('invalid', 'specify either a key or a range (--prefix, --from, --to)')
     return EXIT.refused
   }
   if (range !== undefined) {
@@ -104,7 +106,7 @@ async function cas(
   expected: string,
   value: string | undefined,
 ) {
-  const version = wholeOf('the version', expected)
+  const version = wholeOf('version', expected)
   try {
     if (value === undefined) {
       await namespace.casDelete(out.bytes(key), version)
@@ -119,7 +121,7 @@ async function cas(
   } catch (error) {
     if (!(error instanceof VersionMismatch)) throw error
     if (out.json) out.line({ success: false, current: error.current })
-    else out.error(error.reason, `nothing was written: ${error.message}`)
+    else out.error(error.reason, `version mismatch: ${error.message}`)
     return EXIT.mismatch
   }
 }
@@ -151,7 +153,7 @@ async function scan({ place, out, options }: Session, prefix: string | undefined
       rows.map((row) => columnsOf(row, out)),
     )
   }
-  if (more) note(`there is more: raise --limit, or give --all`)
+  if (more) note('more rows available; raise --limit or use --all')
   return EXIT.ok
 }
 

@@ -1,4 +1,4 @@
-/** `load`, `import`, `export`: many keys between files and a namespace, with progress. */
+/** `load`, `import` and `export`: bulk transfer between files and a namespace. */
 
 import { pipeline } from 'node:stream/promises'
 import type { Command } from 'commander'
@@ -22,29 +22,29 @@ export function addFileCommands(flare: Command): void {
     flare
       .command(name)
       .description(text)
-      .argument('<file>', '- is standard input')
-      .option('--format <format>', 'csv or jsonl; else by the name of the file')
-      .option('--key-column <name>', 'of a CSV with a header', undefined)
-      .option('--value-column <name>', 'of a CSV with a header', undefined)
-      .option('--separator <sign>', 'between the columns of a CSV', ',')
-      .option('--batch <rows>', 'rows that go together', '100')
-      .option('--parallel <batches>', 'batches under way at a time', '8')
+      .argument('<file>', 'input file, or - for standard input')
+      .option('--format <format>', 'csv or jsonl (default: from the file extension)')
+      .option('--key-column <name>', 'column name in the CSV header', undefined)
+      .option('--value-column <name>', 'column name in the CSV header', undefined)
+      .option('--separator <char>', 'CSV field separator', ',')
+      .option('--batch <rows>', 'rows per batch', '100')
+      .option('--parallel <batches>', 'number of concurrent batches', '8')
       .action(runs(load))
   }
   flare
     .command('export')
-    .description('write one snapshot of a namespace, or of a range, as JSON lines')
-    .argument('[file]', 'standard output without it', '-')
-    .option('--prefix <prefix>', 'all keys that begin so')
-    .option('--from <key>', 'the first key')
-    .option('--to <key>', 'the first key not to write')
-    .option('--at <timestamp>', 'the snapshot; else one of now')
+    .description('Export a snapshot of a namespace or range as JSON lines')
+    .argument('[file]', 'output file, or - for standard output', '-')
+    .option('--prefix <prefix>', 'select keys with this prefix')
+    .option('--from <key>', 'start of the range (inclusive)')
+    .option('--to <key>', 'end of the range (exclusive)')
+    .option('--at <timestamp>', 'snapshot timestamp (default: now)')
     .action(runs(exportAll))
 }
 
 const LOADERS = [
-  ['load', 'write the keys and values of a CSV or of JSON lines'],
-  ['import', 'write what export has written'],
+  ['load', 'Load keys and values from a CSV or JSON Lines file'],
+  ['import', 'Import a file written by export'],
 ] as const
 
 async function load({ db, place, out, options }: Session, file: string) {
@@ -82,7 +82,7 @@ async function load({ db, place, out, options }: Session, file: string) {
   const batches = batchesOf(recordsOf(file, format, columns), most)
   progress.start()
   let doneBytes = 0
-  /** The last batch in flight that writes each key: a later row of that key waits for it. */
+  /** The last in-flight batch for each key. A later row with that key waits for it. */
   const writers = new Map<string, Promise<void>>()
   const lane = async (): Promise<void> => {
     for await (const batch of batches) {
@@ -99,7 +99,7 @@ async function load({ db, place, out, options }: Session, file: string) {
       doneBytes = Math.max(doneBytes, bytes)
     }
   }
-  // After an error, batches in flight still end before the connections close.
+  // After an error, let in-flight batches finish before the connections close.
   const ends = await Promise.allSettled(Array.from({ length: lanes }, lane))
   progress.stop()
   for (const end of ends) if (end.status === 'rejected') throw end.reason
@@ -108,7 +108,7 @@ async function load({ db, place, out, options }: Session, file: string) {
   return EXIT.ok
 }
 
-/** Later rows of a key win: it stands once in a batch. */
+/** A key appears once per batch, with its last value. */
 async function* batchesOf(
   records: AsyncIterable<FileRow>,
   most: number,
@@ -128,7 +128,7 @@ async function* batchesOf(
   if (batch.size > 0) yield batch
 }
 
-/** Puts do no harm twice: what failed for a while, or may have been done, goes again. */
+/** Puts are idempotent, so transient failures and undetermined outcomes are retried. */
 async function putAll(place: Place, puts: readonly BatchOp[]): Promise<void> {
   let ops = puts
   for (let retry = 0; ops.length > 0; retry++) {
@@ -183,7 +183,7 @@ async function exportAll({ db, place, out, options }: Session, file: string) {
     else await writePrivateFile(file, lines())
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error
-    throw new NodeRefused(`${file} cannot be written: ${error.message}`)
+    throw new NodeRefused(`cannot write ${file}: ${error.message}`)
   } finally {
     progress.stop()
   }

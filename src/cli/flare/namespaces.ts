@@ -1,4 +1,4 @@
-/** `ns`: namespaces. */
+/** `flaredb ns`: namespace commands. */
 
 import type { Command } from 'commander'
 import type { ModeName, NamespaceInfo } from '../../client/flare/index.ts'
@@ -14,29 +14,32 @@ const COLUMNS = [
   ['keys', 'right'],
   ['size', 'right'],
   ['limits', 'left'],
-  ['doing', 'left'],
+  ['operation', 'left'],
 ] as const
 
 export function addNamespaceCommands(flare: Command): void {
-  const ns = flare.command('ns').description('namespaces: ls, create, set, drop')
-  ns.command('ls').description('what there is').argument('[name]').action(runs(list))
+  const ns = flare.command('ns').description('Manage namespaces')
+  ns.command('ls').description('List namespaces').argument('[name]').action(runs(list))
   ns.command('create')
-    .description('make a namespace')
+    .description('Create a namespace')
     .argument('<name>')
     .option('--mode <mode>', 'strong or eventual', 'strong')
     .action(runs(create))
   ns.command('set')
-    .description('change the mode of a namespace while it is used, or what it may hold')
+    .description('Change the mode or quota of a namespace while it is in use')
     .argument('<name>')
-    .option('--mode <mode>', 'strong or eventual; the mode it has calls a change off')
-    .option('--wait', 'until it has that mode')
-    .option('--max-bytes <size>', 'such as 10GiB; 0: no limit')
-    .option('--max-keys <number>', 'counts versions until they are collected; 0: no limit')
+    .option('--mode <mode>', 'strong or eventual; the current mode cancels a pending change')
+    .option('--wait', 'wait for the mode change to finish')
+    .option('--max-bytes <size>', 'size quota, such as 10GiB (0 for no limit)')
+    .option(
+      '--max-keys <number>',
+      'key quota, including old versions until garbage collection (0 for no limit)',
+    )
     .action(runs(set))
   ns.command('drop')
-    .description('drop a namespace with all its data')
+    .description('Drop a namespace and all its data')
     .argument('<name>')
-    .option('--yes', 'the data is not needed')
+    .option('--yes', 'confirm the deletion')
     .action(runs(drop))
 }
 
@@ -51,14 +54,14 @@ async function create({ db, out, options }: Session, name: string) {
   if (!isMode(mode)) return noMode(out, mode)
   const made = await db.admin.createNamespace(name, mode)
   if (out.json) out.line(made)
-  else out.say(`namespace ${made.name} is there: ${made.mode}, id ${made.id}`)
+  else out.say(`namespace ${made.name} created: ${made.mode}, id ${made.id}`)
   return EXIT.ok
 }
 
 async function set({ db, out, options }: Session, name: string) {
   const { maxBytes, maxKeys, mode } = options
   if (mode === undefined && maxBytes === undefined && maxKeys === undefined) {
-    out.error('invalid', 'say what to change: --mode, --max-bytes or --max-keys')
+    out.error('invalid', 'specify at least one of --mode, --max-bytes and --max-keys')
     return EXIT.refused
   }
   if (mode !== undefined && !isMode(mode)) return noMode(out, mode)
@@ -76,7 +79,7 @@ async function set({ db, out, options }: Session, name: string) {
   return EXIT.ok
 }
 
-/** How it stands; if asked to, once no change of its mode is under way. */
+/** Returns the namespace's state. With `wait`, polls until no mode change is in progress. */
 async function settled(
   { db, out }: Pick<Session, 'db' | 'out'>,
   name: string,
@@ -84,7 +87,7 @@ async function settled(
 ): Promise<NamespaceInfo> {
   for (let said = ''; ; ) {
     const [info] = await db.admin.namespaces(name)
-    if (info === undefined) throw new NodeRefused(`namespace ${name} was dropped meanwhile`)
+    if (info === undefined) throw new NodeRefused(`namespace ${name} was dropped`)
     if (info.doing === '' || !wait) return info
     if (info.doing !== said && !out.json) note(info.doing)
     said = info.doing
@@ -95,7 +98,7 @@ async function settled(
 const WAIT_MS = 500
 
 function noMode(out: Session['out'], mode: unknown): number {
-  out.error('invalid', `a mode is strong or eventual, not ${mode}`)
+  out.error('invalid', `invalid mode ${mode}; expected strong or eventual`)
   return EXIT.refused
 }
 
@@ -103,12 +106,12 @@ const isMode = (mode: unknown): mode is ModeName => mode === 'strong' || mode ==
 
 async function drop({ db, out, options }: Session, name: string) {
   if (!options.yes) {
-    out.error('invalid', `all data of namespace ${name} would go; add --yes if that is meant`)
+    out.error('invalid', `this deletes all data in namespace ${name}; add --yes to confirm`)
     return EXIT.refused
   }
   await db.admin.dropNamespace(name)
   if (out.json) out.line({ dropped: name })
-  else out.say(`namespace ${name} is dropped`)
+  else out.say(`namespace ${name} dropped`)
   return EXIT.ok
 }
 

@@ -1,4 +1,4 @@
-/** What commands print: tables for people, JSON for programs, bytes as text wherever they are text. */
+/** Command output as tables or JSON. Bytes are printed as text if they are valid UTF-8. */
 
 import colors from 'picocolors'
 import type { Text } from '../../client/flare/index.ts'
@@ -14,21 +14,21 @@ export class Output {
     this.#hex = hex
   }
 
-  /** A key or value of the command line. */
+  /** Parses a key or value argument. */
   bytes(given: string): Text {
     if (!this.#hex) return given
     if (!/^([0-9a-f]{2})*$/i.test(given)) {
-      throw new NodeRefused(`${given} is no hexadecimal; give two digits for each byte`)
+      throw new NodeRefused(`${given} is not valid hexadecimal; use two digits per byte`)
     }
     return Uint8Array.from(Buffer.from(given, 'hex'))
   }
 
-  /** A key or value for people. */
+  /** Formats a key or value for display. */
   whole(bytes: Uint8Array): string {
     return this.#hex ? Buffer.from(bytes).toString('hex') : shown(bytes)
   }
 
-  /** The same, cut where it is long. */
+  /** Formats a key or value for a table cell, truncating long ones. */
   text(bytes: Uint8Array): string {
     const text = this.whole(bytes)
     const signs = [...text.slice(0, 2 * CELL + 2)]
@@ -36,13 +36,13 @@ export class Output {
     return `${signs.slice(0, CELL).join('')}… (${sizeOf(bytes.length)})`
   }
 
-  /** One object, or a table where people look. */
+  /** Prints `object` in JSON mode, and the table otherwise. */
   show(object: object, columns: readonly Column[], rows: readonly (readonly unknown[])[]): void {
     if (this.json) this.line(object)
     else this.table(columns, rows)
   }
 
-  /** One JSON object, one line. */
+  /** Prints one JSON object on one line. */
   line(object: object): void {
     console.log(jsonOf(object))
   }
@@ -53,7 +53,7 @@ export class Output {
     console.log(table.toString())
   }
 
-  /** For people alone. */
+  /** Prints nothing in JSON mode. */
   say(sentence: string): void {
     if (!this.json) console.log(sentence)
   }
@@ -64,13 +64,13 @@ export class Output {
   }
 }
 
-/** Numbers beyond 2^53 go as text, as protobuf's JSON has them. */
+/** Encodes bigints as strings, as the protobuf JSON mapping does. */
 export const jsonOf = (object: object): string =>
   JSON.stringify(object, (_, value) => (typeof value === 'bigint' ? String(value) : value))
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** Undefined where bytes are no text. */
+/** Returns undefined if the bytes are not valid UTF-8. */
 export function textIn(bytes: Uint8Array): string | undefined {
   try {
     return UTF8.decode(bytes)
@@ -79,7 +79,7 @@ export function textIn(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** `name` holds the text; bytes that are no text go as `name64`, in base64. */
+/** Returns `{ name: text }`, or `{ name64: base64 }` for bytes that are not UTF-8. */
 export function field(name: string, bytes: Uint8Array): Readonly<Record<string, string>> {
   const text = textIn(bytes)
   return text === undefined
@@ -87,23 +87,22 @@ export function field(name: string, bytes: Uint8Array): Readonly<Record<string, 
     : { [name]: text }
 }
 
-/** `expires` in RFC 3339; nothing for a key that never expires. */
+/** `expires` in RFC 3339 format, omitted for a key without expiry. */
 export const expiryField = (expiresMs: bigint): { readonly expires?: string } =>
   expiresMs === 0n ? {} : { expires: new Date(Number(expiresMs)).toISOString() }
 
-/** Signs of a table's cell. */
 const CELL = 64
 
 const CONTROL = /[\p{Cc}\p{Cf}]/gu
 
-/** Without anything that a terminal would act upon. */
+/** Escapes control characters, which a terminal would interpret. */
 function shown(bytes: Uint8Array): string {
   const text = textIn(bytes)
   if (text === undefined) return `0x${Buffer.from(bytes).toString('hex')}`
   return text.replace(CONTROL, (sign) => JSON.stringify(sign).slice(1, -1))
 }
 
-/** The date within a timestamp or version. */
+/** The physical time of a timestamp or version. */
 export const dateOf = (stamp: bigint): string => new Date(Number(stamp >> 16n)).toISOString()
 
 export function sizeOf(bytes: number | bigint): string {

@@ -1,6 +1,6 @@
 /**
- * The namespace of a command, whichever mode it is of: asked as a strong one first, and, if it says that it is not,
- * as what it is. What only strong ones have is refused in the cluster's own words.
+ * A namespace client for either mode. It tries the strong API first and switches when the server
+ * reports the other mode. Strong-only operations fail with the server's error.
  */
 
 import {
@@ -20,7 +20,7 @@ import {
   type Text,
 } from '../../client/flare/index.ts'
 
-/** What became of operations that lie together. */
+/** The outcome of a batch's operations in one region. */
 export interface PlacePart {
   readonly ops: readonly number[]
   readonly version: bigint | undefined
@@ -65,7 +65,7 @@ export class Place {
     )
   }
 
-  /** Regions that have changed their mode tell of their parts alone; those that go again go the other way. */
+  /** During a mode change only some regions fail. The caller's retry then uses the other API. */
   async batch(ops: readonly BatchOp[]): Promise<readonly PlacePart[]> {
     const plain = ops.every(({ expect }) => expect === undefined)
     const parts = await this.#either<readonly PlacePart[]>(
@@ -85,7 +85,7 @@ export class Place {
     )
   }
 
-  /** Of one snapshot where there are any; of an eventual one what is there when it is read. */
+  /** Reads a strong namespace at `snapshot`, and an eventual one at its current state. */
   pageOf(options: PageOptions, snapshot: bigint): Promise<Page> {
     return this.#either<Page>(
       () => this.#strong.page({ ...options, at: snapshot }),
@@ -103,7 +103,7 @@ export class Place {
 
   async #either<T>(strong: () => Promise<T>, eventual: (() => Promise<T>) | undefined): Promise<T> {
     if (eventual === undefined) return await strong()
-    // A node may have heard of the other mode a moment late.
+    // A node may learn of a mode change late, so the mode can flip more than once.
     for (let tries = 1; ; tries++) {
       const isEventual = this.#isEventual
       try {

@@ -1,4 +1,4 @@
-/** A bar for long work: alive on a terminal, and one line at the end wherever it goes. All of it on stderr. */
+/** A progress bar on stderr. It is animated on a terminal, and always ends with a summary line. */
 
 import type logUpdate from 'log-update'
 import { createLogUpdate } from 'log-update'
@@ -10,7 +10,7 @@ const WIDTH = 30
 
 export class Progress {
   readonly #verb: string
-  /** Undefined: not known. */
+  /** Undefined if unknown. */
   readonly #totalBytes: number | undefined
   readonly #quiet: boolean
   readonly #draw: typeof logUpdate

@@ -1,6 +1,6 @@
 /**
- * Keys and values in files. CSV: a column for the key and one for the value. JSON lines: `key` and `value`, or
- * `key64` and `value64` in base64, and optionally `expires`.
+ * The file formats of `load` and `export`. CSV has a key column and a value column. JSON Lines has
+ * `key` and `value` (or `key64` and `value64` in base64), and optionally `expires`.
  */
 
 import { statSync } from 'node:fs'
@@ -12,7 +12,7 @@ import { jsonLines } from './json-lines.ts'
 import { expiryField, field } from './output.ts'
 
 export interface FileRow extends Omit<Row, 'version'> {
-  /** Of the file, up to and with this record: for progress. */
+  /** The file offset of the end of this record, for progress reporting. */
   readonly bytes: number
 }
 
@@ -24,24 +24,22 @@ export interface CsvColumns {
   readonly separator: string
 }
 
-/** `-` is standard input. */
+/** Returns the given format, or infers it from the file extension. */
 export function formatOf(file: string, given: string | undefined): Format {
   if (given !== undefined) {
     if (given === 'csv' || given === 'jsonl') return given
-    throw new NodeRefused(`--format is csv or jsonl, not ${given}`)
+    throw new NodeRefused(`invalid --format ${given}; expected csv or jsonl`)
   }
   if (/\.csv$/i.test(file)) return 'csv'
   if (/\.(jsonl|ndjson|json)$/i.test(file)) return 'jsonl'
-  throw new NodeRefused(
-    `what ${file} holds cannot be told from its name; give --format csv or jsonl`,
-  )
+  throw new NodeRefused(`cannot infer the format of ${file}; use --format csv or jsonl`)
 }
 
 /** Undefined for standard input. */
 export function bytesOfFile(file: string): number | undefined {
   if (file === '-') return undefined
   const found = statSync(file, { throwIfNoEntry: false })
-  if (found === undefined) throw new NodeRefused(`there is no file ${file}`)
+  if (found === undefined) throw new NodeRefused(`file ${file} not found`)
   return found.size
 }
 
@@ -63,7 +61,7 @@ async function* csvRows(file: string, columns: CsvColumns): AsyncGenerator<FileR
     // An extra column is most often the rest of a value with an unquoted separator.
     if (cells.length !== layout.width) {
       const fix = 'quote fields that contain the separator, and name further columns in a header'
-      throw rejection(at, `it has ${cells.length} columns, not ${layout.width}; ${fix}`)
+      throw rejection(at, `found ${cells.length} columns, expected ${layout.width}; ${fix}`)
     }
     const [key, value] = [cells[layout.key] as Buffer, cells[layout.value] as Buffer]
     checkSizes(at, key, value)
@@ -95,7 +93,7 @@ async function* jsonRows(file: string): AsyncGenerator<FileRow, void, void> {
   // `scan --json` prints a version. It cannot be restored: every write gets a new one.
   for await (const line of jsonLines(file, ['expires', 'version'])) {
     const { key, value, offset } = line
-    if (value === undefined) throw line.rejection('it needs value or value64')
+    if (value === undefined) throw line.rejection('missing value or value64')
     yield { key, value, expiresMs: line.expiresMs(), bytes: offset }
   }
 }

@@ -1,4 +1,4 @@
-/** `region`: where data lies, and moving it by hand. */
+/** `flaredb region`: lists regions and changes their placement manually. */
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
@@ -16,54 +16,50 @@ const COLUMNS = [
   ['replicas', 'left'],
   ['keys', 'right'],
   ['size', 'right'],
-  ['doing', 'left'],
+  ['operation', 'left'],
 ] as const
 
 const VERDICTS = [
   ['rule', 'left'],
-  ['acts', 'left'],
-  ['because', 'left'],
+  ['active', 'left'],
+  ['reason', 'left'],
 ] as const
 
 export function addRegionCommands(flare: Command): void {
-  const region = flare
-    .command('region')
-    .description('regions: ls, split, merge, transfer, move, explain')
+  const region = flare.command('region').description('Manage regions')
   region
     .command('ls')
-    .description('all regions of the namespace')
-    .option('--all', 'of every namespace')
+    .description('List the regions of the namespace')
+    .option('--all', 'list the regions of all namespaces')
     .action(runs(list))
   region
     .command('split')
-    .description('cut a region in two, or at each of some keys')
+    .description('Split a region')
     .argument('<id>')
-    .argument('[keys...]', 'none: in the middle')
+    .argument('[keys...]', 'split keys (default: the approximate middle)')
     .action(runs(split))
   region
     .command('merge')
-    .description(
-      'make a region part of its neighbour, which keeps its id; this is new: try it first',
-    )
-    .argument('<id>', 'the region that ends')
-    .argument('<into>', 'the one right beside it')
+    .description('Merge a region into an adjacent region (experimental)')
+    .argument('<id>', 'the source region, which is removed')
+    .argument('<into>', 'the adjacent target region, which keeps its id')
     .action(runs(merge))
   region
     .command('transfer')
-    .description('let the replica on another node lead')
+    .description('Transfer leadership to the replica on another store')
     .argument('<id>')
     .argument('<to>')
     .action(runs(transfer))
   region
     .command('move')
-    .description('move the replica on one node to another')
+    .description('Move a replica from one store to another')
     .argument('<id>')
     .argument('<from>')
     .argument('<to>')
     .action(runs(move))
   region
     .command('explain')
-    .description('why the placement driver acts on a region, or does not')
+    .description('Show how each placement rule evaluates a region')
     .argument('<id>')
     .action(runs(explain))
 }
@@ -86,17 +82,20 @@ async function split({ db, out }: Session, id: string, ...rest: unknown[]) {
 
 async function merge({ db, out }: Session, id: string, into: string) {
   await db.admin.merge(idOf(id), idOf(into))
-  return begun(out, `region ${id} becomes part of ${into}: watch it with region ls`)
+  return begun(out, `region ${id} is being merged into ${into}; check progress with "region ls"`)
 }
 
 async function transfer({ db, out }: Session, id: string, to: string) {
   await db.admin.transfer(idOf(id), to)
-  return begun(out, `region ${id} is handed to ${to}`)
+  return begun(out, `leadership of region ${id} is being transferred to ${to}`)
 }
 
 async function move({ db, out }: Session, id: string, from: string, to: string) {
   await db.admin.move(idOf(id), from, to)
-  return begun(out, `region ${id} moves from ${from} to ${to}: watch it with region ls`)
+  return begun(
+    out,
+    `region ${id} is being moved from ${from} to ${to}; check progress with "region ls"`,
+  )
 }
 
 async function explain({ db, out }: Session, id: string) {

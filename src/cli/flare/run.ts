@@ -1,4 +1,6 @@
-/** How every command of FlareDB runs: connected, its errors as one line, its end as an exit code. */
+/**
+ * Shared by all FlareDB commands: global options, connection setup, error reporting and exit codes.
+ */
 
 import { type Command, Option } from 'commander'
 import colors from 'picocolors'
@@ -17,7 +19,7 @@ import { endpointsIn, type WhoFlags, withWhoFlag } from '../who-flags.ts'
 import { jsonOf, Output } from './output.ts'
 import { Place } from './place.ts'
 
-/** The exit codes of docs/cli.md. */
+/** See docs/cli.md. */
 export const EXIT = {
   ok: 0,
   refused: 1,
@@ -33,12 +35,12 @@ const TIMEOUT_SECONDS_MAX = 2_000_000
 
 export interface Session {
   readonly db: FlareClient
-  /** Of `--namespace`. */
+  /** The namespace selected by `--namespace`, as a strong namespace. */
   readonly namespace: Namespace
-  /** The same, whichever mode it is of. */
+  /** The same namespace, for operations that work in either mode. */
   readonly place: Place
   readonly out: Output
-  /** All options of the command and of those above it. */
+  /** The options of the command and its parents. */
   readonly options: Readonly<Record<string, unknown>>
 }
 
@@ -49,23 +51,23 @@ interface SharedOptions extends WhoFlags {
   readonly hex?: boolean
 }
 
-/** What every command of FlareDB understands; given before or behind the command's name. */
+/** Adds the global options, which may come before or after the subcommand. */
 export function withSharedOptions(command: Command): Command {
   command
     .configureOutput({ outputError: (text, write) => write(asAsked(text)) })
     .addOption(
-      new Option('-e, --endpoints <list>', 'host:port of nodes, commas between')
+      new Option('-e, --endpoints <list>', 'comma-separated host:port endpoints')
         .env('PLASMA_ENDPOINTS')
         .default('127.0.0.1:2379'),
     )
-    .option('-n, --namespace <name>', 'the namespace', 'default')
-    .option('--timeout <seconds>', 'how long a call may take with all its tries', '10')
+    .option('-n, --namespace <name>', 'namespace to use', 'default')
+    .option('--timeout <seconds>', 'timeout per request, including retries', '10')
     .option('--json', 'print JSON instead of tables')
-    .option('--hex', 'keys and values are given and shown in hexadecimal')
+    .option('--hex', 'read and print keys and values in hexadecimal')
   return withCredentialFlags(withWhoFlag(command))
 }
 
-/** What the command line itself is refused for, as its other errors. */
+/** With `--json`, formats usage errors like all other errors. */
 function asAsked(text: string): string {
   if (!process.argv.includes('--json')) return text
   const sentence = text.trim().replace(/^error: /, '')
@@ -74,7 +76,7 @@ function asAsked(text: string): string {
 
 type Run = (session: Session, ...args: string[]) => Promise<number | undefined>
 
-/** The action of a command; what it returns is its exit code. */
+/** Wraps a command as a commander action. The command returns its exit code. */
 export const runs =
   (run: Run) =>
   async (...given: unknown[]): Promise<void> => {
@@ -91,7 +93,7 @@ export const runs =
     try {
       const namespace = db.namespace(options.namespace)
       const place = new Place(db, options.namespace)
-      // Arguments may be left out; then commander gives undefined.
+      // Commander passes undefined for omitted optional arguments.
       const args = given.slice(0, -2) as string[]
       process.exitCode =
         (await run({ db, namespace, place, out, options: { ...options } }, ...args)) ?? 0
@@ -102,7 +104,7 @@ export const runs =
     }
   }
 
-/** Rethrows what is no answer of the cluster. */
+/** Prints an expected error and returns its exit code. Rethrows any other error. */
 function explain(error: unknown, out: Output): number {
   if (error instanceof NodeRefused) {
     out.error('invalid', error.message)
@@ -122,37 +124,38 @@ function explain(error: unknown, out: Output): number {
   }
 }
 
-/** A positive decimal number from the command line. */
+/** Parses a positive decimal number. */
 export function numberOf(what: string, text: string, most = Number.MAX_SAFE_INTEGER): number {
   const number = /^(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) ? Number(text) : 0
-  if (number === 0) throw new NodeRefused(`${what} ${text} is no number above 0`)
-  if (number > most) throw new NodeRefused(`${what} ${text} is too large; ${most} at most`)
+  if (number === 0) throw new NodeRefused(`${what} ${text} is not a positive number`)
+  if (number > most) throw new NodeRefused(`${what} ${text} is too large; the maximum is ${most}`)
   return number
 }
 
-/** A positive integer from the command line. */
+/** Parses a positive integer. */
 export function countOf(what: string, text: string, most?: number): number {
   const number = numberOf(what, text, most)
   if (!Number.isInteger(number)) throw new NodeRefused(`${what} ${text} is not an integer`)
   return number
 }
 
-/** Reads seconds. The result is never 0, which would mean no limit. */
+/** Parses seconds into milliseconds. The result is never 0, which would mean no limit. */
 export const millisecondsOf = (what: string, text: string, mostSeconds?: number): number =>
   Math.max(1, Math.round(1000 * numberOf(what, text, mostSeconds)))
 
 export function wholeOf(what: string, text: string): bigint {
-  if (!/^\d{1,20}$/.test(text)) throw new NodeRefused(`${what} ${text} is no whole number`)
+  if (!/^\d{1,20}$/.test(text)) throw new NodeRefused(`${what} ${text} is not an unsigned integer`)
   if (BigInt(text) >= 2n ** 64n) throw new NodeRefused(`${what} ${text} does not fit in 64 bits`)
   return BigInt(text)
 }
 
 const UNITS = ['', 'k', 'm', 'g', 't']
 
-/** A size such as 4096, 64MiB or 10G: units are powers of 1024. */
+/** Parses a size such as 4096, 64MiB or 10G. Units are powers of 1024. */
 export function bytesOf(what: string, text: string): bigint {
   const [, digits, unit] = /^(\d{1,15})\s*([kmgt]?)(?:i?b)?$/i.exec(text) ?? []
-  if (digits === undefined) throw new NodeRefused(`${what} ${text} is no size, such as 10GiB`)
+  if (digits === undefined)
+    throw new NodeRefused(`${what} ${text} is not a valid size, such as 10GiB`)
   return BigInt(digits) * 1024n ** BigInt(UNITS.indexOf(unit?.toLowerCase() ?? ''))
 }
 

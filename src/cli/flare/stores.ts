@@ -1,4 +1,4 @@
-/** `store`: the nodes as places for data. `tso`: timestamps. */
+/** `flaredb store` and `flaredb tso`. */
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
@@ -11,7 +11,7 @@ const COLUMNS = [
   ['state', 'left'],
   ['contact', 'left'],
   ['replicas', 'right'],
-  ['leads', 'right'],
+  ['leaders', 'right'],
   ['size', 'right'],
   ['free', 'right'],
   ['writes/s', 'right'],
@@ -20,8 +20,11 @@ const COLUMNS = [
 ] as const
 
 export function addStoreCommands(flare: Command): void {
-  const store = flare.command('store').description('stores: ls, drain, up, gone')
-  store.command('ls').description('all stores, and who drives').action(runs(list))
+  const store = flare.command('store').description('Manage stores')
+  store
+    .command('ls')
+    .description('List stores and show the placement driver leader')
+    .action(runs(list))
   for (const [name, state, text] of STATES) {
     store
       .command(name)
@@ -32,16 +35,16 @@ export function addStoreCommands(flare: Command): void {
 }
 
 const STATES = [
-  ['drain', 'draining', 'let everything leave a store'],
-  ['up', 'up', 'use a store again'],
-  ['gone', 'gone', 'a store will not come back: replace what it held'],
+  ['drain', 'draining', 'Move all replicas off a store'],
+  ['up', 'up', 'Return a store to service'],
+  ['gone', 'gone', 'Mark a store as permanently lost and replace its replicas'],
 ] as const satisfies readonly (readonly [string, StoreStateName, string])[]
 
 export function addTimestampCommand(flare: Command): void {
   flare
     .command('tso')
-    .description('draw timestamps from the oracle')
-    .argument('[count]', 'how many', '1')
+    .description('Allocate timestamps from the timestamp oracle')
+    .argument('[count]', 'number of timestamps', '1')
     .action(runs(draw))
 }
 

@@ -1,4 +1,4 @@
-/** `txn`: reads and writes of many keys at once, all of them or none. */
+/** `flaredb txn`: runs reads and writes as one transaction. */
 
 import type { Command } from 'commander'
 import { Conflict, type Row, type TxnNamespace } from '../../client/flare/index.ts'
@@ -12,7 +12,7 @@ interface Step {
   readonly op: (typeof OPERATIONS)[number]
   readonly key: Uint8Array
   readonly value: Uint8Array | undefined
-  /** The key must have this version; 0n: it must not be there. */
+  /** The version that the key must have; 0n if it must not exist. */
   readonly expect: bigint | undefined
   readonly line: number
 }
@@ -20,8 +20,8 @@ interface Step {
 export function addTxnCommand(flare: Command): void {
   flare
     .command('txn')
-    .description('get, put, insert, delete and lock keys, wherever they lie: all of it or nothing')
-    .argument('[file]', 'lines like {"op":"put","key":"a","value":"1","expect":"0"}', '-')
+    .description('Run get, put, insert, delete and lock operations in one transaction')
+    .argument('[file]', 'JSON lines, such as {"op":"put","key":"a","value":"1","expect":"0"}', '-')
     .action(runs(txn))
 }
 
@@ -47,7 +47,7 @@ async function txn({ db, namespace, out }: Session, file: string) {
   return EXIT.ok
 }
 
-/** What a step reads; a wrong expectation ends the transaction. */
+/** Runs a step and returns the rows it read. A version mismatch aborts the transaction. */
 async function take(step: Step, room: TxnNamespace): Promise<readonly Row[]> {
   const { op, key, value, expect } = step
   const row = op === 'get' || expect !== undefined ? await room.get(key) : undefined
@@ -56,7 +56,7 @@ async function take(step: Step, room: TxnNamespace): Promise<readonly Row[]> {
     if (version !== expect) {
       throw new Conflict('conflict', `line ${step.line}: the version is ${version}, not ${expect}`)
     }
-    // What was compared must still hold when it is committed.
+    // The lock makes the commit fail if the key changes after this comparison.
     room.lock(key)
   }
   if (op === 'get') return row === undefined ? [] : [row]

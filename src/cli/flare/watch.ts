@@ -1,4 +1,4 @@
-/** `watch`: what happens in a range, a line for each change, until somebody ends it. */
+/** `flaredb watch`: prints one line per change in a range until interrupted. */
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
@@ -11,16 +11,16 @@ import { countOf, EXIT, millisecondsOf, note, runs, type Session, wholeOf } from
 export function addWatchCommand(flare: Command): void {
   flare
     .command('watch')
-    .description('show changes as they come: a line each, JSON in a pipe')
+    .description('Watch a range for changes (prints JSON when piped)')
     .argument('[prefix]')
-    .option('--from <key>', 'the first key')
-    .option('--to <key>', 'the first key not to watch')
-    .option('--since <timestamp>', 'changes later than this; without it, from now on')
-    .option('--prev', 'with what each key was before')
-    .option('--keys-only', 'without values')
-    .option('--resolved', 'in JSON also how far it has come: what to give as --since later')
-    .option('--hold <seconds>', 'keep all that is not seen yet for so long, also when this ends')
-    .option('--limit <changes>', 'end after so many')
+    .option('--from <key>', 'start of the range (inclusive)')
+    .option('--to <key>', 'end of the range (exclusive)')
+    .option('--since <timestamp>', 'start after this timestamp (default: now)')
+    .option('--prev', 'include the previous value of each key')
+    .option('--keys-only', 'omit values')
+    .option('--resolved', 'also print resolved timestamps in JSON output, for use with --since')
+    .option('--hold <seconds>', 'retain unseen changes for this long, even after the watch ends')
+    .option('--limit <changes>', 'exit after this many changes')
     .action(runs(watch))
 }
 
@@ -47,7 +47,7 @@ async function watch({ namespace, out, options }: Session, prefix: string | unde
     if (shown >= limit) return EXIT.ok
     if (resolvedToo) console.log(jsonOf({ resolved }))
   }
-  note(`seen all up to ${watching.resolved}: go on with --since ${watching.resolved}`)
+  note(`resolved up to ${watching.resolved}; resume with --since ${watching.resolved}`)
   return EXIT.ok
 }
 
@@ -66,8 +66,8 @@ function lineOf(
   { type, key, value, version, expires, previous }: Change,
   out: Session['out'],
 ): string {
-  const before = previous === undefined ? '' : colors.dim(`  before: ${out.text(previous.value)}`)
-  const until = expires === undefined ? '' : colors.dim(`  until ${expires.toISOString()}`)
+  const before = previous === undefined ? '' : colors.dim(`  previous: ${out.text(previous.value)}`)
+  const until = expires === undefined ? '' : colors.dim(`  expires ${expires.toISOString()}`)
   const name = type === 'put' ? colors.green('put') : colors.red('del')
   const what = type === 'put' ? ` = ${out.text(value)}` : ''
   return `${colors.dim(dateOf(version))} ${name} ${out.text(key)}${what}${until}${before}`

@@ -1,4 +1,4 @@
-/** Who answers the questions of `plasma iam`: a policy file where one is named, else the cluster. */
+/** Evaluates authorization queries against a policy file or against the cluster. */
 
 import type { Iam } from '../../client/iam.ts'
 import {
@@ -26,9 +26,9 @@ const PAGE = 1_000
 export interface Answers {
   decide(asked: Asked): Promise<Decision>
   explain(asked: Asked): Promise<Explanation>
-  /** A page; `after`: `next` of the one before. */
+  /** Returns one page. `after` is the previous page's `next`. */
   whoCan(asked: Omit<Asked, 'principal'>, after: string): Promise<WhoCan>
-  /** All pages. */
+  /** Returns all pages. */
   whatCan(principal: PrincipalRef, at: ResourceRef, nowMs: number): Promise<WhatCan>
 }
 
@@ -80,7 +80,7 @@ function snapshotOf(policy: string): Snapshot {
   try {
     const snapshot = new Snapshot(loadPolicy(policy))
     for (const id of snapshot.dangling) {
-      console.error(`plasma: binding ${id} names a role that ${policy} does not have`)
+      console.error(`plasma: binding ${id} refers to a role that is not defined in ${policy}`)
     }
     return snapshot
   } catch (error) {

@@ -1,4 +1,4 @@
-/** `plasma iam apply`: the records of a policy file become those of the cluster, all of them or none. */
+/** `plasma iam apply`: atomically writes the records of a policy file to the cluster. */
 
 import type { Command } from 'commander'
 import { CallFailed } from '../../client/failure.ts'
@@ -16,8 +16,8 @@ import {
 export function addApplyCommand(iam: Command): void {
   const command = iam
     .command('apply')
-    .description('make the records of a policy file, or put them in the place of others')
-    .argument('<file>', 'as `simulate` takes it: try it there first')
+    .description('Create or update the records in a policy file')
+    .argument('<file>', 'policy file; preview its effect with "simulate"')
   withChangeFlags(withClusterFlags(command)).action(asSomebody(apply))
 }
 
@@ -28,9 +28,9 @@ async function apply({ client, out }: IamSession, { reason }: ChangeFlags, file 
   const made = changes.filter(({ revision }) => revision === undefined).length
   const told = { made, changed: changes.length - made }
   if (out.json) out.line(told)
-  else out.say(`${told.made} made, ${told.changed} changed`)
+  else out.say(`${told.made} created, ${told.changed} updated`)
 
-  /** A file has no titles, so those that there are stay. */
+  /** Policy files have no titles, so existing titles are kept. */
   async function changeTo({ of, record }: PolicyRecord): Promise<Change> {
     try {
       const before = await client.iam.record(of, record.id)

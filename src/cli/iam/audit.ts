@@ -1,4 +1,4 @@
-/** `plasma iam audit`: who did what, as the nodes noted it, and whether the chains on disk are what was written. */
+/** `plasma iam audit`: lists and exports audit records, and verifies the hash chains on disk. */
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
@@ -14,19 +14,22 @@ interface ListFlags extends RecordedFlags {
 }
 
 export function addAuditCommands(iam: Command): void {
-  const audit = iam.command('audit').description('who did what, and whether that is still whole')
+  const audit = iam.command('audit').description('Read and verify the audit log')
   const add = (name: string, description: string): Command =>
     withRecordedFlags(withClusterFlags(audit.command(name).description(description)))
-      .option('--kind <word>', 'authn, authz, token, admin or audit')
-      .option('--outcome <word>', 'allowed, denied or failed')
-  add('list', 'the newest records that fit, the newest first')
-    .option('--limit <count>', 'how many of each node', '50')
+      .option('--kind <kind>', 'filter by kind: authn, authz, token, admin or audit')
+      .option('--outcome <outcome>', 'filter by outcome: allowed, denied or failed')
+  add('list', 'List matching records, newest first')
+    .option('--limit <count>', 'maximum number of records per node', '50')
     .action(asSomebody(list))
-  add('export', 'all that fit, as lines of JSON').action(asSomebody(exportAll))
+  add('export', 'Export all matching records as JSON lines').action(asSomebody(exportAll))
   audit
     .command('verify')
-    .description('check the chains on disks of stopped nodes: exit code 6 if one is not whole')
-    .argument('<data...>', 'data directories; each also knows how far the others were')
+    .description('Verify the audit chains of stopped nodes (exit code 6 if one is damaged)')
+    .argument(
+      '<data...>',
+      "data directories; each also holds checkpoints of the other nodes' chains",
+    )
     .option('--json', 'print JSON')
     .action(verify)
 }
@@ -35,18 +38,18 @@ const COLUMNS = [
   ['time', 'left'],
   ['node', 'left'],
   ['record', 'right'],
-  ['who', 'left'],
+  ['principal', 'left'],
   ['action', 'left'],
-  ['on', 'left'],
+  ['resource', 'left'],
   ['outcome', 'left'],
-  ['why', 'left'],
-  ['from', 'left'],
+  ['reason', 'left'],
+  ['source', 'left'],
 ] as const
 
 async function list({ client, out }: IamSession, flags: ListFlags): Promise<void> {
   const most = Number(flags.limit)
   if (!Number.isInteger(most) || most < 1)
-    throw new NodeRefused(`--limit ${flags.limit} is no count`)
+    throw new NodeRefused(`--limit ${flags.limit} is not a positive integer`)
   const found: Recorded[] = []
   for await (const each of recorded(client, flags, { newest: most })) found.push(each)
   found.sort((a, b) => Number(b.record.atMs - a.record.atMs))
@@ -61,7 +64,7 @@ async function exportAll({ client }: IamSession, flags: RecordedFlags): Promise<
   }
 }
 
-/** Without what is not known; times as dates. */
+/** Omits empty fields and formats times as dates. */
 function lineOf({ node, record }: Recorded) {
   const { atMs, untilMs, number, count, revision, ...rest } = record
   const known = Object.entries(rest).filter(([, value]) => value !== '' && value !== undefined)
@@ -100,7 +103,7 @@ async function verify(
 
 function tell(verdict: DiskVerdict, out: Output): void {
   const { node, chain, first, last, records, findings, found, damage } = verdict
-  const whole = found === 0 ? colors.green('whole') : colors.red(`${found} findings`)
+  const whole = found === 0 ? colors.green('intact') : colors.red(`${found} findings`)
   const range = records === 0 ? 'no records' : `records ${first} to ${last}`
   out.say(`${colors.bold(node)} ${chain}: ${range}, ${whole}`)
   for (const { seq, to, says } of findings) {
@@ -108,5 +111,5 @@ function tell(verdict: DiskVerdict, out: Output): void {
     out.say(`  ${colors.red(which)} ${says}`)
   }
   if (found > findings.length) out.say(`  and ${found - findings.length} more`)
-  if (damage !== undefined) out.say(`  ${colors.yellow(damage)}: what was written last may be gone`)
+  if (damage !== undefined) out.say(`  ${colors.yellow(damage)}: the latest records may be lost`)
 }

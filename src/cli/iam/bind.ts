@@ -1,4 +1,4 @@
-/** `plasma iam bind`: somebody has a role at a place, or is denied all of it there. */
+/** `plasma iam bind`: grants or denies a role to a principal in a scope. */
 
 import type { Command } from 'commander'
 import { parsePrincipal } from '../../config/policy-file.ts'
@@ -23,15 +23,13 @@ interface BindFlags extends ChangeFlags {
 }
 
 export function addBindCommand(iam: Command): void {
-  const command = iam
-    .command('bind <principal> <role>')
-    .description('give a principal a role, everywhere or at a place')
+  const command = iam.command('bind <principal> <role>').description('Grant a role to a principal')
   withChangeFlags(withClusterFlags(command))
-    .option('--at <place>', 'an org or project, like acme/shop')
-    .option('--on <resource>', 'one resource there alone, like vm/web-1')
-    .option('--deny', 'deny all that the role has instead')
-    .option('--until <time>', 'when it ends, like 2026-12-24T12:00Z')
-    .option('--id <name>', 'of the binding; else it gets one')
+    .option('--at <scope>', 'org or project, such as acme/shop (default: the whole system)')
+    .option('--on <resource>', 'limit the binding to one resource, such as vm/web-1')
+    .option('--deny', "deny the role's permissions instead of granting them")
+    .option('--until <time>', 'expiry time, such as 2026-12-24T12:00Z')
+    .option('--id <name>', 'binding id (default: generated)')
     .action(asSomebody(bind))
 }
 
@@ -43,7 +41,7 @@ async function bind(
 ): Promise<void> {
   const expiresAt = until === undefined ? undefined : parseTime(until)
   if (expiresAt !== undefined && !(expiresAt > 0)) {
-    throw new NodeRefused(`--until ${until} is no time after 1970; write 2026-12-24T12:00Z`)
+    throw new NodeRefused(`--until ${until} is not a time after 1970, such as 2026-12-24T12:00Z`)
   }
   const binding = {
     id,
@@ -62,7 +60,7 @@ function placeIn(text: string | undefined): Scope {
   const [org, project, ...more] = text?.split('/') ?? []
   // An empty name would widen the binding to the org or to the system.
   if (more.length > 0 || org === '' || project === '')
-    throw new NodeRefused(`--at ${text} is no place; write acme or acme/shop`)
+    throw new NodeRefused(`--at ${text} is not a valid scope, such as acme or acme/shop`)
   return { ...(org !== undefined && { org }), ...(project !== undefined && { project }) }
 }
 

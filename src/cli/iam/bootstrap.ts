@@ -1,4 +1,4 @@
-/** `plasma iam bootstrap`: the first administrator, by the credential that a node wrote. */
+/** `plasma iam bootstrap`: creates the first administrator with the bootstrap credential. */
 
 import type { Command } from 'commander'
 import { asSomebody, withClusterFlags } from './cluster.ts'
@@ -7,13 +7,13 @@ export function addBootstrapCommand(iam: Command): void {
   const command = iam
     .command('bootstrap <user>')
     .description(
-      'make the first administrator and print its API key; --token is what a node wrote to bootstrap-credential',
+      "Create the first administrator and print its API key (pass a node's bootstrap-credential as --token)",
     )
   withClusterFlags(command).action(
     asSomebody(async ({ client, out }, _, id = '') => {
       const record = { id, title: '', disabled: false, deleted: false }
       await client.iam.create({ of: 'user', record })
-      // Before the binding: from then on the credential is worth nothing.
+      // Create the key first: the binding invalidates the bootstrap credential.
       const { secret } = await client.tokens.createCredential({
         principal: `user/${id}`,
         label: 'bootstrap',

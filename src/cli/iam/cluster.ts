@@ -1,4 +1,4 @@
-/** How a command of IAM talks to a cluster: by which endpoints, as whom, and what it says when it is refused. */
+/** Shared by the IAM commands: connection flags, authentication and error reporting. */
 
 import { type Command, Option } from 'commander'
 import { connect, type PlasmaClient } from '../../client/connect.ts'
@@ -22,7 +22,7 @@ export interface IamSession {
 export function withClusterFlags(command: Command): Command {
   command
     .addOption(
-      new Option('-e, --endpoints <list>', 'host:port of nodes, commas between')
+      new Option('-e, --endpoints <list>', 'comma-separated host:port endpoints')
         .env('PLASMA_ENDPOINTS')
         .default('127.0.0.1:2379'),
     )
@@ -35,11 +35,11 @@ export interface ChangeFlags extends ClusterFlags {
 }
 
 export const withChangeFlags = (command: Command): Command =>
-  command.option('--reason <text>', 'why, for the audit')
+  command.option('--reason <text>', 'reason to record in the audit log')
 
 type Run<Flags> = (session: IamSession, flags: Flags, ...args: string[]) => Promise<void>
 
-/** The action of a command that somebody known runs. */
+/** Wraps a command as a commander action with an authenticated client. */
 export const asSomebody =
   <Flags extends ClusterFlags>(run: Run<Flags>) =>
   async (...given: unknown[]): Promise<void> => {
@@ -57,7 +57,7 @@ export const asSomebody =
     })
   }
 
-/** What the cluster says to a command is its end: one line, and an exit code. */
+/** Reports a failed request as one line and an exit code. */
 export async function explaining(out: Output, run: () => Promise<void>): Promise<void> {
   try {
     await run()

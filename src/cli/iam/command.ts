@@ -1,4 +1,4 @@
-/** `plasma iam`: what a policy decides, why, and for whom; that of a cluster, or one in a file. */
+/** `plasma iam`: registers the IAM commands, and implements the authorization queries. */
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
@@ -21,7 +21,7 @@ import { addRecordCommands } from './records.ts'
 import { addRecoverCommand } from './recover.ts'
 import { addSimulateCommand } from './simulate.ts'
 
-/** Of docs/cli.md. */
+/** The exit code for a denied request. See docs/cli.md. */
 const NOT_ALLOWED = 7
 
 export function addIamCommands(iam: Command): void {
@@ -35,16 +35,16 @@ export function addIamCommands(iam: Command): void {
   addSimulateCommand(iam)
   addApplyCommand(iam)
   addRecoverCommand(iam)
-  add(iam, 'can', 'whether a principal may do an action on a resource: exit code 0, or 7 if not')
+  add(iam, 'can', 'Check whether a principal may perform an action (exit code 7 if denied)')
     .arguments('<principal> <action> <resource>')
     .action(answered(can))
-  add(iam, 'explain', 'every rule that was considered, which one decided, and what would change it')
+  add(iam, 'explain', 'Show the rules behind a decision, and what would change it')
     .arguments('<principal> <action> <resource>')
     .action(answered(why))
-  add(iam, 'who-can', 'everybody who may do an action on a resource')
+  add(iam, 'who-can', 'List the principals that may perform an action on a resource')
     .arguments('<action> <resource>')
     .action(answered(who))
-  add(iam, 'what-can', 'all that a principal holds on the way to a resource')
+  add(iam, 'what-can', 'List the permissions of a principal that apply to a resource')
     .arguments('<principal> <resource>')
     .action(answered(what))
 }
@@ -70,7 +70,7 @@ async function can(answers: Answers, flags: QuestionFlags, ...question: string[]
   const decision = await answers.decide(askedOf(flags, question))
   const { allowed, reason, rule, role } = decision
   const by = rule === undefined ? '' : ` by ${rule}${role === undefined ? '' : ` (${role})`}`
-  const word = allowed ? colors.green('allowed') : colors.red('refused')
+  const word = allowed ? colors.green('allowed') : colors.red('denied')
   if (flags.json === true) new Output(true, false).line(decision)
   else console.log(`${word}${allowed ? by : `: ${reason}${by}`}`)
   if (!allowed) process.exitCode = NOT_ALLOWED
@@ -79,10 +79,10 @@ async function can(answers: Answers, flags: QuestionFlags, ...question: string[]
 const COLUMNS = [
   ['rule', 'left'],
   ['kind', 'left'],
-  ['at', 'left'],
-  ['to', 'left'],
+  ['scope', 'left'],
+  ['principal', 'left'],
   ['role', 'left'],
-  ['verdict', 'left'],
+  ['result', 'left'],
 ] as const
 
 async function why(answers: Answers, flags: QuestionFlags, ...question: string[]): Promise<void> {
@@ -94,14 +94,14 @@ async function why(answers: Answers, flags: QuestionFlags, ...question: string[]
     told.considered.map((each) => rowOf(each, told.decision.rule)),
   )
   const { allowed, reason } = told.decision
-  out.say(`${allowed ? colors.green('allowed') : colors.red(`refused: ${reason}`)}`)
+  out.say(`${allowed ? colors.green('allowed') : colors.red(`denied: ${reason}`)}`)
   for (const change of told.changes) out.say(`- ${change}`)
   if (!allowed) process.exitCode = NOT_ALLOWED
 }
 
 function rowOf(each: Considered, decided: string | undefined): readonly string[] {
   const { rule, kind, scope, principal, role, verdict, missing } = each
-  const note = missing.length > 0 ? `${verdict}, not known: ${missing.join(', ')}` : verdict
+  const note = missing.length > 0 ? `${verdict}, unknown: ${missing.join(', ')}` : verdict
   return [
     rule === decided ? colors.bold(rule) : rule,
     kind,
@@ -143,7 +143,7 @@ async function what(
     ['effect', 'left'],
     ['actions', 'left'],
     ['resources', 'left'],
-    ['at', 'left'],
+    ['scope', 'left'],
     ['binding', 'left'],
   ] as const
   const rows = told.held.map(({ effect, permission, scope, binding, condition }) => [
@@ -151,7 +151,9 @@ async function what(
     permission.actions.join(' '),
     permission.resources.join(' '),
     placeOf(scope),
-    condition === undefined && permission.condition === undefined ? binding : `${binding}, if`,
+    condition === undefined && permission.condition === undefined
+      ? binding
+      : `${binding} (conditional)`,
   ])
   const out = new Output(flags.json === true, false)
   out.show(told, columns, rows)

@@ -1,4 +1,4 @@
-/** `plasma iam issuer`: outside issuers of OpenID Connect, whose users may log in. */
+/** `plasma iam issuer`: manages trusted external OpenID Connect issuers. */
 
 import type { Command } from 'commander'
 import { NodeRefused } from '../../node/refused.ts'
@@ -13,17 +13,25 @@ interface PutFlags extends ClusterFlags {
 }
 
 export function addIssuerCommands(iam: Command): void {
-  const issuer = iam.command('issuer').description('outside issuers whose users may log in')
+  const issuer = iam.command('issuer').description('Manage external OIDC issuers')
   const add = (text: string, description: string): Command =>
     withClusterFlags(issuer.command(text).description(description))
-  add('put <id> <url>', 'believe an issuer; its users are federated/ID#SUBJECT')
-    .option('--client <id>', 'the id that this cluster has there', 'plasma')
-    .option('--claim <name>', 'the claim that names a user, and nobody else ever', 'sub')
-    .option('--require <claim=value>', 'a claim that users must have; may be repeated', collect)
-    .option('--origin <origin>', 'where it is, if that is inside the house', collect)
+  add('put <id> <url>', 'Trust an issuer; its users become federated/ID#SUBJECT')
+    .option('--client <id>', "this cluster's client id at the issuer", 'plasma')
+    .option(
+      '--claim <name>',
+      'claim that identifies a user; it must be unique and never reassigned',
+      'sub',
+    )
+    .option('--require <claim=value>', 'claim that users must have (repeatable)', collect)
+    .option(
+      '--origin <origin>',
+      'private network origin at which the issuer may be reached (repeatable)',
+      collect,
+    )
     .action(asSomebody(put))
-  add('ls', 'all that the cluster believes').action(asSomebody(list))
-  add('rm <id>', 'believe an issuer no longer').action(asSomebody(remove))
+  add('ls', 'List trusted issuers').action(asSomebody(list))
+  add('rm <id>', 'Remove a trusted issuer').action(asSomebody(remove))
 }
 
 async function put(
@@ -35,7 +43,7 @@ async function put(
   const required = new Map<string, string[]>()
   for (const pair of require) {
     const at = pair.indexOf('=')
-    if (at < 1) throw new NodeRefused(`--require ${pair} is no pair; write claim=value`)
+    if (at < 1) throw new NodeRefused(`invalid --require ${pair}; expected claim=value`)
     const name = pair.slice(0, at)
     required.set(name, [...(required.get(name) ?? []), pair.slice(at + 1)])
   }

@@ -1,4 +1,4 @@
-/** `plasma iam key`: API keys and key pairs of principals. */
+/** `plasma iam key` and `plasma iam revoke`: API keys and key pairs. */
 
 import { writeFileSync } from 'node:fs'
 import type { Command } from 'commander'
@@ -19,19 +19,21 @@ export function addKeyCommands(iam: Command): void {
   withClusterFlags(
     iam
       .command('revoke <principal>')
-      .description('end all that a principal was given until now: logins, tokens, keys'),
+      .description('Revoke all sessions, tokens and keys of a principal'),
   ).action(asSomebody(revoke))
-  const key = iam.command('key').description('API keys and key pairs')
+  const key = iam.command('key').description('Manage API keys and key pairs')
   const add = (text: string, description: string): Command =>
     withClusterFlags(key.command(text).description(description))
-  add('create <principal>', 'make an API key, which is shown once; or a key pair, for a file')
-    .option('--pair <file>', 'make a key pair, and write it there')
-    .option('--label <text>', 'where it is used')
-    .option('--scope <scope>', 'it may do no more than this')
-    .option('--days <number>', 'it ends after so long')
+  add('create <principal>', 'Create an API key (shown only once) or a key pair')
+    .option('--pair <file>', 'create a key pair and write it to this file')
+    .option('--label <text>', 'description of the key')
+    .option('--scope <scope>', 'restrict the key to this scope')
+    .option('--days <number>', 'days until the key expires')
     .action(asSomebody(create))
-  add('ls <principal>', 'all that a principal may prove itself with').action(asSomebody(list))
-  add('rm <principal> <id>', 'end a key, and all tokens that it gave').action(asSomebody(remove))
+  add('ls <principal>', 'List the keys of a principal').action(asSomebody(list))
+  add('rm <principal> <id>', 'Delete a key and revoke the tokens issued for it').action(
+    asSomebody(remove),
+  )
 }
 
 const DAYS_MAX = 100_000
@@ -53,7 +55,7 @@ async function create(
   })
   if (pair && file) writeNew(pair, `${JSON.stringify(file, null, 2)}\n`)
   if (out.json) out.line({ id, ...(secret !== '' && { secret }) })
-  else console.log(secret === '' ? `${pair} proves who is ${principal}` : secret)
+  else console.log(secret === '' ? `wrote the key pair of ${principal} to ${pair}` : secret)
 }
 
 function writeNew(file: string, text: string): void {
@@ -61,7 +63,7 @@ function writeNew(file: string, text: string): void {
     writeFileSync(file, text, { mode: 0o600, flag: 'wx' })
   } catch (error) {
     throw new NodeRefused(
-      `${file} cannot be written (${error instanceof Error ? error.message : error})`,
+      `cannot write ${file} (${error instanceof Error ? error.message : error})`,
     )
   }
 }
@@ -71,7 +73,7 @@ const COLUMNS = [
   ['kind', 'left'],
   ['label', 'left'],
   ['scope', 'left'],
-  ['good until', 'left'],
+  ['expires', 'left'],
 ] as const
 
 async function list({ client, out }: IamSession, _: ClusterFlags, principal = ''): Promise<void> {
@@ -83,9 +85,9 @@ async function list({ client, out }: IamSession, _: ClusterFlags, principal = ''
 }
 
 function untilOf(expiresMs: number): string {
-  if (expiresMs === 0) return 'it is removed'
+  if (expiresMs === 0) return 'never'
   const date = new Date(expiresMs).toISOString()
-  return expiresMs > Date.now() ? date : colors.red(`over since ${date}`)
+  return expiresMs > Date.now() ? date : colors.red(`${date} (expired)`)
 }
 
 async function revoke({ client }: IamSession, _: ClusterFlags, principal = ''): Promise<void> {

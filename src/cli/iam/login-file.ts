@@ -1,4 +1,4 @@
-/** Where the command line keeps who it is, for each cluster by the endpoints that lead there. For nobody else's eyes. */
+/** Stores the CLI's logins, keyed by endpoint list, in a file that only its owner can read. */
 
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -7,9 +7,9 @@ import { dirname, join } from 'node:path'
 export interface Login {
   readonly accessToken: string
   readonly expiresMs: number
-  /** Empty: whoever comes back later must prove himself anew. */
+  /** Empty if the login has no refresh token. */
   readonly refreshToken: string
-  /** The key pair that proves it; empty: none. */
+  /** The path of the key pair that can renew the login, or empty. */
   readonly keyFile: string
 }
 
@@ -23,7 +23,7 @@ export const loginAt = (endpoints: string): Login | undefined => {
   return Object.hasOwn(logins, endpoints) ? logins[endpoints] : undefined
 }
 
-/** Undefined forgets it. */
+/** Passing undefined removes the login. */
 export function keepLogin(endpoints: string, login: Login | undefined): void {
   const { [endpoints]: _, ...others } = readLogins()
   const logins = login === undefined ? others : { ...others, [endpoints]: login }

@@ -1,4 +1,4 @@
-/** `plasma iam login`, `logout`, `whoami`, `token`: who the command line is to a cluster. */
+/** `plasma iam login`, `logout`, `whoami` and `token`. */
 
 import { readFileSync } from 'node:fs'
 import type { Command } from 'commander'
@@ -31,32 +31,39 @@ interface LoginFlags extends ClusterFlags {
 }
 
 export function addLoginCommands(iam: Command): void {
-  withClusterFlags(iam.command('login').description('say who you are; later commands know it'))
-    .option('--key-file <file>', 'a key pair, from `plasma iam key create --pair`')
+  withClusterFlags(
+    iam.command('login').description('Log in and save the session for later commands'),
+  )
+    .option('--key-file <file>', 'key pair file from `plasma iam key create --pair`')
     .option(
       '--secret-file <file>',
-      'an API key, or the bootstrap credential; - reads it from stdin',
+      'file with an API key or the bootstrap credential (- for stdin)',
     )
-    .option('--issuer <url>', 'log in there, with a browser')
-    .option('--client <id>', 'the id that this cluster has at the issuer', 'plasma')
-    .option('--issuer-scope <scopes>', 'OIDC scopes to request, like "openid groups"', 'openid')
+    .option('--issuer <url>', 'log in at this OIDC issuer with a browser')
+    .option('--client <id>', "this cluster's client id at the issuer", 'plasma')
+    .option('--issuer-scope <scopes>', 'OIDC scopes to request, such as "openid groups"', 'openid')
     .option(
       '--redirect-uri <url>',
-      'as registered at the issuer; without a port, a free one',
+      'redirect URI registered at the issuer; a free port is used if it has none',
       'http://127.0.0.1/callback',
     )
-    .option('--client-secret-file <file>', 'for issuers that require a secret from native clients')
-    .option('--id-token-file <file>', 'an ID token that you already have; - reads it from stdin')
-    .option('--scope <scope>', 'may do no more than this, like "chainfire:kv:read@key/app/*"')
+    .option(
+      '--client-secret-file <file>',
+      'file with the client secret, if the issuer requires one',
+    )
+    .option('--id-token-file <file>', 'file with an existing ID token (- for stdin)')
+    .option('--scope <scope>', 'restrict the session, such as "chainfire:kv:read@key/app/*"')
     .action(login)
   withClusterFlags(
-    iam.command('logout').description('end the login, and all that came of it'),
+    iam.command('logout').description("Log out and revoke the session's tokens"),
   ).action(logout)
-  withClusterFlags(iam.command('whoami').description('who you are to the cluster')).action(
+  withClusterFlags(iam.command('whoami').description('Show the authenticated principal')).action(
     asSomebody(whoAmI),
   )
   withClusterFlags(
-    iam.command('token').description('print an access token, for curl or etcdctl: 15 minutes'),
+    iam
+      .command('token')
+      .description('Print an access token for curl or etcdctl (valid for 15 minutes)'),
   ).action(printToken)
 }
 
@@ -83,7 +90,8 @@ async function proofOf(flags: LoginFlags): Promise<IssueTokenRequest['proof']> {
   if (idTokenFile !== undefined) return { $case: 'outsideToken', value: secretIn(idTokenFile) }
   if (issuer !== undefined) {
     const { idTokenOf } = await import('./outside-login.ts')
-    const show = (link: string) => console.error(`open this in a browser:\n${colors.cyan(link)}`)
+    const show = (link: string) =>
+      console.error(`open this URL in a browser:\n${colors.cyan(link)}`)
     const secret = clientSecretFile === undefined ? undefined : secretIn(clientSecretFile)
     const request = {
       issuer,
@@ -94,16 +102,14 @@ async function proofOf(flags: LoginFlags): Promise<IssueTokenRequest['proof']> {
     }
     return { $case: 'outsideToken', value: await idTokenOf(request, show) }
   }
-  throw new NodeRefused('say who you are by --key-file, --secret-file, --id-token-file or --issuer')
+  throw new NodeRefused('specify one of --key-file, --secret-file, --id-token-file and --issuer')
 }
 
 function secretIn(file: string): string {
   try {
     return readFileSync(file === '-' ? 0 : file, 'utf8').trim()
   } catch (error) {
-    throw new NodeRefused(
-      `${file} cannot be read (${error instanceof Error ? error.message : error})`,
-    )
+    throw new NodeRefused(`cannot read ${file} (${error instanceof Error ? error.message : error})`)
   }
 }
 
@@ -126,13 +132,13 @@ async function whoAmI({ client, out }: IamSession): Promise<void> {
     return
   }
   const until = expiresMs === 0n ? '' : `, until ${new Date(Number(expiresMs)).toISOString()}`
-  console.log(`${principal || 'anybody'} by ${method}${until}${scope && `, within ${scope}`}`)
+  console.log(`${principal || 'anonymous'} by ${method}${until}${scope && `, within ${scope}`}`)
 }
 
 async function printToken(flags: ClusterFlags): Promise<void> {
   await explaining(new Output(flags.json === true, false), async () => {
     const token = await tokenOf(flags)
-    if (token === undefined) throw new NodeRefused('nobody has logged in: `plasma iam login`')
+    if (token === undefined) throw new NodeRefused('not logged in; run `plasma iam login`')
     console.log(token)
   })
 }

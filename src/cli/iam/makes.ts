@@ -1,4 +1,7 @@
-/** What the command line says of a record, by kind: its options, and what becomes of the record by those that were given. */
+/**
+ * For each record kind: its command-line options, its defaults, and how the options change a
+ * record.
+ */
 
 import type { Command } from 'commander'
 import { parsePrincipal } from '../../config/policy-file.ts'
@@ -23,15 +26,14 @@ export interface RecordFlags {
 
 interface Make<K extends RecordKind> {
   options(command: Command): Command
-  /** As it is made, if nothing else is said. */
   plain(id: string): RecordTypes[K]
-  /** What was said of it. */
+  /** The fields that the given flags set. */
   said(flags: RecordFlags, before: RecordTypes[K]): Partial<RecordTypes[K]>
 }
 
 type MadeKind = Exclude<RecordKind, 'binding'>
 
-const titled = (command: Command): Command => command.option('--title <text>', 'for people')
+const titled = (command: Command): Command => command.option('--title <text>', 'display name')
 const titleIn = ({ title }: RecordFlags) => (title === undefined ? {} : { title })
 
 const org: Make<'org'> = {
@@ -50,7 +52,7 @@ const project: Make<'project'> = {
   options: (command) =>
     titled(command).option(
       '--resource <pattern>',
-      'what the cluster keeps for it, like key/shop/*; may be repeated',
+      'resources that the project owns, such as key/shop/* (repeatable)',
       collect,
     ),
   plain: (id) => ({ id, title: '', resources: [] }),
@@ -59,7 +61,11 @@ const project: Make<'project'> = {
 
 const group: Make<'group'> = {
   options: (command) =>
-    titled(command).option('--member <principal>', 'like user/ada; may be repeated', collect),
+    titled(command).option(
+      '--member <principal>',
+      'group member, such as user/ada (repeatable)',
+      collect,
+    ),
   plain: (id) => ({ id, title: '', members: [], deleted: false }),
   said: (flags) => ({
     ...titleIn(flags),
@@ -67,12 +73,12 @@ const group: Make<'group'> = {
   }),
 }
 
-const ON = 'a pattern of resources, like key/app/*; all without; may be repeated'
+const ON = 'resource pattern, such as key/app/* (repeatable; default: all)'
 
 const role: Make<'role'> = {
   options: (command) =>
     titled(command)
-      .option('--allow <action>', 'a pattern of actions, like chainfire:kv:*; repeated', collect)
+      .option('--allow <action>', 'action pattern, such as chainfire:kv:* (repeatable)', collect)
       .option('--on <resource>', ON, collect),
   plain: (id) => ({ id, title: '', permissions: [] }),
   said: (flags, { permissions }) => ({
@@ -91,20 +97,24 @@ const role: Make<'role'> = {
 const guardrail: Make<'guardrail'> = {
   options: (command) =>
     command
-      .option('--forbid <action>', 'what nobody may do there, like flare:*; repeated', collect)
-      .option('--only <action>', 'all that anybody may do there; may be repeated', collect)
+      .option(
+        '--forbid <action>',
+        'action pattern to forbid, such as flare:* (repeatable)',
+        collect,
+      )
+      .option('--only <action>', 'forbid all actions except this pattern (repeatable)', collect)
       .option('--on <resource>', ON, collect),
   plain: (id) => ({ id, kind: 'deny', scope: homeOf(id), permissions: [] }),
   said: ({ forbid, only, on: resources = ['*'] }) => {
     if (forbid !== undefined && only !== undefined)
-      throw new NodeRefused('--forbid and --only are two guardrails: make one of each')
+      throw new NodeRefused('--forbid and --only are mutually exclusive; create two guardrails')
     const actions = forbid ?? only
     if (actions === undefined) return {}
     return { kind: only ? 'ceiling' : 'deny', permissions: [{ actions, resources }] }
   },
 }
 
-/** Bindings are made by `bind`. */
+/** Bindings are created by `bind`. */
 export const MAKES: { readonly [K in MadeKind]: Make<K> } = {
   org,
   project,

@@ -1,6 +1,6 @@
 /**
- * Logs in at an outside issuer with a browser: authorization code with PKCE, and a page of this machine that the browser
- * is sent back to. What comes of it is an ID token, for the cluster to judge.
+ * Browser login at an external OIDC issuer: the authorization code flow with PKCE and a loopback
+ * redirect (RFC 8252). It yields an ID token, which the cluster verifies.
  */
 
 import { once } from 'node:events'
@@ -22,7 +22,7 @@ export interface BrowserLogin {
   readonly redirectUri: string
 }
 
-/** `show` is given the link that a browser must open. */
+/** `show` receives the URL that the user must open. */
 export async function idTokenOf(
   login: BrowserLogin,
   show: (link: string) => void,
@@ -47,12 +47,12 @@ export async function idTokenOf(
     show(link.href)
     const checks = { pkceCodeVerifier: verifier, expectedState: state, expectedNonce: nonce }
     const { id_token: token } = await openid.authorizationCodeGrant(there, await back, checks)
-    if (token === undefined) throw new NodeRefused(`${issuer} gave no ID token`)
+    if (token === undefined) throw new NodeRefused(`${issuer} returned no ID token`)
     return token
   } catch (error) {
     if (error instanceof NodeRefused) throw error
     throw new NodeRefused(
-      `${issuer} let nobody in: ${error instanceof Error ? error.message : error}`,
+      `login at ${issuer} failed: ${error instanceof Error ? error.message : error}`,
     )
   } finally {
     server.closeAllConnections()
@@ -67,7 +67,7 @@ async function listen(server: Server, redirectUri: string): Promise<string> {
   const url = URL.parse(redirectUri)
   if (url?.protocol !== 'http:' || !LOOPBACK.includes(url.hostname)) {
     throw new NodeRefused(
-      `--redirect-uri ${redirectUri} must be like http://localhost:8000/callback`,
+      `--redirect-uri ${redirectUri} must be a loopback URL, such as http://localhost:8000/callback`,
     )
   }
   server.listen(Number(url.port), url.hostname === '[::1]' ? '::1' : '127.0.0.1')
@@ -82,8 +82,8 @@ async function listen(server: Server, redirectUri: string): Promise<string> {
 
 async function discovered({ issuer, client, secret }: BrowserLogin): Promise<openid.Configuration> {
   const url = URL.canParse(issuer) ? new URL(issuer) : undefined
-  if (url === undefined) throw new NodeRefused(`${issuer} is no address; write https://...`)
-  // What does not leave this machine may be in plain text.
+  if (url === undefined) throw new NodeRefused(`${issuer} is not a valid URL`)
+  // Plain HTTP is allowed on loopback only.
   const isHere = LOOPBACK.includes(url.hostname)
   const options = isHere ? { execute: [openid.allowInsecureRequests] } : {}
   try {
@@ -91,14 +91,17 @@ async function discovered({ issuer, client, secret }: BrowserLogin): Promise<ope
     return await openid.discovery(url, client, undefined, authentication, options)
   } catch (error) {
     const why = error instanceof Error ? error.message : error
-    throw new NodeRefused(`${issuer} does not tell how to log in there: ${why}`)
+    throw new NodeRefused(`OIDC discovery at ${issuer} failed: ${why}`)
   }
 }
 
-/** The address that the browser is sent to at last. */
+/** Resolves with the URL that the issuer redirects the browser to. */
 function comesBack(server: Server, here: string): Promise<URL> {
   return new Promise((done, fail) => {
-    const late = setTimeout(() => fail(new NodeRefused('nobody came back in time')), PATIENCE_MS)
+    const late = setTimeout(
+      () => fail(new NodeRefused('timed out waiting for the browser login')),
+      PATIENCE_MS,
+    )
     server.on('request', (request, response) => {
       const url = new URL(request.url ?? '/', here)
       if (url.pathname !== new URL(here).pathname) {
@@ -106,7 +109,7 @@ function comesBack(server: Server, here: string): Promise<URL> {
         return
       }
       response.writeHead(200, { 'content-type': 'text/plain; charset=utf-8' })
-      response.end('Done: go back to the terminal.\n', () => {
+      response.end('You can close this page and return to the terminal.\n', () => {
         clearTimeout(late)
         done(url)
       })

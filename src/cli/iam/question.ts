@@ -1,10 +1,10 @@
-/** What a question of `plasma iam` says besides principal, action and resource: where that lies, and what is known. */
+/** The flags that describe the resource and request context of an authorization query. */
 
-import type { Command } from 'commander'
+import type { Command } from 'commander'; 
 import { afterPrefix } from '../../core/iam/pattern.ts'
 import type { RequestContext, ResourceRef, Scalar } from '../../core/iam/types.ts'
 import { idOf, writtenId } from '../../core/iam/written-id.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeRefused } from '../../node/refused.ts'import { collect } from '../collect.ts'
 import { parseTime } from '../time.ts'
 
 export interface QuestionFlags {
@@ -21,36 +21,33 @@ export interface QuestionFlags {
   readonly json?: boolean
 }
 
-const collect = (value: string, before: readonly string[] = []): readonly string[] => [
-  ...before,
-  value,
-]
+
 
 export function withQuestionFlags(command: Command): Command {
   return command
-    .option('-p, --policy <file>', "a policy in YAML, instead of the cluster's")
-    .option('--prefix', 'ask about all whose ids begin like that of the resource, as a range')
-    .option('--end <id>', 'ask about all from the resource up to this id; "" for no end')
-    .option('--org <org>', 'the org that the resource lies in')
-    .option('--project <project>', 'the project of that org')
-    .option('--owner <id>', 'whose the resource is')
-    .option('--label <name=value>', 'a label of the resource; may be repeated', collect)
-    .option('--attribute <name=value>', 'an attribute of the request; may be repeated', collect)
-    .option('--ip <address>', 'where the request comes from')
-    .option('--at <time>', 'when, like 2026-11-24T12:00Z; now without')
+    .option('-p, --policy <file>', "evaluate this YAML policy file instead of the cluster's policy")
+    .option('--prefix', 'treat the resource id as a prefix')
+    .option('--end <id>', 'end of the resource range (exclusive; "" for unbounded)')
+    .option('--org <org>', 'org of the resource')
+    .option('--project <project>', 'project of the resource (requires --org)')
+    .option('--owner <id>', 'owner of the resource')
+    .option('--label <name=value>', 'resource label (repeatable)', collect)
+    .option('--attribute <name=value>', 'request attribute (repeatable)', collect)
+    .option('--ip <address>', 'source address of the request')
+    .option('--at <time>', 'time of the request, such as 2026-11-24T12:00Z (default: now)')
 }
 
-/** `vm/web-1`; an id may hold slashes. */
+/** Parses `kind/id`. The id may contain slashes. */
 export function resourceOf(text: string, flags: QuestionFlags): ResourceRef {
   const slash = text.indexOf('/')
   const [kind, id] = [text.slice(0, Math.max(0, slash)), text.slice(slash + 1)]
   const end = flags.prefix === true ? endOf(kind, id) : flags.end
   if (kind === '' || (id === '' && end === undefined)) {
-    throw new NodeRefused(`${text} is no resource; write its kind and its id, like vm/web-1`)
+    throw new NodeRefused(`invalid resource ${text}; expected kind/id, such as vm/web-1`)
   }
   const { org, project, owner, label = [] } = flags
   if (project !== undefined && org === undefined) {
-    throw new NodeRefused('--project needs the --org that it is of')
+    throw new NodeRefused('--project requires --org')
   }
   return {
     kind,
@@ -63,13 +60,13 @@ export function resourceOf(text: string, flags: QuestionFlags): ResourceRef {
   }
 }
 
-/** Behind all ids that begin so. */
+/** The first id after all ids with this prefix. */
 const endOf = (kind: string, id: string): string =>
   writtenId(kind, afterPrefix(kind, idOf(kind, id)) ?? '')
 
 export function contextOf({ ip, at, attribute = [] }: QuestionFlags): RequestContext {
   const nowMs = at === undefined ? Date.now() : parseTime(at)
-  if (Number.isNaN(nowMs)) throw new NodeRefused(`--at ${at} is no time; write 2026-11-24T12:00Z`)
+  if (Number.isNaN(nowMs)) throw new NodeRefused(`--at ${at} is not a valid time, such as 2026-11-24T12:00Z`)
   const attributes = Object.fromEntries(
     attribute.map(pairOf).map(([name, value]): [string, Scalar] => [name, scalarOf(value)]),
   )
@@ -78,14 +75,14 @@ export function contextOf({ ip, at, attribute = [] }: QuestionFlags): RequestCon
 
 function pairOf(text: string): [string, string] {
   const at = text.indexOf('=')
-  if (at < 1) throw new NodeRefused(`${text} is no pair; write name=value`)
+  if (at < 1) throw new NodeRefused(`invalid argument ${text}; expected name=value`)
   return [text.slice(0, at), text.slice(at + 1)]
 }
 
 function scalarOf(text: string): Scalar {
   if (text === 'true' || text === 'false') return text === 'true'
   const number = Number(text)
-  // `007`, `0x10` and long ids stay text: as numbers they would be other values.
+  // `007`, `0x10` and long ids stay strings, because converting them would change their value.
   const isNumber = /^-?(0|[1-9]\d*)(\.\d+)?$/.test(text)
   return isNumber && Math.abs(number) <= Number.MAX_SAFE_INTEGER ? number : text
 }

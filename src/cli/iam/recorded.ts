@@ -1,4 +1,4 @@
-/** What the nodes of a cluster have on record, by the flags of a command that reads it. */
+/** Reads the audit records of all nodes, filtered by command-line flags. */
 
 import type { Command } from 'commander'
 import { type AuditQuestion, type AuditRecord, auditRecords } from '../../client/audit-pages.ts'
@@ -24,16 +24,22 @@ export interface Recorded {
   readonly record: AuditRecord
 }
 
-/** Those that decisions have; `audit` has more. */
+/** The filters shared by `audit` and `simulate`. */
 export const withRecordedFlags = (command: Command): Command =>
   command
-    .option('--node <name>', 'of this node alone; `admin`: changes of the administration')
-    .option('--since <time>', 'like 2026-11-24T12:00Z, or 90m, 12h, 7d ago')
-    .option('--until <time>', 'the same')
-    .option('--principal <name>', 'like user/ada')
-    .option('--action <pattern>', 'like chainfire:kv:*')
+    .option('--node <name>', "read only this node's log (`admin` for administrative changes)")
+    .option(
+      '--since <time>',
+      'start time, such as 2026-11-24T12:00Z, or an age such as 90m, 12h or 7d',
+    )
+    .option('--until <time>', 'end time, in the same format as --since')
+    .option('--principal <name>', 'filter by principal, such as user/ada')
+    .option('--action <pattern>', 'filter by action, such as chainfire:kv:*')
 
-/** Node by node, the oldest first, or only so many of each, the newest first. */
+/**
+ * Yields records node by node, oldest first. With `newest`, yields that many per node, newest
+ * first.
+ */
 export async function* recorded(
   client: PlasmaClient,
   flags: RecordedFlags,
@@ -51,7 +57,7 @@ export async function* recorded(
   }
 }
 
-/** One that does not answer is told of, and costs the command its exit code. */
+/** An unreachable node is reported and sets the exit code, but does not stop the command. */
 async function* ofNode(
   { iam }: PlasmaClient,
   question: AuditQuestion,
@@ -61,11 +67,11 @@ async function* ofNode(
   } catch (error) {
     if (!(error instanceof CallFailed) || error.outcome === 'refused') throw error
     process.exitCode = EXIT.unavailable
-    console.error(`plasma: the records of ${question.node} are missing here: ${error.message}`)
+    console.error(`plasma: cannot read the records of ${question.node}: ${error.message}`)
   }
 }
 
-/** The administration, all members, and nodes that were there once and left a chain. */
+/** The admin chain, all members, and former members that left a chain. */
 async function nodesOf({ cluster, iam }: PlasmaClient): Promise<readonly string[]> {
   const [members, chains] = await Promise.all([cluster.members(), iam.listChains()])
   const names = [...members.map(({ name }) => name), ...chains.map(({ node }) => node)]
@@ -90,12 +96,16 @@ function timeOf(flag: string, text: string): bigint {
   const ago = Number(count) * (UNITS[unit] ?? 0) * 1000
   const ms = count === undefined ? parseTime(text) : Date.now() - ago
   if (Number.isNaN(ms)) {
-    throw new NodeRefused(`${flag} ${text} is no time; write 2026-11-24T12:00Z, or 90m, 12h, 7d`)
+    throw new NodeRefused(
+      `${flag} ${text} is not a valid time, such as 2026-11-24T12:00Z, 90m, 12h or 7d`,
+    )
   }
   return BigInt(Math.max(1, ms))
 }
 
 function damaged(node: string, number: bigint): void {
   process.exitCode = EXIT.damaged
-  console.error(`plasma: record ${number} of ${node} cannot be read: plasma iam audit verify`)
+  console.error(
+    `plasma: record ${number} of ${node} cannot be read; run \`plasma iam audit verify\``,
+  )
 }

@@ -1,4 +1,6 @@
-/** `plasma iam org|project|user|sa|group|role|binding|guardrail`: the records of a cluster's policy, seen and changed. */
+/**
+ * `plasma iam org|project|user|sa|group|role|binding|guardrail`: lists and edits policy records.
+ */
 
 import type { Command } from 'commander'
 import type { Kept } from '../../client/iam.ts'
@@ -23,7 +25,7 @@ interface ListFlags extends ChangeFlags {
   readonly within?: string
 }
 
-/** By the word of the command line. */
+/** Record kinds by subcommand name. */
 const KINDS: Readonly<Record<string, RecordKind>> = {
   org: 'org',
   project: 'project',
@@ -39,17 +41,17 @@ type Add = (text: string, description: string) => Command
 
 export function addRecordCommands(iam: Command): void {
   for (const [word, kind] of Object.entries(KINDS)) {
-    const group = iam.command(word).description(`${kind}s of the cluster's policy`)
+    const group = iam.command(word).description(`Manage ${kind}s`)
     const see: Add = (text, description) =>
       withClusterFlags(group.command(text).description(description))
     const change: Add = (text, description) => withChangeFlags(see(text, description))
-    see('ls', `all ${kind}s`)
-      .option('--within <place>', 'only those of an org or project, like acme/shop')
+    see('ls', `List ${kind}s`)
+      .option('--within <scope>', 'limit to an org or project, such as acme/shop')
       .action(asSomebody((session, flags) => list(session, flags, kind)))
-    see('show <id>', 'all that is known of one').action(
+    see('show <id>', `Show the given ${kind}`).action(
       asSomebody((session, _, id) => show(session, kind, id ?? '')),
     )
-    change('rm <id>', 'delete one').action(
+    change('rm <id>', `Delete the given ${kind}`).action(
       asSomebody<ChangeFlags>(({ client }, { reason }, id = '') =>
         client.iam.because(reason).remove(kind, id),
       ),
@@ -64,14 +66,17 @@ function addMaking(kind: RecordKind, word: string, change: Add): void {
   if (!isMade(kind)) return
   const { options } = MAKES[kind]
   options(
-    change('create <id>', `make one; an id begins with where it lives, like acme/${word}-1`),
+    change(
+      'create <id>',
+      `Create a new ${kind}; the id starts with its org or project, such as acme/${word}-1`,
+    ),
   ).action(
     asSomebody<ChangeFlags & RecordFlags>(async ({ client, out }, flags, id = '') => {
       const [made] = await client.iam.because(flags.reason).create(recordBy(kind, id, flags))
       if (made !== undefined && out.json) out.line(plain(made))
     }),
   )
-  options(change('set <id>', 'change what is said here, and leave the rest')).action(
+  options(change('set <id>', 'Update the specified fields')).action(
     asSomebody<ChangeFlags & RecordFlags>((session, flags, id = '') =>
       rewrite(session, flags, kind, id, ({ record }) => recordBy(kind, id, flags, record).record),
     ),
@@ -80,7 +85,7 @@ function addMaking(kind: RecordKind, word: string, change: Add): void {
 
 function addMembers(change: Add): void {
   const named = (names: unknown) => [names].flat().map((name) => parsePrincipal(String(name)))
-  change('add <id> <principal...>', 'make principals members of a group').action(
+  change('add <id> <principal...>', 'Add members to a group').action(
     asSomebody<ChangeFlags>((session, flags, id = '', names) =>
       rewrite(session, flags, 'group', id, ({ record }) => {
         const { members } = record as GroupRecord
@@ -89,7 +94,7 @@ function addMembers(change: Add): void {
       }),
     ),
   )
-  change('drop <id> <principal...>', 'take principals out of a group').action(
+  change('drop <id> <principal...>', 'Remove members from a group').action(
     asSomebody<ChangeFlags>((session, flags, id = '', names) =>
       rewrite(session, flags, 'group', id, ({ record }) => {
         const gone = named(names)
@@ -116,11 +121,11 @@ function addLetting(kind: 'user' | 'service-account', change: Add): void {
       ),
     )
   }
-  add('disable', 'let one in no longer; all tokens that it has are void', true)
-  add('enable', 'let one in again', false)
+  add('disable', 'Disable an account and revoke its tokens', true)
+  add('enable', 'Enable a disabled account', false)
 }
 
-/** Refused if somebody changed it since it was read. */
+/** Read-modify-write. Fails if the record changed concurrently. */
 async function rewrite(
   { client, out }: IamSession,
   { reason }: ChangeFlags,
@@ -143,7 +148,7 @@ async function list(
   for await (const kept of client.iam.records(kind, within)) found.push(kept)
   const columns = [
     ['id', 'left'],
-    ['what', 'left'],
+    ['description', 'left'],
   ] as const
   if (out.json) for (const kept of found) out.line(plain(kept))
   else
@@ -176,7 +181,7 @@ function wordsOf({ of, record }: PolicyRecord): string {
     case 'project':
       return joined(record.title, ...record.resources)
     case 'guardrail': {
-      const what = record.kind === 'deny' ? 'nobody may' : 'nobody may but'
+      const what = record.kind === 'deny' ? 'deny' : 'allow only'
       return `${what} ${actionsOf(record.permissions)} at ${placeOf(record.scope)}`
     }
     case 'user':
@@ -199,4 +204,4 @@ const actionsOf = (permissions: readonly Permission[]): string =>
   permissions.flatMap(({ actions }) => actions).join(' ')
 
 const placeOf = ({ org, project }: { readonly org?: string; readonly project?: string }): string =>
-  [org, project].filter((each) => each !== undefined).join('/') || 'the system'
+  [org, project].filter((each) => each !== undefined).join('/') || 'system'

@@ -1,4 +1,4 @@
-/** `plasma iam recover`: the way back when nobody can administer a cluster any more. */
+/** `plasma iam recover`: restores access to a cluster that has no administrator left. */
 
 import type { Command } from 'commander'
 import { loadConfig } from '../../config/load.ts'
@@ -9,17 +9,17 @@ export function addRecoverCommand(iam: Command): void {
   iam
     .command('recover')
     .description(
-      'when no administrator is left: leave a request on the disk of a stopped node, and print an API key for everything',
+      'Restore administrator access through a stopped node, and print a temporary API key',
     )
     .requiredOption(
       '-c, --config <file>',
-      'the config of that node, with the secret of the cluster',
+      "the stopped node's config file, with the cluster secret",
     )
-    .requiredOption('--reason <text>', 'for the audit')
-    .option('--set <key=value>', 'override one key of the config; may be repeated', collect)
+    .requiredOption('--reason <text>', 'reason to record in the audit log')
+    .option('--set <key=value>', 'override a config key (repeatable)', collect)
     .action(({ config: file, reason, set = [] }) => {
       const config = loadConfig({ file, environment: process.env, sets: set })
       console.log(askForRecovery(config, reason))
-      console.error('start the node: the key is good from then on, for an hour')
+      console.error('start the node; the key is then valid for one hour')
     })
 }

@@ -1,4 +1,4 @@
-/** Logins that go on: a token that is over is renewed by what the login left. */
+/** Renews a saved login with its refresh token or key pair. */
 
 import { readFileSync } from 'node:fs'
 import { connect, type PlasmaClient } from '../../client/connect.ts'
@@ -10,26 +10,26 @@ import { credentialsOf } from '../credentials.ts'
 import { endpointsIn, type WhoFlags } from '../who-flags.ts'
 import { keepLogin, type Login, loginAt } from './login-file.ts'
 
-/** A token that ends while a command runs is renewed before. */
+/** Tokens are renewed this long before they expire. */
 const SPARE_MS = 30_000
 
-/** Shows nothing of who asks. */
+/** Connects without a token. */
 export const strangerTo = (flags: WhoFlags): PlasmaClient =>
   connect({ endpoints: endpointsIn(flags), tls: credentialsOf(flags) })
 
-/** Undefined: nobody has logged in. */
+/** Returns a valid access token, or undefined if the user is not logged in. */
 export async function loggedIn(flags: WhoFlags): Promise<string | undefined> {
   const login = loginAt(flags.endpoints)
   if (login === undefined || Date.now() < login.expiresMs - SPARE_MS) return login?.accessToken
   const proof = await proofOf(login)
-  if (proof === undefined) throw new NodeRefused('the login is over; `plasma iam login` again')
+  if (proof === undefined) throw new NodeRefused('the login has expired; run `plasma iam login`')
   const stranger = strangerTo(flags)
   try {
     const issued = await stranger.tokens.issue({ proof, scope: '' })
     return keep(flags.endpoints, issued, login.keyFile).accessToken
   } catch (error) {
     if (!(error instanceof CallFailed) || error.outcome !== 'refused') throw error
-    throw new NodeRefused(`the login is over (${error.message}); \`plasma iam login\` again`)
+    throw new NodeRefused(`the login has expired (${error.message}); run \`plasma iam login\``)
   } finally {
     stranger.close()
   }
@@ -49,7 +49,7 @@ export function readKeyFile(file: string): KeyFile {
   } catch (error) {
     const why = error instanceof Error ? error.message : error
     throw new NodeRefused(
-      `${file} is no key file (${why}); make one with \`plasma iam key create\``,
+      `${file} is not a valid key file (${why}); create one with \`plasma iam key create\``,
     )
   }
 }

@@ -1,4 +1,4 @@
-/** `plasma iam simulate`: which decisions on record would be others if the policy were changed, before it is. */
+/** `plasma iam simulate`: replays audited decisions against a proposed policy change. */
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
@@ -18,19 +18,19 @@ interface SimulateFlags extends RecordedFlags {
 
 interface Replayed {
   readonly asked: Asked
-  /** So often it stands on record. */
+  /** Occurrences in the audit log. */
   times: number
 }
 
-/** Different questions that are replayed; a longer record is cut, and that is said. */
+/** The limit on distinct requests to replay. Truncation is reported. */
 const QUESTIONS_MAX = 50_000
 
 export function addSimulateCommand(iam: Command): void {
   const command = iam
     .command('simulate')
-    .description('which decisions on record a change of the policy would turn; nothing is changed')
-    .argument('[file]', 'a policy file whose records would be made, or put in the place of others')
-    .option('--rm <record>', 'would be deleted, like binding/acme/ada; may be repeated', collect)
+    .description('Show which audited decisions a policy change would alter (dry run)')
+    .argument('[file]', 'policy file with records to create or update')
+    .option('--rm <record>', 'record to delete, such as binding/acme/ada (repeatable)', collect)
   withRecordedFlags(withClusterFlags(command)).action(asSomebody(simulate))
 }
 
@@ -63,18 +63,16 @@ async function simulate(
   }))
   if (out.json) for (const row of rows) out.line(row)
   else if (rows.length > 0) out.table(COLUMNS, rows.map(cellsOf))
-  const cut = decisions.size === QUESTIONS_MAX ? ', and more that were not looked at' : ''
-  out.say(
-    `${rows.length} of ${replayed.length} decisions would be others (${records} records${cut})`,
-  )
+  const cut = decisions.size === QUESTIONS_MAX ? ', truncated' : ''
+  out.say(`${rows.length} of ${replayed.length} decisions would change (${records} records${cut})`)
 }
 
 const COLUMNS = [
-  ['who', 'left'],
+  ['principal', 'left'],
   ['action', 'left'],
-  ['on', 'left'],
-  ['times', 'right'],
-  ['would be', 'left'],
+  ['resource', 'left'],
+  ['count', 'right'],
+  ['new decision', 'left'],
 ] as const
 
 interface Row {
@@ -91,7 +89,7 @@ const cellsOf = ({ principal, action, resource, end, times, would }: Row) => [
   action,
   end === undefined ? resource : `${resource} to ${end || 'the end'}`,
   times,
-  would === 'allowed' ? colors.green(would) : colors.red(would),
+  would === 'allowed' ? colors.green(would) : colors.red('denied'),
 ]
 
 function proposalOf(file: string | undefined, removed: readonly string[]): Proposal {
@@ -100,13 +98,13 @@ function proposalOf(file: string | undefined, removed: readonly string[]): Propo
     const slash = text.indexOf('/')
     const [kind, id] = [text.slice(0, Math.max(0, slash)), text.slice(slash + 1)]
     if (isRecordKind(kind) && id !== '') return { kind, id }
-    throw new NodeRefused(`--rm ${text} is no record; write its kind and id, like binding/acme/ada`)
+    throw new NodeRefused(`invalid --rm ${text}; expected kind/id, such as binding/acme/ada`)
   })
   if (put.length + remove.length > 0) return { put, remove }
-  throw new NodeRefused('say what would be changed: by a policy file, or --rm binding/ID')
+  throw new NodeRefused('specify a policy file or --rm')
 }
 
-/** The same question counts once; its last time is when it is asked again. */
+/** Merges identical requests. Each is replayed at the time of its last occurrence. */
 function take(decisions: Map<string, Replayed>, record: AuditRecord): void {
   const { principal, action, resource, resourceEnd: end, org, project, source } = record
   if (principal === '') return

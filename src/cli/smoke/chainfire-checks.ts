@@ -1,4 +1,4 @@
-/** Chainfire as its users meet it: keys across nodes, a lock on a lease, objects in pages. */
+/** Smoke checks for Chainfire: cross-node reads, a lease-based lock and pagination. */
 
 import { textOf } from '../../client/shapes.ts'
 import { type Check, demand, firstOf, lastOf, type Site } from './check.ts'
@@ -12,7 +12,7 @@ const PAGE = 10
 export const CHAINFIRE_CHECKS: readonly Check[] = [
   {
     service: 'chainfire',
-    name: 'written on one node, read on another',
+    name: 'write on one node, read on another',
     async run(site) {
       const key = `${keysOf(site)}greeting`
       const { revision } = await site.client.kv.put(key, 'hello', { endpoint: firstOf(site) })
@@ -24,23 +24,23 @@ export const CHAINFIRE_CHECKS: readonly Check[] = [
   },
   {
     service: 'chainfire',
-    name: 'a lock goes with its lease',
+    name: 'lock is released with its lease',
     async run(site) {
       const { lease } = site.client
       const first = await lease.grant(LOCK_SECONDS)
-      demand(await take(site, first.id), 'nobody held it, and it was refused')
+      demand(await take(site, first.id), 'could not acquire a free lock')
       const second = await lease.grant(LOCK_SECONDS)
-      demand(!(await take(site, second.id)), 'two held it at once')
-      demand((await lease.keepAlive(first.id)) > 0, 'its lease could not be renewed')
+      demand(!(await take(site, second.id)), 'two leases held the lock at once')
+      demand((await lease.keepAlive(first.id)) > 0, 'could not renew the lease')
       await lease.revoke(first.id)
-      demand(await take(site, second.id), 'its lease ended, and it stayed')
+      demand(await take(site, second.id), 'the lock outlived its lease')
       await lease.revoke(second.id)
-      return 'one at a time'
+      return 'mutual exclusion held'
     },
   },
   {
     service: 'chainfire',
-    name: 'objects in pages, as of one revision',
+    name: 'paginated list at one revision',
     async run(site) {
       const { kv } = site.client
       const prefix = `${keysOf(site)}objects/`
@@ -59,13 +59,16 @@ export const CHAINFIRE_CHECKS: readonly Check[] = [
           await kv.put(names.at(-1) as string, 'changed meanwhile')
         }
         for (const { key, value } of page.kvs) {
-          demand(textOf(value) === 'first', `${textOf(key)} is of a later revision`)
+          demand(textOf(value) === 'first', `${textOf(key)} is from a later revision`)
           seen.push(textOf(key))
         }
         more = page.more
       }
-      demand(seen.join() === names.join(), `${seen.length} of ${OBJECTS} objects came, or twice`)
-      return `${OBJECTS} by ${PAGE}`
+      demand(
+        seen.join() === names.join(),
+        `listed ${seen.length} objects, expected ${OBJECTS} in order`,
+      )
+      return `${OBJECTS} objects in pages of ${PAGE}`
     },
   },
 ]

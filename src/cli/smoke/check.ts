@@ -1,4 +1,4 @@
-/** What a check is, and what it finds: a cluster, and names that nobody else uses there. */
+/** The types and helpers shared by all smoke checks. */
 
 import type { PlasmaClient } from '../../client/connect.ts'
 import type { FlareClient } from '../../client/flare/index.ts'
@@ -8,28 +8,27 @@ export const SERVICES = ['chainfire', 'flaredb', 'iam'] as const
 export type Service = (typeof SERVICES)[number]
 
 export interface Site {
-  /** `host:port` of each node that was named. */
+  /** `host:port` of each node. */
   readonly endpoints: readonly string[]
   readonly credentials: Credentials | undefined
-  /** Who asks; undefined: nobody. */
+  /** Undefined for anonymous access. */
   readonly token: string | undefined
   readonly client: PlasmaClient
   readonly flare: FlareClient
-  /** Other than in every run before: keys, namespace and org are named by it. */
+  /** Unique to this run. Used as the key prefix, namespace name and org id. */
   readonly name: string
-  /** The same cluster, for somebody else. */
+  /** Connects to the same cluster with another token. */
   as(token: string): PlasmaClient
 }
 
 export interface Check {
-  /** `cluster`: always done. */
+  /** `cluster` checks always run. */
   readonly service: Service | 'cluster'
   readonly name: string
-  /** A few words on what was seen. Throws when it is not as it must be. */
+  /** Returns a short description of the result, or throws if the check fails. */
   run(site: Site): Promise<string>
 }
 
-/** Not as it must be; says what was seen instead. */
 export class Failed extends Error {
   override readonly name = 'Failed'
 }
@@ -39,12 +38,14 @@ export function demand(holds: boolean, otherwise: string): asserts holds {
 }
 
 export const firstOf = ({ endpoints }: Site): string => endpoints[0] as string
-/** Another node, where there is one. */
+/** Differs from the first endpoint if there are several. */
 export const lastOf = ({ endpoints }: Site): string => endpoints.at(-1) as string
 
 const AGAIN_MS = 200
 
-/** Tries until it succeeds: a cluster that elects refuses for a moment, and what smoke asks for may be done twice. */
+/**
+ * Retries an idempotent operation until it succeeds or the timeout passes, to ride out elections.
+ */
 export async function patiently<T>(forMs: number, attempt: () => Promise<T>): Promise<T> {
   const endMs = performance.now() + forMs
   for (;;) {

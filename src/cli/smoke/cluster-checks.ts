@@ -1,4 +1,4 @@
-/** The nodes as a whole: they know each other and a leader, and tell of themselves. */
+/** Smoke checks for the cluster: leader agreement, health probes and metrics. */
 
 import { getPage } from '../ask.ts'
 import { type Check, demand, patiently } from './check.ts'
@@ -15,10 +15,13 @@ export const CLUSTER_CHECKS: readonly Check[] = [
           endpoints.map((endpoint) => client.cluster.status({ endpoint })),
         )
         const leaders = new Set(told.map(({ leaderId }) => leaderId))
-        demand(leaders.size === 1 && !leaders.has(0n), 'they name different leaders, or none')
+        demand(
+          leaders.size === 1 && !leaders.has(0n),
+          'the nodes report different leaders, or none',
+        )
         const members = await client.cluster.members()
         const leader = members.find(({ ID }) => leaders.has(ID))
-        return `${members.length} members, ${leader?.name} leads`
+        return `${members.length} members, leader ${leader?.name}`
       }),
   },
   {
@@ -34,7 +37,7 @@ export const CLUSTER_CHECKS: readonly Check[] = [
             credentials,
             token,
           )
-          demand(status === 200, `${endpoint}${path} answers ${status}: ${body.trim()}`)
+          demand(status === 200, `${endpoint}${path} returned ${status}: ${body.trim()}`)
           demand(
             path !== '/metrics' || body.includes('# TYPE'),
             `${endpoint}${path} has no metrics`,

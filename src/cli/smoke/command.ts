@@ -1,4 +1,4 @@
-/** `plasma smoke`: tries what a cluster is for, on three nodes of its own or on one that runs. */
+/** `plasma smoke`: runs end-to-end checks on a temporary three-node cluster or an existing one. */
 
 import { randomBytes } from 'node:crypto'
 import type { Command } from 'commander'
@@ -27,7 +27,7 @@ interface Result {
   readonly service: string
   readonly check: string
   readonly passed: boolean
-  /** What was seen, or why it failed. */
+  /** The result or the failure reason. */
   readonly detail: string
   readonly ms: number
 }
@@ -37,15 +37,18 @@ const CALL_MS = 10_000
 
 export function defineSmoke(command: Command): void {
   command
-    .option('-e, --endpoints <list>', 'host:port of running nodes, commas between; none is killed')
-    .option('--only <services>', `of ${SERVICES.join(', ')}, commas between`)
-    .option('--json', 'print JSON, as it does when piped')
+    .option(
+      '-e, --endpoints <list>',
+      'comma-separated endpoints of an existing cluster (no node is killed)',
+    )
+    .option('--only <services>', `comma-separated services to check: ${SERVICES.join(', ')}`)
+    .option('--json', 'print JSON (the default when piped)')
   withCredentialFlags(withWhoFlag(command)).action(async (flags: SmokeFlags) => {
     process.exitCode = await runSmoke(flags)
   })
 }
 
-/** The exit code: 0 if every check passed. */
+/** Returns the exit code: 0 if every check passed. */
 async function runSmoke(flags: SmokeFlags): Promise<number> {
   const services = servicesIn(flags.only)
   const out = new Output(flags.json === true || !process.stdout.isTTY, false)
@@ -73,18 +76,20 @@ async function runSmoke(flags: SmokeFlags): Promise<number> {
 }
 
 const COLUMNS = [
-  ['', 'left'],
+  ['status', 'left'],
   ['service', 'left'],
   ['check', 'left'],
-  ['took', 'right'],
-  ['seen', 'left'],
+  ['time', 'right'],
+  ['detail', 'left'],
 ] as const
 
 function servicesIn(only = SERVICES.join()): readonly Service[] {
   return only.split(',').map((text) => {
     const service = SERVICES.find((each) => each === text.trim())
     if (service !== undefined) return service
-    throw new NodeRefused(`--only ${text} names no service; there are ${SERVICES.join(', ')}`)
+    throw new NodeRefused(
+      `unknown service ${text} in --only; expected one of ${SERVICES.join(', ')}`,
+    )
   })
 }
 
@@ -97,7 +102,7 @@ async function onOwnCluster(services: readonly Service[]): Promise<readonly Resu
     const started = await resultOf('cluster', 'three nodes start', async () => {
       await cluster.start()
       token = await cluster.credential()
-      return 'one of them wrote a bootstrap credential'
+      return 'bootstrap credential written'
     })
     if (!started.passed) return [started]
     const checks = [...checksOf(services), ...killChecks(cluster, services)]
@@ -115,7 +120,7 @@ async function onRunning(
   const token = await tokenOf(flags)
   const clean: Check = {
     service: 'cluster',
-    name: 'leaves nothing behind',
+    name: 'test data is removed',
     run: (site) => removeAll(site, services),
   }
   return atSite(flags, token, (site) => performAll([...checksOf(services), clean], site))
@@ -179,7 +184,7 @@ async function atSite<T>(
   }
 }
 
-/** What cannot be removed does not keep the rest there: each step is tried, then all failures are told. */
+/** Runs every cleanup step even if some fail, then reports all failures. */
 async function removeAll(site: Site, services: readonly Service[]): Promise<string> {
   let seen = ''
   const steps = [

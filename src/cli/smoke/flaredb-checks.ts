@@ -1,10 +1,12 @@
-/** FlareDB as its users meet it: a namespace of its own, rows across nodes, versions, pages. */
+/**
+ * Smoke checks for FlareDB in a new namespace: cross-node reads, compare-and-swap and pagination.
+ */
 
 import { VersionMismatch } from '../../client/flare/index.ts'
 import { textOf } from '../../client/shapes.ts'
 import { type Check, demand, firstOf, lastOf, patiently } from './check.ts'
 
-/** Until a new namespace has its first region, with a leader. */
+/** Time for a new namespace's first region to elect a leader. */
 const READY_MS = 30_000
 const ROWS = 25
 const PAGE = 10
@@ -12,7 +14,7 @@ const PAGE = 10
 export const FLAREDB_CHECKS: readonly Check[] = [
   {
     service: 'flaredb',
-    name: 'written on one node, read on another',
+    name: 'write on one node, read on another',
     async run(site) {
       await patiently(READY_MS, async () => {
         const there = await site.flare.admin.namespaces()
@@ -29,22 +31,22 @@ export const FLAREDB_CHECKS: readonly Check[] = [
   },
   {
     service: 'flaredb',
-    name: 'an object changes by its version',
+    name: 'compare-and-swap by version',
     async run({ flare, name }) {
       const rows = flare.namespace(name)
       const first = await rows.put('object', 'first')
       await rows.cas('object', 'second', first)
       const late = await rows.cas('object', 'late', first).then(
-        () => 'it was written',
+        () => 'the write succeeded',
         (error: unknown) => error,
       )
-      demand(late instanceof VersionMismatch, `over an old version: ${late}`)
-      return 'an old version is refused'
+      demand(late instanceof VersionMismatch, `expected a version mismatch: ${late}`)
+      return 'stale version rejected'
     },
   },
   {
     service: 'flaredb',
-    name: 'objects in pages',
+    name: 'paginated scan',
     async run({ flare, name }) {
       const rows = flare.namespace(name)
       const keys = Array.from({ length: ROWS }, (_, i) => `objects/${100 + i}`)
@@ -52,8 +54,11 @@ export const FLAREDB_CHECKS: readonly Check[] = [
       const seen: string[] = []
       const all = { prefix: 'objects/', limit: PAGE }
       for await (const { key } of rows.scan(all)) seen.push(textOf(key))
-      demand(seen.join() === keys.join(), `${seen.length} of ${ROWS} objects came, or twice`)
-      return `${ROWS} by ${PAGE}`
+      demand(
+        seen.join() === keys.join(),
+        `listed ${seen.length} objects, expected ${ROWS} in order`,
+      )
+      return `${ROWS} objects in pages of ${PAGE}`
     },
   },
 ]

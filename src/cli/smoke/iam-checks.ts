@@ -1,13 +1,13 @@
-/** IAM as a new tenant meets it: an org with a project, an account with a key, what it may do and what it may not. */
+/** Smoke checks for IAM: creates a tenant with a service account, and checks its access. */
 
 import { CallFailed } from '../../client/failure.ts'
 import type { PolicyRecord } from '../../core/iam/policy/records.ts'
 import { keysOf } from './chainfire-checks.ts'
 import { type Check, demand, patiently, type Site } from './check.ts'
 
-/** Until every node decides by what was changed on one. */
+/** Time for a policy change to reach every node. */
 const KNOWN_MS = 5_000
-const OPEN = ': does the config say access: open?'
+const OPEN = '; is the cluster configured with access: open?'
 const ACCOUNT = 'service-account'
 
 const projectOf = ({ name }: Site): string => `${name}/shop`
@@ -18,7 +18,7 @@ const tokens = new WeakMap<Site, string>()
 export const IAM_CHECKS: readonly Check[] = [
   {
     service: 'iam',
-    name: 'a tenant with a project and an account',
+    name: 'create an org, a project and a service account',
     async run(site) {
       await site.client.iam.create(...tenantOf(site))
       return `org ${site.name}`
@@ -26,7 +26,7 @@ export const IAM_CHECKS: readonly Check[] = [
   },
   {
     service: 'iam',
-    name: 'a token for the account',
+    name: 'issue a token for the service account',
     async run(site) {
       const principal = `${ACCOUNT}/${accountOf(site)}`
       const { secret } = await site.client.tokens.createCredential({
@@ -42,7 +42,7 @@ export const IAM_CHECKS: readonly Check[] = [
       const who = await site.as(issued.accessToken).tokens.whoAmI()
       demand(
         who.principal === principal,
-        `the token makes ${who.principal || 'nobody'} of it${OPEN}`,
+        `the token authenticates as ${who.principal || 'anonymous'}${OPEN}`,
       )
       tokens.set(site, issued.accessToken)
       return `${who.principal}, for ${issued.expiresInSeconds} s`
@@ -50,25 +50,25 @@ export const IAM_CHECKS: readonly Check[] = [
   },
   {
     service: 'iam',
-    name: "its own project's keys are open to it, others are not",
+    name: "access is limited to the project's keys",
     async run(site) {
       const token = tokens.get(site)
-      demand(token !== undefined, 'there is no token to show')
+      demand(token !== undefined, 'no token was issued')
       const { kv } = site.as(token)
       await patiently(KNOWN_MS, () => kv.put(`${keysOf(site)}shop/price`, '1'))
       const refused = await kv.put(`${keysOf(site)}elsewhere`, '1').then(
-        () => `it was written${OPEN}`,
+        () => `the write succeeded${OPEN}`,
         (error: unknown) => error,
       )
       const denied = refused instanceof CallFailed && refused.codeName === 'PERMISSION_DENIED'
-      demand(denied, `outside of its project: ${refused}`)
-      return 'allowed, refused'
+      demand(denied, `expected a denial outside the project: ${refused}`)
+      return 'allowed inside, denied outside'
     },
   },
 ]
 
 function tenantOf(site: Site): readonly PolicyRecord[] {
-  const title = 'made by plasma smoke'
+  const title = 'created by plasma smoke'
   const resources = [`key/${keysOf(site)}shop/*`]
   return [
     { of: 'org', record: { id: site.name, title } },
@@ -87,7 +87,7 @@ function tenantOf(site: Site): readonly PolicyRecord[] {
   ]
 }
 
-/** In the order in which nothing stands on what goes. */
+/** Removal steps in dependency order. */
 export function tenantRemovals(site: Site): readonly (() => Promise<void>)[] {
   const { iam } = site.client
   const records = tenantOf(site).toReversed()

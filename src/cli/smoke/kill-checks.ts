@@ -1,4 +1,4 @@
-/** Each node in turn is killed, misses writes, and comes back: what was acknowledged is all there, on it too. */
+/** Kills and restarts each node in turn, and checks that it serves every acknowledged write. */
 
 import { textOf } from '../../client/shapes.ts'
 import type { KnownNode } from '../nodes.ts'
@@ -6,13 +6,12 @@ import { keysOf } from './chainfire-checks.ts'
 import { type Check, demand, patiently, type Service, type Site } from './check.ts'
 import type { OwnCluster } from './own-cluster.ts'
 
-/** Writes of one round, half of them while the node is down. */
+/** Writes per round, half of them while the node is down. */
 const WRITES = 20
 const ELECTION_MS = 20_000
 
 interface Store {
   put(site: Site, key: string, value: string): Promise<unknown>
-  /** By this node. */
   get(site: Site, key: string, endpoint: string): Promise<string | undefined>
 }
 
@@ -38,19 +37,19 @@ export function killChecks(cluster: OwnCluster, services: readonly Service[]): r
   const acknowledged = new Set<string>()
   return cluster.nodes.map((node) => ({
     service: 'cluster',
-    name: `${node.config.node} is killed and comes back, nothing is lost`,
+    name: `no data is lost when ${node.config.node} is killed and restarted`,
     async run(site) {
       await write(site, stores, `${node.config.node}/before`, acknowledged)
       await cluster.kill(node)
       await write(site, stores, `${node.config.node}/without`, acknowledged)
       await cluster.startNode(node)
       await readAll(site, stores, node, acknowledged)
-      return `${acknowledged.size * stores.length} writes read on it`
+      return `${acknowledged.size * stores.length} writes verified`
     },
   }))
 }
 
-/** Twice the same is no harm: what is not answered is written again. */
+/** The writes are idempotent, so failed ones are retried. */
 async function write(
   site: Site,
   stores: readonly Store[],

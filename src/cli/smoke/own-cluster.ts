@@ -1,4 +1,4 @@
-/** Three nodes in a temporary directory, as `init` and `up` make them, which may be killed. All of it goes in the end. */
+/** A three-node cluster in a temporary directory, which `stop` removes. */
 
 import { randomInt } from 'node:crypto'
 import { createSocket } from 'node:dgram'
@@ -13,7 +13,7 @@ import { type Running, startNode } from '../up.ts'
 import { Failed, patiently } from './check.ts'
 
 const READY_MS = 90_000
-/** With the ports that `init` derives from it, below those that systems give to outgoing connections. */
+/** Keeps this port and those that `init` derives from it below the ephemeral range. */
 const FIRST_PORT = { least: 3_000, most: 10_000 }
 const HOST = '127.0.0.1'
 const DRAWS = 20
@@ -29,7 +29,7 @@ export class OwnCluster {
     this.nodes = nodesOf(directory, [])
   }
 
-  /** Writes the config files, with ports that nobody uses now; starts nothing. */
+  /** Writes config files with currently free ports. Does not start the nodes. */
   static async make(): Promise<OwnCluster> {
     for (let tries = 0; tries < DRAWS; tries++) {
       const directory = mkdtempSync(join(tmpdir(), 'plasma-smoke-'))
@@ -40,7 +40,7 @@ export class OwnCluster {
       if (await cluster.#hasPorts()) return cluster
       await cluster.stop()
     }
-    throw new NodeRefused('no free ports were found for three nodes; stop what listens on so many')
+    throw new NodeRefused('cannot find free ports for three nodes')
   }
 
   async start(): Promise<void> {
@@ -51,7 +51,7 @@ export class OwnCluster {
     return this.nodes.map(({ config }) => `${config.client.host}:${config.client.port}`)
   }
 
-  /** What lets the first one in: one of the nodes writes it. */
+  /** Waits for a node to write the bootstrap credential. */
   credential(): Promise<string> {
     const files = this.nodes.map(({ config }) => join(config.data, 'bootstrap-credential'))
     return patiently(READY_MS, async () => {
@@ -61,7 +61,7 @@ export class OwnCluster {
     })
   }
 
-  /** Resolves when it says that it is ready. */
+  /** Resolves when the node logs that it is ready. */
   async startNode(node: KnownNode): Promise<void> {
     const recent: string[] = []
     const ready = Promise.withResolvers<void>()
@@ -73,7 +73,7 @@ export class OwnCluster {
     this.#running.set(node, running)
     const told = (what: string): Failed =>
       new Failed(`${node.config.node} ${what}: ${recent.join('\n')}`)
-    running.ended.then((code) => ready.reject(told(`ended with code ${code}`)))
+    running.ended.then((code) => ready.reject(told(`exited with code ${code}`)))
     const timer = setTimeout(() => ready.reject(told('is not ready')), READY_MS)
     await ready.promise.finally(() => clearTimeout(timer))
   }
@@ -107,7 +107,7 @@ const canListen = (port: number): Promise<boolean> =>
     () => false,
   )
 
-/** Links are datagrams. */
+/** Links use UDP. */
 const canBind = (port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = createSocket('udp4')

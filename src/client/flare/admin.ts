@@ -1,4 +1,4 @@
-/** Namespaces, regions, stores: what operators look at and change. */
+/** The FlareDB admin API: namespaces, regions and stores. */
 
 import {
   AdminDefinition,
@@ -26,7 +26,7 @@ export interface NamespaceInfo extends Omit<NamespaceMessage, 'mode'> {
 
 export interface NamespaceLimits {
   readonly maxBytes?: number | bigint | undefined
-  /** Counts versions: what was overwritten or deleted counts until it is collected. */
+  /** Includes overwritten and deleted versions until they are garbage-collected. */
   readonly maxKeys?: number | bigint | undefined
 }
 
@@ -36,7 +36,7 @@ export interface StoreInfo extends Omit<Store, 'state'> {
 
 export interface Stores {
   readonly stores: readonly StoreInfo[]
-  /** Whose placement driver drives, and in which term. */
+  /** The node and term of the placement driver's leader. */
   readonly driver: string
   readonly driverEpoch: bigint
 }
@@ -60,21 +60,19 @@ export class Admin {
   }
 
   /**
-   * Turns a namespace into the other mode while it is used. Begun when it returns: `doing` in `namespaces` says how far
-   * it is. The mode that it has calls off a change that has not come to carrying rows.
+   * Starts an online mode change; `doing` in `namespaces` reports its progress. Setting the current
+   * mode cancels a change that has not begun converting rows.
    */
   async setMode(name: string, mode: ModeName): Promise<void> {
     const request = { namespace: name, mode }
-    // The same again changes nothing.
     const how = { repeatable: true }
     await this.#calls.write(SERVICE, METHODS.updateNamespaceMode, request, how)
   }
 
-  /** What is not given stays as it is; 0: no limit. */
+  /** Omitted limits are unchanged. 0 means no limit. */
   async limitNamespace(name: string, limits: NamespaceLimits): Promise<NamespaceInfo> {
     const { maxBytes, maxKeys } = limits
     const request = { name, maxBytes: bigOf(maxBytes), maxKeys: bigOf(maxKeys) }
-    // The same again changes nothing.
     const done = await this.#calls.write(SERVICE, METHODS.limitNamespace, request, {
       repeatable: true,
     })
@@ -85,7 +83,7 @@ export class Admin {
     await this.#calls.write(SERVICE, METHODS.dropNamespace, { name })
   }
 
-  /** In the order of their ids; of one namespace, or of all. */
+  /** Lists the regions of one namespace, or of all, in id order. */
   async *regions(namespace?: string): AsyncGenerator<Region, void, void> {
     let from = 0n
     do {
@@ -96,33 +94,33 @@ export class Admin {
     } while (from !== 0n)
   }
 
-  /** Without keys in the middle. Begun when it returns. */
+  /** Starts a split at the given keys, or at the approximate middle. */
   async split(region: bigint, keys: readonly Text[] = []): Promise<void> {
     const request = { region, keys: keys.map(bytesOf) }
     await this.#calls.write(SERVICE, METHODS.split, request)
   }
 
-  /** Leadership goes to the replica on this store. */
+  /** Transfers leadership to the replica on store `to`. */
   async transfer(region: bigint, to: string): Promise<void> {
     await this.#calls.write(SERVICE, METHODS.transfer, { region, to })
   }
 
-  /** The replica on one store goes to another. Begun when it returns. */
+  /** Starts moving a replica between stores. */
   async move(region: bigint, from: string, to: string): Promise<void> {
     await this.#calls.write(SERVICE, METHODS.move, { region, from, to })
   }
 
-  /** It becomes part of its neighbour `into`, which keeps its id. */
+  /** Merges a region into the adjacent region `into`, which keeps its id. */
   async merge(region: bigint, into: bigint): Promise<void> {
     await this.#calls.write(SERVICE, METHODS.merge, { region, into })
   }
 
-  /** What each rule of the driver says of a region. */
+  /** Returns how each placement rule evaluates a region. */
   explain(region: bigint): Promise<ExplainResponse> {
     return this.#calls.read(SERVICE, METHODS.explain, { region })
   }
 
-  /** What each replica has on its own disk. Takes as long as reading all of the region does. */
+  /** Has each replica hash its data on disk. This reads the entire region. */
   digest(region: bigint): Promise<DigestResponse> {
     const patience = { timeoutMs: DIGEST_MS, tryMs: DIGEST_MS }
     return this.#calls.read(SERVICE, METHODS.digest, { region }, patience)
@@ -142,7 +140,7 @@ export class Admin {
   }
 }
 
-/** In the order of their numbers. */
+/** Indexed by protobuf enum value. */
 const MODES = ['strong', 'eventual'] as const satisfies readonly ModeName[]
 const STATES = ['up', 'draining', 'gone'] as const satisfies readonly StoreStateName[]
 

@@ -1,4 +1,4 @@
-/** Calls of FlareDB's services; what fails is thrown as a `FlareError`. */
+/** Sends FlareDB requests, and converts failures to `FlareError`. */
 
 import type { Bytes } from '../../base/bytes.ts'
 import type {
@@ -12,7 +12,7 @@ import type {
 import { flareErrorOf } from './errors.ts'
 import { Routes } from './routes.ts'
 
-/** One that hangs, paused or cut off, is left for the next. */
+/** Fails over from a node that is paused or partitioned. */
 const TRY_MS = 4000
 
 export class Calls {
@@ -24,12 +24,12 @@ export class Calls {
     this.#routes = new Routes(endpoints)
   }
 
-  /** Of a call that is about one key, or begins at one: it goes to whoever leads there. */
+  /** Adds a hint that routes the request to the leader of the key's region. */
   to<O extends CallOptions>(namespace: string, key: Bytes, options: O): O {
     return { ...options, heading: this.#routes.heading({ namespace, key }) }
   }
 
-  /** Harmless twice: tried on until the deadline. */
+  /** Retries until the deadline. */
   async read<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
@@ -43,7 +43,7 @@ export class Calls {
     }
   }
 
-  /** Sent again only if it was certainly not done, or if it is repeatable: the cluster knows it by its session. */
+  /** Retries only if the write certainly was not applied, or if it is `repeatable`. */
   async write<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
@@ -53,7 +53,7 @@ export class Calls {
     return (await this.written(service, method, request, options)).response
   }
 
-  /** For answers that may say that nothing was written: after a lost try that is open. */
+  /** Like `write`, but also reports a lost attempt, which makes a rejection inconclusive. */
   async written<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
@@ -67,7 +67,7 @@ export class Calls {
     }
   }
 
-  /** Many answers to one request; what fails is thrown as gRPC has it. */
+  /** Opens a server stream. The stream itself emits gRPC errors. */
   stream<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,

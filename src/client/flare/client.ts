@@ -1,4 +1,4 @@
-/** The FlareDB client's front: `connect({ endpoints })`. */
+/** The FlareDB client. */
 
 import { AdminDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import type { ConnectOptions } from '../connect.ts'
@@ -12,12 +12,15 @@ import { type Transacted, type TransactOptions, transact } from './transact.ts'
 import type { Transaction } from './transaction.ts'
 
 export interface FlareOptions extends ConnectOptions {
-  /** Marks writes, so that they may be sent again when an answer is lost; true unless given. */
+  /**
+   * Tags writes for deduplication, so that they can be retried after a lost response. Default:
+   * true.
+   */
   readonly sessions?: boolean
 }
 
 export interface Stamps {
-  /** `first`, `first` + 1n, and so on. */
+  /** The first of `count` consecutive timestamps. */
   readonly first: bigint
   readonly count: number
 }
@@ -33,17 +36,17 @@ export class FlareClient {
     this.#sessions = sessions ? new Sessions(() => this.timestamp()) : undefined
   }
 
-  /** Asks nobody; a namespace that is not there fails with the first call. */
+  /** Returns a handle without a request. If the namespace does not exist, its operations fail. */
   namespace(name = 'default'): Namespace {
     return new Namespace(name, this.#calls, this.#sessions)
   }
 
-  /** The same of an eventual one: see `eventual.ts`. */
+  /** Like `namespace`, for an eventual namespace. */
   eventual(name: string): EventualNamespace {
     return new EventualNamespace(name, this.#calls)
   }
 
-  /** Greater than every one that anybody had before. */
+  /** Returns a timestamp greater than any issued before. */
   async timestamp(): Promise<bigint> {
     return (await this.timestamps(1)).first
   }
@@ -53,7 +56,7 @@ export class FlareClient {
     return this.#calls.read(fullName, methods.timestamps, { count })
   }
 
-  /** A transaction over any strong namespaces: see `transact.ts`. */
+  /** Runs a transaction over any strong namespaces, retrying `run` on conflicts. */
   transact<T>(
     run: (transaction: Transaction) => Promise<T>,
     options: TransactOptions = {},
@@ -61,11 +64,11 @@ export class FlareClient {
     return transact(this.#calls, (name) => this.namespace(name), run, options)
   }
 
-  /** Ends every connection. */
+  /** Closes all connections. */
   close(): void {
     this.#calls.close()
   }
 }
 
-/** Connects lazily, with the first call. */
+/** Connects lazily, on the first request. */
 export const connect = (options: FlareOptions): FlareClient => new FlareClient(options)

@@ -1,10 +1,12 @@
-/** What a FlareDB call can end in besides its answer: one class for each thing that a program may act on. */
+/** The errors of the FlareDB client, with a subclass for each case that callers handle. */
 
 import { CallFailed } from '../failure.ts'
 
 export class FlareError extends Error {
   override readonly name: string = 'FlareError'
-  /** The word in the server's text: `not-found`, `overloaded`, `locked`; `failed` where it gave none. */
+  /**
+   * The server's reason, such as `not-found`, `overloaded` or `locked`; `failed` if it sent none.
+   */
   readonly reason: string
 
   constructor(reason: string, text: string, options?: ErrorOptions) {
@@ -13,29 +15,32 @@ export class FlareError extends Error {
   }
 }
 
-/** A write may have been done or not: read before writing again. */
+/** The write may or may not have been applied. Read before writing again. */
 export class Undetermined extends FlareError {
   override readonly name = 'Undetermined'
 }
 
-/** The namespace is eventual where a strong one is needed, or the other way round. */
+/** The operation does not match the namespace's mode (strong or eventual). */
 export class NamespaceMode extends FlareError {
   override readonly name = 'NamespaceMode'
 }
 
-/** Nothing was written: the key has another version than expected. */
+/** Nothing was written, because the key does not have the expected version. */
 export class VersionMismatch extends FlareError {
   override readonly name = 'VersionMismatch'
-  /** 0n: there is no such key. */
+  /** 0n if the key does not exist. */
   readonly current: bigint
 
   constructor(current: bigint) {
-    super('version-mismatch', current === 0n ? 'there is no such key' : `the version is ${current}`)
+    super(
+      'version-mismatch',
+      current === 0n ? 'the key does not exist' : `the version is ${current}`,
+    )
     this.current = current
   }
 }
 
-/** Nothing of a transaction was done: somebody else wrote what it read or wrote. */
+/** The transaction was aborted by a conflicting write, and had no effect. */
 export class Conflict extends FlareError {
   override readonly name = 'Conflict'
 }
@@ -46,7 +51,10 @@ const CLASSES: Readonly<Record<string, typeof FlareError>> = {
   'namespace-mode': NamespaceMode,
 }
 
-/** By the reason in its text; a write whose fate is open is undetermined, whatever the text. */
+/**
+ * Maps a failure by the reason in its message. A write with an unknown outcome is always
+ * `Undetermined`.
+ */
 export function flareErrorOf(error: unknown, write: boolean): unknown {
   if (!(error instanceof CallFailed)) return error
   const other = error.codeName === 'INVALID_ARGUMENT' ? 'invalid' : 'failed'

@@ -1,6 +1,6 @@
 /**
- * One eventual namespace: any replica takes writes and answers reads, with what it has; of two writes of a key the
- * later one wins, everywhere, before long. Keys and values are bytes, or text, which goes as UTF-8.
+ * The client of an eventual namespace. Any replica serves reads and writes, and replicas converge
+ * by last-writer-wins.
  */
 
 import {
@@ -17,12 +17,12 @@ import type { PutOptions } from './namespace.ts'
 import { type Range, rangeOf } from './range.ts'
 
 const { fullName: SERVICE, methods: METHODS } = KvRawDefinition
-/** Twice is no more than once, later. */
+/** A duplicate write has the same effect as a single later one. */
 const AGAIN = { repeatable: true }
 const SCAN_PAGE = 1000
 
 export interface EventualPutOptions extends PutOptions {
-  /** A version that was read before: the new one exceeds it. */
+  /** A previously read version that the new version must exceed. */
   readonly after?: bigint
 }
 
@@ -31,7 +31,7 @@ export interface EventualDeleteOptions extends CallOptions {
 }
 
 export interface EventualPageOptions extends Range, CallOptions {
-  /** Rows of the page; 100 unless given, 10 240 at most. */
+  /** Rows per page. Default: 100. Maximum: 10 240. */
   readonly limit?: number
   readonly reverse?: boolean
   readonly keysOnly?: boolean
@@ -39,7 +39,7 @@ export interface EventualPageOptions extends Range, CallOptions {
 
 export interface EventualPage {
   readonly rows: readonly Row[]
-  /** What the next page is asked with; undefined: that was all. */
+  /** The options for the next page; undefined on the last page. */
   readonly next: EventualPageOptions | undefined
 }
 
@@ -49,17 +49,17 @@ export type EventualOp =
       readonly key: Text
       readonly value: Text
       readonly ttlMs?: number
-      /** Instead of `ttlMs`: milliseconds since 1970, as a row has it. */
+      /** An absolute expiry time in Unix milliseconds, instead of `ttlMs`. */
       readonly expiresMs?: bigint
     }
   | { readonly op: 'delete'; readonly key: Text }
 
-/** What became of the operations that one region held. */
+/** The outcome of a batch's operations in one region. */
 export interface EventualPart {
-  /** Positions in the batch. */
+  /** Indexes into the batch. */
   readonly ops: readonly number[]
   readonly version: bigint | undefined
-  /** Why they were not done; `Undetermined` if they may have been. */
+  /** Set on failure; `Undetermined` if the operations may have been applied. */
   readonly error: FlareError | undefined
 }
 
@@ -77,13 +77,13 @@ export class EventualNamespace {
     return row
   }
 
-  /** Those that are there, in the order asked for; 1024 keys at most. */
+  /** Returns the keys that exist, in request order. At most 1024 keys. */
   async getMany(keys: readonly Text[], options: CallOptions = {}): Promise<readonly Row[]> {
     const request = { namespace: this.name, keys: keys.map(bytesOf) }
     return (await this.#calls.read(SERVICE, METHODS.rawBatchGet, request, options)).rows
   }
 
-  /** When it was written, by the clock of whoever took it: the key's version until somebody writes it again. */
+  /** Returns the new version, a timestamp from the clock of the replica that accepted the write. */
   async put(
     key: Text,
     value: Text,
@@ -95,7 +95,7 @@ export class EventualNamespace {
     return (await this.#calls.write(SERVICE, METHODS.rawPut, request, how)).version
   }
 
-  /** Whether the replica that took it had the key. */
+  /** Returns whether the key existed on the replica that accepted the delete. */
   async delete(
     key: Text,
     { after = 0n, ...options }: EventualDeleteOptions = {},
@@ -105,7 +105,7 @@ export class EventualNamespace {
     return (await this.#calls.write(SERVICE, METHODS.rawDelete, request, how)).existed
   }
 
-  /** Each key for itself; every operation stands in one part. */
+  /** Not atomic. Each operation appears in exactly one part of the result. */
   async batch(
     ops: readonly EventualOp[],
     { after = 0n, ...options }: EventualDeleteOptions = {},
@@ -130,7 +130,7 @@ export class EventualNamespace {
     return { rows, next: { ...options, ...rest } }
   }
 
-  /** Row after row, page after page. `limit` is that of each page; leave the loop to end early. */
+  /** Iterates over all rows of the range. `limit` is the page size. */
   async *scan(options: EventualPageOptions = {}): AsyncGenerator<Row, void, void> {
     let asked: EventualPageOptions | undefined = { limit: SCAN_PAGE, ...options }
     while (asked !== undefined) {
@@ -140,7 +140,7 @@ export class EventualNamespace {
     }
   }
 
-  /** How many keys went, of those that the replicas asked have. */
+  /** Deletes the keys that a scan finds, and returns their number. */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
     let asked: EventualPageOptions | undefined = {
       ...range,
@@ -175,7 +175,7 @@ function opOf(op: EventualOp): RawOp {
 
 function partOf({ ops, outcome }: RawBatchPart): EventualPart {
   if (outcome?.$case === 'written') return { ops, version: outcome.value.version, error: undefined }
-  const { reason = 'undetermined', text = 'no outcome told' } = outcome?.value ?? {}
+  const { reason = 'undetermined', text = 'the response has no outcome' } = outcome?.value ?? {}
   const Kind = reason === 'undetermined' ? Undetermined : FlareError
   return { ops, version: undefined, error: new Kind(reason, text) }
 }

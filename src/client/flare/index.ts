@@ -1,4 +1,4 @@
-/** What the package offers as `plasma/flare`. */
+/** The `plasma/flare` package export. */
 
 export { EXPIRY_MS_MAX } from '../../core/region/expiry.ts'
 export { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../core/region/limits.ts'

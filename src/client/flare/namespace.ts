@@ -1,4 +1,4 @@
-/** One strong namespace: keys, batches, ranges. Keys and values are bytes, or text, which goes as UTF-8. */
+/** The client of a strong namespace: keys, batches and ranges. */
 
 import type { Bytes } from '../../base/bytes.ts'
 import {
@@ -20,12 +20,12 @@ const KV = KvDefinition
 const CAS = KvCasDefinition
 
 export interface ReadOptions extends CallOptions {
-  /** A snapshot; without it the newest, linearizable for each key. */
+  /** The snapshot timestamp. By default, each key is read linearizably. */
   readonly at?: bigint
 }
 
 export interface PageOptions extends Range, ReadOptions {
-  /** Rows of the page; 100 unless given, 10 240 at most. */
+  /** Rows per page. Default: 100. Maximum: 10 240. */
   readonly limit?: number
   readonly reverse?: boolean
   readonly keysOnly?: boolean
@@ -33,12 +33,12 @@ export interface PageOptions extends Range, ReadOptions {
 
 export interface Page {
   readonly rows: readonly Row[]
-  /** What the next page is asked with; undefined: that was all. */
+  /** The options for the next page; undefined on the last page. */
   readonly next: PageOptions | undefined
 }
 
 export interface PutOptions extends CallOptions {
-  /** The key is gone so many milliseconds later. */
+  /** The key's time to live. */
   readonly ttlMs?: number
 }
 
@@ -48,19 +48,22 @@ export type BatchOp =
       readonly key: Text
       readonly value: Text
       readonly ttlMs?: number
-      /** Instead of `ttlMs`: milliseconds since 1970, as a row has it. */
+      /** An absolute expiry time in Unix milliseconds, instead of `ttlMs`. */
       readonly expiresMs?: bigint
       readonly expect?: bigint
     }
   | { readonly op: 'delete'; readonly key: Text; readonly expect?: bigint }
 
-/** What became of the operations that one region held: all of them together. */
+/** The outcome of a batch's operations in one region, which succeed or fail together. */
 export interface BatchPart {
-  /** Positions in the batch. */
+  /** Indexes into the batch. */
   readonly ops: readonly number[]
-  /** Of their commit, if they were done. */
+  /** The commit timestamp, on success. */
   readonly version: bigint | undefined
-  /** Why they were not done: `VersionMismatch` of the first that differed; `Undetermined` if they may have been. */
+  /**
+   * Set on failure: `VersionMismatch` for the first mismatch, or `Undetermined` if the operations
+   * may have been applied.
+   */
   readonly error: FlareError | undefined
 }
 
@@ -68,7 +71,7 @@ export interface Checksum {
   readonly rows: number
   readonly bytes: number
   readonly hash: bigint
-  /** The snapshot that was summed up. */
+  /** The snapshot timestamp. */
   readonly at: bigint
 }
 
@@ -88,14 +91,14 @@ export class Namespace {
     return row
   }
 
-  /** Those that are there, in the order asked for; 1024 keys at most. */
+  /** Returns the keys that exist, in request order. At most 1024 keys. */
   async getMany(keys: readonly Text[], options: ReadOptions = {}): Promise<readonly Row[]> {
     const request = { namespace: this.name, keys: keys.map(bytesOf), at: options.at ?? 0n }
     const how = this.#to(request.keys[0], options)
     return (await this.#calls.read(KV.fullName, KV.methods.get, request, how)).rows
   }
 
-  /** The version of the key from now on. */
+  /** Returns the key's new version. */
   put(key: Text, value: Text, { ttlMs = 0, ...options }: PutOptions = {}): Promise<bigint> {
     return this.#marked(async (session, repeatable) => {
       const request = {
@@ -118,7 +121,10 @@ export class Namespace {
     })
   }
 
-  /** Writes if the key has this version, 0n: if there is none. Throws `VersionMismatch` otherwise. */
+  /**
+   * Writes if the key has version `expect` (0n: if it does not exist). Throws `VersionMismatch`
+   * otherwise.
+   */
   cas(
     key: Text,
     value: Text,
@@ -159,7 +165,7 @@ export class Namespace {
     })
   }
 
-  /** Atomic within each region, and not beyond; every operation stands in one part. */
+  /** Atomic per region only. Each operation appears in exactly one part of the result. */
   batch(ops: readonly BatchOp[], options: CallOptions = {}): Promise<readonly BatchPart[]> {
     return this.#marked(async (session, repeatable) => {
       const request = { namespace: this.name, ops: ops.map(opOf), session }
@@ -188,7 +194,7 @@ export class Namespace {
     return { rows: told.rows, next: { ...options, ...rest } }
   }
 
-  /** Row after row, page after page. `limit` is that of each page; leave the loop to end early. */
+  /** Iterates over all rows of the range. `limit` is the page size. */
   async *scan(options: PageOptions = {}): AsyncGenerator<Row, void, void> {
     let asked: PageOptions | undefined = { limit: SCAN_PAGE, ...options }
     while (asked !== undefined) {
@@ -198,7 +204,7 @@ export class Namespace {
     }
   }
 
-  /** How many keys went. In steps, so that others may see some of them gone and others not yet. */
+  /** Returns the number of keys deleted. Not atomic: readers may see a partial deletion. */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
     let { startKey, endKey } = rangeOf(range)
     let deleted = 0
@@ -211,21 +217,21 @@ export class Namespace {
     }
   }
 
-  /** What happens from now on, or from a timestamp on: `for await (const change of namespace.watch(…))`. */
+  /** Watches for changes: `for await (const change of namespace.watch(options))`. */
   watch(options: WatchOptions = {}): Watch {
     return new Watch(this.#calls, this.name, options)
   }
 
-  /** Of one snapshot: the same for the same rows, however they are cut into regions. */
+  /** Hashes a snapshot. The result does not depend on region boundaries. */
   async checksum(range: Range = {}, options: ReadOptions = {}): Promise<Checksum> {
     const request = { namespace: this.name, ...rangeOf(range), at: options.at ?? 0n }
-    // It may take as long as it takes.
+    // A checksum can take long, so attempts have no timeout of their own.
     const patient = { tryMs: Number.POSITIVE_INFINITY, ...options }
     const told = await this.#calls.read(KV.fullName, KV.methods.checksum, request, patient)
     return { ...told, rows: Number(told.rows), bytes: Number(told.bytes) }
   }
 
-  /** To whoever leads at this key. */
+  /** Routes the request to the leader of the key's region. */
   #to<O extends CallOptions>(key: Bytes | undefined, options: O): O {
     return key === undefined ? options : this.#calls.to(this.name, key, options)
   }
@@ -276,14 +282,18 @@ function partOf(part: BatchPartMessage, batch: readonly BatchOp[], lost: boolean
       return { ops, version: undefined, error }
     }
     default:
-      return { ops, version: undefined, error: new Undetermined('undetermined', 'no outcome told') }
+      return {
+        ops,
+        version: undefined,
+        error: new Undetermined('undetermined', 'the response has no outcome'),
+      }
   }
 }
 
-/** A try that was lost may have made the very version that stood in the way of the next, or may still arrive. */
+/** A lost attempt may have caused the mismatch itself, or may still be applied. */
 function mismatchOf(current: bigint, lost: boolean): FlareError {
   const mismatch = new VersionMismatch(current)
   if (!lost) return mismatch
-  const text = `${mismatch.message}; an earlier try was not answered, and may have been done`
+  const text = `${mismatch.message}; an earlier attempt got no response and may have been applied`
   return new Undetermined('undetermined', text)
 }

@@ -1,18 +1,18 @@
-/** Ranges of keys as callers say them. */
+/** Key ranges, as callers specify them. */
 
 import { type Bytes, compareBytes, EMPTY, prefixEnd } from '../../base/bytes.ts'
 import { bytesOf, type Text } from '../shapes.ts'
 
-/** The keys that all of these allow; without any, everything. */
+/** The intersection of the given bounds. Without bounds, all keys. */
 export interface Range {
-  /** The first key. */
+  /** Inclusive. */
   readonly from?: Text | undefined
-  /** The first key that is no longer meant. */
+  /** Exclusive. */
   readonly to?: Text | undefined
   readonly prefix?: Text | undefined
 }
 
-/** An empty end is open. */
+/** An empty `endKey` means unbounded. */
 export function rangeOf({ from, to, prefix = EMPTY }: Range): { startKey: Bytes; endKey: Bytes } {
   const [first, last] = [bytesOf(prefix), prefixEnd(bytesOf(prefix)) ?? EMPTY]
   const [startKey, endKey] = [bytesOf(from ?? EMPTY), bytesOf(to ?? EMPTY)]
@@ -22,5 +22,5 @@ export function rangeOf({ from, to, prefix = EMPTY }: Range): { startKey: Bytes;
   }
 }
 
-/** Of two ends. */
+/** Compares end keys, where empty means unbounded. */
 const isBefore = (a: Bytes, b: Bytes): boolean => a.length > 0 && compareBytes(a, b) < 0

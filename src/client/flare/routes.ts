@@ -1,8 +1,7 @@
 /**
- * Which endpoint leads the region of a key, so that a call need not be forwarded. A node that had to forward one says
- * who led its region; only then this asks for anything. All of it is a hint: any node answers for any key.
- *
- * Leaves to others: whether the endpoint is connected. Knows those that the client was given, and dials no other.
+ * Caches which endpoint leads each region, like TiKV's region cache, to avoid forwarding. Routes
+ * are fetched only after a node reports that it forwarded a request. They are only hints, since any
+ * node serves any key, and only the client's configured endpoints are used.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
@@ -15,7 +14,6 @@ import { AdminDefinition, type Region } from '../../wire/proto/flaredb/v1/flared
 import type { Endpoints, Heading } from '../endpoints.ts'
 import { CallFailed } from '../failure.ts'
 
-/** Where in the database a call goes. */
 export interface Spot {
   readonly namespace: string
   readonly key: Bytes
@@ -23,26 +21,26 @@ export interface Spot {
 
 const MAX_REGIONS = 16_384
 const REGIONS_AT_ONCE = 1024
-/** Between two looks at all regions of a namespace. */
+/** The minimum interval between route refreshes. */
 const PAUSE_MS = 1_000
-/** After one that failed, and before an endpoint that did not answer is asked first again. */
+/** The delay after a failed refresh, and before an unresponsive endpoint is preferred again. */
 const LONG_PAUSE_MS = 30_000
 
 export class Routes {
   readonly #endpoints: Endpoints
   #cache = new RouteCache(MAX_REGIONS)
   readonly #namespaces = new Map<string, NamespaceId>()
-  /** Of the nodes, by their names. */
+  /** Endpoints by node name. */
   #byNode: ReadonlyMap<string, string> = new Map()
   #quietUntilMs = 0
-  /** Endpoints that did not answer, and until when others are asked in their place. */
+  /** Unresponsive endpoints, and until when they are avoided. */
   readonly #restUntilMs = new Map<string, number>()
 
   constructor(endpoints: Endpoints) {
     this.#endpoints = endpoints
   }
 
-  /** How a call to this spot is sent. */
+  /** Returns undefined if there is only one endpoint. */
   heading(spot: Spot): Heading | undefined {
     if (this.#endpoints.names.length < 2) return undefined
     const first = this.#leaderOf(spot)
@@ -57,7 +55,10 @@ export class Routes {
     }
   }
 
-  /** What it led others may lead by now, and whoever leads himself tells nobody: so all is learned anew. */
+  /**
+   * Drops the cache: the endpoint's regions may have new leaders, and a leader sends no hint for
+   * its own regions.
+   */
   #lost(endpoint: string): void {
     this.#restUntilMs.set(endpoint, Date.now() + LONG_PAUSE_MS)
     this.#cache = new RouteCache(MAX_REGIONS)
@@ -78,7 +79,7 @@ export class Routes {
     else if (Date.now() >= this.#quietUntilMs) {
       this.#quietUntilMs = Date.now() + PAUSE_MS
       this.#look(namespace).catch((error: unknown) => {
-        // Whoever may not look would stand in the audit twice a minute.
+        // Stop after a denial, which would otherwise be audited twice a minute.
         const mayNot = error instanceof CallFailed && error.codeName === 'PERMISSION_DENIED'
         this.#quietUntilMs = mayNot ? Number.POSITIVE_INFINITY : Date.now() + LONG_PAUSE_MS
       })
@@ -113,7 +114,7 @@ export class Routes {
     })
   }
 
-  /** Those whose address is among the client's endpoints. */
+  /** Maps node names to this client's endpoints, omitting other nodes. */
   async #nodes(): Promise<ReadonlyMap<string, string>> {
     const { fullName, methods } = ClusterDefinition
     const told = await this.#endpoints.read(fullName, methods.memberList, { linearizable: false })

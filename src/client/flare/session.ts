@@ -1,15 +1,16 @@
 /**
- * Marks that make a write happen once however often it is sent: a session, named by a timestamp, and a sequence
- * in it. Regions remember a bounded window of answers, so a session spans a bounded number of writes at a time,
- * is left after a while, and there are a few of them; a write that finds no room goes unmarked.
+ * Client sessions for exactly-once writes (Raft dissertation, section 6.3). A write is tagged with
+ * a session id, which is a timestamp, and a sequence number. Regions cache a bounded window of
+ * responses, so sessions are limited in window, age and number. If all are full, a write is sent
+ * untagged.
  */
 
 import type { Session as Mark } from '../../wire/proto/flaredb/v1/flaredb.ts'
 
-/** Less than the answers that a region remembers of each session. */
+/** Smaller than the number of responses that a region caches per session. */
 const SPAN = 96
 const MOST = 16
-/** Regions forget the sessions that were not used for longest. */
+/** Sessions are retired early, because regions evict the least recently used ones. */
 const LIFE_MS = 60_000
 
 class Session {
@@ -56,7 +57,7 @@ export class Sessions {
     this.#draw = draw
   }
 
-  /** Runs a write with a mark, if there is room for one. */
+  /** Runs a write with a tag, or without one if all sessions are full. */
   async marked<T>(write: (mark: Mark | undefined) => Promise<T>): Promise<T> {
     while (this.#free() === undefined && this.#sessions.length < MOST) {
       this.#drawing ??= this.#begin()

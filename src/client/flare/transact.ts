@@ -1,4 +1,4 @@
-/** Runs a function as a transaction, again from a new start while others come in its way. */
+/** Runs a function as an optimistic transaction, with retries on conflict. */
 
 import { type Aborted, TxnDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
 import type { CallOptions } from '../endpoints.ts'
@@ -10,11 +10,11 @@ import { Transaction } from './transaction.ts'
 const { fullName: SERVICE, methods: METHODS } = TxnDefinition
 
 export interface TransactOptions extends CallOptions {
-  /** How often the function may run; 10 unless given. */
+  /** The maximum number of attempts. Default: 10. */
   readonly tries?: number
 }
 
-/** At which timestamp it was committed; of one that wrote nothing, its snapshot. */
+/** `version` is the commit timestamp, or the start timestamp of a read-only transaction. */
 export interface Transacted<T> {
   readonly value: T
   readonly version: bigint
@@ -25,9 +25,9 @@ const PAUSE_MS = 5
 const LONGEST_PAUSE_MS = 500
 
 /**
- * The function reads and writes through the transaction alone: it runs anew after each conflict. What it throws
- * ends the transaction, of which then nothing is there. Throws `Conflict` when all tries are used up, and
- * `Undetermined`, never tried again, when the answer to a commit was lost.
+ * `run` is called again after each conflict, so it must have no side effects outside the
+ * transaction. If it throws, nothing is written. Throws `Conflict` after the last attempt, and
+ * `Undetermined`, without retrying, if the commit response was lost.
  */
 export async function transact<T>(
   calls: Calls,
@@ -46,7 +46,7 @@ export async function transact<T>(
     if (done.committed) return { value, version: done.version }
     const { reason, text, again } = done.aborted as Aborted
     if (!again || attempt >= tries) throw new Conflict(reason, text)
-    // Those that met here should not meet again.
+    // Jitter keeps the conflicting transactions from colliding again.
     const pauseMs = Math.min(LONGEST_PAUSE_MS, PAUSE_MS * 2 ** attempt) * Math.random()
     await new Promise((resolve) => setTimeout(resolve, pauseMs))
   }

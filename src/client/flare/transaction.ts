@@ -1,6 +1,6 @@
 /**
- * A transaction while its function runs: reads come from one snapshot with the transaction's own writes laid
- * over it; writes wait here until the commit sends them all.
+ * An open transaction. Reads see one snapshot plus the transaction's own writes, which are buffered
+ * until commit.
  */
 
 import { type Bytes, compareBytes, EMPTY } from '../../base/bytes.ts'
@@ -16,11 +16,11 @@ import { rangeOf } from './range.ts'
 
 type ScanOptions = Omit<PageOptions, 'at' | 'keysOnly'>
 
-/** Of a row that is not written yet. */
+/** The version of an uncommitted row. */
 const NO_VERSION = 0n
 
 export class Transaction {
-  /** Everything is read as of this timestamp. */
+  /** The snapshot timestamp of all reads. */
   readonly start: bigint
   readonly #open: (name: string) => Namespace
   readonly #rooms = new Map<string, TxnNamespace>()
@@ -36,7 +36,7 @@ export class Transaction {
     return room
   }
 
-  /** What it writes so far, in the order in which keys were first written. */
+  /** The buffered writes, in order of each key's first write. */
   mutations(): Mutation[] {
     return [...this.#rooms.values()].flatMap((room) => room.mutations())
   }
@@ -58,7 +58,7 @@ export class TxnNamespace {
     return this.#namespace.get(key, { at: this.#at })
   }
 
-  /** Those that are there, in the order asked for. */
+  /** Returns the keys that exist, in request order. */
   async getMany(keys: readonly Text[]): Promise<readonly Row[]> {
     const wanted = keys.map(bytesOf)
     const foreign = wanted.filter((key) => this.#own(key) === undefined)
@@ -90,11 +90,11 @@ export class TxnNamespace {
     this.#write(key, Action.PUT, bytesOf(value))
   }
 
-  /** The commit fails if the key is there. */
+  /** The commit fails if the key exists. */
   insert(key: Text, value: Text): void {
     const own = this.#own(bytesOf(key))
     if (own?.row !== undefined) throw new Conflict('exists', 'the transaction has written the key')
-    // What it has deleted itself may be there.
+    // A key that this transaction deleted may exist in the snapshot.
     this.#write(key, own === undefined ? Action.INSERT : Action.PUT, bytesOf(value))
   }
 
@@ -102,7 +102,7 @@ export class TxnNamespace {
     this.#write(key, Action.DELETE, EMPTY)
   }
 
-  /** The commit fails if somebody else wrote the key meanwhile: for what was read and decided upon. */
+  /** Makes the commit fail if another transaction writes the key. Use it to prevent write skew. */
   lock(key: Text): void {
     const bytes = bytesOf(key)
     if (!this.#writes.has(nameOf(bytes))) this.#write(bytes, Action.LOCK, EMPTY)
@@ -116,12 +116,12 @@ export class TxnNamespace {
     const bytes = bytesOf(key)
     const name = nameOf(bytes)
     const before = this.#writes.get(name)?.action
-    // What was to be inserted must still not have been there.
+    // A put after an insert keeps the check that the key does not exist.
     const kept = before === Action.INSERT && action === Action.PUT ? Action.INSERT : action
     this.#writes.set(name, { namespace: this.#namespace.name, key: bytes, action: kept, value })
   }
 
-  /** Undefined: it has not written this key. */
+  /** Returns undefined if the transaction has not written the key. */
   #own(key: Bytes): { readonly row: Row | undefined } | undefined {
     const mutation = this.#writes.get(nameOf(key))
     if (mutation === undefined || mutation.action === Action.LOCK) return undefined
@@ -142,5 +142,5 @@ export class TxnNamespace {
 const rowsOf = ({ key, action, value }: Mutation): readonly Row[] =>
   action === Action.DELETE ? [] : [{ key, value, version: NO_VERSION, expiresMs: 0n }]
 
-/** The same for the same bytes. */
+/** A lossless string form of a key, for use in maps. */
 const nameOf = (key: Bytes): string => Buffer.from(key).toString('latin1')

@@ -1,6 +1,6 @@
 /**
- * A namespace's changes as they come: an endless iteration, each change at least once, each key's in the order of its
- * versions. A lost node is made up for by the next one, from `resolved` on; then what is later may come again.
+ * Watches a namespace. Changes are delivered at least once, and in version order per key. If a node
+ * fails, the watch resumes on another from the resolved timestamp, which may repeat later changes.
  */
 
 import { type ServiceError, status } from '@grpc/grpc-js'
@@ -18,16 +18,19 @@ import { FlareError, flareErrorOf } from './errors.ts'
 import { type Range, rangeOf } from './range.ts'
 
 export interface WatchOptions extends Range {
-  /** Changes later than this: a transaction's start, the `at` of a scan, `resolved` of an earlier watch. Without it, from now on. */
+  /**
+   * Starts after this timestamp, such as a scan's `at` or an earlier watch's `resolved`. Default:
+   * now.
+   */
   readonly since?: bigint
   readonly keysOnly?: boolean
-  /** With what each key was before. */
+  /** Includes each key's previous row. */
   readonly previous?: boolean
-  /** Where nothing changes `resolved` goes on about so often; 1000 unless given. */
+  /** The approximate interval at which `resolved` advances when idle. Default: 1000. */
   readonly progressMs?: number
-  /** All later changes are kept for so long, even while nobody watches; an hour at most. */
+  /** Retains undelivered changes for this long, even while disconnected. Maximum: one hour. */
   readonly holdMs?: number
-  /** So long it looks for a node that answers; 60 000 unless given. */
+  /** How long to try to reconnect. Default: 60 000. */
   readonly timeoutMs?: number
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined
@@ -36,18 +39,18 @@ export interface WatchOptions extends Range {
 export interface Change {
   readonly type: 'put' | 'delete'
   readonly key: Uint8Array
-  /** Empty for a delete, and where only keys are watched. */
+  /** Empty for a delete, and with `keysOnly`. */
   readonly value: Uint8Array
-  /** When it was committed; of a put the key's version from then on. */
+  /** The commit timestamp, which for a put is the key's new version. */
   readonly version: bigint
-  /** When the key will be gone; undefined: never. No change tells of that. */
+  /** When the key expires, if ever. Expiry itself produces no change. */
   readonly expires: Date | undefined
   readonly previous: Row | undefined
 }
 
 export interface ChangeBatch {
   readonly changes: readonly Change[]
-  /** With these, all changes up to here were told. */
+  /** All changes up to this timestamp have been delivered, including this batch. */
   readonly resolved: bigint
 }
 
@@ -55,7 +58,9 @@ const { fullName: SERVICE, methods: METHODS } = KvDefinition
 const PATIENCE_MS = 60_000
 const RETRY_MS = 100
 const PROGRESS_MS = 1000
-/** A node that says nothing for so many times the progress it owes, and some seconds, is left. */
+/**
+ * A stream is abandoned after this many progress intervals without a response, plus a grace period.
+ */
 const SILENT_PROGRESS = 3
 const SILENT_MS = 4000
 
@@ -73,8 +78,8 @@ export class Watch implements AsyncIterable<Change> {
   }
 
   /**
-   * All changes up to here have been handled, once the loop has come round: the `since` to come back with.
-   * 0n: it has not begun.
+   * All changes up to this timestamp have been consumed. Pass it as `since` to resume. 0n before
+   * the watch starts.
    */
   get resolved(): bigint {
     return this.#resolved
@@ -84,7 +89,7 @@ export class Watch implements AsyncIterable<Change> {
     for await (const { changes } of this.batches()) yield* changes
   }
 
-  /** Changes as they arrive together; also batches without any, when only `resolved` went on. */
+  /** Yields changes in batches. A batch is empty if only `resolved` advanced. */
   async *batches(): AsyncGenerator<ChangeBatch, void, void> {
     const { signal, timeoutMs = PATIENCE_MS } = this.#options
     let heardMs = Date.now()
@@ -126,7 +131,7 @@ export class Watch implements AsyncIterable<Change> {
   }
 }
 
-/** One node's part of it. */
+/** The watch's stream from one node. */
 class Stream {
   readonly #answers: AnswerStream<WatchResponse>
   readonly #silentMs: number
@@ -156,13 +161,13 @@ class Stream {
     }
   }
 
-  /** Another node may do better. */
+  /** Whether the watch can resume on another node. */
   isLost(error: unknown): boolean {
     return this.#silent || LOST.has((error as Partial<ServiceError>).code ?? status.UNKNOWN)
   }
 
   failure(error: unknown): unknown {
-    if (this.#silent) return new FlareError('unavailable', 'no node answers the watch')
+    if (this.#silent) return new FlareError('unavailable', 'the watch timed out: no node responded')
     return flareErrorOf(this.#answers.failure(error as ServiceError), false)
   }
 
