@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 
 /** Not bundled: they have native addons, or load their own files by path. */
-const INSTALLED = [
+const UNBUNDLED = [
   '@node-rs/crc32',
   'classic-level',
   'hyperdht',
@@ -22,7 +22,7 @@ const INSTALLED = [
   'piscina',
 ]
 /** Used only by benchmarks, in a clone. */
-const COMPARED = ['@cedar-policy/cedar-wasm', 'casbin']
+const BENCHMARK_ONLY = ['@cedar-policy/cedar-wasm', 'casbin']
 
 /** Entry points that are spawned by path. */
 const PROGRAM = [
@@ -69,7 +69,7 @@ export async function buildProgram(directory: string): Promise<void> {
   const { metafile } = await build({
     ...COMMON,
     entryPoints: PROGRAM,
-    external: [...INSTALLED, ...COMPARED],
+    external: [...UNBUNDLED, ...BENCHMARK_ONLY],
     plugins: [PLAIN_HTTP],
     // Bundled CommonJS packages need `require` for Node's built-in modules.
     banner: {
@@ -107,8 +107,8 @@ function licensesOf({ inputs }: Metafile): string {
       readFileSync(join(folder, 'package.json'), 'utf8'),
     )
     const files = readdirSync(folder).filter((file) => /^licen[cs]e/i.test(file))
-    const words = files.map((file) => readFileSync(join(folder, file), 'utf8').trim())
-    return [`${name} ${version}, ${license}`, ...words].join('\n\n')
+    const licenses = files.map((file) => readFileSync(join(folder, file), 'utf8').trim())
+    return [`${name} ${version}, ${license}`, ...licenses].join('\n\n')
   })
   return texts.join(`\n\n${'-'.repeat(80)}\n\n`)
 }

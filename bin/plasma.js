@@ -12,7 +12,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import './imports.js'
 
-const NEEDED = 24
+const MIN_NODE_VERSION = 24
 /** The only V8 flag that Plasma sets. Without it, the young generation of each thread grows to 128 MB. */
 const YOUNG_HEAP = '--max-semi-space-size=16'
 /** Preloaded in every process and thread. */
@@ -22,10 +22,10 @@ const source = join(root, 'src/cli/main.ts')
 const main = existsSync(source) ? source : join(root, 'dist/src/cli/main.js')
 
 const isPrepared = setNodeOptions()
-if (Number(process.versions.node.split('.')[0]) >= NEEDED) {
-  if (!isPrepared && process.argv[2] === 'node') startAnew()
+if (Number(process.versions.node.split('.')[0]) >= MIN_NODE_VERSION) {
+  if (!isPrepared && process.argv[2] === 'node') reexec()
   process.argv[1] = main
-  keepCompiled()
+  enableCompileCache()
   await import(pathToFileURL(main).href)
 } else {
   runOn(bundledNode())
@@ -46,7 +46,7 @@ function setNodeOptions() {
  * Re-executes to apply NODE_OPTIONS. Skipped on Windows and with a parent pipe, which would not
  * survive; the node then uses more memory.
  */
-function startAnew() {
+function reexec() {
   if (process.platform === 'win32' || process.env.PLASMA_PARENT_FD) return
   const [node, ...args] = process.argv
   process.execve?.(node, [node, ...process.execArgv, ...args])
@@ -56,7 +56,7 @@ function startAnew() {
  * The compile cache halves startup time, and spares each thread from loading the TypeScript
  * stripper. NODE_DISABLE_COMPILE_CACHE=1 disables it.
  */
-function keepCompiled() {
+function enableCompileCache() {
   const cache = process.env.XDG_CACHE_HOME ?? defaultCache()
   if (cache === undefined) return
   const { directory } = module.enableCompileCache(join(cache, 'plasma'))
@@ -84,7 +84,7 @@ function bundledNode() {
     }
   }
   console.error(
-    `plasma requires Node ${NEEDED} or newer, but this is ${process.version}; ` +
+    `plasma requires Node ${MIN_NODE_VERSION} or newer, but this is ${process.version}; ` +
       'upgrade Node, or let npm install optional dependencies',
   )
   process.exit(1)

@@ -25,7 +25,7 @@ interface File {
 /** Takes the JSON and binary encodings of the same FileDescriptorSet. */
 export function descriptorModule(json: string, binary: Uint8Array): string {
   const files = (JSON.parse(json) as { readonly file: readonly File[] }).file
-  const coded = partsOf(binary)
+  const coded = splitFiles(binary)
   const lines = files.map((file, i) => {
     const row = {
       name: file.name,
@@ -49,35 +49,35 @@ ${lines.join('\n')}
 `
 }
 
-function symbolsOf({ package: room, messageType, enumType, service }: File): string[] {
+function symbolsOf({ package: scope, messageType, enumType, service }: File): string[] {
   const services = (service ?? []).flatMap(({ name, method }) => [
-    `${room}.${name}`,
-    ...(method ?? []).map((one) => `${room}.${name}.${one.name}`),
+    `${scope}.${name}`,
+    ...(method ?? []).map((one) => `${scope}.${name}.${one.name}`),
   ])
-  const enums = (enumType ?? []).map(({ name }) => `${room}.${name}`)
-  return [...services, ...(messageType ?? []).flatMap((one) => namesIn(room, one)), ...enums]
+  const enums = (enumType ?? []).map(({ name }) => `${scope}.${name}`)
+  return [...services, ...(messageType ?? []).flatMap((one) => namesIn(scope, one)), ...enums]
 }
 
-function namesIn(room: string, { name, nestedType, enumType }: Message): string[] {
-  const own = `${room}.${name}`
+function namesIn(scope: string, { name, nestedType, enumType }: Message): string[] {
+  const own = `${scope}.${name}`
   const nested = (nestedType ?? []).flatMap((one) => namesIn(own, one))
   return [own, ...nested, ...(enumType ?? []).map((one) => `${own}.${one.name}`)]
 }
 
 /** Splits a FileDescriptorSet, which is a repeated length-delimited field 1. */
-function partsOf(binary: Uint8Array): Uint8Array[] {
+function splitFiles(binary: Uint8Array): Uint8Array[] {
   const parts: Uint8Array[] = []
-  let at = 0
-  while (at < binary.length) {
-    if (binary[at++] !== 0x0a) throw new Error('unexpected field in FileDescriptorSet')
+  let offset = 0
+  while (offset < binary.length) {
+    if (binary[offset++] !== 0x0a) throw new Error('unexpected field in FileDescriptorSet')
     let length = 0
     for (let shift = 0; ; shift += 7) {
-      const byte = binary[at++] as number
+      const byte = binary[offset++] as number
       length |= (byte & 0x7f) << shift
       if (byte < 0x80) break
     }
-    parts.push(binary.subarray(at, at + length))
-    at += length
+    parts.push(binary.subarray(offset, offset + length))
+    offset += length
   }
   return parts
 }

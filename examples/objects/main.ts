@@ -20,20 +20,20 @@ const db = connect({ endpoints })
 const pods = new Objects<Pod>(db, 'acme/shop/pods/default')
 for (const left of (await pods.list()).items) await pods.delete(left)
 
-say('Create ten pods; the scheduler watches them and assigns each to a node')
+heading('Create ten pods; the scheduler watches them and assigns each to a node')
 const { resourceVersion } = await pods.list()
 const scheduled = schedule(resourceVersion)
 for (let i = 0; i < 10; i++) await pods.create(`web-${i}`, { image: 'shop:1' })
 await scheduled
 
-say('List the pods in pages of four, from one snapshot')
+heading('List the pods in pages of four, from one snapshot')
 for (let token: string | undefined = ''; token !== undefined; ) {
   const page = await pods.list({ limit: 4, token })
   console.log(`  ${page.items.map(({ name, spec }) => `${name} on ${spec.node}`).join(', ')}`)
   token = page.token
 }
 
-say('Ann and Bob both read web-0 and update it; Bob is second')
+heading('Ann and Bob both read web-0 and update it; Bob is second')
 const read = (await pods.get('web-0')) as Stored<Pod>
 const anns = await pods.update(read, { ...read.spec, image: 'shop:2' })
 console.log(`  Ann's update succeeded: ${anns.spec.image}, version ${anns.resourceVersion}`)
@@ -67,6 +67,6 @@ function show({ type, object: { name, spec } }: Event<Pod>): void {
   )
 }
 
-function say(sentence: string): void {
+function heading(sentence: string): void {
   console.log(`\n${styleText('bold', sentence)}`)
 }

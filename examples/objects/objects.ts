@@ -33,9 +33,9 @@ export class Objects<T> {
   readonly #prefix: string
 
   /** `place` is `org/project/resource/namespace`. */
-  constructor(db: FlareClient, place: string) {
+  constructor(db: FlareClient, path: string) {
     this.#db = db
-    this.#prefix = `k8s/${place}/`
+    this.#prefix = `k8s/${path}/`
   }
 
   create(name: string, spec: T): Promise<Stored<T>> {

@@ -4,7 +4,7 @@
  */
 
 import { styleText } from 'node:util'
-import { Person } from './person.ts'
+import { User } from './person.ts'
 import { Table } from './table.ts'
 
 const { PLASMA_TOKEN } = process.env
@@ -20,11 +20,11 @@ const shop = `${acme}/shop`
 const inAcme = { org: acme }
 const inShop = { org: acme, project: 'shop' }
 
-const root = new Person('root', PLASMA_TOKEN)
+const root = new User('root', PLASMA_TOKEN)
 const table = new Table()
 
 table.begin('set-up')
-await table.may(root, 'creates the orgs acme and rival, and the project acme/shop', () =>
+await table.expectAllowed(root, 'creates the orgs acme and rival, and the project acme/shop', () =>
   root.client.iam.create(
     { of: 'org', record: { id: acme, title: 'Acme' } },
     { of: 'org', record: { id: rival, title: 'Rival' } },
@@ -32,62 +32,70 @@ await table.may(root, 'creates the orgs acme and rival, and the project acme/sho
   ),
 )
 const [olga, ada, bob, sam, eve] = [
-  await root.hires('olga', acme),
-  await root.hires('ada', acme),
-  await root.hires('bob', acme),
-  await root.hires('sam', acme),
-  await root.hires('eve', rival),
+  await root.createUser('olga', acme),
+  await root.createUser('ada', acme),
+  await root.createUser('bob', acme),
+  await root.createUser('sam', acme),
+  await root.createUser('eve', rival),
 ]
-await table.may(root, 'makes olga admin of acme, and eve of rival', async () => {
-  await root.gives(olga, 'OrgAdmin', inAcme)
-  await root.gives(eve, 'OrgAdmin', { org: rival })
+await table.expectAllowed(root, 'makes olga admin of acme, and eve of rival', async () => {
+  await root.grant(olga, 'OrgAdmin', inAcme)
+  await root.grant(eve, 'OrgAdmin', { org: rival })
 })
-await table.may(olga, 'makes ada admin of shop, and bob a member', async () => {
-  await olga.gives(ada, 'ProjectAdmin', inShop)
-  await olga.gives(bob, 'ProjectMember', inShop)
+await table.expectAllowed(olga, 'makes ada admin of shop, and bob a member', async () => {
+  await olga.grant(ada, 'ProjectAdmin', inShop)
+  await olga.grant(bob, 'ProjectMember', inShop)
 })
 
-const startMachine = (who: Person) => who.mayDo('compute:vm:start', shop)
-const makeBucket = (who: Person) => who.mayDo('storage:bucket:create', shop)
-const readKey = ({ client }: Person) => client.kv.get(`${shop}/teapots`)
-const writeKey = ({ client }: Person) => client.kv.put(`${shop}/teapots`, '7')
+const startMachine = (user: User) => user.can('compute:vm:start', shop)
+const makeBucket = (user: User) => user.can('storage:bucket:create', shop)
+const readKey = ({ client }: User) => client.kv.get(`${shop}/teapots`)
+const writeKey = ({ client }: User) => client.kv.put(`${shop}/teapots`, '7')
 
 table.begin('cross-tenant denial')
-await table.mayNot(eve, 'reads a key of shop', readKey)
-await table.mayNot(eve, 'reads the project shop', () => eve.client.iam.record('project', shop))
-await table.mayNot(eve, 'makes herself admin of acme', () => eve.gives(eve, 'OrgAdmin', inAcme))
+await table.expectDenied(eve, 'reads a key of shop', readKey)
+await table.expectDenied(eve, 'reads the project shop', () =>
+  eve.client.iam.record('project', shop),
+)
+await table.expectDenied(eve, 'makes herself admin of acme', () =>
+  eve.grant(eve, 'OrgAdmin', inAcme),
+)
 
 table.begin('project roles')
-await table.may(bob, 'writes a key of shop', writeKey)
-await table.mayNot(bob, 'makes sam a member', () => bob.gives(sam, 'ProjectMember', inShop))
-await table.may(ada, 'overwrites that key', writeKey)
+await table.expectAllowed(bob, 'writes a key of shop', writeKey)
+await table.expectDenied(bob, 'makes sam a member', () => bob.grant(sam, 'ProjectMember', inShop))
+await table.expectAllowed(ada, 'overwrites that key', writeKey)
 
 table.begin('inheritance')
-for (const who of [root, olga, ada]) {
-  await table.may(who, 'starts a VM in shop, with a direct or inherited role', startMachine)
+for (const user of [root, olga, ada]) {
+  await table.expectAllowed(
+    user,
+    'starts a VM in shop, with a direct or inherited role',
+    startMachine,
+  )
 }
-await table.mayNot(sam, 'starts a VM in shop', startMachine)
+await table.expectDenied(sam, 'starts a VM in shop', startMachine)
 
 table.begin('custom role')
-await table.may(olga, 'creates a custom storage role and grants it to sam', async () => {
+await table.expectAllowed(olga, 'creates a custom storage role and grants it to sam', async () => {
   const id = `${acme}/storage-operator`
   const permissions = [{ actions: ['storage:bucket:*'], resources: ['*'] }]
   await olga.client.iam.create({ of: 'role', record: { id, title: '', permissions } })
-  await olga.gives(sam, id, inAcme)
+  await olga.grant(sam, id, inAcme)
 })
-await table.may(sam, 'creates a bucket in shop', makeBucket)
-await table.mayNot(sam, 'reads a key of shop', readKey)
+await table.expectAllowed(sam, 'creates a bucket in shop', makeBucket)
+await table.expectDenied(sam, 'reads a key of shop', readKey)
 
 table.begin('combined bindings')
-await table.may(olga, 'also makes sam a viewer of shop', () =>
-  olga.gives(sam, 'ProjectViewer', inShop),
+await table.expectAllowed(olga, 'also makes sam a viewer of shop', () =>
+  olga.grant(sam, 'ProjectViewer', inShop),
 )
-await table.may(sam, 'creates a bucket in shop', makeBucket)
-await table.may(sam, 'reads a key of shop', readKey)
-await table.mayNot(sam, 'writes a key of shop', writeKey)
+await table.expectAllowed(sam, 'creates a bucket in shop', makeBucket)
+await table.expectAllowed(sam, 'reads a key of shop', readKey)
+await table.expectDenied(sam, 'writes a key of shop', writeKey)
 
 for (const { client } of [root, olga, ada, bob, sam, eve]) client.close()
-const isRight = table.surprises === 0
-const verdict = isRight ? 'All decisions were as expected' : 'Some decisions were not as expected'
-console.log(styleText(isRight ? 'green' : 'red', `\n${verdict}`))
+const isRight = table.unexpected === 0
+const summary = isRight ? 'All decisions were as expected' : 'Some decisions were not as expected'
+console.log(styleText(isRight ? 'green' : 'red', `\n${summary}`))
 process.exitCode = isRight ? 0 : 1

@@ -4,12 +4,12 @@ import { connect, type PlasmaClient } from 'plasma/chainfire'
 import { endpoints } from '../endpoints.ts'
 
 /** An empty scope is the whole cluster. */
-interface Place {
+interface Scope {
   readonly org?: string
   readonly project?: string
 }
 
-export class Person {
+export class User {
   readonly name: string
   readonly client: PlasmaClient
   readonly #id: string
@@ -21,7 +21,7 @@ export class Person {
   }
 
   /** Creates a user in an org, with an API key. */
-  async hires(name: string, org: string): Promise<Person> {
+  async createUser(name: string, org: string): Promise<User> {
     const { iam, tokens } = this.client
     const id = `${org}/${name}`
     const record = { id, title: name, disabled: false, deleted: false }
@@ -33,20 +33,20 @@ export class Person {
       expiresMs: 0n,
       publicKey: new Uint8Array(),
     })
-    return new Person(name, secret, id)
+    return new User(name, secret, id)
   }
 
   /** Grants a role in a scope and everything under it. */
-  async gives(to: Person, role: string, scope: Place): Promise<void> {
+  async grant(to: User, role: string, scope: Scope): Promise<void> {
     const principal = { kind: 'user', id: to.#id } as const
     const binding = { id: '', principal, role, scope, effect: 'allow' } as const
     await this.client.iam.create({ of: 'binding', record: binding })
     // A fully consistent request waits until the grantee's node has the new binding.
-    await to.mayDo('iam:org:get', 'any')
+    await to.can('iam:org:get', 'any')
   }
 
   /** Checks an action on a resource in a project, against the latest policy. */
-  async mayDo(action: string, project: string): Promise<boolean> {
+  async can(action: string, project: string): Promise<boolean> {
     const [orgId = '', projectId = ''] = project.split('/')
     const [, kind = ''] = action.split(':')
     const { allowed } = await this.client.iam.authorize({

@@ -2,16 +2,16 @@
 
 import { styleText } from 'node:util'
 import { CallFailed } from 'plasma/chainfire'
-import type { Person } from './person.ts'
+import type { User } from './person.ts'
 
 /** Counts as denied if it returns false or the cluster rejects it. */
-type Try = (who: Person) => Promise<unknown>
+type Attempt = (user: User) => Promise<unknown>
 
 const WIDTHS = [21, 6, 62]
 
 export class Table {
   /** The number of unexpected decisions. */
-  surprises = 0
+  unexpected = 0
   #scenario = ''
 
   constructor() {
@@ -22,20 +22,20 @@ export class Table {
     this.#scenario = scenario
   }
 
-  may(who: Person, does: string, tries: Try): Promise<void> {
-    return this.#row(who, does, tries, 'allowed')
+  expectAllowed(user: User, description: string, attempt: Attempt): Promise<void> {
+    return this.#row(user, description, attempt, 'allowed')
   }
 
-  mayNot(who: Person, does: string, tries: Try): Promise<void> {
-    return this.#row(who, does, tries, 'denied')
+  expectDenied(user: User, description: string, attempt: Attempt): Promise<void> {
+    return this.#row(user, description, attempt, 'denied')
   }
 
-  async #row(who: Person, does: string, tries: Try, expected: string): Promise<void> {
-    const answer = (await isAllowed(who, tries)) ? 'allowed' : 'denied'
-    if (answer !== expected) this.surprises++
+  async #row(user: User, description: string, attempt: Attempt, expected: string): Promise<void> {
+    const answer = (await isAllowed(user, attempt)) ? 'allowed' : 'denied'
+    if (answer !== expected) this.unexpected++
     const word = styleText(answer === 'allowed' ? 'green' : 'yellow', answer)
     const note = answer === expected ? '' : styleText('red', ` (expected ${expected})`)
-    this.#line(this.#scenario, who.name, does, word + note)
+    this.#line(this.#scenario, user.name, description, word + note)
     this.#scenario = ''
   }
 
@@ -44,9 +44,9 @@ export class Table {
   }
 }
 
-async function isAllowed(who: Person, tries: Try): Promise<boolean> {
+async function isAllowed(user: User, attempt: Attempt): Promise<boolean> {
   try {
-    return (await tries(who)) !== false
+    return (await attempt(user)) !== false
   } catch (error) {
     if (error instanceof CallFailed && error.outcome === 'refused') return false
     throw error

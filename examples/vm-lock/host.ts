@@ -21,7 +21,7 @@ const { kvs } = await cluster.kv.get(`/plasmavmc/vms/${VM}`)
 let beats: number = kvs[0] ? JSON.parse(textOf(kvs[0].value)).beats : 0
 say(`has the lock, and starts web after ${beats} beats`)
 
-while (!lock.over.aborted) {
+while (!lock.signal.aborted) {
   const written = await lock.write(
     { op: 'put', key: `/plasmavmc/vms/${VM}`, value: JSON.stringify({ beats: beats + 1 }) },
     {

@@ -25,7 +25,7 @@ export class Lock {
   /** Waits for the lock. It becomes free at most `ttl` seconds after its holder dies. */
   static async take(cluster: PlasmaClient, key: string, holder: string, ttl = 30): Promise<Lock> {
     for (;;) {
-      const askedMs = performance.now()
+      const requestedMs = performance.now()
       const lease = await cluster.lease.grant(ttl)
       const { succeeded, revision } = await cluster.kv.txn({
         compare: [{ key, target: 'version', is: '=', to: 0 }],
@@ -33,7 +33,7 @@ export class Lock {
       })
       if (succeeded) {
         const lock = new Lock(cluster, key, lease.id, revision)
-        void lock.#keepAlive(askedMs, 1000 * lease.ttl)
+        void lock.#keepAlive(requestedMs, 1000 * lease.ttl)
         return lock
       }
       await cluster.lease.revoke(lease.id)
@@ -42,7 +42,7 @@ export class Lock {
   }
 
   /** Aborts when the lock is lost or released. The holder must then stop its work. */
-  get over(): AbortSignal {
+  get signal(): AbortSignal {
     return this.#over.signal
   }
 
@@ -57,10 +57,10 @@ export class Lock {
     await this.#cluster.lease.revoke(this.#lease)
   }
 
-  async #keepAlive(askedMs: number, ttlMs: number): Promise<void> {
+  async #keepAlive(requestedMs: number, ttlMs: number): Promise<void> {
     const timeoutMs = ttlMs / 4
-    let endsMs = askedMs + ttlMs
-    while (!this.over.aborted && performance.now() < endsMs) {
+    let endsMs = requestedMs + ttlMs
+    while (!this.signal.aborted && performance.now() < endsMs) {
       const nowMs = performance.now()
       const ttl = await this.#cluster.lease.keepAlive(this.#lease, { timeoutMs }).catch(() => {})
       if (ttl !== undefined) endsMs = nowMs + 1000 * ttl // 0 if the lease has expired

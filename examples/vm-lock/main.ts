@@ -14,14 +14,14 @@ interface Host {
 }
 
 const amsterdam = start('amsterdam', 'cyan')
-await says(amsterdam, 'web beats')
+await waitForLine(amsterdam, 'web beats')
 const berlin = start('berlin', 'magenta')
-await says(berlin, 'waits')
-await says(amsterdam, 'web beats')
+await waitForLine(berlin, 'waits')
+await waitForLine(amsterdam, 'web beats')
 
 console.log(styleText('red', 'kill -9   amsterdam; its lease expires within six seconds'))
 amsterdam.process.kill('SIGKILL')
-await says(berlin, 'web beats')
+await waitForLine(berlin, 'web beats')
 
 berlin.process.kill('SIGTERM')
 await once(berlin.process, 'exit')
@@ -34,6 +34,6 @@ function start(name: string, color: 'cyan' | 'magenta'): Host {
   return { process: host, lines }
 }
 
-async function says({ lines }: Host, word: string): Promise<void> {
+async function waitForLine({ lines }: Host, word: string): Promise<void> {
   for await (const [line] of on(lines, 'line')) if (line.includes(word)) return
 }

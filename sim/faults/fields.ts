@@ -150,7 +150,7 @@ export class Fields {
 
   #problem(below: Path, what: string, fix?: string): void {
     const path = [...this.#path, ...below]
-    const where = this.#document.whereIs(path)
+    const where = this.#document.locate(path)
     this.#problems.push({
       where,
       path: path.join('.'),

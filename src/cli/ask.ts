@@ -10,9 +10,9 @@ import type { NodeConfig } from '../config/schema.ts'
 import type { StatusReport } from '../node/status-report.ts'
 import type { Credentials } from './credentials.ts'
 
-const PATIENCE_MS = 2000
+const REQUEST_TIMEOUT_MS = 2000
 
-export interface Target {
+export interface StatusTarget {
   /** `http://host:port` or `https://host:port`. */
   readonly url: string
   /** Called for every request, because certificates may be rotated. */
@@ -20,22 +20,26 @@ export interface Target {
   readonly token?: string | undefined
 }
 
-export interface Answer {
+export interface StatusResult {
   readonly report: StatusReport | undefined
   /** Why there is no report, if the user can fix the cause. */
   readonly failure?: string | undefined
 }
 
-const NOBODY = 'authentication required; use --token or set PLASMA_TOKEN'
+const AUTH_REQUIRED = 'authentication required; use --token or set PLASMA_TOKEN'
 
 /** Never rejects: the report is undefined if the node is unreachable or denies the request. */
-export async function askStatus({ url, credentials, token }: Target): Promise<Answer> {
+export async function fetchStatus({
+  url,
+  credentials,
+  token,
+}: StatusTarget): Promise<StatusResult> {
   try {
     const { status, body } = await getPage(`${url}/status`, credentials(), token)
     if (status === 200) return { report: JSON.parse(body) as StatusReport }
-    return { report: undefined, failure: status === 401 ? NOBODY : body.trim() }
+    return { report: undefined, failure: status === 401 ? AUTH_REQUIRED : body.trim() }
   } catch (error) {
-    return { report: undefined, failure: mendable(error) }
+    return { report: undefined, failure: describeTlsError(error) }
   }
 }
 
@@ -64,7 +68,7 @@ function get(text: string, given: RequestOptions): Promise<IncomingMessage> {
   const url = hostname === undefined ? text : text.replace(hostname, withoutZone(hostname))
   const options = hostname === undefined ? given : { ...given, hostname }
   return new Promise((resolve, reject) => {
-    const signal = AbortSignal.timeout(PATIENCE_MS)
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
     const request = url.startsWith('https:')
       ? getSecure(url, { allowPartialTrustChain: true, ...options, signal, agent: false }, resolve)
       : getPlain(url, { ...options, signal, agent: false }, resolve)
@@ -73,7 +77,7 @@ function get(text: string, given: RequestOptions): Promise<IncomingMessage> {
 }
 
 /** Explains TLS errors. Other errors need no text, because the node is shown as down. */
-function mendable(error: unknown): string | undefined {
+function describeTlsError(error: unknown): string | undefined {
   const code = error instanceof Error && 'code' in error ? String(error.code) : ''
   if (/TLSV1.*(CERTIFICATE|UNKNOWN_CA)/.test(code)) {
     return 'client certificate missing or rejected; use --cert and --key'

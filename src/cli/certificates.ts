@@ -21,7 +21,7 @@ export interface Issued {
   readonly key: string
 }
 
-export interface Wish {
+export interface CertificateRequest {
   /** The subject's common name. */
   readonly name: string
   /** Host names and IP addresses of a server. Empty for a client certificate. */
@@ -36,7 +36,7 @@ type KeyPair = webcrypto.CryptoKeyPair
 
 const DAY_MS = 86_400_000
 /** Certificates are backdated to tolerate clock skew. */
-const EARLIER_MS = 3_600_000
+const BACKDATE_MS = 3_600_000
 
 const ECDSA = { name: 'ECDSA', namedCurve: 'P-256' }
 const OID = {
@@ -75,16 +75,16 @@ export class Authority {
       extension(OID.subjectKey, false, keyIdentifier(certificate)),
     ]
     await certificate.sign(keys.privateKey, 'SHA-256')
-    return new Authority(await inPem(certificate, keys), certificate, keys.privateKey)
+    return new Authority(await toPem(certificate, keys), certificate, keys.privateKey)
   }
 
   /** Server certificates also allow client authentication, because nodes act as both. */
-  async issue(wish: Wish): Promise<Issued> {
+  async issue(request: CertificateRequest): Promise<Issued> {
     const keys = await newKeys()
-    const certificate = await draft(wish, keys.publicKey)
+    const certificate = await draft(request, keys.publicKey)
     certificate.issuer = this.#certificate.subject
     const keyPurposes =
-      wish.hosts.length === 0 ? [OID.clientAuth] : [OID.serverAuth, OID.clientAuth]
+      request.hosts.length === 0 ? [OID.clientAuth] : [OID.serverAuth, OID.clientAuth]
     certificate.extensions = [
       extension(OID.basicConstraints, true, new BasicConstraints({ cA: false }).toSchema()),
       keyUsage(SIGN),
@@ -95,10 +95,12 @@ export class Authority {
         false,
         new AuthorityKeyIdentifier({ keyIdentifier: keyIdentifier(this.#certificate) }).toSchema(),
       ),
-      ...(wish.hosts.length === 0 && wish.uri === undefined ? [] : [alternativeNames(wish)]),
+      ...(request.hosts.length === 0 && request.uri === undefined
+        ? []
+        : [alternativeNames(request)]),
     ]
     await certificate.sign(this.#key, 'SHA-256')
-    return inPem(certificate, keys)
+    return toPem(certificate, keys)
   }
 }
 
@@ -106,7 +108,7 @@ const newKeys = (): Promise<KeyPair> =>
   webcrypto.subtle.generateKey(ECDSA, true, ['sign', 'verify'])
 
 /** A certificate without issuer, extensions and signature. */
-async function draft({ name, days }: Wish, publicKey: Key): Promise<Certificate> {
+async function draft({ name, days }: CertificateRequest, publicKey: Key): Promise<Certificate> {
   const certificate = new Certificate()
   certificate.version = 2
   certificate.serialNumber = new Integer({ valueHex: positive(randomBytes(16)) })
@@ -116,7 +118,7 @@ async function draft({ name, days }: Wish, publicKey: Key): Promise<Certificate>
     ],
   })
   const nowMs = Date.now()
-  certificate.notBefore.value = new Date(nowMs - EARLIER_MS)
+  certificate.notBefore.value = new Date(nowMs - BACKDATE_MS)
   certificate.notAfter.value = new Date(nowMs + days * DAY_MS)
   await certificate.subjectPublicKeyInfo.importKey(publicKey)
   return certificate
@@ -147,7 +149,7 @@ function keyIdentifier({ subjectPublicKeyInfo }: Certificate): OctetString {
   return new OctetString({ valueHex: Uint8Array.from(hash).buffer })
 }
 
-function alternativeNames({ hosts, uri }: Wish): Extension {
+function alternativeNames({ hosts, uri }: CertificateRequest): Extension {
   const uris = uri === undefined ? [] : [new GeneralName({ type: 6, value: uri })]
   const names = hosts.map((host) => {
     const address = parseIp(host)
@@ -162,7 +164,7 @@ function alternativeNames({ hosts, uri }: Wish): Extension {
   )
 }
 
-async function inPem(certificate: Certificate, { privateKey }: KeyPair): Promise<Issued> {
+async function toPem(certificate: Certificate, { privateKey }: KeyPair): Promise<Issued> {
   const key = await webcrypto.subtle.exportKey('pkcs8', privateKey)
   return {
     cert: pem('CERTIFICATE', certificate.toSchema().toBER()),
@@ -170,7 +172,7 @@ async function inPem(certificate: Certificate, { privateKey }: KeyPair): Promise
   }
 }
 
-function pem(what: string, bytes: ArrayBuffer): string {
+function pem(label: string, bytes: ArrayBuffer): string {
   const lines = Buffer.from(bytes).toString('base64').replace(/.{64}/g, '$&\n').trimEnd()
-  return `-----BEGIN ${what}-----\n${lines}\n-----END ${what}-----\n`
+  return `-----BEGIN ${label}-----\n${lines}\n-----END ${label}-----\n`
 }

@@ -47,9 +47,9 @@ export function credentialsOf({ cacert, cert, key }: CredentialFlags): ClientTls
     throw new NodeRefused('--cert and --key must be used together')
   }
   return {
-    ca: readNamed('--cacert', cacert),
-    cert: readNamed('--cert', cert),
-    key: readNamed('--key', key),
+    ca: readFlagFile('--cacert', cacert),
+    cert: readFlagFile('--cert', cert),
+    key: readFlagFile('--key', key),
   }
 }
 
@@ -73,7 +73,7 @@ export function credentialsOfNode({ tls }: NodeConfig): Credentials | undefined 
   }
 }
 
-function readNamed(flag: string, file: string | undefined): string | undefined {
+function readFlagFile(flag: string, file: string | undefined): string | undefined {
   if (file === undefined) return undefined
   try {
     return readFileSync(file, 'utf8')

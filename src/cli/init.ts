@@ -52,11 +52,11 @@ export async function initCluster(directory: string, options: InitOptions): Prom
     text: configText(i, cluster),
     secret: true,
   }))
-  refuseMistakes(configs[0]?.text as string)
+  validateConfig(configs[0]?.text as string)
   const files = [...configs, ...(cluster.tls ? await certificatesOf(directory, cluster) : [])]
-  const there = files.find(({ path }) => existsSync(path))
-  if (there !== undefined) {
-    throw new NodeRefused(`${there.path} already exists; remove it or choose another directory`)
+  const existing = files.find(({ path }) => existsSync(path))
+  if (existing !== undefined) {
+    throw new NodeRefused(`${existing.path} already exists; remove it or choose another directory`)
   }
   for (const { path, text, secret } of files) {
     mkdirSync(dirname(path), { recursive: true })
@@ -93,8 +93,8 @@ async function certificatesOf(directory: string, cluster: NewCluster): Promise<N
   return newCertificates(join(directory, CERTIFICATES), cluster)
 }
 
-function configText(i: number, parts: NewCluster): string {
-  const { names, cluster, host, advertise, first, secret, access, tls } = parts
+function configText(i: number, options: NewCluster): string {
+  const { names, cluster, host, advertise, first, secret, access, tls } = options
   // Links use IPv4 only. The nodes share one host, so loopback connects them.
   const linksHost = isWildcard(host) ? '0.0.0.0' : host.includes(':') ? '127.0.0.1' : host
   const links = names.map(
@@ -127,14 +127,14 @@ const tlsText = (name: string): string => `tls:
 `
 
 /** Validates one config. The others differ only in node name and ports. */
-function refuseMistakes(text: string): void {
+function validateConfig(text: string): void {
   try {
     checkConfig({ file: 'config', text, environment: {}, sets: [] })
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error
-    const told = error.problems.map(({ path, what, fix }) =>
+    const problems = error.problems.map(({ path, what, fix }) =>
       [path === '' ? what : `${path}: ${what}`, ...(fix === undefined ? [] : [fix])].join(', '),
     )
-    throw new NodeRefused(`nothing was written: ${told.join('; ')}`)
+    throw new NodeRefused(`nothing was written: ${problems.join('; ')}`)
   }
 }

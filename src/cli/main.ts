@@ -10,7 +10,7 @@ import { withCredentialFlags } from './credentials.ts'
 import { initCluster } from './init.ts'
 import { addSkipEntryCommand } from './skip-entry.ts'
 import { versionOfPackage } from './version.ts'
-import { withWhoFlag } from './who-flags.ts'
+import { withTokenFlag } from './who-flags.ts'
 
 // Deprecation warnings from dependencies (grpc-js uses IP addresses for SNI) are of no use to
 // users.
@@ -22,7 +22,7 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 })
 
 /** Whether a command's module must be loaded. Completion needs all of them. */
-const isAsked = (name: string): boolean => [name, 'completion'].includes(process.argv[2] ?? '')
+const isInvoked = (name: string): boolean => [name, 'completion'].includes(process.argv[2] ?? '')
 
 const program = new Command('plasma')
   .description('A cluster in one program: an etcd-compatible store on Raft')
@@ -82,9 +82,9 @@ const status = program
   .argument('[target]', 'config directory, config file, or HTTP address ([https://]host:port)', '.')
   .option('--json', 'print JSON instead of tables')
 
-withCredentialFlags(withWhoFlag(status)).action(async (place: string, options) => {
+withCredentialFlags(withTokenFlag(status)).action(async (target: string, options) => {
   const { runStatus } = await import('./status.ts')
-  process.exitCode = await runStatus(place, { ...options, json: options.json === true })
+  process.exitCode = await runStatus(target, { ...options, json: options.json === true })
 })
 
 addSkipEntryCommand(program)
@@ -100,15 +100,15 @@ const flare = program
   .command('flare')
   .description('Use and manage FlareDB: keys, namespaces, regions and stores')
 // Loaded on demand, because they import the gRPC client.
-if (isAsked('flare')) (await import('./flare/command.ts')).addFlareCommands(flare)
+if (isInvoked('flare')) (await import('./flare/command.ts')).addFlareCommands(flare)
 
 const iam = program.command('iam').description('Manage identities, policies and the audit log')
-if (isAsked('iam')) (await import('./iam/command.ts')).addIamCommands(iam)
+if (isInvoked('iam')) (await import('./iam/command.ts')).addIamCommands(iam)
 
 const smoke = program
   .command('smoke')
   .description('Run smoke tests on a temporary or an existing cluster')
-if (isAsked('smoke')) (await import('./smoke/command.ts')).defineSmoke(smoke)
+if (isInvoked('smoke')) (await import('./smoke/command.ts')).defineSmoke(smoke)
 
 program
   .command('completion')
@@ -151,11 +151,11 @@ try {
   await program.parseAsync()
 } catch (error) {
   // Exit now, because worker threads that already started would keep the process alive.
-  process.exit(explain(error))
+  process.exit(reportError(error))
 }
 
 /** Prints user errors as a message, and anything else, which is a bug, with its stack trace. */
-function explain(error: unknown): number {
+function reportError(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode
   if (error instanceof ConfigError || error instanceof NodeRefused) {
     console.error(error.message.replace(/^/gm, 'plasma: '))

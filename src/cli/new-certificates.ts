@@ -14,7 +14,7 @@ export interface NewFile {
 
 /** Long, because replacing the CA affects every client. */
 const AUTHORITY_DAYS = 3650
-const DAYS = 825
+const CERTIFICATE_DAYS = 825
 
 export interface CertifiedCluster {
   readonly names: readonly string[]
@@ -37,12 +37,16 @@ export async function newCertificates(
     names.map(async (name) =>
       pair(
         name,
-        await authority.issue({ name, hosts: hostsOf(name, host, advertise), days: DAYS }),
+        await authority.issue({
+          name,
+          hosts: hostsOf(name, host, advertise),
+          days: CERTIFICATE_DAYS,
+        }),
       ),
     ),
   )
   const uri = `spiffe://${cluster}/service-account/client`
-  const client = await authority.issue({ name: 'client', hosts: [], uri, days: DAYS })
+  const client = await authority.issue({ name: 'client', hosts: [], uri, days: CERTIFICATE_DAYS })
   return [...pair('ca', authority.issued), ...nodes.flat(), ...pair('client', client)]
 }
 

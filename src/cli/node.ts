@@ -4,8 +4,8 @@
 
 import { loadConfig } from '../config/load.ts'
 import { startNode } from '../node/start.ts'
-import { whenParentEnds } from './parent.ts'
-import { onWishToEnd } from './signals.ts'
+import { onParentExit } from './parent.ts'
+import { onShutdownSignal } from './signals.ts'
 import { versionOfPackage } from './version.ts'
 
 export interface NodeCommandOptions {
@@ -23,10 +23,10 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
     sets: options.set,
   })
   // The parent was killed, so nothing waits for a graceful shutdown.
-  whenParentEnds(() => process.exit(0))
+  onParentExit(() => process.exit(0))
   const node = await startNode(config, { ...options, version: versionOfPackage() })
-  const end = (again: boolean): void => {
-    if (again) process.exit(130)
+  const shutdown = (force: boolean): void => {
+    if (force) process.exit(130)
     node.stop().then(
       () => process.exit(0),
       (error: unknown) => {
@@ -36,5 +36,5 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
     )
   }
   // On a terminal, SIGHUP means that the terminal closed. Otherwise it reloads the certificates.
-  onWishToEnd(end, process.stdout.isTTY ? undefined : node.renew)
+  onShutdownSignal(shutdown, process.stdout.isTTY ? undefined : node.renew)
 }

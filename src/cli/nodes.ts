@@ -6,21 +6,21 @@ import { loadConfig } from '../config/load.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { NodeRefused } from '../node/refused.ts'
 
-export interface KnownNode {
+export interface ConfiguredNode {
   readonly file: string
   readonly config: NodeConfig
 }
 
 /** Loads one config file, or all config files of a directory in name order. */
-export function nodesOf(place: string, sets: readonly string[]): KnownNode[] {
-  const files = isDirectory(place)
-    ? readdirSync(place)
+export function loadNodeConfigs(path: string, sets: readonly string[]): ConfiguredNode[] {
+  const files = isDirectory(path)
+    ? readdirSync(path)
         .filter((name) => /\.ya?ml$/.test(name))
         .sort()
-        .map((name) => join(place, name))
-    : [place]
+        .map((name) => join(path, name))
+    : [path]
   if (files.length === 0) {
-    throw new NodeRefused(`no config files in ${place}; create them with plasma init ${place}`)
+    throw new NodeRefused(`no config files in ${path}; create them with plasma init ${path}`)
   }
   const nodes = files.map((file) => ({
     file,
@@ -37,6 +37,6 @@ export function nodesOf(place: string, sets: readonly string[]): KnownNode[] {
   return nodes
 }
 
-function isDirectory(place: string): boolean {
-  return statSync(place, { throwIfNoEntry: false })?.isDirectory() ?? false
+function isDirectory(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false
 }

@@ -21,17 +21,17 @@ interface LogRecord {
 const WARN = 40
 const ERROR = 50
 
-export function notable(line: string): string | undefined {
+export function formatLogLine(line: string): string | undefined {
   const record = parse(line)
   if (record === undefined) return line === '' ? undefined : line
-  const sentence = sentenceOf(record)
-  if (sentence === undefined) return undefined
+  const summary = summarize(record)
+  if (summary === undefined) return undefined
   const paint = record.level >= ERROR ? colors.red : record.level >= WARN ? colors.yellow : String
   const at = record.time === undefined ? '' : new Date(record.time).toTimeString().slice(0, 8)
-  return ` ${colors.dim(at)}  ${record.node ?? ''}  ${paint(sentence)}`
+  return ` ${colors.dim(at)}  ${record.node ?? ''}  ${paint(summary)}`
 }
 
-function sentenceOf({ level, msg, ...record }: LogRecord): string | undefined {
+function summarize({ level, msg, ...record }: LogRecord): string | undefined {
   if (level < WARN && isOfOtherGroup(record.actor)) return undefined
   switch (msg) {
     case 'role':

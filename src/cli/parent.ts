@@ -6,7 +6,7 @@ import { Socket } from 'node:net'
 export const PARENT_FD = 'PLASMA_PARENT_FD'
 
 /** Does nothing if the process was started without the pipe. */
-export function whenParentEnds(ended: () => void): void {
+export function onParentExit(ended: () => void): void {
   const fd = Number(process.env[PARENT_FD])
   delete process.env[PARENT_FD]
   if (!Number.isInteger(fd) || fd < 3) return

@@ -3,21 +3,21 @@
  * launcher and `plasma up` each forward it, so signals in quick succession count as one.
  */
 
-const MOMENT_MS = 1500
+const DEBOUNCE_MS = 1500
 
 /**
  * Calls `end` with false for the first signal and true (force) for later ones. SIGHUP also shuts
  * down, unless `hangUp` is given.
  */
-export function onWishToEnd(end: (again: boolean) => void, hangUp?: () => void): void {
+export function onShutdownSignal(end: (force: boolean) => void, hangUp?: () => void): void {
   let firstMs: number | undefined
-  const take = (): void => {
+  const onSignal = (): void => {
     const nowMs = performance.now()
-    if (firstMs !== undefined && nowMs - firstMs < MOMENT_MS) return
-    const again = firstMs !== undefined
+    if (firstMs !== undefined && nowMs - firstMs < DEBOUNCE_MS) return
+    const force = firstMs !== undefined
     firstMs ??= nowMs
-    end(again)
+    end(force)
   }
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, take)
-  process.on('SIGHUP', hangUp ?? take)
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, onSignal)
+  process.on('SIGHUP', hangUp ?? onSignal)
 }

@@ -1,10 +1,10 @@
 /** `plasma status`: prints the status of each node as tables or JSON. */
 
 import { glanceAt } from '../node/glance.ts'
-import { askStatus, httpUrl } from './ask.ts'
+import { fetchStatus, httpUrl } from './ask.ts'
 import { type CredentialFlags, credentialsOf, credentialsOfNode } from './credentials.ts'
-import { nodesOf } from './nodes.ts'
-import { type Asked, nodesTable, shardsTable } from './tables.ts'
+import { loadNodeConfigs } from './nodes.ts'
+import { type NodeStatus, nodesTable, shardsTable } from './tables.ts'
 
 export interface StatusOptions extends CredentialFlags {
   readonly json: boolean
@@ -12,25 +12,27 @@ export interface StatusOptions extends CredentialFlags {
 }
 
 /** Returns the exit code: 1 if a node did not respond. */
-export async function runStatus(place: string, options: StatusOptions): Promise<number> {
-  const asked = await Promise.all(askedIn(place, options))
-  if (options.json) console.log(JSON.stringify(asked, null, 2))
-  else console.log(`${nodesTable(asked)}\n\n${shardsTable(asked)}`)
-  return asked.every(({ report }) => report !== undefined) ? 0 : 1
+export async function runStatus(location: string, options: StatusOptions): Promise<number> {
+  const statuses = await Promise.all(fetchAll(location, options))
+  if (options.json) console.log(JSON.stringify(statuses, null, 2))
+  else console.log(`${nodesTable(statuses)}\n\n${shardsTable(statuses)}`)
+  return statuses.every(({ report }) => report !== undefined) ? 0 : 1
 }
 
-function askedIn(place: string, flags: StatusOptions): Promise<Asked>[] {
+function fetchAll(location: string, flags: StatusOptions): Promise<NodeStatus>[] {
   const given = credentialsOf(flags)
   const { token } = flags
-  const address = /^(?:(https?):\/\/)?([^/]+:\d+)\/?$/.exec(place)
+  const address = /^(?:(https?):\/\/)?([^/]+:\d+)\/?$/.exec(location)
   if (address !== null) {
     const [, scheme = given === undefined ? 'http' : 'https', hostAndPort] = address
     const target = { url: `${scheme}://${hostAndPort}`, credentials: () => given, token }
-    return [askStatus(target).then((answer) => ({ name: answer.report?.node ?? place, ...answer }))]
+    return [
+      fetchStatus(target).then((answer) => ({ name: answer.report?.node ?? location, ...answer })),
+    ]
   }
-  return nodesOf(place, []).map(async ({ config }) => ({
+  return loadNodeConfigs(location, []).map(async ({ config }) => ({
     name: config.node,
-    ...(await askStatus({
+    ...(await fetchStatus({
       url: httpUrl(config),
       credentials: () => given ?? credentialsOfNode(config),
       token: token || glanceAt(config),

@@ -3,15 +3,15 @@
 import Table, { type HorizontalAlignment } from 'cli-table3'
 import colors from 'picocolors'
 import type { GroupReport, ShardReport, StatusReport } from '../node/status-report.ts'
-import type { Answer } from './ask.ts'
+import type { StatusResult } from './ask.ts'
 
-export interface Asked extends Answer {
+export interface NodeStatus extends StatusResult {
   readonly name: string
 }
 
 /** A one-line summary of Chainfire: leader, revision and write rate. */
-export function chainfireLine(asked: readonly Asked[], putsPerSecond: number): string {
-  const groups = asked.flatMap(({ name, report }) => {
+export function chainfireLine(statuses: readonly NodeStatus[], putsPerSecond: number): string {
+  const groups = statuses.flatMap(({ name, report }) => {
     const group = report && chainfireOf(report)
     return group === undefined ? [] : [{ name, ...group }]
   })
@@ -43,9 +43,9 @@ const NODE_COLUMNS: readonly Column[] = [
   ['http', 'left'],
 ]
 
-export function nodesTable(asked: readonly Asked[]): string {
+export function nodesTable(statuses: readonly NodeStatus[]): string {
   const table = plainTable(NODE_COLUMNS)
-  for (const { name, report } of asked) {
+  for (const { name, report } of statuses) {
     const group = report && chainfireOf(report)
     if (report === undefined || group === undefined) {
       table.push([name, colors.red('down'), ...NODE_COLUMNS.slice(2).map(() => '')])
@@ -64,12 +64,12 @@ export function nodesTable(asked: readonly Asked[]): string {
       report.http,
     ])
   }
-  const warnings = asked
+  const warnings = statuses
     .filter(({ report }) => report?.noSync)
     .map(({ name }) =>
       colors.red(` ${name}: unsafe.noSync is on: a machine crash can lose acknowledged writes`),
     )
-  const failures = asked
+  const failures = statuses
     .filter(({ failure }) => failure !== undefined)
     .map(({ name, failure }) => colors.red(` ${name}: ${failure}`))
   return [table.toString(), ...warnings, ...failures].join('\n')
@@ -87,9 +87,9 @@ const SHARD_COLUMNS: readonly Column[] = [
   ['groups', 'left'],
 ]
 
-export function shardsTable(asked: readonly Asked[]): string {
+export function shardsTable(statuses: readonly NodeStatus[]): string {
   const table = plainTable(SHARD_COLUMNS)
-  for (const { name, report } of asked) {
+  for (const { name, report } of statuses) {
     for (const shard of report?.shards ?? []) {
       table.push([
         name,

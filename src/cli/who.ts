@@ -1,23 +1,23 @@
 /** Resolves a command's token from `--token` or from the saved login. */
 
 import type { TokenSource } from '../client/endpoints.ts'
-import { loginAt } from './iam/login-file.ts'
-import type { WhoFlags } from './who-flags.ts'
+import { loadLogin } from './iam/login-file.ts'
+import type { ConnectionFlags } from './who-flags.ts'
 
 /** Returns undefined if there is neither a token nor a login. */
-export async function tokenOf(flags: WhoFlags): Promise<string | undefined> {
+export async function tokenOf(flags: ConnectionFlags): Promise<string | undefined> {
   // An empty PLASMA_TOKEN counts as unset.
-  if (flags.token || loginAt(flags.endpoints) === undefined) return flags.token
+  if (flags.token || loadLogin(flags.endpoints) === undefined) return flags.token
   // Loaded on demand, because it imports the gRPC client.
-  const { loggedIn } = await import('./iam/renewal.ts')
-  return loggedIn(flags)
+  const { currentAccessToken } = await import('./iam/renewal.ts')
+  return currentAccessToken(flags)
 }
 
 /** Less than the margin by which a login is renewed ahead of its expiry. */
 const RECHECK_MS = 10_000
 
 /** Like `tokenOf`, for commands that can run longer than an access token lasts. */
-export async function renewedTokenOf(flags: WhoFlags): Promise<TokenSource | undefined> {
+export async function renewedTokenOf(flags: ConnectionFlags): Promise<TokenSource | undefined> {
   const first = await tokenOf(flags)
   if (flags.token || !first) return first
   let current = Promise.resolve(first)

@@ -5,7 +5,7 @@ import type { Iam } from './iam.ts'
 
 export type { AuditRecord }
 
-export interface AuditQuestion {
+export interface AuditQuery {
   /** A node name, or `admin` for administrative changes. */
   readonly node: string
   readonly filter: Partial<AuditFilter>
@@ -13,18 +13,18 @@ export interface AuditQuestion {
 }
 
 const ANY: AuditFilter = { fromMs: 0n, toMs: 0n, kind: '', principal: '', action: '', outcome: '' }
-const PAGE = 1000
+const AUDIT_PAGE_SIZE = 1000
 
 /** Calls `damaged` for each record that cannot be read. */
 export async function* auditRecords(
   iam: Iam,
-  question: AuditQuestion,
+  query: AuditQuery,
   damaged: (node: string, number: bigint) => void,
 ): AsyncGenerator<AuditRecord, void, void> {
-  const filter = { ...ANY, ...question.filter }
+  const filter = { ...ANY, ...query.filter }
   let from = 0n
   do {
-    const page = await iam.listAudit({ ...question, filter, from, limit: PAGE })
+    const page = await iam.listAudit({ ...query, filter, from, limit: AUDIT_PAGE_SIZE })
     yield* page.records
     for (const number of page.damaged) damaged(page.node, number)
     from = page.next

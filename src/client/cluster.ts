@@ -28,25 +28,25 @@ export class Cluster {
   async members(options: CallOptions = {}): Promise<readonly Member[]> {
     const { fullName, methods } = ClusterDefinition
     const request = { linearizable: true }
-    const answer = await this.#endpoints.read(fullName, methods.memberList, request, options)
-    return answer.members
+    const response = await this.#endpoints.read(fullName, methods.memberList, request, options)
+    return response.members
   }
 
   /** The status of `options.endpoint`, or of the current endpoint. */
   async status(options: CallOptions = {}): Promise<EndpointStatus> {
     const { fullName, methods } = MaintenanceDefinition
-    const answer = await this.#endpoints.read(fullName, methods.status, {}, options)
+    const response = await this.#endpoints.read(fullName, methods.status, {}, options)
     return {
-      version: answer.version,
-      memberId: answer.header?.memberId ?? 0n,
-      clusterId: answer.header?.clusterId ?? 0n,
-      leaderId: answer.leader,
-      revision: Number(answer.header?.revision ?? 0n),
-      raftTerm: Number(answer.raftTerm),
-      raftIndex: Number(answer.raftIndex),
-      raftAppliedIndex: Number(answer.raftAppliedIndex),
-      databaseBytes: Number(answer.dbSize),
-      errors: answer.errors,
+      version: response.version,
+      memberId: response.header?.memberId ?? 0n,
+      clusterId: response.header?.clusterId ?? 0n,
+      leaderId: response.leader,
+      revision: Number(response.header?.revision ?? 0n),
+      raftTerm: Number(response.raftTerm),
+      raftIndex: Number(response.raftIndex),
+      raftAppliedIndex: Number(response.raftAppliedIndex),
+      databaseBytes: Number(response.dbSize),
+      errors: response.errors,
     }
   }
 }

@@ -27,13 +27,13 @@ export interface UnaryMethod<Request, Response> {
 }
 
 /** Routes a request to a preferred endpoint, and exchanges routing metadata. */
-export interface Heading {
+export interface RouteHint {
   /** The endpoint for the first attempt, if it is connected. */
-  readonly first: string | undefined
+  readonly preferred: string | undefined
   readonly fields: Readonly<Record<string, string>>
-  hears(fields: Metadata): void
+  onMetadata(fields: Metadata): void
   /** Called if the preferred endpoint does not respond. */
-  lost(): void
+  onUnreachable(): void
 }
 
 export interface CallOptions {
@@ -43,7 +43,7 @@ export interface CallOptions {
   readonly tryMs?: number
   /** Sends the request to this endpoint only. */
   readonly endpoint?: string
-  readonly heading?: Heading | undefined
+  readonly route?: RouteHint | undefined
 }
 
 export interface WriteOptions extends CallOptions {
@@ -78,14 +78,14 @@ export interface ClientTls {
 }
 
 /** The result of the last attempt, and whether an earlier one got no response. */
-type Tried<Response> =
+type AttemptResult<Response> =
   | { readonly response: Response; readonly lost: boolean; readonly failure: undefined }
   | { readonly lost: boolean; readonly failure: CallFailed }
 
-export interface AnswerStream<Response> {
+export interface ResponseStream<Response> {
   readonly stream: ClientReadableStream<Response>
   /** Moves later requests to another endpoint. */
-  leave(): void
+  failOver(): void
   failure(error: ServiceError): CallFailed
 }
 
@@ -107,8 +107,8 @@ export interface EndpointsOptions {
 
 const BACKOFF_MS = 25
 /** With less time left, another attempt would only hide why the last one failed. */
-const LEAST_LEFT_MS = 250
-const UNLIMITED = {
+const MIN_RETRY_BUDGET_MS = 250
+const CHANNEL_OPTIONS = {
   'grpc.max_receive_message_length': -1,
   'grpc.max_send_message_length': -1,
   'grpc.initial_reconnect_backoff_ms': 100,
@@ -126,16 +126,18 @@ export class Endpoints {
     if (options.endpoints.length === 0) throw new Error('a client needs at least one endpoint')
     this.#options = options
     const { token } = options
-    const settings = !token ? UNLIMITED : { ...UNLIMITED, interceptors: [showing(token)] }
+    const settings = !token
+      ? CHANNEL_OPTIONS
+      : { ...CHANNEL_OPTIONS, interceptors: [bearerInterceptor(token)] }
     this.#clients = options.endpoints.map((given) => {
       const [scheme, endpoint] = given.includes('://')
         ? given.replace(/\/$/, '').split('://')
         : ['', given]
       const secure = scheme === '' ? options.tls !== undefined : scheme === 'https'
-      const how = secure ? secureBy(options.tls) : credentials.createInsecure()
+      const channelCredentials = secure ? tlsCredentials(options.tls) : credentials.createInsecure()
       return {
         endpoint: endpoint as string,
-        client: new Client(endpoint as string, how, settings),
+        client: new Client(endpoint as string, channelCredentials, settings),
       }
     })
   }
@@ -158,18 +160,18 @@ export class Endpoints {
     service: string,
     method: UnaryMethod<Request, Response>,
     request: Request,
-  ): AnswerStream<Response> {
-    const at = this.current()
-    const stream = at.client.makeServerStreamRequest(
+  ): ResponseStream<Response> {
+    const connection = this.current()
+    const stream = connection.client.makeServerStreamRequest(
       `/${service}/${method.name}`,
       (bytes: Buffer) => bytes,
       (bytes: Buffer) => method.responseType.decode(bytes),
-      encoded(at, method, request),
+      encodeRequest(connection, method, request),
     )
-    const leave = (): void => {
-      if (at === this.current()) this.rotate()
+    const failOver = (): void => {
+      if (connection === this.current()) this.rotate()
     }
-    return { stream, leave, failure: (error) => failureOf(at.endpoint, error) }
+    return { stream, failOver, failure: (error) => failureOf(connection.endpoint, error) }
   }
 
   /** Retries across endpoints until the deadline. Rejects with `CallFailed`. */
@@ -180,9 +182,9 @@ export class Endpoints {
     options: CallOptions = {},
   ): Promise<Response> {
     const path = pathOf(service, method)
-    const tried = await this.#try({ path, method, request, repeatable: true, options })
-    if (tried.failure !== undefined) throw tried.failure
-    return tried.response
+    const result = await this.#try({ path, method, request, repeatable: true, options })
+    if (result.failure !== undefined) throw result.failure
+    return result.response
   }
 
   /**
@@ -196,44 +198,44 @@ export class Endpoints {
     { repeatable = false, ...options }: WriteOptions = {},
   ): Promise<Written<Response>> {
     const path = pathOf(service, method)
-    const tried = await this.#try({ path, method, request, repeatable, options })
-    const { lost, failure } = tried
-    if (failure !== undefined) throw lost ? failure.afterLost() : failure
-    return { response: tried.response, lost }
+    const result = await this.#try({ path, method, request, repeatable, options })
+    const { lost, failure } = result
+    if (failure !== undefined) throw lost ? failure.withUnknownOutcome() : failure
+    return { response: result.response, lost }
   }
 
   close(): void {
     for (const { client } of this.#clients) client.close()
   }
 
-  async #try<Request, Response>(call: Call<Request, Response>): Promise<Tried<Response>> {
+  async #try<Request, Response>(call: Call<Request, Response>): Promise<AttemptResult<Response>> {
     const { repeatable, options } = call
-    const { endpoint, heading } = options
+    const { endpoint, route } = options
     const deadline = Date.now() + (options.timeoutMs ?? this.#options.timeoutMs)
-    let better = endpoint === undefined ? this.#better(heading?.first) : undefined
-    for (let lost = false; ; better = undefined) {
-      const at = better ?? this.#pick(endpoint)
+    let readyConnection = endpoint === undefined ? this.#better(route?.preferred) : undefined
+    for (let lost = false; ; readyConnection = undefined) {
+      const connection = readyConnection ?? this.#pick(endpoint)
       try {
-        await connected(at, deadline)
+        await awaitConnection(connection, deadline)
         const tryMs = repeatable ? (options.tryMs ?? Infinity) : Infinity
         const until = Math.min(deadline, Date.now() + tryMs)
-        return { response: await unary(at, call, until), lost, failure: undefined }
+        return { response: await unary(connection, call, until), lost, failure: undefined }
       } catch (error) {
         if (!(error instanceof CallFailed)) throw error
-        if (better !== undefined && LOST.has(error.code)) heading?.lost()
-        if (!this.#again(error, repeatable, deadline)) return { lost, failure: error }
+        if (readyConnection !== undefined && RETRYABLE_CODES.has(error.code)) route?.onUnreachable()
+        if (!this.#shouldRetry(error, repeatable, deadline)) return { lost, failure: error }
         lost ||= error.outcome === 'unknown'
         // When concurrent requests fail together, only the first one rotates the endpoint.
-        if (endpoint === undefined && at === this.current()) this.rotate()
+        if (endpoint === undefined && connection === this.current()) this.rotate()
         await new Promise((resolve) => setTimeout(resolve, BACKOFF_MS))
       }
     }
   }
 
-  #again(error: CallFailed, repeatable: boolean, deadline: number): boolean {
-    if (Date.now() + LEAST_LEFT_MS >= deadline) return false
+  #shouldRetry(error: CallFailed, repeatable: boolean, deadline: number): boolean {
+    if (Date.now() + MIN_RETRY_BUDGET_MS >= deadline) return false
     if (error.outcome === 'not-done') return true
-    return repeatable && (LOST.has(error.code) || error.isUndetermined)
+    return repeatable && (RETRYABLE_CODES.has(error.code) || error.isUndetermined)
   }
 
   /** Returns the connection only if it is ready now. */
@@ -255,7 +257,7 @@ const pathOf = (service: string, { name }: { readonly name: string }): string =>
   `/${service}/${name}`
 
 /** Adds the bearer token to every request and stream. */
-const showing =
+const bearerInterceptor =
   (token: TokenSource): Interceptor =>
   (options, next) =>
     new InterceptingCall(next(options), {
@@ -274,27 +276,27 @@ const showing =
       },
     })
 
-function secureBy({ ca, cert, key }: ClientTls = {}): ChannelCredentials {
+function tlsCredentials({ ca, cert, key }: ClientTls = {}): ChannelCredentials {
   // An intermediate CA is a trust anchor too, as for etcdctl.
   const trust = ca ? { ca, allowPartialTrustChain: true } : {}
   return credentials.createFromSecureContext(createSecureContext({ ...trust, cert, key }))
 }
 
 /** The statuses after which an idempotent request is retried. */
-const LOST = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXCEEDED])
+const RETRYABLE_CODES = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXCEEDED])
 
 const CONNECT_MS = 1_000
 
 /**
  * Waits for the connection first, so that a connection failure proves that a write was not sent.
  */
-function connected(at: Connection, deadline: number): Promise<void> {
+function awaitConnection(connection: Connection, deadline: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const until = Math.min(deadline, Date.now() + CONNECT_MS)
-    at.client.waitForReady(until, (error) => {
+    connection.client.waitForReady(until, (error) => {
       if (!error) return resolve()
-      const text = `no connection to ${at.endpoint} within ${CONNECT_MS} ms`
-      reject(new CallFailed(at.endpoint, status.UNAVAILABLE, text, 'not-done'))
+      const text = `no connection to ${connection.endpoint} within ${CONNECT_MS} ms`
+      reject(new CallFailed(connection.endpoint, status.UNAVAILABLE, text, 'not-done'))
     })
   })
 }
@@ -303,8 +305,8 @@ function connected(at: Connection, deadline: number): Promise<void> {
  * Encodes before the call. gRPC would report a failure as INTERNAL, which makes a write
  * undetermined.
  */
-function encoded<Request>(
-  at: Connection,
+function encodeRequest<Request>(
+  connection: Connection,
   method: UnaryMethod<Request, unknown>,
   request: Request,
 ): Buffer {
@@ -312,31 +314,31 @@ function encoded<Request>(
     return Buffer.from(encodeMessage(method.requestType, request))
   } catch (error) {
     const text = `the ${method.name} request is invalid: ${(error as Error).message}`
-    throw new CallFailed(at.endpoint, status.INVALID_ARGUMENT, text, 'refused')
+    throw new CallFailed(connection.endpoint, status.INVALID_ARGUMENT, text, 'refused')
   }
 }
 
 function unary<Request, Response>(
-  at: Connection,
+  connection: Connection,
   { path, method, request, options }: Call<Request, Response>,
   deadline: number,
 ): Promise<Response> {
-  const { heading } = options
+  const { route } = options
   const metadata = new Metadata()
-  for (const [name, value] of Object.entries(heading?.fields ?? {})) metadata.set(name, value)
+  for (const [name, value] of Object.entries(route?.fields ?? {})) metadata.set(name, value)
   return new Promise((resolve, reject) => {
-    const call = at.client.makeUnaryRequest(
+    const call = connection.client.makeUnaryRequest(
       path,
       (bytes: Buffer) => bytes,
       (bytes: Buffer) => method.responseType.decode(bytes),
-      encoded(at, method, request),
+      encodeRequest(connection, method, request),
       metadata,
       { deadline },
       (error: ServiceError | null, response?: Response) => {
-        if (error) reject(failureOf(at.endpoint, error))
+        if (error) reject(failureOf(connection.endpoint, error))
         else resolve(response as Response)
       },
     )
-    if (heading !== undefined) call.on('metadata', (fields: Metadata) => heading.hears(fields))
+    if (route !== undefined) call.on('metadata', (fields: Metadata) => route.onMetadata(fields))
   })
 }

@@ -34,14 +34,14 @@ export class CallFailed extends Error {
   }
 
   /** Returns this failure with an unknown outcome, because an earlier attempt got no response. */
-  afterLost(): CallFailed {
+  withUnknownOutcome(): CallFailed {
     const text = `${this.message}; an earlier attempt got no response and may have been applied`
     return new CallFailed(this.endpoint, this.code, text, 'unknown')
   }
 }
 
 /** Statuses that leave the outcome of a write unknown. */
-const OPEN = new Set<number>([
+const AMBIGUOUS_CODES = new Set<number>([
   status.UNAVAILABLE,
   status.DEADLINE_EXCEEDED,
   status.CANCELLED,
@@ -49,7 +49,7 @@ const OPEN = new Set<number>([
   status.INTERNAL,
 ])
 /** etcd errors which guarantee that nothing was proposed. */
-const NOTHING_DONE = new Set(['etcdserver: no leader', 'etcdserver: too many requests'])
+const NOT_APPLIED_MESSAGES = new Set(['etcdserver: no leader', 'etcdserver: too many requests'])
 
 export function failureOf(endpoint: string, error: ServiceError): CallFailed {
   const text = error.details || error.message
@@ -57,14 +57,14 @@ export function failureOf(endpoint: string, error: ServiceError): CallFailed {
 }
 
 /** FlareDB and IAM prefix their status messages with a reason. */
-const OWN_REASON = /^(?:flaredb|iam): ([a-z-]+): /
-const reasonIn = (text: string): string | undefined => OWN_REASON.exec(text)?.[1]
-const OWN_NOTHING_DONE = new Set(['unavailable', 'overloaded'])
+const REASON_PREFIX = /^(?:flaredb|iam): ([a-z-]+): /
+const reasonIn = (text: string): string | undefined => REASON_PREFIX.exec(text)?.[1]
+const NOT_APPLIED_REASONS = new Set(['unavailable', 'overloaded'])
 
 function outcomeOf(code: number, text: string): FailureOutcome {
   const reason = reasonIn(text)
   if (reason === 'undetermined') return 'unknown'
-  if (reason !== undefined) return OWN_NOTHING_DONE.has(reason) ? 'not-done' : 'refused'
-  if (NOTHING_DONE.has(text)) return 'not-done'
-  return OPEN.has(code) ? 'unknown' : 'refused'
+  if (reason !== undefined) return NOT_APPLIED_REASONS.has(reason) ? 'not-done' : 'refused'
+  if (NOT_APPLIED_MESSAGES.has(text)) return 'not-done'
+  return AMBIGUOUS_CODES.has(code) ? 'unknown' : 'refused'
 }

@@ -55,30 +55,30 @@ export const wireContext = ({ nowMs, sourceIp, attributes = {} }: RequestContext
   ),
 })
 
-const named = (text: string): string | undefined => (text === '' ? undefined : text)
+const nonEmpty = (text: string): string | undefined => (text === '' ? undefined : text)
 
-export const decisionOf = (told: wire.AuthorizeResponse): Decision => ({
-  allowed: told.allowed,
-  reason: told.allowed ? 'allowed' : (told.reason as Reason),
-  rule: named(told.matchedBinding),
-  role: named(told.matchedRole),
-  revision: Number(told.revision),
+export const decisionOf = (response: wire.AuthorizeResponse): Decision => ({
+  allowed: response.allowed,
+  reason: response.allowed ? 'allowed' : (response.reason as Reason),
+  rule: nonEmpty(response.matchedBinding),
+  role: nonEmpty(response.matchedRole),
+  revision: Number(response.revision),
 })
 
-export const explanationOf = (told: wire.ExplainResponse): Explanation => ({
-  decision: decisionOf(told.decision as wire.AuthorizeResponse),
-  considered: told.considered.map(consideredOf),
-  changes: told.changes,
+export const explanationOf = (response: wire.ExplainResponse): Explanation => ({
+  decision: decisionOf(response.decision as wire.AuthorizeResponse),
+  considered: response.considered.map(consideredOf),
+  changes: response.changes,
 })
 
-const consideredOf = (told: wire.ConsideredRule): Considered => ({
-  rule: told.rule,
-  kind: told.kind as Considered['kind'],
-  scope: scopeOf(told.scope),
-  principal: told.principal && principalOf(told.principal),
-  role: named(told.role),
-  verdict: told.verdict as Considered['verdict'],
-  missing: told.missing,
+const consideredOf = (response: wire.ConsideredRule): Considered => ({
+  rule: response.rule,
+  kind: response.kind as Considered['kind'],
+  scope: scopeOf(response.scope),
+  principal: response.principal && principalOf(response.principal),
+  role: nonEmpty(response.role),
+  verdict: response.verdict as Considered['verdict'],
+  missing: response.missing,
 })
 
 export const whatCanOf = ({ held, guardrails, nextPageToken }: wire.WhatCanResponse): WhatCan => ({
@@ -91,7 +91,7 @@ export const whatCanOf = ({ held, guardrails, nextPageToken }: wire.WhatCanRespo
     condition: condition && conditionOf(condition),
   })),
   guardrails,
-  next: named(nextPageToken),
+  next: nonEmpty(nextPageToken),
 })
 
 export const principalsIn = ({ principals }: wire.WhoCanResponse) => principals.map(principalOf)

@@ -15,9 +15,9 @@ export interface Proposal {
 }
 
 /** The server's limit per request. */
-const QUESTIONS_MAX = 1_000
+const MAX_REQUESTS = 1_000
 
-export class Trial {
+export class Simulation {
   readonly #iam: Iam
   readonly #operations: readonly Operation[]
 
@@ -26,31 +26,31 @@ export class Trial {
     this.#operations = operations
   }
 
-  static async of(iam: Iam, { put, remove }: Proposal): Promise<Trial> {
+  static async of(iam: Iam, { put, remove }: Proposal): Promise<Simulation> {
     const operations: Operation[] = []
     for (const record of put) {
-      const $case = (await isThere(iam, record)) ? 'update' : 'create'
+      const $case = (await exists(iam, record)) ? 'update' : 'create'
       operations.push({ does: { $case, value: wireRecord(record, 0) } })
     }
     for (const { kind, id } of remove) {
       operations.push({ does: { $case: 'delete', value: { kind, id, revision: 0n } } })
     }
-    return new Trial(iam, operations)
+    return new Simulation(iam, operations)
   }
 
   /** Returns results in request order. The proposal is validated even if there are no requests. */
-  async ask(asked: readonly Asked[]): Promise<readonly SimulatedAnswer[]> {
+  async evaluate(requests: readonly Asked[]): Promise<readonly SimulatedAnswer[]> {
     const answers: SimulatedAnswer[] = []
-    for (let at = 0; at === 0 || at < asked.length; at += QUESTIONS_MAX) {
-      const questions = asked.slice(at, at + QUESTIONS_MAX).map(authorizeRequest)
-      const told = await this.#iam.simulate({ operations: this.#operations, questions })
-      answers.push(...told.answers)
+    for (let offset = 0; offset === 0 || offset < requests.length; offset += MAX_REQUESTS) {
+      const questions = requests.slice(offset, offset + MAX_REQUESTS).map(authorizeRequest)
+      const response = await this.#iam.simulate({ operations: this.#operations, questions })
+      answers.push(...response.answers)
     }
     return answers
   }
 }
 
-async function isThere(iam: Iam, { of, record: { id } }: PolicyRecord): Promise<boolean> {
+async function exists(iam: Iam, { of, record: { id } }: PolicyRecord): Promise<boolean> {
   try {
     await iam.record(of, id)
     return true

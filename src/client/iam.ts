@@ -33,12 +33,12 @@ import type { Endpoints, UnaryMethod } from './endpoints.ts'
 const PAGE = 1_000
 
 /** A record and the revision of its last change, which is 0 for a built-in record. */
-export interface Kept {
+export interface StoredRecord {
   readonly record: PolicyRecord
   readonly revision: number
 }
 
-const keptOf = (record: WireRecord): Kept => ({
+const storedRecordOf = (record: WireRecord): StoredRecord => ({
   record: policyRecordOf(record),
   revision: Number(record.revision),
 })
@@ -63,52 +63,52 @@ export class Iam {
   }
 
   /** Returns a client that records `reason` in the audit log with each change. */
-  because(reason = ''): Iam {
+  withReason(reason = ''): Iam {
     return new Iam(this.#endpoints, reason)
   }
 
   authorize(request: AuthorizeRequest): Promise<AuthorizeResponse> {
-    return this.#ask(AUTHZ.fullName, AUTHZ.methods.authorize, request)
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.authorize, request)
   }
 
   async batchAuthorize(
     requests: readonly AuthorizeRequest[],
   ): Promise<readonly AuthorizeResponse[]> {
     const request = { requests, consistency: undefined }
-    return (await this.#ask(AUTHZ.fullName, AUTHZ.methods.batchAuthorize, request)).responses
+    return (await this.#read(AUTHZ.fullName, AUTHZ.methods.batchAuthorize, request)).responses
   }
 
   explain(request: AuthorizeRequest): Promise<ExplainResponse> {
-    return this.#ask(AUTHZ.fullName, AUTHZ.methods.explain, request)
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.explain, request)
   }
 
   whoCan(request: WhoCanRequest): Promise<WhoCanResponse> {
-    return this.#ask(AUTHZ.fullName, AUTHZ.methods.whoCan, request)
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.whoCan, request)
   }
 
   whatCan(request: WhatCanRequest): Promise<WhatCanResponse> {
-    return this.#ask(AUTHZ.fullName, AUTHZ.methods.whatCan, request)
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.whatCan, request)
   }
 
   simulate(request: SimulateRequest): Promise<SimulateResponse> {
-    return this.#ask(AUTHZ.fullName, AUTHZ.methods.simulate, request)
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.simulate, request)
   }
 
   get(request: GetRequest): Promise<WireRecord> {
-    return this.#ask(ADMIN.fullName, ADMIN.methods.get, request)
+    return this.#read(ADMIN.fullName, ADMIN.methods.get, request)
   }
 
   list(request: ListRequest): Promise<ListResponse> {
-    return this.#ask(ADMIN.fullName, ADMIN.methods.list, request)
+    return this.#read(ADMIN.fullName, ADMIN.methods.list, request)
   }
 
   /** Returns one page of audit records. */
   listAudit(request: ListAuditRequest): Promise<ListAuditResponse> {
-    return this.#ask(AUDIT.fullName, AUDIT.methods.listAudit, request)
+    return this.#read(AUDIT.fullName, AUDIT.methods.listAudit, request)
   }
 
   async listChains(): Promise<readonly AuditChain[]> {
-    return (await this.#ask(AUDIT.fullName, AUDIT.methods.listChains, {})).chains
+    return (await this.#read(AUDIT.fullName, AUDIT.methods.listChains, {})).chains
   }
 
   /** Atomic. Retried only if it certainly was not applied. */
@@ -118,32 +118,32 @@ export class Iam {
   }
 
   /** Iterates over all records of a kind, optionally within an org or project. */
-  async *records(kind: RecordKind, within = ''): AsyncGenerator<Kept, void, void> {
+  async *records(kind: RecordKind, within = ''): AsyncGenerator<StoredRecord, void, void> {
     for (let pageToken = ''; ; ) {
       const page = await this.list({ kind, within, pageSize: PAGE, pageToken })
-      for (const record of page.records) yield keptOf(record)
+      for (const record of page.records) yield storedRecordOf(record)
       if (page.nextPageToken === '') return
       pageToken = page.nextPageToken
     }
   }
 
-  async record(kind: RecordKind, id: string): Promise<Kept> {
-    return keptOf(await this.get({ kind, id }))
+  async record(kind: RecordKind, id: string): Promise<StoredRecord> {
+    return storedRecordOf(await this.get({ kind, id }))
   }
 
   /** Atomic. */
-  create(...records: readonly PolicyRecord[]): Promise<readonly Kept[]> {
+  create(...records: readonly PolicyRecord[]): Promise<readonly StoredRecord[]> {
     return this.write(records.map((record) => ({ record })))
   }
 
   /** Fails if the record changed after the given revision. */
-  async update(kept: Kept): Promise<Kept> {
-    const [now] = await this.write([kept])
-    return now as Kept
+  async update(stored: StoredRecord): Promise<StoredRecord> {
+    const [now] = await this.write([stored])
+    return now as StoredRecord
   }
 
   /** Atomic. */
-  async write(changes: readonly Change[]): Promise<readonly Kept[]> {
+  async write(changes: readonly Change[]): Promise<readonly StoredRecord[]> {
     const operations = changes.map(
       ({ record, revision }): Operation => ({
         does: {
@@ -152,7 +152,7 @@ export class Iam {
         },
       }),
     )
-    return (await this.change({ operations, reason: this.#reason })).records.map(keptOf)
+    return (await this.change({ operations, reason: this.#reason })).records.map(storedRecordOf)
   }
 
   async remove(kind: RecordKind, id: string): Promise<void> {
@@ -160,7 +160,7 @@ export class Iam {
     await this.change({ operations: [operation], reason: this.#reason })
   }
 
-  #ask<Request, Response>(
+  #read<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
     request: Request,

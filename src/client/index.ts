@@ -15,6 +15,6 @@ export type {
   Transaction,
   TxnResult,
 } from './kv.ts'
-export type { Lease, LeaseLeft } from './lease.ts'
+export type { Lease, LeaseTimeToLive } from './lease.ts'
 export { type KeyValue, type Span, type Text, textOf } from './shapes.ts'
 export type { WatchBatch, WatchEvent, WatchOptions } from './watch.ts'

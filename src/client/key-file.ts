@@ -25,7 +25,7 @@ export const publicKeyOf = ({ x }: KeyFile): Uint8Array =>
   new Uint8Array(Buffer.from(x, 'base64url'))
 
 /** Signs a JWT assertion (RFC 7523) that is valid for one minute. */
-export async function assertionBy(file: KeyFile): Promise<string> {
+export async function signAssertion(file: KeyFile): Promise<string> {
   // Backdated, so that a node with a slow clock accepts it.
   const iat = Math.floor(Date.now() / 1000) - SKEW_SECONDS / 2
   const { principal, issuer: aud } = file

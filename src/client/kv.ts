@@ -84,12 +84,12 @@ export class Kv {
 
   async get(key: Text, options: GetOptions = {}): Promise<GetResult> {
     const request = rangeOf(key, options)
-    const answer = await this.#endpoints.read(SERVICE, METHODS.range, request, options)
+    const response = await this.#endpoints.read(SERVICE, METHODS.range, request, options)
     return {
-      revision: Number(answer.header?.revision ?? 0n),
-      kvs: answer.kvs.map(keyValueOf),
-      count: Number(answer.count),
-      more: answer.more,
+      revision: Number(response.header?.revision ?? 0n),
+      kvs: response.kvs.map(keyValueOf),
+      count: Number(response.count),
+      more: response.more,
     }
   }
 
@@ -106,10 +106,10 @@ export class Kv {
       ignoreValue: false,
       ignoreLease: false,
     }
-    const { response: answer } = await this.#endpoints.write(SERVICE, METHODS.put, request, options)
+    const { response } = await this.#endpoints.write(SERVICE, METHODS.put, request, options)
     return {
-      revision: Number(answer.header?.revision ?? 0n),
-      prevKv: answer.prevKv && keyValueOf(answer.prevKv),
+      revision: Number(response.header?.revision ?? 0n),
+      prevKv: response.prevKv && keyValueOf(response.prevKv),
     }
   }
 
@@ -118,13 +118,8 @@ export class Kv {
     options: Span & CallOptions = {},
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
     const request = { ...spanOf(key, options), prevKv: false }
-    const { response: answer } = await this.#endpoints.write(
-      SERVICE,
-      METHODS.deleteRange,
-      request,
-      options,
-    )
-    return { revision: Number(answer.header?.revision ?? 0n), deleted: Number(answer.deleted) }
+    const { response } = await this.#endpoints.write(SERVICE, METHODS.deleteRange, request, options)
+    return { revision: Number(response.header?.revision ?? 0n), deleted: Number(response.deleted) }
   }
 
   async txn(transaction: Transaction, options: CallOptions = {}): Promise<TxnResult> {
@@ -133,11 +128,11 @@ export class Kv {
       success: transaction.success.map(opOf),
       failure: (transaction.failure ?? []).map(opOf),
     }
-    const { response: answer } = await this.#endpoints.write(SERVICE, METHODS.txn, request, options)
+    const { response } = await this.#endpoints.write(SERVICE, METHODS.txn, request, options)
     return {
-      revision: Number(answer.header?.revision ?? 0n),
-      succeeded: answer.succeeded,
-      responses: answer.responses,
+      revision: Number(response.header?.revision ?? 0n),
+      succeeded: response.succeeded,
+      responses: response.responses,
     }
   }
 

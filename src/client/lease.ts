@@ -12,9 +12,9 @@ import { CallFailed, failureOf } from './failure.ts'
 const SERVICE = LeaseDefinition.fullName
 const METHODS = LeaseDefinition.methods
 /** The statuses after which the next request uses another endpoint. */
-const LOST = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXCEEDED])
+const FAILOVER_CODES = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXCEEDED])
 
-export interface LeaseLeft {
+export interface LeaseTimeToLive {
   /** -1 if the lease does not exist. */
   readonly ttl: number
   readonly grantedTtl: number
@@ -34,13 +34,8 @@ export class Lease {
     options: CallOptions & { readonly id?: bigint } = {},
   ): Promise<{ readonly id: bigint; readonly ttl: number }> {
     const request = { TTL: BigInt(ttl), ID: options.id ?? 0n }
-    const { response: answer } = await this.#endpoints.write(
-      SERVICE,
-      METHODS.leaseGrant,
-      request,
-      options,
-    )
-    return { id: answer.ID, ttl: Number(answer.TTL) }
+    const { response } = await this.#endpoints.write(SERVICE, METHODS.leaseGrant, request, options)
+    return { id: response.ID, ttl: Number(response.TTL) }
   }
 
   async revoke(id: bigint, options: CallOptions = {}): Promise<void> {
@@ -58,12 +53,12 @@ export class Lease {
       { deadline: Date.now() + (options.timeoutMs ?? 5_000) },
     )
     return new Promise((resolve, reject) => {
-      call.on('data', (answer: LeaseKeepAliveResponse) => {
-        resolve(Number(answer.TTL))
+      call.on('data', (response: LeaseKeepAliveResponse) => {
+        resolve(Number(response.TTL))
         call.cancel()
       })
       call.on('error', (error: ServiceError) => {
-        if (LOST.has(error.code)) this.#endpoints.rotate()
+        if (FAILOVER_CODES.has(error.code)) this.#endpoints.rotate()
         reject(failureOf(endpoint, error))
       })
       call.on('end', () => {
@@ -83,18 +78,18 @@ export class Lease {
   async timeToLive(
     id: bigint,
     options: CallOptions & { readonly keys?: boolean } = {},
-  ): Promise<LeaseLeft> {
+  ): Promise<LeaseTimeToLive> {
     const request = { ID: id, keys: options.keys ?? false }
-    const answer = await this.#endpoints.read(SERVICE, METHODS.leaseTimeToLive, request, options)
+    const response = await this.#endpoints.read(SERVICE, METHODS.leaseTimeToLive, request, options)
     return {
-      ttl: Number(answer.TTL),
-      grantedTtl: Number(answer.grantedTTL),
-      keys: answer.keys,
+      ttl: Number(response.TTL),
+      grantedTtl: Number(response.grantedTTL),
+      keys: response.keys,
     }
   }
 
   async list(options: CallOptions = {}): Promise<readonly bigint[]> {
-    const answer = await this.#endpoints.read(SERVICE, METHODS.leaseLeases, {}, options)
-    return answer.leases.map(({ ID }) => ID)
+    const response = await this.#endpoints.read(SERVICE, METHODS.leaseLeases, {}, options)
+    return response.leases.map(({ ID }) => ID)
   }
 }

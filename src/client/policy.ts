@@ -19,12 +19,12 @@ const TRIES = 10
 export async function policyOf(iam: Iam): Promise<Snapshot> {
   for (let tries = 0; tries < TRIES; tries++) {
     const revision = await revisionOf(iam)
-    const book = new PolicyBook()
+    const store = new PolicyBook()
     for (const kind of RECORD_KINDS) {
-      for await (const kept of iam.records(kind)) book.put(kept.record, kept.revision)
+      for await (const stored of iam.records(kind)) store.put(stored.record, stored.revision)
     }
-    book.reached(revision)
-    if ((await revisionOf(iam)) === revision) return book.snapshot
+    store.reached(revision)
+    if ((await revisionOf(iam)) === revision) return store.snapshot
   }
   throw new Error(`the policy changed during each of ${TRIES} attempts to read it`)
 }

@@ -46,8 +46,8 @@ export class Tokens {
 
   async credentials(principal: string): Promise<readonly Credential[]> {
     const { fullName, methods } = KEYS
-    const answer = await this.#endpoints.read(fullName, methods.listCredentials, { principal })
-    return answer.credentials
+    const response = await this.#endpoints.read(fullName, methods.listCredentials, { principal })
+    return response.credentials
   }
 
   async deleteCredential(request: DeleteCredentialRequest): Promise<void> {

@@ -19,7 +19,7 @@ import { ConfigError, type ConfigProblem } from './problem.ts'
 export interface ReadDocument {
   readonly values: unknown
   /** `file:line` of the value at this path, or of its nearest existing parent. */
-  whereIs(path: readonly PropertyKey[]): string
+  locate(path: readonly PropertyKey[]): string
 }
 
 export interface ReadOptions {
@@ -59,7 +59,7 @@ export function readDocument(file: string, text: string, options: ReadOptions = 
   }
   return {
     values: valuesOf(file, document),
-    whereIs: (path) => at(offsetOf(document, path)),
+    locate: (path) => at(offsetOf(document, path)),
   }
 }
 

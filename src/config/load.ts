@@ -6,8 +6,8 @@
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { utf8Of } from './document.ts'
-import { type BrokenRule, ConfigError, type ConfigProblem, nearest } from './problem.ts'
-import { brokenRules } from './rules.ts'
+import { ConfigError, type ConfigProblem, nearest, type Violation } from './problem.ts'
+import { findViolations } from './rules.ts'
 import { configSchema, keysBelow, type NodeConfig } from './schema.ts'
 import { type ConfigSources, type Environment, type MergedConfig, mergeSources } from './sources.ts'
 import { readTlsFiles } from './tls-files.ts'
@@ -26,7 +26,7 @@ export function loadConfig({ file, environment, sets }: LoadOptions): NodeConfig
     environment,
     sets,
   })
-  if (config.tls !== undefined) refuse(readTlsFiles(config.tls).problems, merged)
+  if (config.tls !== undefined) throwIfInvalid(readTlsFiles(config.tls).problems, merged)
   return config
 }
 
@@ -42,17 +42,17 @@ function parseConfig(sources: ConfigSources): ParsedConfig {
   const merged = mergeSources(sources)
   const parsed = configSchema.safeParse(merged.values, { reportInput: true })
   if (!parsed.success) {
-    throw new ConfigError(parsed.error.issues.flatMap((issue) => explain(issue, merged)))
+    throw new ConfigError(parsed.error.issues.flatMap((issue) => toProblems(issue, merged)))
   }
-  refuse(brokenRules(parsed.data), merged)
+  throwIfInvalid(findViolations(parsed.data), merged)
   return { config: withAbsolutePaths(parsed.data, dirname(sources.file)), merged }
 }
 
-function refuse(broken: readonly BrokenRule[], merged: MergedConfig): void {
+function throwIfInvalid(broken: readonly Violation[], merged: MergedConfig): void {
   if (broken.length === 0) return
   throw new ConfigError(
     broken.map(({ path, what, fix }) => ({
-      where: merged.whereIs(path),
+      where: merged.locate(path),
       path: path.join('.'),
       what,
       fix,
@@ -92,14 +92,14 @@ interface Issue {
   readonly keys?: readonly string[]
 }
 
-function explain(raw: unknown, merged: MergedConfig): ConfigProblem[] {
+function toProblems(raw: unknown, merged: MergedConfig): ConfigProblem[] {
   const issue = raw as Issue
   if (issue.code === 'unrecognized_keys') {
     return (issue.keys ?? []).map((key) => unknownKey([...issue.path, key], merged))
   }
   const { path } = issue
   const below = keysBelow(path)
-  const where = merged.whereIs(path)
+  const where = merged.locate(path)
   const named = path.join('.')
   if (issue.input === undefined) {
     const fix = below.length > 0 ? `set ${below.join(', ')}` : 'add it'
@@ -108,11 +108,11 @@ function explain(raw: unknown, merged: MergedConfig): ConfigProblem[] {
   if (below.length > 0) {
     return [{ where, path: named, what: 'must be a mapping', fix: `set ${below.join(', ')}` }]
   }
-  return [{ where, path: named, what: `${issue.message}${shown(named, issue.input)}` }]
+  return [{ where, path: named, what: `${issue.message}${formatValue(named, issue.input)}` }]
 }
 
 /** Formats the invalid value for a message. Secrets are never shown. */
-function shown(path: string, value: unknown): string {
+function formatValue(path: string, value: unknown): string {
   return path.startsWith('cluster.secret') ? '' : `, not ${JSON.stringify(value)}`
 }
 
@@ -120,5 +120,5 @@ function unknownKey(path: readonly PropertyKey[], merged: MergedConfig): ConfigP
   const known = keysBelow(path.slice(0, -1))
   const near = nearest(String(path.at(-1)), known)
   const fix = near === undefined ? `valid keys: ${known.join(', ')}` : `did you mean ${near}?`
-  return { where: merged.whereIs(path), path: path.join('.'), what: 'unknown key', fix }
+  return { where: merged.locate(path), path: path.join('.'), what: 'unknown key', fix }
 }

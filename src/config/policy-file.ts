@@ -95,13 +95,13 @@ const schema = z.strictObject({
 
 /** Throws `ConfigError` with one line per problem. */
 export function loadPolicy(file: string): Policy {
-  const { values: given, whereIs } = readDocument(file, utf8Of(file, readBytes(file)))
+  const { values: given, locate } = readDocument(file, utf8Of(file, readBytes(file)))
   const parsed = schema.safeParse(given)
   if (parsed.success) return { revision: 0, ...parsed.data } as Policy
   throw new ConfigError(
     parsed.error.issues.map(
       ({ path, message }): ConfigProblem => ({
-        where: whereIs(path),
+        where: locate(path),
         path: path.join('.'),
         what: message,
       }),

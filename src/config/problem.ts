@@ -9,7 +9,7 @@ export interface ConfigProblem {
 }
 
 /** A problem with one key, before its location is resolved. */
-export interface BrokenRule {
+export interface Violation {
   readonly path: readonly string[]
   readonly what: string
   readonly fix: string

@@ -1,19 +1,19 @@
 /** Validation rules that involve several config keys. */
 
 import { canonicalHost, isLoopback, isWildcard } from './addresses.ts'
-import type { BrokenRule } from './problem.ts'
+import type { Violation } from './problem.ts'
 import type { NodeConfig } from './schema.ts'
 import { clientAuthOf } from './tls-files.ts'
 
-type Rule = (config: NodeConfig) => BrokenRule | undefined
+type Rule = (config: NodeConfig) => Violation | undefined
 
 const RULES: readonly Rule[] = [
   ({ cluster }) => {
-    const twice = cluster.nodes.find((name, i) => cluster.nodes.indexOf(name) !== i)
-    if (twice === undefined) return undefined
+    const duplicate = cluster.nodes.find((name, i) => cluster.nodes.indexOf(name) !== i)
+    if (duplicate === undefined) return undefined
     return {
       path: ['cluster', 'nodes'],
-      what: `${twice} is listed twice`,
+      what: `${duplicate} is listed twice`,
       fix: 'remove the duplicate',
     }
   },
@@ -24,16 +24,16 @@ const RULES: readonly Rule[] = [
     return { path: ['node'], what, fix: `use one of ${cluster.nodes.join(', ')}` }
   },
   ({ client, http, links }) => {
-    const places = [client, http, links].filter(({ port }) => port !== 0)
-    const twice = places.find(
-      ({ host, port }, i) => places.findIndex((p) => p.host === host && p.port === port) !== i,
+    const listeners = [client, http, links].filter(({ port }) => port !== 0)
+    const duplicate = listeners.find(
+      ({ host, port }, i) => listeners.findIndex((p) => p.host === host && p.port === port) !== i,
     )
-    if (twice === undefined) return undefined
-    const what = `port ${twice.port} is used twice in this file`
+    if (duplicate === undefined) return undefined
+    const what = `port ${duplicate.port} is used twice in this file`
     return { path: ['http', 'port'], what, fix: 'use different ports for client, http and links' }
   },
   ({ cluster, links, node }) => {
-    const alone = cluster.nodes.every((founder) => founder === node)
+    const alone = cluster.nodes.every((member) => member === node)
     if (alone || links.bootstrap.length > 0) return undefined
     const what = 'is empty, so the nodes cannot find each other'
     return { path: ['links', 'bootstrap'], what, fix: "list the nodes' link addresses" }
@@ -90,6 +90,6 @@ const RULES: readonly Rule[] = [
   },
 ]
 
-export function brokenRules(config: NodeConfig): BrokenRule[] {
+export function findViolations(config: NodeConfig): Violation[] {
   return RULES.flatMap((rule) => rule(config) ?? [])
 }

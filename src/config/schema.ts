@@ -19,13 +19,13 @@ const host = z
     error: 'must be an address or host name, like 127.0.0.1',
   })
   .overwrite((text) => canonicalHost(text) ?? text)
-const port = whole(0, 65_535)
+const port = integer(0, 65_535)
 const MIB = 1024 * 1024
 const secret = z.string().min(8, { error: 'must have at least 8 characters' })
 
-function whole(least: number, most: number): z.ZodNumber {
-  const error = `must be an integer from ${least} to ${most}`
-  return z.number({ error }).int({ error }).min(least, { error }).max(most, { error })
+function integer(min: number, max: number): z.ZodNumber {
+  const error = `must be an integer from ${min} to ${max}`
+  return z.number({ error }).int({ error }).min(min, { error }).max(max, { error })
 }
 
 function flag(): z.ZodBoolean {
@@ -94,66 +94,66 @@ const tls = z
   .describe('TLS for the client and HTTP ports. Paths are relative to this file')
 
 const raft = z.strictObject({
-  tickMs: whole(10, 10_000)
+  tickMs: integer(10, 10_000)
     .default(100)
     .describe('Raft tick and heartbeat interval, in milliseconds'),
-  electionTicks: whole(3, 1000)
+  electionTicks: integer(3, 1000)
     .default(10)
     .describe('Election timeout in ticks, randomized between this value and twice this value'),
-  snapshotCount: whole(10, 10_000_000)
+  snapshotCount: integer(10, 10_000_000)
     .default(10_000)
     .describe('Number of applied entries that triggers log compaction'),
-  catchUpEntries: whole(0, 10_000_000)
+  catchUpEntries: integer(0, 10_000_000)
     .default(5_000)
     .describe('Number of entries kept after compaction, so that slow followers need no snapshot'),
 })
 
 const limits = z
   .strictObject({
-    maxRequestBytes: whole(1024, 2 * MIB)
+    maxRequestBytes: integer(1024, 2 * MIB)
       .default(1_572_864)
       .describe('Maximum size of a client request, in bytes'),
-    maxTxnOps: whole(1, 4096)
+    maxTxnOps: integer(1, 4096)
       .default(128)
       .describe('Maximum number of operations in a transaction'),
-    maxConcurrentStreams: whole(1, 4_294_967_295)
+    maxConcurrentStreams: integer(1, 4_294_967_295)
       .default(4_294_967_295)
       .describe('Maximum number of concurrent streams per connection'),
-    requestTimeoutMs: whole(100, 600_000)
+    requestTimeoutMs: integer(100, 600_000)
       .default(7_000)
       .describe('Server-side request timeout, in milliseconds'),
-    keepRevisions: whole(0, Number.MAX_SAFE_INTEGER)
+    keepRevisions: integer(0, Number.MAX_SAFE_INTEGER)
       .default(0)
       .describe(
         'Auto-compaction retention: keeps between this many revisions and twice as many. 0 disables it',
       ),
-    maxWaiting: whole(1, 10_000_000)
+    maxWaiting: integer(1, 10_000_000)
       .default(20_000)
       .describe('Maximum number of pending reads, and of pending writes, per Raft group'),
-    maxUncommittedBytes: whole(2 * MIB, 1024 * MIB)
+    maxUncommittedBytes: integer(2 * MIB, 1024 * MIB)
       .default(64 * MIB)
       .describe('Bytes of uncommitted proposals at which writes are rejected'),
-    maxApplyLag: whole(128, 10_000_000)
+    maxApplyLag: integer(128, 10_000_000)
       .default(5_000)
       .describe('Number of committed but unapplied entries at which writes are rejected'),
-    minFreeBytes: whole(0, 1024 * 1024 * MIB)
+    minFreeBytes: integer(0, 1024 * 1024 * MIB)
       .default(512 * MIB)
       .describe('Free disk space below which only writes that reclaim space are accepted'),
-    clientLevelZeroFiles: whole(1, 12)
+    clientLevelZeroFiles: integer(1, 12)
       .default(11)
       .describe(
         'Number of LevelDB level-0 files at which writes are rejected. LevelDB stalls at 12',
       ),
-    bulkLevelZeroFiles: whole(1, 12)
+    bulkLevelZeroFiles: integer(1, 12)
       .default(7)
       .describe('Number of LevelDB level-0 files at which scrubs and incoming snapshots pause'),
-    snapshotChunkBytes: whole(1024, 2 * MIB)
+    snapshotChunkBytes: integer(1024, 2 * MIB)
       .default(MIB / 8)
       .describe('Approximate size of a snapshot chunk, in bytes'),
-    valueCacheBytes: whole(0, 1024 * MIB)
+    valueCacheBytes: integer(0, 1024 * MIB)
       .default(16 * MIB)
       .describe('Size of the value cache per Raft group, in bytes'),
-    watchProgressMs: whole(100, 86_400_000)
+    watchProgressMs: integer(100, 86_400_000)
       .default(600_000)
       .describe('Interval between watch progress notifications, in milliseconds'),
   })
@@ -166,13 +166,13 @@ const flare = z.strictObject({
     .max(16, { error: 'may have at most 16 labels' })
     .default([])
     .describe('Failure domain labels, such as zone=east-1. Replicas are spread across them'),
-  replicas: whole(1, 9)
+  replicas: integer(1, 9)
     .default(3)
     .describe('Number of replicas per region, limited by the number of stores'),
-  deadSeconds: whole(10, 1_000_000)
+  deadSeconds: integer(10, 1_000_000)
     .default(1800)
     .describe("Seconds without a heartbeat after which a store's replicas are replaced"),
-  regionBytes: whole(MIB, 1024 * MIB)
+  regionBytes: integer(MIB, 1024 * MIB)
     .default(64 * MIB)
     .describe('Approximate size at which a region splits. Must be the same on all nodes'),
   merge: flag().default(true).describe('Automatically merge small adjacent regions'),
@@ -182,7 +182,7 @@ const log = z.strictObject({
   level: z
     .enum(['debug', 'info', 'warn', 'error'], { error: 'must be debug, info, warn or error' })
     .default('info'),
-  slowMs: whole(0, 600_000)
+  slowMs: integer(0, 600_000)
     .default(500)
     .describe(
       'Log client requests that take at least this many milliseconds, without keys or values. 0 disables it',
@@ -193,7 +193,7 @@ const debug = z.strictObject({
   faults: flag()
     .default(false)
     .describe('Enable HTTP endpoints for fault injection. Requires loopback listeners'),
-  groups: whole(0, 1000)
+  groups: integer(0, 1000)
     .default(0)
     .describe(
       'Number of extra Raft groups (g1 to gN) with the same voters, for tests and benchmarks',
@@ -220,10 +220,10 @@ const iam = z.strictObject({
     .describe(
       'Only client certificates of this SPIFFE trust domain name a principal; default: any',
     ),
-  maxStaleness: whole(5, 3_600)
+  maxStaleness: integer(5, 3_600)
     .default(30)
     .describe('Seconds for which a node keeps authorizing requests without policy updates'),
-  callsPerSecond: whole(0, 1_000_000)
+  callsPerSecond: integer(0, 1_000_000)
     .default(0)
     .describe('Rate limit per caller on each thread of a node. 0 disables it'),
   issuer: z
@@ -236,7 +236,7 @@ const iam = z.strictObject({
 
 const audit = z
   .strictObject({
-    allows: whole(0, 1_000_000)
+    allows: integer(0, 1_000_000)
       .default(100)
       .describe(
         'Record one in this many allowed decisions (1 for all, 0 for none). Denials and changes are always recorded',
@@ -247,7 +247,7 @@ const audit = z
       .describe(
         'How to handle an allowed request when the audit buffer is full: deny rejects it, drop-allows serves it and only counts it',
       ),
-    keepBytes: whole(0, 1024 * 1024 * MIB)
+    keepBytes: integer(0, 1024 * 1024 * MIB)
       .default(1024 * MIB)
       .describe(
         'Audit log size in bytes above which a node deletes its oldest records. 0 keeps all',
@@ -256,7 +256,7 @@ const audit = z
   .describe('Audit log settings, used when access is iam')
 
 const shards = z
-  .union([z.literal('auto'), whole(0, 64)], {
+  .union([z.literal('auto'), integer(0, 64)], {
     error: 'must be auto, or an integer from 0 to 64',
   })
   .default('auto')

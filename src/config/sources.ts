@@ -24,7 +24,7 @@ type Tree = { [key: string]: unknown }
 export interface MergedConfig {
   readonly values: unknown
   /** The origin of the value at this path, or of its nearest existing parent. */
-  whereIs(path: readonly PropertyKey[]): string
+  locate(path: readonly PropertyKey[]): string
 }
 
 export function mergeSources(sources: ConfigSources): MergedConfig {
@@ -43,9 +43,9 @@ export function mergeSources(sources: ConfigSources): MergedConfig {
       setAt(values, path, overrideValue(path, text))
     }
   }
-  const whereIs = (path: readonly PropertyKey[]): string =>
-    overridden.get(path.join('.')) ?? document.whereIs(path)
-  return { values, whereIs }
+  const locate = (path: readonly PropertyKey[]): string =>
+    overridden.get(path.join('.')) ?? document.locate(path)
+  return { values, locate }
 }
 
 /** YAML, except where that would turn a string into something else: it reads `::` as a map and `[::1]` as a list. */

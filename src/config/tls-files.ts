@@ -2,7 +2,7 @@
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import type { BrokenRule } from './problem.ts'
+import type { Violation } from './problem.ts'
 import type { TlsConfig } from './schema.ts'
 
 export type ClientAuth = 'none' | 'optional' | 'required'
@@ -18,7 +18,7 @@ export interface TlsFiles {
 export interface ReadTls {
   readonly files: TlsFiles
   /** Empty if the files are usable. */
-  readonly problems: readonly BrokenRule[]
+  readonly problems: readonly Violation[]
 }
 
 /** As in etcd, setting a CA requires client certificates by default. */
@@ -26,7 +26,7 @@ export const clientAuthOf = ({ clientAuth, ca }: TlsConfig): ClientAuth =>
   clientAuth ?? (ca === undefined ? 'none' : 'required')
 
 export function readTlsFiles(tls: TlsConfig): ReadTls {
-  const problems: BrokenRule[] = []
+  const problems: Violation[] = []
   const read = (key: FileKey, check: (pem: string) => void): string => {
     const [text, problem] = readOne(key, tls[key] as string, check)
     if (problem !== undefined) problems.push(problem)
@@ -35,7 +35,7 @@ export function readTlsFiles(tls: TlsConfig): ReadTls {
   const cert = read('cert', certificatesIn)
   const key = read('key', createPrivateKey)
   const ca = tls.ca === undefined ? undefined : read('ca', certificatesIn)
-  if (problems.length === 0 && !belongTogether(cert, key)) {
+  if (problems.length === 0 && !keyMatches(cert, key)) {
     const what = `${tls.key} is not the key of the certificate in ${tls.cert}`
     problems.push({ path: ['tls', 'key'], what, fix: 'use a matching certificate and key' })
   }
@@ -61,7 +61,7 @@ function readOne(
   key: FileKey,
   file: string,
   check: (pem: string) => void,
-): [text: string, problem?: BrokenRule] {
+): [text: string, problem?: Violation] {
   const path = ['tls', key]
   let text: string
   try {
@@ -77,7 +77,7 @@ function readOne(
   }
 }
 
-function unreadable(file: string, code: string): Omit<BrokenRule, 'path'> {
+function unreadable(file: string, code: string): Omit<Violation, 'path'> {
   if (code !== 'ENOENT') {
     return { what: `${file} cannot be read (${code})`, fix: 'check its permissions' }
   }
@@ -86,13 +86,13 @@ function unreadable(file: string, code: string): Omit<BrokenRule, 'path'> {
 }
 
 /** Encrypted keys contain `ENCRYPTED`, in the PKCS #8 label or the legacy Proc-Type header. */
-function unusable(file: string, text: string, what: string): Omit<BrokenRule, 'path'> {
+function unusable(file: string, text: string, what: string): Omit<Violation, 'path'> {
   return /^-----BEGIN .*KEY-----$/m.test(text) && text.includes('ENCRYPTED')
     ? { what: `${file} is encrypted`, fix: 'use a key without a passphrase' }
     : { what: `${file} contains no PEM ${what}`, fix: 'check the path' }
 }
 
-function belongTogether(cert: string, key: string): boolean {
+function keyMatches(cert: string, key: string): boolean {
   return (certificatesIn(cert)[0] as X509Certificate).checkPrivateKey(createPrivateKey(key))
 }
 

@@ -9,10 +9,10 @@ import { after, before, describe, it, mock } from 'node:test'
 import { type ClientDuplexStream, status } from '@grpc/grpc-js'
 import { Status } from '../../src/api/grpc/status.ts'
 import { SESSION_MS } from '../../src/api/tokens/sessions.ts'
-import { keepLogin } from '../../src/cli/iam/login-file.ts'
+import { saveLogin } from '../../src/cli/iam/login-file.ts'
 import { renewedTokenOf } from '../../src/cli/who.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
-import { assertionBy, newKeyFile, publicKeyOf } from '../../src/client/key-file.ts'
+import { newKeyFile, publicKeyOf, signAssertion } from '../../src/client/key-file.ts'
 import { AuthDefinition } from '../../src/wire/proto/etcdserverpb/auth.ts'
 import { KVDefinition, RangeRequest } from '../../src/wire/proto/etcdserverpb/kv.ts'
 import { LeaseDefinition } from '../../src/wire/proto/etcdserverpb/lease.ts'
@@ -195,7 +195,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
       const file = await newKeyFile(`user/${id}`, door.tokens.issuer)
       await credential(id, 0, { kid: file.kid, bytes: publicKeyOf(file) })
       const date = mock.method(Date, 'now', clock.wallMs)
-      const assertion = assertionBy(file)
+      const assertion = signAssertion(file)
       date.mock.restore()
       const { accessToken } = await root.tokens.issue({
         proof: { $case: 'assertion', value: await assertion },
@@ -308,7 +308,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
       await door.tokens.desk.forGuest(user(await newUser()), ''),
     )
     const login = { accessToken: access.token, refreshToken: refresh, keyFile: '' }
-    keepLogin(door.endpoint, { ...login, expiresMs: Date.now() + HOUR_MS / 4 })
+    saveLogin(door.endpoint, { ...login, expiresMs: Date.now() + HOUR_MS / 4 })
     const source = (await renewedTokenOf({ endpoints: door.endpoint })) as () => Promise<string>
     assert.equal(await source(), access.token)
     const { now } = Date

@@ -117,20 +117,20 @@ describe('plasma', () => {
       ([, name]) => name,
     )
     const page = readFileSync(join(import.meta.dirname, '../../docs/cli.md'), 'utf8')
-    const told = [...page.matchAll(/^\| `plasma ([a-z][a-z-]*)/gm)].map(([, name]) => name)
-    assert.deepEqual(told.sort(), listed.sort())
+    const expected = [...page.matchAll(/^\| `plasma ([a-z][a-z-]*)/gm)].map(([, name]) => name)
+    assert.deepEqual(expected.sort(), listed.sort())
     assert.ok(listed.length > 0)
   })
   it('runs no benchmark for an unknown name, an invalid flag or --help', async () => {
-    const asked = [
+    const cases = [
       ['nothing', /there is no bench «nothing»/, 1],
       ['flaredb --qick', /Unknown option '--qick'/, 1],
       ['chainfire --rounds many', /--rounds takes a number above 0, not «many»/, 1],
       ['flaredb --help', /^plasma bench chainfire/, 0],
     ] as const
-    for (const [args, told, code] of asked) {
+    for (const [args, expected, code] of cases) {
       const done = await plasma('bench', ...args.split(' '))
-      assert.match(done.stderr, told)
+      assert.match(done.stderr, expected)
       assert.equal(done.code, code)
     }
   })

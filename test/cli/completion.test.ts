@@ -24,7 +24,7 @@ const SHELLS = {
   fish: ['--no-config', '-c', 'source $argv[1]; complete -C "$argv[2..]"'],
 } as const
 
-for (const [shell, asking] of Object.entries(SHELLS)) {
+for (const [shell, shellArgs] of Object.entries(SHELLS)) {
   describe(`completion in ${shell}`, { skip: unlessInstalled(`/usr/bin/${shell}`) }, () => {
     let directory: string
     let script: string
@@ -38,7 +38,7 @@ for (const [shell, asking] of Object.entries(SHELLS)) {
     after(() => rmSync(directory, { recursive: true }))
 
     async function offered(...words: readonly string[]): Promise<readonly string[]> {
-      const { stdout, stderr } = await finish(shell, [...asking, script, ...words], {
+      const { stdout, stderr } = await finish(shell, [...shellArgs, script, ...words], {
         cwd: directory,
       })
       assert.equal(stderr, '')

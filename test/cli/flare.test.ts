@@ -11,19 +11,19 @@ import { freePorts } from '../support/ports.ts'
 import { FLAREDB } from '../support/program.ts'
 
 describe('flaredb', { timeout: 120_000 }, () => {
-  let door: FlareDoor
+  let server: FlareDoor
   before(async () => {
-    door = await openFlareDoor('m')
+    server = await openFlareDoor('m')
   })
-  after(() => door.close())
+  after(() => server.close())
 
   const flaredb = (args: string, input = '') =>
     finish(process.execPath, [FLAREDB, ...args.split(' ')], {
-      env: { PLASMA_ENDPOINTS: door.endpoint, NO_COLOR: '1' },
+      env: { PLASMA_ENDPOINTS: server.endpoint, NO_COLOR: '1' },
       input,
     })
   /** Runs a command and returns its exit code and output. Lines from stderr start with `!`. */
-  async function told(args: string, input?: string): Promise<string> {
+  async function transcript(args: string, input?: string): Promise<string> {
     const { code, stdout, stderr } = await flaredb(args, input)
     const lines = [
       ...stdout.split('\n').map((line) => line.trimEnd()),
@@ -33,30 +33,33 @@ describe('flaredb', { timeout: 120_000 }, () => {
   }
 
   it('puts, gets, swaps and deletes keys', async () => {
-    assert.equal(await told('put a 1'), '0\nversion 1048578')
+    assert.equal(await transcript('put a 1'), '0\nversion 1048578')
     assert.equal(
-      await told('get a'),
+      await transcript('get a'),
       `0
  KEY  VALUE  VERSION  WRITTEN
  a    1      1048578  1970-01-01T00:00:00.016Z`,
     )
-    assert.equal(await told('get a --json'), '0\n{"key":"a","value":"1","version":"1048578"}')
-    assert.equal(await told('get a --raw'), '0\n1')
-    assert.equal(await told('get none'), '2\n! flaredb: key none not found')
-    assert.equal(await told('cas a 0 x'), '3\n! flaredb: version mismatch: the version is 1048578')
-    assert.equal(await told('cas z 0 x --json'), '0\n{"success":true,"version":"1048579"}')
-    assert.equal(await told('cas z 0 x --json'), '3\n{"success":false,"current":"1048579"}')
-    assert.equal(await told('cas z 1048579'), '0\ndeleted')
-    assert.equal(await told('del a'), '0\ndeleted')
-    assert.match(await told('del'), /^1\n! flaredb: specify either a key or a range/)
+    assert.equal(await transcript('get a --json'), '0\n{"key":"a","value":"1","version":"1048578"}')
+    assert.equal(await transcript('get a --raw'), '0\n1')
+    assert.equal(await transcript('get none'), '2\n! flaredb: key none not found')
+    assert.equal(
+      await transcript('cas a 0 x'),
+      '3\n! flaredb: version mismatch: the version is 1048578',
+    )
+    assert.equal(await transcript('cas z 0 x --json'), '0\n{"success":true,"version":"1048579"}')
+    assert.equal(await transcript('cas z 0 x --json'), '3\n{"success":false,"current":"1048579"}')
+    assert.equal(await transcript('cas z 1048579'), '0\ndeleted')
+    assert.equal(await transcript('del a'), '0\ndeleted')
+    assert.match(await transcript('del'), /^1\n! flaredb: specify either a key or a range/)
   })
 
   it('watch prints JSON lines when piped', async () => {
-    const { version } = JSON.parse((await told('put b0 0 --json')).slice(2))
+    const { version } = JSON.parse((await transcript('put b0 0 --json')).slice(2))
     const listening = flaredb(`watch b --since ${version} --prev --limit 3`)
-    await told('put b1 one')
-    await told('put b1 two')
-    await told('del b1')
+    await transcript('put b1 one')
+    await transcript('put b1 two')
+    await transcript('del b1')
     const { code, stdout } = await listening
     const lines = stdout
       .trim()
@@ -71,106 +74,115 @@ describe('flaredb', { timeout: 120_000 }, () => {
         ['delete', 'b1', undefined, 'two'],
       ],
     )
-    assert.match(await told('watch --since x'), /^1\n! .*--since x is not an unsigned integer/)
+    assert.match(
+      await transcript('watch --since x'),
+      /^1\n! .*--since x is not an unsigned integer/,
+    )
   })
 
   it('scan escapes binary data and reports truncation', async () => {
-    await told('put s1 one')
-    await told('put ff00 0a --hex')
-    assert.match(await told('scan'), /\n s1 {6}one .*\n 0xff00 {2}\\n {5}/)
-    assert.match(await told('scan --json'), /\n\{"key64":"\/wA=","value":"\\n","version":"\d+"\}$/)
-    const last = await told('scan --reverse --limit 1 --keys-only --json')
+    await transcript('put s1 one')
+    await transcript('put ff00 0a --hex')
+    assert.match(await transcript('scan'), /\n s1 {6}one .*\n 0xff00 {2}\\n {5}/)
+    assert.match(
+      await transcript('scan --json'),
+      /\n\{"key64":"\/wA=","value":"\\n","version":"\d+"\}$/,
+    )
+    const last = await transcript('scan --reverse --limit 1 --keys-only --json')
     assert.match(last, /^0\n\{"key64":"\/wA=","version":"\d+"\}\n! more rows available/)
     const long = 'x'.repeat(70)
-    await told(`put s2 ${long}`)
-    assert.match(await told('scan s2'), / x{64}… \(70 B\) /)
-    assert.match(await told('get s2'), / x{70} /)
-    assert.equal(await told('del --prefix s'), '0\n2 keys deleted')
-    assert.equal(await told('del ff00 --hex'), '0\ndeleted')
+    await transcript(`put s2 ${long}`)
+    assert.match(await transcript('scan s2'), / x{64}… \(70 B\) /)
+    assert.match(await transcript('get s2'), / x{70} /)
+    assert.equal(await transcript('del --prefix s'), '0\n2 keys deleted')
+    assert.equal(await transcript('del ff00 --hex'), '0\ndeleted')
   })
 
   it('batch reports the outcome per region, by line number', async () => {
-    await told('put z 1')
+    await transcript('put z 1')
     const lines = `{"op":"put","key":"b","value":{"x":1}}
 {"op":"delete","key":"z","expect":"1"}
 `
     assert.match(
-      await told('batch', lines),
+      await transcript('batch', lines),
       /^3\n OPERATIONS {2}OUTCOME .*\n 1 {11}done .*\n 2 {11}version-mismatch: the version is \d+$/,
     )
     assert.equal(
-      await told('batch', '{"key":"b"}'),
+      await transcript('batch', '{"key":"b"}'),
       '1\n! flaredb: line 1: a put needs value or value64',
     )
   })
 
   it('manages namespaces, regions, stores and timestamps', async () => {
     assert.match(
-      await told('ns ls'),
+      await transcript('ns ls'),
       /^0\n NAMESPACE {2}ID {2}MODE .*\n default {5}1 {2}strong {8}2 .* 1\.0 GiB$/,
     )
-    assert.equal(await told('ns create more'), '0\nnamespace more created: strong, id 2')
+    assert.equal(await transcript('ns create more'), '0\nnamespace more created: strong, id 2')
     assert.equal(
-      await told('ns create default'),
+      await transcript('ns create default'),
       '1\n! flaredb: namespace default is there already',
     )
     assert.equal(
-      await told('ns set default --max-keys 7'),
+      await transcript('ns set default --max-keys 7'),
       '0\nnamespace default: strong, 1.0 GiB, 7 keys',
     )
     assert.equal(
-      await told('ns set default --max-bytes 64MiB'),
+      await transcript('ns set default --max-bytes 64MiB'),
       '0\nnamespace default: strong, 64 MiB, 7 keys',
     )
-    assert.match(await told('ns set default --max-bytes 1x'), /^1\n! .*such as 10GiB/)
-    assert.match(await told('ns set default'), /^1\n! .*specify at least one of/)
+    assert.match(await transcript('ns set default --max-bytes 1x'), /^1\n! .*such as 10GiB/)
+    assert.match(await transcript('ns set default'), /^1\n! .*specify at least one of/)
     assert.match(
-      await told('ns set default --mode weak --max-keys 9'),
+      await transcript('ns set default --mode weak --max-keys 9'),
       /^1\n! .*strong or eventual/,
     )
     assert.match(
-      await told('ns set none --max-keys 1'),
+      await transcript('ns set none --max-keys 1'),
       /^1\n! flaredb: there is no namespace none$/,
     )
-    assert.match(await told('ns drop more'), /^1\n! .*add --yes/)
+    assert.match(await transcript('ns drop more'), /^1\n! .*add --yes/)
     assert.equal(
-      await told('region ls'),
+      await transcript('region ls'),
       `0
  REGION  NS  FROM   TO   EPOCH  LEADER  REPLICAS  KEYS     SIZE  OPERATION
       1   1  start  m    1.1    n1      n1 n2 n3    10  4.0 KiB
       2   1  m      end  1.1    n2      n1 n2 n3    10  4.0 KiB`,
     )
-    assert.match(await told('region explain 1'), / balance {2}no {6}all stores hold as much$/)
-    assert.equal(await told('region split 1 c d'), '0\nregion 1 is being split')
+    assert.match(await transcript('region explain 1'), / balance {2}no {6}all stores hold as much$/)
+    assert.equal(await transcript('region split 1 c d'), '0\nregion 1 is being split')
     assert.match(
-      await told('store ls'),
+      await transcript('store ls'),
       /\n n3 {5}draining {2}live .* zone=z3\n driver n1, epoch 3$/,
     )
     assert.equal(
-      await told('store drain n9 --json'),
+      await transcript('store drain n9 --json'),
       '1\n! {"error":{"reason":"not-found","text":"there is no store n9"}}',
     )
-    assert.match(await told('tso 3 --json'), /^0\n\{"first":"\d+","count":3,"date":"1970-/)
+    assert.match(await transcript('tso 3 --json'), /^0\n\{"first":"\d+","count":3,"date":"1970-/)
   })
 
   it('an eventual namespace supports all commands that need no versions', async () => {
-    door.cluster.mode = 'eventual'
+    server.cluster.mode = 'eventual'
     try {
-      assert.match(await told('put e1 one'), /^0\nversion \d+$/)
-      assert.match(await told('put e2 two --ttl 9'), /^0\nversion \d+$/)
-      assert.match(await told('get e1'), /\n e1 {3}one /)
-      assert.match(await told('scan e --json'), /^0\n\{"key":"e1",.*\n\{"key":"e2",/)
-      assert.match(await told('batch', '{"op":"put","key":"e3","value":"3"}'), /^0\n.* done /s)
-      assert.match(await told('export --prefix e'), /"key":"e3"/)
-      assert.equal(await told('del e1'), '0\ndeleted')
-      assert.equal(await told('del --prefix e'), '0\n2 keys deleted')
+      assert.match(await transcript('put e1 one'), /^0\nversion \d+$/)
+      assert.match(await transcript('put e2 two --ttl 9'), /^0\nversion \d+$/)
+      assert.match(await transcript('get e1'), /\n e1 {3}one /)
+      assert.match(await transcript('scan e --json'), /^0\n\{"key":"e1",.*\n\{"key":"e2",/)
+      assert.match(
+        await transcript('batch', '{"op":"put","key":"e3","value":"3"}'),
+        /^0\n.* done /s,
+      )
+      assert.match(await transcript('export --prefix e'), /"key":"e3"/)
+      assert.equal(await transcript('del e1'), '0\ndeleted')
+      assert.equal(await transcript('del --prefix e'), '0\n2 keys deleted')
       const refused = /^1\n! flaredb: (the )?namespace (default )?is eventual: /
-      assert.match(await told('cas e1 0 x'), refused)
-      assert.match(await told('get e1 --at 7'), refused)
-      assert.match(await told('batch', '{"op":"delete","key":"e3","expect":"3"}'), refused)
-      assert.match(await told('txn', '{"op":"put","key":"e3","value":"3"}'), refused)
+      assert.match(await transcript('cas e1 0 x'), refused)
+      assert.match(await transcript('get e1 --at 7'), refused)
+      assert.match(await transcript('batch', '{"op":"delete","key":"e3","expect":"3"}'), refused)
+      assert.match(await transcript('txn', '{"op":"put","key":"e3","value":"3"}'), refused)
     } finally {
-      door.cluster.mode = 'strong'
+      server.cluster.mode = 'strong'
     }
   })
 
@@ -178,9 +190,15 @@ describe('flaredb', { timeout: 120_000 }, () => {
     const directory = mkdtempSync(join(tmpdir(), 'flaredb-cli-'))
     const file = (name: string): string => join(directory, name)
     writeFileSync(file('in.csv'), 'size,name,value\r\n7,c1,"a ""quoted"",\nline"\r\n8,c2,plain\r\n')
-    assert.match(await told(`load ${file('in.csv')} --key-column name`), /^0\n! 2 rows written, /)
-    await told('put 6333 ff --hex')
-    assert.match(await told(`export ${file('out.jsonl')} --prefix c`), /^0\n! 3 rows exported/)
+    assert.match(
+      await transcript(`load ${file('in.csv')} --key-column name`),
+      /^0\n! 2 rows written, /,
+    )
+    await transcript('put 6333 ff --hex')
+    assert.match(
+      await transcript(`export ${file('out.jsonl')} --prefix c`),
+      /^0\n! 3 rows exported/,
+    )
     assert.equal(
       readFileSync(file('out.jsonl'), 'utf8'),
       `{"key":"c1","value":"a \\"quoted\\",\\nline"}
@@ -188,7 +206,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
 {"key":"c3","value64":"/w=="}
 `,
     )
-    assert.equal(await told('del --prefix c'), '0\n3 keys deleted')
+    assert.equal(await transcript('del --prefix c'), '0\n3 keys deleted')
     const loaded = JSON.parse((await flaredb(`import ${file('out.jsonl')} --json`)).stdout)
     assert.equal(loaded.rows, 3)
     assert.equal(
@@ -196,52 +214,52 @@ describe('flaredb', { timeout: 120_000 }, () => {
       readFileSync(file('out.jsonl'), 'utf8'),
     )
     assert.match(
-      await told('load - --format jsonl', 'nonsense'),
+      await transcript('load - --format jsonl', 'nonsense'),
       /^1\n! flaredb: line 1: invalid JSON/,
     )
-    assert.match(await told(`load ${file('none.csv')}`), /^1\n! flaredb: file .* not found/)
+    assert.match(await transcript(`load ${file('none.csv')}`), /^1\n! flaredb: file .* not found/)
     rmSync(directory, { recursive: true })
   })
 
   it('load: a retried row does not overwrite a later row of its key', async () => {
     let failures = 2
-    door.cluster.intercept = (_, message) => {
+    server.cluster.intercept = (_, message) => {
       const { command } = message as { command?: { ops?: { value: Uint8Array }[] } }
       const isFirst = command?.ops?.some(({ value }) => Buffer.from(value).toString() === 'first')
       return isFirst && failures-- > 0 ? 'failed' : undefined
     }
     const rows = 'twice,first\ntwice,last\n'
-    assert.match(await told('load - --format csv --batch 1', rows), /^0\n/)
-    door.cluster.intercept = () => undefined
-    assert.equal(await told('get twice --raw'), '0\nlast')
+    assert.match(await transcript('load - --format csv --batch 1', rows), /^0\n/)
+    server.cluster.intercept = () => undefined
+    assert.equal(await transcript('get twice --raw'), '0\nlast')
   })
 
   it('reports an invalid namespace, endpoint, command or argument', async () => {
     assert.match(
-      await told('get a -n nope'),
+      await transcript('get a -n nope'),
       /^1\n! flaredb: there is no namespace nope; create it/,
     )
-    const [nobody] = await freePorts(1)
+    const [unusedPort] = await freePorts(1)
     assert.match(
-      await told(`get a -e 127.0.0.1:${nobody} --timeout 1`),
+      await transcript(`get a -e 127.0.0.1:${unusedPort} --timeout 1`),
       /^5\n! flaredb: no connection to 127\.0\.0\.1:\d+ within 1000 ms$/,
     )
-    assert.match(await told('gte a'), /Did you mean get\?/)
-    assert.match(await told('put a'), /^1\n! error: missing required argument 'value'$/)
-    assert.match(await told('get zz --hex'), /^1\n! flaredb: zz is not valid hexadecimal/)
+    assert.match(await transcript('gte a'), /Did you mean get\?/)
+    assert.match(await transcript('put a'), /^1\n! error: missing required argument 'value'$/)
+    assert.match(await transcript('get zz --hex'), /^1\n! flaredb: zz is not valid hexadecimal/)
     assert.equal(
-      await told('put a --json'),
+      await transcript('put a --json'),
       `1\n! {"error":{"reason":"invalid","text":"missing required argument 'value'"}}`,
     )
     assert.equal(
-      await told('tso x --json'),
+      await transcript('tso x --json'),
       '1\n! {"error":{"reason":"invalid","text":"count x is not a positive number"}}',
     )
   })
 
   it('an undetermined write has its own exit code', async () => {
-    door.cluster.intercept = (to) => (to.kind === 'region' ? 'reply-lost' : undefined)
-    assert.match(await told('put lost 1'), /^4\n! flaredb: .*read before writing again$/)
-    door.cluster.intercept = () => undefined
+    server.cluster.intercept = (to) => (to.kind === 'region' ? 'reply-lost' : undefined)
+    assert.match(await transcript('put lost 1'), /^4\n! flaredb: .*read before writing again$/)
+    server.cluster.intercept = () => undefined
   })
 })

@@ -81,12 +81,12 @@ bindings:
       ],
       ['roles: [', /not valid YAML/],
     ]
-    for (const [text, told] of cases) {
+    for (const [text, expected] of cases) {
       const file = join(directory, 'policy.yaml')
       writeFileSync(file, text)
       const { code, stderr } = await plasma('can user/ada a:b:c vm/1', file)
       assert.equal(code, 1)
-      assert.match(stderr, told)
+      assert.match(stderr, expected)
     }
     const gone = await plasma('can user/ada a:b:c vm/1', join(directory, 'none.yaml'))
     assert.match(gone.stderr, /file not found/)

@@ -119,8 +119,8 @@ db.close()`
       done.stderr,
     )
     const args = ['flaredb', 'get', 'from', '--raw', '-e', client]
-    const told = await finish('npx', args, { cwd: directory, env: { PATH }, timeoutMs: 60_000 })
-    assert.deepEqual([told.code, told.stdout], [0, 'outside'], told.stderr)
+    const result = await finish('npx', args, { cwd: directory, env: { PATH }, timeoutMs: 60_000 })
+    assert.deepEqual([result.code, result.stdout], [0, 'outside'], result.stderr)
   })
 
   it('provides type declarations for the clients', async () => {

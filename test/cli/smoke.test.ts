@@ -7,7 +7,7 @@ import { finish } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { PLASMA } from '../support/program.ts'
 
-interface Told {
+interface Report {
   readonly passed: boolean
   readonly checks: readonly {
     readonly service: string
@@ -21,21 +21,21 @@ const smoke = async (...args: readonly string[]) => {
   const { code, stdout, stderr } = await finish(process.execPath, [PLASMA, 'smoke', ...args], {
     timeoutMs: 170_000,
   })
-  return { code, stderr, told: stdout === '' ? undefined : (JSON.parse(stdout) as Told) }
+  return { code, stderr, report: stdout === '' ? undefined : (JSON.parse(stdout) as Report) }
 }
 
 describe('plasma smoke', { timeout: 175_000 }, () => {
   it('checks every service on a temporary cluster, and kills each node', async () => {
-    const { code, told, stderr } = await smoke()
+    const { code, report, stderr } = await smoke()
     assert.deepEqual(
-      told?.checks.filter(({ passed }) => !passed),
+      report?.checks.filter(({ passed }) => !passed),
       [],
       stderr,
     )
     assert.equal(code, 0)
-    const services = new Set(told?.checks.map(({ service }) => service))
+    const services = new Set(report?.checks.map(({ service }) => service))
     assert.deepEqual([...services].sort(), ['chainfire', 'cluster', 'flaredb', 'iam'])
-    assert.equal(told?.checks.filter(({ check }) => check.includes('is killed')).length, 3)
+    assert.equal(report?.checks.filter(({ check }) => check.includes('is killed')).length, 3)
   })
 
   it('fails for a missing service unless --only excludes it, and cleans up', async () => {
@@ -43,12 +43,12 @@ describe('plasma smoke', { timeout: 175_000 }, () => {
     const client = connect({ endpoints: cluster.endpoints })
     try {
       const [endpoint = ''] = cluster.endpoints
-      const whole = await smoke('--endpoints', endpoint, '--only', 'iam')
-      assert.equal(whole.code, 1)
-      const failed = whole.told?.checks.filter(({ passed }) => !passed)
+      const withIam = await smoke('--endpoints', endpoint, '--only', 'iam')
+      assert.equal(withIam.code, 1)
+      const failed = withIam.report?.checks.filter(({ passed }) => !passed)
       assert.match(failed?.map(({ detail }) => detail).join() ?? '', /access: open/)
       const part = await smoke('--endpoints', endpoint, '--only', 'chainfire')
-      assert.equal(part.code, 0, JSON.stringify(part.told))
+      assert.equal(part.code, 0, JSON.stringify(part.report))
       assert.equal((await client.kv.get('', { prefix: true, countOnly: true })).count, 0)
     } finally {
       client.close()

@@ -21,15 +21,15 @@ const failureOf = async (call: Promise<unknown>): Promise<CallFailed> => {
 }
 
 describe('the client', { timeout: 30_000 }, () => {
-  let door: RunningDoor
+  let server: RunningDoor
   let client: PlasmaClient
   before(async () => {
-    door = await runDoor()
-    client = connect({ endpoints: [`http://${door.endpoint}`] })
+    server = await runDoor()
+    client = connect({ endpoints: [`http://${server.endpoint}`] })
   })
   after(async () => {
     client.close()
-    await door.close()
+    await server.close()
   })
 
   it('reads its writes by key and by prefix', async () => {
@@ -77,8 +77,8 @@ describe('the client', { timeout: 30_000 }, () => {
 
   it('reports the leader', async () => {
     const [member] = await client.cluster.members()
-    const told = await client.cluster.status()
-    assert.deepEqual([told.version, told.leaderId], ['3.6.5', member?.ID])
+    const status = await client.cluster.status()
+    assert.deepEqual([status.version, status.leaderId], ['3.6.5', member?.ID])
   })
 
   it('a rejection has a code, a message and an outcome', async () => {
@@ -103,64 +103,64 @@ describe('the client', { timeout: 30_000 }, () => {
 
 describe('when endpoints fail', { timeout: 30_000 }, () => {
   it('reads and writes fail over when there is no connection', async () => {
-    const [nobody] = await freePorts(1)
-    const door = await runDoor()
-    const client = connect({ endpoints: [`127.0.0.1:${nobody}`, door.endpoint] })
+    const [unusedPort] = await freePorts(1)
+    const server = await runDoor()
+    const client = connect({ endpoints: [`127.0.0.1:${unusedPort}`, server.endpoint] })
     const { revision } = await client.kv.put('a', '1')
     assert.equal(revision, 2)
     assert.equal((await client.kv.get('a')).count, 1)
     client.close()
-    await door.close()
+    await server.close()
   })
 
   it('a read is retried, but a write with an unknown outcome is not', async () => {
-    const door = await runDoor()
-    let asked = 0
+    const server = await runDoor()
+    let requests = 0
     const failing = (unavailable: Unavailable): Chainfire => ({
-      ...door.chainfire,
+      ...server.chainfire,
       write: async () => {
-        asked++
+        requests++
         return { ok: false, unavailable }
       },
       range: async () => {
-        asked++
+        requests++
         return { ok: false, unavailable }
       },
     })
     const lost = await openDoorOver(failing('leader-changed'))
     const bad = `127.0.0.1:${lost.port}`
-    const client = connect({ endpoints: [bad, door.endpoint] })
+    const client = connect({ endpoints: [bad, server.endpoint] })
     const failure = await failureOf(client.kv.put('a', '1'))
     assert.deepEqual(
       [failure.outcome, failure.endpoint, failure.message],
       ['unknown', bad, 'etcdserver: leader changed'],
     )
-    assert.equal(asked, 1)
+    assert.equal(requests, 1)
     assert.equal((await client.kv.get('a')).count, 0)
-    assert.equal(asked, 2)
+    assert.equal(requests, 2)
     client.close()
 
     const leaderless = await openDoorOver(failing('no-leader'))
-    const other = connect({ endpoints: [`127.0.0.1:${leaderless.port}`, door.endpoint] })
+    const other = connect({ endpoints: [`127.0.0.1:${leaderless.port}`, server.endpoint] })
     assert.equal((await other.kv.put('a', '1')).revision, 2)
     other.close()
     await lost.close()
     await leaderless.close()
-    await door.close()
+    await server.close()
   })
 
   it('a watch resumes on another endpoint without gaps or duplicates', async () => {
-    const door = await runDoor()
-    const first = await openDoorOver(door.chainfire)
-    const client = connect({ endpoints: [`127.0.0.1:${first.port}`, door.endpoint] })
-    const writer = connect({ endpoints: [door.endpoint] })
+    const server = await runDoor()
+    const first = await openDoorOver(server.chainfire)
+    const client = connect({ endpoints: [`127.0.0.1:${first.port}`, server.endpoint] })
+    const writer = connect({ endpoints: [server.endpoint] })
     const ending = new AbortController()
     const seen: number[] = []
-    const heard: Promise<void>[] = []
+    const consumers: Promise<void>[] = []
     const watch: AsyncGenerator<WatchBatch> = client.watch('w', { signal: ending.signal })
     const created = watch.next()
     assert.equal((await created).value?.created, true)
-    heard.push(
+    consumers.push(
       (async () => {
         for await (const { events } of watch) {
           for (const { kv } of events) seen.push(Number(textOf(kv.value)))
@@ -171,10 +171,10 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
     for (let i = 0; i < 3; i++) await writer.kv.put('w', String(i))
     await first.close()
     for (let i = 3; i < 6; i++) await writer.kv.put('w', String(i))
-    await Promise.all(heard)
+    await Promise.all(consumers)
     assert.deepEqual(seen, [0, 1, 2, 3, 4, 5])
     client.close()
     writer.close()
-    await door.close()
+    await server.close()
   })
 })

@@ -9,7 +9,7 @@ import fc from 'fast-check'
 import { jsonMembers } from '../../src/base/json-members.ts'
 import { ExpiryTimes } from '../../src/cli/flare/expiry-times.ts'
 import { type FileRow, formatOf, lineOf, recordsOf } from '../../src/cli/flare/records.ts'
-import { countOf, millisecondsOf, numberOf, wholeOf } from '../../src/cli/flare/run.ts'
+import { parseCount, parseDurationMs, parseNumber, parseUint64 } from '../../src/cli/flare/run.ts'
 import { parseTime } from '../../src/cli/time.ts'
 import { EXPIRY_MS_MAX } from '../../src/client/flare/index.ts'
 import { loadPolicy } from '../../src/config/policy-file.ts'
@@ -183,12 +183,12 @@ it('expiry times in files do not carry the lead of the cluster', async (context)
 
 it('numbers and times on the command line', () => {
   for (const text of ['', ' 1', '0x10', '-1', '0', '1e999', '9007199254740993', '5s']) {
-    assert.throws(() => numberOf('--n', text), { name: 'NodeRefused' }, text)
+    assert.throws(() => parseNumber('--n', text), { name: 'NodeRefused' }, text)
   }
-  assert.throws(() => countOf('--parallel', '0.5'), /not an integer/)
-  assert.throws(() => wholeOf('--at', `${2n ** 64n}`), /64 bits/)
+  assert.throws(() => parseCount('--parallel', '0.5'), /not an integer/)
+  assert.throws(() => parseUint64('--at', `${2n ** 64n}`), /64 bits/)
   assert.deepEqual(
-    ['1.1', '0.0001'].map((text) => millisecondsOf('--ttl', text)),
+    ['1.1', '0.0001'].map((text) => parseDurationMs('--ttl', text)),
     [1100, 1],
   )
   for (const text of ['5', '12/01/2030', '2030-02-30', '2030-13-01', '2030-01-01T25:00Z']) {

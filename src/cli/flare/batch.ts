@@ -5,10 +5,10 @@ import colors from 'picocolors'
 import { type BatchOp, VersionMismatch } from '../../client/flare/index.ts'
 import { ExpiryTimes } from './expiry-times.ts'
 import { type JsonLine, jsonLines } from './json-lines.ts'
-import type { PlacePart } from './place.ts'
-import { EXIT, runs, type Session } from './run.ts'
+import type { BatchOutcome } from './place.ts'
+import { EXIT, type Session, withSession } from './run.ts'
 
-const PARTS = [
+const COLUMNS = [
   ['operations', 'left'],
   ['outcome', 'left'],
   ['version', 'right'],
@@ -23,22 +23,21 @@ export function addBatchCommand(flare: Command): void {
       'JSON lines, such as {"op":"put","key":"a","value":"1"} or {"op":"delete","key":"b","expect":"17"}',
       '-',
     )
-    .action(runs(batch))
+    .action(withSession(batch))
 }
 
-async function batch({ db, place, out }: Session, file: string) {
+async function batch({ db, keyspace, out }: Session, file: string) {
   const ops: BatchOp[] = []
   const times = new ExpiryTimes(db)
   const lineOfKey = new Map<string, number>()
   for await (const line of jsonLines(file, ['op', 'expect', 'expires'])) {
     const key = Buffer.from(line.key).toString('latin1')
     const earlier = lineOfKey.get(key)
-    if (earlier !== undefined)
-      throw line.rejection(`duplicate key, first written on line ${earlier}`)
+    if (earlier !== undefined) throw line.error(`duplicate key, first written on line ${earlier}`)
     lineOfKey.set(key, line.at.line)
-    ops.push(opIn(line, await times.toCluster(line.expiresMs())))
+    ops.push(parseOp(line, await times.toCluster(line.expiresMs())))
   }
-  const parts = await place.batch(ops)
+  const parts = await keyspace.batch(ops)
   const objects = parts.map(({ ops, version, error }) => ({
     ops,
     ...(version === undefined ? {} : { version }),
@@ -46,18 +45,18 @@ async function batch({ db, place, out }: Session, file: string) {
   }))
   out.show(
     { parts: objects },
-    PARTS,
+    COLUMNS,
     parts.map(({ ops, version, error }) => [
-      ops.map((at) => at + 1).join(' '),
+      ops.map((index) => index + 1).join(' '),
       error === undefined ? colors.green('done') : colors.red(`${error.reason}: ${error.message}`),
       version ?? '',
     ]),
   )
-  return codeOf(parts)
+  return exitCodeOf(parts)
 }
 
 /** The exit code for the most severe outcome. */
-function codeOf(parts: readonly PlacePart[]): number {
+function exitCodeOf(parts: readonly BatchOutcome[]): number {
   const errors = parts.flatMap(({ error }) => error ?? [])
   if (errors.length === 0) return EXIT.ok
   if (errors.some(({ reason }) => reason === 'undetermined')) return EXIT.undetermined
@@ -65,7 +64,7 @@ function codeOf(parts: readonly PlacePart[]): number {
   return errors.some(({ reason }) => reason === 'unavailable') ? EXIT.unavailable : EXIT.refused
 }
 
-function opIn(line: JsonLine, expiresMs: bigint): BatchOp {
+function parseOp(line: JsonLine, expiresMs: bigint): BatchOp {
   const op = line.operation(['put', 'delete'], ['put'])
   const expect = line.expect()
   const target = { key: line.key, ...(expect !== undefined && { expect }) }

@@ -2,9 +2,9 @@
 
 import type { Command } from 'commander'
 import { VALUE_BYTES_MAX } from '../../client/flare/index.ts'
-import type { Place } from './place.ts'
+import type { AnyNamespace } from './place.ts'
 import { Progress } from './progress.ts'
-import { countOf, EXIT, numberOf, runs, type Session } from './run.ts'
+import { EXIT, parseCount, parseNumber, type Session, withSession } from './run.ts'
 
 const COLUMNS = [
   ['operation', 'left'],
@@ -18,10 +18,10 @@ const COLUMNS = [
 
 const OPERATIONS = ['put', 'get', 'batch', 'scan'] as const
 type Operation = (typeof OPERATIONS)[number]
-const BATCH = 100
+const BATCH_ROWS = 100
 
 interface Load {
-  readonly place: Place
+  readonly keyspace: AnyNamespace
   readonly keys: number
   readonly value: string
 }
@@ -35,23 +35,23 @@ export function addBenchCommand(flare: Command): void {
     .option('--clients <clients>', 'number of concurrent requests', '16')
     .option('--keys <keys>', 'number of distinct keys', '10000')
     .option('--size <bytes>', 'value size', '256')
-    .action(runs(bench))
+    .action(withSession(bench))
 }
 
-async function bench({ place, out, options }: Session, operation: string) {
+async function bench({ keyspace, out, options }: Session, operation: string) {
   if (!OPERATIONS.includes(operation as Operation)) {
     out.error('invalid', `unknown operation ${operation}; expected one of ${OPERATIONS.join(', ')}`)
     return EXIT.refused
   }
-  const clients = countOf('--clients', `${options.clients}`, 100_000)
-  const seconds = numberOf('--seconds', `${options.seconds}`)
+  const clients = parseCount('--clients', `${options.clients}`, 100_000)
+  const seconds = parseNumber('--seconds', `${options.seconds}`)
   const load: Load = {
-    place,
-    keys: countOf('--keys', `${options.keys}`),
-    value: 'v'.repeat(countOf('--size', `${options.size}`, VALUE_BYTES_MAX)),
+    keyspace,
+    keys: parseCount('--keys', `${options.keys}`),
+    value: 'v'.repeat(parseCount('--size', `${options.size}`, VALUE_BYTES_MAX)),
   }
   const progress = new Progress(operation, { quiet: out.json })
-  const took: number[] = []
+  const latenciesMs: number[] = []
   let failed = 0
   progress.start()
   const endMs = performance.now() + 1000 * seconds
@@ -61,7 +61,7 @@ async function bench({ place, out, options }: Session, operation: string) {
       if (startMs > endMs) return
       try {
         await CALLS[operation as Operation](load)
-        took.push(performance.now() - startMs)
+        latenciesMs.push(performance.now() - startMs)
         progress.add(1, load.value.length)
       } catch {
         failed++
@@ -70,23 +70,24 @@ async function bench({ place, out, options }: Session, operation: string) {
   }
   await Promise.all(Array.from({ length: clients }, client))
   progress.stop()
-  took.sort((a, b) => a - b)
-  const at = (share: number): number => took[Math.floor(share * (took.length - 1))] ?? 0
-  const figures = {
+  latenciesMs.sort((a, b) => a - b)
+  const percentile = (share: number): number =>
+    latenciesMs[Math.floor(share * (latenciesMs.length - 1))] ?? 0
+  const result = {
     operation,
     clients,
-    perSecond: Math.round(took.length / progress.seconds),
-    p50Ms: at(0.5),
-    p99Ms: at(0.99),
-    longestMs: at(1),
+    perSecond: Math.round(latenciesMs.length / progress.seconds),
+    p50Ms: percentile(0.5),
+    p99Ms: percentile(0.99),
+    longestMs: percentile(1),
     failed,
   }
-  out.show(figures, COLUMNS, [
+  out.show(result, COLUMNS, [
     [
       operation,
       clients,
-      figures.perSecond,
-      ...[figures.p50Ms, figures.p99Ms, figures.longestMs].map((ms) => ms.toFixed(2)),
+      result.perSecond,
+      ...[result.p50Ms, result.p99Ms, result.longestMs].map((ms) => ms.toFixed(2)),
       failed,
     ],
   ])
@@ -97,15 +98,15 @@ const keyOf = ({ keys }: Load): string =>
   `bench/${String(Math.floor(Math.random() * keys)).padStart(10, '0')}`
 
 const CALLS: Readonly<Record<Operation, (load: Load) => Promise<unknown>>> = {
-  put: (load) => load.place.put(keyOf(load), load.value, {}),
-  get: (load) => load.place.get(keyOf(load)),
+  put: (load) => load.keyspace.put(keyOf(load), load.value, {}),
+  get: (load) => load.keyspace.get(keyOf(load)),
   batch: async (load) => {
-    const keys = new Set(Array.from({ length: BATCH }, () => keyOf(load)))
-    const parts = await load.place.batch(
+    const keys = new Set(Array.from({ length: BATCH_ROWS }, () => keyOf(load)))
+    const parts = await load.keyspace.batch(
       [...keys].map((key) => ({ op: 'put', key, value: load.value })),
     )
     const error = parts.find((part) => part.error !== undefined)?.error
     if (error !== undefined) throw error
   },
-  scan: (load) => load.place.page({ from: keyOf(load), limit: BATCH }),
+  scan: (load) => load.keyspace.page({ from: keyOf(load), limit: BATCH_ROWS }),
 }

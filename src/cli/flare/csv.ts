@@ -3,7 +3,7 @@
 import { pipeline } from 'node:stream'
 import { CsvError, parse } from 'csv-parse'
 import { NodeRefused } from '../../node/refused.ts'
-import { chunksOf, LINE_BYTES_MAX, type Position, rejection } from './input.ts'
+import { chunksOf, inputError, LINE_BYTES_MAX, type Position } from './input.ts'
 
 export interface CsvRecord {
   readonly at: Position
@@ -42,9 +42,9 @@ export async function* csvRecords(
     cast(field, { quoting }) {
       const cell = field as unknown as Buffer
       recordBytes += cell.length + FIELD_OVERHEAD_BYTES
-      if (recordBytes > LINE_BYTES_MAX) throw rejection({ file, line }, 'the record is too long')
+      if (recordBytes > LINE_BYTES_MAX) throw inputError({ file, line }, 'the record is too long')
       if (quoting || !cell.includes(CR)) return cell
-      throw rejection({ file, line }, 'a bare CR; end lines with LF or CRLF, or quote the field')
+      throw inputError({ file, line }, 'a bare CR; end lines with LF or CRLF, or quote the field')
     },
     on_record(record, { bytes }) {
       const cells = record as unknown as Buffer[]
@@ -60,7 +60,7 @@ export async function* csvRecords(
     yield* pipeline(chunksOf(file), parser, () => {})
   } catch (error) {
     if (!(error instanceof CsvError)) throw error
-    throw rejection({ file, line }, PROBLEMS[error.code] ?? error.message)
+    throw inputError({ file, line }, PROBLEMS[error.code] ?? error.message)
   }
 }
 

@@ -12,14 +12,14 @@ import {
   type ReplicaDigest,
   ReplicaState,
 } from '../../client/flare/index.ts'
-import { sizeOf } from './output.ts'
-import { EXIT, runs, type Session } from './run.ts'
+import { formatSize } from './output.ts'
+import { EXIT, type Session, withSession } from './run.ts'
 
-type Verdict = 'ok' | 'corrupt' | 'differs' | 'behind' | 'disturbed'
+type ReplicaStatus = 'ok' | 'corrupt' | 'differs' | 'behind' | 'disturbed'
 
 interface Checked {
   readonly replica: ReplicaDigest
-  readonly verdict: Verdict
+  readonly verdict: ReplicaStatus
 }
 
 const COLUMNS = [
@@ -33,16 +33,16 @@ const COLUMNS = [
 ] as const
 
 /** Attempts for a digest that a split or garbage collection interrupted. */
-const TRIES = 4
+const MAX_ATTEMPTS = 4
 /** A mismatch is reported only if it is seen twice. */
-const LOOKS = 2
+const MISMATCH_ATTEMPTS = 2
 
 export function addFsckCommand(flare: Command): void {
   flare
     .command('fsck')
     .description('Check that the replicas of each region have the same data on disk')
     .option('--all', 'check all namespaces')
-    .action(runs(fsck))
+    .action(withSession(fsck))
 }
 
 async function fsck({ db, namespace, out, options }: Session) {
@@ -50,12 +50,12 @@ async function fsck({ db, namespace, out, options }: Session) {
   for await (const region of db.admin.regions(options.all ? undefined : namespace.name)) {
     regions.push(region)
   }
-  const draw = process.stderr.isTTY && !out.json ? createLogUpdate(process.stderr) : undefined
+  const render = process.stderr.isTTY && !out.json ? createLogUpdate(process.stderr) : undefined
   const rows: (readonly unknown[])[] = []
   let bad = 0
   let unknown = 0
   for (const [at, { id }] of regions.entries()) {
-    draw?.(` region ${id}: ${at} of ${regions.length} compared`)
+    render?.(` region ${id}: ${at} of ${regions.length} compared`)
     const { index, checked } = await compare(db, id)
     for (const { replica, verdict } of checked) {
       if (verdict === 'corrupt' || verdict === 'differs') bad++
@@ -64,10 +64,10 @@ async function fsck({ db, namespace, out, options }: Session) {
       else rows.push(rowOf(id, index, { replica, verdict }))
     }
   }
-  draw?.clear()
+  render?.clear()
   if (!out.json) {
     out.table(COLUMNS, rows)
-    out.say(summary(regions.length, rows.length, bad, unknown))
+    out.print(summary(regions.length, rows.length, bad, unknown))
   }
   return bad > 0 ? EXIT.damaged : unknown > 0 ? EXIT.unavailable : EXIT.ok
 }
@@ -78,28 +78,32 @@ async function compare(
 ): Promise<{ readonly index: bigint; readonly checked: readonly Checked[] }> {
   for (let tries = 1; ; tries++) {
     const { index, replicas } = await db.admin.digest(region)
-    const checked = judge(replicas)
-    const verdicts = new Set(checked.map(({ verdict }) => verdict))
-    const again = verdicts.has('disturbed') ? TRIES : verdicts.has('differs') ? LOOKS : 1
-    if (tries >= again) return { index, checked }
+    const checked = classify(replicas)
+    const statuses = new Set(checked.map(({ verdict }) => verdict))
+    const maxAttempts = statuses.has('disturbed')
+      ? MAX_ATTEMPTS
+      : statuses.has('differs')
+        ? MISMATCH_ATTEMPTS
+        : 1
+    if (tries >= maxAttempts) return { index, checked }
   }
 }
 
 /** Compares each replica with the majority hash. Without a majority, all replicas differ. */
-function judge(replicas: readonly ReplicaDigest[]): readonly Checked[] {
+function classify(replicas: readonly ReplicaDigest[]): readonly Checked[] {
   const counts = new Map<bigint, number>()
   for (const { state, hash } of replicas) {
     if (state === ReplicaState.HASHED) counts.set(hash, (counts.get(hash) ?? 0) + 1)
   }
   const hashed = [...counts.values()].reduce((sum, count) => sum + count, 0)
-  const [right] = [...counts].find(([, count]) => 2 * count > hashed) ?? []
-  return replicas.map((replica) => ({ replica, verdict: verdictOf(replica, right) }))
+  const [majorityHash] = [...counts].find(([, count]) => 2 * count > hashed) ?? []
+  return replicas.map((replica) => ({ replica, verdict: statusOf(replica, majorityHash) }))
 }
 
-function verdictOf({ state, hash }: ReplicaDigest, right: bigint | undefined): Verdict {
+function statusOf({ state, hash }: ReplicaDigest, majorityHash: bigint | undefined): ReplicaStatus {
   switch (state) {
     case ReplicaState.HASHED:
-      return hash === right ? 'ok' : 'differs'
+      return hash === majorityHash ? 'ok' : 'differs'
     case ReplicaState.CORRUPT:
       return 'corrupt'
     case ReplicaState.DISTURBED:
@@ -118,13 +122,13 @@ const rowOf = (region: bigint, index: bigint, { replica, verdict }: Checked) => 
     replica.learner ? `${replica.store} (learner)` : replica.store,
     index,
     hashed ? replica.rows : '',
-    hashed ? sizeOf(replica.bytes) : '',
+    hashed ? formatSize(replica.bytes) : '',
     hashed ? hex(replica.hash) : '',
-    shown(verdict, replica.text),
+    formatStatus(verdict, replica.text),
   ]
 }
 
-function shown(verdict: Verdict, text: string): string {
+function formatStatus(verdict: ReplicaStatus, text: string): string {
   if (verdict === 'ok') return colors.green(verdict)
   if (verdict === 'corrupt') return colors.red(`corrupt: ${text}`)
   return verdict === 'differs' ? colors.red(verdict) : colors.yellow(verdict)
@@ -143,11 +147,11 @@ const objectOf = (region: bigint, index: bigint, { replica, verdict }: Checked):
 })
 
 function summary(regions: number, replicas: number, bad: number, unknown: number): string {
-  const looked = `${replicas} replicas of ${regions} regions compared`
+  const compared = `${replicas} replicas of ${regions} regions compared`
   if (bad > 0)
     return colors.red(
-      `${looked}: ${bad} damaged; wipe the affected node's data directory and restart it with --rejoin`,
+      `${compared}: ${bad} damaged; wipe the affected node's data directory and restart it with --rejoin`,
     )
-  if (unknown > 0) return colors.yellow(`${looked}: ${unknown} could not be checked`)
-  return `${looked}: all consistent`
+  if (unknown > 0) return colors.yellow(`${compared}: ${unknown} could not be checked`)
+  return `${compared}: all consistent`
 }

@@ -4,8 +4,8 @@ import { jsonMembers } from '../../base/json-members.ts'
 import { EXPIRY_MS_MAX } from '../../client/flare/index.ts'
 import type { NodeRefused } from '../../node/refused.ts'
 import { parseTime } from '../time.ts'
-import { checkSizes, chunksOf, LINE_BYTES_MAX, type Position, rejection } from './input.ts'
-import { textIn } from './output.ts'
+import { checkSizes, chunksOf, inputError, LINE_BYTES_MAX, type Position } from './input.ts'
+import { decodeUtf8 } from './output.ts'
 
 const LF = 0x0a
 const ENTRY_FIELDS = ['key', 'key64', 'value', 'value64']
@@ -28,11 +28,11 @@ export async function* jsonLines(
       start = end
       const at = { file, line }
       if (length > LINE_BYTES_MAX)
-        throw rejection(at, `the line is longer than ${LINE_BYTES_MAX} bytes`)
+        throw inputError(at, `the line is longer than ${LINE_BYTES_MAX} bytes`)
       if (chunk[end - 1] !== LF) continue
-      const text = textIn(Buffer.concat(pieces))
+      const text = decodeUtf8(Buffer.concat(pieces))
       if (text === undefined) {
-        throw rejection(at, 'not valid UTF-8; put binary data in key64 or value64 as base64')
+        throw inputError(at, 'not valid UTF-8; put binary data in key64 or value64 as base64')
       }
       offset += length
       if (text.trim() !== '') yield new JsonLine(at, offset, membersOf(at, text, allowed))
@@ -52,19 +52,19 @@ function membersOf(at: Position, text: string, allowed: readonly string[]): Map<
   try {
     JSON.parse(text)
   } catch (error) {
-    throw rejection(at, `invalid JSON: ${(error as Error).message.replace(/\s+/g, ' ')}`)
+    throw inputError(at, `invalid JSON: ${(error as Error).message.replace(/\s+/g, ' ')}`)
   }
   if (!text.trimStart().startsWith('{')) {
-    throw rejection(at, 'expected an object, such as {"key":"a","value":"1"}')
+    throw inputError(at, 'expected an object, such as {"key":"a","value":"1"}')
   }
   const members = new Map<string, string>()
   for (const { name, source, depth, isDuplicate } of jsonMembers(text)) {
     if (depth > 1) continue
     if (!allowed.includes(name)) {
       const shown = JSON.stringify(name.slice(0, 64))
-      throw rejection(at, `unknown field ${shown}; the fields are ${allowed.join(', ')}`)
+      throw inputError(at, `unknown field ${shown}; the fields are ${allowed.join(', ')}`)
     }
-    if (isDuplicate) throw rejection(at, `the field ${name} appears twice`)
+    if (isDuplicate) throw inputError(at, `the field ${name} appears twice`)
     members.set(name, source)
   }
   return members
@@ -85,14 +85,14 @@ export class JsonLine {
     this.offset = offset
     this.#members = members
     const key = this.#bytes('key')
-    if (key === undefined) throw this.rejection('missing key or key64')
+    if (key === undefined) throw this.error('missing key or key64')
     this.key = key
     this.value = this.#bytes('value')
     checkSizes(at, key, this.value)
   }
 
-  rejection(text: string): NodeRefused {
-    return rejection(this.at, text)
+  error(text: string): NodeRefused {
+    return inputError(this.at, text)
   }
 
   /**
@@ -103,20 +103,19 @@ export class JsonLine {
     if (!source?.startsWith('"')) return source
     const text: string = JSON.parse(source)
     if (text.isWellFormed()) return text
-    throw this.rejection(`${name} has an unpaired surrogate, which UTF-8 cannot represent`)
+    throw this.error(`${name} has an unpaired surrogate, which UTF-8 cannot represent`)
   }
 
   /** Returns `op` (default `put`). Only the operations in `writing` may have a value. */
   operation<Op extends string>(all: readonly Op[], writing: readonly Op[]): Op {
     const given = this.text('op') ?? 'put'
-    const op = all.find((it) => it === given)
-    if (op === undefined)
-      throw this.rejection(`unknown op ${given}; expected one of ${all.join(', ')}`)
+    const op = all.find((candidate) => candidate === given)
+    if (op === undefined) throw this.error(`unknown op ${given}; expected one of ${all.join(', ')}`)
     if (writing.includes(op)) {
       if (this.value === undefined)
-        throw this.rejection(`${op === 'insert' ? 'an' : 'a'} ${op} needs value or value64`)
+        throw this.error(`${op === 'insert' ? 'an' : 'a'} ${op} needs value or value64`)
     } else if (this.value !== undefined || this.#members.has('expires')) {
-      throw this.rejection(`a ${op} takes no value and no expiry time`)
+      throw this.error(`a ${op} takes no value and no expiry time`)
     }
     return op
   }
@@ -126,7 +125,7 @@ export class JsonLine {
     const text = this.text('expect')
     if (text === undefined) return undefined
     if (/^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n) return BigInt(text)
-    throw this.rejection(`expect ${text} is not a version`)
+    throw this.error(`expect ${text} is not a version`)
   }
 
   /** The expiry time in Unix milliseconds, or 0 if there is none. */
@@ -135,7 +134,7 @@ export class JsonLine {
     if (text === undefined) return 0n
     const ms = parseTime(text)
     if (ms > 0 && ms <= EXPIRY_MS_MAX) return BigInt(ms)
-    throw this.rejection(
+    throw this.error(
       `expires ${text} is not a time between 1970 and 9999, like 2026-11-24T12:00:00Z`,
     )
   }
@@ -143,13 +142,13 @@ export class JsonLine {
   #bytes(name: string): Uint8Array | undefined {
     const [text, coded] = [this.text(name), this.text(`${name}64`)]
     if (coded === undefined) return text === undefined ? undefined : Buffer.from(text)
-    if (text !== undefined) throw this.rejection(`${name} and ${name}64 are mutually exclusive`)
+    if (text !== undefined) throw this.error(`${name} and ${name}64 are mutually exclusive`)
     // Node's decoder skips invalid characters, so re-encode to detect them.
     const bytes = Buffer.from(coded, 'base64')
     const padded = coded.padEnd(4 * Math.ceil(coded.length / 4), '=')
     const standard = padded.replaceAll('-', '+').replaceAll('_', '/')
     const isString = this.#members.get(`${name}64`)?.startsWith('"')
     if (isString && standard === bytes.toString('base64')) return bytes
-    throw this.rejection(`${name}64 is not a string in base64 (RFC 4648)`)
+    throw this.error(`${name}64 is not a string in base64 (RFC 4648)`)
   }
 }

@@ -8,9 +8,17 @@ import {
   VersionMismatch,
 } from '../../client/flare/index.ts'
 import { dateOf, expiryField, field } from './output.ts'
-import { countOf, EXIT, millisecondsOf, note, runs, type Session, wholeOf } from './run.ts'
+import {
+  EXIT,
+  note,
+  parseCount,
+  parseDurationMs,
+  parseUint64,
+  type Session,
+  withSession,
+} from './run.ts'
 
-export const ROW = [
+export const ROW_COLUMNS = [
   ['key', 'left'],
   ['value', 'left'],
   ['version', 'right'],
@@ -24,14 +32,14 @@ export function addKeyCommands(flare: Command): void {
     .argument('<key>')
     .argument('<value>')
     .option('--ttl <seconds>', 'time to live of the key')
-    .action(runs(put))
+    .action(withSession(put))
   flare
     .command('get')
     .description('Get a key')
     .argument('<key>')
     .option('--at <timestamp>', 'read the snapshot at this timestamp')
     .option('--raw', 'print only the raw value')
-    .action(runs(get))
+    .action(withSession(get))
   flare
     .command('del')
     .description('Delete a key, or a range given by --prefix, --from or --to')
@@ -39,7 +47,7 @@ export function addKeyCommands(flare: Command): void {
     .option('--prefix <prefix>', 'select keys with this prefix')
     .option('--from <key>', 'start of the range (inclusive)')
     .option('--to <key>', 'end of the range (exclusive)')
-    .action(runs(del))
+    .action(withSession(del))
   flare
     .command('cas')
     .description(
@@ -49,7 +57,7 @@ export function addKeyCommands(flare: Command): void {
     .argument('<version>')
     .argument('[value]', 'the new value; omit it to delete the key')
     .option('--ttl <seconds>', 'time to live of the key')
-    .action(runs(cas))
+    .action(withSession(cas))
   flare
     .command('scan')
     .description('List a range of keys in order')
@@ -61,42 +69,42 @@ export function addKeyCommands(flare: Command): void {
     .option('--reverse', 'list in descending order')
     .option('--keys-only', 'omit values')
     .option('--at <timestamp>', 'read the snapshot at this timestamp')
-    .action(runs(scan))
+    .action(withSession(scan))
 }
 
-async function put({ place, out, options }: Session, key: string, value: string) {
-  const version = await place.put(out.bytes(key), out.bytes(value), ttlOf(options))
+async function put({ keyspace, out, options }: Session, key: string, value: string) {
+  const version = await keyspace.put(out.bytes(key), out.bytes(value), ttlOf(options))
   if (out.json) out.line({ version })
-  else out.say(`version ${version}`)
+  else out.print(`version ${version}`)
   return EXIT.ok
 }
 
-async function get({ place, out, options }: Session, key: string) {
-  const row = await place.get(out.bytes(key), atOf(options))
+async function get({ keyspace, out, options }: Session, key: string) {
+  const row = await keyspace.get(out.bytes(key), atOf(options))
   if (row === undefined) {
     out.error('not-found', `key ${key} not found`)
     return EXIT.notFound
   }
   if (options.raw) process.stdout.write(row.value)
-  else out.show(rowOf(row), ROW, [columnsOf(row, out, out.whole(row.value))])
+  else out.show(rowOf(row), ROW_COLUMNS, [columnsOf(row, out, out.format(row.value))])
   return EXIT.ok
 }
 
-async function del({ place, out, options }: Session, key: string | undefined) {
+async function del({ keyspace, out, options }: Session, key: string | undefined) {
   const range = rangeOf(out, options, undefined)
   if ((key === undefined) === (range === undefined)) {
     out.error('invalid', 'specify either a key or a range (--prefix, --from, --to)')
     return EXIT.refused
   }
   if (range !== undefined) {
-    const deleted = await place.deleteRange(range)
+    const deleted = await keyspace.deleteRange(range)
     if (out.json) out.line({ deleted })
-    else out.say(`${deleted} ${deleted === 1 ? 'key' : 'keys'} deleted`)
+    else out.print(`${deleted} ${deleted === 1 ? 'key' : 'keys'} deleted`)
     return EXIT.ok
   }
-  await place.delete(out.bytes(key as string))
+  await keyspace.delete(out.bytes(key as string))
   if (out.json) out.line({ deleted: true })
-  else out.say('deleted')
+  else out.print('deleted')
   return EXIT.ok
 }
 
@@ -106,17 +114,17 @@ async function cas(
   expected: string,
   value: string | undefined,
 ) {
-  const version = wholeOf('version', expected)
+  const version = parseUint64('version', expected)
   try {
     if (value === undefined) {
       await namespace.casDelete(out.bytes(key), version)
       if (out.json) out.line({ success: true })
-      else out.say('deleted')
+      else out.print('deleted')
       return EXIT.ok
     }
     const written = await namespace.cas(out.bytes(key), out.bytes(value), version, ttlOf(options))
     if (out.json) out.line({ success: true, version: written })
-    else out.say(`version ${written}`)
+    else out.print(`version ${written}`)
     return EXIT.ok
   } catch (error) {
     if (!(error instanceof VersionMismatch)) throw error
@@ -126,9 +134,9 @@ async function cas(
   }
 }
 
-async function scan({ place, out, options }: Session, prefix: string | undefined) {
-  const limit = options.all ? Number.POSITIVE_INFINITY : countOf('--limit', `${options.limit}`)
-  const asked: PageOptions = {
+async function scan({ keyspace, out, options }: Session, prefix: string | undefined) {
+  const limit = options.all ? Number.POSITIVE_INFINITY : parseCount('--limit', `${options.limit}`)
+  const request: PageOptions = {
     ...(rangeOf(out, options, prefix) ?? {}),
     ...atOf(options),
     reverse: options.reverse === true,
@@ -138,7 +146,7 @@ async function scan({ place, out, options }: Session, prefix: string | undefined
   const rows: Row[] = []
   let count = 0
   let more = false
-  for await (const row of place.scan(asked)) {
+  for await (const row of keyspace.scan(request)) {
     if (count === limit) {
       more = true
       break
@@ -149,7 +157,7 @@ async function scan({ place, out, options }: Session, prefix: string | undefined
   }
   if (!out.json) {
     out.table(
-      ROW,
+      ROW_COLUMNS,
       rows.map((row) => columnsOf(row, out)),
     )
   }
@@ -169,8 +177,8 @@ const keyOf = ({ key, version }: Row): object => ({ ...field('key', key), versio
 export const columnsOf = (
   row: Row,
   out: Session['out'],
-  value = out.text(row.value),
-): readonly unknown[] => [out.text(row.key), value, row.version, dateOf(row.version)]
+  value = out.cell(row.value),
+): readonly unknown[] => [out.cell(row.key), value, row.version, dateOf(row.version)]
 
 export function rangeOf(
   out: Session['out'],
@@ -185,7 +193,7 @@ export function rangeOf(
 }
 
 const ttlOf = ({ ttl }: Session['options']) =>
-  ttl === undefined ? {} : { ttlMs: millisecondsOf('--ttl', `${ttl}`) }
+  ttl === undefined ? {} : { ttlMs: parseDurationMs('--ttl', `${ttl}`) }
 
 const atOf = ({ at }: Session['options']) =>
-  at === undefined ? {} : { at: wholeOf('--at', `${at}`) }
+  at === undefined ? {} : { at: parseUint64('--at', `${at}`) }

@@ -7,10 +7,10 @@ import { NodeRefused } from '../../node/refused.ts'
 import { writePrivateFile } from '../private-file.ts'
 import { ExpiryTimes } from './expiry-times.ts'
 import { rangeOf } from './kv.ts'
-import type { Place } from './place.ts'
+import type { AnyNamespace } from './place.ts'
 import { Progress } from './progress.ts'
 import { bytesOfFile, type FileRow, formatOf, lineOf, recordsOf } from './records.ts'
-import { countOf, EXIT, note, runs, type Session, wholeOf } from './run.ts'
+import { EXIT, note, parseCount, parseUint64, type Session, withSession } from './run.ts'
 
 const BATCH_BYTES = 512 * 1024
 const BATCH_ROWS_MAX = 10_240
@@ -29,7 +29,7 @@ export function addFileCommands(flare: Command): void {
       .option('--separator <char>', 'CSV field separator', ',')
       .option('--batch <rows>', 'rows per batch', '100')
       .option('--parallel <batches>', 'number of concurrent batches', '8')
-      .action(runs(load))
+      .action(withSession(load))
   }
   flare
     .command('export')
@@ -39,7 +39,7 @@ export function addFileCommands(flare: Command): void {
     .option('--from <key>', 'start of the range (inclusive)')
     .option('--to <key>', 'end of the range (exclusive)')
     .option('--at <timestamp>', 'snapshot timestamp (default: now)')
-    .action(runs(exportAll))
+    .action(withSession(exportAll))
 }
 
 const LOADERS = [
@@ -47,15 +47,15 @@ const LOADERS = [
   ['import', 'Import a file written by export'],
 ] as const
 
-async function load({ db, place, out, options }: Session, file: string) {
+async function load({ db, keyspace, out, options }: Session, file: string) {
   const format = formatOf(file, options.format as string | undefined)
   const columns = {
     key: options.keyColumn as string | undefined,
     value: options.valueColumn as string | undefined,
     separator: `${options.separator}`,
   }
-  const most = countOf('--batch', `${options.batch}`, BATCH_ROWS_MAX)
-  const lanes = countOf('--parallel', `${options.parallel}`, PARALLEL_MAX)
+  const maxRows = parseCount('--batch', `${options.batch}`, BATCH_ROWS_MAX)
+  const parallelism = parseCount('--parallel', `${options.parallel}`, PARALLEL_MAX)
   const totalBytes = bytesOfFile(file)
   const progress = new Progress('written', {
     ...(totalBytes === undefined ? {} : { totalBytes }),
@@ -71,20 +71,20 @@ async function load({ db, place, out, options }: Session, file: string) {
         expiresMs: await times.toCluster(expiresMs),
       }),
     )
-    await putAll(place, await Promise.all(ops))
+    await putAll(keyspace, await Promise.all(ops))
   }
   let expired = 0
   const isLive = ({ expiresMs }: FileRow): boolean => {
-    const isOver = expiresMs !== 0n && expiresMs <= Date.now()
-    if (isOver) expired++
-    return !isOver
+    const isExpired = expiresMs !== 0n && expiresMs <= Date.now()
+    if (isExpired) expired++
+    return !isExpired
   }
-  const batches = batchesOf(recordsOf(file, format, columns), most)
+  const batches = batchesOf(recordsOf(file, format, columns), maxRows)
   progress.start()
   let doneBytes = 0
   /** The last in-flight batch for each key. A later row with that key waits for it. */
   const writers = new Map<string, Promise<void>>()
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for await (const batch of batches) {
       const keys = [...batch.keys()]
       const records = [...batch.values()]
@@ -100,7 +100,7 @@ async function load({ db, place, out, options }: Session, file: string) {
     }
   }
   // After an error, let in-flight batches finish before the connections close.
-  const ends = await Promise.allSettled(Array.from({ length: lanes }, lane))
+  const ends = await Promise.allSettled(Array.from({ length: parallelism }, worker))
   progress.stop()
   for (const end of ends) if (end.status === 'rejected') throw end.reason
   if (out.json) out.line({ rows: progress.rows, expired, seconds: progress.seconds })
@@ -111,13 +111,13 @@ async function load({ db, place, out, options }: Session, file: string) {
 /** A key appears once per batch, with its last value. */
 async function* batchesOf(
   records: AsyncIterable<FileRow>,
-  most: number,
+  maxRows: number,
 ): AsyncGenerator<ReadonlyMap<string, FileRow>, void, void> {
   let batch = new Map<string, FileRow>()
   let bytes = 0
   for await (const record of records) {
     const size = record.key.length + record.value.length
-    if (batch.size > 0 && (batch.size >= most || bytes + size > BATCH_BYTES)) {
+    if (batch.size > 0 && (batch.size >= maxRows || bytes + size > BATCH_BYTES)) {
       yield batch
       batch = new Map()
       bytes = 0
@@ -129,18 +129,18 @@ async function* batchesOf(
 }
 
 /** Puts are idempotent, so transient failures and undetermined outcomes are retried. */
-async function putAll(place: Place, puts: readonly BatchOp[]): Promise<void> {
+async function putAll(keyspace: AnyNamespace, puts: readonly BatchOp[]): Promise<void> {
   let ops = puts
   for (let retry = 0; ops.length > 0; retry++) {
-    const failed = await failedOf(place, ops)
+    const failed = await tryBatch(keyspace, ops)
     if (failed.error === undefined) return
-    if (retry === RETRIES || !PASSING.has(failed.error.reason)) throw failed.error
+    if (retry === RETRIES || !TRANSIENT_REASONS.has(failed.error.reason)) throw failed.error
     ops = failed.ops
     await new Promise((resolve) => setTimeout(resolve, 50 * (retry + 1)))
   }
 }
 
-const PASSING = new Set([
+const TRANSIENT_REASONS = new Set([
   'undetermined',
   'unavailable',
   'overloaded',
@@ -149,9 +149,9 @@ const PASSING = new Set([
   'namespace-mode',
 ])
 
-async function failedOf(place: Place, ops: readonly BatchOp[]) {
+async function tryBatch(keyspace: AnyNamespace, ops: readonly BatchOp[]) {
   try {
-    const parts = await place.batch(ops)
+    const parts = await keyspace.batch(ops)
     const failed = parts.filter(({ error }) => error !== undefined)
     return {
       error: failed[0]?.error,
@@ -163,12 +163,13 @@ async function failedOf(place: Place, ops: readonly BatchOp[]) {
   }
 }
 
-async function exportAll({ db, place, out, options }: Session, file: string) {
-  const given = options.at === undefined ? undefined : wholeOf('--at', `${options.at}`)
+async function exportAll({ db, keyspace, out, options }: Session, file: string) {
+  const given = options.at === undefined ? undefined : parseUint64('--at', `${options.at}`)
   const at = given ?? (await db.timestamp())
   const range = rangeOf(out, options, undefined) ?? {}
   const progress = new Progress('exported', { quiet: out.json || file === '-' })
-  const rows = given === undefined ? place.scanOf(range, at) : place.scan({ ...range, at })
+  const rows =
+    given === undefined ? keyspace.snapshotScan(range, at) : keyspace.scan({ ...range, at })
   const times = new ExpiryTimes(db)
   async function* lines(): AsyncGenerator<string, void, void> {
     for await (const row of rows) {

@@ -3,8 +3,8 @@
 import type { Command } from 'commander'
 import type { ModeName, NamespaceInfo } from '../../client/flare/index.ts'
 import { NodeRefused } from '../../node/refused.ts'
-import { sizeOf } from './output.ts'
-import { bytesOf, EXIT, note, runs, type Session, wholeOf } from './run.ts'
+import { formatSize } from './output.ts'
+import { EXIT, note, parseSize, parseUint64, type Session, withSession } from './run.ts'
 
 const COLUMNS = [
   ['namespace', 'left'],
@@ -19,12 +19,12 @@ const COLUMNS = [
 
 export function addNamespaceCommands(flare: Command): void {
   const ns = flare.command('ns').description('Manage namespaces')
-  ns.command('ls').description('List namespaces').argument('[name]').action(runs(list))
+  ns.command('ls').description('List namespaces').argument('[name]').action(withSession(list))
   ns.command('create')
     .description('Create a namespace')
     .argument('<name>')
     .option('--mode <mode>', 'strong or eventual', 'strong')
-    .action(runs(create))
+    .action(withSession(create))
   ns.command('set')
     .description('Change the mode or quota of a namespace while it is in use')
     .argument('<name>')
@@ -35,12 +35,12 @@ export function addNamespaceCommands(flare: Command): void {
       '--max-keys <number>',
       'key quota, including old versions until garbage collection (0 for no limit)',
     )
-    .action(runs(set))
+    .action(withSession(set))
   ns.command('drop')
     .description('Drop a namespace and all its data')
     .argument('<name>')
     .option('--yes', 'confirm the deletion')
-    .action(runs(drop))
+    .action(withSession(drop))
 }
 
 async function list({ db, out }: Session, name: string | undefined) {
@@ -51,10 +51,10 @@ async function list({ db, out }: Session, name: string | undefined) {
 
 async function create({ db, out, options }: Session, name: string) {
   const { mode } = options
-  if (!isMode(mode)) return noMode(out, mode)
-  const made = await db.admin.createNamespace(name, mode)
-  if (out.json) out.line(made)
-  else out.say(`namespace ${made.name} created: ${made.mode}, id ${made.id}`)
+  if (!isMode(mode)) return rejectMode(out, mode)
+  const created = await db.admin.createNamespace(name, mode)
+  if (out.json) out.line(created)
+  else out.print(`namespace ${created.name} created: ${created.mode}, id ${created.id}`)
   return EXIT.ok
 }
 
@@ -64,40 +64,40 @@ async function set({ db, out, options }: Session, name: string) {
     out.error('invalid', 'specify at least one of --mode, --max-bytes and --max-keys')
     return EXIT.refused
   }
-  if (mode !== undefined && !isMode(mode)) return noMode(out, mode)
+  if (mode !== undefined && !isMode(mode)) return rejectMode(out, mode)
   if (maxBytes !== undefined || maxKeys !== undefined) {
     await db.admin.limitNamespace(name, {
-      maxBytes: maxBytes === undefined ? undefined : bytesOf('--max-bytes', `${maxBytes}`),
-      maxKeys: maxKeys === undefined ? undefined : wholeOf('--max-keys', `${maxKeys}`),
+      maxBytes: maxBytes === undefined ? undefined : parseSize('--max-bytes', `${maxBytes}`),
+      maxKeys: maxKeys === undefined ? undefined : parseUint64('--max-keys', `${maxKeys}`),
     })
   }
   if (mode !== undefined) await db.admin.setMode(name, mode)
-  const info = await settled({ db, out }, name, options.wait === true)
-  const mayHold = limitsOf(info) || 'no limit'
+  const info = await pollNamespace({ db, out }, name, options.wait === true)
+  const quota = limitsOf(info) || 'no limit'
   if (out.json) out.line(info)
-  else out.say(`namespace ${name}: ${info.doing === '' ? info.mode : info.doing}, ${mayHold}`)
+  else out.print(`namespace ${name}: ${info.doing === '' ? info.mode : info.doing}, ${quota}`)
   return EXIT.ok
 }
 
 /** Returns the namespace's state. With `wait`, polls until no mode change is in progress. */
-async function settled(
+async function pollNamespace(
   { db, out }: Pick<Session, 'db' | 'out'>,
   name: string,
   wait: boolean,
 ): Promise<NamespaceInfo> {
-  for (let said = ''; ; ) {
+  for (let lastStatus = ''; ; ) {
     const [info] = await db.admin.namespaces(name)
     if (info === undefined) throw new NodeRefused(`namespace ${name} was dropped`)
     if (info.doing === '' || !wait) return info
-    if (info.doing !== said && !out.json) note(info.doing)
-    said = info.doing
-    await new Promise((resolve) => setTimeout(resolve, WAIT_MS))
+    if (info.doing !== lastStatus && !out.json) note(info.doing)
+    lastStatus = info.doing
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS))
   }
 }
 
-const WAIT_MS = 500
+const POLL_INTERVAL_MS = 500
 
-function noMode(out: Session['out'], mode: unknown): number {
+function rejectMode(out: Session['out'], mode: unknown): number {
   out.error('invalid', `invalid mode ${mode}; expected strong or eventual`)
   return EXIT.refused
 }
@@ -111,7 +111,7 @@ async function drop({ db, out, options }: Session, name: string) {
   }
   await db.admin.dropNamespace(name)
   if (out.json) out.line({ dropped: name })
-  else out.say(`namespace ${name} dropped`)
+  else out.print(`namespace ${name} dropped`)
   return EXIT.ok
 }
 
@@ -121,12 +121,12 @@ const rowOf = (info: NamespaceInfo): readonly unknown[] => [
   info.mode,
   info.regions,
   info.keys,
-  sizeOf(info.bytes),
+  formatSize(info.bytes),
   limitsOf(info),
   info.doing,
 ]
 
 const limitsOf = ({ maxBytes, maxKeys }: NamespaceInfo): string =>
-  [maxBytes > 0n ? sizeOf(maxBytes) : '', maxKeys > 0n ? `${maxKeys} keys` : '']
+  [maxBytes > 0n ? formatSize(maxBytes) : '', maxKeys > 0n ? `${maxKeys} keys` : '']
     .filter((limit) => limit !== '')
     .join(', ')

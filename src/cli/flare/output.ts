@@ -24,16 +24,16 @@ export class Output {
   }
 
   /** Formats a key or value for display. */
-  whole(bytes: Uint8Array): string {
-    return this.#hex ? Buffer.from(bytes).toString('hex') : shown(bytes)
+  format(bytes: Uint8Array): string {
+    return this.#hex ? Buffer.from(bytes).toString('hex') : escapeBytes(bytes)
   }
 
   /** Formats a key or value for a table cell, truncating long ones. */
-  text(bytes: Uint8Array): string {
-    const text = this.whole(bytes)
-    const signs = [...text.slice(0, 2 * CELL + 2)]
-    if (signs.length <= CELL) return text
-    return `${signs.slice(0, CELL).join('')}… (${sizeOf(bytes.length)})`
+  cell(bytes: Uint8Array): string {
+    const cell = this.format(bytes)
+    const chars = [...cell.slice(0, 2 * MAX_CELL_CHARS + 2)]
+    if (chars.length <= MAX_CELL_CHARS) return cell
+    return `${chars.slice(0, MAX_CELL_CHARS).join('')}… (${formatSize(bytes.length)})`
   }
 
   /** Prints `object` in JSON mode, and the table otherwise. */
@@ -54,13 +54,13 @@ export class Output {
   }
 
   /** Prints nothing in JSON mode. */
-  say(sentence: string): void {
-    if (!this.json) console.log(sentence)
+  print(message: string): void {
+    if (!this.json) console.log(message)
   }
 
-  error(reason: string, text: string): void {
-    if (this.json) console.error(jsonOf({ error: { reason, text } }))
-    else console.error(`flaredb: ${colors.red(text)}`)
+  error(reason: string, cell: string): void {
+    if (this.json) console.error(jsonOf({ error: { reason, text: cell } }))
+    else console.error(`flaredb: ${colors.red(cell)}`)
   }
 }
 
@@ -71,7 +71,7 @@ export const jsonOf = (object: object): string =>
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** Returns undefined if the bytes are not valid UTF-8. */
-export function textIn(bytes: Uint8Array): string | undefined {
+export function decodeUtf8(bytes: Uint8Array): string | undefined {
   try {
     return UTF8.decode(bytes)
   } catch {
@@ -81,7 +81,7 @@ export function textIn(bytes: Uint8Array): string | undefined {
 
 /** Returns `{ name: text }`, or `{ name64: base64 }` for bytes that are not UTF-8. */
 export function field(name: string, bytes: Uint8Array): Readonly<Record<string, string>> {
-  const text = textIn(bytes)
+  const text = decodeUtf8(bytes)
   return text === undefined
     ? { [`${name}64`]: Buffer.from(bytes).toString('base64') }
     : { [name]: text }
@@ -91,21 +91,22 @@ export function field(name: string, bytes: Uint8Array): Readonly<Record<string, 
 export const expiryField = (expiresMs: bigint): { readonly expires?: string } =>
   expiresMs === 0n ? {} : { expires: new Date(Number(expiresMs)).toISOString() }
 
-const CELL = 64
+const MAX_CELL_CHARS = 64
 
 const CONTROL = /[\p{Cc}\p{Cf}]/gu
 
 /** Escapes control characters, which a terminal would interpret. */
-function shown(bytes: Uint8Array): string {
-  const text = textIn(bytes)
+function escapeBytes(bytes: Uint8Array): string {
+  const text = decodeUtf8(bytes)
   if (text === undefined) return `0x${Buffer.from(bytes).toString('hex')}`
-  return text.replace(CONTROL, (sign) => JSON.stringify(sign).slice(1, -1))
+  return text.replace(CONTROL, (char) => JSON.stringify(char).slice(1, -1))
 }
 
 /** The physical time of a timestamp or version. */
-export const dateOf = (stamp: bigint): string => new Date(Number(stamp >> 16n)).toISOString()
+export const dateOf = (timestamp: bigint): string =>
+  new Date(Number(timestamp >> 16n)).toISOString()
 
-export function sizeOf(bytes: number | bigint): string {
+export function formatSize(bytes: number | bigint): string {
   let size = Number(bytes)
   for (const unit of ['B', 'KiB', 'MiB', 'GiB']) {
     if (size < 1024)

@@ -21,13 +21,13 @@ import {
 } from '../../client/flare/index.ts'
 
 /** The outcome of a batch's operations in one region. */
-export interface PlacePart {
+export interface BatchOutcome {
   readonly ops: readonly number[]
   readonly version: bigint | undefined
   readonly error: FlareError | undefined
 }
 
-export class Place {
+export class AnyNamespace {
   readonly #strong: Namespace
   readonly #eventual: EventualNamespace
   #isEventual = false
@@ -66,15 +66,15 @@ export class Place {
   }
 
   /** During a mode change only some regions fail. The caller's retry then uses the other API. */
-  async batch(ops: readonly BatchOp[]): Promise<readonly PlacePart[]> {
+  async batch(ops: readonly BatchOp[]): Promise<readonly BatchOutcome[]> {
     const plain = ops.every(({ expect }) => expect === undefined)
-    const parts = await this.#either<readonly PlacePart[]>(
-      async () => unlessAllOfOtherMode(await this.#strong.batch(ops)),
+    const parts = await this.#either<readonly BatchOutcome[]>(
+      async () => throwIfWrongMode(await this.#strong.batch(ops)),
       plain
-        ? async () => unlessAllOfOtherMode(await this.#eventual.batch(ops as readonly EventualOp[]))
+        ? async () => throwIfWrongMode(await this.#eventual.batch(ops as readonly EventualOp[]))
         : undefined,
     )
-    if (parts.some(isOfOtherMode)) this.#isEventual = !this.#isEventual
+    if (parts.some(isModeError)) this.#isEventual = !this.#isEventual
     return parts
   }
 
@@ -86,7 +86,7 @@ export class Place {
   }
 
   /** Reads a strong namespace at `snapshot`, and an eventual one at its current state. */
-  pageOf(options: PageOptions, snapshot: bigint): Promise<Page> {
+  snapshotPage(options: PageOptions, snapshot: bigint): Promise<Page> {
     return this.#either<Page>(
       () => this.#strong.page({ ...options, at: snapshot }),
       () => this.#eventual.page(options),
@@ -94,11 +94,11 @@ export class Place {
   }
 
   scan(options: PageOptions): AsyncGenerator<Row, void, void> {
-    return rowsOf(options, (asked) => this.page(asked))
+    return rowsOf(options, (request) => this.page(request))
   }
 
-  scanOf(options: PageOptions, snapshot: bigint): AsyncGenerator<Row, void, void> {
-    return rowsOf(options, ({ at: _, ...asked }) => this.pageOf(asked, snapshot))
+  snapshotScan(options: PageOptions, snapshot: bigint): AsyncGenerator<Row, void, void> {
+    return rowsOf(options, ({ at: _, ...request }) => this.snapshotPage(request, snapshot))
   }
 
   async #either<T>(strong: () => Promise<T>, eventual: (() => Promise<T>) | undefined): Promise<T> {
@@ -109,32 +109,32 @@ export class Place {
       try {
         return await (isEventual ? eventual() : strong())
       } catch (error) {
-        if (!(error instanceof NamespaceMode) || tries === TRIES) throw error
+        if (!(error instanceof NamespaceMode) || tries === MAX_ATTEMPTS) throw error
         this.#isEventual = !isEventual
       }
     }
   }
 }
 
-const TRIES = 3
+const MAX_ATTEMPTS = 3
 const MODE = 'namespace-mode'
 
-const isOfOtherMode = ({ error }: PlacePart): boolean => error?.reason === MODE
+const isModeError = ({ error }: BatchOutcome): boolean => error?.reason === MODE
 
-function unlessAllOfOtherMode(parts: readonly PlacePart[]): readonly PlacePart[] {
+function throwIfWrongMode(parts: readonly BatchOutcome[]): readonly BatchOutcome[] {
   const text = parts[0]?.error?.message ?? ''
-  if (parts.length > 0 && parts.every(isOfOtherMode)) throw new NamespaceMode(MODE, text)
+  if (parts.length > 0 && parts.every(isModeError)) throw new NamespaceMode(MODE, text)
   return parts
 }
 
 async function* rowsOf(
   options: PageOptions,
-  pageOf: (asked: PageOptions) => Promise<Page>,
+  pageOf: (request: PageOptions) => Promise<Page>,
 ): AsyncGenerator<Row, void, void> {
-  let asked: PageOptions | undefined = { limit: 1000, ...options }
-  while (asked !== undefined) {
-    const page: Page = await pageOf(asked)
+  let request: PageOptions | undefined = { limit: 1000, ...options }
+  while (request !== undefined) {
+    const page: Page = await pageOf(request)
     yield* page.rows
-    asked = page.next
+    request = page.next
   }
 }

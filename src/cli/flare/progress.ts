@@ -3,9 +3,9 @@
 import type logUpdate from 'log-update'
 import { createLogUpdate } from 'log-update'
 import colors from 'picocolors'
-import { sizeOf } from './output.ts'
+import { formatSize } from './output.ts'
 
-const DRAW_EVERY_MS = 100
+const RENDER_INTERVAL_MS = 100
 const WIDTH = 30
 
 export class Progress {
@@ -13,7 +13,7 @@ export class Progress {
   /** Undefined if unknown. */
   readonly #totalBytes: number | undefined
   readonly #quiet: boolean
-  readonly #draw: typeof logUpdate
+  readonly #render: typeof logUpdate
   readonly #startMs = performance.now()
   #timer: NodeJS.Timeout | undefined
   #rows = 0
@@ -23,12 +23,12 @@ export class Progress {
     this.#verb = verb
     this.#totalBytes = totalBytes
     this.#quiet = quiet
-    this.#draw = createLogUpdate(process.stderr)
+    this.#render = createLogUpdate(process.stderr)
   }
 
   start(): void {
     if (this.#quiet || !process.stderr.isTTY) return
-    this.#timer = setInterval(() => this.#draw(this.#line()), DRAW_EVERY_MS)
+    this.#timer = setInterval(() => this.#render(this.#line()), RENDER_INTERVAL_MS)
   }
 
   add(rows: number, bytes: number): void {
@@ -39,7 +39,7 @@ export class Progress {
   stop(): void {
     clearInterval(this.#timer)
     if (this.#quiet || this.#rows === 0) return
-    this.#draw.clear()
+    this.#render.clear()
     console.error(colors.dim(this.#summary()))
   }
 
@@ -61,15 +61,15 @@ export class Progress {
     const { seconds } = this
     const rate = seconds > 0 ? this.#rows / seconds : 0
     return (
-      `${this.#rows} rows ${this.#verb}, ${sizeOf(this.#bytes)}, ` +
+      `${this.#rows} rows ${this.#verb}, ${formatSize(this.#bytes)}, ` +
       `${seconds.toFixed(1)} s, ${rate.toFixed(0)} rows/s`
     )
   }
 
   #left(total: number | undefined): string {
     if (total === undefined || this.#bytes === 0 || this.#bytes >= total) return ''
-    const left = (this.seconds * (total - this.#bytes)) / this.#bytes
-    return `, ${left.toFixed(0)} s left`
+    const eta = (this.seconds * (total - this.#bytes)) / this.#bytes
+    return `, ${eta.toFixed(0)} s left`
   }
 }
 

@@ -7,7 +7,7 @@ import { statSync } from 'node:fs'
 import type { Row } from '../../client/flare/index.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { type CsvRecord, csvRecords } from './csv.ts'
-import { checkSizes, rejection } from './input.ts'
+import { checkSizes, inputError } from './input.ts'
 import { jsonLines } from './json-lines.ts'
 import { expiryField, field } from './output.ts'
 
@@ -61,7 +61,7 @@ async function* csvRows(file: string, columns: CsvColumns): AsyncGenerator<FileR
     // An extra column is most often the rest of a value with an unquoted separator.
     if (cells.length !== layout.width) {
       const fix = 'quote fields that contain the separator, and name further columns in a header'
-      throw rejection(at, `found ${cells.length} columns, expected ${layout.width}; ${fix}`)
+      throw inputError(at, `found ${cells.length} columns, expected ${layout.width}; ${fix}`)
     }
     const [key, value] = [cells[layout.key] as Buffer, cells[layout.value] as Buffer]
     checkSizes(at, key, value)
@@ -82,10 +82,10 @@ function headerIn({ at, cells }: CsvRecord, columns: CsvColumns): Layout | undef
   const [key = -1, value = -1] = wanted.map((name) => names.indexOf(name))
   if (key < 0 || value < 0) {
     if (columns.key === undefined && columns.value === undefined) return undefined
-    throw rejection(at, `the header lacks ${wanted.join(' or ')}: ${names.join(', ')}`)
+    throw inputError(at, `the header lacks ${wanted.join(' or ')}: ${names.join(', ')}`)
   }
   const repeated = wanted.find((name) => names.indexOf(name) !== names.lastIndexOf(name))
-  if (repeated !== undefined) throw rejection(at, `the column ${repeated} appears twice`)
+  if (repeated !== undefined) throw inputError(at, `the column ${repeated} appears twice`)
   return { key, value, width: cells.length }
 }
 
@@ -93,7 +93,7 @@ async function* jsonRows(file: string): AsyncGenerator<FileRow, void, void> {
   // `scan --json` prints a version. It cannot be restored: every write gets a new one.
   for await (const line of jsonLines(file, ['expires', 'version'])) {
     const { key, value, offset } = line
-    if (value === undefined) throw line.rejection('missing value or value64')
+    if (value === undefined) throw line.error('missing value or value64')
     yield { key, value, expiresMs: line.expiresMs(), bytes: offset }
   }
 }

@@ -3,8 +3,8 @@
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { Region } from '../../client/flare/index.ts'
-import { field, sizeOf } from './output.ts'
-import { EXIT, runs, type Session, wholeOf } from './run.ts'
+import { field, formatSize } from './output.ts'
+import { EXIT, parseUint64, type Session, withSession } from './run.ts'
 
 const COLUMNS = [
   ['region', 'right'],
@@ -19,7 +19,7 @@ const COLUMNS = [
   ['operation', 'left'],
 ] as const
 
-const VERDICTS = [
+const RULE_COLUMNS = [
   ['rule', 'left'],
   ['active', 'left'],
   ['reason', 'left'],
@@ -31,37 +31,37 @@ export function addRegionCommands(flare: Command): void {
     .command('ls')
     .description('List the regions of the namespace')
     .option('--all', 'list the regions of all namespaces')
-    .action(runs(list))
+    .action(withSession(list))
   region
     .command('split')
     .description('Split a region')
     .argument('<id>')
     .argument('[keys...]', 'split keys (default: the approximate middle)')
-    .action(runs(split))
+    .action(withSession(split))
   region
     .command('merge')
     .description('Merge a region into an adjacent region (experimental)')
     .argument('<id>', 'the source region, which is removed')
     .argument('<into>', 'the adjacent target region, which keeps its id')
-    .action(runs(merge))
+    .action(withSession(merge))
   region
     .command('transfer')
     .description('Transfer leadership to the replica on another store')
     .argument('<id>')
     .argument('<to>')
-    .action(runs(transfer))
+    .action(withSession(transfer))
   region
     .command('move')
     .description('Move a replica from one store to another')
     .argument('<id>')
     .argument('<from>')
     .argument('<to>')
-    .action(runs(move))
+    .action(withSession(move))
   region
     .command('explain')
     .description('Show how each placement rule evaluates a region')
     .argument('<id>')
-    .action(runs(explain))
+    .action(withSession(explain))
 }
 
 async function list({ db, namespace, out, options }: Session) {
@@ -77,22 +77,25 @@ async function list({ db, namespace, out, options }: Session) {
 async function split({ db, out }: Session, id: string, ...rest: unknown[]) {
   const keys = (rest[0] as string[]).map((key) => out.bytes(key))
   await db.admin.split(idOf(id), keys)
-  return begun(out, `region ${id} is being split`)
+  return reportStarted(out, `region ${id} is being split`)
 }
 
 async function merge({ db, out }: Session, id: string, into: string) {
   await db.admin.merge(idOf(id), idOf(into))
-  return begun(out, `region ${id} is being merged into ${into}; check progress with "region ls"`)
+  return reportStarted(
+    out,
+    `region ${id} is being merged into ${into}; check progress with "region ls"`,
+  )
 }
 
 async function transfer({ db, out }: Session, id: string, to: string) {
   await db.admin.transfer(idOf(id), to)
-  return begun(out, `leadership of region ${id} is being transferred to ${to}`)
+  return reportStarted(out, `leadership of region ${id} is being transferred to ${to}`)
 }
 
 async function move({ db, out }: Session, id: string, from: string, to: string) {
   await db.admin.move(idOf(id), from, to)
-  return begun(
+  return reportStarted(
     out,
     `region ${id} is being moved from ${from} to ${to}; check progress with "region ls"`,
   )
@@ -105,32 +108,32 @@ async function explain({ db, out }: Session, id: string) {
     return EXIT.ok
   }
   if (region !== undefined) out.table(COLUMNS, [rowOf(region, out)])
-  out.say('')
+  out.print('')
   out.table(
-    VERDICTS,
+    RULE_COLUMNS,
     verdicts.map(({ rule, acts, reason }) => [rule, acts ? colors.yellow('yes') : 'no', reason]),
   )
   return EXIT.ok
 }
 
-function begun(out: Session['out'], sentence: string): number {
+function reportStarted(out: Session['out'], message: string): number {
   if (out.json) out.line({ begun: true })
-  else out.say(sentence)
+  else out.print(message)
   return EXIT.ok
 }
 
-const idOf = (text: string): bigint => wholeOf('region', text)
+const idOf = (text: string): bigint => parseUint64('region', text)
 
 const rowOf = (region: Region, out: Session['out']): readonly unknown[] => [
   region.id,
   region.namespaceId,
-  region.startKey.length === 0 ? colors.dim('start') : out.text(region.startKey),
-  region.endKey.length === 0 ? colors.dim('end') : out.text(region.endKey),
+  region.startKey.length === 0 ? colors.dim('start') : out.cell(region.startKey),
+  region.endKey.length === 0 ? colors.dim('end') : out.cell(region.endKey),
   `${region.version}.${region.confVer}`,
   region.leader === '' ? colors.yellow('none') : colors.green(region.leader),
   region.peers.map(({ store, learner }) => (learner ? `${store} (learner)` : store)).join(' '),
   region.keys,
-  sizeOf(region.bytes),
+  formatSize(region.bytes),
   region.doing,
 ]
 

@@ -15,9 +15,9 @@ import {
 import { NodeRefused } from '../../node/refused.ts'
 import { credentialsOf, withCredentialFlags } from '../credentials.ts'
 import { renewedTokenOf } from '../who.ts'
-import { endpointsIn, type WhoFlags, withWhoFlag } from '../who-flags.ts'
+import { type ConnectionFlags, parseEndpoints, withTokenFlag } from '../who-flags.ts'
 import { jsonOf, Output } from './output.ts'
-import { Place } from './place.ts'
+import { AnyNamespace } from './place.ts'
 
 /** See docs/cli.md. */
 export const EXIT = {
@@ -38,13 +38,13 @@ export interface Session {
   /** The namespace selected by `--namespace`, as a strong namespace. */
   readonly namespace: Namespace
   /** The same namespace, for operations that work in either mode. */
-  readonly place: Place
+  readonly keyspace: AnyNamespace
   readonly out: Output
   /** The options of the command and its parents. */
   readonly options: Readonly<Record<string, unknown>>
 }
 
-interface SharedOptions extends WhoFlags {
+interface SharedOptions extends ConnectionFlags {
   readonly namespace: string
   readonly timeout: string
   readonly json?: boolean
@@ -54,7 +54,7 @@ interface SharedOptions extends WhoFlags {
 /** Adds the global options, which may come before or after the subcommand. */
 export function withSharedOptions(command: Command): Command {
   command
-    .configureOutput({ outputError: (text, write) => write(asAsked(text)) })
+    .configureOutput({ outputError: (text, write) => write(formatUsageError(text)) })
     .addOption(
       new Option('-e, --endpoints <list>', 'comma-separated host:port endpoints')
         .env('PLASMA_ENDPOINTS')
@@ -64,48 +64,48 @@ export function withSharedOptions(command: Command): Command {
     .option('--timeout <seconds>', 'timeout per request, including retries', '10')
     .option('--json', 'print JSON instead of tables')
     .option('--hex', 'read and print keys and values in hexadecimal')
-  return withCredentialFlags(withWhoFlag(command))
+  return withCredentialFlags(withTokenFlag(command))
 }
 
 /** With `--json`, formats usage errors like all other errors. */
-function asAsked(text: string): string {
+function formatUsageError(text: string): string {
   if (!process.argv.includes('--json')) return text
-  const sentence = text.trim().replace(/^error: /, '')
-  return `${jsonOf({ error: { reason: 'invalid', text: sentence } })}\n`
+  const message = text.trim().replace(/^error: /, '')
+  return `${jsonOf({ error: { reason: 'invalid', text: message } })}\n`
 }
 
 type Run = (session: Session, ...args: string[]) => Promise<number | undefined>
 
 /** Wraps a command as a commander action. The command returns its exit code. */
-export const runs =
+export const withSession =
   (run: Run) =>
   async (...given: unknown[]): Promise<void> => {
     const command = given.at(-1) as Command
     const options = command.optsWithGlobals<SharedOptions>()
     const out = new Output(options.json === true, options.hex === true)
     const db = connect({
-      endpoints: endpointsIn(options),
+      endpoints: parseEndpoints(options),
       token: await renewedTokenOf(options),
-      timeoutMs: millisecondsOf('--timeout', options.timeout, TIMEOUT_SECONDS_MAX),
+      timeoutMs: parseDurationMs('--timeout', options.timeout, TIMEOUT_SECONDS_MAX),
       sessions: false,
       tls: credentialsOf(options),
     })
     try {
       const namespace = db.namespace(options.namespace)
-      const place = new Place(db, options.namespace)
+      const keyspace = new AnyNamespace(db, options.namespace)
       // Commander passes undefined for omitted optional arguments.
       const args = given.slice(0, -2) as string[]
       process.exitCode =
-        (await run({ db, namespace, place, out, options: { ...options } }, ...args)) ?? 0
+        (await run({ db, namespace, keyspace, out, options: { ...options } }, ...args)) ?? 0
     } catch (error) {
-      process.exitCode = explain(error, out)
+      process.exitCode = reportError(error, out)
     } finally {
       db.close()
     }
   }
 
 /** Prints an expected error and returns its exit code. Rethrows any other error. */
-function explain(error: unknown, out: Output): number {
+function reportError(error: unknown, out: Output): number {
   if (error instanceof NodeRefused) {
     out.error('invalid', error.message)
     return EXIT.refused
@@ -125,37 +125,37 @@ function explain(error: unknown, out: Output): number {
 }
 
 /** Parses a positive decimal number. */
-export function numberOf(what: string, text: string, most = Number.MAX_SAFE_INTEGER): number {
+export function parseNumber(name: string, text: string, max = Number.MAX_SAFE_INTEGER): number {
   const number = /^(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) ? Number(text) : 0
-  if (number === 0) throw new NodeRefused(`${what} ${text} is not a positive number`)
-  if (number > most) throw new NodeRefused(`${what} ${text} is too large; the maximum is ${most}`)
+  if (number === 0) throw new NodeRefused(`${name} ${text} is not a positive number`)
+  if (number > max) throw new NodeRefused(`${name} ${text} is too large; the maximum is ${max}`)
   return number
 }
 
 /** Parses a positive integer. */
-export function countOf(what: string, text: string, most?: number): number {
-  const number = numberOf(what, text, most)
-  if (!Number.isInteger(number)) throw new NodeRefused(`${what} ${text} is not an integer`)
+export function parseCount(name: string, text: string, max?: number): number {
+  const number = parseNumber(name, text, max)
+  if (!Number.isInteger(number)) throw new NodeRefused(`${name} ${text} is not an integer`)
   return number
 }
 
 /** Parses seconds into milliseconds. The result is never 0, which would mean no limit. */
-export const millisecondsOf = (what: string, text: string, mostSeconds?: number): number =>
-  Math.max(1, Math.round(1000 * numberOf(what, text, mostSeconds)))
+export const parseDurationMs = (name: string, text: string, maxSeconds?: number): number =>
+  Math.max(1, Math.round(1000 * parseNumber(name, text, maxSeconds)))
 
-export function wholeOf(what: string, text: string): bigint {
-  if (!/^\d{1,20}$/.test(text)) throw new NodeRefused(`${what} ${text} is not an unsigned integer`)
-  if (BigInt(text) >= 2n ** 64n) throw new NodeRefused(`${what} ${text} does not fit in 64 bits`)
+export function parseUint64(name: string, text: string): bigint {
+  if (!/^\d{1,20}$/.test(text)) throw new NodeRefused(`${name} ${text} is not an unsigned integer`)
+  if (BigInt(text) >= 2n ** 64n) throw new NodeRefused(`${name} ${text} does not fit in 64 bits`)
   return BigInt(text)
 }
 
 const UNITS = ['', 'k', 'm', 'g', 't']
 
 /** Parses a size such as 4096, 64MiB or 10G. Units are powers of 1024. */
-export function bytesOf(what: string, text: string): bigint {
+export function parseSize(name: string, text: string): bigint {
   const [, digits, unit] = /^(\d{1,15})\s*([kmgt]?)(?:i?b)?$/i.exec(text) ?? []
   if (digits === undefined)
-    throw new NodeRefused(`${what} ${text} is not a valid size, such as 10GiB`)
+    throw new NodeRefused(`${name} ${text} is not a valid size, such as 10GiB`)
   return BigInt(digits) * 1024n ** BigInt(UNITS.indexOf(unit?.toLowerCase() ?? ''))
 }
 

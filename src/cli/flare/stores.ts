@@ -3,8 +3,8 @@
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { StoreInfo, StoreStateName } from '../../client/flare/index.ts'
-import { dateOf, sizeOf } from './output.ts'
-import { countOf, EXIT, runs, type Session } from './run.ts'
+import { dateOf, formatSize } from './output.ts'
+import { EXIT, parseCount, type Session, withSession } from './run.ts'
 
 const COLUMNS = [
   ['store', 'left'],
@@ -24,13 +24,13 @@ export function addStoreCommands(flare: Command): void {
   store
     .command('ls')
     .description('List stores and show the placement driver leader')
-    .action(runs(list))
+    .action(withSession(list))
   for (const [name, state, text] of STATES) {
     store
       .command(name)
       .description(text)
       .argument('<store>')
-      .action(runs((session, which) => set(session, which as string, state)))
+      .action(withSession((session, which) => set(session, which as string, state)))
   }
 }
 
@@ -45,27 +45,27 @@ export function addTimestampCommand(flare: Command): void {
     .command('tso')
     .description('Allocate timestamps from the timestamp oracle')
     .argument('[count]', 'number of timestamps', '1')
-    .action(runs(draw))
+    .action(withSession(allocateTimestamps))
 }
 
 async function list({ db, out }: Session) {
-  const told = await db.admin.stores()
-  out.show(told, COLUMNS, told.stores.map(rowOf))
-  out.say(` ${colors.dim('driver')} ${told.driver}, epoch ${told.driverEpoch}`)
+  const response = await db.admin.stores()
+  out.show(response, COLUMNS, response.stores.map(rowOf))
+  out.print(` ${colors.dim('driver')} ${response.driver}, epoch ${response.driverEpoch}`)
   return EXIT.ok
 }
 
 async function set({ db, out }: Session, name: string, state: StoreStateName) {
   await db.admin.setStore(name, state)
   if (out.json) out.line({ store: name, state })
-  else out.say(`store ${name} is ${state}`)
+  else out.print(`store ${name} is ${state}`)
   return EXIT.ok
 }
 
-async function draw({ db, out }: Session, count: string) {
-  const drawn = await db.timestamps(countOf('count', count))
-  if (out.json) out.line({ ...drawn, date: dateOf(drawn.first) })
-  else out.say(`${drawn.first}  ${colors.dim(dateOf(drawn.first))}`)
+async function allocateTimestamps({ db, out }: Session, count: string) {
+  const timestamps = await db.timestamps(parseCount('count', count))
+  if (out.json) out.line({ ...timestamps, date: dateOf(timestamps.first) })
+  else out.print(`${timestamps.first}  ${colors.dim(dateOf(timestamps.first))}`)
   return EXIT.ok
 }
 
@@ -75,8 +75,8 @@ const rowOf = (store: StoreInfo): readonly unknown[] => [
   store.contact === 'live' ? colors.green(store.contact) : colors.red(store.contact),
   store.peers,
   store.leaders,
-  sizeOf(store.bytes),
-  sizeOf(store.freeBytes),
+  formatSize(store.bytes),
+  formatSize(store.freeBytes),
   store.writes,
   store.reads,
   Object.entries(store.labels)

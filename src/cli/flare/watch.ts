@@ -3,10 +3,18 @@
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { Change } from '../../client/flare/index.ts'
-import { onWishToEnd } from '../signals.ts'
+import { onShutdownSignal } from '../signals.ts'
 import { rangeOf } from './kv.ts'
 import { dateOf, field, jsonOf } from './output.ts'
-import { countOf, EXIT, millisecondsOf, note, runs, type Session, wholeOf } from './run.ts'
+import {
+  EXIT,
+  note,
+  parseCount,
+  parseDurationMs,
+  parseUint64,
+  type Session,
+  withSession,
+} from './run.ts'
 
 export function addWatchCommand(flare: Command): void {
   flare
@@ -21,23 +29,23 @@ export function addWatchCommand(flare: Command): void {
     .option('--resolved', 'also print resolved timestamps in JSON output, for use with --since')
     .option('--hold <seconds>', 'retain unseen changes for this long, even after the watch ends')
     .option('--limit <changes>', 'exit after this many changes')
-    .action(runs(watch))
+    .action(withSession(watch))
 }
 
 async function watch({ namespace, out, options }: Session, prefix: string | undefined) {
   const json = out.json || !process.stdout.isTTY
-  const limit = options.limit === undefined ? Infinity : countOf('--limit', `${options.limit}`)
-  const ending = new AbortController()
-  onWishToEnd(() => ending.abort())
+  const limit = options.limit === undefined ? Infinity : parseCount('--limit', `${options.limit}`)
+  const controller = new AbortController()
+  onShutdownSignal(() => controller.abort())
   const watching = namespace.watch({
     ...(rangeOf(out, options, prefix) ?? {}),
-    ...(options.since === undefined ? {} : { since: wholeOf('--since', `${options.since}`) }),
+    ...(options.since === undefined ? {} : { since: parseUint64('--since', `${options.since}`) }),
     previous: options.prev === true,
     keysOnly: options.keysOnly === true,
-    signal: ending.signal,
-    ...(options.hold === undefined ? {} : { holdMs: millisecondsOf('--hold', `${options.hold}`) }),
+    signal: controller.signal,
+    ...(options.hold === undefined ? {} : { holdMs: parseDurationMs('--hold', `${options.hold}`) }),
   })
-  const resolvedToo = json && options.resolved === true
+  const printResolved = json && options.resolved === true
   let shown = 0
   for await (const { changes, resolved } of watching.batches()) {
     for (const change of changes.slice(0, limit - shown)) {
@@ -45,7 +53,7 @@ async function watch({ namespace, out, options }: Session, prefix: string | unde
     }
     shown += changes.length
     if (shown >= limit) return EXIT.ok
-    if (resolvedToo) console.log(jsonOf({ resolved }))
+    if (printResolved) console.log(jsonOf({ resolved }))
   }
   note(`resolved up to ${watching.resolved}; resume with --since ${watching.resolved}`)
   return EXIT.ok
@@ -66,9 +74,9 @@ function lineOf(
   { type, key, value, version, expires, previous }: Change,
   out: Session['out'],
 ): string {
-  const before = previous === undefined ? '' : colors.dim(`  previous: ${out.text(previous.value)}`)
+  const before = previous === undefined ? '' : colors.dim(`  previous: ${out.cell(previous.value)}`)
   const until = expires === undefined ? '' : colors.dim(`  expires ${expires.toISOString()}`)
   const name = type === 'put' ? colors.green('put') : colors.red('del')
-  const what = type === 'put' ? ` = ${out.text(value)}` : ''
-  return `${colors.dim(dateOf(version))} ${name} ${out.text(key)}${what}${until}${before}`
+  const what = type === 'put' ? ` = ${out.cell(value)}` : ''
+  return `${colors.dim(dateOf(version))} ${name} ${out.cell(key)}${what}${until}${before}`
 }

@@ -23,36 +23,36 @@ import { NodeRefused } from '../../node/refused.ts'
 
 const PAGE = 1_000
 
-export interface Answers {
-  decide(asked: Asked): Promise<Decision>
-  explain(asked: Asked): Promise<Explanation>
+export interface Authorizer {
+  decide(request: Asked): Promise<Decision>
+  explain(request: Asked): Promise<Explanation>
   /** Returns one page. `after` is the previous page's `next`. */
-  whoCan(asked: Omit<Asked, 'principal'>, after: string): Promise<WhoCan>
+  whoCan(request: Omit<Asked, 'principal'>, after: string): Promise<WhoCan>
   /** Returns all pages. */
   whatCan(principal: PrincipalRef, at: ResourceRef, nowMs: number): Promise<WhatCan>
 }
 
-const compared = <T extends Pick<Asked, 'resource'>>(asked: T): T => ({
-  ...asked,
-  resource: comparable(asked.resource),
+const normalize = <T extends Pick<Asked, 'resource'>>(request: T): T => ({
+  ...request,
+  resource: comparable(request.resource),
 })
 
-export function answersOfFile(policy: string): Answers {
+export function fileAuthorizer(policy: string): Authorizer {
   const snapshot = snapshotOf(policy)
   return {
-    decide: async (asked) => decide(snapshot, compared(asked)),
-    explain: async (asked) => explain(snapshot, compared(asked)),
-    whoCan: async (asked, after) => whoCan(snapshot, compared(asked), { after, limit: PAGE }),
+    decide: async (request) => decide(snapshot, normalize(request)),
+    explain: async (request) => explain(snapshot, normalize(request)),
+    whoCan: async (request, after) => whoCan(snapshot, normalize(request), { after, limit: PAGE }),
     whatCan: async (principal, at, nowMs) =>
       whatCan(snapshot, principal, comparable(at), nowMs, { limit: Number.POSITIVE_INFINITY }),
   }
 }
 
-export const answersOfCluster = (iam: Iam): Answers => ({
-  decide: async (asked) => decisionOf(await iam.authorize(authorizeRequest(asked))),
-  explain: async (asked) => explanationOf(await iam.explain(authorizeRequest(asked))),
+export const clusterAuthorizer = (iam: Iam): Authorizer => ({
+  decide: async (request) => decisionOf(await iam.authorize(authorizeRequest(request))),
+  explain: async (request) => explanationOf(await iam.explain(authorizeRequest(request))),
   async whoCan({ action, resource, context }, after) {
-    const told = await iam.whoCan({
+    const response = await iam.whoCan({
       action,
       resource: wireResource(resource),
       context: wireContext(context),
@@ -60,7 +60,7 @@ export const answersOfCluster = (iam: Iam): Answers => ({
       pageToken: after,
       consistency: { atLeast: 0n, full: true },
     })
-    return { principals: principalsIn(told), next: told.nextPageToken || undefined }
+    return { principals: principalsIn(response), next: response.nextPageToken || undefined }
   },
   async whatCan(principal, at) {
     const page = async (after: string): Promise<WhatCan> =>

@@ -6,11 +6,11 @@ import type { Change } from '../../client/iam.ts'
 import { loadPolicy } from '../../config/policy-file.ts'
 import { type PolicyRecord, recordsOf } from '../../core/iam/policy/records.ts'
 import {
-  asSomebody,
   type ChangeFlags,
   type IamSession,
   withChangeFlags,
   withClusterFlags,
+  withIamSession,
 } from './cluster.ts'
 
 export function addApplyCommand(iam: Command): void {
@@ -18,17 +18,17 @@ export function addApplyCommand(iam: Command): void {
     .command('apply')
     .description('Create or update the records in a policy file')
     .argument('<file>', 'policy file; preview its effect with "simulate"')
-  withChangeFlags(withClusterFlags(command)).action(asSomebody(apply))
+  withChangeFlags(withClusterFlags(command)).action(withIamSession(apply))
 }
 
 async function apply({ client, out }: IamSession, { reason }: ChangeFlags, file = '') {
   const changes: Change[] = []
   for (const record of recordsOf(loadPolicy(file))) changes.push(await changeTo(record))
-  await client.iam.because(reason).write(changes)
+  await client.iam.withReason(reason).write(changes)
   const made = changes.filter(({ revision }) => revision === undefined).length
-  const told = { made, changed: changes.length - made }
-  if (out.json) out.line(told)
-  else out.say(`${told.made} created, ${told.changed} updated`)
+  const counts = { made, changed: changes.length - made }
+  if (out.json) out.line(counts)
+  else out.print(`${counts.made} created, ${counts.changed} updated`)
 
   /** Policy files have no titles, so existing titles are kept. */
   async function changeTo({ of, record }: PolicyRecord): Promise<Change> {

@@ -6,23 +6,23 @@ import { type DiskVerdict, verifyAudits } from '../../node/audit-disks.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { jsonOf, Output } from '../flare/output.ts'
 import { EXIT } from '../flare/run.ts'
-import { asSomebody, type IamSession, withClusterFlags } from './cluster.ts'
-import { type Recorded, type RecordedFlags, recorded, withRecordedFlags } from './recorded.ts'
+import { type IamSession, withClusterFlags, withIamSession } from './cluster.ts'
+import { type AuditFlags, type NodeRecord, readAuditLog, withAuditFlags } from './recorded.ts'
 
-interface ListFlags extends RecordedFlags {
+interface ListFlags extends AuditFlags {
   readonly limit?: string
 }
 
 export function addAuditCommands(iam: Command): void {
   const audit = iam.command('audit').description('Read and verify the audit log')
   const add = (name: string, description: string): Command =>
-    withRecordedFlags(withClusterFlags(audit.command(name).description(description)))
+    withAuditFlags(withClusterFlags(audit.command(name).description(description)))
       .option('--kind <kind>', 'filter by kind: authn, authz, token, admin or audit')
       .option('--outcome <outcome>', 'filter by outcome: allowed, denied or failed')
   add('list', 'List matching records, newest first')
     .option('--limit <count>', 'maximum number of records per node', '50')
-    .action(asSomebody(list))
-  add('export', 'Export all matching records as JSON lines').action(asSomebody(exportAll))
+    .action(withIamSession(list))
+  add('export', 'Export all matching records as JSON lines').action(withIamSession(exportAll))
   audit
     .command('verify')
     .description('Verify the audit chains of stopped nodes (exit code 6 if one is damaged)')
@@ -47,25 +47,25 @@ const COLUMNS = [
 ] as const
 
 async function list({ client, out }: IamSession, flags: ListFlags): Promise<void> {
-  const most = Number(flags.limit)
-  if (!Number.isInteger(most) || most < 1)
+  const limit = Number(flags.limit)
+  if (!Number.isInteger(limit) || limit < 1)
     throw new NodeRefused(`--limit ${flags.limit} is not a positive integer`)
-  const found: Recorded[] = []
-  for await (const each of recorded(client, flags, { newest: most })) found.push(each)
+  const found: NodeRecord[] = []
+  for await (const each of readAuditLog(client, flags, { newest: limit })) found.push(each)
   found.sort((a, b) => Number(b.record.atMs - a.record.atMs))
   if (out.json) for (const each of found) out.line(lineOf(each))
   else out.table(COLUMNS, found.map(rowOf))
 }
 
-async function exportAll({ client }: IamSession, flags: RecordedFlags): Promise<void> {
-  for await (const each of recorded(client, flags)) {
+async function exportAll({ client }: IamSession, flags: AuditFlags): Promise<void> {
+  for await (const each of readAuditLog(client, flags)) {
     if (process.stdout.write(`${jsonOf(lineOf(each))}\n`)) continue
     await new Promise((go) => process.stdout.once('drain', go))
   }
 }
 
 /** Omits empty fields and formats times as dates. */
-function lineOf({ node, record }: Recorded) {
+function lineOf({ node, record }: NodeRecord) {
   const { atMs, untilMs, number, count, revision, ...rest } = record
   const known = Object.entries(rest).filter(([, value]) => value !== '' && value !== undefined)
   return {
@@ -78,12 +78,12 @@ function lineOf({ node, record }: Recorded) {
   }
 }
 
-function rowOf({ node, record }: Recorded): readonly unknown[] {
+function rowOf({ node, record }: NodeRecord): readonly unknown[] {
   const { atMs, number, principal, action, resource, outcome, reason, rule, source } = record
   const times = record.count > 1n ? ` ×${record.count}` : ''
-  const word = outcome === 'allowed' ? outcome : colors.red(outcome)
+  const label = outcome === 'allowed' ? outcome : colors.red(outcome)
   const why = rule === '' ? reason : rule
-  return [dateOf(atMs), node, number, principal, action, resource, word + times, why, source]
+  return [dateOf(atMs), node, number, principal, action, resource, label + times, why, source]
 }
 
 const dateOf = (ms: bigint): string => new Date(Number(ms)).toISOString()
@@ -93,23 +93,23 @@ async function verify(
   { json = false }: { json?: boolean },
 ): Promise<void> {
   const out = new Output(json, false)
-  const verdicts = await verifyAudits(data)
-  for (const verdict of verdicts) {
-    if (json) out.line(verdict)
-    else tell(verdict, out)
+  const results = await verifyAudits(data)
+  for (const result of results) {
+    if (json) out.line(result)
+    else printVerification(result, out)
   }
-  if (verdicts.some(({ found }) => found > 0)) process.exitCode = EXIT.damaged
+  if (results.some(({ found }) => found > 0)) process.exitCode = EXIT.damaged
 }
 
-function tell(verdict: DiskVerdict, out: Output): void {
-  const { node, chain, first, last, records, findings, found, damage } = verdict
-  const whole = found === 0 ? colors.green('intact') : colors.red(`${found} findings`)
+function printVerification(result: DiskVerdict, out: Output): void {
+  const { node, chain, first, last, records, findings, found, damage } = result
+  const status = found === 0 ? colors.green('intact') : colors.red(`${found} findings`)
   const range = records === 0 ? 'no records' : `records ${first} to ${last}`
-  out.say(`${colors.bold(node)} ${chain}: ${range}, ${whole}`)
+  out.print(`${colors.bold(node)} ${chain}: ${range}, ${status}`)
   for (const { seq, to, says } of findings) {
     const which = to === seq ? `record ${seq}` : `records ${seq} to ${to}`
-    out.say(`  ${colors.red(which)} ${says}`)
+    out.print(`  ${colors.red(which)} ${says}`)
   }
-  if (found > findings.length) out.say(`  and ${found - findings.length} more`)
-  if (damage !== undefined) out.say(`  ${colors.yellow(damage)}: the latest records may be lost`)
+  if (found > findings.length) out.print(`  and ${found - findings.length} more`)
+  if (damage !== undefined) out.print(`  ${colors.yellow(damage)}: the latest records may be lost`)
 }

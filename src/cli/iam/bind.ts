@@ -6,11 +6,11 @@ import type { Scope } from '../../core/iam/types.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { parseTime } from '../time.ts'
 import {
-  asSomebody,
   type ChangeFlags,
   type IamSession,
   withChangeFlags,
   withClusterFlags,
+  withIamSession,
 } from './cluster.ts'
 import { resourceOf } from './question.ts'
 
@@ -30,7 +30,7 @@ export function addBindCommand(iam: Command): void {
     .option('--deny', "deny the role's permissions instead of granting them")
     .option('--until <time>', 'expiry time, such as 2026-12-24T12:00Z')
     .option('--id <name>', 'binding id (default: generated)')
-    .action(asSomebody(bind))
+    .action(withIamSession(bind))
 }
 
 async function bind(
@@ -47,16 +47,16 @@ async function bind(
     id,
     principal: parsePrincipal(principal),
     role,
-    scope: { ...placeIn(at), ...(on !== undefined && { resource: oneResource(on) }) },
+    scope: { ...parseScope(at), ...(on !== undefined && { resource: oneResource(on) }) },
     effect: deny ? 'deny' : 'allow',
     ...(expiresAt !== undefined && { expiresAt }),
   } as const
-  const [made] = await client.iam.because(reason).create({ of: 'binding', record: binding })
-  if (out.json) out.line({ id: made?.record.record.id })
-  else console.log(made?.record.record.id)
+  const [created] = await client.iam.withReason(reason).create({ of: 'binding', record: binding })
+  if (out.json) out.line({ id: created?.record.record.id })
+  else console.log(created?.record.record.id)
 }
 
-function placeIn(text: string | undefined): Scope {
+function parseScope(text: string | undefined): Scope {
   const [org, project, ...more] = text?.split('/') ?? []
   // An empty name would widen the binding to the org or to the system.
   if (more.length > 0 || org === '' || project === '')

@@ -1,7 +1,7 @@
 /** `plasma iam bootstrap`: creates the first administrator with the bootstrap credential. */
 
 import type { Command } from 'commander'
-import { asSomebody, withClusterFlags } from './cluster.ts'
+import { withClusterFlags, withIamSession } from './cluster.ts'
 
 export function addBootstrapCommand(iam: Command): void {
   const command = iam
@@ -10,7 +10,7 @@ export function addBootstrapCommand(iam: Command): void {
       "Create the first administrator and print its API key (pass a node's bootstrap-credential as --token)",
     )
   withClusterFlags(command).action(
-    asSomebody(async ({ client, out }, _, id = '') => {
+    withIamSession(async ({ client, out }, _, id = '') => {
       const record = { id, title: '', disabled: false, deleted: false }
       await client.iam.create({ of: 'user', record })
       // Create the key first: the binding invalidates the bootstrap credential.

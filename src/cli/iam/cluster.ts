@@ -7,9 +7,9 @@ import { credentialsOf, withCredentialFlags } from '../credentials.ts'
 import { Output } from '../flare/output.ts'
 import { EXIT } from '../flare/run.ts'
 import { renewedTokenOf } from '../who.ts'
-import { endpointsIn, type WhoFlags, withWhoFlag } from '../who-flags.ts'
+import { type ConnectionFlags, parseEndpoints, withTokenFlag } from '../who-flags.ts'
 
-export interface ClusterFlags extends WhoFlags {
+export interface ClusterFlags extends ConnectionFlags {
   readonly json?: boolean
 }
 
@@ -27,7 +27,7 @@ export function withClusterFlags(command: Command): Command {
         .default('127.0.0.1:2379'),
     )
     .option('--json', 'print JSON')
-  return withCredentialFlags(withWhoFlag(command))
+  return withCredentialFlags(withTokenFlag(command))
 }
 
 export interface ChangeFlags extends ClusterFlags {
@@ -40,15 +40,15 @@ export const withChangeFlags = (command: Command): Command =>
 type Run<Flags> = (session: IamSession, flags: Flags, ...args: string[]) => Promise<void>
 
 /** Wraps a command as a commander action with an authenticated client. */
-export const asSomebody =
+export const withIamSession =
   <Flags extends ClusterFlags>(run: Run<Flags>) =>
   async (...given: unknown[]): Promise<void> => {
     const command = given.at(-1) as Command
     const flags = command.optsWithGlobals<Flags>()
     const out = new Output(flags.json === true, false)
-    await explaining(out, async () => {
+    await reportFailures(out, async () => {
       const token = await renewedTokenOf(flags)
-      const client = connect({ endpoints: endpointsIn(flags), tls: credentialsOf(flags), token })
+      const client = connect({ endpoints: parseEndpoints(flags), tls: credentialsOf(flags), token })
       try {
         await run({ client, out, flags }, flags, ...(given.slice(0, -2) as string[]))
       } finally {
@@ -58,7 +58,7 @@ export const asSomebody =
   }
 
 /** Reports a failed request as one line and an exit code. */
-export async function explaining(out: Output, run: () => Promise<void>): Promise<void> {
+export async function reportFailures(out: Output, run: () => Promise<void>): Promise<void> {
   try {
     await run()
   } catch (error) {

@@ -7,16 +7,16 @@ import type { Considered } from '../../core/iam/explain.ts'
 import type { WhoCan } from '../../core/iam/reverse.ts'
 import type { PrincipalRef, Scope } from '../../core/iam/types.ts'
 import { Output } from '../flare/output.ts'
-import { type Answers, answersOfCluster, answersOfFile } from './answers.ts'
+import { type Authorizer, clusterAuthorizer, fileAuthorizer } from './answers.ts'
 import { addApplyCommand } from './apply.ts'
 import { addAuditCommands } from './audit.ts'
 import { addBindCommand } from './bind.ts'
 import { addBootstrapCommand } from './bootstrap.ts'
-import { asSomebody, withClusterFlags } from './cluster.ts'
+import { withClusterFlags, withIamSession } from './cluster.ts'
 import { addIssuerCommands } from './issuers.ts'
 import { addKeyCommands } from './keys.ts'
 import { addLoginCommands } from './login.ts'
-import { contextOf, type QuestionFlags, resourceOf, withQuestionFlags } from './question.ts'
+import { contextOf, type QueryFlags, resourceOf, withQueryFlags } from './question.ts'
 import { addRecordCommands } from './records.ts'
 import { addRecoverCommand } from './recover.ts'
 import { addSimulateCommand } from './simulate.ts'
@@ -37,42 +37,44 @@ export function addIamCommands(iam: Command): void {
   addRecoverCommand(iam)
   add(iam, 'can', 'Check whether a principal may perform an action (exit code 7 if denied)')
     .arguments('<principal> <action> <resource>')
-    .action(answered(can))
+    .action(withAuthorizer(can))
   add(iam, 'explain', 'Show the rules behind a decision, and what would change it')
     .arguments('<principal> <action> <resource>')
-    .action(answered(why))
+    .action(withAuthorizer(explain))
   add(iam, 'who-can', 'List the principals that may perform an action on a resource')
     .arguments('<action> <resource>')
-    .action(answered(who))
+    .action(withAuthorizer(whoCan))
   add(iam, 'what-can', 'List the permissions of a principal that apply to a resource')
     .arguments('<principal> <resource>')
-    .action(answered(what))
+    .action(withAuthorizer(whatCan))
 }
 
 const add = (iam: Command, name: string, description: string): Command =>
-  withClusterFlags(withQuestionFlags(iam.command(name).description(description)))
+  withClusterFlags(withQueryFlags(iam.command(name).description(description)))
 
-type Ask = (answers: Answers, flags: QuestionFlags, ...question: string[]) => Promise<void>
+type Query = (authorizer: Authorizer, flags: QueryFlags, ...args: string[]) => Promise<void>
 
-const answered =
-  (ask: Ask) =>
+const withAuthorizer =
+  (query: Query) =>
   async (...given: unknown[]): Promise<void> => {
-    const flags = (given.at(-1) as Command).opts<QuestionFlags>()
-    const question = given.slice(0, -2) as string[]
-    if (flags.policy !== undefined) await ask(answersOfFile(flags.policy), flags, ...question)
+    const flags = (given.at(-1) as Command).opts<QueryFlags>()
+    const args = given.slice(0, -2) as string[]
+    if (flags.policy !== undefined) await query(fileAuthorizer(flags.policy), flags, ...args)
     else {
-      const run = asSomebody(({ client }) => ask(answersOfCluster(client.iam), flags, ...question))
+      const run = withIamSession(({ client }) =>
+        query(clusterAuthorizer(client.iam), flags, ...args),
+      )
       await run(...given)
     }
   }
 
-async function can(answers: Answers, flags: QuestionFlags, ...question: string[]): Promise<void> {
-  const decision = await answers.decide(askedOf(flags, question))
+async function can(authorizer: Authorizer, flags: QueryFlags, ...args: string[]): Promise<void> {
+  const decision = await authorizer.decide(parseRequest(flags, args))
   const { allowed, reason, rule, role } = decision
   const by = rule === undefined ? '' : ` by ${rule}${role === undefined ? '' : ` (${role})`}`
-  const word = allowed ? colors.green('allowed') : colors.red('denied')
+  const label = allowed ? colors.green('allowed') : colors.red('denied')
   if (flags.json === true) new Output(true, false).line(decision)
-  else console.log(`${word}${allowed ? by : `: ${reason}${by}`}`)
+  else console.log(`${label}${allowed ? by : `: ${reason}${by}`}`)
   if (!allowed) process.exitCode = NOT_ALLOWED
 }
 
@@ -85,17 +87,21 @@ const COLUMNS = [
   ['result', 'left'],
 ] as const
 
-async function why(answers: Answers, flags: QuestionFlags, ...question: string[]): Promise<void> {
-  const told = await answers.explain(askedOf(flags, question))
+async function explain(
+  authorizer: Authorizer,
+  flags: QueryFlags,
+  ...args: string[]
+): Promise<void> {
+  const result = await authorizer.explain(parseRequest(flags, args))
   const out = new Output(flags.json === true, false)
   out.show(
-    told,
+    result,
     COLUMNS,
-    told.considered.map((each) => rowOf(each, told.decision.rule)),
+    result.considered.map((each) => rowOf(each, result.decision.rule)),
   )
-  const { allowed, reason } = told.decision
-  out.say(`${allowed ? colors.green('allowed') : colors.red(`denied: ${reason}`)}`)
-  for (const change of told.changes) out.say(`- ${change}`)
+  const { allowed, reason } = result.decision
+  out.print(`${allowed ? colors.green('allowed') : colors.red(`denied: ${reason}`)}`)
+  for (const change of result.changes) out.print(`- ${change}`)
   if (!allowed) process.exitCode = NOT_ALLOWED
 }
 
@@ -105,23 +111,23 @@ function rowOf(each: Considered, decided: string | undefined): readonly string[]
   return [
     rule === decided ? colors.bold(rule) : rule,
     kind,
-    placeOf(scope),
+    formatScope(scope),
     principal === undefined ? '' : nameOf(principal),
     role ?? '',
     note,
   ]
 }
 
-async function who(
-  answers: Answers,
-  flags: QuestionFlags,
+async function whoCan(
+  authorizer: Authorizer,
+  flags: QueryFlags,
   action = '',
   resource = '',
 ): Promise<void> {
-  const question = { action, resource: resourceOf(resource, flags), context: contextOf(flags) }
+  const args = { action, resource: resourceOf(resource, flags), context: contextOf(flags) }
   const out = new Output(flags.json === true, false)
   for (let after: string | undefined = ''; after !== undefined; ) {
-    const page: WhoCan = await answers.whoCan(question, after)
+    const page: WhoCan = await authorizer.whoCan(args, after)
     for (const principal of page.principals) {
       if (out.json) out.line(principal)
       else console.log(nameOf(principal))
@@ -130,15 +136,15 @@ async function who(
   }
 }
 
-async function what(
-  answers: Answers,
-  flags: QuestionFlags,
+async function whatCan(
+  authorizer: Authorizer,
+  flags: QueryFlags,
   principal = '',
   resource = '',
 ): Promise<void> {
   const { nowMs } = contextOf(flags)
   const at = resourceOf(resource, flags)
-  const told = await answers.whatCan(parsePrincipal(principal), at, nowMs)
+  const result = await authorizer.whatCan(parsePrincipal(principal), at, nowMs)
   const columns = [
     ['effect', 'left'],
     ['actions', 'left'],
@@ -146,22 +152,22 @@ async function what(
     ['scope', 'left'],
     ['binding', 'left'],
   ] as const
-  const rows = told.held.map(({ effect, permission, scope, binding, condition }) => [
+  const rows = result.held.map(({ effect, permission, scope, binding, condition }) => [
     effect === 'deny' ? colors.red(effect) : effect,
     permission.actions.join(' '),
     permission.resources.join(' '),
-    placeOf(scope),
+    formatScope(scope),
     condition === undefined && permission.condition === undefined
       ? binding
       : `${binding} (conditional)`,
   ])
   const out = new Output(flags.json === true, false)
-  out.show(told, columns, rows)
-  if (told.guardrails.length > 0) out.say(`within guardrails ${told.guardrails.join(', ')}`)
+  out.show(result, columns, rows)
+  if (result.guardrails.length > 0) out.print(`within guardrails ${result.guardrails.join(', ')}`)
 }
 
-const askedOf = (
-  flags: QuestionFlags,
+const parseRequest = (
+  flags: QueryFlags,
   [principal = '', action = '', resource = '']: readonly string[],
 ) => ({
   principal: parsePrincipal(principal),
@@ -172,7 +178,7 @@ const askedOf = (
 
 const nameOf = ({ kind, id }: PrincipalRef): string => `${kind}/${id}`
 
-function placeOf({ org, project, resource }: Scope): string {
+function formatScope({ org, project, resource }: Scope): string {
   const parts = [org, project, resource && `${resource.kind}/${resource.id}`]
   const named = parts.filter((part) => part !== undefined)
   return named.length === 0 ? 'system' : named.join('/')

@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import { NodeRefused } from '../../node/refused.ts'
 import { collect } from '../collect.ts'
-import { asSomebody, type ClusterFlags, type IamSession, withClusterFlags } from './cluster.ts'
+import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './cluster.ts'
 
 interface PutFlags extends ClusterFlags {
   readonly client: string
@@ -29,9 +29,9 @@ export function addIssuerCommands(iam: Command): void {
       'private network origin at which the issuer may be reached (repeatable)',
       collect,
     )
-    .action(asSomebody(put))
-  add('ls', 'List trusted issuers').action(asSomebody(list))
-  add('rm <id>', 'Remove a trusted issuer').action(asSomebody(remove))
+    .action(withIamSession(put))
+  add('ls', 'List trusted issuers').action(withIamSession(list))
+  add('rm <id>', 'Remove a trusted issuer').action(withIamSession(remove))
 }
 
 async function put(

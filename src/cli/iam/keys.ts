@@ -5,8 +5,8 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import { newKeyFile, publicKeyOf } from '../../client/key-file.ts'
 import { NodeRefused } from '../../node/refused.ts'
-import { numberOf } from '../flare/run.ts'
-import { asSomebody, type ClusterFlags, type IamSession, withClusterFlags } from './cluster.ts'
+import { parseNumber } from '../flare/run.ts'
+import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './cluster.ts'
 
 interface CreateFlags extends ClusterFlags {
   readonly label?: string
@@ -20,7 +20,7 @@ export function addKeyCommands(iam: Command): void {
     iam
       .command('revoke <principal>')
       .description('Revoke all sessions, tokens and keys of a principal'),
-  ).action(asSomebody(revoke))
+  ).action(withIamSession(revoke))
   const key = iam.command('key').description('Manage API keys and key pairs')
   const add = (text: string, description: string): Command =>
     withClusterFlags(key.command(text).description(description))
@@ -29,10 +29,10 @@ export function addKeyCommands(iam: Command): void {
     .option('--label <text>', 'description of the key')
     .option('--scope <scope>', 'restrict the key to this scope')
     .option('--days <number>', 'days until the key expires')
-    .action(asSomebody(create))
-  add('ls <principal>', 'List the keys of a principal').action(asSomebody(list))
+    .action(withIamSession(create))
+  add('ls <principal>', 'List the keys of a principal').action(withIamSession(list))
   add('rm <principal> <id>', 'Delete a key and revoke the tokens issued for it').action(
-    asSomebody(remove),
+    withIamSession(remove),
   )
 }
 
@@ -44,13 +44,13 @@ async function create(
   principal = '',
 ): Promise<void> {
   const file = pair && (await newKeyFile(principal, (await client.tokens.whoAmI()).issuer))
-  const lastsMs =
-    days === undefined ? 0 : Date.now() + 86_400_000 * numberOf('--days', days, DAYS_MAX)
+  const expiresMs =
+    days === undefined ? 0 : Date.now() + 86_400_000 * parseNumber('--days', days, DAYS_MAX)
   const { id, secret } = await client.tokens.createCredential({
     principal,
     label,
     scope,
-    expiresMs: BigInt(Math.round(lastsMs)),
+    expiresMs: BigInt(Math.round(expiresMs)),
     publicKey: file ? publicKeyOf(file) : new Uint8Array(0),
   })
   if (pair && file) writeNew(pair, `${JSON.stringify(file, null, 2)}\n`)
@@ -79,12 +79,12 @@ const COLUMNS = [
 async function list({ client, out }: IamSession, _: ClusterFlags, principal = ''): Promise<void> {
   const credentials = await client.tokens.credentials(principal)
   const rows = credentials.map(({ id, kind, label, scope, expiresMs }) => {
-    return [id, kind, label, scope, untilOf(Number(expiresMs))]
+    return [id, kind, label, scope, formatExpiry(Number(expiresMs))]
   })
   out.show(credentials, COLUMNS, rows)
 }
 
-function untilOf(expiresMs: number): string {
+function formatExpiry(expiresMs: number): string {
   if (expiresMs === 0) return 'never'
   const date = new Date(expiresMs).toISOString()
   return expiresMs > Date.now() ? date : colors.red(`${date} (expired)`)

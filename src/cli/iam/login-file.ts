@@ -18,13 +18,13 @@ type Logins = Readonly<Record<string, Login>>
 const fileName = (): string =>
   join(process.env.XDG_CONFIG_HOME ?? join(homedir(), '.config'), 'plasma', 'logins.json')
 
-export const loginAt = (endpoints: string): Login | undefined => {
+export const loadLogin = (endpoints: string): Login | undefined => {
   const logins = readLogins()
   return Object.hasOwn(logins, endpoints) ? logins[endpoints] : undefined
 }
 
 /** Passing undefined removes the login. */
-export function keepLogin(endpoints: string, login: Login | undefined): void {
+export function saveLogin(endpoints: string, login: Login | undefined): void {
   const { [endpoints]: _, ...others } = readLogins()
   const logins = login === undefined ? others : { ...others, [endpoints]: login }
   const file = fileName()

@@ -3,20 +3,20 @@
 import { readFileSync } from 'node:fs'
 import type { Command } from 'commander'
 import colors from 'picocolors'
-import { assertionBy } from '../../client/key-file.ts'
+import { signAssertion } from '../../client/key-file.ts'
 import type { IssueTokenRequest } from '../../client/tokens.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { Output } from '../flare/output.ts'
 import { tokenOf } from '../who.ts'
 import {
-  asSomebody,
   type ClusterFlags,
-  explaining,
   type IamSession,
+  reportFailures,
   withClusterFlags,
+  withIamSession,
 } from './cluster.ts'
-import { keepLogin, loginAt } from './login-file.ts'
-import { keep, readKeyFile, strangerTo } from './renewal.ts'
+import { loadLogin, saveLogin } from './login-file.ts'
+import { connectAnonymously, readKeyFile, storeTokens } from './renewal.ts'
 
 interface LoginFlags extends ClusterFlags {
   readonly keyFile?: string
@@ -58,7 +58,7 @@ export function addLoginCommands(iam: Command): void {
     iam.command('logout').description("Log out and revoke the session's tokens"),
   ).action(logout)
   withClusterFlags(iam.command('whoami').description('Show the authenticated principal')).action(
-    asSomebody(whoAmI),
+    withIamSession(whoAmI),
   )
   withClusterFlags(
     iam
@@ -69,30 +69,31 @@ export function addLoginCommands(iam: Command): void {
 
 async function login(flags: LoginFlags): Promise<void> {
   const out = new Output(flags.json === true, false)
-  const stranger = strangerTo(flags)
-  await explaining(out, async () => {
+  const anonymous = connectAnonymously(flags)
+  await reportFailures(out, async () => {
     const proof = await proofOf(flags)
-    const issued = await stranger.tokens.issue({ proof, scope: flags.scope ?? '' })
-    const { expiresMs } = keep(flags.endpoints, issued, flags.keyFile ?? '')
-    const goesOn = issued.refreshToken !== '' || flags.keyFile !== undefined
-    if (out.json) out.line({ expiresMs, renews: goesOn })
-    else console.log(goesOn ? 'logged in' : `logged in until ${new Date(expiresMs).toISOString()}`)
+    const issued = await anonymous.tokens.issue({ proof, scope: flags.scope ?? '' })
+    const { expiresMs } = storeTokens(flags.endpoints, issued, flags.keyFile ?? '')
+    const renewable = issued.refreshToken !== '' || flags.keyFile !== undefined
+    if (out.json) out.line({ expiresMs, renews: renewable })
+    else
+      console.log(renewable ? 'logged in' : `logged in until ${new Date(expiresMs).toISOString()}`)
   })
-  stranger.close()
+  anonymous.close()
 }
 
 async function proofOf(flags: LoginFlags): Promise<IssueTokenRequest['proof']> {
   const { keyFile, secretFile, idTokenFile, issuer, client = '', clientSecretFile } = flags
   if (keyFile !== undefined) {
-    return { $case: 'assertion', value: await assertionBy(readKeyFile(keyFile)) }
+    return { $case: 'assertion', value: await signAssertion(readKeyFile(keyFile)) }
   }
-  if (secretFile !== undefined) return { $case: 'secret', value: secretIn(secretFile) }
-  if (idTokenFile !== undefined) return { $case: 'outsideToken', value: secretIn(idTokenFile) }
+  if (secretFile !== undefined) return { $case: 'secret', value: readSecret(secretFile) }
+  if (idTokenFile !== undefined) return { $case: 'outsideToken', value: readSecret(idTokenFile) }
   if (issuer !== undefined) {
-    const { idTokenOf } = await import('./outside-login.ts')
+    const { loginWithBrowser } = await import('./outside-login.ts')
     const show = (link: string) =>
       console.error(`open this URL in a browser:\n${colors.cyan(link)}`)
-    const secret = clientSecretFile === undefined ? undefined : secretIn(clientSecretFile)
+    const secret = clientSecretFile === undefined ? undefined : readSecret(clientSecretFile)
     const request = {
       issuer,
       client,
@@ -100,12 +101,12 @@ async function proofOf(flags: LoginFlags): Promise<IssueTokenRequest['proof']> {
       scope: flags.issuerScope,
       redirectUri: flags.redirectUri,
     }
-    return { $case: 'outsideToken', value: await idTokenOf(request, show) }
+    return { $case: 'outsideToken', value: await loginWithBrowser(request, show) }
   }
   throw new NodeRefused('specify one of --key-file, --secret-file, --id-token-file and --issuer')
 }
 
-function secretIn(file: string): string {
+function readSecret(file: string): string {
   try {
     return readFileSync(file === '-' ? 0 : file, 'utf8').trim()
   } catch (error) {
@@ -114,21 +115,21 @@ function secretIn(file: string): string {
 }
 
 async function logout(flags: ClusterFlags): Promise<void> {
-  const login = loginAt(flags.endpoints)
+  const login = loadLogin(flags.endpoints)
   if (login === undefined) return
-  const stranger = strangerTo(flags)
-  await explaining(new Output(flags.json === true, false), async () => {
-    await stranger.tokens.revoke(login.refreshToken || login.accessToken)
-    keepLogin(flags.endpoints, undefined)
+  const anonymous = connectAnonymously(flags)
+  await reportFailures(new Output(flags.json === true, false), async () => {
+    await anonymous.tokens.revoke(login.refreshToken || login.accessToken)
+    saveLogin(flags.endpoints, undefined)
   })
-  stranger.close()
+  anonymous.close()
 }
 
 async function whoAmI({ client, out }: IamSession): Promise<void> {
-  const who = await client.tokens.whoAmI()
-  const { principal, method, scope, expiresMs } = who
+  const identity = await client.tokens.whoAmI()
+  const { principal, method, scope, expiresMs } = identity
   if (out.json) {
-    out.line(who)
+    out.line(identity)
     return
   }
   const until = expiresMs === 0n ? '' : `, until ${new Date(Number(expiresMs)).toISOString()}`
@@ -136,7 +137,7 @@ async function whoAmI({ client, out }: IamSession): Promise<void> {
 }
 
 async function printToken(flags: ClusterFlags): Promise<void> {
-  await explaining(new Output(flags.json === true, false), async () => {
+  await reportFailures(new Output(flags.json === true, false), async () => {
     const token = await tokenOf(flags)
     if (token === undefined) throw new NodeRefused('not logged in; run `plasma iam login`')
     console.log(token)

@@ -24,64 +24,67 @@ export interface RecordFlags {
   readonly on?: readonly string[]
 }
 
-interface Make<K extends RecordKind> {
+interface RecordBuilder<K extends RecordKind> {
   options(command: Command): Command
-  plain(id: string): RecordTypes[K]
+  defaults(id: string): RecordTypes[K]
   /** The fields that the given flags set. */
-  said(flags: RecordFlags, before: RecordTypes[K]): Partial<RecordTypes[K]>
+  fromFlags(flags: RecordFlags, before: RecordTypes[K]): Partial<RecordTypes[K]>
 }
 
-type MadeKind = Exclude<RecordKind, 'binding'>
+type BuildableKind = Exclude<RecordKind, 'binding'>
 
 const titled = (command: Command): Command => command.option('--title <text>', 'display name')
 const titleIn = ({ title }: RecordFlags) => (title === undefined ? {} : { title })
 
-const org: Make<'org'> = {
+const org: RecordBuilder<'org'> = {
   options: titled,
-  plain: (id) => ({ id, title: '' }),
-  said: titleIn,
+  defaults: (id) => ({ id, title: '' }),
+  fromFlags: titleIn,
 }
 
-const account: Make<'user'> = {
+const account: RecordBuilder<'user'> = {
   options: titled,
-  plain: (id) => ({ id, title: '', disabled: false, deleted: false }),
-  said: titleIn,
+  defaults: (id) => ({ id, title: '', disabled: false, deleted: false }),
+  fromFlags: titleIn,
 }
 
-const project: Make<'project'> = {
+const project: RecordBuilder<'project'> = {
   options: (command) =>
     titled(command).option(
       '--resource <pattern>',
       'resources that the project owns, such as key/shop/* (repeatable)',
       collect,
     ),
-  plain: (id) => ({ id, title: '', resources: [] }),
-  said: (flags) => ({ ...titleIn(flags), ...(flags.resource && { resources: flags.resource }) }),
+  defaults: (id) => ({ id, title: '', resources: [] }),
+  fromFlags: (flags) => ({
+    ...titleIn(flags),
+    ...(flags.resource && { resources: flags.resource }),
+  }),
 }
 
-const group: Make<'group'> = {
+const group: RecordBuilder<'group'> = {
   options: (command) =>
     titled(command).option(
       '--member <principal>',
       'group member, such as user/ada (repeatable)',
       collect,
     ),
-  plain: (id) => ({ id, title: '', members: [], deleted: false }),
-  said: (flags) => ({
+  defaults: (id) => ({ id, title: '', members: [], deleted: false }),
+  fromFlags: (flags) => ({
     ...titleIn(flags),
     ...(flags.member && { members: flags.member.map(parsePrincipal) }),
   }),
 }
 
-const ON = 'resource pattern, such as key/app/* (repeatable; default: all)'
+const RESOURCE_HELP = 'resource pattern, such as key/app/* (repeatable; default: all)'
 
-const role: Make<'role'> = {
+const role: RecordBuilder<'role'> = {
   options: (command) =>
     titled(command)
       .option('--allow <action>', 'action pattern, such as chainfire:kv:* (repeatable)', collect)
-      .option('--on <resource>', ON, collect),
-  plain: (id) => ({ id, title: '', permissions: [] }),
-  said: (flags, { permissions }) => ({
+      .option('--on <resource>', RESOURCE_HELP, collect),
+  defaults: (id) => ({ id, title: '', permissions: [] }),
+  fromFlags: (flags, { permissions }) => ({
     ...titleIn(flags),
     ...((flags.allow ?? flags.on) && {
       permissions: [
@@ -94,7 +97,7 @@ const role: Make<'role'> = {
   }),
 }
 
-const guardrail: Make<'guardrail'> = {
+const guardrail: RecordBuilder<'guardrail'> = {
   options: (command) =>
     command
       .option(
@@ -103,9 +106,9 @@ const guardrail: Make<'guardrail'> = {
         collect,
       )
       .option('--only <action>', 'forbid all actions except this pattern (repeatable)', collect)
-      .option('--on <resource>', ON, collect),
-  plain: (id) => ({ id, kind: 'deny', scope: homeOf(id), permissions: [] }),
-  said: ({ forbid, only, on: resources = ['*'] }) => {
+      .option('--on <resource>', RESOURCE_HELP, collect),
+  defaults: (id) => ({ id, kind: 'deny', scope: homeOf(id), permissions: [] }),
+  fromFlags: ({ forbid, only, on: resources = ['*'] }) => {
     if (forbid !== undefined && only !== undefined)
       throw new NodeRefused('--forbid and --only are mutually exclusive; create two guardrails')
     const actions = forbid ?? only
@@ -115,7 +118,7 @@ const guardrail: Make<'guardrail'> = {
 }
 
 /** Bindings are created by `bind`. */
-export const MAKES: { readonly [K in MadeKind]: Make<K> } = {
+export const BUILDERS: { readonly [K in BuildableKind]: RecordBuilder<K> } = {
   org,
   project,
   user: account,
@@ -125,10 +128,11 @@ export const MAKES: { readonly [K in MadeKind]: Make<K> } = {
   guardrail,
 }
 
-export const isMade = (kind: RecordKind): kind is MadeKind => Object.hasOwn(MAKES, kind)
+export const isBuildable = (kind: RecordKind): kind is BuildableKind =>
+  Object.hasOwn(BUILDERS, kind)
 
-export function recordBy(of: MadeKind, id: string, flags: RecordFlags, before?: object) {
-  const make = MAKES[of] as unknown as Make<'org'>
-  const from = (before ?? make.plain(id)) as RecordTypes['org']
-  return { of, record: { ...from, ...make.said(flags, from) } } as PolicyRecord
+export function buildRecord(of: BuildableKind, id: string, flags: RecordFlags, before?: object) {
+  const builder = BUILDERS[of] as unknown as RecordBuilder<'org'>
+  const from = (before ?? builder.defaults(id)) as RecordTypes['org']
+  return { of, record: { ...from, ...builder.fromFlags(flags, from) } } as PolicyRecord
 }

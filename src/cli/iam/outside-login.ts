@@ -9,7 +9,7 @@ import type { AddressInfo } from 'node:net'
 import * as openid from 'openid-client'
 import { NodeRefused } from '../../node/refused.ts'
 
-const PATIENCE_MS = 300_000
+const LOGIN_TIMEOUT_MS = 300_000
 
 export interface BrowserLogin {
   readonly issuer: string
@@ -23,21 +23,21 @@ export interface BrowserLogin {
 }
 
 /** `show` receives the URL that the user must open. */
-export async function idTokenOf(
+export async function loginWithBrowser(
   login: BrowserLogin,
   show: (link: string) => void,
 ): Promise<string> {
   const { issuer } = login
-  const there = await discovered(login)
+  const provider = await discover(login)
   const verifier = openid.randomPKCECodeVerifier()
   const state = openid.randomState()
   const nonce = openid.randomNonce()
   const server = createServer()
-  const here = await listen(server, login.redirectUri)
+  const callbackUrl = await listen(server, login.redirectUri)
   try {
-    const back = comesBack(server, here)
-    const link = openid.buildAuthorizationUrl(there, {
-      redirect_uri: here,
+    const redirect = awaitRedirect(server, callbackUrl)
+    const link = openid.buildAuthorizationUrl(provider, {
+      redirect_uri: callbackUrl,
       scope: [...new Set(['openid', ...login.scope.split(/[ ,]+/)])].join(' '),
       code_challenge: await openid.calculatePKCECodeChallenge(verifier),
       code_challenge_method: 'S256',
@@ -46,7 +46,11 @@ export async function idTokenOf(
     })
     show(link.href)
     const checks = { pkceCodeVerifier: verifier, expectedState: state, expectedNonce: nonce }
-    const { id_token: token } = await openid.authorizationCodeGrant(there, await back, checks)
+    const { id_token: token } = await openid.authorizationCodeGrant(
+      provider,
+      await redirect,
+      checks,
+    )
     if (token === undefined) throw new NodeRefused(`${issuer} returned no ID token`)
     return token
   } catch (error) {
@@ -80,12 +84,12 @@ async function listen(server: Server, redirectUri: string): Promise<string> {
   return url.href
 }
 
-async function discovered({ issuer, client, secret }: BrowserLogin): Promise<openid.Configuration> {
+async function discover({ issuer, client, secret }: BrowserLogin): Promise<openid.Configuration> {
   const url = URL.canParse(issuer) ? new URL(issuer) : undefined
   if (url === undefined) throw new NodeRefused(`${issuer} is not a valid URL`)
   // Plain HTTP is allowed on loopback only.
-  const isHere = LOOPBACK.includes(url.hostname)
-  const options = isHere ? { execute: [openid.allowInsecureRequests] } : {}
+  const isLoopback = LOOPBACK.includes(url.hostname)
+  const options = isLoopback ? { execute: [openid.allowInsecureRequests] } : {}
   try {
     const authentication = secret === undefined ? openid.None() : openid.ClientSecretPost(secret)
     return await openid.discovery(url, client, undefined, authentication, options)
@@ -96,21 +100,21 @@ async function discovered({ issuer, client, secret }: BrowserLogin): Promise<ope
 }
 
 /** Resolves with the URL that the issuer redirects the browser to. */
-function comesBack(server: Server, here: string): Promise<URL> {
+function awaitRedirect(server: Server, callbackUrl: string): Promise<URL> {
   return new Promise((done, fail) => {
-    const late = setTimeout(
+    const timer = setTimeout(
       () => fail(new NodeRefused('timed out waiting for the browser login')),
-      PATIENCE_MS,
+      LOGIN_TIMEOUT_MS,
     )
     server.on('request', (request, response) => {
-      const url = new URL(request.url ?? '/', here)
-      if (url.pathname !== new URL(here).pathname) {
+      const url = new URL(request.url ?? '/', callbackUrl)
+      if (url.pathname !== new URL(callbackUrl).pathname) {
         response.writeHead(404).end()
         return
       }
       response.writeHead(200, { 'content-type': 'text/plain; charset=utf-8' })
       response.end('You can close this page and return to the terminal.\n', () => {
-        clearTimeout(late)
+        clearTimeout(timer)
         done(url)
       })
     })

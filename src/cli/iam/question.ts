@@ -7,7 +7,7 @@ import { idOf, writtenId } from '../../core/iam/written-id.ts'
 import { NodeRefused } from '../../node/refused.ts'import { collect } from '../collect.ts'
 import { parseTime } from '../time.ts'
 
-export interface QuestionFlags {
+export interface QueryFlags {
   readonly policy?: string
   readonly prefix?: boolean
   readonly end?: string
@@ -23,7 +23,7 @@ export interface QuestionFlags {
 
 
 
-export function withQuestionFlags(command: Command): Command {
+export function withQueryFlags(command: Command): Command {
   return command
     .option('-p, --policy <file>', "evaluate this YAML policy file instead of the cluster's policy")
     .option('--prefix', 'treat the resource id as a prefix')
@@ -38,7 +38,7 @@ export function withQuestionFlags(command: Command): Command {
 }
 
 /** Parses `kind/id`. The id may contain slashes. */
-export function resourceOf(text: string, flags: QuestionFlags): ResourceRef {
+export function resourceOf(text: string, flags: QueryFlags): ResourceRef {
   const slash = text.indexOf('/')
   const [kind, id] = [text.slice(0, Math.max(0, slash)), text.slice(slash + 1)]
   const end = flags.prefix === true ? endOf(kind, id) : flags.end
@@ -64,7 +64,7 @@ export function resourceOf(text: string, flags: QuestionFlags): ResourceRef {
 const endOf = (kind: string, id: string): string =>
   writtenId(kind, afterPrefix(kind, idOf(kind, id)) ?? '')
 
-export function contextOf({ ip, at, attribute = [] }: QuestionFlags): RequestContext {
+export function contextOf({ ip, at, attribute = [] }: QueryFlags): RequestContext {
   const nowMs = at === undefined ? Date.now() : parseTime(at)
   if (Number.isNaN(nowMs)) throw new NodeRefused(`--at ${at} is not a valid time, such as 2026-11-24T12:00Z`)
   const attributes = Object.fromEntries(

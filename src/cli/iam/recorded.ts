@@ -1,7 +1,7 @@
 /** Reads the audit records of all nodes, filtered by command-line flags. */
 
 import type { Command } from 'commander'
-import { type AuditQuestion, type AuditRecord, auditRecords } from '../../client/audit-pages.ts'
+import { type AuditQuery, type AuditRecord, auditRecords } from '../../client/audit-pages.ts'
 import type { PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { NodeRefused } from '../../node/refused.ts'
@@ -9,7 +9,7 @@ import { EXIT } from '../flare/run.ts'
 import { parseTime } from '../time.ts'
 import type { ClusterFlags } from './cluster.ts'
 
-export interface RecordedFlags extends ClusterFlags {
+export interface AuditFlags extends ClusterFlags {
   readonly node?: string
   readonly since?: string
   readonly until?: string
@@ -19,13 +19,13 @@ export interface RecordedFlags extends ClusterFlags {
   readonly outcome?: string
 }
 
-export interface Recorded {
+export interface NodeRecord {
   readonly node: string
   readonly record: AuditRecord
 }
 
 /** The filters shared by `audit` and `simulate`. */
-export const withRecordedFlags = (command: Command): Command =>
+export const withAuditFlags = (command: Command): Command =>
   command
     .option('--node <name>', "read only this node's log (`admin` for administrative changes)")
     .option(
@@ -40,34 +40,34 @@ export const withRecordedFlags = (command: Command): Command =>
  * Yields records node by node, oldest first. With `newest`, yields that many per node, newest
  * first.
  */
-export async function* recorded(
+export async function* readAuditLog(
   client: PlasmaClient,
-  flags: RecordedFlags,
+  flags: AuditFlags,
   { newest = Number.POSITIVE_INFINITY } = {},
-): AsyncGenerator<Recorded, void, void> {
+): AsyncGenerator<NodeRecord, void, void> {
   const filter = filterOf(flags)
   const newestFirst = Number.isFinite(newest)
   const nodes = flags.node === undefined ? await nodesOf(client) : [flags.node]
   for (const node of nodes) {
-    let left = newest
-    for await (const record of ofNode(client, { node, filter, newestFirst })) {
+    let remaining = newest
+    for await (const record of readNodeLog(client, { node, filter, newestFirst })) {
       yield { node, record }
-      if (--left === 0) break
+      if (--remaining === 0) break
     }
   }
 }
 
 /** An unreachable node is reported and sets the exit code, but does not stop the command. */
-async function* ofNode(
+async function* readNodeLog(
   { iam }: PlasmaClient,
-  question: AuditQuestion,
+  query: AuditQuery,
 ): AsyncGenerator<AuditRecord, void, void> {
   try {
-    yield* auditRecords(iam, question, damaged)
+    yield* auditRecords(iam, query, reportDamage)
   } catch (error) {
     if (!(error instanceof CallFailed) || error.outcome === 'refused') throw error
     process.exitCode = EXIT.unavailable
-    console.error(`plasma: cannot read the records of ${question.node}: ${error.message}`)
+    console.error(`plasma: cannot read the records of ${query.node}: ${error.message}`)
   }
 }
 
@@ -78,7 +78,7 @@ async function nodesOf({ cluster, iam }: PlasmaClient): Promise<readonly string[
   return ['admin', ...new Set(names)]
 }
 
-function filterOf({ since, until, kind, principal, action, outcome }: RecordedFlags) {
+function filterOf({ since, until, kind, principal, action, outcome }: AuditFlags) {
   return {
     ...(since !== undefined && { fromMs: timeOf('--since', since) }),
     ...(until !== undefined && { toMs: timeOf('--until', until) }),
@@ -103,7 +103,7 @@ function timeOf(flag: string, text: string): bigint {
   return BigInt(Math.max(1, ms))
 }
 
-function damaged(node: string, number: bigint): void {
+function reportDamage(node: string, number: bigint): void {
   process.exitCode = EXIT.damaged
   console.error(
     `plasma: record ${number} of ${node} cannot be read; run \`plasma iam audit verify\``,

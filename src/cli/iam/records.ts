@@ -3,7 +3,7 @@
  */
 
 import type { Command } from 'commander'
-import type { Kept } from '../../client/iam.ts'
+import type { StoredRecord } from '../../client/iam.ts'
 import { parsePrincipal } from '../../config/policy-file.ts'
 import type {
   AccountRecord,
@@ -13,13 +13,13 @@ import type {
 } from '../../core/iam/policy/records.ts'
 import type { Permission } from '../../core/iam/types.ts'
 import {
-  asSomebody,
   type ChangeFlags,
   type IamSession,
   withChangeFlags,
   withClusterFlags,
+  withIamSession,
 } from './cluster.ts'
-import { isMade, MAKES, type RecordFlags, recordBy } from './makes.ts'
+import { BUILDERS, buildRecord, isBuildable, type RecordFlags } from './makes.ts'
 
 interface ListFlags extends ChangeFlags {
   readonly within?: string
@@ -40,53 +40,61 @@ const KINDS: Readonly<Record<string, RecordKind>> = {
 type Add = (text: string, description: string) => Command
 
 export function addRecordCommands(iam: Command): void {
-  for (const [word, kind] of Object.entries(KINDS)) {
-    const group = iam.command(word).description(`Manage ${kind}s`)
-    const see: Add = (text, description) =>
+  for (const [name, kind] of Object.entries(KINDS)) {
+    const group = iam.command(name).description(`Manage ${kind}s`)
+    const addCommand: Add = (text, description) =>
       withClusterFlags(group.command(text).description(description))
-    const change: Add = (text, description) => withChangeFlags(see(text, description))
-    see('ls', `List ${kind}s`)
+    const change: Add = (text, description) => withChangeFlags(addCommand(text, description))
+    addCommand('ls', `List ${kind}s`)
       .option('--within <scope>', 'limit to an org or project, such as acme/shop')
-      .action(asSomebody((session, flags) => list(session, flags, kind)))
-    see('show <id>', `Show the given ${kind}`).action(
-      asSomebody((session, _, id) => show(session, kind, id ?? '')),
+      .action(withIamSession((session, flags) => list(session, flags, kind)))
+    addCommand('show <id>', `Show the given ${kind}`).action(
+      withIamSession((session, _, id) => show(session, kind, id ?? '')),
     )
     change('rm <id>', `Delete the given ${kind}`).action(
-      asSomebody<ChangeFlags>(({ client }, { reason }, id = '') =>
-        client.iam.because(reason).remove(kind, id),
+      withIamSession<ChangeFlags>(({ client }, { reason }, id = '') =>
+        client.iam.withReason(reason).remove(kind, id),
       ),
     )
-    addMaking(kind, word, change)
-    if (kind === 'group') addMembers(change)
-    if (kind === 'user' || kind === 'service-account') addLetting(kind, change)
+    addCreateCommands(kind, name, change)
+    if (kind === 'group') addMemberCommands(change)
+    if (kind === 'user' || kind === 'service-account') addEnableCommands(kind, change)
   }
 }
 
-function addMaking(kind: RecordKind, word: string, change: Add): void {
-  if (!isMade(kind)) return
-  const { options } = MAKES[kind]
+function addCreateCommands(kind: RecordKind, name: string, change: Add): void {
+  if (!isBuildable(kind)) return
+  const { options } = BUILDERS[kind]
   options(
     change(
       'create <id>',
-      `Create a new ${kind}; the id starts with its org or project, such as acme/${word}-1`,
+      `Create a new ${kind}; the id starts with its org or project, such as acme/${name}-1`,
     ),
   ).action(
-    asSomebody<ChangeFlags & RecordFlags>(async ({ client, out }, flags, id = '') => {
-      const [made] = await client.iam.because(flags.reason).create(recordBy(kind, id, flags))
-      if (made !== undefined && out.json) out.line(plain(made))
+    withIamSession<ChangeFlags & RecordFlags>(async ({ client, out }, flags, id = '') => {
+      const [created] = await client.iam
+        .withReason(flags.reason)
+        .create(buildRecord(kind, id, flags))
+      if (created !== undefined && out.json) out.line(plain(created))
     }),
   )
   options(change('set <id>', 'Update the specified fields')).action(
-    asSomebody<ChangeFlags & RecordFlags>((session, flags, id = '') =>
-      rewrite(session, flags, kind, id, ({ record }) => recordBy(kind, id, flags, record).record),
+    withIamSession<ChangeFlags & RecordFlags>((session, flags, id = '') =>
+      rewrite(
+        session,
+        flags,
+        kind,
+        id,
+        ({ record }) => buildRecord(kind, id, flags, record).record,
+      ),
     ),
   )
 }
 
-function addMembers(change: Add): void {
+function addMemberCommands(change: Add): void {
   const named = (names: unknown) => [names].flat().map((name) => parsePrincipal(String(name)))
   change('add <id> <principal...>', 'Add members to a group').action(
-    asSomebody<ChangeFlags>((session, flags, id = '', names) =>
+    withIamSession<ChangeFlags>((session, flags, id = '', names) =>
       rewrite(session, flags, 'group', id, ({ record }) => {
         const { members } = record as GroupRecord
         const more = named(names).filter((each) => !members.some(isSame(each)))
@@ -95,7 +103,7 @@ function addMembers(change: Add): void {
     ),
   )
   change('drop <id> <principal...>', 'Remove members from a group').action(
-    asSomebody<ChangeFlags>((session, flags, id = '', names) =>
+    withIamSession<ChangeFlags>((session, flags, id = '', names) =>
       rewrite(session, flags, 'group', id, ({ record }) => {
         const gone = named(names)
         const { members } = record as GroupRecord
@@ -110,10 +118,10 @@ const isSame =
   ({ kind, id }: GroupRecord['members'][number]): boolean =>
     kind === one.kind && id === one.id
 
-function addLetting(kind: 'user' | 'service-account', change: Add): void {
-  const add = (word: string, description: string, disabled: boolean): void => {
-    change(`${word} <id>`, description).action(
-      asSomebody<ChangeFlags>((session, flags, id = '') =>
+function addEnableCommands(kind: 'user' | 'service-account', change: Add): void {
+  const add = (name: string, description: string, disabled: boolean): void => {
+    change(`${name} <id>`, description).action(
+      withIamSession<ChangeFlags>((session, flags, id = '') =>
         rewrite(session, flags, kind, id, ({ record }) => ({
           ...(record as AccountRecord),
           disabled,
@@ -135,7 +143,7 @@ async function rewrite(
 ): Promise<void> {
   const { record, revision } = await client.iam.record(of, id)
   const changed = { of, record: into(record) } as PolicyRecord
-  const now = await client.iam.because(reason).update({ record: changed, revision })
+  const now = await client.iam.withReason(reason).update({ record: changed, revision })
   if (out.json) out.line(plain(now))
 }
 
@@ -144,33 +152,33 @@ async function list(
   { within = '' }: ListFlags,
   kind: RecordKind,
 ): Promise<void> {
-  const found: Kept[] = []
-  for await (const kept of client.iam.records(kind, within)) found.push(kept)
+  const found: StoredRecord[] = []
+  for await (const stored of client.iam.records(kind, within)) found.push(stored)
   const columns = [
     ['id', 'left'],
     ['description', 'left'],
   ] as const
-  if (out.json) for (const kept of found) out.line(plain(kept))
+  if (out.json) for (const stored of found) out.line(plain(stored))
   else
     out.table(
       columns,
-      found.map(({ record }) => [record.record.id, wordsOf(record)]),
+      found.map(({ record }) => [record.record.id, describeRecord(record)]),
     )
 }
 
-const plain = ({ record, revision }: Kept): object => ({ ...record.record, revision })
+const plain = ({ record, revision }: StoredRecord): object => ({ ...record.record, revision })
 
 async function show({ client, out }: IamSession, kind: RecordKind, id: string): Promise<void> {
-  const kept = plain(await client.iam.record(kind, id))
-  if (out.json) out.line(kept)
-  else console.log(JSON.stringify(kept, null, 2))
+  const stored = plain(await client.iam.record(kind, id))
+  if (out.json) out.line(stored)
+  else console.log(JSON.stringify(stored, null, 2))
 }
 
-function wordsOf({ of, record }: PolicyRecord): string {
+function describeRecord({ of, record }: PolicyRecord): string {
   switch (of) {
     case 'binding': {
       const { kind, id } = record.principal
-      return `${record.effect} ${kind}/${id} ${record.role} at ${placeOf(record.scope)}`
+      return `${record.effect} ${kind}/${id} ${record.role} at ${formatScope(record.scope)}`
     }
     case 'group': {
       const members = record.members.map(({ kind, id }) => `${kind}/${id}`)
@@ -182,7 +190,7 @@ function wordsOf({ of, record }: PolicyRecord): string {
       return joined(record.title, ...record.resources)
     case 'guardrail': {
       const what = record.kind === 'deny' ? 'deny' : 'allow only'
-      return `${what} ${actionsOf(record.permissions)} at ${placeOf(record.scope)}`
+      return `${what} ${actionsOf(record.permissions)} at ${formatScope(record.scope)}`
     }
     case 'user':
     case 'service-account':
@@ -203,5 +211,10 @@ const joined = (...words: readonly string[]): string =>
 const actionsOf = (permissions: readonly Permission[]): string =>
   permissions.flatMap(({ actions }) => actions).join(' ')
 
-const placeOf = ({ org, project }: { readonly org?: string; readonly project?: string }): string =>
-  [org, project].filter((each) => each !== undefined).join('/') || 'system'
+const formatScope = ({
+  org,
+  project,
+}: {
+  readonly org?: string
+  readonly project?: string
+}): string => [org, project].filter((each) => each !== undefined).join('/') || 'system'

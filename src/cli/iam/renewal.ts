@@ -3,43 +3,44 @@
 import { readFileSync } from 'node:fs'
 import { connect, type PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
-import { assertionBy, type KeyFile } from '../../client/key-file.ts'
+import { type KeyFile, signAssertion } from '../../client/key-file.ts'
 import type { IssueTokenRequest, IssueTokenResponse } from '../../client/tokens.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { credentialsOf } from '../credentials.ts'
-import { endpointsIn, type WhoFlags } from '../who-flags.ts'
-import { keepLogin, type Login, loginAt } from './login-file.ts'
+import { type ConnectionFlags, parseEndpoints } from '../who-flags.ts'
+import { type Login, loadLogin, saveLogin } from './login-file.ts'
 
 /** Tokens are renewed this long before they expire. */
-const SPARE_MS = 30_000
+const RENEWAL_MARGIN_MS = 30_000
 
 /** Connects without a token. */
-export const strangerTo = (flags: WhoFlags): PlasmaClient =>
-  connect({ endpoints: endpointsIn(flags), tls: credentialsOf(flags) })
+export const connectAnonymously = (flags: ConnectionFlags): PlasmaClient =>
+  connect({ endpoints: parseEndpoints(flags), tls: credentialsOf(flags) })
 
 /** Returns a valid access token, or undefined if the user is not logged in. */
-export async function loggedIn(flags: WhoFlags): Promise<string | undefined> {
-  const login = loginAt(flags.endpoints)
-  if (login === undefined || Date.now() < login.expiresMs - SPARE_MS) return login?.accessToken
+export async function currentAccessToken(flags: ConnectionFlags): Promise<string | undefined> {
+  const login = loadLogin(flags.endpoints)
+  if (login === undefined || Date.now() < login.expiresMs - RENEWAL_MARGIN_MS)
+    return login?.accessToken
   const proof = await proofOf(login)
   if (proof === undefined) throw new NodeRefused('the login has expired; run `plasma iam login`')
-  const stranger = strangerTo(flags)
+  const anonymous = connectAnonymously(flags)
   try {
-    const issued = await stranger.tokens.issue({ proof, scope: '' })
-    return keep(flags.endpoints, issued, login.keyFile).accessToken
+    const issued = await anonymous.tokens.issue({ proof, scope: '' })
+    return storeTokens(flags.endpoints, issued, login.keyFile).accessToken
   } catch (error) {
     if (!(error instanceof CallFailed) || error.outcome !== 'refused') throw error
     throw new NodeRefused(`the login has expired (${error.message}); run \`plasma iam login\``)
   } finally {
-    stranger.close()
+    anonymous.close()
   }
 }
 
-export function keep(endpoints: string, issued: IssueTokenResponse, keyFile: string): Login {
+export function storeTokens(endpoints: string, issued: IssueTokenResponse, keyFile: string): Login {
   const { accessToken, refreshToken, expiresInSeconds } = issued
   const expiresMs = Date.now() + 1000 * expiresInSeconds
   const login = { accessToken, refreshToken, expiresMs, keyFile }
-  keepLogin(endpoints, login)
+  saveLogin(endpoints, login)
   return login
 }
 
@@ -57,5 +58,5 @@ export function readKeyFile(file: string): KeyFile {
 async function proofOf({ refreshToken, keyFile }: Login): Promise<IssueTokenRequest['proof']> {
   if (refreshToken !== '') return { $case: 'refreshToken', value: refreshToken }
   if (keyFile === '') return undefined
-  return { $case: 'assertion', value: await assertionBy(readKeyFile(keyFile)) }
+  return { $case: 'assertion', value: await signAssertion(readKeyFile(keyFile)) }
 }

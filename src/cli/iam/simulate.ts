@@ -3,27 +3,27 @@
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { AuditRecord } from '../../client/audit-pages.ts'
-import { type Proposal, Trial } from '../../client/iam-trial.ts'
+import { type Proposal, Simulation } from '../../client/iam-trial.ts'
 import { loadPolicy, parsePrincipal } from '../../config/policy-file.ts'
 import { isRecordKind, recordsOf } from '../../core/iam/policy/records.ts'
 import type { Asked } from '../../core/iam/types.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { collect } from '../collect.ts'
-import { asSomebody, type IamSession, withClusterFlags } from './cluster.ts'
-import { type RecordedFlags, recorded, withRecordedFlags } from './recorded.ts'
+import { type IamSession, withClusterFlags, withIamSession } from './cluster.ts'
+import { type AuditFlags, readAuditLog, withAuditFlags } from './recorded.ts'
 
-interface SimulateFlags extends RecordedFlags {
+interface SimulateFlags extends AuditFlags {
   readonly rm?: readonly string[]
 }
 
 interface Replayed {
-  readonly asked: Asked
+  readonly request: Asked
   /** Occurrences in the audit log. */
   times: number
 }
 
 /** The limit on distinct requests to replay. Truncation is reported. */
-const QUESTIONS_MAX = 50_000
+const MAX_REQUESTS = 50_000
 
 export function addSimulateCommand(iam: Command): void {
   const command = iam
@@ -31,7 +31,7 @@ export function addSimulateCommand(iam: Command): void {
     .description('Show which audited decisions a policy change would alter (dry run)')
     .argument('[file]', 'policy file with records to create or update')
     .option('--rm <record>', 'record to delete, such as binding/acme/ada (repeatable)', collect)
-  withRecordedFlags(withClusterFlags(command)).action(asSomebody(simulate))
+  withAuditFlags(withClusterFlags(command)).action(withIamSession(simulate))
 }
 
 async function simulate(
@@ -39,21 +39,21 @@ async function simulate(
   flags: SimulateFlags,
   file?: string,
 ): Promise<void> {
-  const trial = await Trial.of(client.iam, proposalOf(file, flags.rm ?? []))
+  const simulation = await Simulation.of(client.iam, proposalOf(file, flags.rm ?? []))
   const decisions = new Map<string, Replayed>()
   let records = 0
-  for await (const { record } of recorded(client, { ...flags, kind: 'authz' })) {
-    if (decisions.size === QUESTIONS_MAX) break
+  for await (const { record } of readAuditLog(client, { ...flags, kind: 'authz' })) {
+    if (decisions.size === MAX_REQUESTS) break
     records++
-    take(decisions, record)
+    addRecord(decisions, record)
   }
   const replayed = [...decisions.values()]
-  const answers = await trial.ask(replayed.map(({ asked }) => asked))
-  const turned = replayed.flatMap(({ asked, times }, i) => {
+  const answers = await simulation.evaluate(replayed.map(({ request }) => request))
+  const changed = replayed.flatMap(({ request, times }, i) => {
     const { before, after } = answers[i] ?? {}
-    return before?.allowed === after?.allowed ? [] : [{ asked, times, allowed: after?.allowed }]
+    return before?.allowed === after?.allowed ? [] : [{ request, times, allowed: after?.allowed }]
   })
-  const rows = turned.map(({ asked: { principal, action, resource }, times, allowed }) => ({
+  const rows = changed.map(({ request: { principal, action, resource }, times, allowed }) => ({
     principal: `${principal.kind}/${principal.id}`,
     action,
     resource: `${resource.kind}/${resource.id}`,
@@ -63,8 +63,10 @@ async function simulate(
   }))
   if (out.json) for (const row of rows) out.line(row)
   else if (rows.length > 0) out.table(COLUMNS, rows.map(cellsOf))
-  const cut = decisions.size === QUESTIONS_MAX ? ', truncated' : ''
-  out.say(`${rows.length} of ${replayed.length} decisions would change (${records} records${cut})`)
+  const truncated = decisions.size === MAX_REQUESTS ? ', truncated' : ''
+  out.print(
+    `${rows.length} of ${replayed.length} decisions would change (${records} records${truncated})`,
+  )
 }
 
 const COLUMNS = [
@@ -105,12 +107,12 @@ function proposalOf(file: string | undefined, removed: readonly string[]): Propo
 }
 
 /** Merges identical requests. Each is replayed at the time of its last occurrence. */
-function take(decisions: Map<string, Replayed>, record: AuditRecord): void {
+function addRecord(decisions: Map<string, Replayed>, record: AuditRecord): void {
   const { principal, action, resource, resourceEnd: end, org, project, source } = record
   if (principal === '') return
   const name = JSON.stringify([principal, action, resource, end, org, project, source])
   const slash = resource.indexOf('/')
-  const asked: Asked = {
+  const request: Asked = {
     principal: parsePrincipal(principal),
     action,
     resource: {
@@ -123,5 +125,5 @@ function take(decisions: Map<string, Replayed>, record: AuditRecord): void {
     context: { nowMs: Number(record.untilMs), ...(source !== '' && { sourceIp: source }) },
   }
   const times = (decisions.get(name)?.times ?? 0) + Number(record.count)
-  decisions.set(name, { asked, times })
+  decisions.set(name, { request, times })
 }

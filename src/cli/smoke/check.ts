@@ -7,7 +7,7 @@ import type { Credentials } from '../credentials.ts'
 export const SERVICES = ['chainfire', 'flaredb', 'iam'] as const
 export type Service = (typeof SERVICES)[number]
 
-export interface Site {
+export interface SmokeContext {
   /** `host:port` of each node. */
   readonly endpoints: readonly string[]
   readonly credentials: Credentials | undefined
@@ -26,34 +26,34 @@ export interface Check {
   readonly service: Service | 'cluster'
   readonly name: string
   /** Returns a short description of the result, or throws if the check fails. */
-  run(site: Site): Promise<string>
+  run(context: SmokeContext): Promise<string>
 }
 
-export class Failed extends Error {
+export class CheckFailed extends Error {
   override readonly name = 'Failed'
 }
 
-export function demand(holds: boolean, otherwise: string): asserts holds {
-  if (!holds) throw new Failed(otherwise)
+export function ensure(holds: boolean, otherwise: string): asserts holds {
+  if (!holds) throw new CheckFailed(otherwise)
 }
 
-export const firstOf = ({ endpoints }: Site): string => endpoints[0] as string
+export const firstEndpoint = ({ endpoints }: SmokeContext): string => endpoints[0] as string
 /** Differs from the first endpoint if there are several. */
-export const lastOf = ({ endpoints }: Site): string => endpoints.at(-1) as string
+export const lastEndpoint = ({ endpoints }: SmokeContext): string => endpoints.at(-1) as string
 
-const AGAIN_MS = 200
+const RETRY_INTERVAL_MS = 200
 
 /**
  * Retries an idempotent operation until it succeeds or the timeout passes, to ride out elections.
  */
-export async function patiently<T>(forMs: number, attempt: () => Promise<T>): Promise<T> {
-  const endMs = performance.now() + forMs
+export async function retryFor<T>(timeoutMs: number, attempt: () => Promise<T>): Promise<T> {
+  const endMs = performance.now() + timeoutMs
   for (;;) {
     try {
       return await attempt()
     } catch (error) {
       if (performance.now() > endMs) throw error
-      await new Promise((resolve) => setTimeout(resolve, AGAIN_MS))
+      await new Promise((resolve) => setTimeout(resolve, RETRY_INTERVAL_MS))
     }
   }
 }

@@ -1,21 +1,21 @@
 /** Smoke checks for the cluster: leader agreement, health probes and metrics. */
 
 import { getPage } from '../ask.ts'
-import { type Check, demand, patiently } from './check.ts'
+import { type Check, ensure, retryFor } from './check.ts'
 
-const FORMED_MS = 30_000
+const ELECTION_TIMEOUT_MS = 30_000
 
 export const CLUSTER_CHECKS: readonly Check[] = [
   {
     service: 'cluster',
     name: 'all nodes follow one leader',
     run: ({ client, endpoints }) =>
-      patiently(FORMED_MS, async () => {
-        const told = await Promise.all(
+      retryFor(ELECTION_TIMEOUT_MS, async () => {
+        const statuses = await Promise.all(
           endpoints.map((endpoint) => client.cluster.status({ endpoint })),
         )
-        const leaders = new Set(told.map(({ leaderId }) => leaderId))
-        demand(
+        const leaders = new Set(statuses.map(({ leaderId }) => leaderId))
+        ensure(
           leaders.size === 1 && !leaders.has(0n),
           'the nodes report different leaders, or none',
         )
@@ -37,8 +37,8 @@ export const CLUSTER_CHECKS: readonly Check[] = [
             credentials,
             token,
           )
-          demand(status === 200, `${endpoint}${path} returned ${status}: ${body.trim()}`)
-          demand(
+          ensure(status === 200, `${endpoint}${path} returned ${status}: ${body.trim()}`)
+          ensure(
             path !== '/metrics' || body.includes('# TYPE'),
             `${endpoint}${path} has no metrics`,
           )

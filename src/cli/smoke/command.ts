@@ -9,16 +9,16 @@ import { NodeRefused } from '../../node/refused.ts'
 import { credentialsOf, withCredentialFlags } from '../credentials.ts'
 import { Output } from '../flare/output.ts'
 import { tokenOf } from '../who.ts'
-import { endpointsIn, type WhoFlags, withWhoFlag } from '../who-flags.ts'
+import { type ConnectionFlags, parseEndpoints, withTokenFlag } from '../who-flags.ts'
 import { CHAINFIRE_CHECKS } from './chainfire-checks.ts'
-import { type Check, Failed, SERVICES, type Service, type Site } from './check.ts'
+import { type Check, CheckFailed, SERVICES, type Service, type SmokeContext } from './check.ts'
 import { CLUSTER_CHECKS } from './cluster-checks.ts'
 import { FLAREDB_CHECKS } from './flaredb-checks.ts'
 import { IAM_CHECKS, tenantRemovals } from './iam-checks.ts'
 import { killChecks } from './kill-checks.ts'
-import { OwnCluster } from './own-cluster.ts'
+import { TempCluster } from './own-cluster.ts'
 
-interface SmokeFlags extends Partial<WhoFlags> {
+interface SmokeFlags extends Partial<ConnectionFlags> {
   readonly only?: string
   readonly json?: boolean
 }
@@ -43,7 +43,7 @@ export function defineSmoke(command: Command): void {
     )
     .option('--only <services>', `comma-separated services to check: ${SERVICES.join(', ')}`)
     .option('--json', 'print JSON (the default when piped)')
-  withCredentialFlags(withWhoFlag(command)).action(async (flags: SmokeFlags) => {
+  withCredentialFlags(withTokenFlag(command)).action(async (flags: SmokeFlags) => {
     process.exitCode = await runSmoke(flags)
   })
 }
@@ -52,12 +52,12 @@ export function defineSmoke(command: Command): void {
 async function runSmoke(flags: SmokeFlags): Promise<number> {
   const services = servicesIn(flags.only)
   const out = new Output(flags.json === true || !process.stdout.isTTY, false)
-  const beganMs = performance.now()
+  const startMs = performance.now()
   const results =
     flags.endpoints === undefined
-      ? await onOwnCluster(services)
-      : await onRunning({ ...flags, endpoints: flags.endpoints }, services)
-  const seconds = Math.round((performance.now() - beganMs) / 1000)
+      ? await runOnTempCluster(services)
+      : await runOnExistingCluster({ ...flags, endpoints: flags.endpoints }, services)
+  const seconds = Math.round((performance.now() - startMs) / 1000)
   const failed = results.filter(({ passed }) => !passed).length
   out.show(
     { passed: failed === 0, seconds, checks: results },
@@ -71,7 +71,7 @@ async function runSmoke(flags: SmokeFlags): Promise<number> {
     ]),
   )
   const sum = `${results.length - failed} of ${results.length} passed in ${seconds} s`
-  out.say(failed === 0 ? colors.green(sum) : colors.red(sum))
+  out.print(failed === 0 ? colors.green(sum) : colors.red(sum))
   return failed === 0 ? 0 : 1
 }
 
@@ -93,8 +93,8 @@ function servicesIn(only = SERVICES.join()): readonly Service[] {
   })
 }
 
-async function onOwnCluster(services: readonly Service[]): Promise<readonly Result[]> {
-  const cluster = await OwnCluster.make()
+async function runOnTempCluster(services: readonly Service[]): Promise<readonly Result[]> {
+  const cluster = await TempCluster.make()
   const end = (): void => void cluster.stop().then(() => process.exit(130))
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, end)
   try {
@@ -107,23 +107,23 @@ async function onOwnCluster(services: readonly Service[]): Promise<readonly Resu
     if (!started.passed) return [started]
     const checks = [...checksOf(services), ...killChecks(cluster, services)]
     const flags = { endpoints: cluster.endpoints.join() }
-    return [started, ...(await atSite(flags, token, (site) => performAll(checks, site)))]
+    return [started, ...(await withContext(flags, token, (context) => performAll(checks, context)))]
   } finally {
     await cluster.stop()
   }
 }
 
-async function onRunning(
-  flags: WhoFlags,
+async function runOnExistingCluster(
+  flags: ConnectionFlags,
   services: readonly Service[],
 ): Promise<readonly Result[]> {
   const token = await tokenOf(flags)
   const clean: Check = {
     service: 'cluster',
     name: 'test data is removed',
-    run: (site) => removeAll(site, services),
+    run: (context) => removeAll(context, services),
   }
-  return atSite(flags, token, (site) => performAll([...checksOf(services), clean], site))
+  return withContext(flags, token, (context) => performAll([...checksOf(services), clean], context))
 }
 
 const checksOf = (services: readonly Service[]): readonly Check[] => [
@@ -131,10 +131,13 @@ const checksOf = (services: readonly Service[]): readonly Check[] => [
   ...services.flatMap((service) => CHECKS[service]),
 ]
 
-async function performAll(checks: readonly Check[], site: Site): Promise<readonly Result[]> {
+async function performAll(
+  checks: readonly Check[],
+  context: SmokeContext,
+): Promise<readonly Result[]> {
   const results: Result[] = []
   for (const { service, name, run } of checks) {
-    results.push(await resultOf(service, name, () => run(site)))
+    results.push(await resultOf(service, name, () => run(context)))
   }
   return results
 }
@@ -144,23 +147,23 @@ async function resultOf(
   check: string,
   run: () => Promise<string>,
 ): Promise<Result> {
-  const beganMs = performance.now()
+  const startMs = performance.now()
   const [passed, detail] = await run().then(
     (seen) => [true, seen] as const,
-    (error: unknown) => [false, sentenceOf(error)] as const,
+    (error: unknown) => [false, messageOf(error)] as const,
   )
-  return { service, check, passed, detail, ms: Math.round(performance.now() - beganMs) }
+  return { service, check, passed, detail, ms: Math.round(performance.now() - startMs) }
 }
 
-const sentenceOf = (error: unknown): string =>
+const messageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error)
 
-async function atSite<T>(
-  flags: WhoFlags,
+async function withContext<T>(
+  flags: ConnectionFlags,
   token: string | undefined,
-  use: (site: Site) => Promise<T>,
+  use: (context: SmokeContext) => Promise<T>,
 ): Promise<T> {
-  const endpoints = endpointsIn(flags)
+  const endpoints = parseEndpoints(flags)
   const tls = credentialsOf(flags)
   const clients: { close(): void }[] = []
   const opened = <C extends { close(): void }>(client: C): C => {
@@ -185,20 +188,22 @@ async function atSite<T>(
 }
 
 /** Runs every cleanup step even if some fail, then reports all failures. */
-async function removeAll(site: Site, services: readonly Service[]): Promise<string> {
+async function removeAll(context: SmokeContext, services: readonly Service[]): Promise<string> {
   let seen = ''
   const steps = [
-    ...(services.includes('iam') ? tenantRemovals(site) : []),
-    ...(services.includes('flaredb') ? [() => site.flare.admin.dropNamespace(site.name)] : []),
+    ...(services.includes('iam') ? tenantRemovals(context) : []),
+    ...(services.includes('flaredb')
+      ? [() => context.flare.admin.dropNamespace(context.name)]
+      : []),
     async () => {
-      const { deleted } = await site.client.kv.delete(`${site.name}/`, { prefix: true })
+      const { deleted } = await context.client.kv.delete(`${context.name}/`, { prefix: true })
       seen = `${deleted} keys deleted`
     },
   ]
   const failures: string[] = []
   for (const step of steps) {
-    await step().catch((error: unknown) => failures.push(sentenceOf(error)))
+    await step().catch((error: unknown) => failures.push(messageOf(error)))
   }
-  if (failures.length > 0) throw new Failed(failures.join('; '))
+  if (failures.length > 0) throw new CheckFailed(failures.join('; '))
   return seen
 }

@@ -4,7 +4,7 @@
 
 import { VersionMismatch } from '../../client/flare/index.ts'
 import { textOf } from '../../client/shapes.ts'
-import { type Check, demand, firstOf, lastOf, patiently } from './check.ts'
+import { type Check, ensure, firstEndpoint, lastEndpoint, retryFor } from './check.ts'
 
 /** Time for a new namespace's first region to elect a leader. */
 const READY_MS = 30_000
@@ -15,18 +15,20 @@ export const FLAREDB_CHECKS: readonly Check[] = [
   {
     service: 'flaredb',
     name: 'write on one node, read on another',
-    async run(site) {
-      await patiently(READY_MS, async () => {
-        const there = await site.flare.admin.namespaces()
-        if (there.some(({ name }) => name === site.name)) return
-        await site.flare.admin.createNamespace(site.name)
+    async run(context) {
+      await retryFor(READY_MS, async () => {
+        const existing = await context.flare.admin.namespaces()
+        if (existing.some(({ name }) => name === context.name)) return
+        await context.flare.admin.createNamespace(context.name)
       })
-      const rows = site.flare.namespace(site.name)
-      await patiently(READY_MS, () => rows.put('greeting', 'hello', { endpoint: firstOf(site) }))
-      const row = await rows.get('greeting', { endpoint: lastOf(site) })
+      const rows = context.flare.namespace(context.name)
+      await retryFor(READY_MS, () =>
+        rows.put('greeting', 'hello', { endpoint: firstEndpoint(context) }),
+      )
+      const row = await rows.get('greeting', { endpoint: lastEndpoint(context) })
       const value = row && textOf(row.value)
-      demand(value === 'hello', `${lastOf(site)} read ${value ?? 'nothing'}`)
-      return `namespace ${site.name}`
+      ensure(value === 'hello', `${lastEndpoint(context)} read ${value ?? 'nothing'}`)
+      return `namespace ${context.name}`
     },
   },
   {
@@ -40,7 +42,7 @@ export const FLAREDB_CHECKS: readonly Check[] = [
         () => 'the write succeeded',
         (error: unknown) => error,
       )
-      demand(late instanceof VersionMismatch, `expected a version mismatch: ${late}`)
+      ensure(late instanceof VersionMismatch, `expected a version mismatch: ${late}`)
       return 'stale version rejected'
     },
   },
@@ -54,7 +56,7 @@ export const FLAREDB_CHECKS: readonly Check[] = [
       const seen: string[] = []
       const all = { prefix: 'objects/', limit: PAGE }
       for await (const { key } of rows.scan(all)) seen.push(textOf(key))
-      demand(
+      ensure(
         seen.join() === keys.join(),
         `listed ${seen.length} objects, expected ${ROWS} in order`,
       )

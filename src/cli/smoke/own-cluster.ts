@@ -8,35 +8,35 @@ import { join } from 'node:path'
 import { claimPort } from '../../node/ports.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { initCluster } from '../init.ts'
-import { type KnownNode, nodesOf } from '../nodes.ts'
-import { type Running, startNode } from '../up.ts'
-import { Failed, patiently } from './check.ts'
+import { type ConfiguredNode, loadNodeConfigs } from '../nodes.ts'
+import { type NodeProcess, startNode } from '../up.ts'
+import { CheckFailed, retryFor } from './check.ts'
 
 const READY_MS = 90_000
 /** Keeps this port and those that `init` derives from it below the ephemeral range. */
 const FIRST_PORT = { least: 3_000, most: 10_000 }
 const HOST = '127.0.0.1'
-const DRAWS = 20
+const MAX_PORT_ATTEMPTS = 20
 const LINES_KEPT = 5
 
-export class OwnCluster {
-  readonly nodes: readonly KnownNode[]
+export class TempCluster {
+  readonly nodes: readonly ConfiguredNode[]
   readonly #directory: string
-  readonly #running = new Map<KnownNode, Running>()
+  readonly #running = new Map<ConfiguredNode, NodeProcess>()
 
   private constructor(directory: string) {
     this.#directory = directory
-    this.nodes = nodesOf(directory, [])
+    this.nodes = loadNodeConfigs(directory, [])
   }
 
   /** Writes config files with currently free ports. Does not start the nodes. */
-  static async make(): Promise<OwnCluster> {
-    for (let tries = 0; tries < DRAWS; tries++) {
+  static async make(): Promise<TempCluster> {
+    for (let tries = 0; tries < MAX_PORT_ATTEMPTS; tries++) {
       const directory = mkdtempSync(join(tmpdir(), 'plasma-smoke-'))
       const port = String(randomInt(FIRST_PORT.least, FIRST_PORT.most))
       const where = { host: HOST, port }
       await initCluster(directory, { nodes: 'n1,n2,n3', name: 'smoke', access: 'iam', ...where })
-      const cluster = new OwnCluster(directory)
+      const cluster = new TempCluster(directory)
       if (await cluster.#hasPorts()) return cluster
       await cluster.stop()
     }
@@ -54,15 +54,15 @@ export class OwnCluster {
   /** Waits for a node to write the bootstrap credential. */
   credential(): Promise<string> {
     const files = this.nodes.map(({ config }) => join(config.data, 'bootstrap-credential'))
-    return patiently(READY_MS, async () => {
+    return retryFor(READY_MS, async () => {
       const file = files.find(existsSync)
-      if (file === undefined) throw new Failed('no node wrote a bootstrap credential')
+      if (file === undefined) throw new CheckFailed('no node wrote a bootstrap credential')
       return readFileSync(file, 'utf8').trim()
     })
   }
 
   /** Resolves when the node logs that it is ready. */
-  async startNode(node: KnownNode): Promise<void> {
+  async startNode(node: ConfiguredNode): Promise<void> {
     const recent: string[] = []
     const ready = Promise.withResolvers<void>()
     const running = startNode(node, [], (line) => {
@@ -71,14 +71,14 @@ export class OwnCluster {
       if (line.includes('"msg":"ready"')) ready.resolve()
     })
     this.#running.set(node, running)
-    const told = (what: string): Failed =>
-      new Failed(`${node.config.node} ${what}: ${recent.join('\n')}`)
-    running.ended.then((code) => ready.reject(told(`exited with code ${code}`)))
-    const timer = setTimeout(() => ready.reject(told('is not ready')), READY_MS)
+    const failure = (what: string): CheckFailed =>
+      new CheckFailed(`${node.config.node} ${what}: ${recent.join('\n')}`)
+    running.ended.then((code) => ready.reject(failure(`exited with code ${code}`)))
+    const timer = setTimeout(() => ready.reject(failure('is not ready')), READY_MS)
     await ready.promise.finally(() => clearTimeout(timer))
   }
 
-  async kill(node: KnownNode): Promise<void> {
+  async kill(node: ConfiguredNode): Promise<void> {
     const running = this.#running.get(node)
     running?.process.kill('SIGKILL')
     await running?.ended

@@ -14,7 +14,7 @@ import { bytesOf, type Text } from '../shapes.ts'
 import type { Calls } from './calls.ts'
 
 const { fullName: SERVICE, methods: METHODS } = AdminDefinition
-const REGIONS_AT_ONCE = 1024
+const REGIONS_PER_PAGE = 1024
 const DIGEST_MS = 20_000
 
 export type ModeName = 'strong' | 'eventual'
@@ -49,14 +49,14 @@ export class Admin {
   }
 
   async namespaces(name = ''): Promise<readonly NamespaceInfo[]> {
-    const told = await this.#calls.read(SERVICE, METHODS.namespaces, { name })
-    return told.namespaces.map(infoOf)
+    const response = await this.#calls.read(SERVICE, METHODS.namespaces, { name })
+    return response.namespaces.map(infoOf)
   }
 
   async createNamespace(name: string, mode: ModeName = 'strong'): Promise<NamespaceInfo> {
     const request = { name, mode: MODES.indexOf(mode) as Mode }
-    const made = await this.#calls.write(SERVICE, METHODS.createNamespace, request)
-    return infoOf(made.namespace as NamespaceMessage)
+    const response = await this.#calls.write(SERVICE, METHODS.createNamespace, request)
+    return infoOf(response.namespace as NamespaceMessage)
   }
 
   /**
@@ -65,8 +65,8 @@ export class Admin {
    */
   async setMode(name: string, mode: ModeName): Promise<void> {
     const request = { namespace: name, mode }
-    const how = { repeatable: true }
-    await this.#calls.write(SERVICE, METHODS.updateNamespaceMode, request, how)
+    const callOptions = { repeatable: true }
+    await this.#calls.write(SERVICE, METHODS.updateNamespaceMode, request, callOptions)
   }
 
   /** Omitted limits are unchanged. 0 means no limit. */
@@ -87,7 +87,7 @@ export class Admin {
   async *regions(namespace?: string): AsyncGenerator<Region, void, void> {
     let from = 0n
     do {
-      const request = { namespace, from, limit: REGIONS_AT_ONCE }
+      const request = { namespace, from, limit: REGIONS_PER_PAGE }
       const page = await this.#calls.read(SERVICE, METHODS.regions, request)
       yield* page.regions
       from = page.next
@@ -122,15 +122,15 @@ export class Admin {
 
   /** Has each replica hash its data on disk. This reads the entire region. */
   digest(region: bigint): Promise<DigestResponse> {
-    const patience = { timeoutMs: DIGEST_MS, tryMs: DIGEST_MS }
-    return this.#calls.read(SERVICE, METHODS.digest, { region }, patience)
+    const timeouts = { timeoutMs: DIGEST_MS, tryMs: DIGEST_MS }
+    return this.#calls.read(SERVICE, METHODS.digest, { region }, timeouts)
   }
 
   async stores(): Promise<Stores> {
-    const told = await this.#calls.read(SERVICE, METHODS.stores, {})
+    const response = await this.#calls.read(SERVICE, METHODS.stores, {})
     return {
-      ...told,
-      stores: told.stores.map((store) => ({ ...store, state: STATES[store.state] })),
+      ...response,
+      stores: response.stores.map((store) => ({ ...store, state: STATES[store.state] })),
     }
   }
 

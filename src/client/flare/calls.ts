@@ -2,9 +2,9 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import type {
-  AnswerStream,
   CallOptions,
   Endpoints,
+  ResponseStream,
   UnaryMethod,
   WriteOptions,
   Written,
@@ -13,7 +13,7 @@ import { flareErrorOf } from './errors.ts'
 import { Routes } from './routes.ts'
 
 /** Fails over from a node that is paused or partitioned. */
-const TRY_MS = 4000
+const ATTEMPT_TIMEOUT_MS = 4000
 
 export class Calls {
   readonly #endpoints: Endpoints
@@ -25,8 +25,8 @@ export class Calls {
   }
 
   /** Adds a hint that routes the request to the leader of the key's region. */
-  to<O extends CallOptions>(namespace: string, key: Bytes, options: O): O {
-    return { ...options, heading: this.#routes.heading({ namespace, key }) }
+  routed<O extends CallOptions>(namespace: string, key: Bytes, options: O): O {
+    return { ...options, route: this.#routes.hintFor({ namespace, key }) }
   }
 
   /** Retries until the deadline. */
@@ -37,7 +37,10 @@ export class Calls {
     options: CallOptions = {},
   ): Promise<Response> {
     try {
-      return await this.#endpoints.read(service, method, request, { tryMs: TRY_MS, ...options })
+      return await this.#endpoints.read(service, method, request, {
+        tryMs: ATTEMPT_TIMEOUT_MS,
+        ...options,
+      })
     } catch (error) {
       throw flareErrorOf(error, false)
     }
@@ -50,18 +53,21 @@ export class Calls {
     request: Request,
     options: WriteOptions = {},
   ): Promise<Response> {
-    return (await this.written(service, method, request, options)).response
+    return (await this.writeTracked(service, method, request, options)).response
   }
 
   /** Like `write`, but also reports a lost attempt, which makes a rejection inconclusive. */
-  async written<Request, Response>(
+  async writeTracked<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
     request: Request,
     options: WriteOptions = {},
   ): Promise<Written<Response>> {
     try {
-      return await this.#endpoints.write(service, method, request, { tryMs: TRY_MS, ...options })
+      return await this.#endpoints.write(service, method, request, {
+        tryMs: ATTEMPT_TIMEOUT_MS,
+        ...options,
+      })
     } catch (error) {
       throw flareErrorOf(error, true)
     }
@@ -72,7 +78,7 @@ export class Calls {
     service: string,
     method: UnaryMethod<Request, Response>,
     request: Request,
-  ): AnswerStream<Response> {
+  ): ResponseStream<Response> {
     try {
       return this.#endpoints.stream(service, method, request)
     } catch (error) {

@@ -8,7 +8,7 @@ import { Calls } from './calls.ts'
 import { EventualNamespace } from './eventual.ts'
 import { Namespace } from './namespace.ts'
 import { Sessions } from './session.ts'
-import { type Transacted, type TransactOptions, transact } from './transact.ts'
+import { type TransactOptions, type TransactResult, transact } from './transact.ts'
 import type { Transaction } from './transaction.ts'
 
 export interface FlareOptions extends ConnectOptions {
@@ -19,7 +19,7 @@ export interface FlareOptions extends ConnectOptions {
   readonly sessions?: boolean
 }
 
-export interface Stamps {
+export interface Timestamps {
   /** The first of `count` consecutive timestamps. */
   readonly first: bigint
   readonly count: number
@@ -51,7 +51,7 @@ export class FlareClient {
     return (await this.timestamps(1)).first
   }
 
-  timestamps(count: number): Promise<Stamps> {
+  timestamps(count: number): Promise<Timestamps> {
     const { fullName, methods } = AdminDefinition
     return this.#calls.read(fullName, methods.timestamps, { count })
   }
@@ -60,7 +60,7 @@ export class FlareClient {
   transact<T>(
     run: (transaction: Transaction) => Promise<T>,
     options: TransactOptions = {},
-  ): Promise<Transacted<T>> {
+  ): Promise<TransactResult<T>> {
     return transact(this.#calls, (name) => this.namespace(name), run, options)
   }
 

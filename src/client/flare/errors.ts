@@ -58,9 +58,9 @@ const CLASSES: Readonly<Record<string, typeof FlareError>> = {
 export function flareErrorOf(error: unknown, write: boolean): unknown {
   if (!(error instanceof CallFailed)) return error
   const other = error.codeName === 'INVALID_ARGUMENT' ? 'invalid' : 'failed'
-  const unsaid = error.outcome === 'not-done' ? 'unavailable' : other
-  const [, reason = unsaid, text = error.message] = TEXT.exec(error.message) ?? []
-  const open = write && error.outcome === 'unknown'
-  const Kind = open ? Undetermined : (CLASSES[reason] ?? FlareError)
-  return new Kind(open ? 'undetermined' : reason, text, { cause: error })
+  const fallback = error.outcome === 'not-done' ? 'unavailable' : other
+  const [, reason = fallback, text = error.message] = TEXT.exec(error.message) ?? []
+  const undetermined = write && error.outcome === 'unknown'
+  const Kind = undetermined ? Undetermined : (CLASSES[reason] ?? FlareError)
+  return new Kind(undetermined ? 'undetermined' : reason, text, { cause: error })
 }

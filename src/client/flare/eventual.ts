@@ -18,7 +18,7 @@ import { type Range, rangeOf } from './range.ts'
 
 const { fullName: SERVICE, methods: METHODS } = KvRawDefinition
 /** A duplicate write has the same effect as a single later one. */
-const AGAIN = { repeatable: true }
+const REPEATABLE = { repeatable: true }
 const SCAN_PAGE = 1000
 
 export interface EventualPutOptions extends PutOptions {
@@ -91,8 +91,8 @@ export class EventualNamespace {
   ): Promise<bigint> {
     const row = { key: bytesOf(key), value: bytesOf(value), ttlMs: BigInt(ttlMs) }
     const request = { ...row, namespace: this.name, after }
-    const how = { ...options, ...AGAIN }
-    return (await this.#calls.write(SERVICE, METHODS.rawPut, request, how)).version
+    const callOptions = { ...options, ...REPEATABLE }
+    return (await this.#calls.write(SERVICE, METHODS.rawPut, request, callOptions)).version
   }
 
   /** Returns whether the key existed on the replica that accepted the delete. */
@@ -101,8 +101,8 @@ export class EventualNamespace {
     { after = 0n, ...options }: EventualDeleteOptions = {},
   ): Promise<boolean> {
     const request = { namespace: this.name, key: bytesOf(key), after }
-    const how = { ...options, ...AGAIN }
-    return (await this.#calls.write(SERVICE, METHODS.rawDelete, request, how)).existed
+    const callOptions = { ...options, ...REPEATABLE }
+    return (await this.#calls.write(SERVICE, METHODS.rawDelete, request, callOptions)).existed
   }
 
   /** Not atomic. Each operation appears in exactly one part of the result. */
@@ -111,8 +111,8 @@ export class EventualNamespace {
     { after = 0n, ...options }: EventualDeleteOptions = {},
   ): Promise<readonly EventualPart[]> {
     const request = { namespace: this.name, ops: ops.map(opOf), after }
-    const how = { ...options, ...AGAIN }
-    const done = await this.#calls.write(SERVICE, METHODS.rawBatchWrite, request, how)
+    const callOptions = { ...options, ...REPEATABLE }
+    const done = await this.#calls.write(SERVICE, METHODS.rawBatchWrite, request, callOptions)
     return done.parts.map(partOf)
   }
 
@@ -120,42 +120,47 @@ export class EventualNamespace {
     const { startKey, endKey } = rangeOf(options)
     const { limit = 0, reverse = false, keysOnly = false } = options
     const request = { namespace: this.name, startKey, endKey, limit, reverse, keysOnly }
-    const told = await this.#calls.read(SERVICE, METHODS.rawScan, request, options)
-    const rows = told.keys.map((key, i): Row => {
-      const value = told.values[i] ?? new Uint8Array(0)
-      return { key, value, version: told.versions[i] ?? 0n, expiresMs: told.expiresMs[i] ?? 0n }
+    const response = await this.#calls.read(SERVICE, METHODS.rawScan, request, options)
+    const rows = response.keys.map((key, i): Row => {
+      const value = response.values[i] ?? new Uint8Array(0)
+      return {
+        key,
+        value,
+        version: response.versions[i] ?? 0n,
+        expiresMs: response.expiresMs[i] ?? 0n,
+      }
     })
-    if (!told.hasMore) return { rows, next: undefined }
-    const rest = reverse ? { to: told.nextKey } : { from: told.nextKey }
+    if (!response.hasMore) return { rows, next: undefined }
+    const rest = reverse ? { to: response.nextKey } : { from: response.nextKey }
     return { rows, next: { ...options, ...rest } }
   }
 
   /** Iterates over all rows of the range. `limit` is the page size. */
   async *scan(options: EventualPageOptions = {}): AsyncGenerator<Row, void, void> {
-    let asked: EventualPageOptions | undefined = { limit: SCAN_PAGE, ...options }
-    while (asked !== undefined) {
-      const page: EventualPage = await this.page(asked)
+    let request: EventualPageOptions | undefined = { limit: SCAN_PAGE, ...options }
+    while (request !== undefined) {
+      const page: EventualPage = await this.page(request)
       yield* page.rows
-      asked = page.next
+      request = page.next
     }
   }
 
   /** Deletes the keys that a scan finds, and returns their number. */
   async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
-    let asked: EventualPageOptions | undefined = {
+    let request: EventualPageOptions | undefined = {
       ...range,
       ...options,
       keysOnly: true,
       limit: SCAN_PAGE,
     }
     let deleted = 0
-    while (asked !== undefined) {
-      const page: EventualPage = await this.page(asked)
+    while (request !== undefined) {
+      const page: EventualPage = await this.page(request)
       const ops = page.rows.map(({ key }) => ({ op: 'delete', key }) as const)
       const parts = ops.length === 0 ? [] : await this.batch(ops, options)
       for (const { error } of parts) if (error !== undefined) throw error
       deleted += ops.length
-      asked = page.next
+      request = page.next
     }
     return deleted
   }

@@ -19,7 +19,7 @@ export type {
   StoreStateName,
   Stores,
 } from './admin.ts'
-export { connect, type FlareClient, type FlareOptions, type Stamps } from './client.ts'
+export { connect, type FlareClient, type FlareOptions, type Timestamps } from './client.ts'
 export { Conflict, FlareError, NamespaceMode, Undetermined, VersionMismatch } from './errors.ts'
 export type {
   EventualDeleteOptions,
@@ -41,6 +41,6 @@ export type {
   ReadOptions,
 } from './namespace.ts'
 export type { Range } from './range.ts'
-export type { Transacted, TransactOptions } from './transact.ts'
+export type { TransactOptions, TransactResult } from './transact.ts'
 export type { Transaction, TxnNamespace } from './transaction.ts'
 export type { Change, ChangeBatch, Watch, WatchOptions } from './watch.ts'

@@ -94,13 +94,13 @@ export class Namespace {
   /** Returns the keys that exist, in request order. At most 1024 keys. */
   async getMany(keys: readonly Text[], options: ReadOptions = {}): Promise<readonly Row[]> {
     const request = { namespace: this.name, keys: keys.map(bytesOf), at: options.at ?? 0n }
-    const how = this.#to(request.keys[0], options)
-    return (await this.#calls.read(KV.fullName, KV.methods.get, request, how)).rows
+    const callOptions = this.#routed(request.keys[0], options)
+    return (await this.#calls.read(KV.fullName, KV.methods.get, request, callOptions)).rows
   }
 
   /** Returns the key's new version. */
   put(key: Text, value: Text, { ttlMs = 0, ...options }: PutOptions = {}): Promise<bigint> {
-    return this.#marked(async (session, repeatable) => {
+    return this.#withSession(async (session, repeatable) => {
       const request = {
         namespace: this.name,
         key: bytesOf(key),
@@ -108,16 +108,16 @@ export class Namespace {
         ttlMs: BigInt(ttlMs),
         session,
       }
-      const how = this.#to(request.key, { ...options, repeatable })
-      return (await this.#calls.write(KV.fullName, KV.methods.put, request, how)).version
+      const callOptions = this.#routed(request.key, { ...options, repeatable })
+      return (await this.#calls.write(KV.fullName, KV.methods.put, request, callOptions)).version
     })
   }
 
   async delete(key: Text, options: CallOptions = {}): Promise<void> {
-    await this.#marked((session, repeatable) => {
+    await this.#withSession((session, repeatable) => {
       const request = { namespace: this.name, key: bytesOf(key), session }
-      const how = this.#to(request.key, { ...options, repeatable })
-      return this.#calls.write(KV.fullName, KV.methods.delete, request, how)
+      const callOptions = this.#routed(request.key, { ...options, repeatable })
+      return this.#calls.write(KV.fullName, KV.methods.delete, request, callOptions)
     })
   }
 
@@ -131,7 +131,7 @@ export class Namespace {
     expect: bigint,
     { ttlMs = 0, ...options }: PutOptions = {},
   ): Promise<bigint> {
-    return this.#marked(async (session, repeatable) => {
+    return this.#withSession(async (session, repeatable) => {
       const request = {
         namespace: this.name,
         key: bytesOf(key),
@@ -140,9 +140,14 @@ export class Namespace {
         ttlMs: BigInt(ttlMs),
         session,
       }
-      const how = this.#to(request.key, { ...options, repeatable })
+      const callOptions = this.#routed(request.key, { ...options, repeatable })
       const { compareAndSwap } = CAS.methods
-      const done = await this.#calls.written(CAS.fullName, compareAndSwap, request, how)
+      const done = await this.#calls.writeTracked(
+        CAS.fullName,
+        compareAndSwap,
+        request,
+        callOptions,
+      )
       const { success, currentVersion, newVersion } = done.response
       if (!success) throw mismatchOf(currentVersion, done.lost)
       return newVersion
@@ -151,15 +156,20 @@ export class Namespace {
 
   /** Deletes the key if it has this version. Throws `VersionMismatch` otherwise. */
   async casDelete(key: Text, expect: bigint, options: CallOptions = {}): Promise<void> {
-    await this.#marked(async (session, repeatable) => {
+    await this.#withSession(async (session, repeatable) => {
       const request = {
         namespace: this.name,
         key: bytesOf(key),
         expectedVersion: expect,
         session,
       }
-      const how = this.#to(request.key, { ...options, repeatable })
-      const done = await this.#calls.written(CAS.fullName, CAS.methods.delete, request, how)
+      const callOptions = this.#routed(request.key, { ...options, repeatable })
+      const done = await this.#calls.writeTracked(
+        CAS.fullName,
+        CAS.methods.delete,
+        request,
+        callOptions,
+      )
       const { success, currentVersion } = done.response
       if (!success) throw mismatchOf(currentVersion, done.lost)
     })
@@ -167,10 +177,15 @@ export class Namespace {
 
   /** Atomic per region only. Each operation appears in exactly one part of the result. */
   batch(ops: readonly BatchOp[], options: CallOptions = {}): Promise<readonly BatchPart[]> {
-    return this.#marked(async (session, repeatable) => {
+    return this.#withSession(async (session, repeatable) => {
       const request = { namespace: this.name, ops: ops.map(opOf), session }
-      const how = this.#to(request.ops[0]?.key, { ...options, repeatable })
-      const done = await this.#calls.written(KV.fullName, KV.methods.batch, request, how)
+      const callOptions = this.#routed(request.ops[0]?.key, { ...options, repeatable })
+      const done = await this.#calls.writeTracked(
+        KV.fullName,
+        KV.methods.batch,
+        request,
+        callOptions,
+      )
       return done.response.parts.map((part) => partOf(part, ops, done.lost))
     })
   }
@@ -187,20 +202,20 @@ export class Namespace {
       keysOnly,
       at: options.at ?? 0n,
     }
-    const how = this.#to(reverse ? undefined : startKey, options)
-    const told = await this.#calls.read(KV.fullName, KV.methods.scan, request, how)
-    if (!told.hasMore) return { rows: told.rows, next: undefined }
-    const rest = reverse ? { to: told.nextKey } : { from: told.nextKey }
-    return { rows: told.rows, next: { ...options, ...rest } }
+    const callOptions = this.#routed(reverse ? undefined : startKey, options)
+    const response = await this.#calls.read(KV.fullName, KV.methods.scan, request, callOptions)
+    if (!response.hasMore) return { rows: response.rows, next: undefined }
+    const rest = reverse ? { to: response.nextKey } : { from: response.nextKey }
+    return { rows: response.rows, next: { ...options, ...rest } }
   }
 
   /** Iterates over all rows of the range. `limit` is the page size. */
   async *scan(options: PageOptions = {}): AsyncGenerator<Row, void, void> {
-    let asked: PageOptions | undefined = { limit: SCAN_PAGE, ...options }
-    while (asked !== undefined) {
-      const page: Page = await this.page(asked)
+    let request: PageOptions | undefined = { limit: SCAN_PAGE, ...options }
+    while (request !== undefined) {
+      const page: Page = await this.page(request)
       yield* page.rows
-      asked = page.next
+      request = page.next
     }
   }
 
@@ -226,23 +241,23 @@ export class Namespace {
   async checksum(range: Range = {}, options: ReadOptions = {}): Promise<Checksum> {
     const request = { namespace: this.name, ...rangeOf(range), at: options.at ?? 0n }
     // A checksum can take long, so attempts have no timeout of their own.
-    const patient = { tryMs: Number.POSITIVE_INFINITY, ...options }
-    const told = await this.#calls.read(KV.fullName, KV.methods.checksum, request, patient)
-    return { ...told, rows: Number(told.rows), bytes: Number(told.bytes) }
+    const callOptions = { tryMs: Number.POSITIVE_INFINITY, ...options }
+    const response = await this.#calls.read(KV.fullName, KV.methods.checksum, request, callOptions)
+    return { ...response, rows: Number(response.rows), bytes: Number(response.bytes) }
   }
 
   /** Routes the request to the leader of the key's region. */
-  #to<O extends CallOptions>(key: Bytes | undefined, options: O): O {
-    return key === undefined ? options : this.#calls.to(this.name, key, options)
+  #routed<O extends CallOptions>(key: Bytes | undefined, options: O): O {
+    return key === undefined ? options : this.#calls.routed(this.name, key, options)
   }
 
-  #marked<T>(write: (session: Mark, repeatable: boolean) => Promise<T>): Promise<T> {
+  #withSession<T>(write: (session: SessionTag, repeatable: boolean) => Promise<T>): Promise<T> {
     if (this.#sessions === undefined) return write(undefined, false)
-    return this.#sessions.marked((mark) => write(mark, mark !== undefined))
+    return this.#sessions.withTag((tag) => write(tag, tag !== undefined))
   }
 }
 
-type Mark = Parameters<Parameters<Sessions['marked']>[0]>[0]
+type SessionTag = Parameters<Parameters<Sessions['withTag']>[0]>[0]
 
 const SCAN_PAGE = 1000
 
@@ -277,8 +292,10 @@ function partOf(part: BatchPartMessage, batch: readonly BatchOp[], lost: boolean
     }
     case 'failure': {
       const { reason, text } = outcome.value
-      const open = lost || reason === 'undetermined'
-      const error = open ? new Undetermined('undetermined', text) : new FlareError(reason, text)
+      const undetermined = lost || reason === 'undetermined'
+      const error = undetermined
+        ? new Undetermined('undetermined', text)
+        : new FlareError(reason, text)
       return { ops, version: undefined, error }
     }
     default:

@@ -11,20 +11,20 @@ import type { NamespaceId, RegionId } from '../../core/region/types.ts'
 import { LEADER_TOLD, ROUTES_WANTED } from '../../wire/flare-routes.ts'
 import { ClusterDefinition } from '../../wire/proto/etcdserverpb/cluster.ts'
 import { AdminDefinition, type Region } from '../../wire/proto/flaredb/v1/flaredb.ts'
-import type { Endpoints, Heading } from '../endpoints.ts'
+import type { Endpoints, RouteHint } from '../endpoints.ts'
 import { CallFailed } from '../failure.ts'
 
-export interface Spot {
+export interface RouteKey {
   readonly namespace: string
   readonly key: Bytes
 }
 
 const MAX_REGIONS = 16_384
-const REGIONS_AT_ONCE = 1024
+const REGIONS_PER_PAGE = 1024
 /** The minimum interval between route refreshes. */
-const PAUSE_MS = 1_000
+const REFRESH_INTERVAL_MS = 1_000
 /** The delay after a failed refresh, and before an unresponsive endpoint is preferred again. */
-const LONG_PAUSE_MS = 30_000
+const FAILURE_BACKOFF_MS = 30_000
 
 export class Routes {
   readonly #endpoints: Endpoints
@@ -32,26 +32,26 @@ export class Routes {
   readonly #namespaces = new Map<string, NamespaceId>()
   /** Endpoints by node name. */
   #byNode: ReadonlyMap<string, string> = new Map()
-  #quietUntilMs = 0
+  #nextRefreshMs = 0
   /** Unresponsive endpoints, and until when they are avoided. */
-  readonly #restUntilMs = new Map<string, number>()
+  readonly #avoidUntilMs = new Map<string, number>()
 
   constructor(endpoints: Endpoints) {
     this.#endpoints = endpoints
   }
 
   /** Returns undefined if there is only one endpoint. */
-  heading(spot: Spot): Heading | undefined {
+  hintFor(target: RouteKey): RouteHint | undefined {
     if (this.#endpoints.names.length < 2) return undefined
-    const first = this.#leaderOf(spot)
+    const first = this.#leaderOf(target)
     return {
-      first,
+      preferred: first,
       fields: { [ROUTES_WANTED]: '1' },
-      hears: (fields) => {
-        const told = fields.get(LEADER_TOLD)[0]
-        if (typeof told === 'string') this.#told(spot.namespace, told)
+      onMetadata: (fields) => {
+        const hint = fields.get(LEADER_TOLD)[0]
+        if (typeof hint === 'string') this.#onLeaderHint(target.namespace, hint)
       },
-      lost: () => this.#lost(first as string),
+      onUnreachable: () => this.#onUnreachable(first as string),
     }
   }
 
@@ -59,38 +59,38 @@ export class Routes {
    * Drops the cache: the endpoint's regions may have new leaders, and a leader sends no hint for
    * its own regions.
    */
-  #lost(endpoint: string): void {
-    this.#restUntilMs.set(endpoint, Date.now() + LONG_PAUSE_MS)
+  #onUnreachable(endpoint: string): void {
+    this.#avoidUntilMs.set(endpoint, Date.now() + FAILURE_BACKOFF_MS)
     this.#cache = new RouteCache(MAX_REGIONS)
   }
 
-  #leaderOf({ namespace, key }: Spot): string | undefined {
+  #leaderOf({ namespace, key }: RouteKey): string | undefined {
     const id = this.#namespaces.get(namespace)
     const leader = id === undefined ? undefined : this.#cache.at(id, key)?.leader
     const endpoint = leader === undefined ? undefined : this.#byNode.get(leader)
     if (endpoint === undefined) return undefined
-    return (this.#restUntilMs.get(endpoint) ?? 0) > Date.now() ? undefined : endpoint
+    return (this.#avoidUntilMs.get(endpoint) ?? 0) > Date.now() ? undefined : endpoint
   }
 
-  #told(namespace: string, told: string): void {
-    const [id = '', leader = ''] = told.split(' ')
+  #onLeaderHint(namespace: string, hint: string): void {
+    const [id = '', leader = ''] = hint.split(' ')
     const region = Number(id) as RegionId
     if (this.#cache.get(region) !== undefined) this.#cache.leads(region, nodeName(leader))
-    else if (Date.now() >= this.#quietUntilMs) {
-      this.#quietUntilMs = Date.now() + PAUSE_MS
-      this.#look(namespace).catch((error: unknown) => {
+    else if (Date.now() >= this.#nextRefreshMs) {
+      this.#nextRefreshMs = Date.now() + REFRESH_INTERVAL_MS
+      this.#refresh(namespace).catch((error: unknown) => {
         // Stop after a denial, which would otherwise be audited twice a minute.
-        const mayNot = error instanceof CallFailed && error.codeName === 'PERMISSION_DENIED'
-        this.#quietUntilMs = mayNot ? Number.POSITIVE_INFINITY : Date.now() + LONG_PAUSE_MS
+        const denied = error instanceof CallFailed && error.codeName === 'PERMISSION_DENIED'
+        this.#nextRefreshMs = denied ? Number.POSITIVE_INFINITY : Date.now() + FAILURE_BACKOFF_MS
       })
     }
   }
 
-  async #look(namespace: string): Promise<void> {
+  async #refresh(namespace: string): Promise<void> {
     if (this.#byNode.size === 0) this.#byNode = await this.#nodes()
     const { fullName, methods } = AdminDefinition
-    for (let from = 0n, seen = 0; seen < MAX_REGIONS; seen += REGIONS_AT_ONCE) {
-      const request = { namespace, from, limit: REGIONS_AT_ONCE }
+    for (let from = 0n, seen = 0; seen < MAX_REGIONS; seen += REGIONS_PER_PAGE) {
+      const request = { namespace, from, limit: REGIONS_PER_PAGE }
       const page = await this.#endpoints.read(fullName, methods.regions, request)
       for (const region of page.regions) this.#learn(namespace, region)
       from = page.next
@@ -117,8 +117,8 @@ export class Routes {
   /** Maps node names to this client's endpoints, omitting other nodes. */
   async #nodes(): Promise<ReadonlyMap<string, string>> {
     const { fullName, methods } = ClusterDefinition
-    const told = await this.#endpoints.read(fullName, methods.memberList, { linearizable: false })
-    const pairs = told.members.flatMap(({ name, clientURLs }) =>
+    const hint = await this.#endpoints.read(fullName, methods.memberList, { linearizable: false })
+    const pairs = hint.members.flatMap(({ name, clientURLs }) =>
       clientURLs.map((url) => [name, url.replace(/^https?:\/\//, '')] as const),
     )
     return new Map(pairs.filter(([, at]) => this.#endpoints.names.includes(at)))

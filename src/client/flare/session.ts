@@ -8,10 +8,10 @@
 import type { Session as Mark } from '../../wire/proto/flaredb/v1/flaredb.ts'
 
 /** Smaller than the number of responses that a region caches per session. */
-const SPAN = 96
-const MOST = 16
+const WINDOW = 96
+const MAX_SESSIONS = 16
 /** Sessions are retired early, because regions evict the least recently used ones. */
-const LIFE_MS = 60_000
+const MAX_AGE_MS = 60_000
 
 class Session {
   readonly #id: bigint
@@ -19,26 +19,26 @@ class Session {
   readonly #open = new Set<bigint>()
   #last = 0n
 
-  constructor(id: bigint, bornMs: number) {
+  constructor(id: bigint, createdMs: number) {
     this.#id = id
-    this.#bornMs = bornMs
+    this.#bornMs = createdMs
   }
 
-  isOver(nowMs: number): boolean {
-    return nowMs - this.#bornMs > LIFE_MS
+  isExpired(nowMs: number): boolean {
+    return nowMs - this.#bornMs > MAX_AGE_MS
   }
 
-  get hasRoom(): boolean {
-    return this.#last - this.#lowest() < SPAN
+  get hasCapacity(): boolean {
+    return this.#last - this.#lowest() < WINDOW
   }
 
-  take(): Mark {
+  nextTag(): Mark {
     const sequence = ++this.#last
     this.#open.add(sequence)
     return { session: this.#id, sequence, answeredBelow: this.#lowest() }
   }
 
-  answered(sequence: bigint): void {
+  complete(sequence: bigint): void {
     this.#open.delete(sequence)
   }
 
@@ -51,40 +51,40 @@ class Session {
 export class Sessions {
   readonly #draw: () => Promise<bigint>
   #sessions: Session[] = []
-  #drawing: Promise<void> | undefined
+  #opening: Promise<void> | undefined
 
-  constructor(draw: () => Promise<bigint>) {
-    this.#draw = draw
+  constructor(allocateId: () => Promise<bigint>) {
+    this.#draw = allocateId
   }
 
   /** Runs a write with a tag, or without one if all sessions are full. */
-  async marked<T>(write: (mark: Mark | undefined) => Promise<T>): Promise<T> {
-    while (this.#free() === undefined && this.#sessions.length < MOST) {
-      this.#drawing ??= this.#begin()
-      await this.#drawing
+  async withTag<T>(write: (tag: Mark | undefined) => Promise<T>): Promise<T> {
+    while (this.#free() === undefined && this.#sessions.length < MAX_SESSIONS) {
+      this.#opening ??= this.#begin()
+      await this.#opening
     }
     const session = this.#free()
-    const mark = session?.take()
+    const tag = session?.nextTag()
     try {
-      return await write(mark)
+      return await write(tag)
     } finally {
-      if (mark !== undefined) session?.answered(mark.sequence)
+      if (tag !== undefined) session?.complete(tag.sequence)
     }
   }
 
   #free(): Session | undefined {
     const nowMs = performance.now()
-    if (this.#sessions.some((session) => session.isOver(nowMs))) {
-      this.#sessions = this.#sessions.filter((session) => !session.isOver(nowMs))
+    if (this.#sessions.some((session) => session.isExpired(nowMs))) {
+      this.#sessions = this.#sessions.filter((session) => !session.isExpired(nowMs))
     }
-    return this.#sessions.find(({ hasRoom }) => hasRoom)
+    return this.#sessions.find(({ hasCapacity }) => hasCapacity)
   }
 
   async #begin(): Promise<void> {
     try {
       this.#sessions.push(new Session(await this.#draw(), performance.now()))
     } finally {
-      this.#drawing = undefined
+      this.#opening = undefined
     }
   }
 }

@@ -15,14 +15,14 @@ export interface TransactOptions extends CallOptions {
 }
 
 /** `version` is the commit timestamp, or the start timestamp of a read-only transaction. */
-export interface Transacted<T> {
+export interface TransactResult<T> {
   readonly value: T
   readonly version: bigint
 }
 
 const TRIES = 10
-const PAUSE_MS = 5
-const LONGEST_PAUSE_MS = 500
+const BACKOFF_MS = 5
+const MAX_BACKOFF_MS = 500
 
 /**
  * `run` is called again after each conflict, so it must have no side effects outside the
@@ -34,7 +34,7 @@ export async function transact<T>(
   open: (name: string) => Namespace,
   run: (transaction: Transaction) => Promise<T>,
   { tries = TRIES, ...options }: TransactOptions = {},
-): Promise<Transacted<T>> {
+): Promise<TransactResult<T>> {
   for (let attempt = 1; ; attempt++) {
     const { start } = await calls.read(SERVICE, METHODS.begin, {}, options)
     const transaction = new Transaction(start, open)
@@ -47,7 +47,7 @@ export async function transact<T>(
     const { reason, text, again } = done.aborted as Aborted
     if (!again || attempt >= tries) throw new Conflict(reason, text)
     // Jitter keeps the conflicting transactions from colliding again.
-    const pauseMs = Math.min(LONGEST_PAUSE_MS, PAUSE_MS * 2 ** attempt) * Math.random()
+    const pauseMs = Math.min(MAX_BACKOFF_MS, BACKOFF_MS * 2 ** attempt) * Math.random()
     await new Promise((resolve) => setTimeout(resolve, pauseMs))
   }
 }

@@ -23,7 +23,7 @@ export class Transaction {
   /** The snapshot timestamp of all reads. */
   readonly start: bigint
   readonly #open: (name: string) => Namespace
-  readonly #rooms = new Map<string, TxnNamespace>()
+  readonly #namespaces = new Map<string, TxnNamespace>()
 
   constructor(start: bigint, open: (name: string) => Namespace) {
     this.start = start
@@ -31,14 +31,14 @@ export class Transaction {
   }
 
   namespace(name = 'default'): TxnNamespace {
-    const room = this.#rooms.get(name) ?? new TxnNamespace(this.#open(name), this.start)
-    this.#rooms.set(name, room)
-    return room
+    const scoped = this.#namespaces.get(name) ?? new TxnNamespace(this.#open(name), this.start)
+    this.#namespaces.set(name, scoped)
+    return scoped
   }
 
   /** The buffered writes, in order of each key's first write. */
   mutations(): Mutation[] {
-    return [...this.#rooms.values()].flatMap((room) => room.mutations())
+    return [...this.#namespaces.values()].flatMap((scoped) => scoped.mutations())
   }
 }
 

@@ -12,7 +12,7 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from '../../wire/proto/flaredb/v1/flaredb.ts'
-import type { AnswerStream } from '../endpoints.ts'
+import type { ResponseStream } from '../endpoints.ts'
 import type { Calls } from './calls.ts'
 import { FlareError, flareErrorOf } from './errors.ts'
 import { type Range, rangeOf } from './range.ts'
@@ -55,7 +55,7 @@ export interface ChangeBatch {
 }
 
 const { fullName: SERVICE, methods: METHODS } = KvDefinition
-const PATIENCE_MS = 60_000
+const RECONNECT_TIMEOUT_MS = 60_000
 const RETRY_MS = 100
 const PROGRESS_MS = 1000
 /**
@@ -91,24 +91,25 @@ export class Watch implements AsyncIterable<Change> {
 
   /** Yields changes in batches. A batch is empty if only `resolved` advanced. */
   async *batches(): AsyncGenerator<ChangeBatch, void, void> {
-    const { signal, timeoutMs = PATIENCE_MS } = this.#options
-    let heardMs = Date.now()
+    const { signal, timeoutMs = RECONNECT_TIMEOUT_MS } = this.#options
+    let lastResponseMs = Date.now()
     while (!signal?.aborted) {
-      const answers = this.#calls.stream(SERVICE, METHODS.watch, this.#request())
-      const stream = new Stream(answers, this.#silentMs, signal)
+      const responses = this.#calls.stream(SERVICE, METHODS.watch, this.#request())
+      const stream = new Stream(responses, this.#silentMs, signal)
       try {
         for await (const batch of stream.batches()) {
           yield batch
-          heardMs = Date.now()
+          lastResponseMs = Date.now()
           this.#resolved = batch.resolved
         }
       } catch (error) {
         if (signal?.aborted) return
-        if (!stream.isLost(error) || Date.now() - heardMs > timeoutMs) throw stream.failure(error)
+        if (!stream.canResume(error) || Date.now() - lastResponseMs > timeoutMs)
+          throw stream.failure(error)
       } finally {
         stream.close()
       }
-      answers.leave()
+      responses.failOver()
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
     }
   }
@@ -133,7 +134,7 @@ export class Watch implements AsyncIterable<Change> {
 
 /** The watch's stream from one node. */
 class Stream {
-  readonly #answers: AnswerStream<WatchResponse>
+  readonly #answers: ResponseStream<WatchResponse>
   readonly #silentMs: number
   readonly #signal: AbortSignal | undefined
   readonly #cancel = () => this.#answers.stream.cancel()
@@ -141,29 +142,31 @@ class Stream {
   #silent = false
 
   constructor(
-    answers: AnswerStream<WatchResponse>,
+    responses: ResponseStream<WatchResponse>,
     silentMs: number,
     signal: AbortSignal | undefined,
   ) {
-    this.#answers = answers
+    this.#answers = responses
     this.#silentMs = silentMs
     this.#signal = signal
     signal?.addEventListener('abort', this.#cancel)
   }
 
   async *batches(): AsyncGenerator<ChangeBatch, void, void> {
-    this.#listen()
+    this.#armTimeout()
     for await (const { changes, resolved } of this.#answers
       .stream as AsyncIterable<WatchResponse>) {
       clearTimeout(this.#silence)
       yield { changes: changes.map(changeOf), resolved }
-      this.#listen()
+      this.#armTimeout()
     }
   }
 
   /** Whether the watch can resume on another node. */
-  isLost(error: unknown): boolean {
-    return this.#silent || LOST.has((error as Partial<ServiceError>).code ?? status.UNKNOWN)
+  canResume(error: unknown): boolean {
+    return (
+      this.#silent || RESUMABLE_CODES.has((error as Partial<ServiceError>).code ?? status.UNKNOWN)
+    )
   }
 
   failure(error: unknown): unknown {
@@ -177,7 +180,7 @@ class Stream {
     this.#answers.stream.cancel()
   }
 
-  #listen(): void {
+  #armTimeout(): void {
     this.#silence = setTimeout(() => {
       this.#silent = true
       this.#cancel()
@@ -185,7 +188,7 @@ class Stream {
   }
 }
 
-const LOST = new Set<number>([
+const RESUMABLE_CODES = new Set<number>([
   status.UNAVAILABLE,
   status.INTERNAL,
   status.CANCELLED,
