@@ -35,7 +35,11 @@ const PROGRAM = [
   'bench/iam/contestant.ts',
 ]
 /** Must match `exports` in package.json. */
-const CLIENTS = ['src/client/index.ts', 'src/client/flare/index.ts', 'src/client/policy.ts']
+const CLIENTS = [
+  'src/client/chainfire/index.ts',
+  'src/client/flaredb/index.ts',
+  'src/client/iam/index.ts',
+]
 const DASHBOARD = 'src/admin/dashboard'
 
 const COMMON: BuildOptions = {

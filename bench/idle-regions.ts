@@ -1,6 +1,6 @@
 /** Thousands of regions that nobody uses: what a node pays for them at rest, and how soon any of them takes a write. */
 
-import { connect, type FlareClient } from '../src/client/flare/index.ts'
+import { connect, type FlareClient } from '../src/client/flaredb/index.ts'
 import { startPlasma } from './contenders.ts'
 import { patiently, regionsOf, until } from './flaredb/namespaces.ts'
 import { keyAt } from './load/loads.ts'

@@ -1,4 +1,4 @@
-# Read by generate.ts; the plugin comes from node_modules, nothing is downloaded.
+# Used by generate.ts. The plugin is loaded from node_modules.
 version: v2
 plugins:
   - local: protoc-gen-ts_proto

@@ -1,6 +1,6 @@
 /** Plasma's rows: Chainfire's puts and all that FlareDB does, on the same three nodes under the same load. */
 
-import { connect, type FlareClient } from '../../src/client/flare/index.ts'
+import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { type Contender, leaderFirst, type Member, readBack as readKey } from '../contenders.ts'
 import type { LoadProcess } from '../load/load-process.ts'
 import { keyAt, keyOf, valueText } from '../load/loads.ts'

@@ -6,7 +6,7 @@ import {
   FlareError,
   type ModeName,
   type Row,
-} from '../../src/client/flare/index.ts'
+} from '../../src/client/flaredb/index.ts'
 import type { Contender, Member } from '../contenders.ts'
 import { keyAt, keyOf, valueText } from '../load/loads.ts'
 import { decimal } from '../load/template.ts'

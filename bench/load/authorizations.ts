@@ -1,6 +1,6 @@
 /** Questions to IAM over gRPC, one or many in a call, about a tenants' policy: every answer is compared with the right one. */
 
-import { authorizeRequest } from '../../src/client/iam-questions.ts'
+import { authorizeRequest } from '../../src/client/iam/convert.ts'
 import {
   AuthorizeRequest,
   AuthorizeResponse,

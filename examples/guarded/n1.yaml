@@ -1,4 +1,4 @@
-# Node 1 of three on this machine that ask who it is. `plasma config schema` describes every key.
+# Node 1 of a local three-node cluster with access control. `plasma config schema` describes every key.
 cluster:
   name: guarded
   secret: ${PLASMA_SECRET:-demo-secret-for-this-machine-only}

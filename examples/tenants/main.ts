@@ -4,8 +4,8 @@
  */
 
 import { styleText } from 'node:util'
-import { User } from './person.ts'
 import { Table } from './table.ts'
+import { User } from './user.ts'
 
 const { PLASMA_TOKEN } = process.env
 if (PLASMA_TOKEN === undefined) {

@@ -2,7 +2,7 @@
 
 import { styleText } from 'node:util'
 import { CallFailed } from 'plasma/chainfire'
-import type { User } from './person.ts'
+import type { User } from './user.ts'
 
 /** Counts as denied if it returns false or the cluster rejects it. */
 type Attempt = (user: User) => Promise<unknown>

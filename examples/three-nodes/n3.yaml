@@ -1,4 +1,4 @@
-# Node 3 of three on this machine. `plasma config schema` describes every key.
+# Node 3 of a local three-node cluster. `plasma config schema` describes every key.
 cluster:
   name: demo
   secret: ${PLASMA_SECRET:-demo-secret-for-this-machine-only}

@@ -1,6 +1,11 @@
-/** A stateless certificate authority that issues X.509 certificates with P-256 keys. */
+/**
+ * A stateless certificate authority (X.509 with P-256 keys), and the certificate files of a new
+ * cluster.
+ */
 
 import { createHash, randomBytes, webcrypto } from 'node:crypto'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
 import { BitString, Integer, OctetString, Utf8String } from 'asn1js'
 import {
   AttributeTypeAndValue,
@@ -14,6 +19,7 @@ import {
   RelativeDistinguishedNames,
 } from 'pkijs'
 import { parseIp } from '../base/ip.ts'
+import { isWildcard, machineAddresses, withoutZone } from '../config/addresses.ts'
 
 /** PEM-encoded. The key is in PKCS #8 format. */
 export interface Issued {
@@ -175,4 +181,56 @@ async function toPem(certificate: Certificate, { privateKey }: KeyPair): Promise
 function pem(label: string, bytes: ArrayBuffer): string {
   const lines = Buffer.from(bytes).toString('base64').replace(/.{64}/g, '$&\n').trimEnd()
   return `-----BEGIN ${label}-----\n${lines}\n-----END ${label}-----\n`
+}
+
+export interface NewFile {
+  readonly path: string
+  readonly text: string
+  /** Whether only the owner may read the file. */
+  readonly secret: boolean
+}
+
+/** Long, because replacing the CA affects every client. */
+const AUTHORITY_DAYS = 3650
+const CERTIFICATE_DAYS = 825
+
+export interface CertifiedCluster {
+  readonly names: readonly string[]
+  readonly cluster: string
+  /** Address that the nodes listen on. */
+  readonly host: string
+  readonly advertise?: string | undefined
+}
+
+/** Generates a CA, a certificate for each node, and one for a client. */
+export async function newCertificates(
+  directory: string,
+  { names, cluster, host, advertise }: CertifiedCluster,
+): Promise<NewFile[]> {
+  const authority = await Authority.make(`${cluster} CA`, AUTHORITY_DAYS)
+  const pair = (name: string, { cert, key }: Issued): NewFile[] => [
+    { path: join(directory, `${name}.crt`), text: cert, secret: false },
+    { path: join(directory, `${name}.key`), text: key, secret: true },
+  ]
+  const nodes = await Promise.all(
+    names.map(async (name) =>
+      pair(
+        name,
+        await authority.issue({
+          name,
+          hosts: hostsOf(name, host, advertise),
+          days: CERTIFICATE_DAYS,
+        }),
+      ),
+    ),
+  )
+  const uri = `spiffe://${cluster}/service-account/client`
+  const client = await authority.issue({ name: 'client', hosts: [], uri, days: CERTIFICATE_DAYS })
+  return [...pair('ca', authority.issued), ...nodes.flat(), ...pair('client', client)]
+}
+
+/** All known names and addresses by which clients may reach the node. */
+function hostsOf(name: string, host: string, advertise = name): string[] {
+  const bound = isWildcard(host) ? machineAddresses() : [withoutZone(host)]
+  return [...new Set([name, 'localhost', hostname(), '127.0.0.1', '::1', ...bound, advertise])]
 }

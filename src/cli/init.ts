@@ -11,7 +11,7 @@ import { checkConfig } from '../config/load.ts'
 import { ConfigError } from '../config/problem.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { NodeRefused } from '../node/refused.ts'
-import type { NewFile } from './new-certificates.ts'
+import type { NewFile } from './certificates.ts'
 
 export interface InitOptions {
   /** Comma-separated node names. */
@@ -89,7 +89,7 @@ function newCluster(options: InitOptions): NewCluster {
 }
 
 async function certificatesOf(directory: string, cluster: NewCluster): Promise<NewFile[]> {
-  const { newCertificates } = await import('./new-certificates.ts')
+  const { newCertificates } = await import('./certificates.ts')
   return newCertificates(join(directory, CERTIFICATES), cluster)
 }
 

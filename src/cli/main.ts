@@ -1,16 +1,15 @@
 /** The CLI entry point: registers the commands, and maps errors to a message and an exit code. */
 
 import { Argument, Command, CommanderError, Option } from 'commander'
+import { versionOfPackage } from '../config/own-files.ts'
 import { ConfigError } from '../config/problem.ts'
 import { configJsonSchema } from '../config/schema.ts'
 import { NodeRefused } from '../node/refused.ts'
-import { collect } from './collect.ts'
 import type { Shell } from './completion.ts'
 import { withCredentialFlags } from './credentials.ts'
+import { collect, withTokenFlag } from './flags.ts'
 import { initCluster } from './init.ts'
 import { addSkipEntryCommand } from './skip-entry.ts'
-import { versionOfPackage } from './version.ts'
-import { withTokenFlag } from './who-flags.ts'
 
 // Deprecation warnings from dependencies (grpc-js uses IP addresses for SNI) are of no use to
 // users.
@@ -100,7 +99,7 @@ const flare = program
   .command('flare')
   .description('Use and manage FlareDB: keys, namespaces, regions and stores')
 // Loaded on demand, because they import the gRPC client.
-if (isInvoked('flare')) (await import('./flare/command.ts')).addFlareCommands(flare)
+if (isInvoked('flare')) (await import('./flaredb/command.ts')).addFlareCommands(flare)
 
 const iam = program.command('iam').description('Manage identities, policies and the audit log')
 if (isInvoked('iam')) (await import('./iam/command.ts')).addIamCommands(iam)

@@ -3,10 +3,9 @@
  */
 
 import { loadConfig } from '../config/load.ts'
+import { versionOfPackage } from '../config/own-files.ts'
 import { startNode } from '../node/start.ts'
-import { onParentExit } from './parent.ts'
-import { onShutdownSignal } from './signals.ts'
-import { versionOfPackage } from './version.ts'
+import { onParentExit, onShutdownSignal } from './shutdown.ts'
 
 export interface NodeCommandOptions {
   readonly config: string

@@ -2,7 +2,7 @@
 
 import { type Command, InvalidArgumentError } from 'commander'
 import { groupId } from '../base/ids.ts'
-import { collect } from './collect.ts'
+import { collect } from './flags.ts'
 
 export function addSkipEntryCommand(program: Command): void {
   program

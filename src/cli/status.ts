@@ -1,9 +1,9 @@
 /** `plasma status`: prints the status of each node as tables or JSON. */
 
 import { glanceAt } from '../node/glance.ts'
-import { fetchStatus, httpUrl } from './ask.ts'
 import { type CredentialFlags, credentialsOf, credentialsOfNode } from './credentials.ts'
-import { loadNodeConfigs } from './nodes.ts'
+import { loadNodeConfigs } from './node-configs.ts'
+import { fetchStatus, httpUrl } from './status-client.ts'
 import { type NodeStatus, nodesTable, shardsTable } from './tables.ts'
 
 export interface StatusOptions extends CredentialFlags {

@@ -3,7 +3,7 @@
 import Table, { type HorizontalAlignment } from 'cli-table3'
 import colors from 'picocolors'
 import type { GroupReport, ShardReport, StatusReport } from '../node/status-report.ts'
-import type { StatusResult } from './ask.ts'
+import type { StatusResult } from './status-client.ts'
 
 export interface NodeStatus extends StatusResult {
   readonly name: string

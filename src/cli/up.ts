@@ -8,10 +8,9 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { openStandardOutput } from '../node/log-writer.ts'
-import { type ConfiguredNode, loadNodeConfigs } from './nodes.ts'
-import { onParentExit, PARENT_FD } from './parent.ts'
-import { LiveView } from './picture.ts'
-import { onShutdownSignal } from './signals.ts'
+import { LiveView } from './live-view.ts'
+import { type ConfiguredNode, loadNodeConfigs } from './node-configs.ts'
+import { onParentExit, onShutdownSignal, PARENT_FD } from './shutdown.ts'
 
 export interface NodeProcess {
   readonly node: ConfiguredNode

@@ -1,13 +1,13 @@
 /** The client for Chainfire and IAM. */
 
-import { Cluster } from './cluster.ts'
+import { Cluster } from './chainfire/cluster.ts'
+import { Kv } from './chainfire/kv.ts'
+import { Lease } from './chainfire/lease.ts'
+import { type WatchBatch, type WatchOptions, watch } from './chainfire/watch.ts'
 import { type ClientTls, Endpoints, type TokenSource } from './endpoints.ts'
-import { Iam } from './iam.ts'
-import { Kv } from './kv.ts'
-import { Lease } from './lease.ts'
-import type { Text } from './shapes.ts'
-import { Tokens } from './tokens.ts'
-import { type WatchBatch, type WatchOptions, watch } from './watch.ts'
+import { Iam } from './iam/client.ts'
+import { Tokens } from './iam/tokens.ts'
+import type { Text } from './values.ts'
 
 export interface ConnectOptions {
   /**

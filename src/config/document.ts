@@ -3,6 +3,7 @@
  */
 
 import { isUtf8 } from 'node:buffer'
+import { readFileSync } from 'node:fs'
 import {
   type Document,
   isMap,
@@ -29,8 +30,20 @@ export interface ReadOptions {
   replace?(text: string, where: string): string
 }
 
-/** Throws `ConfigError` for bytes that decoding would replace. */
-export function utf8Of(file: string, bytes: Buffer): string {
+function readBytes(file: string, fixIfMissing: string | undefined): Buffer {
+  try {
+    return readFileSync(file)
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    const what = code === 'ENOENT' ? 'file not found' : `cannot be read (${code})`
+    const fix = code === 'ENOENT' ? fixIfMissing : 'check its permissions'
+    throw new ConfigError([{ where: file, path: '', what, ...(fix !== undefined && { fix }) }])
+  }
+}
+
+/** Throws `ConfigError` if the file cannot be read or is not valid UTF-8. */
+export function readTextFile(file: string, fixIfMissing?: string): string {
+  const bytes = readBytes(file, fixIfMissing)
   if (isUtf8(bytes)) return bytes.toString()
   const lines = bytes.toString('latin1').split('\n')
   const line = lines.findIndex((text) => !isUtf8(Buffer.from(text, 'latin1'))) + 1

@@ -3,9 +3,8 @@
  * fix. Precedence, lowest first: defaults, file, environment, `--set`.
  */
 
-import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { utf8Of } from './document.ts'
+import { readTextFile } from './document.ts'
 import { ConfigError, type ConfigProblem, nearest, type Violation } from './problem.ts'
 import { findViolations } from './rules.ts'
 import { configSchema, keysBelow, type NodeConfig } from './schema.ts'
@@ -22,7 +21,7 @@ export interface LoadOptions {
 export function loadConfig({ file, environment, sets }: LoadOptions): NodeConfig {
   const { config, merged } = parseConfig({
     file,
-    text: utf8Of(file, readBytes(file)),
+    text: readTextFile(file, 'create one with `plasma init`'),
     environment,
     sets,
   })
@@ -71,17 +70,6 @@ function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
     clientAuth,
   }
   return { ...config, data, tls }
-}
-
-function readBytes(file: string): Buffer {
-  try {
-    return readFileSync(file)
-  } catch (error) {
-    const code = error instanceof Error && 'code' in error ? String(error.code) : ''
-    const what = code === 'ENOENT' ? 'file not found' : `cannot be read (${code})`
-    const fix = code === 'ENOENT' ? 'create one with `plasma init`' : 'check its permissions'
-    throw new ConfigError([{ where: file, path: '', what, fix }])
-  }
 }
 
 interface Issue {

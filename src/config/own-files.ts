@@ -3,7 +3,7 @@
  * under `dist` in a built package.
  */
 
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 /** False in a built package. */
@@ -21,4 +21,11 @@ function nearestPackage(directory: string): string {
   return existsSync(join(directory, 'package.json'))
     ? directory
     : nearestPackage(dirname(directory))
+}
+
+/** Reads the version from package.json. */
+
+export function versionOfPackage(): string {
+  const manifest = readFileSync(join(PACKAGE, 'package.json'), 'utf8')
+  return (JSON.parse(manifest) as { version: string }).version
 }

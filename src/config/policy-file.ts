@@ -3,10 +3,9 @@
  * patterns and conditions are validated when the policy is compiled.
  */
 
-import { readFileSync } from 'node:fs'
 import { z } from 'zod'
 import type { Condition, Policy, PrincipalRef } from '../core/iam/types.ts'
-import { readDocument, utf8Of } from './document.ts'
+import { readDocument, readTextFile } from './document.ts'
 import { ConfigError, type ConfigProblem } from './problem.ts'
 
 const KINDS = ['user', 'service-account', 'group', 'federated'] as const
@@ -95,7 +94,7 @@ const schema = z.strictObject({
 
 /** Throws `ConfigError` with one line per problem. */
 export function loadPolicy(file: string): Policy {
-  const { values: given, locate } = readDocument(file, utf8Of(file, readBytes(file)))
+  const { values: given, locate } = readDocument(file, readTextFile(file))
   const parsed = schema.safeParse(given)
   if (parsed.success) return { revision: 0, ...parsed.data } as Policy
   throw new ConfigError(
@@ -118,14 +117,4 @@ export function parsePrincipal(text: string): PrincipalRef {
     throw new ConfigError([{ where: 'principal', path: '', what }])
   }
   return { kind, id: text.slice(slash + 1) }
-}
-
-function readBytes(file: string): Buffer {
-  try {
-    return readFileSync(file)
-  } catch (error) {
-    const code = error instanceof Error && 'code' in error ? String(error.code) : ''
-    const what = code === 'ENOENT' ? 'file not found' : `cannot be read (${code})`
-    throw new ConfigError([{ where: file, path: '', what }])
-  }
 }

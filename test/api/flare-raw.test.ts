@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { status } from '@grpc/grpc-js'
-import { connect, type FlareClient, NamespaceMode, textOf } from '../../src/client/flare/index.ts'
+import { connect, type FlareClient, NamespaceMode, textOf } from '../../src/client/flaredb/index.ts'
 import { KvRawDefinition } from '../../src/wire/proto/flaredb/v1/flaredb.ts'
 import { type FlareDoor, openFlareDoor } from '../support/flare-door.ts'
 import { GrpcCaller } from '../support/grpc-caller.ts'

@@ -12,7 +12,7 @@ import type { Gate } from '../../src/api/gate/gate.ts'
 import { TlsGate, type TlsIdentity } from '../../src/api/tls.ts'
 import { connect } from '../../src/client/connect.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
-import { textOf } from '../../src/client/shapes.ts'
+import { textOf } from '../../src/client/values.ts'
 import { TestCertificates } from '../support/certificates.ts'
 import { type RunningDoor, runDoor } from '../support/running-door.ts'
 

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import type { Chainfire, Unavailable } from '../../src/api/chainfire/router/chainfire.ts'
+import type { WatchBatch } from '../../src/client/chainfire/watch.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { CallFailed } from '../../src/client/failure.ts'
-import { textOf } from '../../src/client/shapes.ts'
-import type { WatchBatch } from '../../src/client/watch.ts'
+import { textOf } from '../../src/client/values.ts'
 import { freePorts } from '../support/ports.ts'
 import { openDoorOver, type RunningDoor, runDoor } from '../support/running-door.ts'
 

@@ -7,7 +7,7 @@ import type { ClientDoor } from '../../src/api/client-door.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import type { Gate } from '../../src/api/gate/gate.ts'
 import { Code, Status } from '../../src/api/grpc/status.ts'
-import { connect, type FlareClient } from '../../src/client/flare/index.ts'
+import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { MEMBERSHIP, openDoorOver } from '../support/running-door.ts'
 import { NODES, ScriptedRegions } from '../support/scripted-regions.ts'
 

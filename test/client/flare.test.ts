@@ -12,7 +12,7 @@ import {
   Undetermined,
   VersionMismatch,
   type Watch,
-} from '../../src/client/flare/index.ts'
+} from '../../src/client/flaredb/index.ts'
 import type { SessionMark, Timestamp } from '../../src/core/region/types.ts'
 import {
   type FlareDoor,
@@ -295,7 +295,7 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
       const both = connect({ endpoints: [mute.endpoint, other.endpoint] })
       await assert.rejects(write(both), (error: unknown) => {
         assert.ok(error instanceof Undetermined, String(error))
-        assert.match(error.message, /an earlier try was not answered/)
+        assert.match(error.message, /an earlier attempt got no response/)
         return true
       })
       both.close()

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { type Range, rangeOf } from '../../src/client/flare/range.ts'
-import { textOf } from '../../src/client/shapes.ts'
+import { type Range, rangeOf } from '../../src/client/flaredb/range.ts'
+import { textOf } from '../../src/client/values.ts'
 
 const ends = (range: Range): string => {
   const { startKey, endKey } = rangeOf(range)

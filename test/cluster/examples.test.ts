@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { connect, textOf } from '../../src/client/flare/index.ts'
+import { connect, textOf } from '../../src/client/flaredb/index.ts'
 import { Child, finish } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 
@@ -43,7 +43,7 @@ describe('the examples', { timeout: 120_000 }, () => {
     const pages = stdout.split('\n').filter((line) => /^ {2}web-\d on/.test(line))
     const listed = pages.map((page) => page.match(/web-\d/g) ?? [])
     assert.deepEqual(listed, [names.slice(0, 4), names.slice(4, 8), names.slice(8)])
-    assert.match(stdout, /Bob's is refused: web-0: the version is \d+, not \d+/)
+    assert.match(stdout, /Bob's update was rejected: web-0: the version is \d+, not \d+/)
     const db = connect({ endpoints: cluster.endpoints })
     const row = await db.namespace().get('k8s/acme/shop/pods/default/web-0')
     db.close()
@@ -67,12 +67,12 @@ describe('the examples', { timeout: 120_000 }, () => {
     const heir = host('heir')
     await heir.line(/web beats/, LINE_MS)
     sleeper.process.kill('SIGCONT')
-    await sleeper.line(/holds the lock no more/, LINE_MS)
+    await sleeper.line(/no longer holds the lock/, LINE_MS)
     const [, taken] = /after (\d+) beats/.exec(heir.output) ?? []
     const late = beatsOf(sleeper.output).filter((beat) => beat > Number(taken))
     assert.deepEqual(late, [], sleeper.output)
     await heir.stop()
-    assert.match(heir.output, /holds the lock no more/)
+    assert.match(heir.output, /no longer holds the lock/)
   })
 })
 

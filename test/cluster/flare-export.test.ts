@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { connect, type FlareClient } from '../../src/client/flare/index.ts'
+import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { finish } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { FLAREDB } from '../support/program.ts'
@@ -56,8 +56,12 @@ describe('files of FlareDB', { timeout: 120_000 }, () => {
     for (const [args, input, why] of [
       ['put unsent caf\ufffd', '', /argument \d is not valid UTF-8/],
       ['txn', '{"key":"unsent","value":"1","expct":"1"}', /line 1: unknown field "expct"/],
-      ['batch', '{"key":"unsent","value":1}\n'.repeat(2), /line 2: line 1 writes the same key/],
-      ['export /no/such/directory', '', /cannot be written/],
+      [
+        'batch',
+        '{"key":"unsent","value":1}\n'.repeat(2),
+        /line 2: duplicate key, first written on line 1/,
+      ],
+      ['export /no/such/directory', '', /cannot write/],
     ] as const) {
       const { code, stderr } = await flaredb(args, input)
       assert.deepEqual([code, stderr.trimEnd().split('\n').length], [1, 1], stderr)

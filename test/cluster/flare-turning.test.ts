@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, it } from 'node:test'
 import { checkTurning } from '../../sim/checkers/flare/turning.ts'
-import type { ModeName } from '../../src/client/flare/index.ts'
+import type { ModeName } from '../../src/client/flaredb/index.ts'
 import { until } from '../support/cluster.ts'
 import { FlareCluster } from '../support/flare-cluster.ts'
 import { TurningClients } from '../support/turning-clients.ts'

@@ -10,7 +10,7 @@ import {
   textOf,
   Undetermined,
   VersionMismatch,
-} from '../../src/client/flare/index.ts'
+} from '../../src/client/flaredb/index.ts'
 import { finish } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { askPage } from '../support/page.ts'

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { connect, type FlareClient } from '../../src/client/flare/index.ts'
+import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { finish } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { FLAREDB } from '../support/program.ts'
@@ -63,7 +63,7 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
     await writer
     assert.equal(code, 0, stdout + stderr)
     assert.equal(stdout.match(/ ok +$/gm)?.length, 3, stdout)
-    assert.match(stdout, /3 replicas of 1 regions compared: all are the same/)
+    assert.match(stdout, /3 replicas of 1 regions compared: all consistent/)
   })
 
   it('one flipped byte: region and node are named, the cluster goes on, and the exit code is 6', async () => {

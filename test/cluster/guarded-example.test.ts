@@ -56,7 +56,7 @@ describe(EXAMPLE, { timeout: 240_000 }, () => {
     assert.match(done.stdout, /^OK$/m, done.stderr)
     assert.equal(done.stdout.match(/^OK$/gm)?.length, 1)
     assert.match(done.stderr, /permission denied/)
-    assert.match(done.stdout, /^refused: no-permission$/m)
+    assert.match(done.stdout, /^denied: no-permission$/m)
     assert.match(
       done.stdout,
       /acme\/shop\/deployer +chainfire:kv:write +key\/bank\/greeting +denied/,

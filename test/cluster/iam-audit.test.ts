@@ -125,7 +125,7 @@ describe('the audit of a guarded cluster', { timeout: 240_000 }, () => {
     assert.deepEqual(narrowed, ['chainfire:kv:write'])
     await user.kv.put('app/color', '3')
     user.close()
-    assert.match((await simulated()).stderr, /say what would be changed/)
+    assert.match((await simulated()).stderr, /specify a policy file or --rm/)
   })
 
   it('has what was refused at the HTTP port right before a node was stopped', async () => {
@@ -157,6 +157,6 @@ describe('the audit of a guarded cluster', { timeout: 240_000 }, () => {
     await Promise.all([0, 1, 2].map((node) => cluster.child(node).stop('SIGTERM')))
     const whole = await audit('verify', ...cluster.nodes.map(({ data }) => data))
     assert.equal(whole.code, 0, whole.stdout)
-    assert.match(whole.stdout, /n1 decisions: records 1 to \d+, whole\nn1 changes: records 1 to/)
+    assert.match(whole.stdout, /n1 decisions: records 1 to \d+, intact\nn1 changes: records 1 to/)
   })
 })

@@ -69,9 +69,9 @@ describe('the records of a policy, by the command line', { timeout: 240_000 }, (
     assert.equal((await plasma(`whoami --token ${key}`)).code, 1)
     await told('user enable bob')
     assert.match(await told(`whoami --token ${key}`), /^user\/bob by api-key/)
-    assert.match(await told('key ls user/bob'), /api-key .* it is removed/)
+    assert.match(await told('key ls user/bob'), /api-key .* never/)
     await told('revoke user/bob')
-    assert.match(await told('key ls user/bob'), /api-key .* over since 2/)
+    assert.match(await told('key ls user/bob'), /api-key .* 2\S+ \(expired\)/)
   })
 
   it('what is said is changed, and the rest stays', async () => {
@@ -82,7 +82,7 @@ describe('the records of a policy, by the command line', { timeout: 240_000 }, (
       ['Readers', [{ actions: ['chainfire:kv:read'], resources: ['key/b/*'] }]],
     )
     await told('guardrail create quiet --forbid chainfire:kv:read')
-    assert.match(await told('guardrail ls'), /nobody may chainfire:kv:read at the system/)
+    assert.match(await told('guardrail ls'), /deny chainfire:kv:read at system/)
     assert.equal(await may('bob'), false)
     await told('guardrail rm quiet')
     assert.equal(await may('bob'), true)
@@ -103,7 +103,7 @@ bindings:
     assert.match((await plasma(`apply ${file}`)).stderr, /there is no user nobody/)
     assert.equal(await may('eve', 'c/1'), false)
     write('eve')
-    assert.equal(await told(`apply ${file}`), '1 made, 1 changed')
+    assert.equal(await told(`apply ${file}`), '1 created, 1 updated')
     assert.equal(await may('eve', 'c/1'), true)
     assert.equal((await shown('role show reader')).title, 'Readers')
   })

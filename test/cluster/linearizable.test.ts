@@ -9,7 +9,7 @@ import { after, before, describe, it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { CallFailed } from '../../src/client/failure.ts'
-import { textOf } from '../../src/client/shapes.ts'
+import { textOf } from '../../src/client/values.ts'
 import { type RegisterCall, searchLinearization } from '../sim/search.ts'
 import { TestCluster } from '../support/cluster.ts'
 

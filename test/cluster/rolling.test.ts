@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, it } from 'node:test'
-import { connect, type PlasmaClient } from '../../src/client/index.ts'
+import { connect, type PlasmaClient } from '../../src/client/chainfire/index.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 
 const WRITES = 300

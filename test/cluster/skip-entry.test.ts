@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
-import { textOf } from '../../src/client/shapes.ts'
+import { textOf } from '../../src/client/values.ts'
 import { finish } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { GARBAGE, injectEntry } from '../support/inject-entry.ts'
@@ -37,7 +37,7 @@ test('P4 the logged command restores service', { timeout: 240_000 }, async (t) =
     assert.match(stderr, pattern)
   }
   await refused(/is in use by process/)
-  await refused(/Give a positive integer/, '--index', '1e3')
+  await refused(/Expected a positive integer/, '--index', '1e3')
 
   await Promise.all([cluster.child(0).stop('SIGTERM'), cluster.kill(1)])
   assert.match((await run(0, '--dry-run')).stdout, /cannot be decoded.*\n.*nothing was changed/)

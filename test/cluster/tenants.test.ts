@@ -43,7 +43,7 @@ describe('examples/tenants', { timeout: 240_000 }, () => {
       })
       assert.equal(code, 0, stdout + stderr)
       for (const scenario of SCENARIOS) assert.match(stdout, new RegExp(`^${scenario} .*ed$`, 'm'))
-      assert.match(stdout, /^cross-tenant denial +eve +reads a key of shop +refused$/m)
+      assert.match(stdout, /^cross-tenant denial +eve +reads a key of shop +denied$/m)
     }
   })
 })

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
-import { textOf } from '../../src/client/shapes.ts'
+import { textOf } from '../../src/client/values.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 
 describe('three nodes', () => {

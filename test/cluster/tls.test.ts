@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
-import { textOf } from '../../src/client/shapes.ts'
+import { textOf } from '../../src/client/values.ts'
 import { type Finished, finish } from '../support/child.ts'
 import { CERTIFICATES, clientTls, type NodeStatus, TestCluster, until } from '../support/cluster.ts'
 import { askPage } from '../support/page.ts'
@@ -99,9 +99,9 @@ describe('three nodes in TLS', () => {
     assert.equal(plain.code, 1)
     assert.match(plain.stdout, /This port speaks TLS: use https/)
     const untrusting = await plasma('status', `https://${http}`)
-    assert.match(untrusting.stdout, /its certificate is not trusted .*--cacert/)
+    assert.match(untrusting.stdout, /server certificate is not trusted .*--cacert/)
     const nameless = await plasma('status', http, ...flags(own()).slice(0, 2))
-    assert.match(nameless.stdout, /it refuses the certificate of this client.*--cert/)
+    assert.match(nameless.stdout, /client certificate missing or rejected.*--cert/)
   })
 
   it('refuses who shows no certificate, who shows a stranger, and who speaks plain text', async () => {
@@ -129,7 +129,10 @@ describe('three nodes in TLS', () => {
     const node = cluster.child(0)
     writeFileSync(join(own(), 'n1.key'), 'torn')
     node.process.kill('SIGHUP')
-    await node.line(/the old certificates stay: tls\.key: .*n1\.key holds no private key/, 5000)
+    await node.line(
+      /the old certificates stay: tls\.key: .*n1\.key contains no PEM private key/,
+      5000,
+    )
     assert.match(await pageOf(0, cluster.tls), /etcdserver/)
     for (const name of ['n1.crt', 'n1.key']) copyFileSync(join(strange, name), join(own(), name))
     node.process.kill('SIGHUP')

@@ -146,7 +146,7 @@ export const ENTRIES = [
   // Types of packages without any; the compiler finds it.
   'src/net/swarm/hyperswarm.d.ts',
   // What the package offers as plasma/iam.
-  'src/client/policy.ts',
+  'src/client/iam/index.ts',
   'sim/main.ts',
   'sim/seed.ts',
   'bench/main.ts',

@@ -7,11 +7,16 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import fc from 'fast-check'
 import { jsonMembers } from '../../src/base/json-members.ts'
-import { ExpiryTimes } from '../../src/cli/flare/expiry-times.ts'
-import { type FileRow, formatOf, lineOf, recordsOf } from '../../src/cli/flare/records.ts'
-import { parseCount, parseDurationMs, parseNumber, parseUint64 } from '../../src/cli/flare/run.ts'
-import { parseTime } from '../../src/cli/time.ts'
-import { EXPIRY_MS_MAX } from '../../src/client/flare/index.ts'
+import {
+  parseCount,
+  parseDurationMs,
+  parseNumber,
+  parseTime,
+  parseUint64,
+} from '../../src/cli/flags.ts'
+import { ExpiryTimes } from '../../src/cli/flaredb/expiry-times.ts'
+import { type FileRow, formatOf, lineOf, recordsOf } from '../../src/cli/flaredb/records.ts'
+import { EXPIRY_MS_MAX } from '../../src/client/flaredb/index.ts'
 import { loadPolicy } from '../../src/config/policy-file.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-input-'))
@@ -74,8 +79,8 @@ describe('CSV', () => {
     const good = 'key,value\r\na,"1\r\n2"\r\n\r\n'
     for (const [bad, why] of [
       ['b,x\ry\n', /bare CR/],
-      ['b,1,2\n', /3 columns, not 2/],
-      ['b\n', /1 columns, not 2/],
+      ['b,1,2\n', /3 columns, expected 2/],
+      ['b\n', /1 columns, expected 2/],
       ['b,"1\n\n', /never closed/],
       ['b,"1"2\n', /follows a closing quote/],
       ['b,5" disk\n', /unquoted field/],
@@ -131,16 +136,16 @@ describe('JSON lines', () => {
       ['{"key":"b","value":"caf\xe9"}', /not valid UTF-8/],
       ['{"key":"b","value":"\\ud800"}', /unpaired surrogate/],
       ['{"key":"b","value":"1","v\\u0061lue":"2"}', /value appears twice/],
-      ['{"key":"b","value":"1","value64":"Mg=="}', /both value and value64/],
+      ['{"key":"b","value":"1","value64":"Mg=="}', /value and value64 are mutually exclusive/],
       ['{"key":"b","value":"1","ttl":5}', /unknown field "ttl"/],
       ['{"key":"b","value":"1","expires":"2030-02-30T00:00:00Z"}', /not a time/],
       ['{"key":"b","value":"1","expires":"9999-12-31T23:59:59-05:00"}', /not a time/],
       ['{"key":"b","value":"1","expires":0}', /not a time/],
       ['{"key":"","value":"1"}', /key has 0 bytes/],
-      ['{"key":"b"}', /needs value/],
-      ['[]', /an object is needed/],
-      [`${BOM}{"key":"b","value":"1"}`, /no JSON/],
-      [' '.repeat(9 * 2 ** 20), /more than 8388608 bytes/],
+      ['{"key":"b"}', /missing value/],
+      ['[]', /expected an object/],
+      [`${BOM}{"key":"b","value":"1"}`, /invalid JSON/],
+      [' '.repeat(9 * 2 ** 20), /longer than 8388608 bytes/],
       ...['"not*base64"', '"QQ==QQ=="', '"Q"', '"QR=="', '"QQ Q"', '1234', 'null'].map(
         (coded) => [`{"key":"b","value64":${coded}}`, /not a string in base64/] as const,
       ),

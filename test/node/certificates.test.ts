@@ -71,7 +71,7 @@ describe('the certificates of a node', () => {
     assert.equal(lines.length, 1)
     assert.match(
       lines[0] as string,
-      /^the old certificates stay: tls\.key: .* holds no private key/,
+      /^the old certificates stay: tls\.key: .* contains no PEM private key/,
     )
     await write(100)
     certificates.look()
@@ -92,7 +92,7 @@ describe('the certificates of a node', () => {
       () => readIdentity({ cert: '/none.crt', key: tls.key }),
       (error) => {
         assert.ok(error instanceof NodeRefused)
-        assert.match(error.message, /^tls\.cert: there is no file \/none\.crt; mend the path/)
+        assert.match(error.message, /^tls\.cert: file \/none\.crt not found; fix the path/)
         return true
       },
     )

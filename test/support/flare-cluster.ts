@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect, type FlareClient, type Region } from '../../src/client/flare/index.ts'
+import { connect, type FlareClient, type Region } from '../../src/client/flaredb/index.ts'
 import { finish } from './child.ts'
 import { TestCluster, until } from './cluster.ts'
 import { FLAREDB } from './program.ts'

@@ -11,7 +11,7 @@ import {
   FlareError,
   textOf,
   Undetermined,
-} from '../../src/client/flare/index.ts'
+} from '../../src/client/flaredb/index.ts'
 
 interface Register {
   readonly key: string

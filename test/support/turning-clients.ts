@@ -14,7 +14,7 @@ import {
   NamespaceMode,
   textOf,
   Undetermined,
-} from '../../src/client/flare/index.ts'
+} from '../../src/client/flaredb/index.ts'
 
 /** An eventual write that is not answered for so long is sent again: then it may be there twice. */
 const ONCE_US = 700_000

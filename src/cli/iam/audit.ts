@@ -4,10 +4,9 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import { type DiskVerdict, verifyAudits } from '../../node/audit-disks.ts'
 import { NodeRefused } from '../../node/refused.ts'
-import { jsonOf, Output } from '../flare/output.ts'
-import { EXIT } from '../flare/run.ts'
-import { type IamSession, withClusterFlags, withIamSession } from './cluster.ts'
-import { type AuditFlags, type NodeRecord, readAuditLog, withAuditFlags } from './recorded.ts'
+import { EXIT, jsonOf, Output } from '../output.ts'
+import { type AuditFlags, type NodeRecord, readAuditLog, withAuditFlags } from './audit-log.ts'
+import { type IamSession, withClusterFlags, withIamSession } from './run.ts'
 
 interface ListFlags extends AuditFlags {
   readonly limit?: string

@@ -4,15 +4,15 @@ import type { Command } from 'commander'
 import { parsePrincipal } from '../../config/policy-file.ts'
 import type { Scope } from '../../core/iam/types.ts'
 import { NodeRefused } from '../../node/refused.ts'
-import { parseTime } from '../time.ts'
+import { parseTime } from '../flags.ts'
+import { resourceOf } from './query-flags.ts'
 import {
   type ChangeFlags,
   type IamSession,
   withChangeFlags,
   withClusterFlags,
   withIamSession,
-} from './cluster.ts'
-import { resourceOf } from './question.ts'
+} from './run.ts'
 
 interface BindFlags extends ChangeFlags {
   readonly at?: string

@@ -1,7 +1,13 @@
-/** `plasma iam bootstrap`: creates the first administrator with the bootstrap credential. */
+/**
+ * `plasma iam bootstrap` creates the first administrator, and `plasma iam recover` restores access
+ * when none is left.
+ */
 
 import type { Command } from 'commander'
-import { withClusterFlags, withIamSession } from './cluster.ts'
+import { loadConfig } from '../../config/load.ts'
+import { askForRecovery } from '../../node/recovery.ts'
+import { collect } from '../flags.ts'
+import { withClusterFlags, withIamSession } from './run.ts'
 
 export function addBootstrapCommand(iam: Command): void {
   const command = iam
@@ -31,8 +37,26 @@ export function addBootstrapCommand(iam: Command): void {
         of: 'binding',
         record: { ...binding, principal: { kind: 'user', id } },
       })
-      if (out.json) out.line({ user: id, key: secret })
-      else console.log(secret)
+      out.result({ user: id, key: secret }, secret)
     }),
   )
+}
+
+export function addRecoverCommand(iam: Command): void {
+  iam
+    .command('recover')
+    .description(
+      'Restore administrator access through a stopped node, and print a temporary API key',
+    )
+    .requiredOption(
+      '-c, --config <file>',
+      "the stopped node's config file, with the cluster secret",
+    )
+    .requiredOption('--reason <text>', 'reason to record in the audit log')
+    .option('--set <key=value>', 'override a config key (repeatable)', collect)
+    .action(({ config: file, reason, set = [] }) => {
+      const config = loadConfig({ file, environment: process.env, sets: set })
+      console.log(askForRecovery(config, reason))
+      console.error('start the node; the key is then valid for one hour')
+    })
 }

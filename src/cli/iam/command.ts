@@ -6,20 +6,18 @@ import { parsePrincipal } from '../../config/policy-file.ts'
 import type { Considered } from '../../core/iam/explain.ts'
 import type { WhoCan } from '../../core/iam/reverse.ts'
 import type { PrincipalRef, Scope } from '../../core/iam/types.ts'
-import { Output } from '../flare/output.ts'
-import { type Authorizer, clusterAuthorizer, fileAuthorizer } from './answers.ts'
-import { addApplyCommand } from './apply.ts'
+import { Output } from '../output.ts'
 import { addAuditCommands } from './audit.ts'
+import { type Authorizer, clusterAuthorizer, fileAuthorizer } from './authorizer.ts'
 import { addBindCommand } from './bind.ts'
-import { addBootstrapCommand } from './bootstrap.ts'
-import { withClusterFlags, withIamSession } from './cluster.ts'
+import { addBootstrapCommand, addRecoverCommand } from './bootstrap.ts'
 import { addIssuerCommands } from './issuers.ts'
 import { addKeyCommands } from './keys.ts'
 import { addLoginCommands } from './login.ts'
-import { contextOf, type QueryFlags, resourceOf, withQueryFlags } from './question.ts'
+import { addApplyCommand, addSimulateCommand } from './policy-changes.ts'
+import { contextOf, type QueryFlags, resourceOf, withQueryFlags } from './query-flags.ts'
 import { addRecordCommands } from './records.ts'
-import { addRecoverCommand } from './recover.ts'
-import { addSimulateCommand } from './simulate.ts'
+import { withClusterFlags, withIamSession } from './run.ts'
 
 /** The exit code for a denied request. See docs/cli.md. */
 const NOT_ALLOWED = 7
@@ -129,8 +127,7 @@ async function whoCan(
   for (let after: string | undefined = ''; after !== undefined; ) {
     const page: WhoCan = await authorizer.whoCan(args, after)
     for (const principal of page.principals) {
-      if (out.json) out.line(principal)
-      else console.log(nameOf(principal))
+      out.result(principal, nameOf(principal))
     }
     after = page.next
   }

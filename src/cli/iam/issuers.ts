@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander'
 import { NodeRefused } from '../../node/refused.ts'
-import { collect } from '../collect.ts'
-import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './cluster.ts'
+import { collect } from '../flags.ts'
+import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './run.ts'
 
 interface PutFlags extends ClusterFlags {
   readonly client: string

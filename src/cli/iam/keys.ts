@@ -3,10 +3,10 @@
 import { writeFileSync } from 'node:fs'
 import type { Command } from 'commander'
 import colors from 'picocolors'
-import { newKeyFile, publicKeyOf } from '../../client/key-file.ts'
+import { newKeyFile, publicKeyOf } from '../../client/iam/key-file.ts'
 import { NodeRefused } from '../../node/refused.ts'
-import { parseNumber } from '../flare/run.ts'
-import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './cluster.ts'
+import { parseNumber } from '../flags.ts'
+import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './run.ts'
 
 interface CreateFlags extends ClusterFlags {
   readonly label?: string
@@ -54,8 +54,10 @@ async function create(
     publicKey: file ? publicKeyOf(file) : new Uint8Array(0),
   })
   if (pair && file) writeNew(pair, `${JSON.stringify(file, null, 2)}\n`)
-  if (out.json) out.line({ id, ...(secret !== '' && { secret }) })
-  else console.log(secret === '' ? `wrote the key pair of ${principal} to ${pair}` : secret)
+  out.result(
+    { id, ...(secret !== '' && { secret }) },
+    secret === '' ? `wrote the key pair of ${principal} to ${pair}` : secret,
+  )
 }
 
 function writeNew(file: string, text: string): void {

@@ -3,20 +3,20 @@
 import { readFileSync } from 'node:fs'
 import type { Command } from 'commander'
 import colors from 'picocolors'
-import { signAssertion } from '../../client/key-file.ts'
-import type { IssueTokenRequest } from '../../client/tokens.ts'
+import { signAssertion } from '../../client/iam/key-file.ts'
+import type { IssueTokenRequest } from '../../client/iam/tokens.ts'
 import { NodeRefused } from '../../node/refused.ts'
-import { Output } from '../flare/output.ts'
-import { tokenOf } from '../who.ts'
+import { Output } from '../output.ts'
+import { tokenOf } from '../token.ts'
+import { loadLogin, saveLogin } from './login-file.ts'
+import { connectAnonymously, readKeyFile, storeTokens } from './renewal.ts'
 import {
   type ClusterFlags,
   type IamSession,
   reportFailures,
   withClusterFlags,
   withIamSession,
-} from './cluster.ts'
-import { loadLogin, saveLogin } from './login-file.ts'
-import { connectAnonymously, readKeyFile, storeTokens } from './renewal.ts'
+} from './run.ts'
 
 interface LoginFlags extends ClusterFlags {
   readonly keyFile?: string
@@ -90,7 +90,7 @@ async function proofOf(flags: LoginFlags): Promise<IssueTokenRequest['proof']> {
   if (secretFile !== undefined) return { $case: 'secret', value: readSecret(secretFile) }
   if (idTokenFile !== undefined) return { $case: 'outsideToken', value: readSecret(idTokenFile) }
   if (issuer !== undefined) {
-    const { loginWithBrowser } = await import('./outside-login.ts')
+    const { loginWithBrowser } = await import('./oidc-login.ts')
     const show = (link: string) =>
       console.error(`open this URL in a browser:\n${colors.cyan(link)}`)
     const secret = clientSecretFile === undefined ? undefined : readSecret(clientSecretFile)

@@ -3,7 +3,7 @@
  */
 
 import type { Command } from 'commander'
-import type { StoredRecord } from '../../client/iam.ts'
+import type { StoredRecord } from '../../client/iam/client.ts'
 import { parsePrincipal } from '../../config/policy-file.ts'
 import type {
   AccountRecord,
@@ -12,14 +12,14 @@ import type {
   RecordKind,
 } from '../../core/iam/policy/records.ts'
 import type { Permission } from '../../core/iam/types.ts'
+import { BUILDERS, buildRecord, isBuildable, type RecordFlags } from './record-builders.ts'
 import {
   type ChangeFlags,
   type IamSession,
   withChangeFlags,
   withClusterFlags,
   withIamSession,
-} from './cluster.ts'
-import { BUILDERS, buildRecord, isBuildable, type RecordFlags } from './makes.ts'
+} from './run.ts'
 
 interface ListFlags extends ChangeFlags {
   readonly within?: string
@@ -170,8 +170,7 @@ const plain = ({ record, revision }: StoredRecord): object => ({ ...record.recor
 
 async function show({ client, out }: IamSession, kind: RecordKind, id: string): Promise<void> {
   const stored = plain(await client.iam.record(kind, id))
-  if (out.json) out.line(stored)
-  else console.log(JSON.stringify(stored, null, 2))
+  out.result(stored, JSON.stringify(stored, null, 2))
 }
 
 function describeRecord({ of, record }: PolicyRecord): string {

@@ -3,11 +3,11 @@
 import { readFileSync } from 'node:fs'
 import { connect, type PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
-import { type KeyFile, signAssertion } from '../../client/key-file.ts'
-import type { IssueTokenRequest, IssueTokenResponse } from '../../client/tokens.ts'
+import { type KeyFile, signAssertion } from '../../client/iam/key-file.ts'
+import type { IssueTokenRequest, IssueTokenResponse } from '../../client/iam/tokens.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { credentialsOf } from '../credentials.ts'
-import { type ConnectionFlags, parseEndpoints } from '../who-flags.ts'
+import { type ConnectionFlags, parseEndpoints } from '../flags.ts'
 import { type Login, loadLogin, saveLogin } from './login-file.ts'
 
 /** Tokens are renewed this long before they expire. */

@@ -1,6 +1,6 @@
 /** Smoke checks for Chainfire: cross-node reads, a lease-based lock and pagination. */
 
-import { textOf } from '../../client/shapes.ts'
+import { textOf } from '../../client/values.ts'
 import { type Check, ensure, firstEndpoint, lastEndpoint, type SmokeContext } from './check.ts'
 
 export const keyPrefix = ({ name }: SmokeContext): string => `${name}/`

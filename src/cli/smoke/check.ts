@@ -1,7 +1,7 @@
 /** The types and helpers shared by all smoke checks. */
 
 import type { PlasmaClient } from '../../client/connect.ts'
-import type { FlareClient } from '../../client/flare/index.ts'
+import type { FlareClient } from '../../client/flaredb/index.ts'
 import type { Credentials } from '../credentials.ts'
 
 export const SERVICES = ['chainfire', 'flaredb', 'iam'] as const

@@ -2,8 +2,8 @@
  * Smoke checks for FlareDB in a new namespace: cross-node reads, compare-and-swap and pagination.
  */
 
-import { VersionMismatch } from '../../client/flare/index.ts'
-import { textOf } from '../../client/shapes.ts'
+import { VersionMismatch } from '../../client/flaredb/index.ts'
+import { textOf } from '../../client/values.ts'
 import { type Check, ensure, firstEndpoint, lastEndpoint, retryFor } from './check.ts'
 
 /** Time for a new namespace's first region to elect a leader. */

@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-/** Users, roles and permissions of etcd's own access control. */
+/** The users, roles and permissions of etcd's auth API. */
 
 export interface UserAddOptions {
   readonly noPassword: boolean;
@@ -20,7 +20,7 @@ export interface User {
 export interface Permission {
   readonly permType: Permission_Type;
   readonly key: Uint8Array;
-  /** Empty: the one key. One zero byte: everything from the key on. */
+  /** Empty for a single key. A zero byte means all keys from `key` on. */
   readonly rangeEnd: Uint8Array;
 }
 

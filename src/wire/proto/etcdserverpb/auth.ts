@@ -6,7 +6,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Permission, UserAddOptions } from "../authpb/auth.ts";
 import { ResponseHeader } from "./header.ts";
 
-/** etcd's own users and roles. */
+/** etcd's auth API. */
 
 export interface AuthEnableRequest {
 }

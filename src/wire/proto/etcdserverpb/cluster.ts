@@ -5,7 +5,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { ResponseHeader } from "./header.ts";
 
-/** Who is in the cluster. */
+/** Cluster membership. */
 
 export interface Member {
   readonly ID: bigint;

@@ -4,13 +4,13 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-/** What every answer begins with. */
+/** The header of every response. */
 
 export interface ResponseHeader {
   readonly clusterId: bigint;
-  /** The node that answered. */
+  /** The member that sent the response. */
   readonly memberId: bigint;
-  /** Of the store when the answer was made; 0 where the call does not touch the store. */
+  /** The store's revision at the time of the response; 0 if the request does not use the store. */
   readonly revision: bigint;
   readonly raftTerm: bigint;
 }

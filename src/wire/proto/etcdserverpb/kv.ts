@@ -6,19 +6,19 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { KeyValue } from "../mvccpb/kv.ts";
 import { ResponseHeader } from "./header.ts";
 
-/** Keys and values: reading, writing, transactions, compaction. */
+/** The key-value API: reads, writes, transactions and compaction. */
 
 export interface RangeRequest {
   readonly key: Uint8Array;
-  /** Exclusive. Empty: the one key. One zero byte: everything from the key on. */
+  /** Exclusive. Empty for a single key. A zero byte means all keys from `key` on. */
   readonly rangeEnd: Uint8Array;
   /** 0: no limit. */
   readonly limit: bigint;
-  /** 0 or less: the newest. */
+  /** 0 or less for the latest revision. */
   readonly revision: bigint;
   readonly sortOrder: RangeRequest_SortOrder;
   readonly sortTarget: RangeRequest_SortTarget;
-  /** Answered by the node asked from what it has, without asking a quorum. */
+  /** Serve the read from the member's local state, which may be stale. */
   readonly serializable: boolean;
   readonly keysOnly: boolean;
   readonly countOnly: boolean;
@@ -54,9 +54,9 @@ export namespace RangeRequest_SortTarget {
 export interface RangeResponse {
   readonly header: ResponseHeader | undefined;
   readonly kvs: readonly KeyValue[];
-  /** The limit cut something off. */
+  /** Whether the limit truncated the result. */
   readonly more: boolean;
-  /** Keys in the range, whatever limit and bounds leave of them. */
+  /** The number of keys in the range, ignoring the limit and the revision filters. */
   readonly count: bigint;
 }
 
@@ -65,7 +65,7 @@ export interface PutRequest {
   readonly value: Uint8Array;
   readonly lease: bigint;
   readonly prevKv: boolean;
-  /** Keep the value, or the lease, that is there; the key must exist. */
+  /** Keep the current value or lease. The key must exist. */
   readonly ignoreValue: boolean;
   readonly ignoreLease: boolean;
 }
@@ -143,7 +143,7 @@ export namespace Compare_CompareTarget {
   export type LEASE = typeof Compare_CompareTarget.LEASE;
 }
 
-/** If every comparison holds then `success` is carried out, else `failure`, at one revision. */
+/** Applies `success` if all comparisons hold, and `failure` otherwise, at a single revision. */
 export interface TxnRequest {
   readonly compare: readonly Compare[];
   readonly success: readonly RequestOp[];
@@ -153,13 +153,13 @@ export interface TxnRequest {
 export interface TxnResponse {
   readonly header: ResponseHeader | undefined;
   readonly succeeded: boolean;
-  /** One for each operation carried out, in order. */
+  /** One per executed operation, in order. */
   readonly responses: readonly ResponseOp[];
 }
 
 export interface CompactionRequest {
   readonly revision: bigint;
-  /** Answer only when the superseded versions are gone from this node's disk. */
+  /** Respond only after the compacted versions are removed from this member's disk. */
   readonly physical: boolean;
 }
 

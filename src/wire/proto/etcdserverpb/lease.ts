@@ -5,12 +5,12 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { ResponseHeader } from "./header.ts";
 
-/** Leases: keys that go when their owner is silent. */
+/** Leases. Keys attached to a lease are deleted when it expires. */
 
-/** Times are in whole seconds. */
+/** TTLs are in seconds. */
 export interface LeaseGrantRequest {
   readonly TTL: bigint;
-  /** 0: the server picks one. */
+  /** 0 lets the server choose. */
   readonly ID: bigint;
 }
 
@@ -49,7 +49,7 @@ export interface LeaseKeepAliveRequest {
 export interface LeaseKeepAliveResponse {
   readonly header: ResponseHeader | undefined;
   readonly ID: bigint;
-  /** 0: there is no such lease any more. */
+  /** 0 if the lease no longer exists. */
   readonly TTL: bigint;
 }
 
@@ -61,7 +61,7 @@ export interface LeaseTimeToLiveRequest {
 export interface LeaseTimeToLiveResponse {
   readonly header: ResponseHeader | undefined;
   readonly ID: bigint;
-  /** -1: there is no such lease. */
+  /** -1 if the lease does not exist. */
   readonly TTL: bigint;
   readonly grantedTTL: bigint;
   readonly keys: readonly Uint8Array[];

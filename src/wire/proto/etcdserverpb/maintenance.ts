@@ -5,7 +5,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { ResponseHeader } from "./header.ts";
 
-/** One node's state, and care for it. */
+/** Status and maintenance of a member. */
 
 export const AlarmType = { NONE: 0, NOSPACE: 1, CORRUPT: 2 } as const;
 
@@ -19,7 +19,7 @@ export namespace AlarmType {
 
 export interface AlarmRequest {
   readonly action: AlarmRequest_AlarmAction;
-  /** 0: all members. */
+  /** 0 for all members. */
   readonly memberID: bigint;
   readonly alarm: AlarmType;
 }
@@ -52,7 +52,7 @@ export interface StatusResponse {
   readonly version: string;
   /** Bytes on disk. */
   readonly dbSize: bigint;
-  /** 0: none is known. */
+  /** 0 if no leader is known. */
   readonly leader: bigint;
   readonly raftIndex: bigint;
   readonly raftTerm: bigint;

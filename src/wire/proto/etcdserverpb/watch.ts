@@ -6,7 +6,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Event } from "../mvccpb/kv.ts";
 import { ResponseHeader } from "./header.ts";
 
-/** Being told of changes: many watchers on one stream. */
+/** Watches. One stream multiplexes many watchers. */
 
 export interface WatchRequest {
   readonly requestUnion:
@@ -19,13 +19,13 @@ export interface WatchRequest {
 export interface WatchCreateRequest {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
-  /** Inclusive. 0: from the next revision on. */
+  /** Inclusive. 0 starts at the next revision. */
   readonly startRevision: bigint;
-  /** Say now and then how far the stream has come, even without events. */
+  /** Send periodic progress notifications when there are no events. */
   readonly progressNotify: boolean;
   readonly filters: readonly WatchCreateRequest_FilterType[];
   readonly prevKv: boolean;
-  /** 0: the server picks one. */
+  /** 0 lets the server choose. */
   readonly watchId: bigint;
   /** Large revisions may be split over several responses. */
   readonly fragment: boolean;
@@ -53,10 +53,10 @@ export interface WatchResponse {
   readonly watchId: bigint;
   readonly created: boolean;
   readonly canceled: boolean;
-  /** Not 0: the watcher asked for what is compacted up to here. */
+  /** If not 0, the start revision was compacted, and this is the compaction revision. */
   readonly compactRevision: bigint;
   readonly cancelReason: string;
-  /** More of the same revision follows. */
+  /** More events of the same revision follow. */
   readonly fragment: boolean;
   readonly events: readonly Event[];
 }

@@ -4,15 +4,15 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-/** Pairs and what happens to them. */
+/** Key-value pairs and events. */
 
 export interface KeyValue {
   readonly key: Uint8Array;
-  /** The revision at which the key came to life; it starts anew when a deleted key returns. */
+  /** The revision at which the key was last created. */
   readonly createRevision: bigint;
   /** The revision of the last write. */
   readonly modRevision: bigint;
-  /** Writes since the key came to life. */
+  /** The number of writes since the key was created. */
   readonly version: bigint;
   readonly value: Uint8Array;
   /** 0: no lease is attached. */
@@ -25,7 +25,7 @@ export interface Event {
   readonly kv:
     | KeyValue
     | undefined;
-  /** The pair that was replaced, for watchers that asked for it. */
+  /** The previous pair, if the watcher requested it. */
   readonly prevKv: KeyValue | undefined;
 }
 

@@ -6,7 +6,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { ResponseHeader } from "../etcdserverpb/header.ts";
 import { KeyValue } from "../mvccpb/kv.ts";
 
-/** Elections among clients. */
+/** Leader election for clients. */
 
 export interface CampaignRequest {
   readonly name: Uint8Array;
@@ -22,7 +22,7 @@ export interface CampaignResponse {
 export interface LeaderKey {
   readonly name: Uint8Array;
   readonly key: Uint8Array;
-  /** The revision at which the key came to life. */
+  /** The create revision of the key. */
   readonly rev: bigint;
   readonly lease: bigint;
 }

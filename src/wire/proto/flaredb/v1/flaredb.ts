@@ -5,12 +5,13 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 /**
- * FlareDB's API. Any node answers for any key: it forwards.
+ * The FlareDB API. Any node accepts any key, and forwards the request if needed.
  *
- * Keys are byte strings of 1 to 8192 bytes, values of at most 1 MiB. An empty namespace is `default`. Timestamps and
- * versions are 48 bits of milliseconds since 1970 and 16 bits of counter; a key's version is the timestamp of its commit.
- * A TTL is at most 9000000000000 ms (285 years, as for etcd's leases). An expiry time lies before the year 10000.
- * Every status has the text `flaredb: REASON: sentence`. Only after the reason `undetermined` a write may have been done.
+ * Keys have 1 to 8192 bytes, and values at most 1 MiB. An empty namespace means `default`. Timestamps and versions
+ * consist of 48 bits of Unix milliseconds and a 16-bit counter. A key's version is its commit timestamp.
+ * A TTL is at most 9000000000000 ms (285 years, as for etcd leases). Expiry times must be before the year 10000.
+ * Status messages have the form `flaredb: REASON: text`. A failed write may have been applied only if the reason is
+ * `undetermined`.
  */
 
 export const NamespaceMode = { STRONG: 0, EVENTUAL: 1 } as const;
@@ -24,11 +25,11 @@ export namespace NamespaceMode {
 
 export const ReplicaState = {
   HASHED: 0,
-  /** CORRUPT - A record on disk is not what was written. */
+  /** CORRUPT - A record on disk failed its checksum. */
   CORRUPT: 1,
-  /** DISTURBED - The region was split or collected meanwhile, or the node restarted: ask again. */
+  /** DISTURBED - A split, garbage collection or restart interrupted the digest. Retry. */
   DISTURBED: 2,
-  /** BEHIND - It has not come so far in time, or does not run. */
+  /** BEHIND - The replica did not reach the index in time, or is down. */
   BEHIND: 3,
 } as const;
 
@@ -43,7 +44,7 @@ export namespace ReplicaState {
 
 export const StoreState = {
   UP: 0,
-  /** DRAINING - Alive, but everything is to leave it. */
+  /** DRAINING - Running, but all its replicas are being moved away. */
   DRAINING: 1,
   GONE: 2,
 } as const;
@@ -56,13 +57,13 @@ export namespace StoreState {
   export type GONE = typeof StoreState.GONE;
 }
 
-/** Makes a write that is sent twice happen once. */
+/** Deduplicates a retried write. */
 export interface Session {
-  /** A timestamp, drawn once by the client. */
+  /** A timestamp that the client allocated for this session. */
   readonly session: bigint;
-  /** Grows with each write of the session. */
+  /** Increases with each write of the session. */
   readonly sequence: bigint;
-  /** All sequences below have been answered. */
+  /** The client has received responses for all lower sequence numbers. */
   readonly answeredBelow: bigint;
 }
 
@@ -70,7 +71,7 @@ export interface Row {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly version: bigint;
-  /** When the key expires, in milliseconds since 1970; 0: never. */
+  /** The expiry time in Unix milliseconds; 0 for none. */
   readonly expiresMs: bigint;
 }
 
@@ -78,9 +79,9 @@ export interface RawPutRequest {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly namespace: string;
-  /** The key is gone so many milliseconds later; 0: never. */
+  /** The time to live; 0 for none. */
   readonly ttlMs: bigint;
-  /** The highest version that the client has read: the new one exceeds it. 0: none. */
+  /** The highest version that the client has read, which the new version will exceed; 0 for none. */
   readonly after: bigint;
 }
 
@@ -101,14 +102,14 @@ export interface RawGetResponse {
 }
 
 export interface RawScanRequest {
-  /** Included. */
+  /** Inclusive. */
   readonly startKey: Uint8Array;
-  /** Not included; empty: to the end. */
+  /** Exclusive. Empty means unbounded. */
   readonly endKey: Uint8Array;
-  /** 0: 100. At most 10240. A page of large rows may be shorter. */
+  /** Default 100, maximum 10240. A page of large rows may be shorter. */
   readonly limit: number;
   readonly namespace: string;
-  /** From the end of the range to its start. */
+  /** Scan in descending order. */
   readonly reverse: boolean;
   readonly keysOnly: boolean;
 }
@@ -117,10 +118,10 @@ export interface RawScanResponse {
   readonly keys: readonly Uint8Array[];
   readonly values: readonly Uint8Array[];
   readonly hasMore: boolean;
-  /** The start_key to go on with; of a reverse scan the end_key. */
+  /** The start_key of the next page, or its end_key in a reverse scan. */
   readonly nextKey: Uint8Array;
   readonly versions: readonly bigint[];
-  /** When each key expires, in milliseconds since 1970; 0: never. */
+  /** The expiry time in Unix milliseconds; 0 for none. */
   readonly expiresMs: readonly bigint[];
 }
 
@@ -132,7 +133,7 @@ export interface RawDeleteRequest {
 
 export interface RawDeleteResponse {
   readonly success: boolean;
-  /** On the replica that answers, before. */
+  /** Whether the key existed on the replica that served the request. */
   readonly existed: boolean;
   readonly version: bigint;
 }
@@ -144,7 +145,7 @@ export interface RawBatchGetRequest {
 }
 
 export interface RawBatchGetResponse {
-  /** In the order of the keys; those that are not there are left out. */
+  /** In request order. Missing keys are omitted. */
   readonly rows: readonly Row[];
 }
 
@@ -155,12 +156,12 @@ export interface RawOp {
     readonly value: boolean;
   } | undefined;
   readonly ttlMs: bigint;
-  /** Instead of ttl_ms: when the key expires, as a read returned it. */
+  /** An absolute expiry time, as returned by a read, instead of ttl_ms. */
   readonly expiresMs?: bigint | undefined;
 }
 
 export interface RawBatchWriteRequest {
-  /** At most 10240, no key twice. */
+  /** At most 10240, with distinct keys. */
   readonly ops: readonly RawOp[];
   readonly namespace: string;
   readonly after: bigint;
@@ -170,9 +171,9 @@ export interface RawBatchWriteResponse {
   readonly parts: readonly RawBatchPart[];
 }
 
-/** What became of the operations that one region held. */
+/** The outcome of the operations in one region. */
 export interface RawBatchPart {
-  /** Positions in the request. */
+  /** Indexes into the request. */
   readonly ops: readonly number[];
   readonly outcome: { readonly $case: "written"; readonly value: Written } | {
     readonly $case: "failure";
@@ -183,19 +184,19 @@ export interface RawBatchPart {
 export interface CompareAndSwapRequest {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** 0: only if there is no such key. */
+  /** 0 requires that the key does not exist. */
   readonly expectedVersion: bigint;
   readonly namespace: string;
   readonly session:
     | Session
     | undefined;
-  /** The key is gone so many milliseconds later; 0: never. */
+  /** The time to live; 0 for none. */
   readonly ttlMs: bigint;
 }
 
 export interface CompareAndSwapResponse {
   readonly success: boolean;
-  /** Without success; 0: there is no such key. */
+  /** Set on a mismatch; 0 if the key does not exist. */
   readonly currentVersion: bigint;
   readonly newVersion: bigint;
 }
@@ -212,11 +213,11 @@ export interface CasGetResponse {
 }
 
 export interface CasScanRequest {
-  /** Included. */
+  /** Inclusive. */
   readonly startKey: Uint8Array;
-  /** Not included; empty: to the end. */
+  /** Exclusive. Empty means unbounded. */
   readonly endKey: Uint8Array;
-  /** 0: 100. At most 10240. */
+  /** Default 100, maximum 10240. */
   readonly limit: number;
   readonly namespace: string;
 }
@@ -226,13 +227,13 @@ export interface CasScanResponse {
   readonly values: readonly Uint8Array[];
   readonly versions: readonly bigint[];
   readonly hasMore: boolean;
-  /** The start_key to go on with. */
+  /** The start_key of the next page. */
   readonly nextKey: Uint8Array;
 }
 
 export interface CasDeleteRequest {
   readonly key: Uint8Array;
-  /** That of the key; 0 is refused: Kv.Delete deletes in any case. */
+  /** Must not be 0. Use Kv.Delete to delete unconditionally. */
   readonly expectedVersion: bigint;
   readonly namespace: string;
   readonly session: Session | undefined;
@@ -240,7 +241,7 @@ export interface CasDeleteRequest {
 
 export interface CasDeleteResponse {
   readonly success: boolean;
-  /** Without success; 0: there is no such key. */
+  /** Set on a mismatch; 0 if the key does not exist. */
   readonly currentVersion: bigint;
 }
 
@@ -248,12 +249,12 @@ export interface GetRequest {
   readonly namespace: string;
   /** At most 1024. */
   readonly keys: readonly Uint8Array[];
-  /** A snapshot; 0: the newest, of each key when it is read. */
+  /** The snapshot timestamp; 0 reads the latest version of each key. */
   readonly at: bigint;
 }
 
 export interface GetResponse {
-  /** In the order of the keys; those that are not there are left out. */
+  /** In request order. Missing keys are omitted. */
   readonly rows: readonly Row[];
 }
 
@@ -261,7 +262,7 @@ export interface PutRequest {
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** The key is gone so many milliseconds later; 0: never. */
+  /** The time to live; 0 for none. */
   readonly ttlMs: bigint;
   readonly session: Session | undefined;
 }
@@ -287,18 +288,18 @@ export interface WriteOp {
     readonly value: boolean;
   } | undefined;
   readonly ttlMs: bigint;
-  /** Done only if the key has this version; 0: only if there is no such key. */
+  /** The version that the key must have; 0 requires that it does not exist. */
   readonly expectedVersion?:
     | bigint
     | undefined;
-  /** Instead of ttl_ms: when the key expires, as a read returned it. */
+  /** An absolute expiry time, as returned by a read, instead of ttl_ms. */
   readonly expiresMs?: bigint | undefined;
 }
 
-/** Atomic within each region, not beyond: transactions are. */
+/** Atomic per region only. Use a transaction for atomicity across regions. */
 export interface BatchRequest {
   readonly namespace: string;
-  /** At most 10240, no key twice. */
+  /** At most 10240, with distinct keys. */
   readonly ops: readonly WriteOp[];
   readonly session: Session | undefined;
 }
@@ -307,9 +308,9 @@ export interface BatchResponse {
   readonly parts: readonly BatchPart[];
 }
 
-/** What became of the operations that one region held. */
+/** The outcome of the operations in one region. */
 export interface BatchPart {
-  /** Positions in the request. */
+  /** Indexes into the request. */
   readonly ops: readonly number[];
   readonly outcome:
     | { readonly $case: "written"; readonly value: Written }
@@ -322,45 +323,45 @@ export interface Written {
   readonly version: bigint;
 }
 
-/** Nothing of the part was written: the versions found, in the order of its operations; 0: no such key. */
+/** Nothing in this part was written. Holds the current version for each operation; 0 for a missing key. */
 export interface Mismatch {
   readonly versions: readonly bigint[];
 }
 
 export interface Failure {
-  /** The word that a status would have had in its text. */
+  /** The same reason as in a status message. */
   readonly reason: string;
   readonly text: string;
 }
 
 export interface ScanRequest {
   readonly namespace: string;
-  /** Included. */
+  /** Inclusive. */
   readonly startKey: Uint8Array;
-  /** Not included; empty: to the end. */
+  /** Exclusive. Empty means unbounded. */
   readonly endKey: Uint8Array;
-  /** 0: 100. At most 10240. A page of large rows may be shorter. */
+  /** Default 100, maximum 10240. A page of large rows may be shorter. */
   readonly limit: number;
-  /** From the end of the range to its start. */
+  /** Scan in descending order. */
   readonly reverse: boolean;
   readonly keysOnly: boolean;
-  /** A snapshot; 0: the newest, of each region when it is read. */
+  /** The snapshot timestamp; 0 reads the latest state of each region. */
   readonly at: bigint;
 }
 
 export interface ScanResponse {
   readonly rows: readonly Row[];
   readonly hasMore: boolean;
-  /** The start_key to go on with; of a reverse scan the end_key. */
+  /** The start_key of the next page, or its end_key in a reverse scan. */
   readonly nextKey: Uint8Array;
 }
 
 export interface DeleteRangeRequest {
   readonly namespace: string;
   readonly startKey: Uint8Array;
-  /** Empty: to the end. */
+  /** Empty means unbounded. */
   readonly endKey: Uint8Array;
-  /** Keys to delete in this call; 0: 10240. */
+  /** The maximum number of keys to delete in this request. Default 10240. */
   readonly limit: number;
 }
 
@@ -374,14 +375,14 @@ export interface ChecksumRequest {
   readonly namespace: string;
   readonly startKey: Uint8Array;
   readonly endKey: Uint8Array;
-  /** A snapshot; 0: one of now. */
+  /** The snapshot timestamp; 0 for now. */
   readonly at: bigint;
 }
 
 export interface ChecksumResponse {
   readonly rows: bigint;
   readonly bytes: bigint;
-  /** The same for the same rows, however they are cut into regions. */
+  /** Independent of region boundaries. */
   readonly hash: bigint;
   readonly at: bigint;
 }
@@ -389,42 +390,43 @@ export interface ChecksumResponse {
 export interface WatchRequest {
   readonly namespace: string;
   readonly startKey: Uint8Array;
-  /** Empty: to the end. */
+  /** Empty means unbounded. */
   readonly endKey: Uint8Array;
   /**
-   * Changes committed later than this: a timestamp of a read, or `resolved` of an earlier stream; 0: from now on. Below the
-   * safe point OUT_OF_RANGE: read a snapshot, and watch from that.
+   * Start after this timestamp, such as that of a read or an earlier stream's `resolved`; 0 for now. A timestamp
+   * below the safe point fails with OUT_OF_RANGE: read a new snapshot and watch from it.
    */
   readonly since: bigint;
   readonly keysOnly: boolean;
-  /** With what each key was before. */
+  /** Include each key's previous row. */
   readonly previous: boolean;
-  /** Where nothing changes, `resolved` goes on about so often; 0: 1000. 100 to 10000. */
+  /** The approximate interval at which `resolved` advances when idle. Default 1000, range 100 to 10000. */
   readonly progressMs: number;
   /**
-   * Changes later than `resolved` are kept for so long, even if the client is away; 0: as long as all versions are.
+   * Retain changes after `resolved` for this long, even while the client is disconnected; 0 for the normal
+   * retention.
    * At most 3600000.
    */
   readonly holdMs: number;
 }
 
 export interface WatchResponse {
-  /** At first none. Across regions in no order. */
+  /** Empty in the first response. Not ordered across regions. */
   readonly changes: readonly Change[];
-  /** All changes up to here were told: the `since` to come back with. What is later may come again then. */
+  /** All changes up to this timestamp have been sent. Resuming with it as `since` may repeat later changes. */
   readonly resolved: bigint;
 }
 
-/** No change tells that a key has expired: that is told with its put. */
+/** Expiry produces no change. A put carries its expiry time instead. */
 export interface Change {
   readonly action: Change_Action;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** When it was committed. */
+  /** The commit timestamp. */
   readonly version: bigint;
-  /** Milliseconds since 1970; 0: never. */
+  /** The expiry time in Unix milliseconds; 0 for none. */
   readonly expiresMs: bigint;
-  /** Where it was asked for and there was one. */
+  /** Set if it was requested and the key existed. */
   readonly previous: Row | undefined;
 }
 
@@ -453,10 +455,10 @@ export interface Mutation {
 
 export const Mutation_Action = {
   PUT: 0,
-  /** INSERT - A put of what must not be there. */
+  /** INSERT - A put that requires that the key does not exist. */
   INSERT: 1,
   DELETE: 2,
-  /** LOCK - Makes sure that nobody else writes the key. */
+  /** LOCK - Makes the commit fail if another transaction writes the key. */
   LOCK: 3,
 } as const;
 
@@ -470,17 +472,17 @@ export namespace Mutation_Action {
 }
 
 export interface CommitRequest {
-  /** Of this transaction alone: a second commit under it is taken for the first one come again. */
+  /** Identifies the transaction: a second commit with the same start is treated as a retry. */
   readonly start: bigint;
-  /** At most 10240, no key twice. */
+  /** At most 10240, with distinct keys. */
   readonly mutations: readonly Mutation[];
 }
 
 export interface CommitResponse {
   readonly committed: boolean;
-  /** Of all that it wrote. */
+  /** The commit timestamp, which is the version of all written keys. */
   readonly version: bigint;
-  /** Set when it was not committed: nothing of it is there, nor will be. */
+  /** Set if the transaction was aborted, in which case none of its writes take effect. */
   readonly aborted: Aborted | undefined;
 }
 
@@ -488,9 +490,9 @@ export interface Aborted {
   /** conflict, exists, locked, rolled-back or failed. */
   readonly reason: string;
   readonly text: string;
-  /** Empty: none in particular. */
+  /** Empty if no particular key caused the abort. */
   readonly key: Uint8Array;
-  /** The same from a new start may succeed. */
+  /** Whether a retry with a new start timestamp may succeed. */
   readonly again: boolean;
 }
 
@@ -505,12 +507,12 @@ export interface Namespace {
   /** 0: no limit. */
   readonly maxBytes: bigint;
   readonly maxKeys: bigint;
-  /** On its way to the other mode; what that waits for. Empty: it is not. */
+  /** The progress of a mode change; empty if there is none. */
   readonly doing: string;
 }
 
 export interface NamespacesRequest {
-  /** Empty: all. */
+  /** Empty for all namespaces. */
   readonly name: string;
 }
 
@@ -527,7 +529,7 @@ export interface CreateNamespaceResponse {
   readonly namespace: Namespace | undefined;
 }
 
-/** All its data goes. */
+/** Deletes all data of the namespace. */
 export interface DropNamespaceRequest {
   readonly name: string;
 }
@@ -536,7 +538,7 @@ export interface DropNamespaceResponse {
 }
 
 export interface GetModeRequest {
-  /** Empty: `default`. */
+  /** Empty means `default`. */
   readonly namespace: string;
 }
 
@@ -554,11 +556,11 @@ export interface UpdateNamespaceModeRequest {
 export interface NamespaceModeInfo {
   readonly namespace: string;
   readonly id: number;
-  /** That it has; of a change under way, until that is over. */
+  /** The current mode. It changes only when a mode change completes. */
   readonly mode: string;
-  /** It came to be when it was first used. */
+  /** Whether the namespace was created on first use. */
   readonly fromDefault: boolean;
-  /** What a change under way waits for; empty: there is none. */
+  /** The progress of a mode change; empty if there is none. */
   readonly doing: string;
 }
 
@@ -571,11 +573,11 @@ export interface ListNamespaceModesResponse {
 
 export interface LimitNamespaceRequest {
   readonly name: string;
-  /** 0: no limit. Puts beyond it are refused with the reason `quota`; deletes never are. */
+  /** 0 for no limit. Puts over the limit fail with the reason `quota`; deletes are always accepted. */
   readonly maxBytes?:
     | bigint
     | undefined;
-  /** Counts versions: what was overwritten or deleted counts until it is collected. */
+  /** Includes overwritten and deleted versions until they are garbage-collected. */
   readonly maxKeys?: bigint | undefined;
 }
 
@@ -592,48 +594,48 @@ export interface Peer {
 export interface Region {
   readonly id: bigint;
   readonly namespaceId: number;
-  /** Included. */
+  /** Inclusive. */
   readonly startKey: Uint8Array;
-  /** Not included; empty: to the end. */
+  /** Exclusive. Empty means unbounded. */
   readonly endKey: Uint8Array;
-  /** Grows with changes of the range. */
+  /** Increases when the range changes. */
   readonly version: bigint;
-  /** Grows with changes of the peers. */
+  /** Increases when the peers change. */
   readonly confVer: bigint;
   readonly peers: readonly Peer[];
-  /** Empty: not known. */
+  /** Empty if unknown. */
   readonly leader: string;
   readonly term: bigint;
   /** Approximate. */
   readonly bytes: bigint;
   readonly keys: bigint;
-  /** A second. */
+  /** Per second. */
   readonly writes: bigint;
   readonly reads: bigint;
-  /** What is being done with it; empty: nothing. */
+  /** The operation in progress; empty if there is none. */
   readonly doing: string;
 }
 
 export interface RegionsRequest {
-  /** Without it, regions of all namespaces. */
+  /** If unset, lists the regions of all namespaces. */
   readonly namespace?:
     | string
     | undefined;
-  /** Ids from here on. */
+  /** The lowest region id to return. */
   readonly from: bigint;
-  /** 0: 100. At most 1024. */
+  /** Default 100, maximum 1024. */
   readonly limit: number;
 }
 
 export interface RegionsResponse {
   readonly regions: readonly Region[];
-  /** The `from` to go on with; 0: that was all. */
+  /** The `from` of the next page; 0 on the last page. */
   readonly next: bigint;
 }
 
 export interface SplitRequest {
   readonly region: bigint;
-  /** Where; none: in the middle, by the region's own samples. */
+  /** The split keys. If empty, the region splits at its sampled midpoint. */
   readonly keys: readonly Uint8Array[];
 }
 
@@ -653,7 +655,7 @@ export interface MergeRequest {
   readonly into: bigint;
 }
 
-/** Done or under way, as the region will show. */
+/** The operation has started or finished. List the regions to see its progress. */
 export interface RegionActionResponse {
 }
 
@@ -666,7 +668,7 @@ export interface ExplainResponse {
   readonly verdicts: readonly Verdict[];
 }
 
-/** What one rule of the driver says of a region. */
+/** How one placement rule evaluates a region. */
 export interface Verdict {
   readonly rule: string;
   readonly acts: boolean;
@@ -678,7 +680,7 @@ export interface DigestRequest {
 }
 
 export interface DigestResponse {
-  /** The entry of the region's log as of which all of them were hashed. */
+  /** The log index at which all replicas were hashed. */
   readonly index: bigint;
   readonly replicas: readonly ReplicaDigest[];
 }
@@ -687,11 +689,11 @@ export interface ReplicaDigest {
   readonly store: string;
   readonly learner: boolean;
   readonly state: ReplicaState;
-  /** Of what counts in the hash. */
+  /** Counts only the data that was hashed. */
   readonly rows: bigint;
   readonly bytes: bigint;
   readonly hash: bigint;
-  /** Which record is corrupt, and how. */
+  /** Describes the corrupt record. */
   readonly text: string;
 }
 
@@ -704,7 +706,7 @@ export interface Store {
   readonly leaders: bigint;
   readonly bytes: bigint;
   readonly freeBytes: bigint;
-  /** A second. */
+  /** Per second. */
   readonly writes: bigint;
   readonly reads: bigint;
   readonly labels: { [key: string]: string };
@@ -720,7 +722,7 @@ export interface StoresRequest {
 
 export interface StoresResponse {
   readonly stores: readonly Store[];
-  /** Whose placement driver drives, and in which term. */
+  /** The node and term of the placement driver's leader. */
   readonly driver: string;
   readonly driverEpoch: bigint;
 }
@@ -734,12 +736,12 @@ export interface SetStoreResponse {
 }
 
 export interface TimestampsRequest {
-  /** 0: 1. At most 1048576. More than 1024 need the permission flare:timestamp:reserve. */
+  /** Default 1, maximum 1048576. More than 1024 requires the permission flare:timestamp:reserve. */
   readonly count: number;
 }
 
 export interface TimestampsResponse {
-  /** `first`, `first` + 1, and so on. */
+  /** The first of `count` consecutive timestamps. */
   readonly first: bigint;
   readonly count: number;
 }
@@ -7210,8 +7212,8 @@ export const TimestampsResponse: MessageFns<TimestampsResponse> = {
 };
 
 /**
- * Eventual namespaces only; FAILED_PRECONDITION elsewhere. Any replica answers, with what it has: the last write of a key
- * wins, by a clock that never runs behind what was read or written before. A version tells when a key was written.
+ * For eventual namespaces; others fail with FAILED_PRECONDITION. Any replica serves requests from its local state.
+ * Conflicts are resolved by last-writer-wins on a hybrid logical clock, and a version is the time of the write.
  */
 export type KvRawDefinition = typeof KvRawDefinition;
 export const KvRawDefinition = {
@@ -7250,7 +7252,7 @@ export const KvRawDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Those keys that are there. */
+    /** Returns the keys that exist. */
     rawBatchGet: {
       name: "RawBatchGet",
       requestType: RawBatchGetRequest as typeof RawBatchGetRequest,
@@ -7259,7 +7261,7 @@ export const KvRawDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Each key for itself. */
+    /** Not atomic. */
     rawBatchWrite: {
       name: "RawBatchWrite",
       requestType: RawBatchWriteRequest as typeof RawBatchWriteRequest,
@@ -7271,7 +7273,7 @@ export const KvRawDefinition = {
   },
 } as const;
 
-/** Strong namespaces only; FAILED_PRECONDITION elsewhere. Linearizable. */
+/** For strong namespaces; others fail with FAILED_PRECONDITION. Linearizable. */
 export type KvCasDefinition = typeof KvCasDefinition;
 export const KvCasDefinition = {
   name: "KvCas",
@@ -7312,7 +7314,7 @@ export const KvCasDefinition = {
   },
 } as const;
 
-/** All that strong namespaces can do with single keys, batches and ranges. */
+/** Single-key, batch and range operations on strong namespaces. */
 export type KvDefinition = typeof KvDefinition;
 export const KvDefinition = {
   name: "Kv",
@@ -7374,7 +7376,7 @@ export const KvDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Changes as they come, until the client ends it: each at least once, each key's in their order. */
+    /** Streams changes until the client cancels. Delivery is at least once, and in order per key. */
     watch: {
       name: "Watch",
       requestType: WatchRequest as typeof WatchRequest,
@@ -7387,8 +7389,8 @@ export const KvDefinition = {
 } as const;
 
 /**
- * Snapshot isolation over strong namespaces. Nothing is kept for a transaction before its commit: a client draws a start,
- * reads at it, and sends all it wants to write at once.
+ * Snapshot isolation over strong namespaces. The server keeps no state before the commit: a client gets a start
+ * timestamp, reads at it, and sends all its writes in one request.
  */
 export type TxnDefinition = typeof TxnDefinition;
 export const TxnDefinition = {
@@ -7430,7 +7432,7 @@ export const TxnDefinition = {
   },
 } as const;
 
-/** Namespaces, regions, stores and time. */
+/** Namespaces, regions, stores and timestamps. */
 export type AdminDefinition = typeof AdminDefinition;
 export const AdminDefinition = {
   name: "Admin",
@@ -7460,7 +7462,7 @@ export const AdminDefinition = {
       responseStream: false,
       options: {},
     },
-    /** What is not given stays as it is. */
+    /** Omitted limits are unchanged. */
     limitNamespace: {
       name: "LimitNamespace",
       requestType: LimitNamespaceRequest as typeof LimitNamespaceRequest,
@@ -7478,8 +7480,8 @@ export const AdminDefinition = {
       options: {},
     },
     /**
-     * Begun when it returns: the change goes on while the namespace is used, writes wait for a moment. The mode it has
-     * calls a change off that has not come to carrying rows.
+     * Starts an online mode change, during which writes pause briefly. Setting the current mode cancels a change that
+     * has not begun converting rows.
      */
     updateNamespaceMode: {
       name: "UpdateNamespaceMode",
@@ -7529,7 +7531,7 @@ export const AdminDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The region becomes part of its neighbour, which keeps its id. */
+    /** Merges a region into an adjacent one, which keeps its id. */
     merge: {
       name: "Merge",
       requestType: MergeRequest as typeof MergeRequest,
@@ -7546,7 +7548,7 @@ export const AdminDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Each replica reads its own disk. */
+    /** Each replica hashes its data on disk. */
     digest: {
       name: "Digest",
       requestType: DigestRequest as typeof DigestRequest,

@@ -5,34 +5,34 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 /**
- * Who did what. Each node has a chain of its own for decisions and tokens; administrative changes share one.
- * Statuses have the text `iam: REASON: sentence`.
+ * The audit log. Each node has its own hash chain for decisions and tokens, and administrative changes share one.
+ * Status messages have the form `iam: REASON: text`.
  */
 
 export interface ListAuditRequest {
-  /** Whose chain; empty: that of the node that answers. `admin`: administrative changes. */
+  /** The chain's node, or `admin` for administrative changes. Empty for the node that serves the request. */
   readonly node: string;
-  /** What is not said may be any. */
+  /** Unset fields match everything. */
   readonly filter:
     | AuditFilter
     | undefined;
-  /** From the newest to the oldest; otherwise in the order in which they were noted. */
+  /** List the newest records first, instead of the oldest. */
   readonly newestFirst: boolean;
-  /** The first to look at, in that order; 0: where it begins. */
+  /** The record number to start at; 0 for the first in the requested order. */
   readonly from: bigint;
-  /** At most 1000; 0: 100. */
+  /** Default 100, maximum 1000. */
   readonly limit: number;
 }
 
 export interface AuditFilter {
-  /** Milliseconds since 1970: from then on, and before then; 0: always. */
+  /** Unix milliseconds. The start is inclusive and the end exclusive; 0 means unbounded. */
   readonly fromMs: bigint;
   readonly toMs: bigint;
   /** authn, authz, token, admin or audit. */
   readonly kind: string;
-  /** `user/ada`. */
+  /** Such as `user/ada`. */
   readonly principal: string;
-  /** A pattern: `service:resource:verb`, with stars for parts. */
+  /** A `service:resource:verb` pattern, in which `*` matches a segment. */
   readonly action: string;
   /** allowed, denied or failed. */
   readonly outcome: string;
@@ -40,39 +40,39 @@ export interface AuditFilter {
 
 export interface ListAuditResponse {
   readonly records: readonly AuditRecord[];
-  /** Numbers of records that cannot be read any more: `plasma iam audit verify` has more to say. */
+  /** The numbers of unreadable records. See `plasma iam audit verify`. */
   readonly damaged: readonly bigint[];
-  /** Where to go on; 0: that was all. */
+  /** The `from` of the next page; 0 on the last page. */
   readonly next: bigint;
-  /** Whose chain it is. */
+  /** The chain's node. */
   readonly node: string;
 }
 
 export interface AuditRecord {
-  /** Its place in the chain, from 1 on. */
+  /** The position in the chain, starting at 1. */
   readonly number: bigint;
-  /** Milliseconds since 1970, by the clock of the node. */
+  /** Unix milliseconds, by the node's clock. */
   readonly atMs: bigint;
   readonly kind: string;
-  /** `user/ada`; empty: nobody known. */
+  /** Such as `user/ada`; empty if unauthenticated. */
   readonly principal: string;
   readonly action: string;
-  /** `key/greeting`; empty: nothing in particular. */
+  /** Such as `key/greeting`; empty if there is no specific resource. */
   readonly resource: string;
-  /** Of a range: the first behind it. */
+  /** The exclusive end of a range. */
   readonly resourceEnd?: string | undefined;
   readonly org: string;
   readonly project: string;
   readonly outcome: string;
   readonly reason: string;
-  /** What decided: a binding or a guardrail, and the role that it gave. */
+  /** The deciding binding or guardrail, and the role that it granted. */
   readonly rule: string;
   readonly role: string;
-  /** Of the policy. */
+  /** The policy revision. */
   readonly revision: bigint;
-  /** The address it came from. */
+  /** The client's address. */
   readonly source: string;
-  /** So many equal ones, the last of them at `until_ms`. */
+  /** The number of identical events that this record represents. The last one was at `until_ms`. */
   readonly count: bigint;
   readonly untilMs: bigint;
   readonly details: { [key: string]: string };
@@ -92,9 +92,9 @@ export interface ListChainsResponse {
 
 export interface AuditChain {
   readonly node: string;
-  /** Of its data directory: a disk that was lost took its chain along, and this tells of it. */
+  /** The incarnation of the node's data directory. A new one shows that an earlier chain was lost with its disk. */
   readonly incarnation: string;
-  /** How far it was, and when. */
+  /** The position and time of the checkpoint. */
   readonly signed: bigint;
   readonly signedMs: bigint;
 }
@@ -896,7 +896,7 @@ export const IamAuditDefinition = {
   name: "IamAudit",
   fullName: "iam.v1.IamAudit",
   methods: {
-    /** One page of one chain. It may hold fewer than asked, even none, while there is more behind it. */
+    /** Returns one page of one chain. A page may be short, or even empty, without being the last. */
     listAudit: {
       name: "ListAudit",
       requestType: ListAuditRequest as typeof ListAuditRequest,
@@ -905,7 +905,7 @@ export const IamAuditDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Every chain that there is or was, as its node signed it last. */
+    /** Lists all current and former chains, each at its last signed checkpoint. */
     listChains: {
       name: "ListChains",
       requestType: ListChainsRequest as typeof ListChainsRequest,

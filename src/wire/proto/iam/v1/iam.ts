@@ -5,10 +5,12 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 /**
- * IAM's API: who may do what. Any node answers.
+ * The IAM API: authorization and policy administration. Any node serves it.
  *
- * An id begins with where its record lives: `ada` is the system's, `acme/ci` org acme's, `acme/shop/deployer` project shop's.
- * Every status has the text `iam: REASON: sentence`. Only after the reason `undetermined` a change may have been made.
+ * An id starts with the scope of its record: `ada` belongs to the system, `acme/ci` to the org acme, and
+ * `acme/shop/deployer` to its project shop.
+ * Status messages have the form `iam: REASON: text`. A failed change may have been applied only if the reason is
+ * `undetermined`.
  */
 
 export const PrincipalKind = {
@@ -16,7 +18,7 @@ export const PrincipalKind = {
   USER: 1,
   SERVICE_ACCOUNT: 2,
   GROUP: 3,
-  /** FEDERATED - `issuer#subject`, without a record here. */
+  /** FEDERATED - `issuer#subject`. Has no record in the cluster. */
   FEDERATED: 4,
 } as const;
 
@@ -53,7 +55,7 @@ export interface ResourceRef {
   readonly ownerId: string;
   readonly labels: { [key: string]: string };
   readonly attributes: { [key: string]: Scalar };
-  /** Of a range: where it ends, itself not in it; empty: nowhere. All of the range is asked about. */
+  /** If set, the request covers the entire range up to this exclusive end. Empty means unbounded. */
   readonly end?: string | undefined;
 }
 
@@ -75,10 +77,10 @@ export interface Scalar {
     | undefined;
 }
 
-/** Believed only if the caller may `iam:decision:ask`; of others address and time are those of their call. */
+/** Trusted only if the caller has `iam:decision:ask`. Otherwise the request's own address and time are used. */
 export interface AuthzContext {
   readonly sourceIp: string;
-  /** Seconds since 1970; 0: now. */
+  /** Unix seconds; 0 for now. */
   readonly timestamp: bigint;
   readonly httpMethod: string;
   readonly requestPath: string;
@@ -91,11 +93,11 @@ export interface AuthzContext_MetadataEntry {
   readonly value: string;
 }
 
-/** How new the policy must be. Empty: as this node has it, at most `iam.maxStaleness` old. */
+/** The required policy freshness. By default, the node's local policy is used, at most `iam.maxStaleness` old. */
 export interface Consistency {
   /** Decide at this revision or a later one. */
   readonly atLeast: bigint;
-  /** Decide at a revision that no change which was answered before the question is missing from. */
+  /** Decide at a revision that includes every change acknowledged before the request. */
   readonly full: boolean;
 }
 
@@ -112,17 +114,17 @@ export interface AuthorizeRequest {
 
 export interface AuthorizeResponse {
   readonly allowed: boolean;
-  /** Of a refusal: guardrail, denied, token-ceiling, no-permission or malformed. */
+  /** For a denial: guardrail, denied, token-ceiling, no-permission or malformed. */
   readonly reason: string;
   readonly matchedBinding: string;
   readonly matchedRole: string;
-  /** Of the policy that decided. */
+  /** The policy revision of the decision. */
   readonly revision: bigint;
 }
 
 export interface BatchAuthorizeRequest {
   readonly requests: readonly AuthorizeRequest[];
-  /** For all of them; theirs must be empty. */
+  /** Applies to all requests, which must not set their own. */
   readonly consistency: Consistency | undefined;
 }
 
@@ -134,9 +136,9 @@ export interface ExplainResponse {
   readonly decision:
     | AuthorizeResponse
     | undefined;
-  /** In the order in which they count. */
+  /** In order of precedence. */
   readonly considered: readonly ConsideredRule[];
-  /** A sentence for each way to another answer. */
+  /** One sentence for each change that would alter the decision. */
   readonly changes: readonly string[];
 }
 
@@ -147,12 +149,12 @@ export interface ConsideredRule {
   readonly scope:
     | Scope
     | undefined;
-  /** Whom a binding names: the principal, or a group that it is in. */
+  /** The binding's subject: the principal, or one of its groups. */
   readonly principal: PrincipalRef | undefined;
   readonly role: string;
-  /** fits, or what did not: action, resource, condition, expired. */
+  /** `fits`, or what did not match: action, resource, condition or expired. */
   readonly verdict: string;
-  /** What its conditions read and nobody knows. */
+  /** Condition attributes that the request did not supply. */
   readonly missing: readonly string[];
 }
 
@@ -162,7 +164,7 @@ export interface WhoCanRequest {
   readonly context:
     | AuthzContext
     | undefined;
-  /** At most 1000; 0: 100. A page may hold fewer, even none, and not be the last. */
+  /** Default 100, maximum 1000. A page may be short, or even empty, without being the last. */
   readonly pageSize: number;
   readonly pageToken: string;
   readonly consistency: Consistency | undefined;
@@ -170,7 +172,7 @@ export interface WhoCanRequest {
 
 export interface WhoCanResponse {
   readonly principals: readonly PrincipalRef[];
-  /** Empty: that was all. */
+  /** Empty on the last page. */
   readonly nextPageToken: string;
   readonly revision: bigint;
 }
@@ -180,7 +182,7 @@ export interface WhatCanRequest {
   readonly resource:
     | ResourceRef
     | undefined;
-  /** At most 1000; 0: 100. A page may hold more, so that all is in it that its last binding gives. */
+  /** Default 100, maximum 1000. A page may be longer, to include all permissions of its last binding. */
   readonly pageSize: number;
   readonly pageToken: string;
   readonly consistency: Consistency | undefined;
@@ -188,9 +190,9 @@ export interface WhatCanRequest {
 
 export interface WhatCanResponse {
   readonly held: readonly HeldPermission[];
-  /** They bound all of it. */
+  /** The guardrails that limit these permissions. */
   readonly guardrails: readonly string[];
-  /** Empty: that was all. */
+  /** Empty on the last page. */
   readonly nextPageToken: string;
   readonly revision: bigint;
 }
@@ -203,7 +205,7 @@ export interface HeldPermission {
   readonly permission:
     | Permission
     | undefined;
-  /** Besides the permission's own. */
+  /** The binding's condition, in addition to the permission's own. */
   readonly condition: Condition | undefined;
 }
 
@@ -213,7 +215,7 @@ export interface SimulateRequest {
 }
 
 export interface SimulateResponse {
-  /** One for each question. */
+  /** One per request. */
   readonly answers: readonly SimulatedAnswer[];
 }
 
@@ -229,7 +231,7 @@ export interface WatchPolicyResponse {
   readonly revision: bigint;
 }
 
-/** Where something holds: nothing named is the system. */
+/** A scope in the resource hierarchy. An empty scope is the system. */
 export interface Scope {
   readonly org: string;
   readonly project: string;
@@ -242,14 +244,14 @@ export interface ResourceName {
 }
 
 export interface Permission {
-  /** `compute:vm:*`: a star stands for one part, a last one for the rest. */
+  /** Such as `compute:vm:*`. A `*` matches one segment, or all remaining ones at the end. */
   readonly actions: readonly string[];
-  /** `kind/id`, `kind/beginning*`, `kind/*` or `*`. None: `*`. */
+  /** `kind/id`, `kind/prefix*`, `kind/*` or `*`. Default `*`. */
   readonly resources: readonly string[];
   readonly condition: Condition | undefined;
 }
 
-/** A tree that always ends. What is not known makes an allow not hold, and a deny hold. */
+/** A finite expression tree. If an attribute is unknown, an allow does not apply and a deny does. */
 export interface Condition {
   readonly node:
     | { readonly $case: "all"; readonly value: Conditions }
@@ -264,7 +266,7 @@ export interface Conditions {
 }
 
 export interface Test {
-  /** `principal.id`, `resource.label.env`, `request.ip` and their like. */
+  /** Such as `principal.id`, `resource.label.env` or `request.ip`. */
   readonly key: string;
   /**
    * string-equals, string-in, string-like, ip-in: `texts`. number-equals, -below, -above, date-before, date-after (in
@@ -277,7 +279,7 @@ export interface Test {
   readonly minutes: TimeOfDay | undefined;
 }
 
-/** Minutes of the day, in a zone so many minutes east of Greenwich; the end may lie before the beginning. */
+/** Minutes since midnight, in a zone `east` minutes ahead of UTC. The range may wrap around midnight. */
 export interface TimeOfDay {
   readonly from: number;
   readonly to: number;
@@ -293,7 +295,7 @@ export interface Project {
   /** `acme/shop`. */
   readonly id: string;
   readonly title: string;
-  /** What the cluster keeps for it, as patterns: `key/acme/shop/*` of Chainfire, `namespace/acme-shop` of FlareDB. */
+  /** Patterns of the resources that the project owns, such as `key/acme/shop/*` or `namespace/acme-shop`. */
   readonly resources: readonly string[];
 }
 
@@ -301,9 +303,9 @@ export interface User {
   readonly id: string;
   readonly title: string;
   readonly disabled: boolean;
-  /** It is gone, and its id is never used again. */
+  /** A deleted account's id is never reused. */
   readonly deleted: boolean;
-  /** Of a disabled account. See `Guardrail.imposed_by`. */
+  /** Set on a disabled account. See `Guardrail.imposed_by`. */
   readonly imposedBy?: string | undefined;
 }
 
@@ -312,7 +314,7 @@ export interface ServiceAccount {
   readonly title: string;
   readonly disabled: boolean;
   readonly deleted: boolean;
-  /** Of a disabled account. See `Guardrail.imposed_by`. */
+  /** Set on a disabled account. See `Guardrail.imposed_by`. */
   readonly imposedBy?: string | undefined;
 }
 
@@ -324,30 +326,30 @@ export interface Group {
 }
 
 export interface Role {
-  /** `ProjectAdmin`; one of an org's own is `acme/storage-operator`. */
+  /** Such as `ProjectAdmin`, or `acme/storage-operator` for a custom role of an org. */
   readonly id: string;
   readonly title: string;
   readonly permissions: readonly Permission[];
-  /** It comes with the program and cannot be changed. */
+  /** Built-in roles cannot be changed. */
   readonly builtIn: boolean;
 }
 
 export interface Binding {
-  /** Begins with org and project of the scope; may be left empty when it is created. */
+  /** Starts with the org and project of the scope. Generated if empty on creation. */
   readonly id: string;
   readonly principal: PrincipalRef | undefined;
   readonly role: string;
   readonly scope:
     | Scope
     | undefined;
-  /** Unspecified: allow. */
+  /** Defaults to allow. */
   readonly effect: Effect;
   readonly condition:
     | Condition
     | undefined;
-  /** Milliseconds since 1970; 0: never. */
+  /** The expiry time in Unix milliseconds; 0 for none. */
   readonly expiresAtMs: bigint;
-  /** Of a deny. See `Guardrail.imposed_by`. */
+  /** Set on a deny. See `Guardrail.imposed_by`. */
   readonly imposedBy?:
     | string
     | undefined;
@@ -355,13 +357,13 @@ export interface Binding {
   readonly breakGlass?: boolean | undefined;
 }
 
-/** What nobody below a scope may do, whatever is bound there. */
+/** A restriction on all principals within a scope, which overrides bindings. */
 export interface Guardrail {
   readonly id: string;
   readonly scope:
     | Scope
     | undefined;
-  /** Forbids all but what is permitted here; without, forbids what is. */
+  /** If set, forbids everything except these permissions. Otherwise forbids these permissions. */
   readonly ceiling: boolean;
   readonly permissions: readonly Permission[];
   /**
@@ -372,7 +374,7 @@ export interface Guardrail {
 }
 
 export interface Record {
-  /** Of its last change; 0 for what is built in. */
+  /** The revision of the last change; 0 for built-in records. */
   readonly revision: bigint;
   readonly of:
     | { readonly $case: "org"; readonly value: Org }
@@ -394,16 +396,16 @@ export interface GetRequest {
 
 export interface ListRequest {
   readonly kind: string;
-  /** Only what lives in this org, or in this project: `acme`, `acme/shop`. */
+  /** Limits the list to an org or project, such as `acme` or `acme/shop`. */
   readonly within: string;
-  /** At most 1000; 0: 100. */
+  /** Default 100, maximum 1000. */
   readonly pageSize: number;
   readonly pageToken: string;
 }
 
 export interface ListResponse {
   readonly records: readonly Record[];
-  /** Empty: that was all. */
+  /** Empty on the last page. */
   readonly nextPageToken: string;
   readonly revision: bigint;
 }
@@ -411,10 +413,10 @@ export interface ListResponse {
 export interface Operation {
   readonly does:
     | //
-    /** It must not be there yet. */
+    /** The record must not exist. */
     { readonly $case: "create"; readonly value: Record }
     | //
-    /** Takes the place of what is there. A revision other than 0 must be the one it has. */
+    /** Replaces the record. A nonzero revision must match its current revision. */
     { readonly $case: "update"; readonly value: Record }
     | { readonly $case: "delete"; readonly value: Deletion }
     | undefined;
@@ -423,21 +425,21 @@ export interface Operation {
 export interface Deletion {
   readonly kind: string;
   readonly id: string;
-  /** Other than 0: the one that the record must have. */
+  /** If nonzero, must match the record's current revision. */
   readonly revision: bigint;
 }
 
 export interface ChangeRequest {
   /** 1 to 200. */
   readonly operations: readonly Operation[];
-  /** For the audit. */
+  /** Recorded in the audit log. */
   readonly reason: string;
 }
 
 export interface ChangeResponse {
-  /** As they are now, one for each operation that left one. */
+  /** The resulting records, one per create or update. */
   readonly records: readonly Record[];
-  /** From which on the change is there: for `Consistency.at_least`. */
+  /** The revision of the change, for use in `Consistency.at_least`. */
   readonly revision: bigint;
 }
 
@@ -3972,7 +3974,10 @@ export const ChangeResponse: MessageFns<ChangeResponse> = {
   },
 };
 
-/** Decisions. Everybody may ask about himself; about others, who may `iam:decision:ask` at the resource. */
+/**
+ * Authorization decisions. A caller may always check its own access. Checking another principal requires
+ * `iam:decision:ask` on the resource.
+ */
 export type IamAuthzDefinition = typeof IamAuthzDefinition;
 export const IamAuthzDefinition = {
   name: "IamAuthz",
@@ -3986,7 +3991,7 @@ export const IamAuthzDefinition = {
       responseStream: false,
       options: {},
     },
-    /** At most 1000, 20 of them about ranges, all decided at one revision, answered in their order. */
+    /** At most 1000 requests, of which 20 may be ranges. All are decided at one revision, and returned in order. */
     batchAuthorize: {
       name: "BatchAuthorize",
       requestType: BatchAuthorizeRequest as typeof BatchAuthorizeRequest,
@@ -3995,7 +4000,7 @@ export const IamAuthzDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Every rule that was considered, and what would change the answer. */
+    /** Returns every rule that was considered, and what would change the decision. */
     explain: {
       name: "Explain",
       requestType: AuthorizeRequest as typeof AuthorizeRequest,
@@ -4004,7 +4009,7 @@ export const IamAuthzDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Everybody who may; groups are told as their members. */
+    /** Lists the principals that are allowed, with groups expanded to their members. */
     whoCan: {
       name: "WhoCan",
       requestType: WhoCanRequest as typeof WhoCanRequest,
@@ -4013,7 +4018,7 @@ export const IamAuthzDefinition = {
       responseStream: false,
       options: {},
     },
-    /** All that a principal holds on the way to a resource. */
+    /** Lists a principal's permissions in all scopes that contain a resource. */
     whatCan: {
       name: "WhatCan",
       requestType: WhatCanRequest as typeof WhatCanRequest,
@@ -4022,7 +4027,7 @@ export const IamAuthzDefinition = {
       responseStream: false,
       options: {},
     },
-    /** What questions would be answered if changes were made. Nothing is changed. */
+    /** Evaluates requests against proposed changes, without applying them. */
     simulate: {
       name: "Simulate",
       requestType: SimulateRequest as typeof SimulateRequest,
@@ -4031,7 +4036,7 @@ export const IamAuthzDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The revision now, and each later one as it comes to this node. */
+    /** Streams the current policy revision, and each later one as this node applies it. */
     watchPolicy: {
       name: "WatchPolicy",
       requestType: WatchPolicyRequest as typeof WatchPolicyRequest,
@@ -4043,7 +4048,7 @@ export const IamAuthzDefinition = {
   },
 } as const;
 
-/** The records that decide. */
+/** Policy records. */
 export type IamAdminDefinition = typeof IamAdminDefinition;
 export const IamAdminDefinition = {
   name: "IamAdmin",
@@ -4057,7 +4062,7 @@ export const IamAdminDefinition = {
       responseStream: false,
       options: {},
     },
-    /** In the order of their ids, built-in roles first. */
+    /** In id order, with built-in roles first. */
     list: {
       name: "List",
       requestType: ListRequest as typeof ListRequest,
@@ -4066,7 +4071,7 @@ export const IamAdminDefinition = {
       responseStream: false,
       options: {},
     },
-    /** All of the operations or none, in their order, with one audit record. */
+    /** Applies the operations atomically and in order, with one audit record. */
     change: {
       name: "Change",
       requestType: ChangeRequest as typeof ChangeRequest,

@@ -5,8 +5,8 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 /**
- * Tokens, and what principals prove themselves with for long. OAuth's routes on the HTTP port do the same and more.
- * Every status has the text `iam: REASON: sentence`.
+ * Tokens and long-lived credentials. The OAuth endpoints on the HTTP port offer a superset of this API.
+ * Status messages have the form `iam: REASON: text`.
  */
 
 export interface IssueTokenRequest {
@@ -19,17 +19,17 @@ export interface IssueTokenRequest {
     { readonly $case: "assertion"; readonly value: string }
     | { readonly $case: "refreshToken"; readonly value: string }
     | //
-    /** An ID token of an issuer that the cluster believes. */
+    /** An ID token from a trusted issuer. */
     { readonly $case: "outsideToken"; readonly value: string }
     | undefined;
-  /** What the token is narrowed to: `compute:vm:* chainfire:kv:read@key/app/*`. Empty: as wide as the proof. */
+  /** Restricts the token, such as `compute:vm:* chainfire:kv:read@key/app/*`. Empty keeps the scope of the proof. */
   readonly scope: string;
 }
 
 export interface IssueTokenResponse {
   readonly accessToken: string;
   readonly expiresInSeconds: number;
-  /** Empty: there is no session to go on with. */
+  /** Empty if the token cannot be refreshed. */
   readonly refreshToken: string;
   readonly scope: string;
 }
@@ -49,28 +49,28 @@ export interface WhoAmIResponse {
   readonly principal: string;
   /** token, api-key, certificate or bootstrap. */
   readonly method: string;
-  /** Milliseconds since 1970; 0: never. */
+  /** The expiry time in Unix milliseconds; 0 for none. */
   readonly expiresMs: bigint;
   readonly scope: string;
-  /** The cluster, as its tokens name it: whom assertions must be for. */
+  /** The cluster's token issuer, which is the required audience of assertions. */
   readonly issuer: string;
 }
 
 export interface CreateCredentialRequest {
   /** `service-account/ci`. */
   readonly principal: string;
-  /** Where it is used, for people. */
+  /** A human-readable description. */
   readonly label: string;
   readonly scope: string;
-  /** Milliseconds since 1970; 0: never. */
+  /** The expiry time in Unix milliseconds; 0 for none. */
   readonly expiresMs: bigint;
-  /** Of a key pair, whose private half stays where it was made: 32 bytes of Ed25519. Empty: an API key is made. */
+  /** A 32-byte Ed25519 public key to register. If empty, an API key is generated. */
   readonly publicKey: Uint8Array;
 }
 
 export interface CreateCredentialResponse {
   readonly id: string;
-  /** The API key. Nobody will see it again. */
+  /** The API key. It cannot be retrieved again. */
   readonly secret: string;
 }
 
@@ -94,7 +94,7 @@ export interface Credential {
 }
 
 export interface DeleteCredentialRequest {
-  /** Whose it is: only his are looked at. */
+  /** The owner of the credential. */
   readonly principal: string;
   readonly id: string;
 }
@@ -109,23 +109,23 @@ export interface RevokeAllRequest {
 export interface RevokeAllResponse {
 }
 
-/** Its subjects are `federated/ID#SUBJECT` here. */
+/** An external OIDC issuer. Its subjects become `federated/ID#SUBJECT`. */
 export interface Issuer {
   readonly id: string;
-  /** As its tokens say it, byte for byte. */
+  /** Must equal the `iss` claim exactly. */
   readonly issuer: string;
-  /** Whom its tokens must be for: the client's id there. */
+  /** The required audience: this cluster's client id at the issuer. */
   readonly audience: string;
-  /** Empty: `sub`. */
+  /** Defaults to `sub`. */
   readonly subjectClaim: string;
   readonly required: readonly RequiredClaim[];
-  /** `https://host:port` of places inside the house at which it may be reached; all others must be public. */
+  /** Private network origins (`https://host:port`) at which the issuer may be reached. All others must be public. */
   readonly origins: readonly string[];
 }
 
 export interface RequiredClaim {
   readonly claim: string;
-  /** One of them will do. */
+  /** The claim must have one of these values. */
   readonly values: readonly string[];
 }
 
@@ -1419,7 +1419,7 @@ export const IamTokenDefinition = {
   name: "IamToken",
   fullName: "iam.v1.IamToken",
   methods: {
-    /** An access token for whoever the proof in the request tells. Nothing else is asked of him. */
+    /** Exchanges the proof in the request for an access token. Needs no other authentication. */
     issueToken: {
       name: "IssueToken",
       requestType: IssueTokenRequest as typeof IssueTokenRequest,
@@ -1428,7 +1428,7 @@ export const IamTokenDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Whoever has a token may end it; a refresh token takes its whole session along. */
+    /** Any holder of a token may revoke it. Revoking a refresh token ends its session. */
     revokeToken: {
       name: "RevokeToken",
       requestType: RevokeTokenRequest as typeof RevokeTokenRequest,
@@ -1437,7 +1437,7 @@ export const IamTokenDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Who the caller is, as the cluster knows him. */
+    /** Returns the authenticated identity of the caller. */
     whoAmI: {
       name: "WhoAmI",
       requestType: WhoAmIRequest as typeof WhoAmIRequest,
@@ -1449,7 +1449,7 @@ export const IamTokenDefinition = {
   },
 } as const;
 
-/** Long-lived proofs, and issuers whose word counts. */
+/** Long-lived credentials and trusted external issuers. */
 export type IamCredentialsDefinition = typeof IamCredentialsDefinition;
 export const IamCredentialsDefinition = {
   name: "IamCredentials",
@@ -1479,7 +1479,7 @@ export const IamCredentialsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** All that the principal was given until now is void: tokens, sessions, API keys and key pairs. */
+    /** Revokes all existing tokens, sessions, API keys and key pairs of a principal. */
     revokeAll: {
       name: "RevokeAll",
       requestType: RevokeAllRequest as typeof RevokeAllRequest,

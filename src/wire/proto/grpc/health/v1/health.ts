@@ -7,7 +7,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 /** gRPC's standard health service. */
 
 export interface HealthCheckRequest {
-  /** Empty: the server as a whole. */
+  /** Empty for the overall health of the server. */
   readonly service: string;
 }
 
@@ -19,7 +19,7 @@ export const HealthCheckResponse_ServingStatus = {
   UNKNOWN: 0,
   SERVING: 1,
   NOT_SERVING: 2,
-  /** SERVICE_UNKNOWN - Only Watch answers this; Check answers NOT_FOUND. */
+  /** SERVICE_UNKNOWN - Returned by Watch only; Check fails with NOT_FOUND. */
   SERVICE_UNKNOWN: 3,
 } as const;
 

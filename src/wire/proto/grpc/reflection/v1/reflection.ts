@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-/** gRPC's standard reflection service: tools ask a server what it offers. */
+/** gRPC's standard server reflection service. */
 
 export interface ServerReflectionRequest {
   readonly host: string;
@@ -16,7 +16,7 @@ export interface ServerReflectionRequest {
     | { readonly $case: "fileContainingExtension"; readonly value: ExtensionRequest }
     | { readonly $case: "allExtensionNumbersOfType"; readonly value: string }
     | //
-    /** The text does not matter. */
+    /** The value is ignored. */
     { readonly $case: "listServices"; readonly value: string }
     | undefined;
 }
@@ -38,7 +38,7 @@ export interface ServerReflectionResponse {
 }
 
 export interface FileDescriptorResponse {
-  /** The file asked for and all that it imports, as FileDescriptorProto. */
+  /** The requested file and its transitive imports, as serialized FileDescriptorProtos. */
   readonly fileDescriptorProto: readonly Uint8Array[];
 }
 
@@ -56,7 +56,7 @@ export interface ServiceResponse {
 }
 
 export interface ErrorResponse {
-  /** One of gRPC's. */
+  /** A gRPC status code. */
   readonly errorCode: number;
   readonly errorMessage: string;
 }

@@ -1,0 +1,79 @@
+/** Flags and argument parsers shared by several commands. */
+
+import { type Command, Option } from 'commander'
+import { NodeRefused } from '../node/refused.ts'
+import { type CredentialFlags, withCredentialFlags } from './credentials.ts'
+
+export interface ConnectionFlags extends CredentialFlags {
+  readonly endpoints: string
+  readonly token?: string
+}
+
+export const withTokenFlag = (command: Command): Command =>
+  command.addOption(
+    new Option('--token <text>', 'access token or API key (overrides the saved login)').env(
+      'PLASMA_TOKEN',
+    ),
+  )
+
+export function withConnectionFlags(command: Command): Command {
+  const endpoints = new Option('-e, --endpoints <list>', 'comma-separated host:port endpoints')
+  command.addOption(endpoints.env('PLASMA_ENDPOINTS').default('127.0.0.1:2379'))
+  return withCredentialFlags(withTokenFlag(command))
+}
+
+export const parseEndpoints = ({ endpoints }: ConnectionFlags): readonly string[] =>
+  endpoints.split(',').map((each) => each.trim())
+
+/** Accumulates the values of a repeatable option. */
+export const collect = (value: string, before: readonly string[] = []): readonly string[] => [
+  ...before,
+  value,
+]
+
+const ISO_8601 = /^(\d{4}-\d\d-\d\d)(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)?)?$/i
+
+/**
+ * Parses an ISO 8601 date or time into Unix milliseconds, or returns NaN. `Date.parse` alone would
+ * read `5` as May 2001, and February 30 as a day in March.
+ */
+export function parseTime(text: string): number {
+  const [, date] = ISO_8601.exec(text) ?? []
+  const exists = date !== undefined && new Date(date).toJSON()?.startsWith(date)
+  return exists ? Date.parse(text) : Number.NaN
+}
+
+/** Parses a positive decimal number. */
+export function parseNumber(name: string, text: string, max = Number.MAX_SAFE_INTEGER): number {
+  const number = /^(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) ? Number(text) : 0
+  if (number === 0) throw new NodeRefused(`${name} ${text} is not a positive number`)
+  if (number > max) throw new NodeRefused(`${name} ${text} is too large; the maximum is ${max}`)
+  return number
+}
+
+/** Parses a positive integer. */
+export function parseCount(name: string, text: string, max?: number): number {
+  const number = parseNumber(name, text, max)
+  if (!Number.isInteger(number)) throw new NodeRefused(`${name} ${text} is not an integer`)
+  return number
+}
+
+/** Parses seconds into milliseconds. The result is never 0, which would mean no limit. */
+export const parseDurationMs = (name: string, text: string, maxSeconds?: number): number =>
+  Math.max(1, Math.round(1000 * parseNumber(name, text, maxSeconds)))
+
+export function parseUint64(name: string, text: string): bigint {
+  if (!/^\d{1,20}$/.test(text)) throw new NodeRefused(`${name} ${text} is not an unsigned integer`)
+  if (BigInt(text) >= 2n ** 64n) throw new NodeRefused(`${name} ${text} does not fit in 64 bits`)
+  return BigInt(text)
+}
+
+const UNITS = ['', 'k', 'm', 'g', 't']
+
+/** Parses a size such as 4096, 64MiB or 10G. Units are powers of 1024. */
+export function parseSize(name: string, text: string): bigint {
+  const [, digits, unit] = /^(\d{1,15})\s*([kmgt]?)(?:i?b)?$/i.exec(text) ?? []
+  if (digits === undefined)
+    throw new NodeRefused(`${name} ${text} is not a valid size, such as 10GiB`)
+  return BigInt(digits) * 1024n ** BigInt(UNITS.indexOf(unit?.toLowerCase() ?? ''))
+}

@@ -1,0 +1,157 @@
+/**
+ * `flaredb fsck`: has each replica hash its data, and reports corrupt, divergent and unreachable
+ * replicas.
+ */
+
+import type { Command } from 'commander'
+import { createLogUpdate } from 'log-update'
+import colors from 'picocolors'
+import {
+  type FlareClient,
+  type Region,
+  type ReplicaDigest,
+  ReplicaState,
+} from '../../client/flaredb/index.ts'
+import { EXIT, formatSize } from '../output.ts'
+import { type Session, withSession } from './run.ts'
+
+type ReplicaStatus = 'ok' | 'corrupt' | 'differs' | 'behind' | 'disturbed'
+
+interface Checked {
+  readonly replica: ReplicaDigest
+  readonly verdict: ReplicaStatus
+}
+
+const COLUMNS = [
+  ['region', 'right'],
+  ['replica', 'left'],
+  ['index', 'right'],
+  ['rows', 'right'],
+  ['size', 'right'],
+  ['hash', 'left'],
+  ['status', 'left'],
+] as const
+
+/** Attempts for a digest that a split or garbage collection interrupted. */
+const MAX_ATTEMPTS = 4
+/** A mismatch is reported only if it is seen twice. */
+const MISMATCH_ATTEMPTS = 2
+
+export function addFsckCommand(flare: Command): void {
+  flare
+    .command('fsck')
+    .description('Check that the replicas of each region have the same data on disk')
+    .option('--all', 'check all namespaces')
+    .action(withSession(fsck))
+}
+
+async function fsck({ db, namespace, out, options }: Session) {
+  const regions: Region[] = []
+  for await (const region of db.admin.regions(options.all ? undefined : namespace.name)) {
+    regions.push(region)
+  }
+  const render = process.stderr.isTTY && !out.json ? createLogUpdate(process.stderr) : undefined
+  const rows: (readonly unknown[])[] = []
+  let bad = 0
+  let unknown = 0
+  for (const [at, { id }] of regions.entries()) {
+    render?.(` region ${id}: ${at} of ${regions.length} compared`)
+    const { index, checked } = await compare(db, id)
+    for (const { replica, verdict } of checked) {
+      if (verdict === 'corrupt' || verdict === 'differs') bad++
+      else if (verdict !== 'ok') unknown++
+      if (out.json) out.line(objectOf(id, index, { replica, verdict }))
+      else rows.push(rowOf(id, index, { replica, verdict }))
+    }
+  }
+  render?.clear()
+  if (!out.json) {
+    out.table(COLUMNS, rows)
+    out.print(summary(regions.length, rows.length, bad, unknown))
+  }
+  return bad > 0 ? EXIT.damaged : unknown > 0 ? EXIT.unavailable : EXIT.ok
+}
+
+async function compare(
+  db: FlareClient,
+  region: bigint,
+): Promise<{ readonly index: bigint; readonly checked: readonly Checked[] }> {
+  for (let tries = 1; ; tries++) {
+    const { index, replicas } = await db.admin.digest(region)
+    const checked = classify(replicas)
+    const statuses = new Set(checked.map(({ verdict }) => verdict))
+    const maxAttempts = statuses.has('disturbed')
+      ? MAX_ATTEMPTS
+      : statuses.has('differs')
+        ? MISMATCH_ATTEMPTS
+        : 1
+    if (tries >= maxAttempts) return { index, checked }
+  }
+}
+
+/** Compares each replica with the majority hash. Without a majority, all replicas differ. */
+function classify(replicas: readonly ReplicaDigest[]): readonly Checked[] {
+  const counts = new Map<bigint, number>()
+  for (const { state, hash } of replicas) {
+    if (state === ReplicaState.HASHED) counts.set(hash, (counts.get(hash) ?? 0) + 1)
+  }
+  const hashed = [...counts.values()].reduce((sum, count) => sum + count, 0)
+  const [majorityHash] = [...counts].find(([, count]) => 2 * count > hashed) ?? []
+  return replicas.map((replica) => ({ replica, verdict: statusOf(replica, majorityHash) }))
+}
+
+function statusOf({ state, hash }: ReplicaDigest, majorityHash: bigint | undefined): ReplicaStatus {
+  switch (state) {
+    case ReplicaState.HASHED:
+      return hash === majorityHash ? 'ok' : 'differs'
+    case ReplicaState.CORRUPT:
+      return 'corrupt'
+    case ReplicaState.DISTURBED:
+      return 'disturbed'
+    default:
+      return 'behind'
+  }
+}
+
+const hex = (hash: bigint): string => hash.toString(16).padStart(16, '0')
+
+const rowOf = (region: bigint, index: bigint, { replica, verdict }: Checked) => {
+  const hashed = replica.state === ReplicaState.HASHED
+  return [
+    region,
+    replica.learner ? `${replica.store} (learner)` : replica.store,
+    index,
+    hashed ? replica.rows : '',
+    hashed ? formatSize(replica.bytes) : '',
+    hashed ? hex(replica.hash) : '',
+    formatStatus(verdict, replica.text),
+  ]
+}
+
+function formatStatus(verdict: ReplicaStatus, text: string): string {
+  if (verdict === 'ok') return colors.green(verdict)
+  if (verdict === 'corrupt') return colors.red(`corrupt: ${text}`)
+  return verdict === 'differs' ? colors.red(verdict) : colors.yellow(verdict)
+}
+
+const objectOf = (region: bigint, index: bigint, { replica, verdict }: Checked): object => ({
+  region,
+  replica: replica.store,
+  learner: replica.learner,
+  index,
+  rows: replica.rows,
+  bytes: replica.bytes,
+  hash: hex(replica.hash),
+  verdict,
+  ...(replica.text === '' ? {} : { text: replica.text }),
+})
+
+function summary(regions: number, replicas: number, bad: number, unknown: number): string {
+  const compared = `${replicas} replicas of ${regions} regions compared`
+  if (bad > 0)
+    return colors.red(
+      `${compared}: ${bad} damaged; wipe the affected node's data directory and restart it with --rejoin`,
+    )
+  if (unknown > 0) return colors.yellow(`${compared}: ${unknown} could not be checked`)
+  return `${compared}: all consistent`
+}

@@ -1,0 +1,56 @@
+/** Reads input files, and builds errors that name a line. `-` is standard input. */
+
+import { createReadStream } from 'node:fs'
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../client/flaredb/index.ts'
+import { NodeRefused } from '../../node/refused.ts'
+
+/** Fits the longest key and value with every byte escaped as `\u0000`. */
+export const LINE_BYTES_MAX = 8 * 1024 * 1024
+
+export interface Position {
+  readonly file: string
+  /** 1-based. Lines end at LF. */
+  readonly line: number
+}
+
+export const inputError = ({ file, line }: Position, text: string): NodeRefused =>
+  new NodeRefused(`${file === '-' ? '' : `${file}: `}line ${line}: ${text}`)
+
+export function checkSizes(at: Position, key: Uint8Array, value: Uint8Array | undefined): void {
+  if (key.length === 0 || key.length > KEY_BYTES_MAX) {
+    throw inputError(at, `the key has ${key.length} bytes; it must have 1 to ${KEY_BYTES_MAX}`)
+  }
+  if (value !== undefined && value.length > VALUE_BYTES_MAX) {
+    throw inputError(at, `the value has ${value.length} bytes; the limit is ${VALUE_BYTES_MAX}`)
+  }
+}
+
+/** Drops a UTF-8 byte order mark, and rejects UTF-16 and UTF-32. */
+export async function* chunksOf(file: string): AsyncGenerator<Buffer, void, void> {
+  let head: Buffer | undefined = Buffer.alloc(0)
+  try {
+    for await (const chunk of file === '-' ? process.stdin : createReadStream(file)) {
+      if (head === undefined) yield chunk
+      else head = Buffer.concat([head, chunk])
+      if (head === undefined || head.length < 4) continue
+      yield stripBom(file, head)
+      head = undefined
+    }
+  } catch (error) {
+    if (error instanceof NodeRefused) throw error
+    throw new NodeRefused(`cannot read ${file}: ${(error as Error).message}`)
+  }
+  if (head !== undefined) yield stripBom(file, head)
+}
+
+/** A byte order mark, or a first character with zero bytes. */
+const WIDE_ENCODING = /^(fffe|feff|0000|00..00|..00..00|..000000)/
+
+function stripBom(file: string, head: Buffer): Buffer {
+  const hex = head.toString('hex', 0, 4)
+  if (WIDE_ENCODING.test(hex)) {
+    const text = 'the file is in UTF-16 or UTF-32; convert it to UTF-8, for example with iconv'
+    throw inputError({ file, line: 1 }, text)
+  }
+  return hex.startsWith('efbbbf') ? head.subarray(3) : head
+}

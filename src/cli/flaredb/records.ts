@@ -1,0 +1,102 @@
+/**
+ * The file formats of `load` and `export`. CSV has a key column and a value column. JSON Lines has
+ * `key` and `value` (or `key64` and `value64` in base64), and optionally `expires`.
+ */
+
+import { statSync } from 'node:fs'
+import type { Row } from '../../client/flaredb/index.ts'
+import { NodeRefused } from '../../node/refused.ts'
+import { expiryField, field } from '../output.ts'
+import { type CsvRecord, csvRecords } from './csv.ts'
+import { checkSizes, inputError } from './input.ts'
+import { jsonLines } from './json-lines.ts'
+
+export interface FileRow extends Omit<Row, 'version'> {
+  /** The file offset of the end of this record, for progress reporting. */
+  readonly bytes: number
+}
+
+export type Format = 'csv' | 'jsonl'
+
+export interface CsvColumns {
+  readonly key: string | undefined
+  readonly value: string | undefined
+  readonly separator: string
+}
+
+/** Returns the given format, or infers it from the file extension. */
+export function formatOf(file: string, given: string | undefined): Format {
+  if (given !== undefined) {
+    if (given === 'csv' || given === 'jsonl') return given
+    throw new NodeRefused(`invalid --format ${given}; expected csv or jsonl`)
+  }
+  if (/\.csv$/i.test(file)) return 'csv'
+  if (/\.(jsonl|ndjson|json)$/i.test(file)) return 'jsonl'
+  throw new NodeRefused(`cannot infer the format of ${file}; use --format csv or jsonl`)
+}
+
+/** Undefined for standard input. */
+export function bytesOfFile(file: string): number | undefined {
+  if (file === '-') return undefined
+  const found = statSync(file, { throwIfNoEntry: false })
+  if (found === undefined) throw new NodeRefused(`file ${file} not found`)
+  return found.size
+}
+
+export const recordsOf = (
+  file: string,
+  format: Format,
+  columns: CsvColumns,
+): AsyncIterable<FileRow> => (format === 'csv' ? csvRows(file, columns) : jsonRows(file))
+
+async function* csvRows(file: string, columns: CsvColumns): AsyncGenerator<FileRow, void, void> {
+  let layout: Layout | undefined
+  for await (const record of csvRecords(file, columns.separator)) {
+    if (layout === undefined) {
+      const header = headerIn(record, columns)
+      layout = header ?? { key: 0, value: 1, width: 2 }
+      if (header !== undefined) continue
+    }
+    const { at, cells, offset } = record
+    // An extra column is most often the rest of a value with an unquoted separator.
+    if (cells.length !== layout.width) {
+      const fix = 'quote fields that contain the separator, and name further columns in a header'
+      throw inputError(at, `found ${cells.length} columns, expected ${layout.width}; ${fix}`)
+    }
+    const [key, value] = [cells[layout.key] as Buffer, cells[layout.value] as Buffer]
+    checkSizes(at, key, value)
+    yield { key, value, expiresMs: 0n, bytes: offset }
+  }
+}
+
+interface Layout {
+  readonly key: number
+  readonly value: number
+  readonly width: number
+}
+
+/** The first record is a header if it has the columns that are named, or `key` and `value`. */
+function headerIn({ at, cells }: CsvRecord, columns: CsvColumns): Layout | undefined {
+  const names = cells.map((cell) => cell.toString().trim())
+  const wanted = [columns.key ?? 'key', columns.value ?? 'value']
+  const [key = -1, value = -1] = wanted.map((name) => names.indexOf(name))
+  if (key < 0 || value < 0) {
+    if (columns.key === undefined && columns.value === undefined) return undefined
+    throw inputError(at, `the header lacks ${wanted.join(' or ')}: ${names.join(', ')}`)
+  }
+  const repeated = wanted.find((name) => names.indexOf(name) !== names.lastIndexOf(name))
+  if (repeated !== undefined) throw inputError(at, `the column ${repeated} appears twice`)
+  return { key, value, width: cells.length }
+}
+
+async function* jsonRows(file: string): AsyncGenerator<FileRow, void, void> {
+  // `scan --json` prints a version. It cannot be restored: every write gets a new one.
+  for await (const line of jsonLines(file, ['expires', 'version'])) {
+    const { key, value, offset } = line
+    if (value === undefined) throw line.error('missing value or value64')
+    yield { key, value, expiresMs: line.expiresMs(), bytes: offset }
+  }
+}
+
+export const lineOf = ({ key, value, expiresMs }: Row): string =>
+  `${JSON.stringify({ ...field('key', key), ...field('value', value), ...expiryField(expiresMs) })}\n`

@@ -1,0 +1,114 @@
+/**
+ * Shared by all FlareDB commands: global options, connection setup, error reporting and exit codes.
+ */
+
+import type { Command } from 'commander'
+import {
+  Conflict,
+  connect,
+  type FlareClient,
+  FlareError,
+  type Namespace,
+  VersionMismatch,
+} from '../../client/flaredb/index.ts'
+import { NodeRefused } from '../../node/refused.ts'
+import { credentialsOf } from '../credentials.ts'
+import {
+  type ConnectionFlags,
+  parseDurationMs,
+  parseEndpoints,
+  withConnectionFlags,
+} from '../flags.ts'
+import { EXIT, jsonOf, Output } from '../output.ts'
+import { renewedTokenOf } from '../token.ts'
+import { AnyNamespace } from './any-namespace.ts'
+
+/** Node's timers take at most 2^31 - 1 ms. */
+const TIMEOUT_SECONDS_MAX = 2_000_000
+
+export interface Session {
+  readonly db: FlareClient
+  /** The namespace selected by `--namespace`, as a strong namespace. */
+  readonly namespace: Namespace
+  /** The same namespace, for operations that work in either mode. */
+  readonly keyspace: AnyNamespace
+  readonly out: Output
+  /** The options of the command and its parents. */
+  readonly options: Readonly<Record<string, unknown>>
+}
+
+interface SharedOptions extends ConnectionFlags {
+  readonly namespace: string
+  readonly timeout: string
+  readonly json?: boolean
+  readonly hex?: boolean
+}
+
+/** Adds the global options, which may come before or after the subcommand. */
+export function withSharedOptions(command: Command): Command {
+  command
+    .configureOutput({ outputError: (text, write) => write(formatUsageError(text)) })
+
+    .option('-n, --namespace <name>', 'namespace to use', 'default')
+    .option('--timeout <seconds>', 'timeout per request, including retries', '10')
+    .option('--json', 'print JSON instead of tables')
+    .option('--hex', 'read and print keys and values in hexadecimal')
+  return withConnectionFlags(command)
+}
+
+/** With `--json`, formats usage errors like all other errors. */
+function formatUsageError(text: string): string {
+  if (!process.argv.includes('--json')) return text
+  const message = text.trim().replace(/^error: /, '')
+  return `${jsonOf({ error: { reason: 'invalid', text: message } })}\n`
+}
+
+type Run = (session: Session, ...args: string[]) => Promise<number | undefined>
+
+/** Wraps a command as a commander action. The command returns its exit code. */
+export const withSession =
+  (run: Run) =>
+  async (...given: unknown[]): Promise<void> => {
+    const command = given.at(-1) as Command
+    const options = command.optsWithGlobals<SharedOptions>()
+    const out = new Output(options.json === true, options.hex === true)
+    const db = connect({
+      endpoints: parseEndpoints(options),
+      token: await renewedTokenOf(options),
+      timeoutMs: parseDurationMs('--timeout', options.timeout, TIMEOUT_SECONDS_MAX),
+      sessions: false,
+      tls: credentialsOf(options),
+    })
+    try {
+      const namespace = db.namespace(options.namespace)
+      const keyspace = new AnyNamespace(db, options.namespace)
+      // Commander passes undefined for omitted optional arguments.
+      const args = given.slice(0, -2) as string[]
+      process.exitCode =
+        (await run({ db, namespace, keyspace, out, options: { ...options } }, ...args)) ?? 0
+    } catch (error) {
+      process.exitCode = reportError(error, out)
+    } finally {
+      db.close()
+    }
+  }
+
+/** Prints an expected error and returns its exit code. Rethrows any other error. */
+function reportError(error: unknown, out: Output): number {
+  if (error instanceof NodeRefused) {
+    out.error('invalid', error.message)
+    return EXIT.refused
+  }
+  if (!(error instanceof FlareError)) throw error
+  out.error(error.reason, error.message)
+  if (error instanceof Conflict || error instanceof VersionMismatch) return EXIT.mismatch
+  switch (error.reason) {
+    case 'undetermined':
+      return EXIT.undetermined
+    case 'unavailable':
+    case 'failed':
+      return EXIT.unavailable
+    default:
+      return EXIT.refused
+  }
+}

@@ -1,0 +1,111 @@
+/** Reads the audit records of all nodes, filtered by command-line flags. */
+
+import type { Command } from 'commander'
+import type { PlasmaClient } from '../../client/connect.ts'
+import { CallFailed } from '../../client/failure.ts'
+import { type AuditQuery, type AuditRecord, auditRecords } from '../../client/iam/client.ts'
+import { NodeRefused } from '../../node/refused.ts'
+import { parseTime } from '../flags.ts'
+import { EXIT } from '../output.ts'
+import type { ClusterFlags } from './run.ts'
+
+export interface AuditFlags extends ClusterFlags {
+  readonly node?: string
+  readonly since?: string
+  readonly until?: string
+  readonly kind?: string
+  readonly principal?: string
+  readonly action?: string
+  readonly outcome?: string
+}
+
+export interface NodeRecord {
+  readonly node: string
+  readonly record: AuditRecord
+}
+
+/** The filters shared by `audit` and `simulate`. */
+export const withAuditFlags = (command: Command): Command =>
+  command
+    .option('--node <name>', "read only this node's log (`admin` for administrative changes)")
+    .option(
+      '--since <time>',
+      'start time, such as 2026-11-24T12:00Z, or an age such as 90m, 12h or 7d',
+    )
+    .option('--until <time>', 'end time, in the same format as --since')
+    .option('--principal <name>', 'filter by principal, such as user/ada')
+    .option('--action <pattern>', 'filter by action, such as chainfire:kv:*')
+
+/**
+ * Yields records node by node, oldest first. With `newest`, yields that many per node, newest
+ * first.
+ */
+export async function* readAuditLog(
+  client: PlasmaClient,
+  flags: AuditFlags,
+  { newest = Number.POSITIVE_INFINITY } = {},
+): AsyncGenerator<NodeRecord, void, void> {
+  const filter = filterOf(flags)
+  const newestFirst = Number.isFinite(newest)
+  const nodes = flags.node === undefined ? await nodesOf(client) : [flags.node]
+  for (const node of nodes) {
+    let remaining = newest
+    for await (const record of readNodeLog(client, { node, filter, newestFirst })) {
+      yield { node, record }
+      if (--remaining === 0) break
+    }
+  }
+}
+
+/** An unreachable node is reported and sets the exit code, but does not stop the command. */
+async function* readNodeLog(
+  { iam }: PlasmaClient,
+  query: AuditQuery,
+): AsyncGenerator<AuditRecord, void, void> {
+  try {
+    yield* auditRecords(iam, query, reportDamage)
+  } catch (error) {
+    if (!(error instanceof CallFailed) || error.outcome === 'refused') throw error
+    process.exitCode = EXIT.unavailable
+    console.error(`plasma: cannot read the records of ${query.node}: ${error.message}`)
+  }
+}
+
+/** The admin chain, all members, and former members that left a chain. */
+async function nodesOf({ cluster, iam }: PlasmaClient): Promise<readonly string[]> {
+  const [members, chains] = await Promise.all([cluster.members(), iam.listChains()])
+  const names = [...members.map(({ name }) => name), ...chains.map(({ node }) => node)]
+  return ['admin', ...new Set(names)]
+}
+
+function filterOf({ since, until, kind, principal, action, outcome }: AuditFlags) {
+  return {
+    ...(since !== undefined && { fromMs: timeOf('--since', since) }),
+    ...(until !== undefined && { toMs: timeOf('--until', until) }),
+    ...(kind !== undefined && { kind }),
+    ...(principal !== undefined && { principal }),
+    ...(action !== undefined && { action }),
+    ...(outcome !== undefined && { outcome }),
+  }
+}
+
+const UNITS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 }
+
+function timeOf(flag: string, text: string): bigint {
+  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? []
+  const ago = Number(count) * (UNITS[unit] ?? 0) * 1000
+  const ms = count === undefined ? parseTime(text) : Date.now() - ago
+  if (Number.isNaN(ms)) {
+    throw new NodeRefused(
+      `${flag} ${text} is not a valid time, such as 2026-11-24T12:00Z, 90m, 12h or 7d`,
+    )
+  }
+  return BigInt(Math.max(1, ms))
+}
+
+function reportDamage(node: string, number: bigint): void {
+  process.exitCode = EXIT.damaged
+  console.error(
+    `plasma: record ${number} of ${node} cannot be read; run \`plasma iam audit verify\``,
+  )
+}

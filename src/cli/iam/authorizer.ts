@@ -1,0 +1,90 @@
+/** Evaluates authorization queries against a policy file or against the cluster. */
+
+import type { Iam } from '../../client/iam/client.ts'
+import {
+  authorizeRequest,
+  decisionOf,
+  explanationOf,
+  principalsIn,
+  whatCanOf,
+  whatCanRequest,
+  wireContext,
+  wireResource,
+} from '../../client/iam/convert.ts'
+import { loadPolicy } from '../../config/policy-file.ts'
+import { decide } from '../../core/iam/decide.ts'
+import { type Explanation, explain } from '../../core/iam/explain.ts'
+import { MalformedPolicy } from '../../core/iam/pattern.ts'
+import { type WhatCan, type WhoCan, whatCan, whoCan } from '../../core/iam/reverse.ts'
+import { Snapshot } from '../../core/iam/snapshot.ts'
+import type { Asked, Decision, PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
+import { comparable } from '../../core/iam/written-id.ts'
+import { NodeRefused } from '../../node/refused.ts'
+
+const PAGE = 1_000
+
+export interface Authorizer {
+  decide(request: Asked): Promise<Decision>
+  explain(request: Asked): Promise<Explanation>
+  /** Returns one page. `after` is the previous page's `next`. */
+  whoCan(request: Omit<Asked, 'principal'>, after: string): Promise<WhoCan>
+  /** Returns all pages. */
+  whatCan(principal: PrincipalRef, at: ResourceRef, nowMs: number): Promise<WhatCan>
+}
+
+const normalize = <T extends Pick<Asked, 'resource'>>(request: T): T => ({
+  ...request,
+  resource: comparable(request.resource),
+})
+
+export function fileAuthorizer(policy: string): Authorizer {
+  const snapshot = snapshotOf(policy)
+  return {
+    decide: async (request) => decide(snapshot, normalize(request)),
+    explain: async (request) => explain(snapshot, normalize(request)),
+    whoCan: async (request, after) => whoCan(snapshot, normalize(request), { after, limit: PAGE }),
+    whatCan: async (principal, at, nowMs) =>
+      whatCan(snapshot, principal, comparable(at), nowMs, { limit: Number.POSITIVE_INFINITY }),
+  }
+}
+
+export const clusterAuthorizer = (iam: Iam): Authorizer => ({
+  decide: async (request) => decisionOf(await iam.authorize(authorizeRequest(request))),
+  explain: async (request) => explanationOf(await iam.explain(authorizeRequest(request))),
+  async whoCan({ action, resource, context }, after) {
+    const response = await iam.whoCan({
+      action,
+      resource: wireResource(resource),
+      context: wireContext(context),
+      pageSize: PAGE,
+      pageToken: after,
+      consistency: { atLeast: 0n, full: true },
+    })
+    return { principals: principalsIn(response), next: response.nextPageToken || undefined }
+  },
+  async whatCan(principal, at) {
+    const page = async (after: string): Promise<WhatCan> =>
+      whatCanOf(await iam.whatCan({ ...whatCanRequest(principal, at), pageToken: after }))
+    const first = await page('')
+    const held = [...first.held]
+    for (let { next } = first; next !== undefined; ) {
+      const more = await page(next)
+      held.push(...more.held)
+      next = more.next
+    }
+    return { held, guardrails: first.guardrails, next: undefined }
+  },
+})
+
+function snapshotOf(policy: string): Snapshot {
+  try {
+    const snapshot = new Snapshot(loadPolicy(policy))
+    for (const id of snapshot.dangling) {
+      console.error(`plasma: binding ${id} refers to a role that is not defined in ${policy}`)
+    }
+    return snapshot
+  } catch (error) {
+    if (error instanceof MalformedPolicy) throw new NodeRefused(`${policy}: ${error.message}`)
+    throw error
+  }
+}

@@ -1,0 +1,63 @@
+/** Shared by the IAM commands: connection flags, authentication and error reporting. */
+
+import type { Command } from 'commander'
+import { connect, type PlasmaClient } from '../../client/connect.ts'
+import { CallFailed } from '../../client/failure.ts'
+import { credentialsOf } from '../credentials.ts'
+import { type ConnectionFlags, parseEndpoints, withConnectionFlags } from '../flags.ts'
+import { EXIT, Output } from '../output.ts'
+import { renewedTokenOf } from '../token.ts'
+
+export interface ClusterFlags extends ConnectionFlags {
+  readonly json?: boolean
+}
+
+export interface IamSession {
+  readonly client: PlasmaClient
+  readonly out: Output
+  readonly flags: ClusterFlags
+}
+
+export function withClusterFlags(command: Command): Command {
+  return withConnectionFlags(command).option('--json', 'print JSON')
+}
+
+export interface ChangeFlags extends ClusterFlags {
+  readonly reason?: string
+}
+
+export const withChangeFlags = (command: Command): Command =>
+  command.option('--reason <text>', 'reason to record in the audit log')
+
+type Run<Flags> = (session: IamSession, flags: Flags, ...args: string[]) => Promise<void>
+
+/** Wraps a command as a commander action with an authenticated client. */
+export const withIamSession =
+  <Flags extends ClusterFlags>(run: Run<Flags>) =>
+  async (...given: unknown[]): Promise<void> => {
+    const command = given.at(-1) as Command
+    const flags = command.optsWithGlobals<Flags>()
+    const out = new Output(flags.json === true, false)
+    await reportFailures(out, async () => {
+      const token = await renewedTokenOf(flags)
+      const client = connect({ endpoints: parseEndpoints(flags), tls: credentialsOf(flags), token })
+      try {
+        await run({ client, out, flags }, flags, ...(given.slice(0, -2) as string[]))
+      } finally {
+        client.close()
+      }
+    })
+  }
+
+/** Reports a failed request as one line and an exit code. */
+export async function reportFailures(out: Output, run: () => Promise<void>): Promise<void> {
+  try {
+    await run()
+  } catch (error) {
+    if (!(error instanceof CallFailed)) throw error
+    const { message: text, codeName } = error
+    if (out.json) out.error(codeName.toLowerCase(), text)
+    else console.error(`plasma: ${text}`)
+    process.exitCode = error.outcome === 'refused' ? EXIT.refused : EXIT.unavailable
+  }
+}

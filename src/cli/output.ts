@@ -1,0 +1,135 @@
+/** Command output as tables or JSON. Bytes are printed as text if they are valid UTF-8. */
+
+import colors from 'picocolors'
+import type { Text } from '../client/flaredb/index.ts'
+import { NodeRefused } from '../node/refused.ts'
+import { type Column, plainTable } from './tables.ts'
+
+export class Output {
+  readonly json: boolean
+  readonly #hex: boolean
+
+  constructor(json: boolean, hex: boolean) {
+    this.json = json
+    this.#hex = hex
+  }
+
+  /** Parses a key or value argument. */
+  bytes(given: string): Text {
+    if (!this.#hex) return given
+    if (!/^([0-9a-f]{2})*$/i.test(given)) {
+      throw new NodeRefused(`${given} is not valid hexadecimal; use two digits per byte`)
+    }
+    return Uint8Array.from(Buffer.from(given, 'hex'))
+  }
+
+  /** Formats a key or value for display. */
+  format(bytes: Uint8Array): string {
+    return this.#hex ? Buffer.from(bytes).toString('hex') : escapeBytes(bytes)
+  }
+
+  /** Formats a key or value for a table cell, truncating long ones. */
+  cell(bytes: Uint8Array): string {
+    const cell = this.format(bytes)
+    const chars = [...cell.slice(0, 2 * MAX_CELL_CHARS + 2)]
+    if (chars.length <= MAX_CELL_CHARS) return cell
+    return `${chars.slice(0, MAX_CELL_CHARS).join('')}… (${formatSize(bytes.length)})`
+  }
+
+  /** Prints `object` in JSON mode, and the table otherwise. */
+  show(object: object, columns: readonly Column[], rows: readonly (readonly unknown[])[]): void {
+    if (this.json) this.line(object)
+    else this.table(columns, rows)
+  }
+
+  /** Prints `object` in JSON mode, and `message` otherwise. */
+  result(object: object, message: string): void {
+    console.log(this.json ? jsonOf(object) : message)
+  }
+
+  /** Prints one JSON object on one line. */
+  line(object: object): void {
+    console.log(jsonOf(object))
+  }
+
+  table(columns: readonly Column[], rows: readonly (readonly unknown[])[]): void {
+    const table = plainTable(columns)
+    for (const row of rows) table.push(row.map(String))
+    console.log(table.toString())
+  }
+
+  /** Prints nothing in JSON mode. */
+  print(message: string): void {
+    if (!this.json) console.log(message)
+  }
+
+  error(reason: string, cell: string): void {
+    if (this.json) console.error(jsonOf({ error: { reason, text: cell } }))
+    else console.error(`flaredb: ${colors.red(cell)}`)
+  }
+}
+
+/** Encodes bigints as strings, as the protobuf JSON mapping does. */
+export const jsonOf = (object: object): string =>
+  JSON.stringify(object, (_, value) => (typeof value === 'bigint' ? String(value) : value))
+
+const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+
+/** Returns undefined if the bytes are not valid UTF-8. */
+export function decodeUtf8(bytes: Uint8Array): string | undefined {
+  try {
+    return UTF8.decode(bytes)
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns `{ name: text }`, or `{ name64: base64 }` for bytes that are not UTF-8. */
+export function field(name: string, bytes: Uint8Array): Readonly<Record<string, string>> {
+  const text = decodeUtf8(bytes)
+  return text === undefined
+    ? { [`${name}64`]: Buffer.from(bytes).toString('base64') }
+    : { [name]: text }
+}
+
+/** `expires` in RFC 3339 format, omitted for a key without expiry. */
+export const expiryField = (expiresMs: bigint): { readonly expires?: string } =>
+  expiresMs === 0n ? {} : { expires: new Date(Number(expiresMs)).toISOString() }
+
+const MAX_CELL_CHARS = 64
+
+const CONTROL = /[\p{Cc}\p{Cf}]/gu
+
+/** Escapes control characters, which a terminal would interpret. */
+function escapeBytes(bytes: Uint8Array): string {
+  const text = decodeUtf8(bytes)
+  if (text === undefined) return `0x${Buffer.from(bytes).toString('hex')}`
+  return text.replace(CONTROL, (char) => JSON.stringify(char).slice(1, -1))
+}
+
+/** The physical time of a timestamp or version. */
+export const dateOf = (timestamp: bigint): string =>
+  new Date(Number(timestamp >> 16n)).toISOString()
+
+export function formatSize(bytes: number | bigint): string {
+  let size = Number(bytes)
+  for (const unit of ['B', 'KiB', 'MiB', 'GiB']) {
+    if (size < 1024)
+      return `${size < 10 && unit !== 'B' ? size.toFixed(1) : size.toFixed(0)} ${unit}`
+    size /= 1024
+  }
+  return `${size.toFixed(1)} TiB`
+}
+
+/** See docs/cli.md. */
+export const EXIT = {
+  ok: 0,
+  refused: 1,
+  notFound: 2,
+  mismatch: 3,
+  undetermined: 4,
+  unavailable: 5,
+  damaged: 6,
+}
+
+export const note = (text: string): void => console.error(colors.dim(text))

@@ -1,0 +1,116 @@
+/** A three-node cluster in a temporary directory, which `stop` removes. */
+
+import { randomInt } from 'node:crypto'
+import { createSocket } from 'node:dgram'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { claimPort } from '../../node/ports.ts'
+import { NodeRefused } from '../../node/refused.ts'
+import { initCluster } from '../init.ts'
+import { type ConfiguredNode, loadNodeConfigs } from '../node-configs.ts'
+import { type NodeProcess, startNode } from '../up.ts'
+import { CheckFailed, retryFor } from './check.ts'
+
+const READY_MS = 90_000
+/** Keeps this port and those that `init` derives from it below the ephemeral range. */
+const FIRST_PORT = { least: 3_000, most: 10_000 }
+const HOST = '127.0.0.1'
+const MAX_PORT_ATTEMPTS = 20
+const LINES_KEPT = 5
+
+export class TempCluster {
+  readonly nodes: readonly ConfiguredNode[]
+  readonly #directory: string
+  readonly #running = new Map<ConfiguredNode, NodeProcess>()
+
+  private constructor(directory: string) {
+    this.#directory = directory
+    this.nodes = loadNodeConfigs(directory, [])
+  }
+
+  /** Writes config files with currently free ports. Does not start the nodes. */
+  static async make(): Promise<TempCluster> {
+    for (let tries = 0; tries < MAX_PORT_ATTEMPTS; tries++) {
+      const directory = mkdtempSync(join(tmpdir(), 'plasma-smoke-'))
+      const port = String(randomInt(FIRST_PORT.least, FIRST_PORT.most))
+      const where = { host: HOST, port }
+      await initCluster(directory, { nodes: 'n1,n2,n3', name: 'smoke', access: 'iam', ...where })
+      const cluster = new TempCluster(directory)
+      if (await cluster.#hasPorts()) return cluster
+      await cluster.stop()
+    }
+    throw new NodeRefused('cannot find free ports for three nodes')
+  }
+
+  async start(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => this.startNode(node)))
+  }
+
+  get endpoints(): readonly string[] {
+    return this.nodes.map(({ config }) => `${config.client.host}:${config.client.port}`)
+  }
+
+  /** Waits for a node to write the bootstrap credential. */
+  credential(): Promise<string> {
+    const files = this.nodes.map(({ config }) => join(config.data, 'bootstrap-credential'))
+    return retryFor(READY_MS, async () => {
+      const file = files.find(existsSync)
+      if (file === undefined) throw new CheckFailed('no node wrote a bootstrap credential')
+      return readFileSync(file, 'utf8').trim()
+    })
+  }
+
+  /** Resolves when the node logs that it is ready. */
+  async startNode(node: ConfiguredNode): Promise<void> {
+    const recent: string[] = []
+    const ready = Promise.withResolvers<void>()
+    const running = startNode(node, [], (line) => {
+      recent.push(line)
+      if (recent.length > LINES_KEPT) recent.shift()
+      if (line.includes('"msg":"ready"')) ready.resolve()
+    })
+    this.#running.set(node, running)
+    const failure = (what: string): CheckFailed =>
+      new CheckFailed(`${node.config.node} ${what}: ${recent.join('\n')}`)
+    running.ended.then((code) => ready.reject(failure(`exited with code ${code}`)))
+    const timer = setTimeout(() => ready.reject(failure('is not ready')), READY_MS)
+    await ready.promise.finally(() => clearTimeout(timer))
+  }
+
+  async kill(node: ConfiguredNode): Promise<void> {
+    const running = this.#running.get(node)
+    running?.process.kill('SIGKILL')
+    await running?.ended
+  }
+
+  async #hasPorts(): Promise<boolean> {
+    const free = await Promise.all(
+      this.nodes.flatMap(({ config: { client, http, links } }) => [
+        canListen(client.port),
+        canListen(http.port),
+        canBind(links.port),
+      ]),
+    )
+    return free.every(Boolean)
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => this.kill(node)))
+    rmSync(this.#directory, { recursive: true, force: true })
+  }
+}
+
+const canListen = (port: number): Promise<boolean> =>
+  claimPort('a port', HOST, port).then(
+    () => true,
+    () => false,
+  )
+
+/** Links use UDP. */
+const canBind = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const socket = createSocket('udp4')
+    socket.once('error', () => resolve(false))
+    socket.bind({ port, address: HOST, exclusive: true }, () => socket.close(() => resolve(true)))
+  })

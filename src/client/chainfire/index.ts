@@ -1,0 +1,20 @@
+/** The `plasma/chainfire` package export. */
+
+export type { Member } from '../../wire/proto/etcdserverpb/cluster.ts'
+export { type ConnectOptions, connect, type PlasmaClient } from '../connect.ts'
+export type { CallOptions, ClientTls } from '../endpoints.ts'
+export { CallFailed, type FailureOutcome } from '../failure.ts'
+export { type KeyValue, type Span, type Text, textOf } from '../values.ts'
+export type { Cluster, EndpointStatus } from './cluster.ts'
+export type {
+  Condition,
+  GetOptions,
+  GetResult,
+  Kv,
+  Operation,
+  PutOptions,
+  Transaction,
+  TxnResult,
+} from './kv.ts'
+export type { Lease, LeaseTimeToLive } from './lease.ts'
+export type { WatchBatch, WatchEvent, WatchOptions } from './watch.ts'

@@ -1,0 +1,78 @@
+/** The FlareDB client. */
+
+import { AdminDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type { ConnectOptions } from '../connect.ts'
+import { Endpoints } from '../endpoints.ts'
+import { Admin } from './admin.ts'
+import { Calls } from './calls.ts'
+import { EventualNamespace } from './eventual.ts'
+import { Namespace } from './namespace.ts'
+import { Sessions } from './session.ts'
+import {
+  type Transaction,
+  type TransactOptions,
+  type TransactResult,
+  transact,
+} from './transaction.ts'
+
+export interface FlareOptions extends ConnectOptions {
+  /**
+   * Tags writes for deduplication, so that they can be retried after a lost response. Default:
+   * true.
+   */
+  readonly sessions?: boolean
+}
+
+export interface Timestamps {
+  /** The first of `count` consecutive timestamps. */
+  readonly first: bigint
+  readonly count: number
+}
+
+export class FlareClient {
+  readonly admin: Admin
+  readonly #calls: Calls
+  readonly #sessions: Sessions | undefined
+
+  constructor({ endpoints, tls, token, timeoutMs = 10_000, sessions = true }: FlareOptions) {
+    this.#calls = new Calls(new Endpoints({ endpoints, tls, token, timeoutMs }))
+    this.admin = new Admin(this.#calls)
+    this.#sessions = sessions ? new Sessions(() => this.timestamp()) : undefined
+  }
+
+  /** Returns a handle without a request. If the namespace does not exist, its operations fail. */
+  namespace(name = 'default'): Namespace {
+    return new Namespace(name, this.#calls, this.#sessions)
+  }
+
+  /** Like `namespace`, for an eventual namespace. */
+  eventual(name: string): EventualNamespace {
+    return new EventualNamespace(name, this.#calls)
+  }
+
+  /** Returns a timestamp greater than any issued before. */
+  async timestamp(): Promise<bigint> {
+    return (await this.timestamps(1)).first
+  }
+
+  timestamps(count: number): Promise<Timestamps> {
+    const { fullName, methods } = AdminDefinition
+    return this.#calls.read(fullName, methods.timestamps, { count })
+  }
+
+  /** Runs a transaction over any strong namespaces, retrying `run` on conflicts. */
+  transact<T>(
+    run: (transaction: Transaction) => Promise<T>,
+    options: TransactOptions = {},
+  ): Promise<TransactResult<T>> {
+    return transact(this.#calls, (name) => this.namespace(name), run, options)
+  }
+
+  /** Closes all connections. */
+  close(): void {
+    this.#calls.close()
+  }
+}
+
+/** Connects lazily, on the first request. */
+export const connect = (options: FlareOptions): FlareClient => new FlareClient(options)

@@ -1,0 +1,180 @@
+/**
+ * The client of an eventual namespace. Any replica serves reads and writes, and replicas converge
+ * by last-writer-wins.
+ */
+
+import {
+  KvRawDefinition,
+  type RawBatchPart,
+  type RawOp,
+  type Row,
+} from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type { CallOptions } from '../endpoints.ts'
+import { bytesOf, type Text } from '../values.ts'
+import type { Calls } from './calls.ts'
+import { FlareError, Undetermined } from './errors.ts'
+import type { PutOptions } from './namespace.ts'
+import { type Range, rangeOf, SCAN_PAGE_ROWS, scanPages } from './range.ts'
+
+const { fullName: SERVICE, methods: METHODS } = KvRawDefinition
+/** A duplicate write has the same effect as a single later one. */
+const REPEATABLE = { repeatable: true }
+
+export interface EventualPutOptions extends PutOptions {
+  /** A previously read version that the new version must exceed. */
+  readonly after?: bigint
+}
+
+export interface EventualDeleteOptions extends CallOptions {
+  readonly after?: bigint
+}
+
+export interface EventualPageOptions extends Range, CallOptions {
+  /** Rows per page. Default: 100. Maximum: 10 240. */
+  readonly limit?: number
+  readonly reverse?: boolean
+  readonly keysOnly?: boolean
+}
+
+export interface EventualPage {
+  readonly rows: readonly Row[]
+  /** The options for the next page; undefined on the last page. */
+  readonly next: EventualPageOptions | undefined
+}
+
+export type EventualOp =
+  | {
+      readonly op: 'put'
+      readonly key: Text
+      readonly value: Text
+      readonly ttlMs?: number
+      /** An absolute expiry time in Unix milliseconds, instead of `ttlMs`. */
+      readonly expiresMs?: bigint
+    }
+  | { readonly op: 'delete'; readonly key: Text }
+
+/** The outcome of a batch's operations in one region. */
+export interface EventualPart {
+  /** Indexes into the batch. */
+  readonly ops: readonly number[]
+  readonly version: bigint | undefined
+  /** Set on failure; `Undetermined` if the operations may have been applied. */
+  readonly error: FlareError | undefined
+}
+
+export class EventualNamespace {
+  readonly name: string
+  readonly #calls: Calls
+
+  constructor(name: string, calls: Calls) {
+    this.name = name
+    this.#calls = calls
+  }
+
+  async get(key: Text, options: CallOptions = {}): Promise<Row | undefined> {
+    const [row] = await this.getMany([key], options)
+    return row
+  }
+
+  /** Returns the keys that exist, in request order. At most 1024 keys. */
+  async getMany(keys: readonly Text[], options: CallOptions = {}): Promise<readonly Row[]> {
+    const request = { namespace: this.name, keys: keys.map(bytesOf) }
+    return (await this.#calls.read(SERVICE, METHODS.rawBatchGet, request, options)).rows
+  }
+
+  /** Returns the new version, a timestamp from the clock of the replica that accepted the write. */
+  async put(
+    key: Text,
+    value: Text,
+    { ttlMs = 0, after = 0n, ...options }: EventualPutOptions = {},
+  ): Promise<bigint> {
+    const row = { key: bytesOf(key), value: bytesOf(value), ttlMs: BigInt(ttlMs) }
+    const request = { ...row, namespace: this.name, after }
+    const callOptions = { ...options, ...REPEATABLE }
+    return (await this.#calls.write(SERVICE, METHODS.rawPut, request, callOptions)).version
+  }
+
+  /** Returns whether the key existed on the replica that accepted the delete. */
+  async delete(
+    key: Text,
+    { after = 0n, ...options }: EventualDeleteOptions = {},
+  ): Promise<boolean> {
+    const request = { namespace: this.name, key: bytesOf(key), after }
+    const callOptions = { ...options, ...REPEATABLE }
+    return (await this.#calls.write(SERVICE, METHODS.rawDelete, request, callOptions)).existed
+  }
+
+  /** Not atomic. Each operation appears in exactly one part of the result. */
+  async batch(
+    ops: readonly EventualOp[],
+    { after = 0n, ...options }: EventualDeleteOptions = {},
+  ): Promise<readonly EventualPart[]> {
+    const request = { namespace: this.name, ops: ops.map(opOf), after }
+    const callOptions = { ...options, ...REPEATABLE }
+    const done = await this.#calls.write(SERVICE, METHODS.rawBatchWrite, request, callOptions)
+    return done.parts.map(partOf)
+  }
+
+  async page(options: EventualPageOptions = {}): Promise<EventualPage> {
+    const { startKey, endKey } = rangeOf(options)
+    const { limit = 0, reverse = false, keysOnly = false } = options
+    const request = { namespace: this.name, startKey, endKey, limit, reverse, keysOnly }
+    const response = await this.#calls.read(SERVICE, METHODS.rawScan, request, options)
+    const rows = response.keys.map((key, i): Row => {
+      const value = response.values[i] ?? new Uint8Array(0)
+      return {
+        key,
+        value,
+        version: response.versions[i] ?? 0n,
+        expiresMs: response.expiresMs[i] ?? 0n,
+      }
+    })
+    if (!response.hasMore) return { rows, next: undefined }
+    const rest = reverse ? { to: response.nextKey } : { from: response.nextKey }
+    return { rows, next: { ...options, ...rest } }
+  }
+
+  /** Iterates over all rows of the range. `limit` is the page size. */
+  scan(options: EventualPageOptions = {}): AsyncGenerator<Row, void, void> {
+    return scanPages(options, (request) => this.page(request))
+  }
+
+  /** Deletes the keys that a scan finds, and returns their number. */
+  async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
+    let request: EventualPageOptions | undefined = {
+      ...range,
+      ...options,
+      keysOnly: true,
+      limit: SCAN_PAGE_ROWS,
+    }
+    let deleted = 0
+    while (request !== undefined) {
+      const page: EventualPage = await this.page(request)
+      const ops = page.rows.map(({ key }) => ({ op: 'delete', key }) as const)
+      const parts = ops.length === 0 ? [] : await this.batch(ops, options)
+      for (const { error } of parts) if (error !== undefined) throw error
+      deleted += ops.length
+      request = page.next
+    }
+    return deleted
+  }
+}
+
+function opOf(op: EventualOp): RawOp {
+  const key = bytesOf(op.key)
+  if (op.op === 'delete') return { key, action: { $case: 'delete', value: true }, ttlMs: 0n }
+  const value = bytesOf(op.value)
+  return {
+    key,
+    action: { $case: 'put', value },
+    ttlMs: BigInt(op.ttlMs ?? 0),
+    expiresMs: op.expiresMs,
+  }
+}
+
+function partOf({ ops, outcome }: RawBatchPart): EventualPart {
+  if (outcome?.$case === 'written') return { ops, version: outcome.value.version, error: undefined }
+  const { reason = 'undetermined', text = 'the response has no outcome' } = outcome?.value ?? {}
+  const Kind = reason === 'undetermined' ? Undetermined : FlareError
+  return { ops, version: undefined, error: new Kind(reason, text) }
+}

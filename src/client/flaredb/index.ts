@@ -1,0 +1,45 @@
+/** The `plasma/flare` package export. */
+
+export { EXPIRY_MS_MAX } from '../../core/region/expiry.ts'
+export { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../core/region/limits.ts'
+export type {
+  DigestResponse,
+  Region,
+  ReplicaDigest,
+  Row,
+} from '../../wire/proto/flaredb/v1/flaredb.ts'
+export { ReplicaState } from '../../wire/proto/flaredb/v1/flaredb.ts'
+export type { ClientTls } from '../endpoints.ts'
+export { type Text, textOf } from '../values.ts'
+export type {
+  ModeName,
+  NamespaceInfo,
+  NamespaceLimits,
+  StoreInfo,
+  StoreStateName,
+  Stores,
+} from './admin.ts'
+export { connect, type FlareClient, type FlareOptions, type Timestamps } from './client.ts'
+export { Conflict, FlareError, NamespaceMode, Undetermined, VersionMismatch } from './errors.ts'
+export type {
+  EventualDeleteOptions,
+  EventualNamespace,
+  EventualOp,
+  EventualPage,
+  EventualPageOptions,
+  EventualPart,
+  EventualPutOptions,
+} from './eventual.ts'
+export type {
+  BatchOp,
+  BatchPart,
+  Checksum,
+  Namespace,
+  Page,
+  PageOptions,
+  PutOptions,
+  ReadOptions,
+} from './namespace.ts'
+export type { Range } from './range.ts'
+export type { Transaction, TransactOptions, TransactResult, TxnNamespace } from './transaction.ts'
+export type { Change, ChangeBatch, Watch, WatchOptions } from './watch.ts'

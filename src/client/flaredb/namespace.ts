@@ -1,0 +1,309 @@
+/** The client of a strong namespace: keys, batches and ranges. */
+
+import type { Bytes } from '../../base/bytes.ts'
+import {
+  type BatchPart as BatchPartMessage,
+  KvCasDefinition,
+  KvDefinition,
+  type Row,
+  type WriteOp as WriteOpMessage,
+} from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type { CallOptions } from '../endpoints.ts'
+import { bytesOf, type Text } from '../values.ts'
+import type { Calls } from './calls.ts'
+import { FlareError, Undetermined, VersionMismatch } from './errors.ts'
+import { type Range, rangeOf, scanPages } from './range.ts'
+import type { Sessions } from './session.ts'
+import { Watch, type WatchOptions } from './watch.ts'
+
+const KV = KvDefinition
+const CAS = KvCasDefinition
+
+export interface ReadOptions extends CallOptions {
+  /** The snapshot timestamp. By default, each key is read linearizably. */
+  readonly at?: bigint
+}
+
+export interface PageOptions extends Range, ReadOptions {
+  /** Rows per page. Default: 100. Maximum: 10 240. */
+  readonly limit?: number
+  readonly reverse?: boolean
+  readonly keysOnly?: boolean
+}
+
+export interface Page {
+  readonly rows: readonly Row[]
+  /** The options for the next page; undefined on the last page. */
+  readonly next: PageOptions | undefined
+}
+
+export interface PutOptions extends CallOptions {
+  /** The key's time to live. */
+  readonly ttlMs?: number
+}
+
+export type BatchOp =
+  | {
+      readonly op: 'put'
+      readonly key: Text
+      readonly value: Text
+      readonly ttlMs?: number
+      /** An absolute expiry time in Unix milliseconds, instead of `ttlMs`. */
+      readonly expiresMs?: bigint
+      readonly expect?: bigint
+    }
+  | { readonly op: 'delete'; readonly key: Text; readonly expect?: bigint }
+
+/** The outcome of a batch's operations in one region, which succeed or fail together. */
+export interface BatchPart {
+  /** Indexes into the batch. */
+  readonly ops: readonly number[]
+  /** The commit timestamp, on success. */
+  readonly version: bigint | undefined
+  /**
+   * Set on failure: `VersionMismatch` for the first mismatch, or `Undetermined` if the operations
+   * may have been applied.
+   */
+  readonly error: FlareError | undefined
+}
+
+export interface Checksum {
+  readonly rows: number
+  readonly bytes: number
+  readonly hash: bigint
+  /** The snapshot timestamp. */
+  readonly at: bigint
+}
+
+export class Namespace {
+  readonly name: string
+  readonly #calls: Calls
+  readonly #sessions: Sessions | undefined
+
+  constructor(name: string, calls: Calls, sessions: Sessions | undefined) {
+    this.name = name
+    this.#calls = calls
+    this.#sessions = sessions
+  }
+
+  async get(key: Text, options: ReadOptions = {}): Promise<Row | undefined> {
+    const [row] = await this.getMany([key], options)
+    return row
+  }
+
+  /** Returns the keys that exist, in request order. At most 1024 keys. */
+  async getMany(keys: readonly Text[], options: ReadOptions = {}): Promise<readonly Row[]> {
+    const request = { namespace: this.name, keys: keys.map(bytesOf), at: options.at ?? 0n }
+    const callOptions = this.#routed(request.keys[0], options)
+    return (await this.#calls.read(KV.fullName, KV.methods.get, request, callOptions)).rows
+  }
+
+  /** Returns the key's new version. */
+  put(key: Text, value: Text, { ttlMs = 0, ...options }: PutOptions = {}): Promise<bigint> {
+    return this.#withSession(async (session, repeatable) => {
+      const request = {
+        namespace: this.name,
+        key: bytesOf(key),
+        value: bytesOf(value),
+        ttlMs: BigInt(ttlMs),
+        session,
+      }
+      const callOptions = this.#routed(request.key, { ...options, repeatable })
+      return (await this.#calls.write(KV.fullName, KV.methods.put, request, callOptions)).version
+    })
+  }
+
+  async delete(key: Text, options: CallOptions = {}): Promise<void> {
+    await this.#withSession((session, repeatable) => {
+      const request = { namespace: this.name, key: bytesOf(key), session }
+      const callOptions = this.#routed(request.key, { ...options, repeatable })
+      return this.#calls.write(KV.fullName, KV.methods.delete, request, callOptions)
+    })
+  }
+
+  /**
+   * Writes if the key has version `expect` (0n: if it does not exist). Throws `VersionMismatch`
+   * otherwise.
+   */
+  cas(
+    key: Text,
+    value: Text,
+    expect: bigint,
+    { ttlMs = 0, ...options }: PutOptions = {},
+  ): Promise<bigint> {
+    return this.#withSession(async (session, repeatable) => {
+      const request = {
+        namespace: this.name,
+        key: bytesOf(key),
+        value: bytesOf(value),
+        expectedVersion: expect,
+        ttlMs: BigInt(ttlMs),
+        session,
+      }
+      const callOptions = this.#routed(request.key, { ...options, repeatable })
+      const { compareAndSwap } = CAS.methods
+      const done = await this.#calls.writeTracked(
+        CAS.fullName,
+        compareAndSwap,
+        request,
+        callOptions,
+      )
+      const { success, currentVersion, newVersion } = done.response
+      if (!success) throw mismatchOf(currentVersion, done.lost)
+      return newVersion
+    })
+  }
+
+  /** Deletes the key if it has this version. Throws `VersionMismatch` otherwise. */
+  async casDelete(key: Text, expect: bigint, options: CallOptions = {}): Promise<void> {
+    await this.#withSession(async (session, repeatable) => {
+      const request = {
+        namespace: this.name,
+        key: bytesOf(key),
+        expectedVersion: expect,
+        session,
+      }
+      const callOptions = this.#routed(request.key, { ...options, repeatable })
+      const done = await this.#calls.writeTracked(
+        CAS.fullName,
+        CAS.methods.delete,
+        request,
+        callOptions,
+      )
+      const { success, currentVersion } = done.response
+      if (!success) throw mismatchOf(currentVersion, done.lost)
+    })
+  }
+
+  /** Atomic per region only. Each operation appears in exactly one part of the result. */
+  batch(ops: readonly BatchOp[], options: CallOptions = {}): Promise<readonly BatchPart[]> {
+    return this.#withSession(async (session, repeatable) => {
+      const request = { namespace: this.name, ops: ops.map(opOf), session }
+      const callOptions = this.#routed(request.ops[0]?.key, { ...options, repeatable })
+      const done = await this.#calls.writeTracked(
+        KV.fullName,
+        KV.methods.batch,
+        request,
+        callOptions,
+      )
+      return done.response.parts.map((part) => partOf(part, ops, done.lost))
+    })
+  }
+
+  async page(options: PageOptions = {}): Promise<Page> {
+    const { startKey, endKey } = rangeOf(options)
+    const { reverse = false, keysOnly = false } = options
+    const request = {
+      namespace: this.name,
+      startKey,
+      endKey,
+      limit: options.limit ?? 0,
+      reverse,
+      keysOnly,
+      at: options.at ?? 0n,
+    }
+    const callOptions = this.#routed(reverse ? undefined : startKey, options)
+    const response = await this.#calls.read(KV.fullName, KV.methods.scan, request, callOptions)
+    if (!response.hasMore) return { rows: response.rows, next: undefined }
+    const rest = reverse ? { to: response.nextKey } : { from: response.nextKey }
+    return { rows: response.rows, next: { ...options, ...rest } }
+  }
+
+  /** Iterates over all rows of the range. `limit` is the page size. */
+  scan(options: PageOptions = {}): AsyncGenerator<Row, void, void> {
+    return scanPages(options, (request) => this.page(request))
+  }
+
+  /** Returns the number of keys deleted. Not atomic: readers may see a partial deletion. */
+  async deleteRange(range: Range, options: CallOptions = {}): Promise<number> {
+    let { startKey, endKey } = rangeOf(range)
+    let deleted = 0
+    for (;;) {
+      const request = { namespace: this.name, startKey, endKey, limit: 0 }
+      const done = await this.#calls.write(KV.fullName, KV.methods.deleteRange, request, options)
+      deleted += Number(done.deleted)
+      if (!done.hasMore) return deleted
+      startKey = done.nextKey
+    }
+  }
+
+  /** Watches for changes: `for await (const change of namespace.watch(options))`. */
+  watch(options: WatchOptions = {}): Watch {
+    return new Watch(this.#calls, this.name, options)
+  }
+
+  /** Hashes a snapshot. The result does not depend on region boundaries. */
+  async checksum(range: Range = {}, options: ReadOptions = {}): Promise<Checksum> {
+    const request = { namespace: this.name, ...rangeOf(range), at: options.at ?? 0n }
+    // A checksum can take long, so attempts have no timeout of their own.
+    const callOptions = { tryMs: Number.POSITIVE_INFINITY, ...options }
+    const response = await this.#calls.read(KV.fullName, KV.methods.checksum, request, callOptions)
+    return { ...response, rows: Number(response.rows), bytes: Number(response.bytes) }
+  }
+
+  /** Routes the request to the leader of the key's region. */
+  #routed<O extends CallOptions>(key: Bytes | undefined, options: O): O {
+    return key === undefined ? options : this.#calls.routed(this.name, key, options)
+  }
+
+  #withSession<T>(write: (session: SessionTag, repeatable: boolean) => Promise<T>): Promise<T> {
+    if (this.#sessions === undefined) return write(undefined, false)
+    return this.#sessions.withTag((tag) => write(tag, tag !== undefined))
+  }
+}
+
+type SessionTag = Parameters<Parameters<Sessions['withTag']>[0]>[0]
+
+function opOf(op: BatchOp): WriteOpMessage {
+  const key = bytesOf(op.key)
+  const expectedVersion = op.expect
+  if (op.op === 'delete') {
+    return { key, action: { $case: 'delete', value: true }, ttlMs: 0n, expectedVersion }
+  }
+  const value = bytesOf(op.value)
+  return {
+    key,
+    action: { $case: 'put', value },
+    ttlMs: BigInt(op.ttlMs ?? 0),
+    expiresMs: op.expiresMs,
+    expectedVersion,
+  }
+}
+
+function partOf(part: BatchPartMessage, batch: readonly BatchOp[], lost: boolean): BatchPart {
+  const { ops, outcome } = part
+  switch (outcome?.$case) {
+    case 'written':
+      return { ops, version: outcome.value.version, error: undefined }
+    case 'mismatch': {
+      const { versions } = outcome.value
+      const wrong = ops.findIndex((at, i) => {
+        const expect = batch[at]?.expect
+        return expect !== undefined && expect !== versions[i]
+      })
+      return { ops, version: undefined, error: mismatchOf(versions[wrong] ?? 0n, lost) }
+    }
+    case 'failure': {
+      const { reason, text } = outcome.value
+      const undetermined = lost || reason === 'undetermined'
+      const error = undetermined
+        ? new Undetermined('undetermined', text)
+        : new FlareError(reason, text)
+      return { ops, version: undefined, error }
+    }
+    default:
+      return {
+        ops,
+        version: undefined,
+        error: new Undetermined('undetermined', 'the response has no outcome'),
+      }
+  }
+}
+
+/** A lost attempt may have caused the mismatch itself, or may still be applied. */
+function mismatchOf(current: bigint, lost: boolean): FlareError {
+  const mismatch = new VersionMismatch(current)
+  if (!lost) return mismatch
+  const text = `${mismatch.message}; an earlier attempt got no response and may have been applied`
+  return new Undetermined('undetermined', text)
+}

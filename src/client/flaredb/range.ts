@@ -1,0 +1,45 @@
+/** Key ranges, and paginated scans over them. */
+
+import { type Bytes, compareBytes, EMPTY, prefixEnd } from '../../base/bytes.ts'
+import type { Row } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import { bytesOf, type Text } from '../values.ts'
+
+/** The intersection of the given bounds. Without bounds, all keys. */
+export interface Range {
+  /** Inclusive. */
+  readonly from?: Text | undefined
+  /** Exclusive. */
+  readonly to?: Text | undefined
+  readonly prefix?: Text | undefined
+}
+
+/** An empty `endKey` means unbounded. */
+export function rangeOf({ from, to, prefix = EMPTY }: Range): { startKey: Bytes; endKey: Bytes } {
+  const [first, last] = [bytesOf(prefix), prefixEnd(bytesOf(prefix)) ?? EMPTY]
+  const [startKey, endKey] = [bytesOf(from ?? EMPTY), bytesOf(to ?? EMPTY)]
+  return {
+    startKey: compareBytes(startKey, first) > 0 ? startKey : first,
+    endKey: endKey.length === 0 || isBefore(last, endKey) ? last : endKey,
+  }
+}
+
+/** Compares end keys, where empty means unbounded. */
+const isBefore = (a: Bytes, b: Bytes): boolean => a.length > 0 && compareBytes(a, b) < 0
+
+/** The default page size of a scan. */
+export const SCAN_PAGE_ROWS = 1000
+
+/** Yields the rows of each page in turn, starting with the page that `options` selects. */
+export async function* scanPages<Options extends { readonly limit?: number }>(
+  options: Options,
+  fetchPage: (options: Options) => Promise<{ rows: readonly Row[]; next: Options | undefined }>,
+): AsyncGenerator<Row, void, void> {
+  for (
+    let next: Options | undefined = { limit: SCAN_PAGE_ROWS, ...options };
+    next !== undefined;
+  ) {
+    const page = await fetchPage(next)
+    yield* page.rows
+    next = page.next
+  }
+}

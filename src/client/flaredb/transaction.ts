@@ -1,0 +1,196 @@
+/**
+ * Optimistic transactions. Reads see one snapshot plus the transaction's own writes, which are
+ * buffered until commit. Conflicts are retried.
+ */
+
+import { type Bytes, compareBytes, EMPTY } from '../../base/bytes.ts'
+import {
+  type Aborted,
+  Mutation_Action as Action,
+  type Mutation,
+  type Row,
+  TxnDefinition,
+} from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type { CallOptions } from '../endpoints.ts'
+import { bytesOf, type Text } from '../values.ts'
+import type { Calls } from './calls.ts'
+import { Conflict } from './errors.ts'
+import type { Namespace, PageOptions } from './namespace.ts'
+import { rangeOf } from './range.ts'
+
+type ScanOptions = Omit<PageOptions, 'at' | 'keysOnly'>
+
+/** The version of an uncommitted row. */
+const NO_VERSION = 0n
+
+export class Transaction {
+  /** The snapshot timestamp of all reads. */
+  readonly start: bigint
+  readonly #open: (name: string) => Namespace
+  readonly #namespaces = new Map<string, TxnNamespace>()
+
+  constructor(start: bigint, open: (name: string) => Namespace) {
+    this.start = start
+    this.#open = open
+  }
+
+  namespace(name = 'default'): TxnNamespace {
+    const scoped = this.#namespaces.get(name) ?? new TxnNamespace(this.#open(name), this.start)
+    this.#namespaces.set(name, scoped)
+    return scoped
+  }
+
+  /** The buffered writes, in order of each key's first write. */
+  mutations(): Mutation[] {
+    return [...this.#namespaces.values()].flatMap((scoped) => scoped.mutations())
+  }
+}
+
+export class TxnNamespace {
+  readonly #namespace: Namespace
+  readonly #at: bigint
+  readonly #writes = new Map<string, Mutation>()
+
+  constructor(namespace: Namespace, at: bigint) {
+    this.#namespace = namespace
+    this.#at = at
+  }
+
+  async get(key: Text): Promise<Row | undefined> {
+    const own = this.#own(bytesOf(key))
+    if (own !== undefined) return own.row
+    return this.#namespace.get(key, { at: this.#at })
+  }
+
+  /** Returns the keys that exist, in request order. */
+  async getMany(keys: readonly Text[]): Promise<readonly Row[]> {
+    const wanted = keys.map(bytesOf)
+    const foreign = wanted.filter((key) => this.#own(key) === undefined)
+    const rows =
+      foreign.length === 0 ? [] : await this.#namespace.getMany(foreign, { at: this.#at })
+    const found = new Map(rows.map((row) => [nameOf(row.key), row]))
+    return wanted.flatMap((key) => {
+      const own = this.#own(key)
+      return (own === undefined ? found.get(nameOf(key)) : own.row) ?? []
+    })
+  }
+
+  async *scan(options: ScanOptions = {}): AsyncGenerator<Row, void, void> {
+    const { reverse = false } = options
+    const sign = reverse ? -1 : 1
+    const own = this.#ownIn(options).sort((a, b) => sign * compareBytes(a.key, b.key))
+    for await (const row of this.#namespace.scan({ ...options, at: this.#at })) {
+      while (own[0] !== undefined && sign * compareBytes(own[0].key, row.key) < 0) {
+        yield* rowsOf(own.shift() as Mutation)
+      }
+      const same = own[0] !== undefined && compareBytes(own[0].key, row.key) === 0
+      if (same) yield* rowsOf(own.shift() as Mutation)
+      else yield row
+    }
+    for (const mutation of own) yield* rowsOf(mutation)
+  }
+
+  put(key: Text, value: Text): void {
+    this.#write(key, Action.PUT, bytesOf(value))
+  }
+
+  /** The commit fails if the key exists. */
+  insert(key: Text, value: Text): void {
+    const own = this.#own(bytesOf(key))
+    if (own?.row !== undefined)
+      throw new Conflict('exists', 'this transaction already wrote the key')
+    // A key that this transaction deleted may exist in the snapshot.
+    this.#write(key, own === undefined ? Action.INSERT : Action.PUT, bytesOf(value))
+  }
+
+  delete(key: Text): void {
+    this.#write(key, Action.DELETE, EMPTY)
+  }
+
+  /** Makes the commit fail if another transaction writes the key. Use it to prevent write skew. */
+  lock(key: Text): void {
+    const bytes = bytesOf(key)
+    if (!this.#writes.has(nameOf(bytes))) this.#write(bytes, Action.LOCK, EMPTY)
+  }
+
+  mutations(): Mutation[] {
+    return [...this.#writes.values()]
+  }
+
+  #write(key: Text, action: Action, value: Bytes): void {
+    const bytes = bytesOf(key)
+    const name = nameOf(bytes)
+    const before = this.#writes.get(name)?.action
+    // A put after an insert keeps the check that the key does not exist.
+    const kept = before === Action.INSERT && action === Action.PUT ? Action.INSERT : action
+    this.#writes.set(name, { namespace: this.#namespace.name, key: bytes, action: kept, value })
+  }
+
+  /** Returns undefined if the transaction has not written the key. */
+  #own(key: Bytes): { readonly row: Row | undefined } | undefined {
+    const mutation = this.#writes.get(nameOf(key))
+    if (mutation === undefined || mutation.action === Action.LOCK) return undefined
+    return { row: rowsOf(mutation)[0] }
+  }
+
+  #ownIn(options: ScanOptions): Mutation[] {
+    const { startKey, endKey } = rangeOf(options)
+    return [...this.#writes.values()].filter(
+      ({ key, action }) =>
+        action !== Action.LOCK &&
+        compareBytes(key, startKey) >= 0 &&
+        (endKey.length === 0 || compareBytes(key, endKey) < 0),
+    )
+  }
+}
+
+const rowsOf = ({ key, action, value }: Mutation): readonly Row[] =>
+  action === Action.DELETE ? [] : [{ key, value, version: NO_VERSION, expiresMs: 0n }]
+
+/** A lossless string form of a key, for use in maps. */
+const nameOf = (key: Bytes): string => Buffer.from(key).toString('latin1')
+
+const { fullName: SERVICE, methods: METHODS } = TxnDefinition
+
+export interface TransactOptions extends CallOptions {
+  /** The maximum number of attempts. Default: 10. */
+  readonly tries?: number
+}
+
+/** `version` is the commit timestamp, or the start timestamp of a read-only transaction. */
+export interface TransactResult<T> {
+  readonly value: T
+  readonly version: bigint
+}
+
+const TRIES = 10
+const BACKOFF_MS = 5
+const MAX_BACKOFF_MS = 500
+
+/**
+ * `run` is called again after each conflict, so it must have no side effects outside the
+ * transaction. If it throws, nothing is written. Throws `Conflict` after the last attempt, and
+ * `Undetermined`, without retrying, if the commit response was lost.
+ */
+export async function transact<T>(
+  calls: Calls,
+  open: (name: string) => Namespace,
+  run: (transaction: Transaction) => Promise<T>,
+  { tries = TRIES, ...options }: TransactOptions = {},
+): Promise<TransactResult<T>> {
+  for (let attempt = 1; ; attempt++) {
+    const { start } = await calls.read(SERVICE, METHODS.begin, {}, options)
+    const transaction = new Transaction(start, open)
+    const value = await run(transaction)
+    const mutations = transaction.mutations()
+    if (mutations.length === 0) return { value, version: start }
+    const request = { start, mutations }
+    const done = await calls.write(SERVICE, METHODS.commit, request, options)
+    if (done.committed) return { value, version: done.version }
+    const { reason, text, again } = done.aborted as Aborted
+    if (!again || attempt >= tries) throw new Conflict(reason, text)
+    // Jitter keeps the conflicting transactions from colliding again.
+    const pauseMs = Math.min(MAX_BACKOFF_MS, BACKOFF_MS * 2 ** attempt) * Math.random()
+    await new Promise((resolve) => setTimeout(resolve, pauseMs))
+  }
+}

@@ -1,0 +1,202 @@
+/** The IAM client: authorization, policy records and the audit log. See proto/iam/v1/iam.proto. */
+
+import type { PolicyRecord, RecordKind } from '../../core/iam/policy/records.ts'
+import { policyRecordOf, wireRecord } from '../../wire/iam/records.ts'
+import {
+  type AuditChain,
+  type AuditFilter,
+  type AuditRecord,
+  IamAuditDefinition,
+  type ListAuditRequest,
+  type ListAuditResponse,
+} from '../../wire/proto/iam/v1/audit.ts'
+import {
+  type AuthorizeRequest,
+  type AuthorizeResponse,
+  type ChangeRequest,
+  type ChangeResponse,
+  type ExplainResponse,
+  type GetRequest,
+  IamAdminDefinition,
+  IamAuthzDefinition,
+  type ListRequest,
+  type ListResponse,
+  type Operation,
+  type SimulateRequest,
+  type SimulateResponse,
+  type WhatCanRequest,
+  type WhatCanResponse,
+  type WhoCanRequest,
+  type WhoCanResponse,
+  type Record as WireRecord,
+} from '../../wire/proto/iam/v1/iam.ts'
+import type { Endpoints, UnaryMethod } from '../endpoints.ts'
+
+const PAGE = 1_000
+
+/** A record and the revision of its last change, which is 0 for a built-in record. */
+export interface StoredRecord {
+  readonly record: PolicyRecord
+  readonly revision: number
+}
+
+const storedRecordOf = (record: WireRecord): StoredRecord => ({
+  record: policyRecordOf(record),
+  revision: Number(record.revision),
+})
+
+const AUTHZ = IamAuthzDefinition
+const ADMIN = IamAdminDefinition
+const AUDIT = IamAuditDefinition
+
+export interface Change {
+  readonly record: PolicyRecord
+  /** For an update, the revision that the record must still have. Undefined to create it. */
+  readonly revision?: number
+}
+
+export class Iam {
+  readonly #endpoints: Endpoints
+  readonly #reason: string
+
+  constructor(endpoints: Endpoints, reason = '') {
+    this.#endpoints = endpoints
+    this.#reason = reason
+  }
+
+  /** Returns a client that records `reason` in the audit log with each change. */
+  withReason(reason = ''): Iam {
+    return new Iam(this.#endpoints, reason)
+  }
+
+  authorize(request: AuthorizeRequest): Promise<AuthorizeResponse> {
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.authorize, request)
+  }
+
+  async batchAuthorize(
+    requests: readonly AuthorizeRequest[],
+  ): Promise<readonly AuthorizeResponse[]> {
+    const request = { requests, consistency: undefined }
+    return (await this.#read(AUTHZ.fullName, AUTHZ.methods.batchAuthorize, request)).responses
+  }
+
+  explain(request: AuthorizeRequest): Promise<ExplainResponse> {
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.explain, request)
+  }
+
+  whoCan(request: WhoCanRequest): Promise<WhoCanResponse> {
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.whoCan, request)
+  }
+
+  whatCan(request: WhatCanRequest): Promise<WhatCanResponse> {
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.whatCan, request)
+  }
+
+  simulate(request: SimulateRequest): Promise<SimulateResponse> {
+    return this.#read(AUTHZ.fullName, AUTHZ.methods.simulate, request)
+  }
+
+  get(request: GetRequest): Promise<WireRecord> {
+    return this.#read(ADMIN.fullName, ADMIN.methods.get, request)
+  }
+
+  list(request: ListRequest): Promise<ListResponse> {
+    return this.#read(ADMIN.fullName, ADMIN.methods.list, request)
+  }
+
+  /** Returns one page of audit records. */
+  listAudit(request: ListAuditRequest): Promise<ListAuditResponse> {
+    return this.#read(AUDIT.fullName, AUDIT.methods.listAudit, request)
+  }
+
+  async listChains(): Promise<readonly AuditChain[]> {
+    return (await this.#read(AUDIT.fullName, AUDIT.methods.listChains, {})).chains
+  }
+
+  /** Atomic. Retried only if it certainly was not applied. */
+  async change(request: ChangeRequest): Promise<ChangeResponse> {
+    const { fullName, methods } = ADMIN
+    return (await this.#endpoints.write(fullName, methods.change, request)).response
+  }
+
+  /** Iterates over all records of a kind, optionally within an org or project. */
+  async *records(kind: RecordKind, within = ''): AsyncGenerator<StoredRecord, void, void> {
+    for (let pageToken = ''; ; ) {
+      const page = await this.list({ kind, within, pageSize: PAGE, pageToken })
+      for (const record of page.records) yield storedRecordOf(record)
+      if (page.nextPageToken === '') return
+      pageToken = page.nextPageToken
+    }
+  }
+
+  async record(kind: RecordKind, id: string): Promise<StoredRecord> {
+    return storedRecordOf(await this.get({ kind, id }))
+  }
+
+  /** Atomic. */
+  create(...records: readonly PolicyRecord[]): Promise<readonly StoredRecord[]> {
+    return this.write(records.map((record) => ({ record })))
+  }
+
+  /** Fails if the record changed after the given revision. */
+  async update(stored: StoredRecord): Promise<StoredRecord> {
+    const [now] = await this.write([stored])
+    return now as StoredRecord
+  }
+
+  /** Atomic. */
+  async write(changes: readonly Change[]): Promise<readonly StoredRecord[]> {
+    const operations = changes.map(
+      ({ record, revision }): Operation => ({
+        does: {
+          $case: revision === undefined ? 'create' : 'update',
+          value: wireRecord(record, revision ?? 0),
+        },
+      }),
+    )
+    return (await this.change({ operations, reason: this.#reason })).records.map(storedRecordOf)
+  }
+
+  async remove(kind: RecordKind, id: string): Promise<void> {
+    const operation: Operation = { does: { $case: 'delete', value: { kind, id, revision: 0n } } }
+    await this.change({ operations: [operation], reason: this.#reason })
+  }
+
+  #read<Request, Response>(
+    service: string,
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+  ): Promise<Response> {
+    return this.#endpoints.read(service, method, request)
+  }
+}
+
+export type { AuditRecord }
+
+export interface AuditQuery {
+  /** A node name, or `admin` for administrative changes. */
+  readonly node: string
+  readonly filter: Partial<AuditFilter>
+  readonly newestFirst: boolean
+}
+
+const ANY: AuditFilter = { fromMs: 0n, toMs: 0n, kind: '', principal: '', action: '', outcome: '' }
+const AUDIT_PAGE_SIZE = 1000
+
+/**
+ * Iterates over the matching audit records. Calls `damaged` for each record that cannot be read.
+ */
+export async function* auditRecords(
+  iam: Iam,
+  query: AuditQuery,
+  damaged: (node: string, number: bigint) => void,
+): AsyncGenerator<AuditRecord, void, void> {
+  const filter = { ...ANY, ...query.filter }
+  let from = 0n
+  do {
+    const page = await iam.listAudit({ ...query, filter, from, limit: AUDIT_PAGE_SIZE })
+    yield* page.records
+    for (const number of page.damaged) damaged(page.node, number)
+    from = page.next
+  } while (from !== 0n)
+}

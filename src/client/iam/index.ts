@@ -1,0 +1,33 @@
+/**
+ * The `plasma/iam` package export: evaluates policies in process, with the same code as the nodes.
+ * Local decisions are not audited, and a snapshot does not follow later changes.
+ */
+
+import { PolicyBook } from '../../core/iam/policy/book.ts'
+import { RECORD_KINDS } from '../../core/iam/policy/records.ts'
+import type { Snapshot } from '../../core/iam/snapshot.ts'
+import type { Iam } from './client.ts'
+
+export { decide } from '../../core/iam/decide.ts'
+export { type Explanation, explain } from '../../core/iam/explain.ts'
+export { Snapshot } from '../../core/iam/snapshot.ts'
+export type { Asked, Decision, Policy, PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
+
+const TRIES = 10
+
+/** Reads a consistent snapshot of a cluster's policy. Requires permission to list all records. */
+export async function policyOf(iam: Iam): Promise<Snapshot> {
+  for (let tries = 0; tries < TRIES; tries++) {
+    const revision = await revisionOf(iam)
+    const store = new PolicyBook()
+    for (const kind of RECORD_KINDS) {
+      for await (const stored of iam.records(kind)) store.put(stored.record, stored.revision)
+    }
+    store.reached(revision)
+    if ((await revisionOf(iam)) === revision) return store.snapshot
+  }
+  throw new Error(`the policy changed during each of ${TRIES} attempts to read it`)
+}
+
+const revisionOf = async (iam: Iam): Promise<number> =>
+  Number((await iam.list({ kind: 'org', within: '', pageSize: 1, pageToken: '' })).revision)

@@ -1,0 +1,34 @@
+/** A principal's key pair file. The private key is generated and used locally, and never sent. */
+
+import { randomUUID } from 'node:crypto'
+import { SKEW_SECONDS, signJwt } from '../../wire/tokens/jwt.ts'
+import { newOwnKey, openOwnKey } from '../../wire/tokens/signing-key.ts'
+
+export interface KeyFile {
+  /** Such as `service-account/ci`. */
+  readonly principal: string
+  /** The cluster's token issuer, which is the audience of assertions. */
+  readonly issuer: string
+  readonly kid: string
+  /** The public and private key, as in a JWK. */
+  readonly x: string
+  readonly d: string
+}
+
+export const newKeyFile = async (principal: string, issuer: string): Promise<KeyFile> => ({
+  principal,
+  issuer,
+  ...(await newOwnKey((length) => crypto.getRandomValues(new Uint8Array(length)))),
+})
+
+export const publicKeyOf = ({ x }: KeyFile): Uint8Array =>
+  new Uint8Array(Buffer.from(x, 'base64url'))
+
+/** Signs a JWT assertion (RFC 7523) that is valid for one minute. */
+export async function signAssertion(file: KeyFile): Promise<string> {
+  // Backdated, so that a node with a slow clock accepts it.
+  const iat = Math.floor(Date.now() / 1000) - SKEW_SECONDS / 2
+  const { principal, issuer: aud } = file
+  const claims = { iss: principal, sub: principal, aud, iat, exp: iat + 60, jti: randomUUID() }
+  return signJwt(claims, 'JWT', await openOwnKey(file))
+}
