@@ -31,11 +31,11 @@ export class Table {
   }
 
   async #row(user: User, description: string, attempt: Attempt, expected: string): Promise<void> {
-    const answer = (await isAllowed(user, attempt)) ? 'allowed' : 'denied'
-    if (answer !== expected) this.unexpected++
-    const word = styleText(answer === 'allowed' ? 'green' : 'yellow', answer)
-    const note = answer === expected ? '' : styleText('red', ` (expected ${expected})`)
-    this.#line(this.#scenario, user.name, description, word + note)
+    const decision = (await isAllowed(user, attempt)) ? 'allowed' : 'denied'
+    if (decision !== expected) this.unexpected++
+    const label = styleText(decision === 'allowed' ? 'green' : 'yellow', decision)
+    const note = decision === expected ? '' : styleText('red', ` (expected ${expected})`)
+    this.#line(this.#scenario, user.name, description, label + note)
     this.#scenario = ''
   }
 

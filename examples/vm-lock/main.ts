@@ -34,6 +34,6 @@ function start(name: string, color: 'cyan' | 'magenta'): Host {
   return { process: host, lines }
 }
 
-async function waitForLine({ lines }: Host, word: string): Promise<void> {
-  for await (const [line] of on(lines, 'line')) if (line.includes(word)) return
+async function waitForLine({ lines }: Host, text: string): Promise<void> {
+  for await (const [line] of on(lines, 'line')) if (line.includes(text)) return
 }

@@ -27,7 +27,7 @@ function fetchAll(location: string, flags: StatusOptions): Promise<NodeStatus>[]
     const [, scheme = given === undefined ? 'http' : 'https', hostAndPort] = address
     const target = { url: `${scheme}://${hostAndPort}`, credentials: () => given, token }
     return [
-      fetchStatus(target).then((answer) => ({ name: answer.report?.node ?? location, ...answer })),
+      fetchStatus(target).then((result) => ({ name: result.report?.node ?? location, ...result })),
     ]
   }
   return loadNodeConfigs(location, []).map(async ({ config }) => ({

@@ -69,7 +69,7 @@ bindings:
   })
 
   it('reports an invalid policy file with line numbers', async () => {
-    const cases: readonly [text: string, told: RegExp][] = [
+    const cases: readonly [text: string, expected: RegExp][] = [
       ['roles:\n  - nam: x\n', /policy\.yaml:2: roles\.0/],
       [
         'bindings:\n  - { id: b, principal: ada, role: r }\n',

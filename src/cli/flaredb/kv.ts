@@ -173,11 +173,11 @@ export function rangeOf(
   { prefix: named, from, to }: Session['options'],
   given: string | undefined,
 ): Range | undefined {
-  const [prefix, first, last] = [given ?? named, from, to].map((end) =>
+  const [prefix, first, end] = [given ?? named, from, to].map((end) =>
     end === undefined ? undefined : out.bytes(`${end}`),
   )
-  if (prefix === undefined && first === undefined && last === undefined) return undefined
-  return { prefix, from: first, to: last }
+  if (prefix === undefined && first === undefined && end === undefined) return undefined
+  return { prefix, from: first, to: end }
 }
 
 const ttlOf = ({ ttl }: Session['options']) =>

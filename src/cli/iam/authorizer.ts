@@ -21,7 +21,7 @@ import type { Asked, Decision, PrincipalRef, ResourceRef } from '../../core/iam/
 import { comparable } from '../../core/iam/written-id.ts'
 import { NodeRefused } from '../../node/refused.ts'
 
-const PAGE = 1_000
+const PAGE_SIZE = 1_000
 
 export interface Authorizer {
   decide(request: Asked): Promise<Decision>
@@ -42,7 +42,8 @@ export function fileAuthorizer(policy: string): Authorizer {
   return {
     decide: async (request) => decide(snapshot, normalize(request)),
     explain: async (request) => explain(snapshot, normalize(request)),
-    whoCan: async (request, after) => whoCan(snapshot, normalize(request), { after, limit: PAGE }),
+    whoCan: async (request, after) =>
+      whoCan(snapshot, normalize(request), { after, limit: PAGE_SIZE }),
     whatCan: async (principal, at, nowMs) =>
       whatCan(snapshot, principal, comparable(at), nowMs, { limit: Number.POSITIVE_INFINITY }),
   }
@@ -56,7 +57,7 @@ export const clusterAuthorizer = (iam: Iam): Authorizer => ({
       action,
       resource: wireResource(resource),
       context: wireContext(context),
-      pageSize: PAGE,
+      pageSize: PAGE_SIZE,
       pageToken: after,
       consistency: { atLeast: 0n, full: true },
     })

@@ -58,9 +58,9 @@ async function simulate(
     addRecord(decisions, record)
   }
   const replayed = [...decisions.values()]
-  const answers = await simulation.evaluate(replayed.map(({ request }) => request))
+  const results = await simulation.evaluate(replayed.map(({ request }) => request))
   const changed = replayed.flatMap(({ request, times }, i) => {
-    const { before, after } = answers[i] ?? {}
+    const { before, after } = results[i] ?? {}
     return before?.allowed === after?.allowed ? [] : [{ request, times, allowed: after?.allowed }]
   })
   const rows = changed.map(({ request: { principal, action, resource }, times, allowed }) => ({

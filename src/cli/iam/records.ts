@@ -204,8 +204,8 @@ function describeRecord({ of, record }: PolicyRecord): string {
   }
 }
 
-const joined = (...words: readonly string[]): string =>
-  words.filter((each) => each !== '').join(' ')
+const joined = (...fields: readonly string[]): string =>
+  fields.filter((each) => each !== '').join(' ')
 
 const actionsOf = (permissions: readonly Permission[]): string =>
   permissions.flatMap(({ actions }) => actions).join(' ')

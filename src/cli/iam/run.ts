@@ -34,15 +34,15 @@ type Run<Flags> = (session: IamSession, flags: Flags, ...args: string[]) => Prom
 /** Wraps a command as a commander action with an authenticated client. */
 export const withIamSession =
   <Flags extends ClusterFlags>(run: Run<Flags>) =>
-  async (...given: unknown[]): Promise<void> => {
-    const command = given.at(-1) as Command
+  async (...args: unknown[]): Promise<void> => {
+    const command = args.at(-1) as Command
     const flags = command.optsWithGlobals<Flags>()
     const out = new Output(flags.json === true, false)
     await reportFailures(out, async () => {
       const token = await renewedTokenOf(flags)
       const client = connect({ endpoints: parseEndpoints(flags), tls: credentialsOf(flags), token })
       try {
-        await run({ client, out, flags }, flags, ...(given.slice(0, -2) as string[]))
+        await run({ client, out, flags }, flags, ...(args.slice(0, -2) as string[]))
       } finally {
         client.close()
       }

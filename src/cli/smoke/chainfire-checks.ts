@@ -7,7 +7,7 @@ export const keyPrefix = ({ name }: SmokeContext): string => `${name}/`
 
 const LOCK_SECONDS = 10
 const OBJECTS = 25
-const PAGE = 10
+const PAGE_SIZE = 10
 
 export const CHAINFIRE_CHECKS: readonly Check[] = [
   {
@@ -53,7 +53,7 @@ export const CHAINFIRE_CHECKS: readonly Check[] = [
       for (let from = prefix, more = true; more; from = `${seen.at(-1)}\0`) {
         const page = await kv.get(from, {
           rangeEnd: `${keyPrefix(context)}objects0`,
-          limit: PAGE,
+          limit: PAGE_SIZE,
           ...(revision > 0 && { revision }),
         })
         if (revision === 0) {
@@ -70,7 +70,7 @@ export const CHAINFIRE_CHECKS: readonly Check[] = [
         seen.join() === names.join(),
         `listed ${seen.length} objects, expected ${OBJECTS} in order`,
       )
-      return `${OBJECTS} objects in pages of ${PAGE}`
+      return `${OBJECTS} objects in pages of ${PAGE_SIZE}`
     },
   },
 ]

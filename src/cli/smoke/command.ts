@@ -169,8 +169,8 @@ async function withContext<T>(
     clients.push(client)
     return client
   }
-  const as = (who: string | undefined) =>
-    opened(connect({ endpoints, tls, token: who, timeoutMs: CALL_MS }))
+  const as = (clientToken: string | undefined) =>
+    opened(connect({ endpoints, tls, token: clientToken, timeoutMs: CALL_MS }))
   try {
     return await use({
       endpoints,

@@ -9,7 +9,7 @@ import { type Check, ensure, firstEndpoint, lastEndpoint, retryFor } from './che
 /** Time for a new namespace's first region to elect a leader. */
 const READY_MS = 30_000
 const ROWS = 25
-const PAGE = 10
+const PAGE_SIZE = 10
 
 export const FLAREDB_CHECKS: readonly Check[] = [
   {
@@ -54,13 +54,13 @@ export const FLAREDB_CHECKS: readonly Check[] = [
       const keys = Array.from({ length: ROWS }, (_, i) => `objects/${100 + i}`)
       await rows.batch(keys.map((key) => ({ op: 'put', key, value: 'there' })))
       const seen: string[] = []
-      const all = { prefix: 'objects/', limit: PAGE }
+      const all = { prefix: 'objects/', limit: PAGE_SIZE }
       for await (const { key } of rows.scan(all)) seen.push(textOf(key))
       ensure(
         seen.join() === keys.join(),
         `listed ${seen.length} objects, expected ${ROWS} in order`,
       )
-      return `${ROWS} objects in pages of ${PAGE}`
+      return `${ROWS} objects in pages of ${PAGE_SIZE}`
     },
   },
 ]

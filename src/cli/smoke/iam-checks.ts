@@ -39,13 +39,13 @@ export const IAM_CHECKS: readonly Check[] = [
       const issued = await retryFor(PROPAGATION_MS, () =>
         context.client.tokens.issue({ proof: { $case: 'secret', value: secret }, scope: '' }),
       )
-      const who = await context.as(issued.accessToken).tokens.whoAmI()
+      const identity = await context.as(issued.accessToken).tokens.whoAmI()
       ensure(
-        who.principal === principal,
-        `the token authenticates as ${who.principal || 'anonymous'}${OPEN}`,
+        identity.principal === principal,
+        `the token authenticates as ${identity.principal || 'anonymous'}${OPEN}`,
       )
       tokens.set(context, issued.accessToken)
-      return `${who.principal}, for ${issued.expiresInSeconds} s`
+      return `${identity.principal}, for ${issued.expiresInSeconds} s`
     },
   },
   {
@@ -56,12 +56,12 @@ export const IAM_CHECKS: readonly Check[] = [
       ensure(token !== undefined, 'no token was issued')
       const { kv } = context.as(token)
       await retryFor(PROPAGATION_MS, () => kv.put(`${keyPrefix(context)}shop/price`, '1'))
-      const refused = await kv.put(`${keyPrefix(context)}elsewhere`, '1').then(
+      const outcome = await kv.put(`${keyPrefix(context)}elsewhere`, '1').then(
         () => `the write succeeded${OPEN}`,
         (error: unknown) => error,
       )
-      const denied = refused instanceof CallFailed && refused.codeName === 'PERMISSION_DENIED'
-      ensure(denied, `expected a denial outside the project: ${refused}`)
+      const denied = outcome instanceof CallFailed && outcome.codeName === 'PERMISSION_DENIED'
+      ensure(denied, `expected a denial outside the project: ${outcome}`)
       return 'allowed inside, denied outside'
     },
   },

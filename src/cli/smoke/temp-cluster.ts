@@ -17,7 +17,7 @@ const READY_MS = 90_000
 const FIRST_PORT = { least: 3_000, most: 10_000 }
 const HOST = '127.0.0.1'
 const MAX_PORT_ATTEMPTS = 20
-const LINES_KEPT = 5
+const RECENT_LINES = 5
 
 export class TempCluster {
   readonly nodes: readonly ConfiguredNode[]
@@ -67,7 +67,7 @@ export class TempCluster {
     const ready = Promise.withResolvers<void>()
     const running = startNode(node, [], (line) => {
       recent.push(line)
-      if (recent.length > LINES_KEPT) recent.shift()
+      if (recent.length > RECENT_LINES) recent.shift()
       if (line.includes('"msg":"ready"')) ready.resolve()
     })
     this.#running.set(node, running)

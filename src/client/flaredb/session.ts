@@ -49,12 +49,12 @@ class Session {
 }
 
 export class Sessions {
-  readonly #draw: () => Promise<bigint>
+  readonly #allocateId: () => Promise<bigint>
   #sessions: Session[] = []
   #opening: Promise<void> | undefined
 
   constructor(allocateId: () => Promise<bigint>) {
-    this.#draw = allocateId
+    this.#allocateId = allocateId
   }
 
   /** Runs a write with a tag, or without one if all sessions are full. */
@@ -82,7 +82,7 @@ export class Sessions {
 
   async #begin(): Promise<void> {
     try {
-      this.#sessions.push(new Session(await this.#draw(), performance.now()))
+      this.#sessions.push(new Session(await this.#allocateId(), performance.now()))
     } finally {
       this.#opening = undefined
     }

@@ -122,8 +122,13 @@ export class TxnNamespace {
     const name = nameOf(bytes)
     const before = this.#writes.get(name)?.action
     // A put after an insert keeps the check that the key does not exist.
-    const kept = before === Action.INSERT && action === Action.PUT ? Action.INSERT : action
-    this.#writes.set(name, { namespace: this.#namespace.name, key: bytes, action: kept, value })
+    const effective = before === Action.INSERT && action === Action.PUT ? Action.INSERT : action
+    this.#writes.set(name, {
+      namespace: this.#namespace.name,
+      key: bytes,
+      action: effective,
+      value,
+    })
   }
 
   /** Returns undefined if the transaction has not written the key. */

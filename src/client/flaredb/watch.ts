@@ -134,10 +134,10 @@ export class Watch implements AsyncIterable<Change> {
 
 /** The watch's stream from one node. */
 class Stream {
-  readonly #answers: ResponseStream<WatchResponse>
+  readonly #responses: ResponseStream<WatchResponse>
   readonly #silentMs: number
   readonly #signal: AbortSignal | undefined
-  readonly #cancel = () => this.#answers.stream.cancel()
+  readonly #cancel = () => this.#responses.stream.cancel()
   #silence: NodeJS.Timeout | undefined
   #silent = false
 
@@ -146,7 +146,7 @@ class Stream {
     silentMs: number,
     signal: AbortSignal | undefined,
   ) {
-    this.#answers = responses
+    this.#responses = responses
     this.#silentMs = silentMs
     this.#signal = signal
     signal?.addEventListener('abort', this.#cancel)
@@ -154,7 +154,7 @@ class Stream {
 
   async *batches(): AsyncGenerator<ChangeBatch, void, void> {
     this.#armTimeout()
-    for await (const { changes, resolved } of this.#answers
+    for await (const { changes, resolved } of this.#responses
       .stream as AsyncIterable<WatchResponse>) {
       clearTimeout(this.#silence)
       yield { changes: changes.map(changeOf), resolved }
@@ -171,13 +171,13 @@ class Stream {
 
   failure(error: unknown): unknown {
     if (this.#silent) return new FlareError('unavailable', 'the watch timed out: no node responded')
-    return flareErrorOf(this.#answers.failure(error as ServiceError), false)
+    return flareErrorOf(this.#responses.failure(error as ServiceError), false)
   }
 
   close(): void {
     clearTimeout(this.#silence)
     this.#signal?.removeEventListener('abort', this.#cancel)
-    this.#answers.stream.cancel()
+    this.#responses.stream.cancel()
   }
 
   #armTimeout(): void {

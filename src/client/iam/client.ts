@@ -32,7 +32,7 @@ import {
 } from '../../wire/proto/iam/v1/iam.ts'
 import type { Endpoints, UnaryMethod } from '../endpoints.ts'
 
-const PAGE = 1_000
+const PAGE_SIZE = 1_000
 
 /** A record and the revision of its last change, which is 0 for a built-in record. */
 export interface StoredRecord {
@@ -122,7 +122,7 @@ export class Iam {
   /** Iterates over all records of a kind, optionally within an org or project. */
   async *records(kind: RecordKind, within = ''): AsyncGenerator<StoredRecord, void, void> {
     for (let pageToken = ''; ; ) {
-      const page = await this.list({ kind, within, pageSize: PAGE, pageToken })
+      const page = await this.list({ kind, within, pageSize: PAGE_SIZE, pageToken })
       for (const record of page.records) yield storedRecordOf(record)
       if (page.nextPageToken === '') return
       pageToken = page.nextPageToken

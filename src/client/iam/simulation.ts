@@ -40,13 +40,13 @@ export class Simulation {
 
   /** Returns results in request order. The proposal is validated even if there are no requests. */
   async evaluate(requests: readonly Asked[]): Promise<readonly SimulatedAnswer[]> {
-    const answers: SimulatedAnswer[] = []
+    const results: SimulatedAnswer[] = []
     for (let offset = 0; offset === 0 || offset < requests.length; offset += MAX_REQUESTS) {
       const questions = requests.slice(offset, offset + MAX_REQUESTS).map(authorizeRequest)
       const response = await this.#iam.simulate({ operations: this.#operations, questions })
-      answers.push(...response.answers)
+      results.push(...response.answers)
     }
-    return answers
+    return results
   }
 }
 
