@@ -1,55 +1,57 @@
 /**
- * The link port: authenticated, ordered streams of frames between the nodes of one cluster.
+ * The link port: authenticated, ordered frame streams between the nodes of one cluster.
  *
- * Promises: a frame arrives whole or not at all; frames of one lane of one connection arrive in the
- * order they were sent; only peers that proved the cluster secret are ever seen. A lost connection loses
- * an unknown suffix of what was sent; nothing is resent. What the bytes mean is left to `wire`.
+ * A frame is delivered complete or not at all, in send order within one lane of one connection. Only peers that have
+ * proved the cluster secret are visible. When a connection is lost, so is an unknown suffix of the sent frames;
+ * nothing is retransmitted. `src/wire` defines the frame contents.
  */
 
 import type { Bytes } from '../base/bytes.ts'
 import type { NodeName } from '../base/ids.ts'
 
-/** `raft` carries consensus and calls in small frames, `bulk` snapshots, each on a stream of its own. */
+/** `raft` carries consensus messages and requests, `bulk` carries snapshots. Each lane is a separate stream. */
 export type LinkLane = 'raft' | 'bulk'
 
-/** Who stands at the other end, as proved when the connection was made. */
+/** The identity of a peer, authenticated during the handshake. */
 export interface PeerIdentity {
   readonly name: NodeName
   /** Public key, 32 bytes in hex. */
   readonly publicKey: string
-  /** 128 random bits in hex, drawn at first start; another one under a known name never votes. */
+  /**
+   * Identifies the peer's data directory: 128 random bits in hex. A known name with a new incarnation must not vote.
+   */
   readonly incarnation: string
-  /** How many shards take messages there: senders pick the shard by the hash of the actor's key. */
+  /** Number of shards on the peer. Senders select one by hashing the actor's key. */
   readonly shards: number
-  /** Where clients reach it: `http://host:port`. */
+  /** The advertised client URL, `http://host:port`. */
   readonly clientUrl: string
-  /** What the peer's node says about itself; opaque to the links. */
+  /** Node-level handshake payload, opaque to the links. */
   readonly greeting: Bytes
-  /** The wire version both ends agreed on. */
+  /** The negotiated wire version. */
   readonly wireVersion: number
 }
 
 export interface LinkEvents {
   /** Both lanes of a connection to this peer are open. */
   up(peer: PeerIdentity): void
-  /** The connection is gone; what was sent and not seen to arrive may be lost. */
+  /** The connection has closed. Frames in flight may have been lost. */
   down(peer: PeerIdentity, reason: string): void
   frame(peer: PeerIdentity, lane: LinkLane, frame: Bytes): void
 }
 
 export interface Links {
   /**
-   * Sends one frame, or drops it and answers false: no connection, or the lane's queue is full.
-   * `frame` must not be touched afterwards.
+   * Sends a frame and takes ownership of it. Drops it and returns false if the peer is not connected or the lane's
+   * queue is full.
    */
   send(to: NodeName, lane: LinkLane, frame: Bytes): boolean
-  /** Ends this peer's connection, because of what it sent. It may come back. */
+  /** Closes the connection after a protocol violation. The peer may reconnect. */
   reject(peer: NodeName, reason: string): void
   peers(): readonly LinkPeer[]
   close(): Promise<void>
 }
 
-/** One row of `plasma status` and of the link metrics. */
+/** Per-peer statistics for `plasma status` and the link metrics. */
 export interface LinkPeer {
   readonly name: NodeName
   readonly connected: boolean

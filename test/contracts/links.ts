@@ -1,4 +1,7 @@
-/** The contract of the link port, run over every implementation: hyperswarm, the simulator's, in memory. */
+/**
+ * Contract tests for the link port, run against the hyperswarm, simulated and in-memory
+ * implementations.
+ */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -13,11 +16,11 @@ export interface LinkEnd {
   readonly ear: Ear
 }
 
-/** Two nodes that are about to connect, and what can be done to the way between them. */
+/** Two nodes that are about to connect, with fault injection between them. */
 export interface LinksUnderTest {
   readonly a: LinkEnd
   readonly b: LinkEnd
-  /** Loses what goes from the first to the second. */
+  /** Drops all traffic in one direction. */
   block(from: LinkEnd, to: LinkEnd): void
   unblock(from: LinkEnd, to: LinkEnd): void
   close(): Promise<void>
@@ -46,7 +49,7 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
 
   describe(`links contract: ${name}`, () => {
     it(
-      'tells who came up, with what it proved',
+      'reports the authenticated identity of a connected peer',
       connected(async ({ a, b }) => {
         const peer = a.ear.ups[0]
         assert.equal(peer?.name, b.name)
@@ -58,13 +61,13 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
     )
 
     for (const lane of ['raft', 'bulk'] as const) {
-      it(`keeps the order of the ${lane} lane, both ways at once`, connected(inOrder(lane)))
+      it(`preserves order on the ${lane} lane in both directions concurrently`, connected(inOrder(lane)))
     }
 
-    it('answers false when the queue is full, and sends again when it is not', connected(overflow))
+    it('returns false while the queue is full, and sends again after it drains', connected(overflow))
 
     it(
-      'lets a frame of four megabytes through when nothing waits',
+      'accepts a 4 MiB frame when the queue is empty',
       connected(async ({ a, b }) => {
         assert.ok(a.links.send(b.name, 'raft', numbered(7, 4 * 1024 * 1024)))
         await b.ear.until(() => b.ear.frames.length === 1, 'the frame')
@@ -73,9 +76,9 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
     )
 
     it(
-      'drops what is sent to nobody',
+      'drops frames for an unknown peer',
       connected(async ({ a }) => {
-        assert.equal(a.links.send('nobody' as NodeName, 'raft', numbered(1)), false)
+        assert.equal(a.links.send('unknown' as NodeName, 'raft', numbered(1)), false)
       }),
     )
 
@@ -91,11 +94,11 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
       }),
     )
 
-    it('ends the connection it rejects, and lets the peer come back', connected(rejection))
-    it('ends a connection that is blocked one way, and heals', connected(partition))
+    it('closes a rejected connection and lets the peer reconnect', connected(rejection))
+    it('closes a connection that is blocked in one direction, and reconnects when unblocked', connected(partition))
 
     it(
-      'says that a peer is gone when it closes',
+      'reports a peer as down when it closes',
       connected(async ({ a, b }) => {
         await b.links.close()
         await a.ear.silent(b.name)
@@ -126,18 +129,18 @@ function inOrder(lane: LinkLane): (under: LinksUnderTest) => Promise<void> {
 async function overflow({ a, b }: LinksUnderTest): Promise<void> {
   let sent = 0
   while (a.links.send(b.name, 'raft', numbered(sent, 60_000))) sent++
-  assert.ok(sent >= 4 && sent < 30, `took ${sent} frames of 60 kB at once`)
+  assert.ok(sent >= 4 && sent < 30, `accepted ${sent} frames of 60 kB`)
   assert.equal(rowOf(a, b.name)?.droppedFrames, 1)
-  assert.ok(a.links.send(b.name, 'bulk', numbered(0)), 'the other lane has a queue of its own')
-  await b.ear.until(() => b.ear.frames.length === sent + 1, 'all that was taken')
+  assert.ok(a.links.send(b.name, 'bulk', numbered(0)), 'each lane has its own queue')
+  await b.ear.until(() => b.ear.frames.length === sent + 1, 'all accepted frames')
   assert.ok(a.links.send(b.name, 'raft', numbered(sent)))
 }
 
 async function rejection({ a, b }: LinksUnderTest): Promise<void> {
   a.links.reject(b.name, 'sent nonsense')
   await Promise.all([
-    a.ear.until(() => a.ear.downs.length === 1, 'down at the one'),
-    b.ear.until(() => b.ear.downs.length === 1, 'down at the other'),
+    a.ear.until(() => a.ear.downs.length === 1, 'a down event at a'),
+    b.ear.until(() => b.ear.downs.length === 1, 'a down event at b'),
   ])
   assert.match(a.ear.downs[0]?.reason ?? '', /sent nonsense/)
   await Promise.all([a.ear.connected(b.name), b.ear.connected(a.name)])
@@ -150,7 +153,7 @@ async function partition({ a, b, block, unblock }: LinksUnderTest): Promise<void
   const seen = b.ear.frames.length
   a.links.send(b.name, 'raft', numbered(1))
   await Promise.all([a.ear.silent(b.name), b.ear.silent(a.name)])
-  assert.equal(b.ear.frames.length, seen, 'nothing passes a blocked way')
+  assert.equal(b.ear.frames.length, seen, 'no frame is delivered while blocked')
   unblock(a, b)
   await Promise.all([a.ear.connected(b.name), b.ear.connected(a.name)])
 }

@@ -1,4 +1,4 @@
-/** Who gets a link: the clauses of docs/links.md, part 2. */
+/** Link admission: docs/links.md, section 2. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -23,7 +23,7 @@ import {
 
 const FRAME = Uint8Array.of(1, 2, 3)
 
-/** Two nodes that bootstrap from each other, told apart by what is given for each. */
+/** Opens two nodes that bootstrap from each other, each with its own options. */
 async function pair(
   first: Parameters<typeof openNode>[3],
   second: Parameters<typeof openNode>[3],
@@ -37,12 +37,12 @@ async function pair(
 
 async function refusedBoth(a: SwarmNode, b: SwarmNode): Promise<void> {
   const refusedAt = ({ ear, refusals }: SwarmNode) =>
-    ear.until(() => refusals.length > 0, 'a refusal')
+    ear.until(() => refusals.length > 0, 'a rejection')
   await Promise.all([refusedAt(a), refusedAt(b)])
 }
 
-describe('admission to links', () => {
-  it('2.3 refuses a wrong secret at both ends; no frame is delivered nor sent', () =>
+describe('link admission', () => {
+  it('2.3 both ends reject a wrong secret, and no frame is sent or delivered', () =>
     withNodes(
       () => pair({}, { secrets: ['another secret'] }),
       async (right, wrong) => {
@@ -55,17 +55,17 @@ describe('admission to links', () => {
       },
     ))
 
-  it('2.3 tells its node of every refusal, while the log is spared most of them', () => {
+  it('2.3 reports every rejection to the node but rate-limits the log', () => {
     let lines = 0
     const log = { ...SILENT, warn: () => lines++ }
     return withNodes(
       () => pair({}, { secrets: ['another secret'], log }),
       (_, { ear, refusals }) =>
-        ear.until(() => refusals.length > lines, 'one more than the log has'),
+        ear.until(() => refusals.length > lines, 'more rejections than log lines'),
     )
   })
 
-  it('2.8 admits it once its secret is right', async () => {
+  it('2.8 admits a node once its secret is corrected', async () => {
     const ports = await freePorts(2)
     await withNodes(
       async () => [await openNode('n1', ports[0] as number, ports)],
@@ -87,13 +87,13 @@ describe('admission to links', () => {
     )
   })
 
-  it('2.3 lets nodes meet while the secret is being changed', () =>
+  it('2.3 connects nodes during secret rotation', () =>
     withNodes(
       () => pair({ secrets: ['the old secret', SECRET] }, { secrets: [SECRET, 'the next one'] }),
       async (...nodes) => allConnected(nodes),
     ))
 
-  it('2.5 refuses a node of another cluster, and says which', () =>
+  it('2.5 rejects a node of another cluster and names that cluster', () =>
     withNodes(
       () => pair({}, { cluster: 'other' }),
       async (a, b) => {
@@ -105,7 +105,7 @@ describe('admission to links', () => {
       },
     ))
 
-  it('2.4 refuses a node without a wire version in common', () =>
+  it('2.4 rejects a node without a common wire version', () =>
     withNodes(
       () => pair({}, { versions: { min: WIRE_VERSIONS.max + 1, max: 99 } }),
       async (a, b) => {
@@ -116,7 +116,7 @@ describe('admission to links', () => {
       },
     ))
 
-  it('2.4 agrees on the highest version that both speak', () =>
+  it('2.4 negotiates the highest common version', () =>
     withNodes(
       () => pair({}, { versions: { min: 1, max: 9 } }),
       async (...nodes) => {
@@ -125,7 +125,7 @@ describe('admission to links', () => {
       },
     ))
 
-  it('2.6 asks whether an identity may come in, and tells the reason when not', () =>
+  it('2.6 calls admit and sends the reason for a rejection to the peer', () =>
     withNodes(
       () => pair({ admit: () => ({ type: 'reject', reason: 'n2 is pinned to another key' }) }, {}),
       async (a, b) => {
@@ -138,17 +138,17 @@ describe('admission to links', () => {
       },
     ))
 
-  it("2.5 refuses a node that claims another node's public key", () =>
+  it("2.5 rejects a node that claims another node's public key", () =>
     withNodes(
       () => pair({}, { identity: { ...createIdentity(), publicKey: createIdentity().publicKey } }),
       async (honest) => {
         const { ear, refusals } = honest as SwarmNode
-        await ear.until(() => refusals.length > 0, 'a refusal')
-        assert.deepEqual([refusals[0]?.reason, ear.ups], ['its key is not its own', []])
+        await ear.until(() => refusals.length > 0, 'a rejection')
+        assert.deepEqual([refusals[0]?.reason, ear.ups], ['the peer does not own the key that it claims', []])
       },
     ))
 
-  it('1.4 forgets a remembered node that may not come in any more', async () => {
+  it('1.4 drops a cached peer that is no longer admitted', async () => {
     const ports = await freePorts(2)
     const identity = createIdentity()
     const row = {
@@ -174,7 +174,7 @@ describe('admission to links', () => {
     )
   })
 
-  it('2.2 answers a stranger with its versions and nothing that follows from the secret', () =>
+  it('2.2 sends no proofs to an unauthenticated peer', () =>
     withNodes(
       () => openCluster(1),
       async (node) => {
@@ -190,19 +190,19 @@ describe('admission to links', () => {
               protocol: 'plasma link',
               minVersion: 1,
               maxVersion: 1,
-              purpose: 'door',
+              purpose: 'rendezvous',
               proofs: [new Uint8Array(32)],
             }),
           )
           assert.deepEqual(decodeHello(await lane.next()).proofs, [])
-          await assert.rejects(lane.next(), 'it hangs up')
+          await assert.rejects(lane.next(), 'the node closes the connection')
         } finally {
           await dht.destroy({ force: true })
         }
       },
     ))
 
-  it('2.2 hangs up on nonsense', () =>
+  it('2.2 closes the connection on a malformed hello', () =>
     withNodes(
       () => openCluster(1),
       async (node) => {

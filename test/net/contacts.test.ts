@@ -1,10 +1,10 @@
-/** Whom a node dials: docs/links.md 1.4 and 2.8. */
+/** The redial schedule: docs/links.md 1.4 and 2.8. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Contact, Contacts } from '../../src/net/swarm/contacts.ts'
 
-test('1.4 who is forgotten is not dialled, until it is learnt of anew', async () => {
+test('1.4 a removed contact is not dialed until it is added again', async () => {
   const dialled: string[] = []
   let heard = () => {}
   const dial = async ({ publicKey }: Contact) => {
@@ -28,7 +28,7 @@ test('1.4 who is forgotten is not dialled, until it is learnt of anew', async ()
   contacts.close()
 })
 
-test('1.3 a suggested address takes turns with the known one', async () => {
+test('1.3 dials alternate between a suggested address and the known one', async () => {
   const dialled: string[] = []
   const done = Promise.withResolvers<void>()
   const dial = async ({ addresses }: Contact) => {

@@ -1,4 +1,4 @@
-/** Hears the events of links and waits for what is expected, without sleeping. */
+/** Records link events and waits for conditions on them without polling. */
 
 import type { Bytes } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
@@ -46,13 +46,13 @@ export class Ear implements LinkEvents {
     return this.until(() => !this.hears(name), `down: ${name}`)
   }
 
-  /** Resolves once it holds, looking again at each event; rejects after `withinMs`. */
+  /** Resolves once the condition holds, checking it after each event. Rejects after `withinMs`. */
   async until(holds: () => boolean, what: string, withinMs = 10_000): Promise<void> {
     const deadline = setTimeout(() => this.changed(), withinMs)
     const end = performance.now() + withinMs
     try {
       while (!holds()) {
-        if (performance.now() >= end) throw new Error(`not within ${withinMs} ms: ${what}`)
+        if (performance.now() >= end) throw new Error(`timed out after ${withinMs} ms waiting for ${what}`)
         await new Promise<void>((resolve) => this.#waiting.push(resolve))
       }
     } finally {
@@ -60,7 +60,7 @@ export class Ear implements LinkEvents {
     }
   }
 
-  /** Looks again at what is waited for. */
+  /** Re-evaluates all pending conditions. */
   changed(): void {
     for (const resolve of this.#waiting.splice(0)) resolve()
   }

@@ -1,13 +1,13 @@
 /**
- * Links in memory, for tests and for nodes that share a process: same promises, no network. A network
- * can lose what goes one way; such a connection ends, and comes back once both ways are open.
+ * In-memory `Links` for nodes that share a process. Blocking either direction closes a connection;
+ * it reopens once both directions are unblocked.
  */
 
 import type { Bytes } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { LinkEvents, LinkLane, LinkPeer, Links, PeerIdentity } from '../../src/net/link.ts'
 
-/** Bytes that may wait on a lane; a longer frame goes when nothing waits. */
+/** Maximum queued bytes per lane. An empty queue accepts a frame of any size. */
 const QUEUE_LIMIT: Readonly<Record<LinkLane, number>> = { raft: 1024 * 1024, bulk: 4 * 1024 * 1024 }
 
 interface Queue {
@@ -27,7 +27,7 @@ export class LoopbackNetwork {
   readonly #members = new Map<NodeName, Member>()
   readonly #blocked = new Set<string>()
 
-  /** Joins; links to everyone here come up soon after. */
+  /** Adds a node. Its links to all other nodes come up asynchronously. */
   join(identity: PeerIdentity, events: LinkEvents): Links {
     const member = new Member(this, identity, events)
     this.#members.set(identity.name, member)
@@ -39,7 +39,7 @@ export class LoopbackNetwork {
     this.#members.delete(name)
   }
 
-  /** Loses what goes from one to the other. */
+  /** Drops all traffic in one direction. */
   block(from: NodeName, to: NodeName): void {
     this.#blocked.add(`${from} ${to}`)
     this.#members.get(from)?.disconnect(to, 'blocked')
@@ -137,7 +137,7 @@ export class Member implements Links {
     this.#connected.set(other.identity.name, other)
   }
 
-  /** What waits is lost: the queues are those of this connection. */
+  /** Discards queued frames, which belong to the closed connection. */
   #detach(other: Member, reason: string): void {
     const { name } = other.identity
     this.#connected.delete(name)

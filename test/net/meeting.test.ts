@@ -1,4 +1,4 @@
-/** How nodes find each other, lose each other and come back: docs/links.md, parts 1 and 4. */
+/** Discovery, failure detection and reconnection: docs/links.md, sections 1 and 4. */
 
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
@@ -21,14 +21,14 @@ import {
 const N1 = 'n1' as NodeName
 const N2 = 'n2' as NodeName
 
-describe('meeting', () => {
-  it('1.2 makes a full mesh of nodes that know only addresses', () =>
+describe('discovery', () => {
+  it('1.2 builds a full mesh from bootstrap addresses alone', () =>
     withNodes(
       () => openCluster(3),
       async (...nodes) => allConnected(nodes),
     ))
 
-  it('1.3 finds members that are at no bootstrap address', async () => {
+  it('1.3 finds members that are not in the bootstrap list', async () => {
     const [port = 0] = await freePorts(1)
     await withNodes(
       () => Promise.all(['n1', 'n2', 'n3'].map((n, i) => openNode(n, i ? 0 : port, [port]))),
@@ -36,7 +36,7 @@ describe('meeting', () => {
     )
   })
 
-  it('1.3 finds them on wildcard addresses, where no node stores DHT records', {
+  it('1.3 finds members on wildcard addresses, where no node stores DHT records', {
     timeout: 60_000,
   }, async () => {
     const [port = 0] = await freePorts(1)
@@ -58,7 +58,7 @@ describe('meeting', () => {
     )
   })
 
-  it('1.4 comes back by what it remembers, without any bootstrap address', async () => {
+  it('1.4 reconnects from the peer cache without a bootstrap address', async () => {
     let remembered: readonly RememberedPeer[] = []
     const identity = createIdentity()
     const [here = 0, there = 0] = await freePorts(2)
@@ -86,26 +86,26 @@ describe('meeting', () => {
     )
   })
 
-  it('1.1 says which port is taken', async () => {
+  it('1.1 reports a port that is in use', async () => {
     await withNodes(
       () => openCluster(1),
       async (holder) => {
         const port = holder?.links.address.port as number
         await assert.rejects(openNode('n2', port, []), {
-          message: `UDP port ${HOST}:${port} is taken by another process; end it, or set another links.port`,
+          message: `UDP port ${HOST}:${port} is in use by another process; stop it, or set another links.port`,
         })
       },
     )
   })
 
-  it('1.1 says when the host is not of this machine', async () => {
+  it('1.1 reports a host that is not local', async () => {
     await assert.rejects(
       openNode('n1', 1234, [], { host: '192.0.2.1' }),
-      /192\.0\.2\.1 is no address of this machine/,
+      /192\.0\.2\.1 is not an address of this machine/,
     )
   })
 
-  it('4.2 replaces the link of a peer that restarted, at once', async () => {
+  it('4.2 immediately replaces the link of a restarted peer', async () => {
     const ports = await freePorts(2)
     const identity = createIdentity()
     const open = () => openNode('n2', ports[1] as number, ports, { identity })
@@ -123,7 +123,7 @@ describe('meeting', () => {
   })
 })
 
-describe('loss and return', { concurrency: true }, () => {
+describe('disconnection and reconnection', { concurrency: true }, () => {
   it('4.3 reconnects within five seconds of a healed partition', () =>
     withNodes(
       () => openCluster(2),
@@ -136,7 +136,7 @@ describe('loss and return', { concurrency: true }, () => {
       },
     ))
 
-  it('4.2 does not spin with a peer that is rejected each time', () =>
+  it('4.2 backs off from a peer that is rejected repeatedly', () =>
     withNodes(
       () => openCluster(2),
       async (a, b) => {
@@ -147,12 +147,12 @@ describe('loss and return', { concurrency: true }, () => {
           await a?.ear.connected(N2)
         }
         const ms = performance.now() - began
-        assert.ok(ms >= 1_000, `came back four times in ${ms} ms`)
+        assert.ok(ms >= 1_000, `reconnected four times in ${ms} ms`)
         assert.equal(b?.ear.frames.length, 0)
       },
     ))
 
-  it('4.1 gives up a peer that stands still, and comes back when it moves on', () =>
+  it('4.1 disconnects a suspended peer and reconnects when it resumes', () =>
     withChild(async (node, child) => {
       child.kill('SIGSTOP')
       const stopped = performance.now()
@@ -164,7 +164,7 @@ describe('loss and return', { concurrency: true }, () => {
       assert.ok(performance.now() - moving <= 5_000)
     }))
 
-  it('4.1 notices within three seconds that a peer was killed', () =>
+  it('4.1 detects a killed peer within three seconds', () =>
     withChild(async (node, child) => {
       child.kill('SIGKILL')
       const killed = performance.now()
@@ -175,7 +175,7 @@ describe('loss and return', { concurrency: true }, () => {
 })
 
 describe('lanes', () => {
-  it('3.6 lets consensus pass while bulk is waiting', () =>
+  it('3.6 queued bulk frames do not delay the raft lane', () =>
     withNodes(
       () => openCluster(2),
       async (a, b) => {
@@ -186,12 +186,12 @@ describe('lanes', () => {
         assert.ok(a?.links.send(N2, 'raft', Uint8Array.of(1)))
         await b?.ear.until(() => b.ear.frames.length === bulk + 1, 'all frames')
         const place = b?.ear.frames.findIndex(({ lane }) => lane === 'raft') ?? bulk
-        assert.ok(place < bulk / 2, `consensus came after ${place} of ${bulk} bulk frames`)
+        assert.ok(place < bulk / 2, `the raft frame arrived after ${place} of ${bulk} bulk frames`)
       },
     ))
 })
 
-/** A node here, connected to n2 in a process of its own, which does not survive. */
+/** Runs `body` with a local node connected to n2 in a child process, then kills the child. */
 async function withChild(body: (node: SwarmNode, child: ChildProcess) => Promise<void>) {
   const ports = await freePorts(2)
   const child = fork(new URL('./peer-process.ts', import.meta.url), ports.map(String))

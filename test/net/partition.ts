@@ -1,8 +1,9 @@
-/** One partition between two nodes: everything lost both ways until both gave up, then healed. */
-
 import type { SwarmNode } from './swarm-world.ts'
 
-/** Milliseconds from the healing to the link being up at both ends. */
+/**
+ * Partitions two nodes until both disconnect, then heals. Returns the milliseconds that
+ * reconnecting took.
+ */
 export async function healAfterPartition(
   a: SwarmNode,
   b: SwarmNode,

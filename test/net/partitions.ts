@@ -1,6 +1,6 @@
 /**
- * Many partitions one after the other, with the median and the worst time to reconnect:
- * `node test/net/partitions.ts 50`. Exits with 1 over 2 s in the median or 5 s at worst.
+ * Measures the time to reconnect over many partitions: `node test/net/reconnect-time.ts 50`. Exits
+ * with 1 if the median exceeds 2 s or the maximum 5 s.
  */
 
 import { healAfterPartition } from './partition.ts'

@@ -1,4 +1,4 @@
-/** Remembered peers on disk: docs/links.md 1.4. */
+/** The peer cache file: docs/links.md 1.4. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,11 +10,11 @@ import { rememberPeersIn } from '../../src/net/swarm/peers-file.ts'
 
 const PEER = { name: 'n2' as NodeName, publicKey: 'a'.repeat(64), host: '127.0.0.1', port: 1 }
 
-describe('remembered peers', () => {
+describe('the peer cache', () => {
   const folder = mkdtempSync(join(tmpdir(), 'plasma-peers-'))
   after(() => rmSync(folder, { recursive: true }))
 
-  it('are those of the last save', () => {
+  it('returns the peers last saved', () => {
     const path = join(folder, 'peers.json')
     assert.deepEqual(rememberPeersIn(path).known, [])
     rememberPeersIn(path).save([PEER])
@@ -22,7 +22,7 @@ describe('remembered peers', () => {
     assert.deepEqual(readdirSync(folder), ['peers.json'])
   })
 
-  it('are members: who is none any more is dropped from the file', () => {
+  it('drops former members from the file', () => {
     const path = join(folder, 'removed.json')
     rememberPeersIn(path).save([PEER, { ...PEER, name: 'n3' as NodeName }])
     const { known } = rememberPeersIn(path, (name) => name !== 'n3')
@@ -32,10 +32,10 @@ describe('remembered peers', () => {
 
   for (const [what, content] of [
     ['torn', '[{"name":"n2"'],
-    ['something else', '{"name":"n2"}'],
-    ['not peers', '[null,{"name":1},{"name":"n2","publicKey":"zz","host":"h","port":1}]'],
+    ['not an array', '{"name":"n2"}'],
+    ['an array of invalid entries', '[null,{"name":1},{"name":"n2","publicKey":"zz","host":"h","port":1}]'],
   ] as const) {
-    it(`are none when the file is ${what}`, () => {
+    it(`is empty if the file is ${what}`, () => {
       const path = join(folder, 'other.json')
       writeFileSync(path, content)
       assert.deepEqual(rememberPeersIn(path).known, [])

@@ -1,4 +1,4 @@
-/** The proofs of the handshake, bound to one connection and one end: docs/links.md 2.3. */
+/** Handshake proofs are bound to one connection and role: docs/links.md 2.3. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -43,7 +43,7 @@ const introduction: Introduction = {
 }
 
 describe('proof of a secret', () => {
-  it('holds for any secret of the list', () => {
+  it('is valid for any configured secret', () => {
     const hello = helloWith(proveSecret('next', 'raft', here))
     assert.equal(provedSecret(SECRETS, hello, here), 'next')
   })
@@ -51,18 +51,18 @@ describe('proof of a secret', () => {
   for (const [what, hello] of [
     ['another secret', helloWith(proveSecret('other', 'raft', here))],
     ['another connection', helloWith(proveSecret('next', 'raft', elsewhere))],
-    ['the other end', helloWith(proveSecret('next', 'raft', reflected))],
+    ['the other role', helloWith(proveSecret('next', 'raft', reflected))],
     ['another purpose', helloWith(proveSecret('next', 'bulk', here))],
     ['nothing', helloWith()],
   ] as const) {
-    it(`does not hold when it proves ${what}`, () => {
+    it(`is invalid if made for ${what}`, () => {
       assert.equal(provedSecret(SECRETS, hello, here), undefined)
     })
   }
 })
 
 describe('proof of an introduction', () => {
-  it('holds for any secret of the list', () => {
+  it('is valid for any configured secret', () => {
     const bytes = encodeIntroduction(introduction, 'next', here)
     assert.deepEqual(decodeIntroduction(bytes, SECRETS, here), introduction)
   })
@@ -78,11 +78,11 @@ describe('proof of an introduction', () => {
       } catch {
         continue
       }
-      assert.equal(read, undefined, `byte ${at} can be changed`)
+      assert.equal(read, undefined, `a change to byte ${at} was not detected`)
     }
   })
 
-  it('is worth nothing on another connection or from the other end', () => {
+  it('is invalid when replayed on another connection or reflected', () => {
     const bytes = encodeIntroduction(introduction, 'next', here)
     assert.equal(decodeIntroduction(bytes, SECRETS, elsewhere), undefined)
     assert.equal(decodeIntroduction(bytes, SECRETS, reflected), undefined)

@@ -1,4 +1,4 @@
-/** Nodes on loopback addresses for tests: free ports, the real clock, and an ear for each. */
+/** Test nodes with real links on loopback addresses. */
 
 import type { NodeName } from '../../src/base/ids.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
@@ -16,7 +16,7 @@ export interface SwarmNode {
   readonly links: SwarmLinks
   readonly ear: Ear
   readonly refusals: Refusal[]
-  /** What it was opened with, to open it again. */
+  /** The options that the node was opened with. */
   readonly options: SwarmOptions
 }
 
@@ -54,7 +54,7 @@ export async function openNode(
   return { name: options.node, links: await openSwarmLinks(options), ear, refusals, options }
 }
 
-/** Runs with some nodes and closes them, whatever happened. */
+/** Opens nodes, runs `body`, and always closes them. */
 export async function withNodes(
   open: () => Promise<SwarmNode[]>,
   body: (...nodes: SwarmNode[]) => Promise<void>,
@@ -67,7 +67,7 @@ export async function withNodes(
   }
 }
 
-/** Nodes n1, n2 … that bootstrap from each other. */
+/** Opens nodes n1, n2, ... that bootstrap from each other. */
 export async function openCluster(
   count: number,
   extra: Partial<SwarmOptions> = {},

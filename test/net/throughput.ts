@@ -1,4 +1,7 @@
-/** What a link carries on this machine: `node test/net/throughput.ts`. Both ends in one thread. */
+/**
+ * Measures link throughput and round-trip time with both ends in one thread: `node
+ * test/net/throughput.ts`.
+ */
 
 import type { NodeName } from '../../src/base/ids.ts'
 import { allConnected, openCluster, type SwarmNode, withNodes } from './swarm-world.ts'
@@ -19,7 +22,7 @@ await withNodes(
   },
 )
 
-/** Bytes per second from one to the other, the queue kept full. */
+/** Returns the bytes per second achieved with a full send queue. */
 async function stream(from: SwarmNode, to: SwarmNode, length: number): Promise<number> {
   const received = (): number =>
     to.links.peers().find(({ name }) => name === from.name)?.receivedBytes ?? 0

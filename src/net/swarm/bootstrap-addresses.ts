@@ -8,19 +8,19 @@ import { isIPv4 } from 'node:net'
 import type { Log } from '../../base/ports/log.ts'
 import type { Endpoint } from './stack.ts'
 
-/** All addresses of a name, of both families. Rejects if there is none. */
+/** Resolves a name to its IPv4 and IPv6 addresses. Rejects if there are none. */
 export type Lookup = (host: string) => Promise<readonly string[]>
 
 const systemLookup: Lookup = async (host) =>
   (await lookup(host, { all: true })).map(({ address }) => address)
 
-/** How long the start waits for the first lookups. */
+/** Maximum time that startup waits for the first lookups. */
 const START_MS = 1_000
-/** Between lookups of one name. The last value repeats. */
+/** Intervals between lookups of one name. The last value repeats. */
 const REFRESH_MS = [500, 1_000, 2_000, 5_000]
 /** A lookup that takes longer counts as slow. */
 const SLOW_MS = 1_000
-/** Of one name; a headless Kubernetes service has one for each pod. */
+/** Limit per name. A headless Kubernetes service has one address per pod. */
 const MAX_ADDRESSES = 16
 
 export class BootstrapAddresses {
@@ -32,7 +32,7 @@ export class BootstrapAddresses {
   /** Why the last lookup of a name failed. */
   readonly #failures = new Map<string, string>()
   readonly #timers = new Map<string, NodeJS.Timeout>()
-  /** Each lookup holds a thread of the pool that storage uses, so names that were slow take turns. */
+  /** Each lookup occupies a thread of the pool that storage also uses, so slow names are resolved one at a time. */
   #slowQueue: Promise<unknown> = Promise.resolve()
   #closed = false
 

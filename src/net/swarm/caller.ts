@@ -1,11 +1,10 @@
-/** Opens streams to other nodes: straight to a known address, by look-up otherwise. */
 
 import { Lane } from './lane.ts'
 import type { Dht, Endpoint, KeyPair, SecretStream } from './stack.ts'
 
-/** A call that is not answered in this time has failed; the next one follows soon. */
 const CALL_MS = 1_500
 
+/** Opens outbound lanes. */
 export class Caller {
   readonly #dht: Dht
   readonly #calls = new Set<SecretStream>()
@@ -15,7 +14,10 @@ export class Caller {
     this.#dht = dht
   }
 
-  /** The lane once it is open; undefined when nobody answered. Never rejects. */
+  /**
+   * Connects to `addresses`, or through a DHT lookup if there are none. Resolves to undefined on failure; never
+   * rejects.
+   */
   call(
     publicKey: Buffer,
     keyPair: KeyPair,

@@ -1,23 +1,20 @@
-/**
- * Whom this node knows of and when it dials them next: soon after a loss, then at short, jittered
- * intervals for ever. A refusal is forgotten after five seconds. Dialling itself is a port.
- */
+/** The known peers and their redial schedule. A disconnected peer is redialed indefinitely with jittered backoff. */
 
 import type { NodeName } from '../../base/ids.ts'
 import type { Random } from '../../base/ports/random.ts'
 import type { Endpoint } from './stack.ts'
 
-/** A sighting of a node: its key, and where it might be reached. */
+/** A known peer and its possible addresses. */
 export interface Contact {
   /** Public key, hex. */
   readonly publicKey: string
-  /** Absent until it introduced itself. */
+  /** Undefined until the first handshake. */
   readonly name?: NodeName
-  /** To be asked directly; a look-up finds the rest. */
+  /** Addresses to dial directly. If empty, the peer is looked up in the DHT. */
   readonly addresses: readonly Endpoint[]
 }
 
-export type DialOutcome = 'connected' | 'refused' | 'failed'
+export type DialOutcome = 'connected' | 'rejected' | 'failed'
 
 export interface Dialling {
   /** Never rejects. */
@@ -27,9 +24,9 @@ export interface Dialling {
 
 const BACKOFF_MS = [150, 300, 600, 900]
 const JITTER_MS = 100
-/** A key that never introduced itself is forgotten after so many dials; the topic may name it again. */
+/** A key that has never completed a handshake is dropped after this many failures. Discovery may add it again. */
 const GHOST_FAILURES = 10
-/** Both ends may dial at once; the one with the higher key lets the other go first. */
+/** The node with the higher key delays its dial, which makes simultaneous connections rare. */
 const COURTESY_MS = 250
 export const REFUSAL_MS = 5_000
 
@@ -38,7 +35,7 @@ interface Entry {
   failures: number
   dialling: boolean
   timer: NodeJS.Timeout | undefined
-  /** Where a third node last met it. */
+  /** The address last reported by a third node. */
   suggested?: Endpoint
 }
 
@@ -59,7 +56,7 @@ export class Contacts {
     return [...this.#entries.values()].map((entry) => entry.contact)
   }
 
-  /** Adds what was learnt and dials it, unless it is connected. */
+  /** Adds or updates a contact, and dials it unless it is connected. */
   learn(contact: Contact): void {
     if (this.#closed || contact.publicKey === this.#self) return
     const entry = this.#entries.get(contact.publicKey)
@@ -82,7 +79,7 @@ export class Contacts {
     else entry.suggested = address
   }
 
-  /** The link to this node is gone: dial it again, and at once if it had `lived`. */
+  /** Schedules a redial after a disconnect: immediately if the link was stable, otherwise with backoff. */
   lost(publicKey: string, lived: boolean): void {
     const entry = this.#entries.get(publicKey)
     if (entry === undefined) return
@@ -90,7 +87,7 @@ export class Contacts {
     this.#plan(entry, lived ? this.#courtesy(publicKey) : this.#backoff(entry))
   }
 
-  /** Dials every contact soon, whatever its backoff. */
+  /** Dials every disconnected contact now, ignoring backoff. */
   redial(): void {
     for (const [publicKey, entry] of this.#entries) {
       entry.failures = 0
@@ -98,7 +95,7 @@ export class Contacts {
     }
   }
 
-  /** A link stands: whoever had this name under another key is no more. */
+  /** Drops contacts that used this name with another key. Called when a link comes up. */
   settled(name: NodeName, publicKey: string): void {
     for (const [key, { contact, timer }] of this.#entries) {
       if (contact.name !== name || key === publicKey) continue
@@ -107,7 +104,7 @@ export class Contacts {
     }
   }
 
-  /** It is no member (any more): not dialled until it is learnt of anew. True if it was known. */
+  /** Stops dialing a peer until it is added again. Returns whether it was known. */
   forget(publicKey: string): boolean {
     clearTimeout(this.#entries.get(publicKey)?.timer)
     return this.#entries.delete(publicKey)
@@ -133,7 +130,7 @@ export class Contacts {
     const { publicKey } = entry.contact
     if (this.#closed || this.#dialling.connected(publicKey)) return
     entry.dialling = true
-    // One address per attempt: hyperdht tries them in turn, and a dead one uses up the time of the call.
+    // One address per attempt: hyperdht tries them in turn, and a dead one uses up the dial timeout.
     const { contact, suggested, failures } = entry
     const addresses = suggested && failures % 2 === 1 ? [suggested] : contact.addresses
     const outcome = await this.#dialling.dial({ ...contact, addresses })
@@ -144,7 +141,7 @@ export class Contacts {
       this.#entries.delete(publicKey)
       return
     }
-    this.#plan(entry, outcome === 'refused' ? REFUSAL_MS : this.#backoff(entry))
+    this.#plan(entry, outcome === 'rejected' ? REFUSAL_MS : this.#backoff(entry))
   }
 
   #backoff(entry: Entry): number {

@@ -1,6 +1,6 @@
 /**
- * The UDP socket of a node and the DHT node on it: persistent, so that it is a bootstrapper for every
- * other member, and bound to exactly the configured port. The public DHT is never contacted.
+ * A node's UDP socket and the DHT node, servers and outbound connections that share it. The DHT node is persistent,
+ * so any member can bootstrap from it. The public DHT is never contacted.
  */
 
 import { createSocket } from 'node:dgram'
@@ -12,15 +12,16 @@ import type { Dht, Endpoint } from './stack.ts'
 
 export interface OpenEndpoint {
   readonly dht: Dht
-  /** What was bound. */
+  /** The bound address. */
   readonly address: Endpoint
 }
 
 const ANY = '0.0.0.0'
 
 /**
- * Fails with one sentence when the port is occupied or the host is not this machine's. `bootstrap` is called
- * after the host was resolved, which would otherwise queue behind slow lookups of bootstrap names.
+ * Binds exactly the given port. Rejects with a message for the operator if the port is in use or the host is not
+ * local. `bootstrap` is called after the host is resolved, so that lookup does not queue behind slow bootstrap
+ * names.
  */
 export async function openEndpoint(
   host: string,
@@ -58,10 +59,10 @@ async function openDht(address: Endpoint, bootstrap: readonly Endpoint[]): Promi
 function explain(error: unknown, host: string, port: number): string {
   const code = (error as { code?: string }).code ?? String(error)
   if (code === 'EADDRINUSE') {
-    return `UDP port ${host}:${port} is taken by another process; end it, or set another links.port`
+    return `UDP port ${host}:${port} is in use by another process; stop it, or set another links.port`
   }
   if (code === 'EADDRNOTAVAIL') {
-    return `${host} is no address of this machine; set links.host to one that is`
+    return `${host} is not an address of this machine; set links.host to one that is`
   }
   if (code === 'ENOTFOUND' || code.startsWith('EAI_')) {
     return `cannot resolve links.host ${host} to an IPv4 address (${code}); check DNS, or set an IPv4 address of this machine`
@@ -71,8 +72,8 @@ function explain(error: unknown, host: string, port: number): string {
 }
 
 /**
- * The port, when nobody holds it; a free one for 0. Asked before the DHT binds, because a DHT node that
- * could not bind never lets go of the process.
+ * Checks that the port is free and returns it, or picks one for port 0. Done before hyperdht binds, because a DHT
+ * node that fails to bind keeps the process alive.
  */
 function probe(host: string, port: number): Promise<number> {
   return new Promise((resolve, reject) => {
@@ -85,7 +86,7 @@ function probe(host: string, port: number): Promise<number> {
   })
 }
 
-/** `host:port` as an endpoint. */
+/** Parses `host:port`. */
 export function parseEndpoint(text: string): Endpoint {
   const at = text.lastIndexOf(':')
   return { host: text.slice(0, at), port: Number(text.slice(at + 1)) }

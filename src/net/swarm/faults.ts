@@ -1,24 +1,23 @@
-/** Faults for tests and `debug.faults`: what passes to or from a peer is lost, until it is healed. */
 
 import type { NodeName } from '../../base/ids.ts'
 
-export type Direction = 'in' | 'out' | 'both'
+type Direction = 'in' | 'out' | 'both'
 
-export interface Blocked {
+interface Blocked {
   readonly incoming: boolean
   readonly outgoing: boolean
 }
 
-/** What the owner of the links may break. */
+/** Network fault injection for tests and `debug.faults`. */
 export interface LinkFaults {
-  /** Loses everything from here to the peer (`out`), from it to here (`in`), or both. */
+  /** Drops all traffic to the peer (`out`), from it (`in`), or both. */
   block(peer: NodeName, direction: Direction): void
   unblock(peer: NodeName): void
 }
 
 const NOTHING: Blocked = { incoming: false, outgoing: false }
 
-export class Faults implements LinkFaults {
+class Faults implements LinkFaults {
   readonly #blocked = new Map<NodeName, Blocked>()
   readonly #changed: (peer: NodeName, blocked: Blocked) => void
 

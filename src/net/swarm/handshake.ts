@@ -1,12 +1,15 @@
 /**
- * The handshake of a lane (docs/links.md, 2): hello, introduction, verdict, each both ways. Nothing is
- * told to a peer before it proved a cluster secret, and no frame passes before both verdicts.
+ * The lane handshake (docs/links.md, section 2). Both sides exchange a hello, an introduction and a decision. A peer
+ * learns nothing until it has proved a cluster secret, and no frame is sent before both sides accept.
  *
- * A failed handshake is an outcome with a reason; only bugs throw. The caller closes the lane.
+ * Each proof is an HMAC, keyed by a cluster secret, over the connection's Noise handshake hash and the sender's
+ * role. This prevents replay on another connection and reflection.
+ *
+ * A failed handshake returns a reason instead of throwing. The caller closes the lane.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import { MalformedMessage } from '../../base/schema.ts'
+
 import type { Lane } from './lane.ts'
 import {
   type Binding,
@@ -24,7 +27,6 @@ import {
   type Verdict,
 } from './proof.ts'
 
-/** A handshake that takes longer has failed. */
 export const HANDSHAKE_MS = 2_000
 
 export interface VersionRange {
@@ -32,26 +34,26 @@ export interface VersionRange {
   readonly max: number
 }
 
-/** What an end brings to a handshake. */
+/** This node's handshake parameters. */
 export interface Party {
   readonly secrets: readonly string[]
   readonly versions: VersionRange
   readonly introduction: Introduction
 }
 
-/** The other end, once it proved to be a member. */
+/** A peer that has proved the cluster secret. */
 export interface Partner {
   readonly introduction: Introduction
   readonly purpose: Purpose
   readonly wireVersion: number
 }
 
-/** Without a cause the connection ended or made no sense; with one it is useless to try again soon. */
+/** A failure without `cause` is transient: the connection closed or sent malformed data. */
 export type Meeting =
   | { readonly met: true; readonly partner: Partner }
   | { readonly met: false; readonly cause?: RefusalCause; readonly reason: string }
 
-/** Hello and introduction. `purpose` is undefined at the end that was called: it takes the caller's. */
+/** Exchanges hello and introduction. The responder passes no `purpose` and adopts the initiator's. */
 export async function meet(
   lane: Lane,
   party: Party,
@@ -59,7 +61,7 @@ export async function meet(
 ): Promise<Meeting> {
   const ours: Binding = { handshakeHash: lane.handshakeHash, byInitiator: lane.initiator }
   const theirs: Binding = { handshakeHash: lane.handshakeHash, byInitiator: !lane.initiator }
-  const limit = setTimeout(() => lane.close('the handshake took too long'), HANDSHAKE_MS)
+  const limit = setTimeout(() => lane.close('handshake timed out'), HANDSHAKE_MS)
   try {
     if (purpose !== undefined) lane.say(hello(party, party.secrets, purpose, ours))
     const other = decodeHello(await lane.next())
@@ -67,31 +69,31 @@ export async function meet(
     if (purpose === undefined) {
       lane.say(hello(party, secret === undefined ? [] : party.secrets, other.purpose, ours))
     }
-    if (secret === undefined) return refused('secret', 'the two know no cluster secret in common')
+    if (secret === undefined) return refused('secret', 'the nodes have no cluster secret in common')
     const wireVersion = commonVersion(party.versions, other)
     if (wireVersion === undefined) return refused('version', versionMismatch(party.versions, other))
     lane.trust()
     lane.say(encodeIntroduction(party.introduction, secret, ours))
     const introduction = decodeIntroduction(await lane.next(), party.secrets, theirs)
-    if (introduction === undefined) return refused('secret', 'its introduction is not proved')
+    if (introduction === undefined) return refused('secret', 'the introduction has an invalid MAC')
     return { met: true, partner: { introduction, purpose: other.purpose, wireVersion } }
   } catch (error) {
-    return broken(sentence(error))
+    return broken(errorMessage(error))
   } finally {
     clearTimeout(limit)
   }
 }
 
 /**
- * Verdicts. The end that `decides` hears the other's first, so that of two connections made at once
- * both ends keep the same one.
+ * Exchanges decisions. The side that `decides` waits for the other's decision first, so both keep the same one of
+ * two simultaneous connections.
  */
 export async function agree(
   lane: Lane,
   decides: boolean,
   judge: () => Promise<Verdict>,
 ): Promise<Verdict> {
-  const limit = setTimeout(() => lane.close('the handshake took too long'), HANDSHAKE_MS)
+  const limit = setTimeout(() => lane.close('handshake timed out'), HANDSHAKE_MS)
   try {
     if (!decides) {
       const own = await judge()
@@ -104,7 +106,7 @@ export async function agree(
     lane.say(encodeVerdict(own))
     return own
   } catch (error) {
-    return { answer: 'later', reason: sentence(error) }
+    return { answer: 'later', reason: errorMessage(error) }
   } finally {
     clearTimeout(limit)
   }
@@ -137,13 +139,13 @@ function commonVersion(ours: VersionRange, theirs: Offer): number | undefined {
 
 function versionMismatch(ours: VersionRange, theirs: Offer): string {
   const range = `${theirs.minVersion} to ${theirs.maxVersion}`
-  return `it speaks wire versions ${range}, this node ${ours.min} to ${ours.max}`
+  return `the peer supports wire versions ${range}, this node ${ours.min} to ${ours.max}`
 }
 
 const refused = (cause: RefusalCause, reason: string): Meeting => ({ met: false, cause, reason })
 const broken = (reason: string): Meeting => ({ met: false, reason })
 
-function sentence(error: unknown): string {
-  if (error instanceof MalformedMessage) return error.message
+function errorMessage(error: unknown): string {
+
   return error instanceof Error ? error.message : String(error)
 }

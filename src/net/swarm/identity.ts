@@ -1,7 +1,4 @@
-/**
- * Who a node is on the links: a key pair and an incarnation, made once at first start. Keeping them is
- * the caller's part. From the same seed come the key pairs of both lanes, so one secret is kept.
- */
+/** A node's link identity, and the keys derived from its seed and from the cluster secret. */
 
 import { createHmac, randomBytes } from 'node:crypto'
 import DHT from 'hyperdht'
@@ -9,17 +6,17 @@ import type { Bytes } from '../../base/bytes.ts'
 import { isSigned, signerOf } from '../../wire/signatures.ts'
 import type { KeyPair } from './stack.ts'
 
-/** What a node keeps in its data directory. Hex, so that it can stand in a text file. */
+/** Created at first start and stored in the data directory. All fields are hex. */
 export interface NodeIdentity {
-  /** 32 bytes; whoever has them can pose as this node. */
+  /** 32 secret bytes, sufficient to impersonate the node. */
   readonly seed: string
-  /** 32 bytes, follows from the seed. */
+  /** 32 bytes, derived from the seed. */
   readonly publicKey: string
-  /** 16 random bytes: a node that lost its disk comes back as another incarnation. */
+  /** 16 random bytes. A node that loses its disk returns with a new incarnation. */
   readonly incarnation: string
 }
 
-/** A new identity. Call it once in the life of a data directory. */
+/** Generates the identity of a new data directory. */
 export function createIdentity(): NodeIdentity {
   const seed = randomBytes(32).toString('hex')
   return { seed, publicKey: publicKeyOf(seed), incarnation: randomBytes(16).toString('hex') }
@@ -29,28 +26,28 @@ export function publicKeyOf(seed: string): string {
   return raftKeys(seed).publicKey.toString('hex')
 }
 
-/** The identity's own pair: the one that peers pin. */
+/** The node's main key pair, which peers pin. */
 export function raftKeys(seed: string): KeyPair {
   return DHT.keyPair(Buffer.from(seed, 'hex'))
 }
 
-/** A pair of its own for the bulk lane, because one connection per pair of keys is the rule. */
+/** The bulk lane needs its own key pair, because hyperswarm allows one connection per pair of keys. */
 export function bulkKeys(seed: string): KeyPair {
   return DHT.keyPair(derive(Buffer.from(seed, 'hex'), 'bulk lane'))
 }
 
 /**
- * The key pair under which one process calls its peers. hyperswarm keeps one connection per remote key, so a call
- * under the node's own key from a copy of its data directory would end the real node's link.
+ * Generates the per-process key pair for outbound connections. hyperswarm keeps one connection per remote key, so a
+ * copy of a data directory that dialed with the node's own key would break the real node's link.
  */
 export const createCallKeys = (): KeyPair => DHT.keyPair(randomBytes(32))
 
-/** Certifies, with the node's own key, that these call keys are the node's. */
+/** Signs the dial key with the node's own key. */
 export function signCallKey(seed: string, { publicKey }: KeyPair): Bytes {
   return signerOf(Buffer.from(seed, 'hex')).sign(certified(publicKey.toString('hex')))
 }
 
-/** Both keys are in hex. */
+/** Verifies a signature made by `signDialKey`. Both keys are in hex. */
 export function isCallKeyOf(nodeKey: string, callKey: string, signature: Bytes): boolean {
   return isSigned(Buffer.from(nodeKey, 'hex'), certified(callKey), signature)
 }
@@ -58,12 +55,12 @@ export function isCallKeyOf(nodeKey: string, callKey: string, signature: Bytes):
 const certified = (callKey: string): Bytes => Buffer.from(`plasma links call key ${callKey}`)
 
 /**
- * The pair of the door, the same for every node of every cluster: behind it one only learns whether
- * both know the same secret, and then each other's names and keys.
+ * The well-known key pair of the rendezvous endpoint, identical on all nodes. The endpoint reveals a node's name and
+ * keys only to peers that prove the cluster secret.
  */
-export const doorKeys = (): KeyPair => DHT.keyPair(derive('', 'door'))
+export const doorKeys = (): KeyPair => DHT.keyPair(derive('', 'rendezvous'))
 
-/** Under which members of one cluster find each other in the DHT. */
+/** The DHT topic under which the members of a cluster announce themselves. */
 export function topicOf(secret: string, cluster: string): Buffer {
   return derive(secret, `topic ${cluster}`)
 }

@@ -1,9 +1,9 @@
 /**
- * One encrypted stream to a peer. First a conversation (`next`, `say`) for the handshake, then, after
- * `deliver`, a lane of frames with a bounded queue.
+ * One encrypted stream to a peer. It first carries the handshake (`readHandshake`, `writeHandshake`) and, after
+ * `onFrame`, frames with a bounded send queue.
  *
- * Promises: a message arrives whole and in order; a silent peer ends the lane within three seconds;
- * whatever goes wrong with the stream is `onClose`, once, and never an unhandled error.
+ * Messages arrive complete and in order. A silent peer closes the lane within 3 s. Any stream failure is reported
+ * exactly once through `onClose`.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
@@ -12,7 +12,7 @@ import type { Endpoint, SecretStream } from './stack.ts'
 export const KEEP_ALIVE_MS = 500
 export const SILENCE_MS = 2_500
 const FAREWELL_MS = 500
-/** All that a peer may say before it has proved anything, in bytes. */
+/** Maximum bytes accepted from a peer before it is authenticated. */
 const STRANGER_MAX = 16 * 1024
 
 interface Waiting {
@@ -54,7 +54,7 @@ export class Lane {
     return this.#stream.remotePublicKey.toString('hex')
   }
 
-  /** Both ends see the same 64 bytes here and no other pair does: proofs are bound to it. */
+  /** The 64-byte Noise handshake hash, unique to this connection. Proofs are bound to it. */
   get handshakeHash(): Bytes {
     return this.#stream.handshakeHash ?? new Uint8Array(0)
   }
@@ -73,7 +73,7 @@ export class Lane {
     else this.#closeListeners.push(listener)
   }
 
-  /** The next message of the conversation; rejects when the lane closes. One at a time. */
+  /** Reads the next handshake message. Rejects if the lane closes. Only one read may be pending. */
   next(): Promise<Bytes> {
     const message = this.#inbox.shift()
     if (message !== undefined) return Promise.resolve(message)
@@ -83,25 +83,24 @@ export class Lane {
     })
   }
 
-  /** The other end has proved to be a member: what it says is bounded no more. */
+  /** Lifts the size limit for unauthenticated peers. */
   trust(): void {
     this.#trusted = true
   }
 
-  /** Sends one message of the conversation. */
   say(message: Bytes): void {
     if (!this.#closed) this.#stream.write(message)
   }
 
-  /** Ends the conversation: from here on each message goes to `handler`. */
+  /** Ends the handshake phase and passes all further messages to `handler`. */
   deliver(handler: (message: Bytes) => void): void {
     this.#handler = handler
     for (const message of this.#inbox.splice(0)) handler(message)
   }
 
   /**
-   * Sends a frame, or answers false: what waits here already would grow beyond `limit` bytes. A frame
-   * longer than that goes when nothing waits.
+   * Sends a frame, or returns false if the queue would exceed `limit` bytes. An empty queue accepts a frame of any
+   * size.
    */
   send(frame: Bytes, limit: number): boolean {
     if (this.#closed) return false
@@ -115,17 +114,16 @@ export class Lane {
     return true
   }
 
-  /** For faults: says nothing more, not even that it lives. */
+  /** Fault injection: stops sending keepalives. */
   fallSilent(): void {
     this.#stream.setKeepAlive(0)
   }
 
-  /** For faults: lives again. */
   speakAgain(): void {
     if (!this.#closed) this.#stream.setKeepAlive(KEEP_ALIVE_MS)
   }
 
-  /** Closes once what was said has arrived, so that a refusal is heard. */
+  /** Closes after flushing, so that the peer receives a rejection. */
   finish(reason: string): void {
     if (this.#closed) return
     this.#reason ??= reason
@@ -150,7 +148,7 @@ export class Lane {
     const waiting = this.#waiting
     this.#heard += message.length
     if (this.#heard > STRANGER_MAX && !this.#trusted) {
-      this.close('said too much before it proved anything')
+      this.close('too much data before authentication')
     } else if (waiting !== undefined) {
       this.#waiting = undefined
       waiting.resolve(message)

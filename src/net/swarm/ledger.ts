@@ -1,15 +1,15 @@
-/** What went to and came from each peer, over all its connections. */
 
 import type { NodeName } from '../../base/ids.ts'
 import type { LinkPeer } from '../link.ts'
 
-export interface Account {
+interface Account {
   sentBytes: number
   receivedBytes: number
   droppedFrames: number
 }
 
-export class Ledger {
+/** Traffic per peer, summed over all its connections. */
+class Ledger {
   readonly #accounts = new Map<NodeName, Account>()
 
   of(name: NodeName): Account {

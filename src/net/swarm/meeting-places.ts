@@ -1,7 +1,6 @@
 /**
- * How members that do not know each other's keys meet. At each bootstrap address stands a door: a
- * server whose key follows from the cluster secret, so one round trip tells who lives there. Members
- * at other addresses are found in the members' own DHT, under a topic that follows from it too.
+ * Peer discovery. The rendezvous endpoint at each bootstrap address identifies the node there in one handshake.
+ * Members at other addresses are found in the cluster's private DHT, under a topic derived from the secret.
  */
 
 import type { Random } from '../../base/ports/random.ts'
@@ -11,9 +10,9 @@ import type { Discovery, Endpoint, Swarm } from './stack.ts'
 export interface Meetings {
   /** The current IPv4 addresses of a bootstrap entry, without this node's own. */
   resolve(entry: Endpoint): readonly Endpoint[]
-  /** Asks who lives there. Never rejects. */
+  /** Handshakes with the rendezvous endpoint at this address. Never rejects. */
   knock(address: Endpoint): Promise<void>
-  /** Whether a link to this address stands: nothing to ask then. */
+  /** Whether a link to this address exists. */
   reached(address: Endpoint): boolean
   found(contact: Contact): void
 }
@@ -33,7 +32,7 @@ export class MeetingPlaces {
     this.#meetings = meetings
   }
 
-  /** Knocks at these addresses whenever no link to them stands. Resolves after the first round. */
+  /** Periodically probes each address that has no link. Resolves after the first round. */
   async visit(addresses: readonly Endpoint[]): Promise<void> {
     const rounds = addresses.map((address) =>
       this.#repeat(`${address.host}:${address.port}`, KNOCK_MS, async () => {
@@ -46,12 +45,12 @@ export class MeetingPlaces {
     await Promise.all(rounds)
   }
 
-  /** Announces this node under the topic and looks for others there. */
+  /** Announces this node under the topic and periodically looks up other members. */
   announce(swarm: Swarm, topic: Buffer): void {
     const discovery: Discovery = swarm.join(topic, { client: true, server: true })
     void this.#repeat(`topic ${topic.toString('hex')}`, LOOK_UP_MS, async () => {
       for (const { publicKey, topics } of swarm.peers.values()) {
-        // Callers are listed too, under keys that cannot be dialled.
+        // Inbound peers are listed too, under dial keys that accept no connections.
         if (topics.length === 0) continue
         this.#meetings.found({ publicKey: publicKey.toString('hex'), addresses: [] })
       }

@@ -1,6 +1,6 @@
 /**
- * Remembered peers in a small JSON file. It only saves look-ups: an unreadable one is as good as none,
- * and it is not synced. Who is no member any more is not remembered.
+ * Caches peer addresses in a JSON file. The cache only avoids lookups, so it is not fsynced and an unreadable file
+ * is treated as empty.
  */
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
@@ -10,7 +10,7 @@ import type { NodeName } from '../../base/ids.ts'
 import { type Log, SILENT } from '../../base/ports/log.ts'
 import type { RememberedPeer, RememberedPeers } from './swarm-options.ts'
 
-/** Reads the file at once; writes it when what is remembered has changed. */
+/** Reads the file and drops former members from it. `save` writes only if the content has changed. */
 export function rememberPeersIn(
   path: string,
   isMember: (name: NodeName) => boolean = () => true,

@@ -1,20 +1,15 @@
-/**
- * The messages of the handshake and the proofs in them. Every proof is an HMAC under a cluster secret
- * over the hash of this very connection and the role of its maker: it can be neither replayed on
- * another connection nor reflected.
- */
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
 import { pack, unpack } from '../../wire/pack.ts'
 import { bytes, count, list, oneOf, type StructSchema, struct, text } from '../../base/schema.ts'
 
-/** What a connection is for. `door` asks who lives at an address. */
-export type Purpose = 'raft' | 'bulk' | 'door'
+/** A `rendezvous` connection only identifies the node at an address. */
+export type Purpose = 'raft' | 'bulk' | 'rendezvous'
 
 /**
- * First message: which wire versions, and a proof per secret that tells nothing else. The end that was
- * called proves nothing before the caller did.
+ * First message: the supported wire versions and one proof per secret. The responder sends proofs only after
+ * verifying the initiator's.
  */
 export interface Hello {
   readonly protocol: 'plasma link'
@@ -24,13 +19,13 @@ export interface Hello {
   readonly proofs: readonly Bytes[]
 }
 
-/** Second message, only after the other's proof held: who speaks. */
+/** Second message: the sender's identity. Sent only after the peer's proof is verified. */
 export interface Introduction {
   readonly cluster: string
   readonly name: string
   readonly publicKey: string
   readonly incarnation: string
-  /** Drawn at each opening of the links: tells a restarted peer from a reconnecting one. */
+  /** Random per process. Distinguishes a restarted peer from a reconnecting one. */
   readonly life: string
   readonly shards: number
   readonly clientUrl: string
@@ -38,13 +33,13 @@ export interface Introduction {
   readonly port: number
   /** Public key of this node's bulk lane. */
   readonly bulkKey: string
-  /** Signature, by `publicKey`, of the key under which this process calls. */
+  /** Signature of this process's dial key, made with `publicKey`. */
   readonly callKeySignature: Bytes
   /** On the bulk lane, the handshake hash of the raft lane it belongs to. */
   readonly ticket: string
   /** See `SwarmOptions.greeting`. */
   readonly greeting: Bytes
-  /** Other nodes that the sender has met. At most `MAX_KNOWN_PEERS`. */
+  /** Other nodes known to the sender, at most `MAX_KNOWN_PEERS`. */
   readonly peers: readonly KnownPeer[]
 }
 
@@ -57,15 +52,14 @@ export interface KnownPeer {
 export const MAX_KNOWN_PEERS = 1024
 
 /**
- * Third message: whether the speaker takes the other as its link. `later` means that this connection is
- * not wanted, another one may be; `identity` that this node is not.
+ * Third message: whether the sender accepts the link. `later` rejects this connection only; `identity` rejects the
+ * node.
  */
 export interface Verdict {
   readonly answer: 'accepted' | 'later' | 'identity'
   readonly reason: string
 }
 
-/** What a node can be turned away for. */
 export type RefusalCause = 'secret' | 'version' | 'cluster' | 'identity'
 
 const HASH = 32
@@ -77,7 +71,7 @@ const hello: StructSchema<Hello> = struct<Hello>({
   protocol: oneOf('plasma link'),
   minVersion: count,
   maxVersion: count,
-  purpose: oneOf('raft', 'bulk', 'door'),
+  purpose: oneOf('raft', 'bulk', 'rendezvous'),
   proofs: list(bytes(HASH), MAX_SECRETS),
 })
 
@@ -111,10 +105,10 @@ const verdict: StructSchema<Verdict> = struct<Verdict>({
   reason: text(1024),
 })
 
-/** What a proof is bound to, besides the secret. */
+/** The channel binding of a proof. */
 export interface Binding {
   readonly handshakeHash: Bytes
-  /** Whether the maker of the proof opened the connection. */
+  /** Whether the proof's sender opened the connection. */
   readonly byInitiator: boolean
 }
 
@@ -123,12 +117,12 @@ export const decodeHello = (from: Bytes): Hello => hello.decode(unpack(from))
 export const encodeVerdict = (it: Verdict): Bytes => pack(verdict.encode(it))
 export const decodeVerdict = (from: Bytes): Verdict => verdict.decode(unpack(from))
 
-/** Proof of knowing a secret, without a word about who knows it. */
+/** Proves knowledge of a secret without revealing the sender's identity. */
 export function proveSecret(secret: string, purpose: Purpose, binding: Binding): Bytes {
   return prove(secret, binding, 'secret', purpose)
 }
 
-/** The first of our secrets that the other end has proved, if any. */
+/** Returns the first of `secrets` that the peer has proved, if any. */
 export function provedSecret(
   secrets: readonly string[],
   theirs: Hello,
@@ -145,7 +139,7 @@ export function encodeIntroduction(it: Introduction, secret: string, binding: Bi
   return pack(signed.encode({ introduction: it, mac }))
 }
 
-/** Undefined when its proof does not hold under any of our secrets. */
+/** Returns undefined if the MAC matches none of `secrets`. */
 export function decodeIntroduction(
   from: Bytes,
   secrets: readonly string[],

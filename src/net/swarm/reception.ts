@@ -1,6 +1,6 @@
 /**
- * What becomes of a lane, called or calling: handshake, admission, session. A raft lane founds a
- * session, a bulk lane joins one, a door lane only learns who lives at an address. Nothing here rejects.
+ * Takes a new inbound or outbound lane through handshake and admission. A raft lane creates a session, a bulk lane
+ * joins one, and a rendezvous lane only identifies the peer. No method rejects.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
@@ -21,25 +21,24 @@ export interface ReceptionParts {
   readonly sessions: Sessions
   readonly greeting: () => Bytes
   readonly knownPeers: () => readonly KnownPeer[]
-  /** A peer that was not rejected knows this node. */
+  /** An admitted peer reported the address of another node. */
   readonly suggested: (peer: KnownPeer) => void
   readonly admit: (peer: PeerIdentity) => Admission
   readonly now: () => number
-  /** What sessions report to. */
   readonly events: SessionEvents
-  /** A node that may come in introduced itself. */
+  /** A peer completed the handshake and was not rejected. */
   readonly learnt: (contact: Contact) => void
-  /** So did one that may not, although it knows the secret. */
+  /** A peer proved the secret but was rejected by `admit`. */
   readonly unwanted: (publicKey: string) => void
   readonly refused: (refusal: Refusal) => void
-  /** For faults: whether nothing passes between this node and that. */
+  /** Fault injection: whether traffic with this peer is blocked. */
   readonly blocked: (peer: PeerIdentity) => boolean
 }
 
-/** What a call for a raft lane came to. */
+/** The result of the handshake on a raft lane. */
 export interface Call {
   readonly outcome: DialOutcome
-  /** Both set when the session awaits its bulk lane. */
+  /** `session` and `bulkKey` are set if the session is waiting for its bulk lane. */
   readonly session?: Session
   readonly bulkKey?: string
 }
@@ -47,7 +46,7 @@ export interface Call {
 const ACCEPTED: Verdict = { answer: 'accepted', reason: '' }
 const refuse = (answer: Verdict['answer'], reason: string): Verdict => ({ answer, reason })
 const FAILED: Call = { outcome: 'failed' }
-const REFUSED: Call = { outcome: 'refused' }
+const REFUSED: Call = { outcome: 'rejected' }
 
 export class Reception {
   readonly #parts: ReceptionParts
@@ -56,34 +55,34 @@ export class Reception {
     this.#parts = parts
   }
 
-  /** A lane that another node opened to one of our servers. */
+  /** Handles an inbound lane. */
   async receive(lane: Lane, expected: Purpose): Promise<void> {
     const meeting = await this.#meet(lane, undefined)
     if (!meeting.met) return
     const { partner } = meeting
-    if (partner.purpose !== expected) lane.close('came to the wrong door')
+    if (partner.purpose !== expected) lane.close('wrong purpose for this endpoint')
     else if (expected === 'raft') await this.#found(lane, partner)
     else if (expected === 'bulk') await this.#join(lane, partner, partner.introduction.ticket)
-    else setTimeout(() => lane.close('was answered'), HANDSHAKE_MS).unref()
+    else setTimeout(() => lane.close('rendezvous finished'), HANDSHAKE_MS).unref()
   }
 
-  /** A raft lane that this node opened. */
+  /** Handles an outbound raft lane. */
   async call(lane: Lane): Promise<Call> {
     const meeting = await this.#meet(lane, 'raft')
     if (meeting.met) return this.#found(lane, meeting.partner)
     return meeting.cause === undefined ? FAILED : REFUSED
   }
 
-  /** A bulk lane that this node opened for a session. */
+  /** Handles the outbound bulk lane of a session. */
   async callBulk(lane: Lane, { ticket }: Session): Promise<void> {
     const meeting = await this.#meet(lane, 'bulk', ticket)
     if (meeting.met) await this.#join(lane, meeting.partner, ticket)
   }
 
-  /** A door lane that this node opened: who lives there is learnt on the way. */
+  /** Handles an outbound rendezvous lane, which reports the peer through `onContact`. */
   async knock(lane: Lane): Promise<void> {
-    await this.#meet(lane, 'door')
-    lane.finish('knocked')
+    await this.#meet(lane, 'rendezvous')
+    lane.finish('rendezvous finished')
   }
 
   async #meet(lane: Lane, purpose: Purpose | undefined, ticket = ''): Promise<Meeting> {
@@ -99,13 +98,13 @@ export class Reception {
       return meeting
     }
     const { cluster, publicKey, life } = meeting.partner.introduction
-    // Not by key: a copy of this node's data directory has the same one.
+    // Comparing keys would also match a copy of this node's data directory.
     if (life === self.life) {
-      lane.close('met itself')
-      return { met: false, reason: 'met itself' }
+      lane.close('connected to self')
+      return { met: false, reason: 'connected to self' }
     }
     if (cluster !== self.cluster) {
-      const reason = `one belongs to cluster ${cluster}, the other to ${self.cluster}`
+      const reason = `the peer belongs to cluster ${cluster}, this node to ${self.cluster}`
       lane.finish(reason)
       this.#tell(lane, 'cluster', reason, false, identify(meeting.partner))
       return { met: false, cause: 'cluster', reason }
@@ -117,7 +116,7 @@ export class Reception {
       for (const known of meeting.partner.introduction.peers) this.#parts.suggested(known)
     } else {
       this.#parts.unwanted(publicKey)
-      if (meeting.partner.purpose === 'door') {
+      if (meeting.partner.purpose === 'rendezvous') {
         this.#tell(lane, 'identity', admission.reason, false, peer)
       }
     }
@@ -148,9 +147,9 @@ export class Reception {
     let session: Session | undefined
     const verdict = await agree(lane, this.#decides(identify(partner)), async () => {
       session = await this.#parts.sessions.withTicket(ticket)
-      if (session === undefined) return refuse('later', 'the bulk lane of no session')
+      if (session === undefined) return refuse('later', 'the bulk lane matches no session')
       const same = session.peer.publicKey === publicKey && holdsKey(lane, partner, bulkKey)
-      return same ? ACCEPTED : refuse('identity', 'the bulk lane of another node')
+      return same ? ACCEPTED : refuse('identity', 'the bulk lane belongs to another node')
     })
     const joined = verdict.answer === 'accepted' && session?.attachBulk(lane) === true
     if (!joined) lane.finish(verdict.reason)
@@ -159,7 +158,7 @@ export class Reception {
   #admission(lane: Lane, partner: Partner, peer: PeerIdentity): Verdict {
     const self = this.#parts.party.introduction
     if (!holdsKey(lane, partner, peer.publicKey))
-      return refuse('identity', 'its key is not its own')
+      return refuse('identity', 'the peer does not own the key that it claims')
     if (peer.name === self.name) return refuse('identity', `both nodes are named ${self.name}`)
     if (this.#parts.blocked(peer)) return refuse('later', 'blocked')
     const admission = this.#parts.admit(peer)
@@ -197,13 +196,13 @@ export class Reception {
     sessions.install(new Session(peer, life, lane, now(), events))
   }
 
-  /** Of two ends, the one with the lower key decides. */
+  /** The node with the lower key decides. */
   #decides(peer: PeerIdentity): boolean {
     return this.#parts.party.introduction.publicKey < peer.publicKey
   }
 }
 
-/** Whether the other end is the node that it claims to be. If this node called, the peer answered under `serverKey`. */
+/** Checks that the connection's key belongs to the claimed identity. On an outbound lane it must be `serverKey`. */
 function holdsKey(lane: Lane, { introduction }: Partner, serverKey: string): boolean {
   if (lane.initiator) return lane.remoteKey === serverKey
   return isCallKeyOf(introduction.publicKey, lane.remoteKey, introduction.callKeySignature)
@@ -214,7 +213,7 @@ function identify({ introduction, wireVersion }: Partner): PeerIdentity {
   return { name: nodeName(name), publicKey, incarnation, shards, clientUrl, greeting, wireVersion }
 }
 
-/** Where it was seen comes before where it says it is: it may not know its own address. */
+/** Prefers the observed host to the advertised one, because a peer may not know its own address. */
 function contactOf(lane: Lane, { introduction }: Partner): Contact {
   const { publicKey, name, host, port } = introduction
   const seen: Endpoint = { host: lane.remoteAddress?.host ?? host, port }

@@ -1,7 +1,3 @@
-/**
- * What a node listens with, all on one UDP socket: a swarm per lane, each under its own key, so that
- * bulk never stands before consensus; and a door.
- */
 
 import Hyperswarm from 'hyperswarm'
 import type { Purpose } from './proof.ts'
@@ -9,9 +5,10 @@ import type { Dht, DhtServer, KeyPair, SecretStream, Swarm } from './stack.ts'
 
 type Arrival = (stream: SecretStream, purpose: Purpose) => void
 
-/** Links are dialled here, by address; the swarms themselves never dial whom they find. */
+/** `Contacts` schedules all dials, so hyperswarm must not connect to the peers that it discovers. */
 const NEVER_DIALS = 0
 
+/** Accepts inbound streams. */
 export class Servers {
   readonly #dht: Dht
   readonly #arrival: Arrival
@@ -24,24 +21,24 @@ export class Servers {
   }
 
   /**
-   * Gives the swarm of the raft lane, which stands for this node under the topic. Calls are answered
-   * from now on; announcing to the DHT takes its time when members are away, and nobody waits for it.
+   * Starts one swarm per lane, so that bulk data never delays consensus, and the rendezvous endpoint. Returns the
+   * raft swarm. Does not wait for the DHT announcements, which are slow while members are down.
    */
   listen(raft: KeyPair, bulk: KeyPair, door: KeyPair): Swarm {
     const swarm = this.#openSwarm(raft, 'raft')
     const listening = [swarm.listen(), this.#openSwarm(bulk, 'bulk').listen()]
     const server = this.#dht.createServer()
-    server.on('connection', (stream) => this.#arrival(stream, 'door'))
+    server.on('connection', (stream) => this.#arrival(stream, 'rendezvous'))
     this.#doors.push(server)
     listening.push(server.listen(door))
     for (const announced of listening) announced.catch(() => {})
     return swarm
   }
 
-  /** The socket first: what is gone cannot say good-bye to members that are away. */
+  /** Destroys the socket first, so that closing does not wait to unannounce at members that are down. */
   async close(): Promise<void> {
     await this.#dht.destroy({ force: true })
-    const closing = [...this.#doors.map((door) => door.close())]
+    const closing = this.#doors.map((server) => server.close())
     for (const swarm of this.#swarms) closing.push(swarm.destroy())
     await Promise.allSettled(closing)
   }

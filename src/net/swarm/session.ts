@@ -1,8 +1,8 @@
 /**
- * A link to one peer: its raft lane and its bulk lane, living and dying together.
+ * Sessions. A session is the link to one peer: a raft lane and a bulk lane that close together.
  *
- * Promises: `onUp` at most once, when both lanes stand; frames only after it; `onEnd` exactly once, and
- * no frame after it.
+ * `onUp` fires at most once, when both lanes are open. `onEnd` fires exactly once. Frames are delivered only in
+ * between.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
@@ -10,8 +10,8 @@ import type { LinkLane, PeerIdentity } from '../link.ts'
 import { HANDSHAKE_MS } from './handshake.ts'
 import { type Lane, SILENCE_MS } from './lane.ts'
 
-/** Bytes that may wait on a lane. */
-export const QUEUE_LIMIT: Readonly<Record<LinkLane, number>> = {
+/** Maximum queued bytes per lane. */
+const QUEUE_LIMIT: Readonly<Record<LinkLane, number>> = {
   raft: 1024 * 1024,
   bulk: 4 * 1024 * 1024,
 }
@@ -19,7 +19,7 @@ export const QUEUE_LIMIT: Readonly<Record<LinkLane, number>> = {
 export interface SessionEvents {
   onUp(session: Session): void
   onFrame(session: Session, lane: LinkLane, frame: Bytes): void
-  /** Also for a session that never was up; `wasUp` tells. */
+  /** Also fires for a session that never came up. */
   onEnd(session: Session, reason: string, wasUp: boolean): void
 }
 
@@ -50,7 +50,7 @@ export class Session {
     this.raft = raft
     this.openedAt = openedAt
     this.#events = events
-    this.#bulkDue = setTimeout(() => this.end('its bulk lane never came'), HANDSHAKE_MS)
+    this.#bulkDue = setTimeout(() => this.end('timed out waiting for the bulk lane'), HANDSHAKE_MS)
     raft.deliver((frame) => this.#receive('raft', frame))
     raft.onClose((reason) => this.end(reason))
   }
@@ -63,12 +63,12 @@ export class Session {
     return this.#ended
   }
 
-  /** Names this session to its bulk lane; both ends know it, nobody else does. */
+  /** A value known only to the two ends, which ties the bulk lane to this session. */
   get ticket(): string {
     return Buffer.from(this.raft.handshakeHash).toString('hex')
   }
 
-  /** The second lane. False when there is one already, or no session any more. */
+  /** Returns false if the session has ended or already has a bulk lane. */
   attachBulk(lane: Lane): boolean {
     if (this.#bulk !== undefined || this.#ended) return false
     this.#bulk = lane
@@ -88,7 +88,7 @@ export class Session {
     return stream?.send(frame, QUEUE_LIMIT[lane]) ?? false
   }
 
-  /** For faults: as if the network lost everything in these directions. */
+  /** Fault injection: drops all traffic in the given directions. */
   block(incoming: boolean, outgoing: boolean): void {
     this.#deaf = incoming
     this.#mute = outgoing
@@ -97,7 +97,7 @@ export class Session {
       else lane?.speakAgain()
     }
     clearTimeout(this.#silence)
-    if (incoming) this.#silence = setTimeout(() => this.end('fell silent'), SILENCE_MS)
+    if (incoming) this.#silence = setTimeout(() => this.end('keepalive timed out'), SILENCE_MS)
   }
 
   end(reason: string): void {

@@ -1,7 +1,3 @@
-/**
- * The links that stand, by the peer's name: one each. Of two connections made at once the end with the
- * lower key keeps one, and the other end follows it.
- */
 
 import type { NodeName } from '../../base/ids.ts'
 import type { Clock } from '../../base/ports/clock.ts'
@@ -9,11 +5,12 @@ import type { PeerIdentity } from '../link.ts'
 import type { Verdict } from './proof.ts'
 import type { Session } from './session.ts'
 
-/** Two connections begun within this time were begun at once. */
+/** Connections opened within this window count as simultaneous. */
 const AT_ONCE_MS = 2_000
-/** How long a bulk lane waits for its session: verdict and bulk lane travel on different streams. */
+/** A bulk lane can overtake the decision on its raft lane, so it waits this long for its session. */
 const TICKET_MS = 1_000
 
+/** The current session of each peer. */
 export class Sessions {
   readonly #clock: Clock
   readonly #byName = new Map<NodeName, Session>()
@@ -35,7 +32,7 @@ export class Sessions {
     return this.all().find((session) => session.peer.publicKey === publicKey)
   }
 
-  /** Whether a newcomer may take the place of what stands under this name. */
+  /** Decides whether a new connection may replace the current session. Of two simultaneous ones, the first wins. */
   judge(peer: PeerIdentity, life: string, openedHere: boolean): Verdict {
     const standing = this.#byName.get(peer.name)
     const atOnce =
@@ -48,7 +45,7 @@ export class Sessions {
       : { answer: 'accepted', reason: '' }
   }
 
-  /** Puts a session in the place of the one before. */
+  /** Adds a session, ending any previous one with the same peer. */
   install(session: Session): void {
     this.#byName.get(session.peer.name)?.end('replaced by a new connection')
     this.#byName.set(session.peer.name, session)
@@ -59,7 +56,7 @@ export class Sessions {
     if (this.#byName.get(session.peer.name) === session) this.#byName.delete(session.peer.name)
   }
 
-  /** The session of a bulk lane, once it stands; undefined when it does not come. */
+  /** Waits for the session with this ticket. Resolves to undefined on timeout. */
   withTicket(ticket: string): Promise<Session | undefined> {
     const standing = this.all().find((session) => session.ticket === ticket)
     if (standing) return Promise.resolve(standing)

@@ -1,4 +1,4 @@
-/** As much of hyperswarm and hyperdht as the links use; neither brings types (see hyperswarm.d.ts). */
+/** Types for the subset of hyperswarm and hyperdht that the links use. Neither package ships types. */
 
 export interface KeyPair {
   readonly publicKey: Buffer
@@ -13,10 +13,10 @@ export interface Endpoint {
 /** An encrypted stream in which every write arrives as one `data`. */
 export interface SecretStream {
   readonly remotePublicKey: Buffer
-  /** Set once `open` was emitted; the same 64 bytes at both ends, and nowhere else. */
+  /** Set after `open`. The same 64 bytes at both ends, unique to the connection. */
   readonly handshakeHash: Buffer | null
   readonly rawStream: { readonly remoteHost: string; readonly remotePort: number } | null
-  /** False when the queue is above its mark: wait for `drain`. */
+  /** Returns false above the high-water mark; wait for `drain`. */
   write(message: Uint8Array): boolean
   end(): void
   destroy(error?: Error): void
@@ -70,7 +70,7 @@ export interface PeerInfo {
 }
 
 export interface Swarm {
-  /** Everyone found or connected, by public key in hex. */
+  /** All discovered or connected peers, by public key in hex. */
   readonly peers: ReadonlyMap<string, PeerInfo>
   join(topic: Buffer, options: { client: boolean; server: boolean }): Discovery
   listen(): Promise<void>
@@ -80,7 +80,7 @@ export interface Swarm {
 
 export interface DhtClass {
   new (options: DhtOptions): Dht
-  /** A node that knows its own address from the start and answers others at once. */
+  /** Creates a node with a known address that serves requests immediately. */
   bootstrapper(port: number, host: string, options: Partial<DhtOptions>): Dht
   keyPair(seed: Uint8Array): KeyPair
 }

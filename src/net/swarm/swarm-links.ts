@@ -1,9 +1,8 @@
 /**
- * Links over hyperswarm: every member listens on one UDP port, meets the others at the bootstrap
- * addresses or under the cluster's topic, and keeps one link to each of them. See docs/links.md.
+ * `Links` over hyperswarm. Each member listens on one UDP port, discovers the others through the bootstrap addresses
+ * or the cluster's topic, and keeps one link to each. See docs/links.md.
  *
- * Promises what `Links` promises. A wrong secret, another cluster or a refused identity is told in the
- * log and tried again after five seconds; no event is emitted for it.
+ * A peer rejected for its secret, cluster or identity is logged and redialed after 5 s, without a link event.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -30,7 +29,7 @@ import type { Dht, Endpoint, KeyPair } from './stack.ts'
 import type { Refusal, RememberedPeer, SwarmOptions } from './swarm-options.ts'
 
 export interface SwarmLinks extends Links {
-  /** What was bound: asked port 0, this is the port. */
+  /** The bound address, with the actual port if 0 was requested. */
   readonly address: Endpoint
   readonly faults: LinkFaults
   /** Resolves when every bootstrap address has answered a handshake or timed out once. */
@@ -39,7 +38,7 @@ export interface SwarmLinks extends Links {
   redial(): void
 }
 
-/** Binds the port and starts to connect. Rejects with one sentence when it cannot listen. */
+/** Binds the port and starts connecting. Rejects with a message for the operator if it cannot listen. */
 export async function openSwarmLinks(options: SwarmOptions): Promise<SwarmLinks> {
   assert(options.secrets.length > 0, 'links need at least one cluster secret')
   const bootstrap = options.bootstrap.map(parseEndpoint)
@@ -58,7 +57,7 @@ export async function openSwarmLinks(options: SwarmOptions): Promise<SwarmLinks>
   }
 }
 
-/** A link that lived shorter is not redialled at once, or a peer that is rejected would spin. */
+/** Links that close sooner are redialed with backoff, so that a repeatedly rejected peer does not spin. */
 const SHORT_LIFE_MS = 1_000
 
 class HyperswarmLinks implements SwarmLinks {
@@ -166,7 +165,7 @@ class HyperswarmLinks implements SwarmLinks {
       at ? [at] : contact.addresses,
     )
     if (bulk === undefined) {
-      session.end('its bulk lane cannot be opened')
+      session.end('cannot open the bulk lane')
       return 'failed'
     }
     await this.#reception.callBulk(bulk, session)
@@ -262,7 +261,7 @@ class HyperswarmLinks implements SwarmLinks {
     this.#options.onRefused?.(refusal)
   }
 
-  /** Of each address once in five seconds: both ends call. */
+  /** Logs at most once per address in 5 s, since both ends keep dialing. */
   #logRefusal(refusal: Refusal): void {
     const now = this.#options.clock.monotonicMs()
     for (const [who, at] of this.#toldAt) if (now - at >= REFUSAL_MS) this.#toldAt.delete(who)

@@ -1,4 +1,4 @@
-/** What the swarm is told when it opens: who this node is, where it listens, whom it lets in. */
+/** Options and callback types of `openSwarmLinks`. */
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
@@ -12,20 +12,20 @@ import type { NodeIdentity } from './identity.ts'
 import type { RefusalCause } from './proof.ts'
 
 export interface SwarmOptions {
-  /** Name or id of the cluster: a peer that says another is refused. */
+  /** The cluster's name. Peers of another cluster are rejected. */
   readonly cluster: string
-  /** Any of them admits, so that a secret can be changed node by node: current first, then next. */
+  /** The current secret, then the next. Any match admits a peer, which allows rolling rotation. */
   readonly secrets: readonly string[]
   readonly node: NodeName
   readonly identity: NodeIdentity
-  /** Worker shards of this node, told to the peers. */
+  /** Number of worker shards, advertised to peers. */
   readonly shards: number
-  /** Where clients reach this node, told to the peers: `http://host:port`. */
+  /** The client URL advertised to peers, `http://host:port`. */
   readonly clientUrl: string
-  /** Where this node listens: an IPv4 address (or name of one) and a UDP port; 0 picks a free one. */
+  /** The IPv4 address or host name and the UDP port to listen on. Port 0 picks a free one. */
   readonly host: string
   readonly port: number
-  /** `host:port` of members to ask first; this node's own is skipped. */
+  /** `host:port` of the members to contact first. This node's own address is skipped. */
   readonly bootstrap: readonly string[]
   /** Resolves the names in `bootstrap`; the system's resolver when absent. */
   readonly lookup?: Lookup
@@ -34,31 +34,31 @@ export interface SwarmOptions {
   readonly greeting: () => Bytes
   /** Called, possibly more than once per handshake, when a peer has proved the secret. */
   readonly admit: (peer: PeerIdentity) => Admission
-  /** Told when a node was turned away, here or there; at most once in five seconds for each. */
+  /** Called on every rejection, by this node or by the peer. */
   readonly onRefused?: (refusal: Refusal) => void
   /** Wire versions to offer; those of this build when absent. */
   readonly versions?: VersionRange
-  /** Where peers' keys and addresses are kept over a restart; nowhere when absent. */
+  /** Persists peers' keys and addresses across restarts. */
   readonly remembered?: RememberedPeers
   readonly clock: Clock
   readonly random: Random
   readonly log: Log
 }
 
-/** After `wait` the peer is dialled again soon. After `reject` it is logged and forgotten. */
+/** After `wait` the peer is redialed soon. After `reject` it is logged and removed from the contacts. */
 export type Admission =
   | { readonly type: 'accept' }
   | { readonly type: 'wait' | 'reject'; readonly reason: string }
 
-/** A node with which no link came about, and why it is no use to try again soon. */
+/** A handshake failure that an immediate retry will not fix. */
 export interface Refusal {
   readonly cause: RefusalCause
   readonly reason: string
-  /** Whether this node had called the other. */
+  /** Whether this node opened the connection. */
   readonly called: boolean
-  /** Whether the other one said no to us, rather than we to it. */
+  /** Whether the peer rejected this node, rather than the reverse. */
   readonly byPeer: boolean
-  /** Absent when it did not get as far as to say its name. */
+  /** Undefined if the handshake failed before the introduction. */
   readonly name?: NodeName
   readonly address?: { readonly host: string; readonly port: number }
 }
@@ -66,7 +66,7 @@ export interface Refusal {
 export interface RememberedPeers {
   /** Read once, when the swarm opens. */
   readonly known: readonly RememberedPeer[]
-  /** Told whenever one of them was reached under a new address or key. */
+  /** Called whenever the set of peers, or an address or key, may have changed. */
   save(peers: readonly RememberedPeer[]): void
 }
 
