@@ -10,7 +10,7 @@ import { differingSettings, majorityOf } from '../core/cluster/identity.ts'
 import type { LinkEvents, PeerIdentity } from '../net/link.ts'
 import { rememberPeersIn } from '../net/swarm/peers-file.ts'
 import { openSwarmLinks, type SwarmLinks } from '../net/swarm/swarm-links.ts'
-import type { Admission, Refusal } from '../net/swarm/swarm-options.ts'
+import type { Admission, Rejection } from '../net/swarm/swarm-options.ts'
 import { REAL_CLOCK, REAL_RANDOM } from '../runtime/threads/real-clock.ts'
 import { decodeGreeting, encodeGreeting } from '../wire/node-profile.ts'
 import { type NodeMembership, tuningSettings } from './membership.ts'
@@ -70,7 +70,7 @@ export class NodeLinks {
         greeting: () =>
           encodeGreeting({ profile: admission.profile(REAL_CLOCK.monotonicMs()), tuning }),
         admit: ({ greeting }) => this.#admit(greeting),
-        onRefused: (refusal) => this.#refused(refusal),
+        onRejected: (refusal) => this.#refused(refusal),
         remembered: rememberPeersIn(join(directory.path, 'peers.json'), isMember, log),
         clock: REAL_CLOCK,
         random: REAL_RANDOM,
@@ -131,7 +131,7 @@ export class NodeLinks {
   }
 
   /** One rejection says only that two nodes disagree. Those of a majority say that this node is at fault. */
-  #refused({ cause, called, address, reason }: Refusal): void {
+  #refused({ cause, called, address, reason }: Rejection): void {
     const { membership, exit } = this.#options
     if (cause === 'identity' || !called || address === undefined) return
     if (this.#everLinked || membership.admission.isSoleMember) return

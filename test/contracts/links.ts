@@ -8,12 +8,12 @@ import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { LinkLane, LinkPeer, Links } from '../../src/net/link.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
-import type { Ear } from '../net/ear.ts'
+import type { LinkRecorder } from '../net/ear.ts'
 
 export interface LinkEnd {
   readonly name: NodeName
   readonly links: Links
-  readonly ear: Ear
+  readonly recorder: LinkRecorder
 }
 
 /** Two nodes that are about to connect, with fault injection between them. */
@@ -37,13 +37,13 @@ const rowOf = ({ links }: LinkEnd, name: NodeName): LinkPeer | undefined =>
   links.peers().find((peer) => peer.name === name)
 
 export function linksContract(name: string, open: () => Promise<LinksUnderTest>): void {
-  const connected = (body: (under: LinksUnderTest) => Promise<void>) => async () => {
-    const under = await open()
+  const connected = (body: (subject: LinksUnderTest) => Promise<void>) => async () => {
+    const subject = await open()
     try {
-      await Promise.all([under.a.ear.connected(under.b.name), under.b.ear.connected(under.a.name)])
-      await body(under)
+      await Promise.all([subject.a.recorder.connected(subject.b.name), subject.b.recorder.connected(subject.a.name)])
+      await body(subject)
     } finally {
-      await under.close()
+      await subject.close()
     }
   }
 
@@ -51,7 +51,7 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
     it(
       'reports the authenticated identity of a connected peer',
       connected(async ({ a, b }) => {
-        const peer = a.ear.ups[0]
+        const peer = a.recorder.ups[0]
         assert.equal(peer?.name, b.name)
         assert.match(peer?.publicKey ?? '', /^[0-9a-f]{64}$/)
         assert.match(peer?.incarnation ?? '', /^[0-9a-f]{32}$/)
@@ -70,8 +70,8 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
       'accepts a 4 MiB frame when the queue is empty',
       connected(async ({ a, b }) => {
         assert.ok(a.links.send(b.name, 'raft', numbered(7, 4 * 1024 * 1024)))
-        await b.ear.until(() => b.ear.frames.length === 1, 'the frame')
-        assert.equal(b.ear.frames[0]?.frame.length, 4 * 1024 * 1024)
+        await b.recorder.until(() => b.recorder.frames.length === 1, 'the frame')
+        assert.equal(b.recorder.frames[0]?.frame.length, 4 * 1024 * 1024)
       }),
     )
 
@@ -87,7 +87,7 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
       connected(async ({ a, b }) => {
         a.links.send(b.name, 'raft', numbered(1, 1000))
         a.links.send(b.name, 'bulk', numbered(1, 500))
-        await b.ear.until(() => b.ear.frames.length === 2, 'two frames')
+        await b.recorder.until(() => b.recorder.frames.length === 2, 'two frames')
         assert.equal(rowOf(a, b.name)?.sentBytes, 1500)
         assert.equal(rowOf(b, a.name)?.receivedBytes, 1500)
         assert.equal(rowOf(a, b.name)?.connected, true)
@@ -101,27 +101,27 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
       'reports a peer as down when it closes',
       connected(async ({ a, b }) => {
         await b.links.close()
-        await a.ear.silent(b.name)
+        await a.recorder.disconnected(b.name)
         assert.equal(a.links.send(b.name, 'raft', numbered(1)), false)
       }),
     )
   })
 }
 
-function inOrder(lane: LinkLane): (under: LinksUnderTest) => Promise<void> {
+function inOrder(lane: LinkLane): (subject: LinksUnderTest) => Promise<void> {
   const COUNT = 500
   return async ({ a, b }) => {
     for (let i = 0; i < COUNT; i++) {
       assert.ok(a.links.send(b.name, lane, numbered(i, 100)))
       assert.ok(b.links.send(a.name, lane, numbered(i, 100)))
     }
-    for (const { ear } of [a, b]) {
-      await ear.until(() => ear.frames.length === COUNT, `${COUNT} frames`)
+    for (const { recorder } of [a, b]) {
+      await recorder.until(() => recorder.frames.length === COUNT, `${COUNT} frames`)
       assert.deepEqual(
-        ear.frames.map(({ frame }) => numberOf(frame)),
+        recorder.frames.map(({ frame }) => numberOf(frame)),
         Array.from({ length: COUNT }, (_, i) => i),
       )
-      assert.ok(ear.frames.every((heard) => heard.lane === lane))
+      assert.ok(recorder.frames.every((received) => received.lane === lane))
     }
   }
 }
@@ -132,28 +132,28 @@ async function overflow({ a, b }: LinksUnderTest): Promise<void> {
   assert.ok(sent >= 4 && sent < 30, `accepted ${sent} frames of 60 kB`)
   assert.equal(rowOf(a, b.name)?.droppedFrames, 1)
   assert.ok(a.links.send(b.name, 'bulk', numbered(0)), 'each lane has its own queue')
-  await b.ear.until(() => b.ear.frames.length === sent + 1, 'all accepted frames')
+  await b.recorder.until(() => b.recorder.frames.length === sent + 1, 'all accepted frames')
   assert.ok(a.links.send(b.name, 'raft', numbered(sent)))
 }
 
 async function rejection({ a, b }: LinksUnderTest): Promise<void> {
   a.links.reject(b.name, 'sent nonsense')
   await Promise.all([
-    a.ear.until(() => a.ear.downs.length === 1, 'a down event at a'),
-    b.ear.until(() => b.ear.downs.length === 1, 'a down event at b'),
+    a.recorder.until(() => a.recorder.downs.length === 1, 'a down event at a'),
+    b.recorder.until(() => b.recorder.downs.length === 1, 'a down event at b'),
   ])
-  assert.match(a.ear.downs[0]?.reason ?? '', /sent nonsense/)
-  await Promise.all([a.ear.connected(b.name), b.ear.connected(a.name)])
+  assert.match(a.recorder.downs[0]?.reason ?? '', /sent nonsense/)
+  await Promise.all([a.recorder.connected(b.name), b.recorder.connected(a.name)])
   assert.ok(a.links.send(b.name, 'raft', numbered(1)))
-  await b.ear.until(() => b.ear.frames.length === 1, 'a frame on the new connection')
+  await b.recorder.until(() => b.recorder.frames.length === 1, 'a frame on the new connection')
 }
 
 async function partition({ a, b, block, unblock }: LinksUnderTest): Promise<void> {
   block(a, b)
-  const seen = b.ear.frames.length
+  const seen = b.recorder.frames.length
   a.links.send(b.name, 'raft', numbered(1))
-  await Promise.all([a.ear.silent(b.name), b.ear.silent(a.name)])
-  assert.equal(b.ear.frames.length, seen, 'no frame is delivered while blocked')
+  await Promise.all([a.recorder.disconnected(b.name), b.recorder.disconnected(a.name)])
+  assert.equal(b.recorder.frames.length, seen, 'no frame is delivered while blocked')
   unblock(a, b)
-  await Promise.all([a.ear.connected(b.name), b.ear.connected(a.name)])
+  await Promise.all([a.recorder.connected(b.name), b.recorder.connected(a.name)])
 }

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
-import { Caller } from '../../src/net/swarm/caller.ts'
+import { Dialer } from '../../src/net/swarm/caller.ts'
 import { openEndpoint } from '../../src/net/swarm/endpoint.ts'
-import { createIdentity, doorKeys, raftKeys } from '../../src/net/swarm/identity.ts'
+import { createIdentity, rendezvousKeys, raftKeys } from '../../src/net/swarm/identity.ts'
 import { decodeHello, encodeHello } from '../../src/net/swarm/proof.ts'
 import type { RememberedPeer } from '../../src/net/swarm/swarm-options.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
@@ -35,10 +35,10 @@ async function pair(
   ])
 }
 
-async function refusedBoth(a: SwarmNode, b: SwarmNode): Promise<void> {
-  const refusedAt = ({ ear, refusals }: SwarmNode) =>
-    ear.until(() => refusals.length > 0, 'a rejection')
-  await Promise.all([refusedAt(a), refusedAt(b)])
+async function bothRejected(a: SwarmNode, b: SwarmNode): Promise<void> {
+  const rejectedAt = ({ recorder, rejections }: SwarmNode) =>
+    recorder.until(() => rejections.length > 0, 'a rejection')
+  await Promise.all([rejectedAt(a), rejectedAt(b)])
 }
 
 describe('link admission', () => {
@@ -46,12 +46,12 @@ describe('link admission', () => {
     withNodes(
       () => pair({}, { secrets: ['another secret'] }),
       async (right, wrong) => {
-        await refusedBoth(right as SwarmNode, wrong as SwarmNode)
-        assert.equal(wrong?.refusals[0]?.cause, 'secret')
+        await bothRejected(right as SwarmNode, wrong as SwarmNode)
+        assert.equal(wrong?.rejections[0]?.cause, 'secret')
         assert.equal(wrong?.links.send('n1' as NodeName, 'raft', FRAME), false)
         assert.equal(right?.links.send('n2' as NodeName, 'raft', FRAME), false)
-        assert.deepEqual([right?.ear.ups, wrong?.ear.ups], [[], []])
-        assert.deepEqual([right?.ear.frames, wrong?.ear.frames], [[], []])
+        assert.deepEqual([right?.recorder.ups, wrong?.recorder.ups], [[], []])
+        assert.deepEqual([right?.recorder.frames, wrong?.recorder.frames], [[], []])
       },
     ))
 
@@ -60,8 +60,8 @@ describe('link admission', () => {
     const log = { ...SILENT, warn: () => lines++ }
     return withNodes(
       () => pair({}, { secrets: ['another secret'], log }),
-      (_, { ear, refusals }) =>
-        ear.until(() => refusals.length > lines, 'more rejections than log lines'),
+      (_, { recorder, rejections }) =>
+        recorder.until(() => rejections.length > lines, 'more rejections than log lines'),
     )
   })
 
@@ -73,14 +73,14 @@ describe('link admission', () => {
         const identity = createIdentity()
         const port = ports[1] as number
         const wrong = await openNode('n2', port, ports, { identity, secrets: ['not the secret'] })
-        await refusedBoth(right as SwarmNode, wrong)
+        await bothRejected(right as SwarmNode, wrong)
         await wrong.links.close()
         await withNodes(
           async () => [await openNode('n2', port, ports, { identity })],
-          async (righted) => {
-            await allConnected([right as SwarmNode, righted as SwarmNode])
-            righted?.links.send('n1' as NodeName, 'raft', FRAME)
-            await right?.ear.until(() => right.ear.frames.length === 1, 'a frame')
+          async (corrected) => {
+            await allConnected([right as SwarmNode, corrected as SwarmNode])
+            corrected?.links.send('n1' as NodeName, 'raft', FRAME)
+            await right?.recorder.until(() => right.recorder.frames.length === 1, 'a frame')
           },
         )
       },
@@ -97,11 +97,11 @@ describe('link admission', () => {
     withNodes(
       () => pair({}, { cluster: 'other' }),
       async (a, b) => {
-        await refusedBoth(a as SwarmNode, b as SwarmNode)
-        assert.equal(a?.refusals[0]?.cause, 'cluster')
-        assert.equal(a?.refusals[0]?.name, 'n2')
-        assert.match(a?.refusals[0]?.reason ?? '', /cluster other/)
-        assert.deepEqual([a?.ear.ups, b?.ear.ups], [[], []])
+        await bothRejected(a as SwarmNode, b as SwarmNode)
+        assert.equal(a?.rejections[0]?.cause, 'cluster')
+        assert.equal(a?.rejections[0]?.name, 'n2')
+        assert.match(a?.rejections[0]?.reason ?? '', /cluster other/)
+        assert.deepEqual([a?.recorder.ups, b?.recorder.ups], [[], []])
       },
     ))
 
@@ -109,10 +109,10 @@ describe('link admission', () => {
     withNodes(
       () => pair({}, { versions: { min: WIRE_VERSIONS.max + 1, max: 99 } }),
       async (a, b) => {
-        await refusedBoth(a as SwarmNode, b as SwarmNode)
-        assert.equal(a?.refusals[0]?.cause, 'version')
-        assert.match(a?.refusals[0]?.reason ?? '', / to 99/)
-        assert.deepEqual(a?.ear.ups, [])
+        await bothRejected(a as SwarmNode, b as SwarmNode)
+        assert.equal(a?.rejections[0]?.cause, 'version')
+        assert.match(a?.rejections[0]?.reason ?? '', / to 99/)
+        assert.deepEqual(a?.recorder.ups, [])
       },
     ))
 
@@ -121,7 +121,7 @@ describe('link admission', () => {
       () => pair({}, { versions: { min: 1, max: 9 } }),
       async (...nodes) => {
         await allConnected(nodes)
-        for (const { ear } of nodes) assert.equal(ear.ups[0]?.wireVersion, WIRE_VERSIONS.max)
+        for (const { recorder } of nodes) assert.equal(recorder.ups[0]?.wireVersion, WIRE_VERSIONS.max)
       },
     ))
 
@@ -129,12 +129,12 @@ describe('link admission', () => {
     withNodes(
       () => pair({ admit: () => ({ type: 'reject', reason: 'n2 is pinned to another key' }) }, {}),
       async (a, b) => {
-        await refusedBoth(a as SwarmNode, b as SwarmNode)
-        const told = b?.refusals[0]
-        assert.equal(told?.cause, 'identity')
-        assert.equal(told?.byPeer, true)
-        assert.equal(told?.reason, 'n2 is pinned to another key')
-        assert.deepEqual([a?.ear.ups, b?.ear.ups], [[], []])
+        await bothRejected(a as SwarmNode, b as SwarmNode)
+        const rejection = b?.rejections[0]
+        assert.equal(rejection?.cause, 'identity')
+        assert.equal(rejection?.byPeer, true)
+        assert.equal(rejection?.reason, 'n2 is pinned to another key')
+        assert.deepEqual([a?.recorder.ups, b?.recorder.ups], [[], []])
       },
     ))
 
@@ -142,9 +142,9 @@ describe('link admission', () => {
     withNodes(
       () => pair({}, { identity: { ...createIdentity(), publicKey: createIdentity().publicKey } }),
       async (honest) => {
-        const { ear, refusals } = honest as SwarmNode
-        await ear.until(() => refusals.length > 0, 'a rejection')
-        assert.deepEqual([refusals[0]?.reason, ear.ups], ['the peer does not own the key that it claims', []])
+        const { recorder, rejections } = honest as SwarmNode
+        await recorder.until(() => rejections.length > 0, 'a rejection')
+        assert.deepEqual([rejections[0]?.reason, recorder.ups], ['the peer does not own the key that it claims', []])
       },
     ))
 
@@ -158,17 +158,17 @@ describe('link admission', () => {
       port: ports[1] as number,
     }
     const saved: (readonly RememberedPeer[])[] = []
-    const keeper = {
+    const options = {
       admit: () => ({ type: 'reject', reason: 'n2 was removed' }) as const,
       remembered: { known: [row], save: (peers: readonly RememberedPeer[]) => saved.push(peers) },
     }
     await withNodes(
       async () => [
         await openNode('n2', ports[1] as number, [], { identity }),
-        await openNode('n1', ports[0] as number, [], keeper),
+        await openNode('n1', ports[0] as number, [], options),
       ],
-      async (removed, keeping) => {
-        await refusedBoth(removed as SwarmNode, keeping as SwarmNode)
+      async (removed, member) => {
+        await bothRejected(removed as SwarmNode, member as SwarmNode)
         assert.deepEqual(saved, [[]])
       },
     )
@@ -179,13 +179,13 @@ describe('link admission', () => {
       () => openCluster(1),
       async (node) => {
         const { dht } = await openEndpoint(HOST, 0, async () => [])
-        const caller = new Caller(dht)
+        const dialer = new Dialer(dht)
         try {
           const keys = raftKeys(createIdentity().seed)
-          const at = [(node as SwarmNode).links.address]
-          const lane = await caller.call(doorKeys().publicKey, keys, at)
+          const addresses = [(node as SwarmNode).links.address]
+          const lane = await dialer.dial(rendezvousKeys().publicKey, keys, addresses)
           assert.ok(lane)
-          lane.say(
+          lane.writeHandshake(
             encodeHello({
               protocol: 'plasma link',
               minVersion: 1,
@@ -194,8 +194,8 @@ describe('link admission', () => {
               proofs: [new Uint8Array(32)],
             }),
           )
-          assert.deepEqual(decodeHello(await lane.next()).proofs, [])
-          await assert.rejects(lane.next(), 'the node closes the connection')
+          assert.deepEqual(decodeHello(await lane.readHandshake()).proofs, [])
+          await assert.rejects(lane.readHandshake(), 'the node closes the connection')
         } finally {
           await dht.destroy({ force: true })
         }
@@ -207,15 +207,15 @@ describe('link admission', () => {
       () => openCluster(1),
       async (node) => {
         const { dht } = await openEndpoint(HOST, 0, async () => [])
-        const caller = new Caller(dht)
+        const dialer = new Dialer(dht)
         try {
           const { links, options } = node as SwarmNode
           const key = Buffer.from(options.identity.publicKey, 'hex')
           const keys = raftKeys(createIdentity().seed)
-          const lane = await caller.call(key, keys, [links.address])
+          const lane = await dialer.dial(key, keys, [links.address])
           assert.ok(lane)
-          lane.say(Uint8Array.of(0xc1, 1, 2, 3))
-          await assert.rejects(lane.next())
+          lane.writeHandshake(Uint8Array.of(0xc1, 1, 2, 3))
+          await assert.rejects(lane.readHandshake())
         } finally {
           await dht.destroy({ force: true })
         }

@@ -4,16 +4,16 @@ import type { Bytes } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { LinkEvents, LinkLane, PeerIdentity } from '../../src/net/link.ts'
 
-export interface Heard {
+export interface ReceivedFrame {
   readonly from: NodeName
   readonly lane: LinkLane
   readonly frame: Bytes
 }
 
-export class Ear implements LinkEvents {
+export class LinkRecorder implements LinkEvents {
   readonly ups: PeerIdentity[] = []
   readonly downs: { readonly name: NodeName; readonly reason: string }[] = []
-  readonly frames: Heard[] = []
+  readonly frames: ReceivedFrame[] = []
   readonly #connected = new Set<NodeName>()
   #waiting: (() => void)[] = []
 
@@ -34,24 +34,24 @@ export class Ear implements LinkEvents {
     this.changed()
   }
 
-  hears(name: NodeName): boolean {
+  isConnected(name: NodeName): boolean {
     return this.#connected.has(name)
   }
 
   connected(...names: readonly NodeName[]): Promise<void> {
-    return this.until(() => names.every((name) => this.hears(name)), `up: ${names}`)
+    return this.until(() => names.every((name) => this.isConnected(name)), `up: ${names}`)
   }
 
-  silent(name: NodeName): Promise<void> {
-    return this.until(() => !this.hears(name), `down: ${name}`)
+  disconnected(name: NodeName): Promise<void> {
+    return this.until(() => !this.isConnected(name), `down: ${name}`)
   }
 
   /** Resolves once the condition holds, checking it after each event. Rejects after `withinMs`. */
-  async until(holds: () => boolean, what: string, withinMs = 10_000): Promise<void> {
+  async until(condition: () => boolean, what: string, withinMs = 10_000): Promise<void> {
     const deadline = setTimeout(() => this.changed(), withinMs)
     const end = performance.now() + withinMs
     try {
-      while (!holds()) {
+      while (!condition()) {
         if (performance.now() >= end) throw new Error(`timed out after ${withinMs} ms waiting for ${what}`)
         await new Promise<void>((resolve) => this.#waiting.push(resolve))
       }

@@ -4,14 +4,14 @@ import type { NodeName } from '../../src/base/ids.ts'
 import type { PeerIdentity } from '../../src/net/link.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
-import { Ear } from './ear.ts'
+import { LinkRecorder } from './ear.ts'
 import { LoopbackNetwork } from './loopback-links.ts'
 import { openCluster, type SwarmNode } from './swarm-world.ts'
 
 linksContract('loopback', async (): Promise<LinksUnderTest> => {
   const network = new LoopbackNetwork()
   const join = (name: string): LinkEnd => {
-    const ear = new Ear()
+    const recorder = new LinkRecorder()
     const identity: PeerIdentity = {
       name: name as NodeName,
       publicKey: name.padEnd(64, '0').replace('n', 'a'),
@@ -21,7 +21,7 @@ linksContract('loopback', async (): Promise<LinksUnderTest> => {
       greeting: new Uint8Array(),
       wireVersion: WIRE_VERSIONS.max,
     }
-    return { name: identity.name, links: network.join(identity, ear), ear }
+    return { name: identity.name, links: network.join(identity, recorder), recorder }
   }
   const [a, b] = [join('n1'), join('n2')]
   return {

@@ -72,7 +72,7 @@ describe('discovery', () => {
         const node = await openNode('n1', here, [there], first)
         await allConnected([node, other as SwarmNode])
         await node.links.close()
-        await other?.ear.silent(N1)
+        await other?.recorder.disconnected(N1)
         assert.deepEqual(
           remembered.map(({ name, host, port }) => ({ name, host, port })),
           [{ name: N2, host: HOST, port: there }],
@@ -80,7 +80,7 @@ describe('discovery', () => {
         const second = { identity, remembered: { known: remembered, save } }
         await withNodes(
           async () => [await openNode('n1', here, [], second)],
-          async (again) => allConnected([again as SwarmNode, other as SwarmNode]),
+          async (restarted) => allConnected([restarted as SwarmNode, other as SwarmNode]),
         )
       },
     )
@@ -112,11 +112,11 @@ describe('discovery', () => {
     await withNodes(
       async () => [await openNode('n1', ports[0] as number, ports)],
       async (node) => {
-        for (let life = 1; life <= 3; life++) {
+        for (let restart = 1; restart <= 3; restart++) {
           const peer = await open()
           await allConnected([node as SwarmNode, peer])
           await peer.links.close()
-          await node?.ear.silent(N2)
+          await node?.recorder.disconnected(N2)
         }
       },
     )
@@ -140,15 +140,15 @@ describe('disconnection and reconnection', { concurrency: true }, () => {
     withNodes(
       () => openCluster(2),
       async (a, b) => {
-        await a?.ear.connected(N2)
-        const began = performance.now()
+        await a?.recorder.connected(N2)
+        const startMs = performance.now()
         for (let returns = 0; returns < 4; returns++) {
           a?.links.reject(N2, 'as always')
-          await a?.ear.connected(N2)
+          await a?.recorder.connected(N2)
         }
-        const ms = performance.now() - began
+        const ms = performance.now() - startMs
         assert.ok(ms >= 1_000, `reconnected four times in ${ms} ms`)
-        assert.equal(b?.ear.frames.length, 0)
+        assert.equal(b?.recorder.frames.length, 0)
       },
     ))
 
@@ -156,11 +156,11 @@ describe('disconnection and reconnection', { concurrency: true }, () => {
     withChild(async (node, child) => {
       child.kill('SIGSTOP')
       const stopped = performance.now()
-      await node.ear.silent(N2)
+      await node.recorder.disconnected(N2)
       assert.ok(performance.now() - stopped <= 3_000)
       child.kill('SIGCONT')
       const moving = performance.now()
-      await node.ear.connected(N2)
+      await node.recorder.connected(N2)
       assert.ok(performance.now() - moving <= 5_000)
     }))
 
@@ -168,7 +168,7 @@ describe('disconnection and reconnection', { concurrency: true }, () => {
     withChild(async (node, child) => {
       child.kill('SIGKILL')
       const killed = performance.now()
-      await node.ear.silent(N2)
+      await node.recorder.disconnected(N2)
       const ms = performance.now() - killed
       assert.ok(ms <= 3_000, `noticed after ${ms} ms`)
     }))
@@ -184,9 +184,9 @@ describe('lanes', () => {
         while (a?.links.send(N2, 'bulk', new Uint8Array(256 * 1024))) bulk++
         assert.ok(bulk > 8)
         assert.ok(a?.links.send(N2, 'raft', Uint8Array.of(1)))
-        await b?.ear.until(() => b.ear.frames.length === bulk + 1, 'all frames')
-        const place = b?.ear.frames.findIndex(({ lane }) => lane === 'raft') ?? bulk
-        assert.ok(place < bulk / 2, `the raft frame arrived after ${place} of ${bulk} bulk frames`)
+        await b?.recorder.until(() => b.recorder.frames.length === bulk + 1, 'all frames')
+        const position = b?.recorder.frames.findIndex(({ lane }) => lane === 'raft') ?? bulk
+        assert.ok(position < bulk / 2, `the raft frame arrived after ${position} of ${bulk} bulk frames`)
       },
     ))
 })
@@ -199,7 +199,7 @@ async function withChild(body: (node: SwarmNode, child: ChildProcess) => Promise
     await withNodes(
       async () => [await openNode('n1', ports[0] as number, ports)],
       async (node) => {
-        await node?.ear.connected(N2)
+        await node?.recorder.connected(N2)
         await body(node as SwarmNode, child)
       },
     )

@@ -11,11 +11,11 @@ export async function healAfterPartition(
 ): Promise<number> {
   a.links.faults.block(b.name, 'both')
   b.links.faults.block(a.name, 'both')
-  await Promise.all([a.ear.silent(b.name), b.ear.silent(a.name)])
+  await Promise.all([a.recorder.disconnected(b.name), b.recorder.disconnected(a.name)])
   await new Promise((resolve) => setTimeout(resolve, stayApartMs))
   const healed = performance.now()
   a.links.faults.unblock(b.name)
   b.links.faults.unblock(a.name)
-  await Promise.all([a.ear.connected(b.name), b.ear.connected(a.name)])
+  await Promise.all([a.recorder.connected(b.name), b.recorder.connected(a.name)])
   return Math.round(performance.now() - healed)
 }

@@ -3,19 +3,19 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import {
-  type Binding,
+  type ChannelBinding,
   decodeIntroduction,
   encodeIntroduction,
   type Hello,
   type Introduction,
-  provedSecret,
+  findProvedSecret,
   proveSecret,
 } from '../../src/net/swarm/proof.ts'
 
 const SECRETS = ['current', 'next']
-const here: Binding = { handshakeHash: new Uint8Array(64).fill(1), byInitiator: true }
-const reflected: Binding = { ...here, byInitiator: false }
-const elsewhere: Binding = { ...here, handshakeHash: new Uint8Array(64).fill(2) }
+const here: ChannelBinding = { handshakeHash: new Uint8Array(64).fill(1), byInitiator: true }
+const reflected: ChannelBinding = { ...here, byInitiator: false }
+const elsewhere: ChannelBinding = { ...here, handshakeHash: new Uint8Array(64).fill(2) }
 
 const helloWith = (...proofs: readonly Uint8Array[]): Hello => ({
   protocol: 'plasma link',
@@ -30,14 +30,14 @@ const introduction: Introduction = {
   name: 'n1',
   publicKey: 'a'.repeat(64),
   incarnation: 'b'.repeat(32),
-  life: 'c'.repeat(32),
+  bootId: 'c'.repeat(32),
   shards: 2,
   clientUrl: 'http://127.0.0.1:2379',
   greeting: new Uint8Array(),
   host: '127.0.0.1',
   port: 1,
   bulkKey: 'd'.repeat(64),
-  callKeySignature: new Uint8Array(64),
+  dialKeySignature: new Uint8Array(64),
   peers: [],
   ticket: '',
 }
@@ -45,7 +45,7 @@ const introduction: Introduction = {
 describe('proof of a secret', () => {
   it('is valid for any configured secret', () => {
     const hello = helloWith(proveSecret('next', 'raft', here))
-    assert.equal(provedSecret(SECRETS, hello, here), 'next')
+    assert.equal(findProvedSecret(SECRETS, hello, here), 'next')
   })
 
   for (const [what, hello] of [
@@ -56,7 +56,7 @@ describe('proof of a secret', () => {
     ['nothing', helloWith()],
   ] as const) {
     it(`is invalid if made for ${what}`, () => {
-      assert.equal(provedSecret(SECRETS, hello, here), undefined)
+      assert.equal(findProvedSecret(SECRETS, hello, here), undefined)
     })
   }
 })

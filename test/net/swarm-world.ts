@@ -4,9 +4,9 @@ import type { NodeName } from '../../src/base/ids.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
 import { createIdentity } from '../../src/net/swarm/identity.ts'
 import { openSwarmLinks, type SwarmLinks } from '../../src/net/swarm/swarm-links.ts'
-import type { Refusal, SwarmOptions } from '../../src/net/swarm/swarm-options.ts'
+import type { Rejection, SwarmOptions } from '../../src/net/swarm/swarm-options.ts'
 import { freePorts } from '../support/ports.ts'
-import { Ear } from './ear.ts'
+import { LinkRecorder } from './ear.ts'
 
 export const HOST = '127.0.0.1'
 export const SECRET = 'a secret of this test'
@@ -14,8 +14,8 @@ export const SECRET = 'a secret of this test'
 export interface SwarmNode {
   readonly name: NodeName
   readonly links: SwarmLinks
-  readonly ear: Ear
-  readonly refusals: Refusal[]
+  readonly recorder: LinkRecorder
+  readonly rejections: Rejection[]
   /** The options that the node was opened with. */
   readonly options: SwarmOptions
 }
@@ -26,8 +26,8 @@ export async function openNode(
   bootstrap: readonly number[],
   extra: Partial<SwarmOptions> = {},
 ): Promise<SwarmNode> {
-  const ear = new Ear()
-  const refusals: Refusal[] = []
+  const recorder = new LinkRecorder()
+  const rejections: Rejection[] = []
   const options: SwarmOptions = {
     cluster: 'test',
     secrets: [SECRET],
@@ -44,14 +44,14 @@ export async function openNode(
     random: { below: (bound) => Math.floor(Math.random() * bound) },
     log: SILENT,
     ...extra,
-    events: ear,
-    onRefused: (refusal) => {
-      refusals.push(refusal)
-      extra.onRefused?.(refusal)
-      ear.changed()
+    events: recorder,
+    onRejected: (rejection) => {
+      rejections.push(rejection)
+      extra.onRejected?.(rejection)
+      recorder.changed()
     },
   }
-  return { name: options.node, links: await openSwarmLinks(options), ear, refusals, options }
+  return { name: options.node, links: await openSwarmLinks(options), recorder, rejections, options }
 }
 
 /** Opens nodes, runs `body`, and always closes them. */
@@ -78,5 +78,5 @@ export async function openCluster(
 
 export async function allConnected(nodes: readonly SwarmNode[]): Promise<void> {
   const others = (self: SwarmNode) => nodes.filter((node) => node !== self).map(({ name }) => name)
-  await Promise.all(nodes.map((node) => node.ear.connected(...others(node))))
+  await Promise.all(nodes.map((node) => node.recorder.connected(...others(node))))
 }

@@ -31,15 +31,15 @@ async function stream(from: SwarmNode, to: SwarmNode, length: number): Promise<n
   while (performance.now() - start < RUN_MS) {
     while (from.links.send(to.name, 'raft', new Uint8Array(length)));
     await new Promise((resolve) => setImmediate(resolve))
-    to.ear.frames.length = 0
+    to.recorder.frames.length = 0
   }
   return ((received() - before) * 1000) / (performance.now() - start)
 }
 
 async function roundTrips(a: SwarmNode, b: SwarmNode, count: number): Promise<number> {
   const times: number[] = []
-  a.ear.frames.length = 0
-  b.ear.frames.length = 0
+  a.recorder.frames.length = 0
+  b.recorder.frames.length = 0
   for (let i = 1; i <= count; i++) {
     const start = performance.now()
     await trip(a, b.name, b, i)
@@ -51,5 +51,5 @@ async function roundTrips(a: SwarmNode, b: SwarmNode, count: number): Promise<nu
 
 function trip(from: SwarmNode, to: NodeName, at: SwarmNode, seen: number): Promise<void> {
   from.links.send(to, 'raft', new Uint8Array(100))
-  return at.ear.until(() => at.ear.frames.length >= seen, `frame ${seen}`)
+  return at.recorder.until(() => at.recorder.frames.length >= seen, `frame ${seen}`)
 }

@@ -6,7 +6,7 @@ import { Randomness } from '../../sim/world/random.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
-import { Ear } from '../net/ear.ts'
+import { LinkRecorder } from '../net/ear.ts'
 
 const FAIR = { dropPpm: 0, reorderPpm: 0, latencyUs: [50, 200] } as const
 const HOUR_US = 3_600_000_000
@@ -31,7 +31,7 @@ linksContract('simulated', async (): Promise<LinksUnderTest> => {
 })
 
 function attach(fabric: Fabric, name: NodeName): LinkEnd {
-  const ear = new Ear()
+  const ear = new LinkRecorder()
   const hex = name.replace('n', 'a')
   const identity = {
     name,
@@ -48,5 +48,5 @@ function attach(fabric: Fabric, name: NodeName): LinkEnd {
     admits: () => true,
     run: (_kind, task) => task(),
   })
-  return { name, links, ear }
+  return { name, links, recorder: ear }
 }

@@ -15,11 +15,11 @@ const systemLookup: Lookup = async (host) =>
   (await lookup(host, { all: true })).map(({ address }) => address)
 
 /** Maximum time that startup waits for the first lookups. */
-const START_MS = 1_000
+const STARTUP_WAIT_MS = 1_000
 /** Intervals between lookups of one name. The last value repeats. */
 const REFRESH_MS = [500, 1_000, 2_000, 5_000]
 /** A lookup that takes longer counts as slow. */
-const SLOW_MS = 1_000
+const SLOW_LOOKUP_MS = 1_000
 /** Limit per name. A headless Kubernetes service has one address per pod. */
 const MAX_ADDRESSES = 16
 
@@ -49,7 +49,7 @@ export class BootstrapAddresses {
     await Promise.race([
       Promise.all([...names].map((name) => this.#refresh(name, 0))),
       new Promise((resolve) => {
-        timer = setTimeout(resolve, START_MS)
+        timer = setTimeout(resolve, STARTUP_WAIT_MS)
       }),
     ])
     clearTimeout(timer)
@@ -71,10 +71,10 @@ export class BootstrapAddresses {
 
   async #refresh(name: string, round: number): Promise<void> {
     if (this.#closed) return
-    const beganMs = performance.now()
+    const startMs = performance.now()
     await this.#resolve(name)
     if (this.#closed) return
-    const wasSlow = performance.now() - beganMs > SLOW_MS
+    const wasSlow = performance.now() - startMs > SLOW_LOOKUP_MS
     const next = (): Promise<void> => this.#refresh(name, round + 1)
     const timer = setTimeout(
       () => {

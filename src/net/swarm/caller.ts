@@ -2,12 +2,12 @@
 import { Lane } from './lane.ts'
 import type { Dht, Endpoint, KeyPair, SecretStream } from './stack.ts'
 
-const CALL_MS = 1_500
+const DIAL_TIMEOUT_MS = 1_500
 
 /** Opens outbound lanes. */
-export class Caller {
+export class Dialer {
   readonly #dht: Dht
-  readonly #calls = new Set<SecretStream>()
+  readonly #pending = new Set<SecretStream>()
   #closed = false
 
   constructor(dht: Dht) {
@@ -18,19 +18,19 @@ export class Caller {
    * Connects to `addresses`, or through a DHT lookup if there are none. Resolves to undefined on failure; never
    * rejects.
    */
-  call(
+  dial(
     publicKey: Buffer,
     keyPair: KeyPair,
     addresses: readonly Endpoint[],
   ): Promise<Lane | undefined> {
     if (this.#closed) return Promise.resolve(undefined)
     const stream = this.#dht.connect(publicKey, { keyPair, relayAddresses: addresses })
-    this.#calls.add(stream)
+    this.#pending.add(stream)
     return new Promise((resolve) => {
-      const limit = setTimeout(() => stream.destroy(), CALL_MS)
+      const timer = setTimeout(() => stream.destroy(), DIAL_TIMEOUT_MS)
       const settle = (lane: Lane | undefined): void => {
-        clearTimeout(limit)
-        this.#calls.delete(stream)
+        clearTimeout(timer)
+        this.#pending.delete(stream)
         resolve(lane)
       }
       stream.on('error', () => {})
@@ -41,6 +41,6 @@ export class Caller {
 
   close(): void {
     this.#closed = true
-    for (const stream of this.#calls) stream.destroy()
+    for (const stream of this.#pending) stream.destroy()
   }
 }

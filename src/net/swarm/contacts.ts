@@ -16,7 +16,7 @@ export interface Contact {
 
 export type DialOutcome = 'connected' | 'rejected' | 'failed'
 
-export interface Dialling {
+export interface ContactsDeps {
   /** Never rejects. */
   dial(contact: Contact): Promise<DialOutcome>
   connected(publicKey: string): boolean
@@ -25,15 +25,15 @@ export interface Dialling {
 const BACKOFF_MS = [150, 300, 600, 900]
 const JITTER_MS = 100
 /** A key that has never completed a handshake is dropped after this many failures. Discovery may add it again. */
-const GHOST_FAILURES = 10
+const MAX_ANONYMOUS_FAILURES = 10
 /** The node with the higher key delays its dial, which makes simultaneous connections rare. */
-const COURTESY_MS = 250
-export const REFUSAL_MS = 5_000
+const TIE_BREAK_DELAY_MS = 250
+export const REJECTION_BACKOFF_MS = 5_000
 
 interface Entry {
   contact: Contact
   failures: number
-  dialling: boolean
+  dialing: boolean
   timer: NodeJS.Timeout | undefined
   /** The address last reported by a third node. */
   suggested?: Endpoint
@@ -42,14 +42,14 @@ interface Entry {
 export class Contacts {
   readonly #self: string
   readonly #random: Random
-  readonly #dialling: Dialling
+  readonly #deps: ContactsDeps
   readonly #entries = new Map<string, Entry>()
   #closed = false
 
-  constructor(self: string, random: Random, dialling: Dialling) {
+  constructor(self: string, random: Random, dialling: ContactsDeps) {
     this.#self = self
     this.#random = random
-    this.#dialling = dialling
+    this.#deps = dialling
   }
 
   all(): readonly Contact[] {
@@ -57,46 +57,46 @@ export class Contacts {
   }
 
   /** Adds or updates a contact, and dials it unless it is connected. */
-  learn(contact: Contact): void {
+  add(contact: Contact): void {
     if (this.#closed || contact.publicKey === this.#self) return
     const entry = this.#entries.get(contact.publicKey)
     if (entry === undefined) {
-      const fresh = { contact, failures: 0, dialling: false, timer: undefined }
+      const fresh = { contact, failures: 0, dialing: false, timer: undefined }
       this.#entries.set(contact.publicKey, fresh)
-      this.#plan(fresh, this.#courtesy(contact.publicKey))
+      this.#scheduleDial(fresh, this.#initialDelayMs(contact.publicKey))
       return
     }
     const known = entry.contact
     const addresses = contact.addresses.length > 0 ? contact.addresses : known.addresses
     entry.contact = { ...known, ...contact, addresses }
-    if (entry.timer === undefined) this.#plan(entry, this.#courtesy(contact.publicKey))
+    if (entry.timer === undefined) this.#scheduleDial(entry, this.#initialDelayMs(contact.publicKey))
   }
 
   /** Adds an address that a third node reports. It may be stale, so it gets only every second attempt. */
   suggest(publicKey: string, address: Endpoint): void {
     const entry = this.#entries.get(publicKey)
-    if (entry === undefined) this.learn({ publicKey, addresses: [address] })
+    if (entry === undefined) this.add({ publicKey, addresses: [address] })
     else entry.suggested = address
   }
 
   /** Schedules a redial after a disconnect: immediately if the link was stable, otherwise with backoff. */
-  lost(publicKey: string, lived: boolean): void {
+  onDisconnect(publicKey: string, wasStable: boolean): void {
     const entry = this.#entries.get(publicKey)
     if (entry === undefined) return
-    if (lived) entry.failures = 0
-    this.#plan(entry, lived ? this.#courtesy(publicKey) : this.#backoff(entry))
+    if (wasStable) entry.failures = 0
+    this.#scheduleDial(entry, wasStable ? this.#initialDelayMs(publicKey) : this.#nextBackoffMs(entry))
   }
 
   /** Dials every disconnected contact now, ignoring backoff. */
   redial(): void {
     for (const [publicKey, entry] of this.#entries) {
       entry.failures = 0
-      if (!this.#dialling.connected(publicKey)) this.#plan(entry, 0)
+      if (!this.#deps.connected(publicKey)) this.#scheduleDial(entry, 0)
     }
   }
 
   /** Drops contacts that used this name with another key. Called when a link comes up. */
-  settled(name: NodeName, publicKey: string): void {
+  removeStaleKeys(name: NodeName, publicKey: string): void {
     for (const [key, { contact, timer }] of this.#entries) {
       if (contact.name !== name || key === publicKey) continue
       clearTimeout(timer)
@@ -105,7 +105,7 @@ export class Contacts {
   }
 
   /** Stops dialing a peer until it is added again. Returns whether it was known. */
-  forget(publicKey: string): boolean {
+  remove(publicKey: string): boolean {
     clearTimeout(this.#entries.get(publicKey)?.timer)
     return this.#entries.delete(publicKey)
   }
@@ -115,12 +115,12 @@ export class Contacts {
     for (const entry of this.#entries.values()) clearTimeout(entry.timer)
   }
 
-  #courtesy(publicKey: string): number {
-    return this.#self < publicKey ? 0 : COURTESY_MS
+  #initialDelayMs(publicKey: string): number {
+    return this.#self < publicKey ? 0 : TIE_BREAK_DELAY_MS
   }
 
-  #plan(entry: Entry, delayMs: number): void {
-    if (this.#closed || entry.dialling) return
+  #scheduleDial(entry: Entry, delayMs: number): void {
+    if (this.#closed || entry.dialing) return
     clearTimeout(entry.timer)
     entry.timer = setTimeout(() => this.#attempt(entry), delayMs)
   }
@@ -128,23 +128,23 @@ export class Contacts {
   async #attempt(entry: Entry): Promise<void> {
     entry.timer = undefined
     const { publicKey } = entry.contact
-    if (this.#closed || this.#dialling.connected(publicKey)) return
-    entry.dialling = true
+    if (this.#closed || this.#deps.connected(publicKey)) return
+    entry.dialing = true
     // One address per attempt: hyperdht tries them in turn, and a dead one uses up the dial timeout.
     const { contact, suggested, failures } = entry
     const addresses = suggested && failures % 2 === 1 ? [suggested] : contact.addresses
-    const outcome = await this.#dialling.dial({ ...contact, addresses })
-    entry.dialling = false
+    const outcome = await this.#deps.dial({ ...contact, addresses })
+    entry.dialing = false
     if (this.#entries.get(publicKey) !== entry) return
-    if (this.#dialling.connected(publicKey)) return
-    if (entry.contact.name === undefined && entry.failures >= GHOST_FAILURES) {
+    if (this.#deps.connected(publicKey)) return
+    if (entry.contact.name === undefined && entry.failures >= MAX_ANONYMOUS_FAILURES) {
       this.#entries.delete(publicKey)
       return
     }
-    this.#plan(entry, outcome === 'rejected' ? REFUSAL_MS : this.#backoff(entry))
+    this.#scheduleDial(entry, outcome === 'rejected' ? REJECTION_BACKOFF_MS : this.#nextBackoffMs(entry))
   }
 
-  #backoff(entry: Entry): number {
+  #nextBackoffMs(entry: Entry): number {
     const backoff = BACKOFF_MS[Math.min(entry.failures++, BACKOFF_MS.length - 1)] as number
     return backoff + this.#random.below(JITTER_MS)
   }

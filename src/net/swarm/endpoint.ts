@@ -16,7 +16,7 @@ export interface OpenEndpoint {
   readonly address: Endpoint
 }
 
-const ANY = '0.0.0.0'
+const WILDCARD_HOST = '0.0.0.0'
 
 /**
  * Binds exactly the given port. Rejects with a message for the operator if the port is in use or the host is not
@@ -30,10 +30,10 @@ export async function openEndpoint(
 ): Promise<OpenEndpoint> {
   try {
     const ip = (await lookup(host, { family: 4 })).address
-    const address = { host: ip, port: await probe(ip, port) }
+    const address = { host: ip, port: await probePort(ip, port) }
     return { dht: await openDht(address, await bootstrap()), address }
   } catch (error) {
-    throw new Error(explain(error, host, port), { cause: error })
+    throw new Error(describeBindError(error, host, port), { cause: error })
   }
 }
 
@@ -46,7 +46,7 @@ async function openDht(address: Endpoint, bootstrap: readonly Endpoint[]): Promi
     firewalled: false,
     connectionKeepAlive: KEEP_ALIVE_MS,
   }
-  const dht = host === ANY ? new DHT({ ...options, port }) : DHT.bootstrapper(port, host, options)
+  const dht = host === WILDCARD_HOST ? new DHT({ ...options, port }) : DHT.bootstrapper(port, host, options)
   // Only `fullyBootstrapped` reports a failure to bind, but it also waits for members that are down.
   const listening = new Promise<void>((resolve) => dht.once('listening', resolve))
   await Promise.race([listening, dht.fullyBootstrapped()])
@@ -56,7 +56,7 @@ async function openDht(address: Endpoint, bootstrap: readonly Endpoint[]): Promi
   throw Object.assign(new Error(`port ${port} is in use`), { code: 'EADDRINUSE' })
 }
 
-function explain(error: unknown, host: string, port: number): string {
+function describeBindError(error: unknown, host: string, port: number): string {
   const code = (error as { code?: string }).code ?? String(error)
   if (code === 'EADDRINUSE') {
     return `UDP port ${host}:${port} is in use by another process; stop it, or set another links.port`
@@ -75,7 +75,7 @@ function explain(error: unknown, host: string, port: number): string {
  * Checks that the port is free and returns it, or picks one for port 0. Done before hyperdht binds, because a DHT
  * node that fails to bind keeps the process alive.
  */
-function probe(host: string, port: number): Promise<number> {
+function probePort(host: string, port: number): Promise<number> {
   return new Promise((resolve, reject) => {
     const socket = createSocket('udp4')
     socket.once('error', reject)
@@ -88,8 +88,8 @@ function probe(host: string, port: number): Promise<number> {
 
 /** Parses `host:port`. */
 export function parseEndpoint(text: string): Endpoint {
-  const at = text.lastIndexOf(':')
-  return { host: text.slice(0, at), port: Number(text.slice(at + 1)) }
+  const colon = text.lastIndexOf(':')
+  return { host: text.slice(0, colon), port: Number(text.slice(colon + 1)) }
 }
 
 export const sameEndpoint = (a: Endpoint, b: Endpoint): boolean =>

@@ -15,18 +15,18 @@ export interface LinkFaults {
   unblock(peer: NodeName): void
 }
 
-const NOTHING: Blocked = { incoming: false, outgoing: false }
+const NOT_BLOCKED: Blocked = { incoming: false, outgoing: false }
 
 class Faults implements LinkFaults {
   readonly #blocked = new Map<NodeName, Blocked>()
   readonly #changed: (peer: NodeName, blocked: Blocked) => void
 
-  constructor(changed: (peer: NodeName, blocked: Blocked) => void) {
-    this.#changed = changed
+  constructor(onChange: (peer: NodeName, blocked: Blocked) => void) {
+    this.#changed = onChange
   }
 
   block(peer: NodeName, direction: Direction): void {
-    const before = this.#blocked.get(peer) ?? NOTHING
+    const before = this.#blocked.get(peer) ?? NOT_BLOCKED
     const blocked = {
       incoming: before.incoming || direction !== 'out',
       outgoing: before.outgoing || direction !== 'in',
@@ -37,7 +37,7 @@ class Faults implements LinkFaults {
 
   unblock(peer: NodeName): void {
     this.#blocked.delete(peer)
-    this.#changed(peer, NOTHING)
+    this.#changed(peer, NOT_BLOCKED)
   }
 
   has(peer: NodeName): boolean {

@@ -12,22 +12,22 @@ import type { Bytes } from '../../base/bytes.ts'
 
 import type { Lane } from './lane.ts'
 import {
-  type Binding,
+  type ChannelBinding,
   decodeHello,
   decodeIntroduction,
-  decodeVerdict,
+  decodeDecision,
   encodeHello,
   encodeIntroduction,
-  encodeVerdict,
+  encodeDecision,
   type Introduction,
   type Purpose,
-  provedSecret,
+  findProvedSecret,
   proveSecret,
-  type RefusalCause,
-  type Verdict,
+  type RejectionCause,
+  type Decision,
 } from './proof.ts'
 
-export const HANDSHAKE_MS = 2_000
+export const HANDSHAKE_TIMEOUT_MS = 2_000
 
 export interface VersionRange {
   readonly min: number
@@ -35,52 +35,52 @@ export interface VersionRange {
 }
 
 /** This node's handshake parameters. */
-export interface Party {
+export interface HandshakeOptions {
   readonly secrets: readonly string[]
   readonly versions: VersionRange
   readonly introduction: Introduction
 }
 
 /** A peer that has proved the cluster secret. */
-export interface Partner {
+export interface AuthenticatedPeer {
   readonly introduction: Introduction
   readonly purpose: Purpose
   readonly wireVersion: number
 }
 
 /** A failure without `cause` is transient: the connection closed or sent malformed data. */
-export type Meeting =
-  | { readonly met: true; readonly partner: Partner }
-  | { readonly met: false; readonly cause?: RefusalCause; readonly reason: string }
+export type AuthResult =
+  | { readonly ok: true; readonly partner: AuthenticatedPeer }
+  | { readonly ok: false; readonly cause?: RejectionCause; readonly reason: string }
 
 /** Exchanges hello and introduction. The responder passes no `purpose` and adopts the initiator's. */
-export async function meet(
+export async function authenticate(
   lane: Lane,
-  party: Party,
+  options: HandshakeOptions,
   purpose: Purpose | undefined,
-): Promise<Meeting> {
-  const ours: Binding = { handshakeHash: lane.handshakeHash, byInitiator: lane.initiator }
-  const theirs: Binding = { handshakeHash: lane.handshakeHash, byInitiator: !lane.initiator }
-  const limit = setTimeout(() => lane.close('handshake timed out'), HANDSHAKE_MS)
+): Promise<AuthResult> {
+  const ours: ChannelBinding = { handshakeHash: lane.handshakeHash, byInitiator: lane.initiator }
+  const theirs: ChannelBinding = { handshakeHash: lane.handshakeHash, byInitiator: !lane.initiator }
+  const timer = setTimeout(() => lane.close('handshake timed out'), HANDSHAKE_TIMEOUT_MS)
   try {
-    if (purpose !== undefined) lane.say(hello(party, party.secrets, purpose, ours))
-    const other = decodeHello(await lane.next())
-    const secret = provedSecret(party.secrets, other, theirs)
+    if (purpose !== undefined) lane.writeHandshake(buildHello(options, options.secrets, purpose, ours))
+    const other = decodeHello(await lane.readHandshake())
+    const secret = findProvedSecret(options.secrets, other, theirs)
     if (purpose === undefined) {
-      lane.say(hello(party, secret === undefined ? [] : party.secrets, other.purpose, ours))
+      lane.writeHandshake(buildHello(options, secret === undefined ? [] : options.secrets, other.purpose, ours))
     }
-    if (secret === undefined) return refused('secret', 'the nodes have no cluster secret in common')
-    const wireVersion = commonVersion(party.versions, other)
-    if (wireVersion === undefined) return refused('version', versionMismatch(party.versions, other))
-    lane.trust()
-    lane.say(encodeIntroduction(party.introduction, secret, ours))
-    const introduction = decodeIntroduction(await lane.next(), party.secrets, theirs)
-    if (introduction === undefined) return refused('secret', 'the introduction has an invalid MAC')
-    return { met: true, partner: { introduction, purpose: other.purpose, wireVersion } }
+    if (secret === undefined) return rejected('secret', 'the nodes have no cluster secret in common')
+    const wireVersion = commonVersion(options.versions, other)
+    if (wireVersion === undefined) return rejected('version', versionMismatch(options.versions, other))
+    lane.markAuthenticated()
+    lane.writeHandshake(encodeIntroduction(options.introduction, secret, ours))
+    const introduction = decodeIntroduction(await lane.readHandshake(), options.secrets, theirs)
+    if (introduction === undefined) return rejected('secret', 'the introduction has an invalid MAC')
+    return { ok: true, partner: { introduction, purpose: other.purpose, wireVersion } }
   } catch (error) {
-    return broken(errorMessage(error))
+    return failed(errorMessage(error))
   } finally {
-    clearTimeout(limit)
+    clearTimeout(timer)
   }
 }
 
@@ -88,35 +88,35 @@ export async function meet(
  * Exchanges decisions. The side that `decides` waits for the other's decision first, so both keep the same one of
  * two simultaneous connections.
  */
-export async function agree(
+export async function exchangeDecisions(
   lane: Lane,
   decides: boolean,
-  judge: () => Promise<Verdict>,
-): Promise<Verdict> {
-  const limit = setTimeout(() => lane.close('handshake timed out'), HANDSHAKE_MS)
+  decide: () => Promise<Decision>,
+): Promise<Decision> {
+  const timer = setTimeout(() => lane.close('handshake timed out'), HANDSHAKE_TIMEOUT_MS)
   try {
     if (!decides) {
-      const own = await judge()
-      lane.say(encodeVerdict(own))
+      const own = await decide()
+      lane.writeHandshake(encodeDecision(own))
       if (own.answer !== 'accepted') return own
     }
-    const other = decodeVerdict(await lane.next())
+    const other = decodeDecision(await lane.readHandshake())
     if (other.answer !== 'accepted' || !decides) return other
-    const own = await judge()
-    lane.say(encodeVerdict(own))
+    const own = await decide()
+    lane.writeHandshake(encodeDecision(own))
     return own
   } catch (error) {
     return { answer: 'later', reason: errorMessage(error) }
   } finally {
-    clearTimeout(limit)
+    clearTimeout(timer)
   }
 }
 
-function hello(
-  { versions }: Party,
+function buildHello(
+  { versions }: HandshakeOptions,
   secrets: readonly string[],
   purpose: Purpose,
-  binding: Binding,
+  binding: ChannelBinding,
 ): Bytes {
   return encodeHello({
     protocol: 'plasma link',
@@ -142,8 +142,8 @@ function versionMismatch(ours: VersionRange, theirs: Offer): string {
   return `the peer supports wire versions ${range}, this node ${ours.min} to ${ours.max}`
 }
 
-const refused = (cause: RefusalCause, reason: string): Meeting => ({ met: false, cause, reason })
-const broken = (reason: string): Meeting => ({ met: false, reason })
+const rejected = (cause: RejectionCause, reason: string): AuthResult => ({ ok: false, cause, reason })
+const failed = (reason: string): AuthResult => ({ ok: false, reason })
 
 function errorMessage(error: unknown): string {
 

@@ -40,25 +40,25 @@ export function bulkKeys(seed: string): KeyPair {
  * Generates the per-process key pair for outbound connections. hyperswarm keeps one connection per remote key, so a
  * copy of a data directory that dialed with the node's own key would break the real node's link.
  */
-export const createCallKeys = (): KeyPair => DHT.keyPair(randomBytes(32))
+export const createDialKeys = (): KeyPair => DHT.keyPair(randomBytes(32))
 
 /** Signs the dial key with the node's own key. */
-export function signCallKey(seed: string, { publicKey }: KeyPair): Bytes {
-  return signerOf(Buffer.from(seed, 'hex')).sign(certified(publicKey.toString('hex')))
+export function signDialKey(seed: string, { publicKey }: KeyPair): Bytes {
+  return signerOf(Buffer.from(seed, 'hex')).sign(dialKeyStatement(publicKey.toString('hex')))
 }
 
 /** Verifies a signature made by `signDialKey`. Both keys are in hex. */
-export function isCallKeyOf(nodeKey: string, callKey: string, signature: Bytes): boolean {
-  return isSigned(Buffer.from(nodeKey, 'hex'), certified(callKey), signature)
+export function isDialKeyOf(nodeKey: string, dialKey: string, signature: Bytes): boolean {
+  return isSigned(Buffer.from(nodeKey, 'hex'), dialKeyStatement(dialKey), signature)
 }
 
-const certified = (callKey: string): Bytes => Buffer.from(`plasma links call key ${callKey}`)
+const dialKeyStatement = (dialKey: string): Bytes => Buffer.from(`plasma links call key ${dialKey}`)
 
 /**
  * The well-known key pair of the rendezvous endpoint, identical on all nodes. The endpoint reveals a node's name and
  * keys only to peers that prove the cluster secret.
  */
-export const doorKeys = (): KeyPair => DHT.keyPair(derive('', 'rendezvous'))
+export const rendezvousKeys = (): KeyPair => DHT.keyPair(derive('', 'rendezvous'))
 
 /** The DHT topic under which the members of a cluster announce themselves. */
 export function topicOf(secret: string, cluster: string): Buffer {

@@ -10,12 +10,12 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { Endpoint, SecretStream } from './stack.ts'
 
 export const KEEP_ALIVE_MS = 500
-export const SILENCE_MS = 2_500
-const FAREWELL_MS = 500
+export const IDLE_TIMEOUT_MS = 2_500
+const LINGER_MS = 500
 /** Maximum bytes accepted from a peer before it is authenticated. */
-const STRANGER_MAX = 16 * 1024
+const MAX_UNAUTHENTICATED_BYTES = 16 * 1024
 
-interface Waiting {
+interface PendingRead {
   readonly resolve: (message: Bytes) => void
   readonly reject: (error: Error) => void
 }
@@ -28,10 +28,10 @@ export class Lane {
   readonly #queue: Bytes[] = []
   readonly #closeListeners: ((reason: string) => void)[] = []
   #queuedBytes = 0
-  #heard = 0
-  #trusted = false
+  #handshakeBytes = 0
+  #authenticated = false
   #congested = false
-  #waiting: Waiting | undefined
+  #pendingRead: PendingRead | undefined
   #handler: ((message: Bytes) => void) | undefined
   #reason: string | undefined
   #closed = false
@@ -40,7 +40,7 @@ export class Lane {
     this.initiator = direction === 'outbound'
     this.#stream = stream
     stream.setKeepAlive(KEEP_ALIVE_MS)
-    stream.setTimeout(SILENCE_MS)
+    stream.setTimeout(IDLE_TIMEOUT_MS)
     stream.on('error', (error) => {
       this.#reason ??= error.message
     })
@@ -74,26 +74,26 @@ export class Lane {
   }
 
   /** Reads the next handshake message. Rejects if the lane closes. Only one read may be pending. */
-  next(): Promise<Bytes> {
+  readHandshake(): Promise<Bytes> {
     const message = this.#inbox.shift()
     if (message !== undefined) return Promise.resolve(message)
     if (this.#closed) return Promise.reject(new Error(this.#reason ?? 'closed'))
     return new Promise((resolve, reject) => {
-      this.#waiting = { resolve, reject }
+      this.#pendingRead = { resolve, reject }
     })
   }
 
   /** Lifts the size limit for unauthenticated peers. */
-  trust(): void {
-    this.#trusted = true
+  markAuthenticated(): void {
+    this.#authenticated = true
   }
 
-  say(message: Bytes): void {
+  writeHandshake(message: Bytes): void {
     if (!this.#closed) this.#stream.write(message)
   }
 
   /** Ends the handshake phase and passes all further messages to `handler`. */
-  deliver(handler: (message: Bytes) => void): void {
+  onFrame(handler: (message: Bytes) => void): void {
     this.#handler = handler
     for (const message of this.#inbox.splice(0)) handler(message)
   }
@@ -115,20 +115,20 @@ export class Lane {
   }
 
   /** Fault injection: stops sending keepalives. */
-  fallSilent(): void {
+  pauseKeepAlive(): void {
     this.#stream.setKeepAlive(0)
   }
 
-  speakAgain(): void {
+  resumeKeepAlive(): void {
     if (!this.#closed) this.#stream.setKeepAlive(KEEP_ALIVE_MS)
   }
 
   /** Closes after flushing, so that the peer receives a rejection. */
-  finish(reason: string): void {
+  closeGracefully(reason: string): void {
     if (this.#closed) return
     this.#reason ??= reason
     this.#stream.end()
-    setTimeout(() => this.close(reason), FAREWELL_MS).unref()
+    setTimeout(() => this.close(reason), LINGER_MS).unref()
   }
 
   close(reason: string): void {
@@ -141,16 +141,16 @@ export class Lane {
   #receive(message: Bytes): void {
     if (this.#closed) return
     if (this.#handler !== undefined) this.#handler(message)
-    else this.#hear(message)
+    else this.#receiveHandshake(message)
   }
 
-  #hear(message: Bytes): void {
-    const waiting = this.#waiting
-    this.#heard += message.length
-    if (this.#heard > STRANGER_MAX && !this.#trusted) {
+  #receiveHandshake(message: Bytes): void {
+    const waiting = this.#pendingRead
+    this.#handshakeBytes += message.length
+    if (this.#handshakeBytes > MAX_UNAUTHENTICATED_BYTES && !this.#authenticated) {
       this.close('too much data before authentication')
     } else if (waiting !== undefined) {
-      this.#waiting = undefined
+      this.#pendingRead = undefined
       waiting.resolve(message)
     } else {
       this.#inbox.push(message)
@@ -171,7 +171,7 @@ export class Lane {
     this.#closed = true
     this.#queue.length = 0
     const reason = this.#reason ?? 'closed by the peer'
-    this.#waiting?.reject(new Error(reason))
+    this.#pendingRead?.reject(new Error(reason))
     for (const listener of this.#closeListeners.splice(0)) listener(reason)
   }
 }

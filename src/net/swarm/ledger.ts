@@ -2,30 +2,30 @@
 import type { NodeName } from '../../base/ids.ts'
 import type { LinkPeer } from '../link.ts'
 
-interface Account {
+interface Traffic {
   sentBytes: number
   receivedBytes: number
   droppedFrames: number
 }
 
 /** Traffic per peer, summed over all its connections. */
-class Ledger {
-  readonly #accounts = new Map<NodeName, Account>()
+class TrafficCounters {
+  readonly #byPeer = new Map<NodeName, Traffic>()
 
-  of(name: NodeName): Account {
-    let account = this.#accounts.get(name)
-    if (account === undefined) {
-      account = { sentBytes: 0, receivedBytes: 0, droppedFrames: 0 }
-      this.#accounts.set(name, account)
+  of(name: NodeName): Traffic {
+    let traffic = this.#byPeer.get(name)
+    if (traffic === undefined) {
+      traffic = { sentBytes: 0, receivedBytes: 0, droppedFrames: 0 }
+      this.#byPeer.set(name, traffic)
     }
-    return account
+    return traffic
   }
 
   rows(connected: (name: NodeName) => boolean): LinkPeer[] {
-    return [...this.#accounts].map(([name, account]) => ({
+    return [...this.#byPeer].map(([name, traffic]) => ({
       name,
       connected: connected(name),
-      ...account,
+      ...traffic,
     }))
   }
 }

@@ -7,39 +7,39 @@ import type { Random } from '../../base/ports/random.ts'
 import type { Contact } from './contacts.ts'
 import type { Discovery, Endpoint, Swarm } from './stack.ts'
 
-export interface Meetings {
+export interface DiscoveryDeps {
   /** The current IPv4 addresses of a bootstrap entry, without this node's own. */
   resolve(entry: Endpoint): readonly Endpoint[]
   /** Handshakes with the rendezvous endpoint at this address. Never rejects. */
-  knock(address: Endpoint): Promise<void>
+  probe(address: Endpoint): Promise<void>
   /** Whether a link to this address exists. */
-  reached(address: Endpoint): boolean
-  found(contact: Contact): void
+  isLinked(address: Endpoint): boolean
+  onContact(contact: Contact): void
 }
 
-const KNOCK_MS = [250, 500, 1_000, 2_000]
-const LOOK_UP_MS = [150, 350, 500, 1_000, 2_000, 5_000, 15_000]
+const PROBE_INTERVALS_MS = [250, 500, 1_000, 2_000]
+const LOOKUP_INTERVALS_MS = [150, 350, 500, 1_000, 2_000, 5_000, 15_000]
 const JITTER_MS = 100
 
-export class MeetingPlaces {
+export class PeerDiscovery {
   readonly #random: Random
-  readonly #meetings: Meetings
+  readonly #meetings: DiscoveryDeps
   readonly #timers = new Map<string, NodeJS.Timeout>()
   #closed = false
 
-  constructor(random: Random, meetings: Meetings) {
+  constructor(random: Random, deps: DiscoveryDeps) {
     this.#random = random
-    this.#meetings = meetings
+    this.#meetings = deps
   }
 
   /** Periodically probes each address that has no link. Resolves after the first round. */
-  async visit(addresses: readonly Endpoint[]): Promise<void> {
+  async probeAll(addresses: readonly Endpoint[]): Promise<void> {
     const rounds = addresses.map((address) =>
-      this.#repeat(`${address.host}:${address.port}`, KNOCK_MS, async () => {
-        const unreached = this.#meetings
+      this.#repeat(`${address.host}:${address.port}`, PROBE_INTERVALS_MS, async () => {
+        const unlinked = this.#meetings
           .resolve(address)
-          .filter((at) => !this.#meetings.reached(at))
-        await Promise.all(unreached.map((at) => this.#meetings.knock(at)))
+          .filter((candidate) => !this.#meetings.isLinked(candidate))
+        await Promise.all(unlinked.map((candidate) => this.#meetings.probe(candidate)))
       }),
     )
     await Promise.all(rounds)
@@ -48,11 +48,11 @@ export class MeetingPlaces {
   /** Announces this node under the topic and periodically looks up other members. */
   announce(swarm: Swarm, topic: Buffer): void {
     const discovery: Discovery = swarm.join(topic, { client: true, server: true })
-    void this.#repeat(`topic ${topic.toString('hex')}`, LOOK_UP_MS, async () => {
+    void this.#repeat(`topic ${topic.toString('hex')}`, LOOKUP_INTERVALS_MS, async () => {
       for (const { publicKey, topics } of swarm.peers.values()) {
         // Inbound peers are listed too, under dial keys that accept no connections.
         if (topics.length === 0) continue
-        this.#meetings.found({ publicKey: publicKey.toString('hex'), addresses: [] })
+        this.#meetings.onContact({ publicKey: publicKey.toString('hex'), addresses: [] })
       }
       discovery.refresh().catch(() => {})
     })
@@ -63,14 +63,14 @@ export class MeetingPlaces {
     for (const timer of this.#timers.values()) clearTimeout(timer)
   }
 
-  #repeat(name: string, pauses: readonly number[], visit: () => Promise<void>): Promise<void> {
+  #repeat(name: string, intervalsMs: readonly number[], probeAll: () => Promise<void>): Promise<void> {
     let round = 0
-    const again = async (): Promise<void> => {
-      await visit()
+    const run = async (): Promise<void> => {
+      await probeAll()
       if (this.#closed) return
-      const pause = pauses[Math.min(round++, pauses.length - 1)] as number
-      this.#timers.set(name, setTimeout(again, pause + this.#random.below(JITTER_MS)))
+      const intervalMs = intervalsMs[Math.min(round++, intervalsMs.length - 1)] as number
+      this.#timers.set(name, setTimeout(run, intervalMs + this.#random.below(JITTER_MS)))
     }
-    return again()
+    return run()
   }
 }

@@ -16,9 +16,9 @@ export function rememberPeersIn(
   isMember: (name: NodeName) => boolean = () => true,
   log: Log = SILENT,
 ): RememberedPeers {
-  const kept = read(path)
-  const known = kept.filter(({ name }) => isMember(name))
-  let written = JSON.stringify(kept)
+  const stored = read(path)
+  const known = stored.filter(({ name }) => isMember(name))
+  let written = JSON.stringify(stored)
   const save = (peers: readonly RememberedPeer[]): void => {
     const content = JSON.stringify(peers)
     if (content === written) return
@@ -28,7 +28,7 @@ export function rememberPeersIn(
       written = content
     })
   }
-  if (known.length < kept.length) save(known)
+  if (known.length < stored.length) save(known)
   return { known, save }
 }
 
@@ -41,13 +41,13 @@ function read(path: string): readonly RememberedPeer[] {
   }
 }
 
-function isPeer(it: Partial<Record<keyof RememberedPeer, unknown>> | null): it is RememberedPeer {
+function isPeer(value: Partial<Record<keyof RememberedPeer, unknown>> | null): value is RememberedPeer {
   return (
-    typeof it?.name === 'string' &&
-    typeof it.publicKey === 'string' &&
-    /^[0-9a-f]{64}$/.test(it.publicKey) &&
-    typeof it.host === 'string' &&
-    isIPv4(it.host) &&
-    Number.isInteger(it.port)
+    typeof value?.name === 'string' &&
+    typeof value.publicKey === 'string' &&
+    /^[0-9a-f]{64}$/.test(value.publicKey) &&
+    typeof value.host === 'string' &&
+    isIPv4(value.host) &&
+    Number.isInteger(value.port)
   )
 }

@@ -26,7 +26,7 @@ export interface Introduction {
   readonly publicKey: string
   readonly incarnation: string
   /** Random per process. Distinguishes a restarted peer from a reconnecting one. */
-  readonly life: string
+  readonly bootId: string
   readonly shards: number
   readonly clientUrl: string
   readonly host: string
@@ -34,7 +34,7 @@ export interface Introduction {
   /** Public key of this node's bulk lane. */
   readonly bulkKey: string
   /** Signature of this process's dial key, made with `publicKey`. */
-  readonly callKeySignature: Bytes
+  readonly dialKeySignature: Bytes
   /** On the bulk lane, the handshake hash of the raft lane it belongs to. */
   readonly ticket: string
   /** See `SwarmOptions.greeting`. */
@@ -55,24 +55,24 @@ export const MAX_KNOWN_PEERS = 1024
  * Third message: whether the sender accepts the link. `later` rejects this connection only; `identity` rejects the
  * node.
  */
-export interface Verdict {
+export interface Decision {
   readonly answer: 'accepted' | 'later' | 'identity'
   readonly reason: string
 }
 
-export type RefusalCause = 'secret' | 'version' | 'cluster' | 'identity'
+export type RejectionCause = 'secret' | 'version' | 'cluster' | 'identity'
 
-const HASH = 32
+const HMAC_BYTES = 32
 const MAX_SECRETS = 8
 const MAX_GREETING_BYTES = 1024 * 1024
 const hexText = (length: number) => text(2 * length)
 
-const hello: StructSchema<Hello> = struct<Hello>({
+const helloSchema: StructSchema<Hello> = struct<Hello>({
   protocol: oneOf('plasma link'),
   minVersion: count,
   maxVersion: count,
   purpose: oneOf('raft', 'bulk', 'rendezvous'),
-  proofs: list(bytes(HASH), MAX_SECRETS),
+  proofs: list(bytes(HMAC_BYTES), MAX_SECRETS),
 })
 
 const introduction: StructSchema<Introduction> = struct<Introduction>({
@@ -80,13 +80,13 @@ const introduction: StructSchema<Introduction> = struct<Introduction>({
   name: text(256),
   publicKey: hexText(32),
   incarnation: hexText(16),
-  life: hexText(16),
+  bootId: hexText(16),
   shards: count,
   clientUrl: text(256),
   host: text(256),
   port: count,
   bulkKey: hexText(32),
-  callKeySignature: bytes(64),
+  dialKeySignature: bytes(64),
   ticket: hexText(64),
   greeting: bytes(MAX_GREETING_BYTES),
   peers: list(
@@ -95,70 +95,70 @@ const introduction: StructSchema<Introduction> = struct<Introduction>({
   ),
 })
 
-const signed = struct<{ introduction: Introduction; mac: Bytes }>({
+const signedSchema = struct<{ introduction: Introduction; mac: Bytes }>({
   introduction,
-  mac: bytes(HASH),
+  mac: bytes(HMAC_BYTES),
 })
 
-const verdict: StructSchema<Verdict> = struct<Verdict>({
+const decisionSchema: StructSchema<Decision> = struct<Decision>({
   answer: oneOf('accepted', 'later', 'identity'),
   reason: text(1024),
 })
 
 /** The channel binding of a proof. */
-export interface Binding {
+export interface ChannelBinding {
   readonly handshakeHash: Bytes
   /** Whether the proof's sender opened the connection. */
   readonly byInitiator: boolean
 }
 
-export const encodeHello = (it: Hello): Bytes => pack(hello.encode(it))
-export const decodeHello = (from: Bytes): Hello => hello.decode(unpack(from))
-export const encodeVerdict = (it: Verdict): Bytes => pack(verdict.encode(it))
-export const decodeVerdict = (from: Bytes): Verdict => verdict.decode(unpack(from))
+export const encodeHello = (message: Hello): Bytes => pack(helloSchema.encode(message))
+export const decodeHello = (encoded: Bytes): Hello => helloSchema.decode(unpack(encoded))
+export const encodeDecision = (message: Decision): Bytes => pack(decisionSchema.encode(message))
+export const decodeDecision = (encoded: Bytes): Decision => decisionSchema.decode(unpack(encoded))
 
 /** Proves knowledge of a secret without revealing the sender's identity. */
-export function proveSecret(secret: string, purpose: Purpose, binding: Binding): Bytes {
+export function proveSecret(secret: string, purpose: Purpose, binding: ChannelBinding): Bytes {
   return prove(secret, binding, 'secret', purpose)
 }
 
 /** Returns the first of `secrets` that the peer has proved, if any. */
-export function provedSecret(
+export function findProvedSecret(
   secrets: readonly string[],
   theirs: Hello,
-  binding: Binding,
+  binding: ChannelBinding,
 ): string | undefined {
   return secrets.find((secret) => {
     const expected = proveSecret(secret, theirs.purpose, binding)
-    return theirs.proofs.some((proof) => same(proof, expected))
+    return theirs.proofs.some((proof) => constantTimeEqual(proof, expected))
   })
 }
 
-export function encodeIntroduction(it: Introduction, secret: string, binding: Binding): Bytes {
-  const mac = proveIntroduction(secret, it, binding)
-  return pack(signed.encode({ introduction: it, mac }))
+export function encodeIntroduction(message: Introduction, secret: string, binding: ChannelBinding): Bytes {
+  const mac = proveIntroduction(secret, message, binding)
+  return pack(signedSchema.encode({ introduction: message, mac }))
 }
 
 /** Returns undefined if the MAC matches none of `secrets`. */
 export function decodeIntroduction(
-  from: Bytes,
+  encoded: Bytes,
   secrets: readonly string[],
-  binding: Binding,
+  binding: ChannelBinding,
 ): Introduction | undefined {
-  const { introduction: it, mac } = signed.decode(unpack(from))
-  const held = secrets.some((secret) => same(mac, proveIntroduction(secret, it, binding)))
-  return held ? it : undefined
+  const { introduction: message, mac } = signedSchema.decode(unpack(encoded))
+  const valid = secrets.some((secret) => constantTimeEqual(mac, proveIntroduction(secret, message, binding)))
+  return valid ? message : undefined
 }
 
-function proveIntroduction(secret: string, it: Introduction, binding: Binding): Bytes {
-  return prove(secret, binding, 'introduction', pack(introduction.encode(it)))
+function proveIntroduction(secret: string, message: Introduction, binding: ChannelBinding): Bytes {
+  return prove(secret, binding, 'introduction', pack(introduction.encode(message)))
 }
 
-function prove(secret: string, binding: Binding, what: string, about: string | Bytes): Bytes {
+function prove(secret: string, binding: ChannelBinding, label: string, payload: string | Bytes): Bytes {
   const mac = createHmac('sha256', secret)
-  mac.update(`plasma link ${what} ${binding.byInitiator ? 'initiator' : 'responder'}`)
+  mac.update(`plasma link ${label} ${binding.byInitiator ? 'initiator' : 'responder'}`)
   mac.update(binding.handshakeHash)
-  return new Uint8Array(mac.update(about).digest())
+  return new Uint8Array(mac.update(payload).digest())
 }
 
-const same = (a: Bytes, b: Bytes): boolean => a.length === b.length && timingSafeEqual(a, b)
+const constantTimeEqual = (a: Bytes, b: Bytes): boolean => a.length === b.length && timingSafeEqual(a, b)

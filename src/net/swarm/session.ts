@@ -7,11 +7,11 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { LinkLane, PeerIdentity } from '../link.ts'
-import { HANDSHAKE_MS } from './handshake.ts'
-import { type Lane, SILENCE_MS } from './lane.ts'
+import { HANDSHAKE_TIMEOUT_MS } from './handshake.ts'
+import { type Lane, IDLE_TIMEOUT_MS } from './lane.ts'
 
 /** Maximum queued bytes per lane. */
-const QUEUE_LIMIT: Readonly<Record<LinkLane, number>> = {
+const MAX_QUEUED_BYTES: Readonly<Record<LinkLane, number>> = {
   raft: 1024 * 1024,
   bulk: 4 * 1024 * 1024,
 }
@@ -25,33 +25,33 @@ export interface SessionEvents {
 
 export class Session {
   readonly peer: PeerIdentity
-  readonly life: string
+  readonly bootId: string
   readonly raft: Lane
   readonly openedAt: number
   readonly #events: SessionEvents
-  readonly #early: [LinkLane, Bytes][] = []
-  readonly #bulkDue: NodeJS.Timeout
-  #silence: NodeJS.Timeout | undefined
+  readonly #earlyFrames: [LinkLane, Bytes][] = []
+  readonly #bulkTimer: NodeJS.Timeout
+  #idleTimer: NodeJS.Timeout | undefined
   #bulk: Lane | undefined
   #up = false
   #ended = false
-  #deaf = false
-  #mute = false
+  #dropIncoming = false
+  #dropOutgoing = false
 
   constructor(
     peer: PeerIdentity,
-    life: string,
+    bootId: string,
     raft: Lane,
     openedAt: number,
     events: SessionEvents,
   ) {
     this.peer = peer
-    this.life = life
+    this.bootId = bootId
     this.raft = raft
     this.openedAt = openedAt
     this.#events = events
-    this.#bulkDue = setTimeout(() => this.end('timed out waiting for the bulk lane'), HANDSHAKE_MS)
-    raft.deliver((frame) => this.#receive('raft', frame))
+    this.#bulkTimer = setTimeout(() => this.end('timed out waiting for the bulk lane'), HANDSHAKE_TIMEOUT_MS)
+    raft.onFrame((frame) => this.#receive('raft', frame))
     raft.onClose((reason) => this.end(reason))
   }
 
@@ -72,47 +72,47 @@ export class Session {
   attachBulk(lane: Lane): boolean {
     if (this.#bulk !== undefined || this.#ended) return false
     this.#bulk = lane
-    clearTimeout(this.#bulkDue)
-    lane.deliver((frame) => this.#receive('bulk', frame))
+    clearTimeout(this.#bulkTimer)
+    lane.onFrame((frame) => this.#receive('bulk', frame))
     lane.onClose((reason) => this.end(reason))
     if (this.#ended) return false
     this.#up = true
     this.#events.onUp(this)
-    for (const [from, frame] of this.#early.splice(0)) this.#receive(from, frame)
+    for (const [from, frame] of this.#earlyFrames.splice(0)) this.#receive(from, frame)
     return true
   }
 
   send(lane: LinkLane, frame: Bytes): boolean {
-    if (!this.up || this.#mute) return false
+    if (!this.up || this.#dropOutgoing) return false
     const stream = lane === 'raft' ? this.raft : this.#bulk
-    return stream?.send(frame, QUEUE_LIMIT[lane]) ?? false
+    return stream?.send(frame, MAX_QUEUED_BYTES[lane]) ?? false
   }
 
   /** Fault injection: drops all traffic in the given directions. */
   block(incoming: boolean, outgoing: boolean): void {
-    this.#deaf = incoming
-    this.#mute = outgoing
+    this.#dropIncoming = incoming
+    this.#dropOutgoing = outgoing
     for (const lane of [this.raft, this.#bulk]) {
-      if (outgoing) lane?.fallSilent()
-      else lane?.speakAgain()
+      if (outgoing) lane?.pauseKeepAlive()
+      else lane?.resumeKeepAlive()
     }
-    clearTimeout(this.#silence)
-    if (incoming) this.#silence = setTimeout(() => this.end('keepalive timed out'), SILENCE_MS)
+    clearTimeout(this.#idleTimer)
+    if (incoming) this.#idleTimer = setTimeout(() => this.end('keepalive timed out'), IDLE_TIMEOUT_MS)
   }
 
   end(reason: string): void {
     if (this.#ended) return
     this.#ended = true
-    clearTimeout(this.#bulkDue)
-    clearTimeout(this.#silence)
+    clearTimeout(this.#bulkTimer)
+    clearTimeout(this.#idleTimer)
     this.raft.close(reason)
     this.#bulk?.close(reason)
     this.#events.onEnd(this, reason, this.#up)
   }
 
   #receive(lane: LinkLane, frame: Bytes): void {
-    if (this.#ended || this.#deaf) return
+    if (this.#ended || this.#dropIncoming) return
     if (this.#up) this.#events.onFrame(this, lane, frame)
-    else this.#early.push([lane, frame])
+    else this.#earlyFrames.push([lane, frame])
   }
 }

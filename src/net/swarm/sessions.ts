@@ -2,19 +2,19 @@
 import type { NodeName } from '../../base/ids.ts'
 import type { Clock } from '../../base/ports/clock.ts'
 import type { PeerIdentity } from '../link.ts'
-import type { Verdict } from './proof.ts'
+import type { Decision } from './proof.ts'
 import type { Session } from './session.ts'
 
 /** Connections opened within this window count as simultaneous. */
-const AT_ONCE_MS = 2_000
+const SIMULTANEOUS_WINDOW_MS = 2_000
 /** A bulk lane can overtake the decision on its raft lane, so it waits this long for its session. */
-const TICKET_MS = 1_000
+const TICKET_TIMEOUT_MS = 1_000
 
 /** The current session of each peer. */
 export class Sessions {
   readonly #clock: Clock
   readonly #byName = new Map<NodeName, Session>()
-  readonly #awaited = new Map<string, (session: Session | undefined) => void>()
+  readonly #ticketWaiters = new Map<string, (session: Session | undefined) => void>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -33,14 +33,14 @@ export class Sessions {
   }
 
   /** Decides whether a new connection may replace the current session. Of two simultaneous ones, the first wins. */
-  judge(peer: PeerIdentity, life: string, openedHere: boolean): Verdict {
-    const standing = this.#byName.get(peer.name)
-    const atOnce =
-      standing !== undefined &&
-      standing.life === life &&
-      standing.raft.initiator !== openedHere &&
-      this.#clock.monotonicMs() - standing.openedAt < AT_ONCE_MS
-    return atOnce
+  decide(peer: PeerIdentity, bootId: string, outbound: boolean): Decision {
+    const current = this.#byName.get(peer.name)
+    const simultaneous =
+      current !== undefined &&
+      current.bootId === bootId &&
+      current.raft.initiator !== outbound &&
+      this.#clock.monotonicMs() - current.openedAt < SIMULTANEOUS_WINDOW_MS
+    return simultaneous
       ? { answer: 'later', reason: 'another connection was opened at the same time' }
       : { answer: 'accepted', reason: '' }
   }
@@ -49,7 +49,7 @@ export class Sessions {
   install(session: Session): void {
     this.#byName.get(session.peer.name)?.end('replaced by a new connection')
     this.#byName.set(session.peer.name, session)
-    this.#awaited.get(session.ticket)?.(session)
+    this.#ticketWaiters.get(session.ticket)?.(session)
   }
 
   remove(session: Session): void {
@@ -57,22 +57,22 @@ export class Sessions {
   }
 
   /** Waits for the session with this ticket. Resolves to undefined on timeout. */
-  withTicket(ticket: string): Promise<Session | undefined> {
-    const standing = this.all().find((session) => session.ticket === ticket)
-    if (standing) return Promise.resolve(standing)
+  waitForTicket(ticket: string): Promise<Session | undefined> {
+    const current = this.all().find((session) => session.ticket === ticket)
+    if (current) return Promise.resolve(current)
     return new Promise((resolve) => {
       const answer = (session: Session | undefined): void => {
-        clearTimeout(limit)
-        this.#awaited.delete(ticket)
+        clearTimeout(timer)
+        this.#ticketWaiters.delete(ticket)
         resolve(session)
       }
-      const limit = setTimeout(() => answer(undefined), TICKET_MS)
-      this.#awaited.set(ticket, answer)
+      const timer = setTimeout(() => answer(undefined), TICKET_TIMEOUT_MS)
+      this.#ticketWaiters.set(ticket, answer)
     })
   }
 
   close(): void {
     for (const session of this.all()) session.end('this node is shutting down')
-    for (const answer of [...this.#awaited.values()]) answer(undefined)
+    for (const answer of [...this.#ticketWaiters.values()]) answer(undefined)
   }
 }

@@ -12,21 +12,21 @@ import type { NodeName } from '../../base/ids.ts'
 import { WIRE_VERSIONS } from '../../wire/frame.ts'
 import type { LinkLane, LinkPeer, Links } from '../link.ts'
 import { BootstrapAddresses } from './bootstrap-addresses.ts'
-import { Caller } from './caller.ts'
-import { type Contact, Contacts, type DialOutcome, REFUSAL_MS } from './contacts.ts'
+import { Dialer } from './caller.ts'
+import { type Contact, Contacts, type DialOutcome, REJECTION_BACKOFF_MS } from './contacts.ts'
 import { openEndpoint, parseEndpoint, sameEndpoint } from './endpoint.ts'
 import { Faults, type LinkFaults } from './faults.ts'
-import { bulkKeys, createCallKeys, doorKeys, raftKeys, signCallKey, topicOf } from './identity.ts'
+import { bulkKeys, createDialKeys, rendezvousKeys, raftKeys, signDialKey, topicOf } from './identity.ts'
 import { Lane } from './lane.ts'
 import { Ledger } from './ledger.ts'
-import { MeetingPlaces } from './meeting-places.ts'
+import { PeerDiscovery } from './meeting-places.ts'
 import { type Introduction, MAX_KNOWN_PEERS } from './proof.ts'
-import { Reception } from './reception.ts'
+import { Connector } from './reception.ts'
 import { Servers } from './servers.ts'
 import type { Session, SessionEvents } from './session.ts'
 import { Sessions } from './sessions.ts'
 import type { Dht, Endpoint, KeyPair } from './stack.ts'
-import type { Refusal, RememberedPeer, SwarmOptions } from './swarm-options.ts'
+import type { Rejection, RememberedPeer, SwarmOptions } from './swarm-options.ts'
 
 export interface SwarmLinks extends Links {
   /** The bound address, with the actual port if 0 was requested. */
@@ -58,25 +58,25 @@ export async function openSwarmLinks(options: SwarmOptions): Promise<SwarmLinks>
 }
 
 /** Links that close sooner are redialed with backoff, so that a repeatedly rejected peer does not spin. */
-const SHORT_LIFE_MS = 1_000
+const STABLE_LINK_MS = 1_000
 
 class HyperswarmLinks implements SwarmLinks {
   readonly address: Endpoint
   readonly faults: Faults
   readonly #options: SwarmOptions
   readonly #addresses: BootstrapAddresses
-  readonly #caller: Caller
+  readonly #dialer: Dialer
   readonly #servers: Servers
   readonly #sessions: Sessions
   readonly #contacts: Contacts
-  readonly #places: MeetingPlaces
-  readonly #reception: Reception
-  readonly #ledger = new Ledger()
+  readonly #discovery: PeerDiscovery
+  readonly #connector: Connector
+  readonly #traffic = new Ledger()
   readonly #raftKeys: KeyPair
   readonly #bulkKeys: KeyPair
-  readonly #life = randomBytes(16).toString('hex')
-  readonly #toldAt = new Map<string, number>()
-  readonly #callKeys = createCallKeys()
+  readonly #bootId = randomBytes(16).toString('hex')
+  readonly #lastLoggedMs = new Map<string, number>()
+  readonly #dialKeys = createDialKeys()
   probed = Promise.resolve()
   #closed = false
 
@@ -86,22 +86,22 @@ class HyperswarmLinks implements SwarmLinks {
     this.address = address
     this.#raftKeys = raftKeys(options.identity.seed)
     this.#bulkKeys = bulkKeys(options.identity.seed)
-    this.#caller = new Caller(dht)
+    this.#dialer = new Dialer(dht)
     this.#servers = new Servers(dht, (stream, purpose) => {
-      void this.#reception.receive(new Lane(stream, 'inbound'), purpose)
+      void this.#connector.accept(new Lane(stream, 'inbound'), purpose)
     })
     this.#sessions = new Sessions(options.clock)
     this.#contacts = new Contacts(options.identity.publicKey, options.random, {
       dial: (contact) => this.#dial(contact),
       connected: (publicKey) => this.#sessions.withKey(publicKey) !== undefined,
     })
-    this.#places = new MeetingPlaces(options.random, {
+    this.#discovery = new PeerDiscovery(options.random, {
       resolve: (entry) => addresses.of(entry).filter((at) => !sameEndpoint(at, address)),
-      knock: (at) => this.#knock(at),
-      reached: (at) => this.#reached(at),
-      found: (contact) => this.#contacts.learn(contact),
+      probe: (at) => this.#probe(at),
+      isLinked: (at) => this.#isLinked(at),
+      onContact: (contact) => this.#contacts.add(contact),
     })
-    this.#reception = this.#openReception()
+    this.#connector = this.#createConnector()
     this.faults = new Faults((peer, { incoming, outgoing }) => {
       this.#sessions.get(peer)?.block(incoming, outgoing)
     })
@@ -109,23 +109,23 @@ class HyperswarmLinks implements SwarmLinks {
 
   start(bootstrap: readonly Endpoint[]): void {
     const { secrets, cluster, remembered } = this.#options
-    const swarm = this.#servers.listen(this.#raftKeys, this.#bulkKeys, doorKeys())
+    const swarm = this.#servers.listen(this.#raftKeys, this.#bulkKeys, rendezvousKeys())
     for (const { name, publicKey, host, port } of remembered?.known ?? []) {
-      this.#ledger.of(name)
-      this.#contacts.learn({ name, publicKey, addresses: [{ host, port }] })
+      this.#traffic.of(name)
+      this.#contacts.add({ name, publicKey, addresses: [{ host, port }] })
     }
-    this.probed = this.#places.visit(bootstrap)
-    for (const secret of secrets) this.#places.announce(swarm, topicOf(secret, cluster))
+    this.probed = this.#discovery.probeAll(bootstrap)
+    for (const secret of secrets) this.#discovery.announce(swarm, topicOf(secret, cluster))
   }
 
   send(to: NodeName, lane: LinkLane, frame: Bytes): boolean {
     const session = this.#sessions.get(to)
-    const account = this.#ledger.of(to)
+    const traffic = this.#traffic.of(to)
     if (session?.send(lane, frame) !== true) {
-      account.droppedFrames++
+      traffic.droppedFrames++
       return false
     }
-    account.sentBytes += frame.length
+    traffic.sentBytes += frame.length
     return true
   }
 
@@ -138,46 +138,46 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   peers(): readonly LinkPeer[] {
-    return this.#ledger.rows((name) => this.#sessions.get(name)?.up === true)
+    return this.#traffic.rows((name) => this.#sessions.get(name)?.up === true)
   }
 
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
     this.#addresses.close()
-    this.#places.close()
+    this.#discovery.close()
     this.#contacts.close()
     this.#sessions.close()
-    this.#caller.close()
+    this.#dialer.close()
     await this.#servers.close()
   }
 
   async #dial(contact: Contact): Promise<DialOutcome> {
     const key = Buffer.from(contact.publicKey, 'hex')
-    const lane = await this.#caller.call(key, this.#callKeys, contact.addresses)
+    const lane = await this.#dialer.dial(key, this.#dialKeys, contact.addresses)
     if (lane === undefined || this.#closed) return 'failed'
-    const { outcome, session, bulkKey } = await this.#reception.call(lane)
+    const { outcome, session, bulkKey } = await this.#connector.connectRaft(lane)
     if (session === undefined || bulkKey === undefined) return outcome
     const at = lane.remoteAddress
-    const bulk = await this.#caller.call(
+    const bulk = await this.#dialer.dial(
       Buffer.from(bulkKey, 'hex'),
-      this.#callKeys,
+      this.#dialKeys,
       at ? [at] : contact.addresses,
     )
     if (bulk === undefined) {
       session.end('cannot open the bulk lane')
       return 'failed'
     }
-    await this.#reception.callBulk(bulk, session)
+    await this.#connector.connectBulk(bulk, session)
     return session.up ? 'connected' : 'failed'
   }
 
-  async #knock(at: Endpoint): Promise<void> {
-    const lane = await this.#caller.call(doorKeys().publicKey, this.#callKeys, [at])
-    if (lane !== undefined) await this.#reception.knock(lane)
+  async #probe(at: Endpoint): Promise<void> {
+    const lane = await this.#dialer.dial(rendezvousKeys().publicKey, this.#dialKeys, [at])
+    if (lane !== undefined) await this.#connector.probe(lane)
   }
 
-  #reached(at: Endpoint): boolean {
+  #isLinked(at: Endpoint): boolean {
     return this.#contacts
       .all()
       .some(
@@ -187,25 +187,25 @@ class HyperswarmLinks implements SwarmLinks {
       )
   }
 
-  #openReception(): Reception {
+  #createConnector(): Connector {
     const { secrets, versions, clock, admit, greeting } = this.#options
-    return new Reception({
-      party: { secrets, versions: versions ?? WIRE_VERSIONS, introduction: this.#introduce() },
+    return new Connector({
+      handshake: { secrets, versions: versions ?? WIRE_VERSIONS, introduction: this.#introduce() },
       sessions: this.#sessions,
       greeting,
-      knownPeers: () => this.#metPeers().slice(-MAX_KNOWN_PEERS),
-      suggested: ({ publicKey, host, port }) => this.#contacts.suggest(publicKey, { host, port }),
+      knownPeers: () => this.#knownPeers().slice(-MAX_KNOWN_PEERS),
+      onSuggestion: ({ publicKey, host, port }) => this.#contacts.suggest(publicKey, { host, port }),
       admit,
       now: () => clock.monotonicMs(),
       events: this.#sessionEvents(),
-      learnt: (contact) => this.#contacts.learn(contact),
-      unwanted: (publicKey) => {
+      onContact: (contact) => this.#contacts.add(contact),
+      onNotAdmitted: (publicKey) => {
         // A rejected copy of a linked node has that node's key.
         if (this.#sessions.withKey(publicKey) !== undefined) return
-        if (this.#contacts.forget(publicKey)) this.#remember()
+        if (this.#contacts.remove(publicKey)) this.#savePeers()
       },
-      refused: (refusal) => this.#tellRefusal(refusal),
-      blocked: ({ name }) => this.faults.has(name),
+      onRejected: (rejection) => this.#onRejected(rejection),
+      isBlocked: ({ name }) => this.faults.has(name),
     })
   }
 
@@ -216,12 +216,12 @@ class HyperswarmLinks implements SwarmLinks {
       name: node,
       publicKey: identity.publicKey,
       incarnation: identity.incarnation,
-      life: this.#life,
+      bootId: this.#bootId,
       shards,
       clientUrl,
       ...this.address,
       bulkKey: this.#bulkKeys.publicKey.toString('hex'),
-      callKeySignature: signCallKey(identity.seed, this.#callKeys),
+      dialKeySignature: signDialKey(identity.seed, this.#dialKeys),
       ticket: '',
       greeting: EMPTY,
       peers: [],
@@ -233,50 +233,50 @@ class HyperswarmLinks implements SwarmLinks {
     return {
       onUp: ({ peer }) => {
         log.info({ peer: peer.name, wire: peer.wireVersion }, 'link is up')
-        this.#contacts.settled(peer.name, peer.publicKey)
-        this.#remember()
+        this.#contacts.removeStaleKeys(peer.name, peer.publicKey)
+        this.#savePeers()
         events.up(peer)
       },
       onFrame: ({ peer }, lane, frame) => {
-        this.#ledger.of(peer.name).receivedBytes += frame.length
+        this.#traffic.of(peer.name).receivedBytes += frame.length
         events.frame(peer, lane, frame)
       },
-      onEnd: (session, reason, wasUp) => this.#ended(session, reason, wasUp),
+      onEnd: (session, reason, wasUp) => this.#onSessionEnd(session, reason, wasUp),
     }
   }
 
-  #ended(session: Session, reason: string, wasUp: boolean): void {
+  #onSessionEnd(session: Session, reason: string, wasUp: boolean): void {
     const { peer } = session
     this.#sessions.remove(session)
     if (wasUp) {
       this.#options.log.warn({ peer: peer.name, reason }, 'link is down')
       this.#options.events.down(peer, reason)
     }
-    const lived = wasUp && this.#options.clock.monotonicMs() - session.openedAt > SHORT_LIFE_MS
-    this.#contacts.lost(peer.publicKey, lived)
+    const wasStable = wasUp && this.#options.clock.monotonicMs() - session.openedAt > STABLE_LINK_MS
+    this.#contacts.onDisconnect(peer.publicKey, wasStable)
   }
 
-  #tellRefusal(refusal: Refusal): void {
-    this.#logRefusal(refusal)
-    this.#options.onRefused?.(refusal)
+  #onRejected(rejection: Rejection): void {
+    this.#logRejection(rejection)
+    this.#options.onRejected?.(rejection)
   }
 
   /** Logs at most once per address in 5 s, since both ends keep dialing. */
-  #logRefusal(refusal: Refusal): void {
+  #logRejection(rejection: Rejection): void {
     const now = this.#options.clock.monotonicMs()
-    for (const [who, at] of this.#toldAt) if (now - at >= REFUSAL_MS) this.#toldAt.delete(who)
-    const { host, port } = refusal.address ?? {}
-    const who = `${host}:${port}`
-    if (this.#toldAt.has(who)) return
-    this.#toldAt.set(who, now)
-    this.#options.log.warn(refusal, 'no link to this node')
+    for (const [source, at] of this.#lastLoggedMs) if (now - at >= REJECTION_BACKOFF_MS) this.#lastLoggedMs.delete(source)
+    const { host, port } = rejection.address ?? {}
+    const source = `${host}:${port}`
+    if (this.#lastLoggedMs.has(source)) return
+    this.#lastLoggedMs.set(source, now)
+    this.#options.log.warn(rejection, 'no link to this node')
   }
 
-  #remember(): void {
-    this.#options.remembered?.save(this.#metPeers())
+  #savePeers(): void {
+    this.#options.remembered?.save(this.#knownPeers())
   }
 
-  #metPeers(): RememberedPeer[] {
+  #knownPeers(): RememberedPeer[] {
     const peers: RememberedPeer[] = []
     for (const { name, publicKey, addresses } of this.#contacts.all()) {
       const at = addresses[0]

@@ -9,7 +9,7 @@ import type { LinkEvents, PeerIdentity } from '../link.ts'
 import type { Lookup } from './bootstrap-addresses.ts'
 import type { VersionRange } from './handshake.ts'
 import type { NodeIdentity } from './identity.ts'
-import type { RefusalCause } from './proof.ts'
+import type { RejectionCause } from './proof.ts'
 
 export interface SwarmOptions {
   /** The cluster's name. Peers of another cluster are rejected. */
@@ -35,7 +35,7 @@ export interface SwarmOptions {
   /** Called, possibly more than once per handshake, when a peer has proved the secret. */
   readonly admit: (peer: PeerIdentity) => Admission
   /** Called on every rejection, by this node or by the peer. */
-  readonly onRefused?: (refusal: Refusal) => void
+  readonly onRejected?: (rejection: Rejection) => void
   /** Wire versions to offer; those of this build when absent. */
   readonly versions?: VersionRange
   /** Persists peers' keys and addresses across restarts. */
@@ -51,8 +51,8 @@ export type Admission =
   | { readonly type: 'wait' | 'reject'; readonly reason: string }
 
 /** A handshake failure that an immediate retry will not fix. */
-export interface Refusal {
-  readonly cause: RefusalCause
+export interface Rejection {
+  readonly cause: RejectionCause
   readonly reason: string
   /** Whether this node opened the connection. */
   readonly called: boolean
