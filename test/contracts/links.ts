@@ -8,7 +8,7 @@ import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { LinkLane, LinkPeer, Links } from '../../src/net/link.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
-import type { LinkRecorder } from '../net/ear.ts'
+import type { LinkRecorder } from '../net/link-recorder.ts'
 
 export interface LinkEnd {
   readonly name: NodeName

@@ -4,10 +4,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
-import { Dialer } from '../../src/net/swarm/caller.ts'
-import { openEndpoint } from '../../src/net/swarm/endpoint.ts'
+import { Dialer, openEndpoint } from '../../src/net/swarm/endpoint.ts'
 import { createIdentity, rendezvousKeys, raftKeys } from '../../src/net/swarm/identity.ts'
-import { decodeHello, encodeHello } from '../../src/net/swarm/proof.ts'
+import { decodeHello, encodeHello } from '../../src/net/swarm/handshake.ts'
 import type { RememberedPeer } from '../../src/net/swarm/swarm-options.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { freePorts } from '../support/ports.ts'
@@ -19,7 +18,7 @@ import {
   SECRET,
   type SwarmNode,
   withNodes,
-} from './swarm-world.ts'
+} from './swarm-nodes.ts'
 
 const FRAME = Uint8Array.of(1, 2, 3)
 

@@ -5,7 +5,7 @@ import { it, type TestContext } from 'node:test'
 import { BootstrapAddresses, type Lookup } from '../../src/net/swarm/bootstrap-addresses.ts'
 import { freePorts } from '../support/ports.ts'
 import { recordingLog } from '../support/recording-log.ts'
-import { allConnected, HOST, openNode, withNodes } from './swarm-world.ts'
+import { allConnected, HOST, openNode, withNodes } from './swarm-nodes.ts'
 
 const notFound = (): Promise<never> => Promise.reject({ code: 'ENOTFOUND' })
 

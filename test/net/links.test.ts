@@ -4,9 +4,9 @@ import type { NodeName } from '../../src/base/ids.ts'
 import type { PeerIdentity } from '../../src/net/link.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
-import { LinkRecorder } from './ear.ts'
+import { LinkRecorder } from './link-recorder.ts'
 import { LoopbackNetwork } from './loopback-links.ts'
-import { openCluster, type SwarmNode } from './swarm-world.ts'
+import { openCluster, type SwarmNode } from './swarm-nodes.ts'
 
 linksContract('loopback', async (): Promise<LinksUnderTest> => {
   const network = new LoopbackNetwork()

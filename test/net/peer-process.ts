@@ -2,7 +2,7 @@
  * Runs a node in its own process so that tests can kill it: `peer-process.ts OTHER_PORT OWN_PORT`.
  */
 
-import { openNode } from './swarm-world.ts'
+import { openNode } from './swarm-nodes.ts'
 
 // Exit with the parent test.
 process.once('disconnect', () => process.exit())

@@ -4,7 +4,7 @@
  */
 
 import type { NodeName } from '../../src/base/ids.ts'
-import { allConnected, openCluster, type SwarmNode, withNodes } from './swarm-world.ts'
+import { allConnected, openCluster, type SwarmNode, withNodes } from './swarm-nodes.ts'
 
 const RUN_MS = 2_000
 

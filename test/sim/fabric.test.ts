@@ -6,7 +6,7 @@ import { Randomness } from '../../sim/world/random.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
-import { LinkRecorder } from '../net/ear.ts'
+import { LinkRecorder } from '../net/link-recorder.ts'
 
 const FAIR = { dropPpm: 0, reorderPpm: 0, latencyUs: [50, 200] } as const
 const HOUR_US = 3_600_000_000

@@ -6,7 +6,7 @@
 import { lookup } from 'node:dns/promises'
 import { isIPv4 } from 'node:net'
 import type { Log } from '../../base/ports/log.ts'
-import type { Endpoint } from './stack.ts'
+import type { Endpoint } from './hyperswarm-types.ts'
 
 /** Resolves a name to its IPv4 and IPv6 addresses. Rejects if there are none. */
 export type Lookup = (host: string) => Promise<readonly string[]>

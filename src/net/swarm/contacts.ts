@@ -2,7 +2,7 @@
 
 import type { NodeName } from '../../base/ids.ts'
 import type { Random } from '../../base/ports/random.ts'
-import type { Endpoint } from './stack.ts'
+import type { Endpoint } from './hyperswarm-types.ts'
 
 /** A known peer and its possible addresses. */
 export interface Contact {

@@ -7,8 +7,10 @@ import { createSocket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
 import { isIPv6 } from 'node:net'
 import DHT from 'hyperdht'
-import { KEEP_ALIVE_MS } from './lane.ts'
-import type { Dht, Endpoint } from './stack.ts'
+import { KEEP_ALIVE_MS, Lane } from './lane.ts'
+import type { Dht, Endpoint, KeyPair, SecretStream, DhtServer, Swarm } from './hyperswarm-types.ts'
+import Hyperswarm from 'hyperswarm'
+import type { Purpose } from './handshake.ts'
 
 export interface OpenEndpoint {
   readonly dht: Dht
@@ -94,3 +96,94 @@ export function parseEndpoint(text: string): Endpoint {
 
 export const sameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
   a.port === b.port && a.host === b.host
+
+const DIAL_TIMEOUT_MS = 1_500
+
+/** Opens outbound lanes. */
+export class Dialer {
+  readonly #dht: Dht
+  readonly #pending = new Set<SecretStream>()
+  #closed = false
+
+  constructor(dht: Dht) {
+    this.#dht = dht
+  }
+
+  /**
+   * Connects to `addresses`, or through a DHT lookup if there are none. Resolves to undefined on failure; never
+   * rejects.
+   */
+  dial(
+    publicKey: Buffer,
+    keyPair: KeyPair,
+    addresses: readonly Endpoint[],
+  ): Promise<Lane | undefined> {
+    if (this.#closed) return Promise.resolve(undefined)
+    const stream = this.#dht.connect(publicKey, { keyPair, relayAddresses: addresses })
+    this.#pending.add(stream)
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => stream.destroy(), DIAL_TIMEOUT_MS)
+      const settle = (lane: Lane | undefined): void => {
+        clearTimeout(timer)
+        this.#pending.delete(stream)
+        resolve(lane)
+      }
+      stream.on('error', () => {})
+      stream.on('open', () => settle(new Lane(stream, 'outbound')))
+      stream.on('close', () => settle(undefined))
+    })
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const stream of this.#pending) stream.destroy()
+  }
+}
+
+type StreamHandler = (stream: SecretStream, purpose: Purpose) => void
+
+/** `Contacts` schedules all dials, so hyperswarm must not connect to the peers that it discovers. */
+const MAX_OUTBOUND_PEERS = 0
+
+/** Accepts inbound streams. */
+export class Servers {
+  readonly #dht: Dht
+  readonly #arrival: StreamHandler
+  readonly #swarms: Swarm[] = []
+  readonly #rendezvousServers: DhtServer[] = []
+
+  constructor(dht: Dht, onStream: StreamHandler) {
+    this.#dht = dht
+    this.#arrival = onStream
+  }
+
+  /**
+   * Starts one swarm per lane, so that bulk data never delays consensus, and the rendezvous endpoint. Returns the
+   * raft swarm. Does not wait for the DHT announcements, which are slow while members are down.
+   */
+  listen(raft: KeyPair, bulk: KeyPair, rendezvous: KeyPair): Swarm {
+    const swarm = this.#openSwarm(raft, 'raft')
+    const listening = [swarm.listen(), this.#openSwarm(bulk, 'bulk').listen()]
+    const server = this.#dht.createServer()
+    server.on('connection', (stream) => this.#arrival(stream, 'rendezvous'))
+    this.#rendezvousServers.push(server)
+    listening.push(server.listen(rendezvous))
+    for (const announced of listening) announced.catch(() => {})
+    return swarm
+  }
+
+  /** Destroys the socket first, so that closing does not wait to unannounce at members that are down. */
+  async close(): Promise<void> {
+    await this.#dht.destroy({ force: true })
+    const closing = this.#rendezvousServers.map((server) => server.close())
+    for (const swarm of this.#swarms) closing.push(swarm.destroy())
+    await Promise.allSettled(closing)
+  }
+
+  #openSwarm(keyPair: KeyPair, purpose: Purpose): Swarm {
+    const swarm = new Hyperswarm({ dht: this.#dht, keyPair, maxPeers: MAX_OUTBOUND_PEERS })
+    swarm.on('connection', (stream) => this.#arrival(stream, purpose))
+    this.#swarms.push(swarm)
+    return swarm
+  }
+}

@@ -8,24 +8,170 @@
  * A failed handshake returns a reason instead of throwing. The caller closes the lane.
  */
 
+import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
-
+import { pack, unpack } from '../../wire/pack.ts'
+import { bytes, count, list, oneOf, type StructSchema, struct, text } from '../../wire/schema.ts'
 import type { Lane } from './lane.ts'
-import {
-  type ChannelBinding,
-  decodeHello,
-  decodeIntroduction,
-  decodeDecision,
-  encodeHello,
-  encodeIntroduction,
-  encodeDecision,
-  type Introduction,
-  type Purpose,
-  findProvedSecret,
-  proveSecret,
-  type RejectionCause,
-  type Decision,
-} from './proof.ts'
+
+/** A `rendezvous` connection only identifies the node at an address. */
+export type Purpose = 'raft' | 'bulk' | 'rendezvous'
+
+/**
+ * First message: the supported wire versions and one proof per secret. The responder sends proofs only after
+ * verifying the initiator's.
+ */
+export interface Hello {
+  readonly protocol: 'plasma link'
+  readonly minVersion: number
+  readonly maxVersion: number
+  readonly purpose: Purpose
+  readonly proofs: readonly Bytes[]
+}
+
+/** Second message: the sender's identity. Sent only after the peer's proof is verified. */
+export interface Introduction {
+  readonly cluster: string
+  readonly name: string
+  readonly publicKey: string
+  readonly incarnation: string
+  /** Random per process. Distinguishes a restarted peer from a reconnecting one. */
+  readonly bootId: string
+  readonly shards: number
+  readonly clientUrl: string
+  readonly host: string
+  readonly port: number
+  /** Public key of this node's bulk lane. */
+  readonly bulkKey: string
+  /** Signature of this process's dial key, made with `publicKey`. */
+  readonly dialKeySignature: Bytes
+  /** On the bulk lane, the handshake hash of the raft lane it belongs to. */
+  readonly ticket: string
+  /** See `SwarmOptions.greeting`. */
+  readonly greeting: Bytes
+  /** Other nodes known to the sender, at most `MAX_KNOWN_PEERS`. */
+  readonly peers: readonly KnownPeer[]
+}
+
+export interface KnownPeer {
+  readonly publicKey: string
+  readonly host: string
+  readonly port: number
+}
+
+export const MAX_KNOWN_PEERS = 1024
+
+/**
+ * Third message: whether the sender accepts the link. `later` rejects this connection only; `identity` rejects the
+ * node.
+ */
+export interface Decision {
+  readonly answer: 'accepted' | 'later' | 'identity'
+  readonly reason: string
+}
+
+export type RejectionCause = 'secret' | 'version' | 'cluster' | 'identity'
+
+const HMAC_BYTES = 32
+const MAX_SECRETS = 8
+const MAX_GREETING_BYTES = 1024 * 1024
+const hexText = (length: number) => text(2 * length)
+
+const helloSchema: StructSchema<Hello> = struct<Hello>({
+  protocol: oneOf('plasma link'),
+  minVersion: count,
+  maxVersion: count,
+  purpose: oneOf('raft', 'bulk', 'rendezvous'),
+  proofs: list(bytes(HMAC_BYTES), MAX_SECRETS),
+})
+
+const introduction: StructSchema<Introduction> = struct<Introduction>({
+  cluster: text(256),
+  name: text(256),
+  publicKey: hexText(32),
+  incarnation: hexText(16),
+  bootId: hexText(16),
+  shards: count,
+  clientUrl: text(256),
+  host: text(256),
+  port: count,
+  bulkKey: hexText(32),
+  dialKeySignature: bytes(64),
+  ticket: hexText(64),
+  greeting: bytes(MAX_GREETING_BYTES),
+  peers: list(
+    struct<KnownPeer>({ publicKey: hexText(32), host: text(256), port: count }),
+    MAX_KNOWN_PEERS,
+  ),
+})
+
+const signedSchema = struct<{ introduction: Introduction; mac: Bytes }>({
+  introduction,
+  mac: bytes(HMAC_BYTES),
+})
+
+const decisionSchema: StructSchema<Decision> = struct<Decision>({
+  answer: oneOf('accepted', 'later', 'identity'),
+  reason: text(1024),
+})
+
+/** The channel binding of a proof. */
+export interface ChannelBinding {
+  readonly handshakeHash: Bytes
+  /** Whether the proof's sender opened the connection. */
+  readonly byInitiator: boolean
+}
+
+export const encodeHello = (message: Hello): Bytes => pack(helloSchema.encode(message))
+export const decodeHello = (encoded: Bytes): Hello => helloSchema.decode(unpack(encoded))
+export const encodeDecision = (message: Decision): Bytes => pack(decisionSchema.encode(message))
+export const decodeDecision = (encoded: Bytes): Decision => decisionSchema.decode(unpack(encoded))
+
+/** Proves knowledge of a secret without revealing the sender's identity. */
+export function proveSecret(secret: string, purpose: Purpose, binding: ChannelBinding): Bytes {
+  return prove(secret, binding, 'secret', purpose)
+}
+
+/** Returns the first of `secrets` that the peer has proved, if any. */
+export function findProvedSecret(
+  secrets: readonly string[],
+  theirs: Hello,
+  binding: ChannelBinding,
+): string | undefined {
+  return secrets.find((secret) => {
+    const expected = proveSecret(secret, theirs.purpose, binding)
+    return theirs.proofs.some((proof) => constantTimeEqual(proof, expected))
+  })
+}
+
+export function encodeIntroduction(message: Introduction, secret: string, binding: ChannelBinding): Bytes {
+  const mac = proveIntroduction(secret, message, binding)
+  return pack(signedSchema.encode({ introduction: message, mac }))
+}
+
+/** Returns undefined if the MAC matches none of `secrets`. */
+export function decodeIntroduction(
+  encoded: Bytes,
+  secrets: readonly string[],
+  binding: ChannelBinding,
+): Introduction | undefined {
+  const { introduction: message, mac } = signedSchema.decode(unpack(encoded))
+  const valid = secrets.some((secret) => constantTimeEqual(mac, proveIntroduction(secret, message, binding)))
+  return valid ? message : undefined
+}
+
+function proveIntroduction(secret: string, message: Introduction, binding: ChannelBinding): Bytes {
+  return prove(secret, binding, 'introduction', pack(introduction.encode(message)))
+}
+
+function prove(secret: string, binding: ChannelBinding, label: string, payload: string | Bytes): Bytes {
+  const mac = createHmac('sha256', secret)
+  mac.update(`plasma link ${label} ${binding.byInitiator ? 'initiator' : 'responder'}`)
+  mac.update(binding.handshakeHash)
+  return new Uint8Array(mac.update(payload).digest())
+}
+
+const constantTimeEqual = (a: Bytes, b: Bytes): boolean => a.length === b.length && timingSafeEqual(a, b)
 
 export const HANDSHAKE_TIMEOUT_MS = 2_000
 

@@ -1,9 +1,9 @@
 declare module 'hyperdht' {
-  const DHT: import('./stack.ts').DhtClass
+  const DHT: import('./hyperswarm-types.ts').DhtClass
   export default DHT
 }
 
 declare module 'hyperswarm' {
-  const Hyperswarm: import('./stack.ts').SwarmClass
+  const Hyperswarm: import('./hyperswarm-types.ts').SwarmClass
   export default Hyperswarm
 }

@@ -7,7 +7,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import type { Endpoint, SecretStream } from './stack.ts'
+import type { Endpoint, SecretStream } from './hyperswarm-types.ts'
 
 export const KEEP_ALIVE_MS = 500
 export const IDLE_TIMEOUT_MS = 2_500

@@ -5,28 +5,95 @@
  * A peer rejected for its secret, cluster or identity is logged and redialed after 5 s, without a link event.
  */
 
+import type { NodeName } from '../../base/ids.ts'
+import type { LinkPeer, LinkLane, Links } from '../link.ts'
 import { randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../base/bytes.ts'
-import type { NodeName } from '../../base/ids.ts'
 import { WIRE_VERSIONS } from '../../wire/frame.ts'
-import type { LinkLane, LinkPeer, Links } from '../link.ts'
 import { BootstrapAddresses } from './bootstrap-addresses.ts'
-import { Dialer } from './caller.ts'
+import { Dialer, openEndpoint, parseEndpoint, sameEndpoint, Servers } from './endpoint.ts'
 import { type Contact, Contacts, type DialOutcome, REJECTION_BACKOFF_MS } from './contacts.ts'
-import { openEndpoint, parseEndpoint, sameEndpoint } from './endpoint.ts'
-import { Faults, type LinkFaults } from './faults.ts'
 import { bulkKeys, createDialKeys, rendezvousKeys, raftKeys, signDialKey, topicOf } from './identity.ts'
 import { Lane } from './lane.ts'
-import { Ledger } from './ledger.ts'
-import { PeerDiscovery } from './meeting-places.ts'
-import { type Introduction, MAX_KNOWN_PEERS } from './proof.ts'
-import { Connector } from './reception.ts'
-import { Servers } from './servers.ts'
-import type { Session, SessionEvents } from './session.ts'
-import { Sessions } from './sessions.ts'
-import type { Dht, Endpoint, KeyPair } from './stack.ts'
+import { PeerDiscovery } from './discovery.ts'
+import { type Introduction, MAX_KNOWN_PEERS } from './handshake.ts'
+import { Connector } from './connector.ts'
+import { type Session, type SessionEvents, Sessions } from './session.ts'
+import type { Dht, Endpoint, KeyPair } from './hyperswarm-types.ts'
 import type { Rejection, RememberedPeer, SwarmOptions } from './swarm-options.ts'
+
+type Direction = 'in' | 'out' | 'both'
+
+interface Blocked {
+  readonly incoming: boolean
+  readonly outgoing: boolean
+}
+
+/** Network fault injection for tests and `debug.faults`. */
+export interface LinkFaults {
+  /** Drops all traffic to the peer (`out`), from it (`in`), or both. */
+  block(peer: NodeName, direction: Direction): void
+  unblock(peer: NodeName): void
+}
+
+const NOT_BLOCKED: Blocked = { incoming: false, outgoing: false }
+
+class Faults implements LinkFaults {
+  readonly #blocked = new Map<NodeName, Blocked>()
+  readonly #changed: (peer: NodeName, blocked: Blocked) => void
+
+  constructor(onChange: (peer: NodeName, blocked: Blocked) => void) {
+    this.#changed = onChange
+  }
+
+  block(peer: NodeName, direction: Direction): void {
+    const before = this.#blocked.get(peer) ?? NOT_BLOCKED
+    const blocked = {
+      incoming: before.incoming || direction !== 'out',
+      outgoing: before.outgoing || direction !== 'in',
+    }
+    this.#blocked.set(peer, blocked)
+    this.#changed(peer, blocked)
+  }
+
+  unblock(peer: NodeName): void {
+    this.#blocked.delete(peer)
+    this.#changed(peer, NOT_BLOCKED)
+  }
+
+  has(peer: NodeName): boolean {
+    return this.#blocked.has(peer)
+  }
+}
+
+interface Traffic {
+  sentBytes: number
+  receivedBytes: number
+  droppedFrames: number
+}
+
+/** Traffic per peer, summed over all its connections. */
+class TrafficCounters {
+  readonly #byPeer = new Map<NodeName, Traffic>()
+
+  of(name: NodeName): Traffic {
+    let traffic = this.#byPeer.get(name)
+    if (traffic === undefined) {
+      traffic = { sentBytes: 0, receivedBytes: 0, droppedFrames: 0 }
+      this.#byPeer.set(name, traffic)
+    }
+    return traffic
+  }
+
+  rows(connected: (name: NodeName) => boolean): LinkPeer[] {
+    return [...this.#byPeer].map(([name, traffic]) => ({
+      name,
+      connected: connected(name),
+      ...traffic,
+    }))
+  }
+}
 
 export interface SwarmLinks extends Links {
   /** The bound address, with the actual port if 0 was requested. */

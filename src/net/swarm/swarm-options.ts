@@ -7,9 +7,8 @@ import type { Log } from '../../base/ports/log.ts'
 import type { Random } from '../../base/ports/random.ts'
 import type { LinkEvents, PeerIdentity } from '../link.ts'
 import type { Lookup } from './bootstrap-addresses.ts'
-import type { VersionRange } from './handshake.ts'
+import type { VersionRange, RejectionCause } from './handshake.ts'
 import type { NodeIdentity } from './identity.ts'
-import type { RejectionCause } from './proof.ts'
 
 export interface SwarmOptions {
   /** The cluster's name. Peers of another cluster are rejected. */

@@ -8,15 +8,7 @@ import type { NodeName } from '../../src/base/ids.ts'
 import { createIdentity } from '../../src/net/swarm/identity.ts'
 import type { RememberedPeer } from '../../src/net/swarm/swarm-options.ts'
 import { freePorts } from '../support/ports.ts'
-import { healAfterPartition } from './partition.ts'
-import {
-  allConnected,
-  HOST,
-  openCluster,
-  openNode,
-  type SwarmNode,
-  withNodes,
-} from './swarm-world.ts'
+import { healAfterPartition, allConnected, HOST, openCluster, openNode, type SwarmNode, withNodes } from './swarm-nodes.ts'
 
 const N1 = 'n1' as NodeName
 const N2 = 'n2' as NodeName

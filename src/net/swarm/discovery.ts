@@ -5,7 +5,7 @@
 
 import type { Random } from '../../base/ports/random.ts'
 import type { Contact } from './contacts.ts'
-import type { Discovery, Endpoint, Swarm } from './stack.ts'
+import type { Discovery, Endpoint, Swarm } from './hyperswarm-types.ts'
 
 export interface DiscoveryDeps {
   /** The current IPv4 addresses of a bootstrap entry, without this node's own. */

@@ -6,7 +6,7 @@ import { createIdentity } from '../../src/net/swarm/identity.ts'
 import { openSwarmLinks, type SwarmLinks } from '../../src/net/swarm/swarm-links.ts'
 import type { Rejection, SwarmOptions } from '../../src/net/swarm/swarm-options.ts'
 import { freePorts } from '../support/ports.ts'
-import { LinkRecorder } from './ear.ts'
+import { LinkRecorder } from './link-recorder.ts'
 
 export const HOST = '127.0.0.1'
 export const SECRET = 'a secret of this test'
@@ -79,4 +79,24 @@ export async function openCluster(
 export async function allConnected(nodes: readonly SwarmNode[]): Promise<void> {
   const others = (self: SwarmNode) => nodes.filter((node) => node !== self).map(({ name }) => name)
   await Promise.all(nodes.map((node) => node.recorder.connected(...others(node))))
+}
+
+/**
+ * Partitions two nodes until both disconnect, then heals. Returns the milliseconds that
+ * reconnecting took.
+ */
+export async function healAfterPartition(
+  a: SwarmNode,
+  b: SwarmNode,
+  stayApartMs: number,
+): Promise<number> {
+  a.links.faults.block(b.name, 'both')
+  b.links.faults.block(a.name, 'both')
+  await Promise.all([a.recorder.disconnected(b.name), b.recorder.disconnected(a.name)])
+  await new Promise((resolve) => setTimeout(resolve, stayApartMs))
+  const healed = performance.now()
+  a.links.faults.unblock(b.name)
+  b.links.faults.unblock(a.name)
+  await Promise.all([a.recorder.connected(b.name), b.recorder.connected(a.name)])
+  return Math.round(performance.now() - healed)
 }
