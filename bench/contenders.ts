@@ -1,4 +1,4 @@
-/** Clusters of three nodes on this machine: plasma through its command line, and Debian's etcd. */
+/** Starts the local three-node clusters to compare: Plasma and etcd. */
 
 import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,7 +10,7 @@ import { endProcess, freePorts, runFile, sleep, startProcess } from './processes
 export interface Member {
   readonly name: string
   readonly endpoint: string
-  /** A file: who signed its certificate. Plain text without. */
+  /** Path of the CA certificate, or undefined without TLS. */
   readonly ca: string | undefined
   readonly pid: number
   readonly data: string
@@ -25,14 +25,14 @@ export interface Contender {
 const MEMBERS = 3
 const MAIN = join(PACKAGE, 'bin/plasma.js')
 
-/** Keys of the config to set otherwise: `debug.groups=99`. */
+/** `sets` are config overrides such as `debug.groups=99`. */
 export async function startPlasma(
   sets: readonly string[] = [],
   secure = false,
 ): Promise<Contender> {
   const directory = mkdtempSync(join(tmpdir(), 'plasma-bench-'))
   const certificates = secure ? await certificatesIn(directory) : undefined
-  // All at once, so that none is given twice.
+  // Allocate all ports together so that they are distinct.
   const drawn = await freePorts(2 * MEMBERS)
   const ports = drawn.slice(0, MEMBERS)
   const clientPorts = drawn.slice(MEMBERS)
@@ -44,7 +44,7 @@ export async function startPlasma(
       const file = join(directory, `${name}.yaml`)
       writeFileSync(
         file,
-        `cluster: { name: bench, secret: a secret of the bench, nodes: [${names.join(', ')}] }
+        `cluster: { name: bench, secret: benchmark cluster secret, nodes: [${names.join(', ')}] }
 node: ${name}
 data: ./${name}
 access: open
@@ -82,7 +82,7 @@ export async function startEtcd(secure = false): Promise<Contender> {
         `--listen-peer-urls=${peer}`,
         `--initial-advertise-peer-urls=${peer}`,
         `--initial-cluster=${initial}`,
-        // By default it takes no more puts at 2 GB, which a few rounds write.
+        // A few rounds exceed etcd's default quota of 2 GB.
         `--quota-backend-bytes=${8 * 2 ** 30}`,
         ...(certificates === undefined
           ? []
@@ -100,7 +100,7 @@ interface Certificates {
   readonly key: string
 }
 
-/** For a server on this machine, as `plasma init` makes them. */
+/** Generates localhost certificates with `plasma init`. */
 async function certificatesIn(directory: string): Promise<Certificates> {
   await runFile(process.execPath, [MAIN, 'init', join(directory, 'init'), '--tls'])
   const file = (name: string): string => join(directory, 'init', 'certs', name)
@@ -155,14 +155,14 @@ export async function leaderFirst({ name, members }: Contender): Promise<Member[
 async function endpointStatus(members: readonly Member[]): Promise<EndpointStatus[]> {
   try {
     const said = await etcdctl(members, 'endpoint', 'status', '-w', 'json')
-    // Ids are beyond what a JSON number holds exactly.
+    // Member IDs exceed the precision of a JavaScript number.
     return JSON.parse(said.replace(/"(member_id|leader)":(\d+)/g, '"$1":"$2"'))
   } catch {
     return []
   }
 }
 
-/** What a member's store holds now. */
+/** Reads a key's value and the current revision from a member. */
 export async function readBack(
   member: Member,
   key: string,
@@ -175,7 +175,6 @@ export async function readBack(
   return { revision: said.header.revision, value }
 }
 
-/** Of all that a member knows. */
 export async function leaseCount(member: Member): Promise<number> {
   const said = await etcdctl([member], 'lease', 'list')
   return Number(/found (\d+) leases/.exec(said)?.[1])

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- disk [--mib N]`: the same keys are overwritten all the time and compacted behind, and
- * what the nodes take on disk is measured beside what was written: it must level off.
+ * `npm run bench -- disk [--mib N]`: samples disk use while a fixed set of keys is overwritten and
+ * history is compacted. Disk use must level off.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -14,7 +14,7 @@ export interface CurveOptions {
   readonly endpoint: string
   /** Data directories of all nodes. */
   readonly directories: readonly string[]
-  /** How much is written; the disk is looked at in so many even steps. */
+  /** Bytes to write. Disk use is sampled `samples` times at even intervals. */
   readonly totalBytes: number
   readonly samples: number
   readonly keys: number
@@ -23,9 +23,9 @@ export interface CurveOptions {
 
 export interface CurvePoint {
   readonly seconds: number
-  /** Keys and values that clients wrote so far. */
+  /** Key and value bytes written so far. */
   readonly writtenBytes: number
-  /** What is left of it when all superseded versions are dropped. */
+  /** Size of the latest versions of all keys. */
   readonly liveBytes: number
   readonly diskBytes: readonly number[]
 }
@@ -34,7 +34,7 @@ const LANES = 64
 const KEY_BYTES = 16
 const COMPACT_MS = 1000
 
-/** Overwrites until so much is written. */
+/** Overwrites keys until `totalBytes` are written. */
 export async function diskCurve(options: CurveOptions): Promise<CurvePoint[]> {
   const client = connect({ endpoints: [options.endpoint] })
   const writer = new Overwriter(client, options)
@@ -60,7 +60,7 @@ class Overwriter {
   constructor(client: PlasmaClient, options: CurveOptions) {
     this.#client = client
     this.#options = options
-    // What compresses well would flatter the figure.
+    // Compressible values would understate disk use.
     this.#noise = randomBytes(2 * options.valueBytes)
   }
 
@@ -109,7 +109,7 @@ function bytesIn(directory: string): number {
   return bytes
 }
 
-/** On three nodes with default limits. */
+/** Runs the workload on three nodes with default limits. */
 export async function measureDisk(contender: Contender, mebibytes: number): Promise<CurvePoint[]> {
   const [leader] = await leaderFirst(contender)
   return diskCurve({

@@ -1,10 +1,10 @@
-/** Prepared gRPC requests to etcd's API: one message behind its five-byte prefix, ready to be posted again and again. */
+/** Pre-encoded etcd requests, each with its five-byte gRPC prefix. */
 
 import { Compare, PutRequest, RangeRequest, TxnRequest } from '../src/wire/proto/etcdserverpb/kv.ts'
 import { LeaseGrantRequest, LeaseKeepAliveRequest } from '../src/wire/proto/etcdserverpb/lease.ts'
 import { WatchCreateRequest, WatchRequest } from '../src/wire/proto/etcdserverpb/watch.ts'
 
-/** Decoded, it is a message whose fields all have their defaults. */
+/** Decodes to a message with all fields at their defaults. */
 const NOTHING = new Uint8Array(0)
 
 function framed(message: Uint8Array): Buffer {
@@ -29,7 +29,7 @@ export function getFrame(key: string, serializable: boolean): Buffer {
   return framed(RangeRequest.encode(request).finish())
 }
 
-/** `KV/Txn`: puts the key if it is there, as nearly all transactions compare something first. */
+/** `KV/Txn` that puts the key if it exists. Nearly all real transactions include a compare. */
 export function txnFrame(key: string, value: string): Buffer {
   const isThere: Compare = {
     ...Compare.decode(NOTHING),
@@ -48,7 +48,7 @@ export const grantFrame = (seconds: number): Buffer =>
 export const keepAliveFrame = (id: bigint): Buffer =>
   framed(LeaseKeepAliveRequest.encode({ ID: id }).finish())
 
-/** A watcher of one key, from now on. */
+/** Creates a watcher of one key at the current revision. */
 export function watchFrame(key: string): Buffer {
   const value = { ...WatchCreateRequest.decode(NOTHING), key: Buffer.from(key) }
   const requestUnion = { $case: 'createRequest', value } as const

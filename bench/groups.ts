@@ -1,4 +1,7 @@
-/** Many Raft groups on three nodes against one: the groups of a shard share their fsyncs. */
+/**
+ * `npm run bench -- groups`: compares many Raft groups with one, to show that the groups of a shard
+ * share fsyncs.
+ */
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,22 +12,22 @@ import { columns } from './report.ts'
 export interface GroupsRow {
   readonly groups: number
   readonly perSecond: number
-  /** Of all three nodes, per 1000 puts; absent where strace may not look. */
+  /** fsync calls of all three nodes per 1000 puts. Undefined if strace cannot attach. */
   readonly syncsPer1000: number | undefined
   /** Puts that were not acknowledged. */
   readonly failed: number
 }
 
-/** All groups together. */
+/** Total over all groups. */
 const PUTS = 10_000
 const AT_ONCE = 100
 
-/** The same number of puts, under way at the same time, spread over so many groups. */
+/** Spreads a fixed number of puts, at fixed concurrency, over `groups` groups. */
 export async function measureGroups(groups: number): Promise<GroupsRow> {
   const contender = await startPlasma(['debug.faults=true', `debug.groups=${groups - 1}`])
   try {
     const [leader] = (await leaderFirst(contender)) as [Member]
-    // Every group has a leader and a warm path.
+    // Warm up, and wait for every group to have a leader.
     await putIntoAll(leader, groups, 10 * groups)
     let failed = 0
     let seconds = 0
@@ -41,7 +44,7 @@ export async function measureGroups(groups: number): Promise<GroupsRow> {
   }
 }
 
-/** How many failed. */
+/** Returns the number of failed puts. */
 async function putIntoAll({ data }: Member, groups: number, puts: number): Promise<number> {
   const { http } = JSON.parse(readFileSync(join(data, 'ready.json'), 'utf8')) as { http: string }
   const each = `puts=${puts / groups}&at_once=${AT_ONCE / groups}`
@@ -55,7 +58,7 @@ export function renderGroups(rows: readonly GroupsRow[]): string {
   const lines = rows.map(({ groups, perSecond, syncsPer1000, failed }) => [
     String(groups),
     perSecond.toFixed(0),
-    syncsPer1000?.toFixed(0) ?? 'not seen',
+    syncsPer1000?.toFixed(0) ?? 'n/a',
     String(failed),
   ])
   const head = ['groups', 'puts/s', 'fsyncs per 1000 puts, three nodes', 'failed']

@@ -1,4 +1,4 @@
-/** The load: h2load posts one prepared gRPC request again and again, to either server the same. */
+/** Runs h2load, which repeatedly sends one pre-encoded gRPC request. */
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,13 +7,13 @@ import { runFile } from './processes.ts'
 
 export interface Load {
   readonly endpoint: string
-  /** Over TLS. */
+  /** Use TLS. */
   readonly secure: boolean
   /** `KV/Put`, without the package. */
   readonly method: string
   readonly frame: Buffer
   readonly connections: number
-  /** Requests under way on each connection. */
+  /** Concurrent requests per connection. */
   readonly streams: number
   readonly requests: number
 }
@@ -22,7 +22,7 @@ export interface LoadResult {
   readonly perSecond: number
   readonly meanMs: number
   readonly p99Ms: number
-  /** Responses that came whole with HTTP status 200; gRPC errors are among them. */
+  /** Complete responses with HTTP status 200, including gRPC errors. */
   readonly succeeded: number
   /** Bytes of response bodies. */
   readonly dataBytes: number
@@ -30,7 +30,7 @@ export interface LoadResult {
 }
 
 const MILLISECONDS: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1000 }
-const SCALE: Readonly<Record<string, number>> = { '': 1, K: 2 ** 10, M: 2 ** 20, G: 2 ** 30 }
+
 
 export async function runLoad(load: Load): Promise<LoadResult> {
   const directory = mkdtempSync(join(tmpdir(), 'plasma-bench-'))
@@ -40,7 +40,7 @@ export async function runLoad(load: Load): Promise<LoadResult> {
   const args = [
     ...['-n', load.requests, '-c', load.connections, '-m', load.streams, '-t', 1].map(String),
     ...['--log-file', log, '-d', body],
-    // In TLS clients of gRPC offer nothing else, and who does may get the pages of HTTP/1.1.
+    // Offer only h2, as gRPC clients do. Otherwise the server may select HTTP/1.1.
     ...['--npn-list', 'h2'],
     ...['-H', 'content-type: application/grpc', '-H', 'te: trailers'],
     `${load.secure ? 'https' : 'http'}://${load.endpoint}/etcdserverpb.${load.method}`,
@@ -53,7 +53,7 @@ export async function runLoad(load: Load): Promise<LoadResult> {
   }
 }
 
-/** Of a log's lines, which end with the microseconds that a request took. */
+/** Each log line ends with the request's latency in microseconds. */
 function p99Of(log: string): number {
   const took = Float64Array.from(log.trimEnd().split('\n'), (line) =>
     Number(line.slice(line.lastIndexOf('\t') + 1)),
@@ -64,7 +64,7 @@ function p99Of(log: string): number {
 function parse(output: string): Omit<LoadResult, 'p99Ms'> {
   const find = (pattern: RegExp): RegExpExecArray => {
     const found = pattern.exec(output)
-    if (found === null) throw new Error(`h2load printed nothing like ${pattern}:\n${output}`)
+    if (found === null) throw new Error(`the output of h2load does not match ${pattern}:\n${output}`)
     return found
   }
   const [, seconds, secondsUnit, perSecond] = find(/finished in ([\d.]+)(us|ms|s), ([\d.]+) req\/s/)
@@ -76,7 +76,7 @@ function parse(output: string): Omit<LoadResult, 'p99Ms'> {
     perSecond: Number(perSecond),
     meanMs: Number(mean) * (MILLISECONDS[unit as string] as number),
     succeeded: Number(succeeded),
-    dataBytes: Number(data) * (SCALE[''] as number),
+    dataBytes: Number(data),
     seconds: (Number(seconds) * (MILLISECONDS[secondsUnit as string] as number)) / 1000,
   }
 }

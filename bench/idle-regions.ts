@@ -1,4 +1,7 @@
-/** Thousands of regions that nobody uses: what a node pays for them at rest, and how soon any of them takes a write. */
+/**
+ * `npm run bench -- regions`: measures the cost of thousands of idle regions and the latency of the
+ * first write to one.
+ */
 
 import { connect, type FlareClient } from '../src/client/flaredb/index.ts'
 import { startPlasma } from './contenders.ts'
@@ -9,21 +12,21 @@ import { columns } from './report.ts'
 
 export interface IdleRegions {
   readonly regions: number
-  /** Of one core, on the busiest node. */
+  /** Fraction of one core used by the busiest node while idle. */
   readonly restShare: number
-  /** Of the largest node. */
+  /** RSS of the largest node. */
   readonly restBytes: number
-  /** Of one write into each of some regions drawn at random, in order. */
+  /** Sorted latencies of single writes to randomly chosen regions. */
   readonly writeMs: readonly number[]
-  /** Of those writes. */
+  /** Number of those writes that failed. */
   readonly failed: number
 }
 
 const NAMESPACE = 'idle'
-/** Regions that one order to split makes. */
+/** Regions created by one split request. */
 const PARTS = 200
 const SPLIT_MS = 600_000
-/** Until regions sleep and the driver has nothing left to move. */
+/** Time for regions to quiesce and the placement driver to finish balancing. */
 const SETTLE_MS = 60_000
 const REST_MS = 30_000
 const DRAWN = 100
@@ -50,7 +53,7 @@ export async function measureIdleRegions(regions: number): Promise<IdleRegions> 
   }
 }
 
-/** From the left: what is right of the cuts keeps the id, and is cut next. */
+/** Splits from left to right. The rightmost region keeps the ID and is split next. */
 async function cut(flare: FlareClient, regions: number): Promise<void> {
   await patiently(() => flare.admin.createNamespace(NAMESPACE, 'strong'))
   const count = async () => (await regionsOf(flare, NAMESPACE)).length
@@ -88,7 +91,7 @@ export function renderIdleRegions(row: IdleRegions): string {
   const { regions, restShare, restBytes, writeMs, failed } = row
   const median = writeMs[Math.floor(writeMs.length / 2)] ?? 0
   return columns([
-    ['regions', 'of a core at rest', 'memory MB', 'first write, median ms', 'worst ms', 'failed'],
+    ['regions', 'idle CPU', 'memory MB', 'first write, median ms', 'worst ms', 'failed'],
     [
       String(regions),
       `${(restShare * 100).toFixed(1)} %`,

@@ -1,4 +1,4 @@
-/** Lines over time as an SVG that reads well on light and dark pages. */
+/** Renders an SVG line chart that is legible on light and dark backgrounds. */
 
 export interface Line {
   readonly name: string
@@ -50,7 +50,7 @@ ${[...grid, ...drawn].join('\n')}
 
 const shown = (value: number): string => String(Number(value.toPrecision(3)))
 
-/** To 1, 2 or 5 times a power of ten, so that the ticks are even numbers. */
+/** Rounds up to a value that gives round tick labels. */
 function roundUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(Math.max(value, 1e-9)))
   return power * ([1, 1.5, 2, 2.5, 3, 4, 5, 7.5, 10].find((step) => step * power >= value) ?? 10)

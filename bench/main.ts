@@ -1,7 +1,6 @@
 /**
- * `npm run bench -- chainfire [--vs etcd] [--quick]`, `-- flaredb [--quick]`, `-- iam [--quick]`, `-- groups`,
- * `-- regions`, `-- disk`, `-- threads`, `-- memory`.
- * Tables on a terminal, JSON when piped. Needs h2load and etcdctl; strace if syncs are to be counted.
+ * Entry point of `plasma bench`. Prints tables on a terminal and JSON when piped. Requires h2load
+ * and etcdctl, and strace to count fsyncs.
  */
 
 import { existsSync, writeFileSync } from 'node:fs'
@@ -19,16 +18,16 @@ import { measureIdleRegions, renderIdleRegions } from './idle-regions.ts'
 import { measureMemory, memoryCells, memoryChart, renderMemory } from './memory.ts'
 import { measureThreads, renderThreads, threadsCells } from './threads.ts'
 
-const USAGE = `plasma bench chainfire [--vs etcd] [--quick] [--set key=value]   all that Chainfire does, alone or beside etcd
-  [--rows ${PARTS.join(',')}]              a part of it
-  [--rounds N]                                                       all of it so often, and the medians
-plasma bench flaredb [--quick] [--regions 4,16] [--set key=value]  all that FlareDB does, beside Redis, etcd and bare stores
-  [--rows ${allOperations.join(',')}]                a part of it
-plasma bench iam [--quick]                                        decisions, beside Cedar and Casbin, and over gRPC
-plasma bench threads [--quick]                                    1, 2 and 4 worker threads, on one core and more
-plasma bench memory [--minutes N] [--svg FILE]                    what nodes take while an hour of load goes by
-plasma bench groups                                               100 Raft groups against one
-plasma bench regions [--count N]                                  5000 regions at rest, and their first writes
+const USAGE = `plasma bench chainfire [--vs etcd] [--quick] [--set key=value]   Chainfire workloads, optionally compared with etcd
+  [--rows ${PARTS.join(',')}]              run only these workloads
+  [--rounds N]                                                       repeat N times and report medians
+plasma bench flaredb [--quick] [--regions 4,16] [--set key=value]  FlareDB workloads, compared with Redis, etcd and LevelDB
+  [--rows ${allOperations.join(',')}]                run only these workloads
+plasma bench iam [--quick]                                        authorization, compared with Cedar and Casbin, and over gRPC
+plasma bench threads [--quick]                                    1, 2 and 4 worker threads, on one or more cores
+plasma bench memory [--minutes N] [--svg FILE]                    memory use under sustained load (default: one hour)
+plasma bench groups                                               100 Raft groups compared with one
+plasma bench regions [--count N]                                  cost and first-write latency of idle regions (default: 5000)
 plasma bench disk [--mib N]                                        disk use under overwrites`
 
 const FLAGS = {
@@ -69,7 +68,7 @@ export async function main([bench, ...args]: readonly string[]): Promise<number>
   }
   const measure = BENCHES.get(bench)
   if (measure === undefined) {
-    console.error(`there is no bench «${bench}»\n\n${USAGE}`)
+    console.error(`unknown benchmark "${bench}"\n\n${USAGE}`)
     return 1
   }
   const missing = ['h2load', 'etcdctl'].filter((program) => !existsSync(`/usr/bin/${program}`))
@@ -83,7 +82,7 @@ async function benchChainfire(flags: Flags): Promise<number> {
   const parts = rowsOf(flags, PARTS)
   if (parts === undefined) return 1
   if (sets.some((set) => /noSync=true/.test(set))) {
-    console.error('\u001b[31munsafe.noSync is on: these figures wait for no disk\u001b[39m')
+    console.error('\u001b[31munsafe.noSync is on: these results do not include fsync\u001b[39m')
   }
   const measured = await measureChainfire({
     vsEtcd: flags.vs === 'etcd',
@@ -109,7 +108,7 @@ async function benchFlare(flags: Flags): Promise<number> {
 }
 
 async function benchIam(flags: Flags): Promise<number> {
-  // What it is compared with comes with a clone, not with the package.
+  // Imported lazily: Cedar and Casbin are dev dependencies, absent from the published package.
   const { measureIam } = await import('./iam/run.ts')
   const { engineCells, isSound, renderIam } = await import('./iam/report.ts')
   const figures = await measureIam(flags.quick ?? false, (row) =>
@@ -119,7 +118,7 @@ async function benchIam(flags: Flags): Promise<number> {
   return isSound(figures) ? 0 : 1
 }
 
-/** Undefined: they are none, and it has been said. */
+/** Prints an error and returns undefined if the flags are invalid. */
 function flagsOf(args: readonly string[]): Flags | undefined {
   try {
     const flags = parseFlags(args)
@@ -127,10 +126,10 @@ function flagsOf(args: readonly string[]): Flags | undefined {
       const given = name === 'regions' ? flags[name]?.split(',') : [flags[name] ?? '1']
       const wrong = given?.find((number) => !(Number(number) > 0))
       if (wrong !== undefined) {
-        throw new Error(`--${name} takes a number above 0, not «${wrong}»`)
+        throw new Error(`--${name} must be a positive number, not "${wrong}"`)
       }
     }
-    if (flags.vs !== undefined && flags.vs !== 'etcd') throw new Error('--vs takes etcd')
+    if (flags.vs !== undefined && flags.vs !== 'etcd') throw new Error('--vs supports only etcd')
     return flags
   } catch (error) {
     console.error(`${(error as Error).message}\n\n${USAGE}`)
@@ -138,12 +137,15 @@ function flagsOf(args: readonly string[]): Flags | undefined {
   }
 }
 
-/** The rows that are asked for, or all. Undefined: there are none like that, and it has been said. */
+/**
+ * Returns the workloads that `--rows` selects, by default all. Prints an error and returns
+ * undefined for an unknown name.
+ */
 function rowsOf<Row extends string>(flags: Flags, all: readonly Row[]): readonly Row[] | undefined {
   const asked = flags.rows?.split(',') ?? all
   const unknown = asked.filter((row) => !all.some((known) => known === row))
   if (unknown.length === 0) return all.filter((row) => asked.includes(row))
-  console.error(`there are no rows «${unknown.join(', ')}»: ${all.join(', ')}`)
+  console.error(`unknown rows "${unknown.join(', ')}"; choose from ${all.join(', ')}`)
   return undefined
 }
 

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- memory [--minutes N] [--svg FILE]`: what three nodes take while clients put, watch and keep leases alive
- * without a pause. History is compacted as it grows, so memory must level off.
+ * `npm run bench -- memory [--minutes N] [--svg FILE]`: samples the memory of three nodes under
+ * continuous puts, watches and keep-alives. History is compacted, so memory must level off.
  */
 
 import { type Contender, leaderFirst, type Member, startPlasma } from './contenders.ts'
@@ -11,11 +11,11 @@ import { columns } from './report.ts'
 
 export interface MemoryPoint {
   readonly minutes: number
-  /** Puts, events and leases kept alive so far. */
+  /** Total puts, events and keep-alives so far. */
   readonly operations: number
-  /** Of each node; those that lead last are not told apart. */
+  /** RSS of each node. */
   readonly bytes: readonly number[]
-  /** Loads that broke off so far, as they do when a node is not given a processor for seconds. */
+  /** Rounds aborted so far. This happens when a node is starved of CPU for seconds. */
   readonly broken: number
 }
 
@@ -58,7 +58,7 @@ export async function measureMemory(
   }
 }
 
-/** Some of everything; how much was done. */
+/** Runs each workload once and returns the number of operations. */
 async function round(
   contender: Contender,
   load: LoadProcess,
@@ -82,7 +82,7 @@ async function round(
   return PUTS + 50 * 100 + 2_000
 }
 
-/** How much more the nodes take in the last quarter than in the second one: the first is for warming up. */
+/** Relative growth of memory from the second quarter to the last. The first quarter is warm-up. */
 export function growthOf(points: readonly MemoryPoint[]): number {
   const quarter = points.length / 4
   const mean = (from: number, to: number): number => {
@@ -123,7 +123,7 @@ export const memoryCells = ({ minutes, operations, bytes, broken }: MemoryPoint)
   `${minutes.toFixed(1)} min`,
   `${operations} operations`,
   ...bytes.map(mebibytes),
-  ...(broken > 0 ? [`${broken} broken off`] : []),
+  ...(broken > 0 ? [`${broken} aborted`] : []),
 ]
 
 const mebibytes = (bytes: number): string => (bytes / 2 ** 20).toFixed(0)

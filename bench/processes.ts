@@ -1,4 +1,4 @@
-/** Processes under measurement: started, watched, ended, and what the kernel counted for them. */
+/** Starts and stops measured processes, and reads their resource use from /proc. */
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,7 +12,7 @@ export const runFile = promisify(execFile)
 export const sleep = (ms: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Starts a process and waits for the line that says it is ready. */
+/** Starts a process and waits for an output line that matches `ready`. */
 export async function startProcess(
   program: string,
   args: readonly string[],
@@ -28,7 +28,7 @@ export async function startProcess(
     }
     for (const stream of [child.stdout, child.stderr]) createInterface(stream).on('line', take)
     child.once('exit', (code) =>
-      reject(new Error(`${program} ended with ${code}:\n${recent.join('\n')}`)),
+      reject(new Error(`${program} exited with code ${code}:\n${recent.join('\n')}`)),
     )
   })
   const kill = (): boolean => child.kill('SIGKILL')
@@ -60,7 +60,7 @@ export async function freePorts(count: number): Promise<number[]> {
 
 const TICKS_PER_SECOND = 100
 
-/** Seconds of processor time, of all threads, in user and kernel mode. */
+/** User and system CPU time of all threads, in seconds. */
 export function cpuSeconds(pid: number): number {
   return secondsIn(readFileSync(`/proc/${pid}/stat`, 'utf8'))
 }
@@ -76,7 +76,7 @@ export interface ThreadTime {
   readonly seconds: number
 }
 
-/** The same for each thread that there is now. */
+/** CPU time of each running thread. */
 export function threadTimes(pid: number): ThreadTime[] {
   const tasks = `/proc/${pid}/task`
   return readdirSync(tasks).flatMap((id) => {
@@ -84,13 +84,13 @@ export function threadTimes(pid: number): ThreadTime[] {
       const name = readFileSync(`${tasks}/${id}/comm`, 'utf8').trim()
       return [{ id, name, seconds: secondsIn(readFileSync(`${tasks}/${id}/stat`, 'utf8')) }]
     } catch {
-      // It ended meanwhile.
+      // The thread has exited.
       return []
     }
   })
 }
 
-/** Resident memory now, and the most it ever was, in bytes. */
+/** Current and peak RSS in bytes. */
 export function memoryOf(pid: number): { now: number; peak: number } {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8')
   const field = (name: string): number =>
@@ -98,7 +98,9 @@ export function memoryOf(pid: number): { now: number; peak: number } {
   return { now: field('VmRSS'), peak: field('VmHWM') }
 }
 
-/** Counts fsync and fdatasync calls while `work` runs; undefined where strace may not look. */
+/**
+ * Counts fsync and fdatasync calls while `work` runs. Returns undefined if strace cannot attach.
+ */
 export async function countSyncs(
   pids: readonly number[],
   work: () => Promise<void>,
@@ -109,7 +111,7 @@ export async function countSyncs(
   let calls = 0
   let refused = false
   createInterface(strace.stderr).on('line', (line) => {
-    // A call that another thread interrupts is printed twice; its beginning counts.
+    // strace prints an interrupted call in two lines; count only the first.
     if (/\bf(data)?sync\(/.test(line)) calls++
     if (/Operation not permitted|attach:/.test(line)) refused = true
   })

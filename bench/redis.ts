@@ -1,4 +1,7 @@
-/** Debian's Redis as one unreplicated server that syncs before it answers, driven by its own benchmark. */
+/**
+ * Baseline for eventual writes: one Redis server with `appendfsync always`, driven by
+ * redis-benchmark.
+ */
 
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
@@ -10,7 +13,7 @@ export interface RedisRow {
   readonly perSecond: number
   readonly cpuSeconds: number
   readonly memoryBytes: number
-  /** Why the row does not count; empty if it does. */
+  /** Why the result is invalid, or empty if it is valid. */
   readonly void: string
 }
 
@@ -38,7 +41,7 @@ export class Redis {
     return new Redis(directory, port, child)
   }
 
-  /** SETs of so many bytes from 50 connections, `pipeline` of them at once on each. */
+  /** Sends `count` SETs of `bytes` each over 50 connections, with the given pipeline depth. */
   async sets(count: number, keys: number, bytes: number, pipeline: number): Promise<RedisRow> {
     const pid = this.#child.pid ?? 0
     const before = await this.#setsDone()
@@ -50,9 +53,9 @@ export class Redis {
     ])
     const spent = cpuSeconds(pid) - cpuBefore
     const done = (await this.#setsDone()) - before
-    // "test","rps",… and below "SET","72000.00",…
+    // The CSV has a header line, then "SET","72000.00",...
     const perSecond = Number(/^"SET","([\d.]+)"/m.exec(stdout)?.[1])
-    const wrong = done === count ? '' : `${count} SETs, yet the server counts ${done}`
+    const wrong = done === count ? '' : `sent ${count} SETs, but the server counted ${done}`
     return {
       perSecond,
       cpuSeconds: spent,

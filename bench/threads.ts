@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- threads`: the same three nodes with 1, 2 and 4 worker threads, on one core and on more. What each
- * thread of the leader takes for a put or get says how far more cores would carry: the busiest one is the bound.
+ * `npm run bench -- threads`: runs three nodes with 1, 2 and 4 worker threads on one or more cores.
+ * The CPU time per operation of the leader's busiest thread bounds the throughput on more cores.
  */
 
 import { availableParallelism } from 'node:os'
@@ -16,15 +16,15 @@ export interface ThreadsRow {
   readonly shards: number
   readonly operation: string
   readonly perSecond: number
-  /** Of the leader, for each operation. */
+  /** The leader's CPU time per operation. */
   readonly micros: {
     readonly main: number
     readonly busiestWorker: number
     readonly allWorkers: number
-    /** Of V8 and libuv. */
+    /** V8 and libuv threads. */
     readonly others: number
   }
-  /** Why the row does not count; empty if it does. */
+  /** Why the result is invalid, or empty if it is valid. */
   readonly void: string
 }
 
@@ -99,11 +99,11 @@ const HEAD = [
     'cores',
     'workers',
     'operation',
-    'a second',
-    'µs of the main thread',
-    'of the busiest worker',
+    'ops/s',
+    'main thread µs',
+    'busiest worker µs',
   ],
-  ...['of all workers', 'of V8 and libuv', 'a second, had each thread a core'],
+  ...['all workers µs', 'V8 and libuv µs', 'projected ops/s, one core per thread'],
 ]
 
 export const renderThreads = (rows: readonly ThreadsRow[]): string =>
@@ -112,7 +112,7 @@ export const renderThreads = (rows: readonly ThreadsRow[]): string =>
 export function threadsCells(row: ThreadsRow): string[] {
   const { cores, shards, operation, perSecond, micros } = row
   const head = [String(cores), String(shards), operation]
-  if (row.void !== '') return [...head, 'void:', row.void, '', '', '', '']
+  if (row.void !== '') return [...head, 'invalid:', row.void, '', '', '', '']
   const { main, busiestWorker, allWorkers, others } = micros
   const bound = 1e6 / Math.max(main, busiestWorker)
   const times = [main, busiestWorker, allWorkers, others].map((each) => each.toFixed(1))

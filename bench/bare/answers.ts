@@ -1,6 +1,6 @@
 /**
- * A server that answers each gRPC call with the same bytes at once and does nothing else: what is slow with it is the
- * machine, the load generator or the sockets, not what is measured beside it.
+ * Baseline gRPC server that returns an empty response to every call. It measures the cost of the
+ * machine, the load generator and the sockets.
  */
 
 import { createServer, type Socket } from 'node:net'
@@ -12,7 +12,7 @@ const Flag = { endStream: 0x1, ack: 0x1, endHeaders: 0x4 } as const
 
 const STATUS_200 = Buffer.from([0x88])
 const TRAILERS = Buffer.from([0x00, 11, ...Buffer.from('grpc-status'), 1, 0x30])
-/** Of the connection, for as long as a run takes. */
+/** A connection window large enough for any run. */
 const CREDIT = Buffer.from([0x7f, 0xff, 0, 0])
 const EMPTY_MESSAGE = Buffer.alloc(5)
 

@@ -1,4 +1,4 @@
-/** The same rows in a bare classic-level, read by `nextv` in this process: the most that reading them can be. */
+/** Baseline for scans: reads the same rows directly from classic-level with `nextv`. */
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,17 +10,17 @@ import { decimal } from '../load/template.ts'
 
 export interface BareScan {
   readonly rows: number
-  /** Rows a second, one iterator from end to end. */
+  /** Rows per second with one iterator for the full scan. */
   readonly perSecond: number
-  /** Rows a second where each page opens an iterator of its own, as whoever keeps nothing between calls must. */
+  /** Rows per second with a new iterator per page, as a stateless server needs. */
   readonly pagedPerSecond: number
 }
 
 const FILL_ROWS = 1000
-/** Else `nextv` gives fewer rows than it is asked for. */
+/** With the default high-water mark, `nextv` returns fewer rows than requested. */
 const WHOLE_PAGES = { fillCache: false, highWaterMarkBytes: 4 * 1024 * 1024 } as const
 
-/** `page`: rows of one `nextv`. */
+/** `page` is the number of rows per `nextv` call. */
 export async function measureBareScan(keys: number, page: number, rows: number): Promise<BareScan> {
   const directory = mkdtempSync(join(tmpdir(), 'plasma-bench-'))
   const database = new ClassicLevel<Bytes, Bytes>(directory, {
@@ -59,7 +59,7 @@ async function fill(database: ClassicLevel<Bytes, Bytes>, keys: number): Promise
   }
 }
 
-/** Rows of a page that begins anywhere. */
+/** Reads one page at a pseudo-random position and returns its row count. */
 async function onePage(
   database: ClassicLevel<Bytes, Bytes>,
   number: number,
@@ -73,7 +73,7 @@ async function onePage(
   return length
 }
 
-/** Rows from end to end. */
+/** Scans all rows and returns their count. */
 async function once(database: ClassicLevel<Bytes, Bytes>, page: number): Promise<number> {
   const iterator = database.iterator(WHOLE_PAGES)
   try {

@@ -1,7 +1,7 @@
 /**
- * One of three processes that do what a replicated write cannot do without: blocks of rows go over hyperswarm links
- * to the other two, each writes them to classic-level in synced batches and acknowledges, and a block counts once a
- * majority has it on disk. No Raft, no versions, no doors: the blocks are made here, as many on each of the three.
+ * One of three processes that do the minimum work of a replicated write. Each generates blocks of
+ * rows and sends them to the other two, which write them to classic-level in synced batches and
+ * acknowledge. A block completes once it is durable on a majority. There is no Raft, MVCC or gRPC.
  */
 
 import { ClassicLevel } from 'classic-level'
@@ -15,16 +15,16 @@ import { keyAt, keyOf, valueText } from '../load/loads.ts'
 import { decimal } from '../load/template.ts'
 
 export interface WriterJob {
-  /** To be made here. */
+  /** Number of blocks to generate. */
   readonly blocks: number
-  /** Of one block. */
+  /** Rows per block. */
   readonly rows: number
   readonly keys: number
-  /** Blocks of this process under way. */
+  /** Maximum blocks in flight. */
   readonly window: number
 }
 
-/** Bytes of one synced batch, as a shard's. */
+/** Size limit of a synced batch, the same as a shard's. */
 const BATCH_BYTES = 1024 * 1024
 const KEY_BYTES = keyAt(0).length
 const VALUE_BYTES = valueText(decimal(0), decimal(0)).length
@@ -32,7 +32,7 @@ const ROW_BYTES = KEY_BYTES + VALUE_BYTES
 const HEAD_BYTES = 5
 const BLOCK = 0
 const ACK = 1
-/** The links drop what does not fit their queue. */
+/** Retry delay for a frame dropped because the link's queue was full. */
 const AGAIN_MS = 1
 
 type Row = readonly [key: Bytes, value: Bytes]
@@ -56,7 +56,7 @@ class Writer {
     if (!this.#writing) void this.#write()
   }
 
-  /** One batch at a time; what comes meanwhile shares the next. */
+  /** Group commit: blocks that arrive during a write share the next batch. */
   async #write(): Promise<void> {
     this.#writing = true
     while (this.#queue.length > 0) {
@@ -176,7 +176,7 @@ async function main([name, port, directory, ...others]: readonly string[]): Prom
   let feeder: Feeder | undefined
   const links = await openSwarmLinks({
     cluster: 'bare',
-    secrets: ['a secret of the bench'],
+    secrets: ['benchmark cluster secret'],
     node: nodeName(name as string),
     identity: createIdentity(),
     shards: 0,

@@ -1,4 +1,7 @@
-/** Three bare writers (`writer.ts`) as one measurement: the most that three synced copies of each block can be. */
+/**
+ * Baseline for batch writes: runs three `writer.ts` processes and measures their combined
+ * throughput.
+ */
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,9 +15,9 @@ import type { WriterJob } from './writer.ts'
 export interface BareWrites {
   readonly blocks: number
   readonly perSecond: number
-  /** Of all three. */
+  /** Total of all three processes. */
   readonly cpuSeconds: number
-  /** The largest. */
+  /** RSS of the largest process. */
   readonly memoryBytes: number
 }
 
@@ -48,7 +51,7 @@ export class BareWriters {
     return new BareWriters(directory, children)
   }
 
-  /** `job`: of all three together. */
+  /** Divides `job` evenly among the processes. */
   async run(job: WriterJob): Promise<BareWrites> {
     const pids = this.#children.map(({ pid }) => pid ?? 0)
     const cpu = (): number => pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0)

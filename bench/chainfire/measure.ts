@@ -1,6 +1,7 @@
 /**
- * One row: the load, the processor time of all nodes beside it, and whether the store agrees. The revision must have
- * grown by exactly the puts, gets give the value, grants are leases.
+ * Measures one result row: runs the load, records the nodes' CPU time, and verifies the store. The
+ * revision must grow by exactly the number of puts, gets must return the value, and grants must
+ * create leases.
  */
 
 import { type Contender, leaseCount, type Member, readBack } from '../contenders.ts'
@@ -13,23 +14,23 @@ import type { Part, RowPlan } from './plan.ts'
 
 const KEY = 'bench/key'
 const LEASE_SECONDS = 600
-/** Puts that some watcher has not heard of. */
+/** Maximum puts that have not reached every watcher. */
 const PUTS_UNDER_WAY = 10
 
 export interface Row {
   readonly who: string
   readonly part: Part
   readonly name: string
-  /** Operations; events, for a watch. */
+  /** Operations per second, or events per second for a watch. */
   readonly perSecond: number
-  /** For a watch: until all have heard of a put. */
+  /** For a watch, the time until a put has reached every watcher. */
   readonly meanMs: number
   readonly p99Ms: number
-  /** Of all three nodes, for 100 000 of them. */
+  /** CPU time of all three nodes per 100,000 operations. */
   readonly cpuSeconds: number
-  /** Of the node under load, after the row. */
+  /** RSS of the loaded node after the run. */
   readonly memoryBytes: number
-  /** Why the row does not count; empty if it does. */
+  /** Why the result is invalid, or empty if it is valid. */
   readonly void: string
 }
 
@@ -42,12 +43,15 @@ export interface Place {
 
 interface Driven extends Pick<Row, 'perSecond' | 'meanMs' | 'p99Ms'> {
   readonly seconds: number
-  /** Answers, as far as the load itself can tell; the rest is the store's to say. */
+  /**
+   * Responses that the load generator saw as successful. `validate` checks the rest against the
+   * store.
+   */
   readonly succeeded: number
   readonly dataBytes: number
 }
 
-/** What the store says of itself. */
+/** The state of the store before or after a run. */
 interface Seen {
   readonly revision: number
   readonly value: string
@@ -128,22 +132,22 @@ const CALLS = {
 function verdict(plan: RowPlan, driven: Driven, before: Seen, after: Seen): string {
   const { operation, requests } = plan
   if (driven.succeeded !== requests) {
-    return `${requests - driven.succeeded} of ${requests} requests got no answer`
+    return `${requests - driven.succeeded} of ${requests} requests failed`
   }
   const grown = after.revision - before.revision
   const granted = after.leases - before.leases
   const writes = operation === 'put' || operation === 'txn put' || operation === 'watch'
-  if (grown !== (writes ? requests : 0)) return `${requests} × ${operation}, yet ${grown} revisions`
+  if (grown !== (writes ? requests : 0)) return `${requests} × ${operation} created ${grown} revisions`
   if (operation === 'lease grant') {
-    return granted === requests ? '' : `${requests} grants, yet ${granted} leases`
+    return granted === requests ? '' : `${requests} grants created ${granted} leases`
   }
   if (operation === 'lease keep-alive') return ''
   const value = valueText(plan)
   const isRight =
     plan.content === undefined ? after.value === value : after.value.length === value.length
-  if (!isRight) return 'the store holds another value than was put'
+  if (!isRight) return 'the stored value differs from the value written'
   const least = writes ? 0 : requests * value.length
   return driven.dataBytes >= least
     ? ''
-    : `${driven.dataBytes} bytes of answers, at least ${least} due`
+    : `received ${driven.dataBytes} response bytes, expected at least ${least}`
 }

@@ -1,4 +1,4 @@
-/** What is measured of Chainfire, in parts that can be asked for one by one. */
+/** The Chainfire workloads, grouped into parts that `--rows` selects. */
 
 import { CONTENTS, type Content } from '../load/contents.ts'
 
@@ -18,13 +18,13 @@ export interface RowPlan {
   readonly name: string
   readonly operation: Operation
   readonly connections: number
-  /** Under way on each connection. */
+  /** Concurrent requests per connection. */
   readonly streams: number
   readonly requests: number
   readonly valueBytes: number
-  /** Each put has another value; otherwise all have the same letter in theirs. */
+  /** If set, each put has a distinct value. Otherwise all values repeat one character. */
   readonly content?: Content
-  /** Of one key, on each stream, for a watch. */
+  /** For a watch, the number of watchers per stream. */
   readonly watchers: number
 }
 
@@ -72,7 +72,7 @@ const ROWS: Readonly<Record<Part, readonly RowPlan[]>> = {
   txn: [plan('txn put', 10, 10, 40_000), plan('txn put', 100, 10, 80_000)],
   lease: [plan('lease grant', 100, 10, 30_000), plan('lease keep-alive', 100, 10, 150_000)],
   watch: [
-    // As a fleet of clients has it, and as one client with many watchers.
+    // Many clients with one watcher each, then few clients with many watchers.
     plan('watch', 100, 10, 500, { name: 'watch 1000 streams×1', watchers: 1 }),
     plan('watch', 10, 1, 500, { name: 'watch 10 streams×100', watchers: 100 }),
   ],
@@ -83,7 +83,7 @@ const ROWS: Readonly<Record<Part, readonly RowPlan[]>> = {
   ],
 }
 
-/** `scale` shrinks the counts for a quick look. */
+/** `scale` multiplies the request counts. */
 export const plansOf = (part: Part, scale: number): readonly RowPlan[] =>
   ROWS[part].map((row) => ({ ...row, requests: Math.max(100, Math.round(row.requests * scale)) }))
 
@@ -95,9 +95,8 @@ const LONG_VALUES: readonly RowPlan[] = [
 ]
 
 /**
- * Before the first row, of each contender: connections between the nodes, the key itself, code compiled for many clients
- * and for one, and for the ways that long values take. A node that runs has its code optimized, and gets there within so
- * many puts.
+ * Workloads that run before measuring. They open the links, create the key, and let V8 optimize the
+ * paths for many clients, one client and large values.
  */
 export const warmUpOf = (part: Part): readonly RowPlan[] =>
   part === 'values' ? [...WARM_UP, ...LONG_VALUES] : WARM_UP

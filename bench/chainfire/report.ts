@@ -1,4 +1,4 @@
-/** All rows as tables, and what is to be reached beside etcd. */
+/** Formats the Chainfire results and compares them with the goals, which are relative to etcd. */
 
 import { columns } from '../report.ts'
 import type { Row } from './measure.ts'
@@ -10,17 +10,17 @@ interface Goal {
   /** The row's name. */
   readonly row: string
   readonly figure: (typeof FIGURES)[number]
-  /** Ratios to etcd: speeds are to be at least this, what is spent at most. */
+  /** Bounds on the ratio to etcd: `least` for throughput, `most` for latency and resource use. */
   readonly least?: number
   readonly most?: number
 }
 
 const UNITS: Readonly<Record<Goal['figure'], string>> = {
-  perSecond: 'a second',
+  perSecond: 'ops/s',
   meanMs: 'mean ms',
   p99Ms: 'p99 ms',
-  cpuSeconds: 'CPU s for 100 000',
-  memoryBytes: 'MB of the node',
+  cpuSeconds: 'CPU s/100k',
+  memoryBytes: 'node memory MB',
 }
 
 const atANode = (part: Part): readonly Goal[] => [
@@ -52,16 +52,16 @@ const GOALS: readonly Goal[] = [
 ]
 
 export interface Reached extends Goal {
-  /** Medians over the rounds, of the ratio as well. */
+  /** `etcd`, `plasma` and `ratio` are medians over the rounds. */
   readonly etcd: number
   readonly plasma: number
   readonly ratio: number
-  /** The ratio of each round, in order of size. */
+  /** The ratio of each round, sorted. */
   readonly ratios: readonly number[]
   readonly reached: boolean
 }
 
-/** Of the goals whose rows were measured, on both sides, and count. */
+/** Evaluates the goals that have valid results for both systems. */
 export function goalsOf({ rounds }: Measured): readonly Reached[] {
   return GOALS.flatMap((goal) => {
     const pairs = rounds.flatMap((rows) => {
@@ -90,7 +90,10 @@ function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] as number) + upper) / 2
 }
 
-/** One row for all rounds: medians of what counts, or void where none does. */
+/**
+ * Combines the rounds into the medians of the valid results. Returns an invalid row if there are
+ * none.
+ */
 function medianRow(rows: readonly Row[]): Row {
   const sound = rows.filter((row) => row.void === '')
   const [first] = sound
@@ -107,7 +110,7 @@ export function renderChainfire(measured: Measured): string {
   const { rounds, syncs } = measured
   const rows = rounds.flat()
   const tables = PARTS.filter((part) => rows.some((row) => row.part === part)).map((part) => {
-    const head = [part, '', 'a second', 'mean ms', 'p99 ms', 'CPU s/100k', 'memory MB']
+    const head = [part, '', 'ops/s', 'mean ms', 'p99 ms', 'CPU s/100k', 'memory MB']
     const here = rows.filter((row) => row.part === part)
     const names = [...new Set(here.map(({ name }) => name))]
     const lines = names.flatMap((name) =>
@@ -120,7 +123,7 @@ export function renderChainfire(measured: Measured): string {
   })
   const calls = Object.entries(syncs).map(([who, count]) => `${who} ${count.toFixed(0)}`)
   if (calls.length > 0) {
-    tables.push(`fsync calls of the leader for 10 000 puts: ${calls.join(', ')}`)
+    tables.push(`leader fsync calls per 10,000 puts: ${calls.join(', ')}`)
   }
   const goals = goalsOf(measured)
   if (goals.length > 0) tables.push(columns([GOAL_HEAD, ...goals.map(goalCells)]))
@@ -128,7 +131,7 @@ export function renderChainfire(measured: Measured): string {
 }
 
 function cellsOf(row: Row): string[] {
-  if (row.void !== '') return [row.name, row.who, 'void:', row.void, '', '', '']
+  if (row.void !== '') return [row.name, row.who, 'invalid:', row.void, '', '', '']
   return [
     row.name,
     row.who,
@@ -140,7 +143,7 @@ function cellsOf(row: Row): string[] {
   ]
 }
 
-const GOAL_HEAD = ['to reach', '', '', 'etcd', 'plasma', 'ratio', 'of rounds', 'goal', '']
+const GOAL_HEAD = ['workload', '', '', 'etcd', 'plasma', 'ratio', 'range', 'goal', '']
 
 function goalCells(goal: Reached): string[] {
   const { part, row, figure, etcd, plasma, ratio, ratios, least, most, reached } = goal

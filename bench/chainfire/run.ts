@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- chainfire`: both clusters stand side by side, and each row is measured of one and at once of the
- * other, who begins taking turns. What else runs on the machine so falls on both.
+ * `npm run bench -- chainfire`. Both clusters run side by side and each workload is measured on
+ * them back to back, in alternating order, so that background load affects both equally.
  */
 
 import { type Contender, leaderFirst, type Member, startEtcd, startPlasma } from '../contenders.ts'
@@ -10,23 +10,23 @@ import { measureRow, type Place, type Row } from './measure.ts'
 import { type Part, plansOf, type RowPlan, warmUpOf } from './plan.ts'
 
 export interface ChainfireOptions {
-  /** Beside etcd. */
+  /** Also measure etcd. */
   readonly vsEtcd: boolean
   readonly parts: readonly Part[]
-  /** Of the full counts. */
+  /** Multiplier for the request counts. */
   readonly scale: number
-  /** How often all rows are measured. */
+  /** Number of times to repeat all workloads. */
   readonly rounds: number
-  /** Keys of the nodes' config to set otherwise. */
+  /** Config overrides, `key=value`. */
   readonly sets: readonly string[]
-  /** Told of each row as soon as it is there. */
+  /** Called as each result becomes available. */
   readonly onRow: (row: Row) => void
 }
 
 export interface Measured {
   /** The rows of each round. */
   readonly rounds: readonly (readonly Row[])[]
-  /** Calls of each leader that wait for the disk, for 10 000 puts at 100×10; none where strace may not look. */
+  /** Each leader's fsync calls per 10,000 puts at 100×10. Empty if strace cannot attach. */
   readonly syncs: Readonly<Record<string, number>>
 }
 
@@ -36,7 +36,7 @@ export async function measureChainfire(options: ChainfireOptions): Promise<Measu
   const syncs: Record<string, number> = {}
   const loads = new Loads()
   try {
-    // TLS is a property of a port: those rows have clusters of their own.
+    // TLS is configured per port, so the TLS workloads need separate clusters.
     for (const secure of [false, true]) {
       const these = parts.filter((part) => (part === 'tls') === secure)
       if (these.length === 0) continue
@@ -60,7 +60,7 @@ export async function measureChainfire(options: ChainfireOptions): Promise<Measu
   return { rounds, syncs }
 }
 
-/** The clusters under measurement, and for what their nodes are warm. */
+/** Runs workloads on the clusters, warming up each node once. */
 class Field {
   #contenders: readonly Contender[]
   readonly #loads: Loads
@@ -88,7 +88,7 @@ class Field {
     return rows
   }
 
-  /** Who was measured first in a row is second in the next round. */
+  /** Reverses the order in which the clusters are measured. */
   turn(): void {
     this.#contenders = this.#contenders.toReversed()
   }

@@ -1,4 +1,4 @@
-/** Plasma's rows: Chainfire's puts and all that FlareDB does, on the same three nodes under the same load. */
+/** Runs the FlareDB workloads, and Chainfire puts for comparison, on one three-node cluster. */
 
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { type Contender, leaderFirst, type Member, readBack as readKey } from '../contenders.ts'
@@ -45,7 +45,7 @@ export class FlareBench {
     this.#flare.close()
   }
 
-  /** Every operation that is measured once, in a namespace that goes away again: connections stand, code is compiled. */
+  /** Runs each workload once in a temporary namespace to open connections and warm up the JIT. */
   async warm(): Promise<void> {
     await this.#inNamespace(4, async (target) => {
       for (const plan of [...this.#plans, CHAINFIRE_PUT])
@@ -58,7 +58,7 @@ export class FlareBench {
     if (this.#plans.length === 0) return rows
     await this.#inNamespace(regions, async (target, wrote) => {
       for (const plan of this.#plans) {
-        // What strong puts are held against is measured right before them.
+        // Measure the baseline for strong puts immediately before them.
         if (plan.operation === 'put') rows.push(await this.chainfire())
         const tag = this.#nextTag()
         const scaledPlan = scaled(plan, this.#scale)
@@ -68,14 +68,17 @@ export class FlareBench {
     return rows
   }
 
-  /** Puts of the same keys and values into Chainfire, by all nodes alike. */
+  /** Writes the same keys and values to Chainfire, spread over all nodes. */
   async chainfire(): Promise<Row> {
     const plan = scaled(CHAINFIRE_PUT, this.#scale)
     const shared = { contender: this.#contender, load: this.#load, tag: this.#nextTag() }
     return measureRow(await revisionTarget('chainfire', shared, true), plan)
   }
 
-  /** Batches at any replica, each of which answers once it has them on its own disk. */
+  /**
+   * Writes eventual batches to all replicas. Each replica responds once the batch is durable
+   * locally.
+   */
   async eventual(): Promise<Row> {
     const plan = scaled(EVENTUAL_PUT, this.#scale)
     const name = `bench-${this.#nextTag()}`
@@ -135,7 +138,7 @@ export class FlareBench {
     await run({ ...target, agrees: async () => '' }, wrote)
     const after = (await regionsOf(this.#flare, name)).length
     if (after !== regions)
-      console.error(`${name} split by itself: ${regions} regions became ${after}`)
+      console.error(`${name} split during the run: ${regions} regions became ${after}`)
     await this.#flare.admin.dropNamespace(name)
   }
 
@@ -145,7 +148,7 @@ export class FlareBench {
   }
 }
 
-/** A keyspace that counts its writes: etcd's, or Chainfire's. */
+/** A target that is verified by its revision count: etcd or Chainfire. */
 export async function revisionTarget(
   who: string,
   shared: Pick<Target, 'contender' | 'load' | 'tag'>,
@@ -157,9 +160,9 @@ export async function revisionTarget(
     const last = operations - 1
     const after = await readKey(leader, keyAt(keyOf(last, KEYS)))
     const grown = after.revision - before.revision
-    if (grown !== operations) return `${operations} puts, yet ${grown} revisions`
+    if (grown !== operations) return `${operations} puts created ${grown} revisions`
     const due = valueText(decimal(shared.tag), decimal(Math.floor(last / KEYS)))
-    return after.value === due ? '' : 'the store holds another value than was put'
+    return after.value === due ? '' : 'the stored value differs from the value written'
   }
   return { ...shared, who, namespace: '', regions: 0, status, agrees }
 }

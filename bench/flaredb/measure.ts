@@ -1,4 +1,4 @@
-/** One row: the load, the processor time of all nodes beside it, and whether the store agrees. */
+/** Measures one result row: runs the load, records the nodes' CPU time, and verifies the store. */
 
 import type { Contender } from '../contenders.ts'
 import type { Job } from '../load/generator.ts'
@@ -9,9 +9,9 @@ import { KEYS, type RowPlan } from './plan.ts'
 export interface Row {
   readonly who: string
   readonly operation: string
-  /** 0: has none. */
+  /** 0 for systems without regions. */
   readonly regions: number
-  /** Connections × operations under way on each. */
+  /** Connections × concurrent operations per connection. */
   readonly load: string
   readonly unit: string
   readonly perSecond: number
@@ -19,13 +19,13 @@ export interface Row {
   readonly rowsPerSecond: number
   readonly meanMs: number
   readonly p99Ms: number
-  /** Of all processes of the store, in microseconds for each row. */
+  /** CPU time of all server processes, in microseconds per row. */
   readonly cpuPerRow: number
-  /** Of the largest of them, after the row. */
+  /** RSS of the largest server process after the run. */
   readonly memoryBytes: number
-  /** Of a processor that the load generator took. */
+  /** Fraction of one core used by the load generator. */
   readonly generator: number
-  /** Why the row does not count; empty if it does. */
+  /** Why the result is invalid, or empty if it is valid. */
   readonly void: string
 }
 
@@ -36,9 +36,9 @@ export interface Target {
   readonly namespace: string
   readonly regions: number
   readonly tag: number
-  /** Whether the status of an answer can be read. */
+  /** Whether the generator can read this server's gRPC status. */
   readonly status: boolean
-  /** Why the store disagrees; empty if it does not. */
+  /** Checks the store after a run. Returns the discrepancy, or an empty string. */
   agrees(plan: RowPlan): Promise<string>
 }
 
@@ -80,7 +80,7 @@ const jobOf = (
   status,
 })
 
-/** A row that cannot be measured yet, and why. */
+/** A row without measurements, marked invalid with `why`. */
 export const voidRow = (who: string, plan: RowPlan, why: string): Row => ({
   who,
   operation: plan.operation,

@@ -1,4 +1,7 @@
-/** Namespaces of the bench: cut into regions, led by all nodes alike, filled, and read back after each row. */
+/**
+ * Prepares benchmark namespaces (splits them and balances their leaders) and verifies their
+ * contents after each run.
+ */
 
 import {
   connect,
@@ -18,14 +21,14 @@ const LOOK_MS = 50
 const READ_PAGE = 5000
 const CONVERGED_MS = 10_000
 
-/** What the last row wrote. */
+/** Describes the last write workload. */
 export interface Written {
   readonly tag: number
-  /** Writes of single keys, in all. */
+  /** Total number of single-key writes. */
   readonly accesses: number
 }
 
-/** Resolves once it has as many regions and each node leads its share. */
+/** Creates a namespace and waits until it has `regions` regions with evenly spread leaders. */
 export async function prepare(
   flare: FlareClient,
   { members }: Contender,
@@ -36,10 +39,13 @@ export async function prepare(
   await patiently(() => create(flare, name, mode))
   await until(async () => (await regionsOf(flare, name)).length === 1, `${name} has a region`)
   if (regions > 1) await cut(flare, name, regions)
-  await until(() => spread(flare, name, members), `all nodes lead regions of ${name} alike`)
+  await until(() => spread(flare, name, members), `the leaders of ${name} are balanced`)
 }
 
-/** One that is there already was made by a try whose answer got lost: no name is used twice. */
+/**
+ * Names are never reused, so `exists` means that an earlier attempt succeeded but its response was
+ * lost.
+ */
 async function create(flare: FlareClient, name: string, mode: ModeName): Promise<void> {
   try {
     await flare.admin.createNamespace(name, mode)
@@ -48,7 +54,7 @@ async function create(flare: FlareClient, name: string, mode: ModeName): Promise
   }
 }
 
-/** Whether each node leads its share; hands on what another is to lead. */
+/** Transfers misplaced leaders. Returns true if there were none. */
 async function spread(
   flare: FlareClient,
   name: string,
@@ -80,7 +86,10 @@ export async function regionsOf(flare: FlareClient, name: string) {
   return regions
 }
 
-/** Why what the namespace holds is not what was written last; empty if it is. */
+/**
+ * Checks that the namespace holds the values written last. Returns the discrepancy, or an empty
+ * string.
+ */
 export function readBack(flare: FlareClient, name: string, written: Written): Promise<string> {
   return compare(flare.namespace(name).scan({ limit: READ_PAGE }), written)
 }
@@ -93,24 +102,25 @@ async function compare(
   let row = 0
   let overtaken = 0
   for await (const { key, value } of rows) {
-    if (Buffer.from(key).toString() !== keyAt(row)) return `key ${row} is not there`
+    if (Buffer.from(key).toString() !== keyAt(row)) return `key ${row} is missing`
     const pass = passes[row] as number
     const held = Buffer.from(value).toString()
     const due = (of: number): boolean => held === valueText(decimal(tag), decimal(of))
     if (!due(pass)) {
-      // The end of one pass and the beginning of the next are under way together.
-      if (pass === 0 || !due(pass - 1)) return `${keyAt(row)} holds another value than was put`
+      // The end of one pass overlaps with the start of the next.
+      if (pass === 0 || !due(pass - 1)) return `${keyAt(row)} has an unexpected value`
       overtaken++
     }
     row++
   }
-  if (row !== KEYS) return `${row} keys, ${KEYS} due`
-  return 2 * overtaken > KEYS ? `${overtaken} keys hold the last value but one` : ''
+  if (row !== KEYS) return `found ${row} keys, expected ${KEYS}`
+  return 2 * overtaken > KEYS ? `${overtaken} keys have the value of the previous pass` : ''
 }
 
 /**
- * The same of an eventual namespace: soon all replicas hold the same, of every key a value of the row. Of which pass
- * is left open: whoever writes by way of several replicas and does not say what came before is ordered by their clocks.
+ * Waits until all replicas of an eventual namespace converge on values from this run. Any pass may
+ * win, because writes through different replicas without a causal token are ordered by the
+ * replicas' clocks.
  */
 export async function readBackSoon(
   { members }: Contender,
@@ -125,12 +135,12 @@ export async function readBackSoon(
     const apart = held.some((values) => values.join() !== first.join())
     if (first.length === KEYS && stray < 0 && !apart) return ''
     if (performance.now() > endMs)
-      return apart ? 'replicas differ' : `${keyAt(stray)} is not of the row`
+      return apart ? 'replicas differ' : `${keyAt(stray)} was not written by this run`
     await sleep(LOOK_MS)
   }
 }
 
-/** Of all keys in their order, as one node has them. */
+/** Reads all values from one node, in key order. */
 async function valuesAt({ endpoint }: Member, name: string): Promise<string[]> {
   const flare = connect({ endpoints: [endpoint] })
   try {
@@ -144,7 +154,7 @@ async function valuesAt({ endpoint }: Member, name: string): Promise<string[]> {
   }
 }
 
-/** Of each key, the last pass that wrote it. */
+/** Returns the last pass that wrote each key. */
 function passesOf(accesses: number): readonly number[] {
   const passes = new Array<number>(KEYS)
   for (let access = Math.max(0, accesses - KEYS); access < accesses; access++) {
@@ -160,12 +170,12 @@ export async function until(
 ): Promise<void> {
   const endMs = performance.now() + patienceMs
   while (!(await check())) {
-    if (performance.now() > endMs) throw new Error(`after ${patienceMs / 1000} s, not yet: ${what}`)
+    if (performance.now() > endMs) throw new Error(`timed out after ${patienceMs / 1000} s waiting until ${what}`)
     await sleep(LOOK_MS)
   }
 }
 
-/** A cluster that has just come up finds its driver first. */
+/** Retries FlareDB errors, which occur until a new cluster has elected its placement driver. */
 export async function patiently<T>(call: () => Promise<T>): Promise<T> {
   const endMs = performance.now() + PATIENCE_MS
   for (;;) {

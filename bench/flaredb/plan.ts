@@ -1,10 +1,10 @@
-/** Which rows there are, how much of each, and what they are to reach. */
+/** The FlareDB workloads and their goals. */
 
 import type { LoadSpec } from '../load/loads.ts'
 
 export const KEYS = 10_000
 export const REGIONS = [1, 4, 16, 64] as const
-/** Rows of a batch; writes of an eventual batch; rows of a page; writes of a transaction. */
+/** Keys per strong batch, eventual batch, scan page and transaction. */
 export const BATCH = 100
 export const EVENTUAL_BATCH = 16
 export const PAGE = 1000
@@ -16,16 +16,16 @@ export type Operation = (typeof OPERATIONS)[number]
 export interface RowPlan {
   readonly operation: Operation
   readonly kind: LoadSpec['kind']
-  /** Keys of one operation. */
+  /** Keys per operation. */
   readonly size: number
   readonly connections: number
   readonly streams: number
   readonly operations: number
-  /** What the unit of speed is. */
+  /** The unit in which throughput is reported. */
   readonly unit: string
 }
 
-/** Scans come first: they read what was loaded, one version of each key, as the bare rows are. */
+/** Scans run first, while each key has one version as in the baseline. */
 export const FLARE_ROWS: readonly RowPlan[] = [
   row('scan', 'scan', PAGE, [10, 2], 1500, 'pages'),
   row('get', 'get', 1, [100, 10], 60_000, 'gets'),
@@ -44,7 +44,7 @@ export const EVENTUAL_PUT: RowPlan = row(
   'batches',
 )
 
-/** Blocks under way between the bare writers, as many as batches are. */
+/** Blocks in flight between the baseline writers; equal to the batch workload's concurrency. */
 export const BARE_WINDOW = 96
 export const BARE_BLOCKS = 6000
 export const BARE_SCAN_ROWS = 1_000_000
@@ -62,7 +62,10 @@ function row(
   return { operation, kind, size, connections, streams, operations, unit }
 }
 
-/** As many passes over the keys as the scale leaves, at least one: what is read back must be known of every key. */
+/**
+ * Scales the operation count. Writes make at least one full pass, so that every key can be
+ * verified.
+ */
 export function scaled(plan: RowPlan, scale: number): RowPlan {
   const least = Math.ceil(KEYS / plan.size)
   const writes = plan.kind !== 'get' && plan.kind !== 'scan'
@@ -76,11 +79,11 @@ export interface Goal {
 }
 
 export const GOALS = {
-  batch: { name: 'batches of 100, 16 regions, to bare synced writers', least: 0.5 },
-  put: { name: "strong puts, 16 regions, to Chainfire's", least: 0.9 },
-  eventual: { name: "eventual puts in batches of 16 to Redis's single SETs", least: 1 },
-  scan: { name: 'rows scanned, 16 regions, to bare nextv', least: 0.5 },
-  spread: { name: 'puts with 64 regions to puts with 4', least: 1 },
+  batch: { name: 'batches of 100, 16 regions, vs bare synced writers', least: 0.5 },
+  put: { name: 'strong puts, 16 regions, vs Chainfire', least: 0.9 },
+  eventual: { name: 'eventual puts in batches of 16 vs single Redis SETs', least: 1 },
+  scan: { name: 'rows scanned, 16 regions, vs bare nextv', least: 0.5 },
+  spread: { name: 'puts with 64 regions vs 4 regions', least: 1 },
 } as const satisfies Readonly<Record<string, Goal>>
 
 export type GoalName = keyof typeof GOALS

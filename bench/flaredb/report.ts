@@ -1,4 +1,4 @@
-/** FlareDB's figures as a table with ratios and bars, for a terminal. */
+/** Formats the FlareDB results as a table, a bar chart and ratios. */
 
 import { columns } from '../report.ts'
 import type { Row } from './measure.ts'
@@ -8,7 +8,7 @@ export interface Ratio {
   readonly goal: GoalName
   readonly name: string
   readonly least: number
-  /** Undefined: one of the two rows does not count. */
+  /** Undefined if either result is missing or invalid. */
   readonly ratio: number | undefined
 }
 
@@ -21,19 +21,19 @@ export function renderFlare(rows: readonly Row[]): string {
 
 function table(rows: readonly Row[]): string {
   const head = [
-    ...['', 'who', 'regions', 'load', 'a second', 'rows/s', 'mean ms', 'p99 ms'],
-    ...['CPU µs/row', 'memory MB', 'generator'],
+    ...['', 'system', 'regions', 'load', 'ops/s', 'rows/s', 'mean ms', 'p99 ms'],
+    ...['CPU µs/row', 'memory MB', 'generator CPU'],
   ]
   return columns([head, ...rows.map(cells)])
 }
 
-/** One row as it comes. */
+/** Formats one row as a progress line. */
 export const renderRow = (row: Row): string => cells(row).filter(Boolean).join('  ')
 
 function cells(row: Row): string[] {
   const { operation, who, regions, load, unit } = row
   const begin = [operation, who, regions === 0 ? '' : String(regions), load]
-  if (row.void !== '') return [...begin, 'void:', row.void]
+  if (row.void !== '') return [...begin, 'invalid:', row.void]
   const known = (value: number, digits: number): string =>
     value === 0 ? '' : value.toFixed(digits)
   return [
@@ -48,7 +48,7 @@ function cells(row: Row): string[] {
   ]
 }
 
-/** Rows a second, of each operation against the fastest at it. */
+/** Charts rows per second relative to the fastest system for each operation. */
 function bars(rows: readonly Row[]): string {
   const counted = rows.filter((row) => row.void === '')
   const operations = [...new Set(counted.map(({ operation }) => operation))]
@@ -61,17 +61,17 @@ function bars(rows: readonly Row[]): string {
       '█'.repeat(Math.max(1, Math.round((BAR * row.rowsPerSecond) / most))),
     ])
   })
-  return columns([['', 'rows a second', ''], ...lines])
+  return columns([['', 'rows/s', ''], ...lines])
 }
 
 function ratioTable(ratios: readonly Ratio[]): string {
   const lines = ratios.map(({ name, least, ratio }) => [
     name,
-    ratio?.toFixed(2) ?? 'void',
+    ratio?.toFixed(2) ?? 'invalid',
     least.toFixed(1),
     ratio === undefined ? '' : ratio >= least ? 'reached' : 'missed',
   ])
-  return columns([['ratio', 'is', 'goal', ''], ...lines])
+  return columns([['ratio', 'measured', 'goal', ''], ...lines])
 }
 
 export function ratiosOf(rows: readonly Row[]): Ratio[] {
@@ -89,7 +89,7 @@ export function ratiosOf(rows: readonly Row[]): Ratio[] {
   }))
 }
 
-/** Mean rows a second of those that count. */
+/** Mean rows per second of the matching valid results. */
 function speed(
   rows: readonly Row[],
   who: string,

@@ -1,4 +1,4 @@
-/** The whole of `bench flaredb`: each contender in turn, never two at once. */
+/** `npm run bench -- flaredb`. Measures the systems one at a time. */
 
 import { type BareScan, measureBareScan } from '../bare/rows-scan.ts'
 import { BareWriters } from '../bare/writers.ts'
@@ -26,15 +26,15 @@ import {
 } from './plan.ts'
 
 export interface FlareBenchOptions {
-  /** Of the full counts. */
+  /** Multiplier for the operation counts. */
   readonly scale: number
-  /** Keys of the nodes' config to set otherwise. */
+  /** Config overrides, `key=value`. */
   readonly sets: readonly string[]
   /** Numbers of regions to measure. */
   readonly regions: readonly number[]
-  /** What to measure, each beside what it is held against. */
+  /** The operations to measure, each with its baseline. */
   readonly operations: readonly Operation[]
-  /** Told of each row as soon as it is there: a whole run takes minutes. */
+  /** Called as each result becomes available. */
   readonly onRow: (row: Row) => void
 }
 
@@ -59,7 +59,7 @@ export async function measureFlare(options: FlareBenchOptions): Promise<Row[]> {
     if (measures('batch')) take(await bareRow(scale))
     if (measures('put')) take(await etcdRow(load, scale))
     await plasmaRows(load, options, take)
-    // Once more: the machine may have become another one meanwhile.
+    // Repeat the baseline, because the machine's speed may have drifted.
     if (measures('batch')) take(await bareRow(scale))
   } finally {
     load.end()
@@ -80,7 +80,7 @@ async function redisRows(scale: number): Promise<Row[]> {
   })
   const pipelines = [1, REDIS_PIPELINE]
   if (!hasRedis()) {
-    const missing = 'there is no redis-server here: apt-get install redis-server'
+    const missing = 'redis-server is not installed: apt-get install redis-server'
     return pipelines.map((pipeline) => voidRow('redis', plan(pipeline), missing))
   }
   const redis = await Redis.start()
@@ -116,7 +116,7 @@ function scanRows({ perSecond, pagedPerSecond }: BareScan): Row[] {
     perSecond: rows / PAGE,
     rowsPerSecond: rows,
   })
-  return [row('bare nextv', perSecond), row('bare nextv, an iterator a page', pagedPerSecond)]
+  return [row('bare nextv', perSecond), row('bare nextv, one iterator per page', pagedPerSecond)]
 }
 
 async function bareRow(scale: number): Promise<Row> {

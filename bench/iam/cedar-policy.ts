@@ -1,7 +1,7 @@
 /**
- * Our policies in Cedar's language, and our questions as its entities and context: a second reading of docs/iam.md,
- * which shares no code with `src/core/iam`. What Cedar cannot say (ranges of keys, `?` in patterns, names amid
- * a text, circles of groups) is an error, or never asked.
+ * Translates IAM policies and requests to Cedar. This is an independent implementation of
+ * docs/iam.md that shares no code with `src/core/iam`. Features that Cedar cannot express (key
+ * ranges, `?` in patterns, variables inside a string, group cycles) throw or are never generated.
  */
 
 import { isIP } from 'node:net'
@@ -28,11 +28,14 @@ export interface CedarQuestion {
 }
 
 export class CedarPolicy {
-  /** By the id of the binding or guardrail each stands for; a narrowed token's by `token N`. */
+  /** Cedar policies by binding or guardrail ID, or by `token N` for a scoped token. */
   readonly texts: Readonly<Record<string, string>>
-  /** The groups that name a principal as a member. */
+  /** The groups that each principal is a direct member of. */
   readonly #groups = new Map<string, TypeAndId[]>()
-  /** Whether rules read it: what crosses to Cedar for nothing costs more than all rules. */
+  /**
+   * Whether any policy reads an attribute. Passing unused attributes to Cedar costs more than
+   * evaluation.
+   */
   readonly #isRead: (name: string) => boolean
 
   constructor(policy: Policy, ceilings: readonly (readonly Permission[])[] = []) {
@@ -48,7 +51,7 @@ export class CedarPolicy {
     }
   }
 
-  /** `token`: which of the ceilings the question comes with. */
+  /** `token` is the index of the permission ceiling that applies to the request. */
   question(asked: Asked, token?: number): CedarQuestion {
     const { org, project, kind, id } = asked.resource
     const places = placesOf({ org, project, resource: { kind, id } })
@@ -121,7 +124,10 @@ function guardrailText({ scope, kind, permissions }: Guardrail): string {
   return `forbid (principal, action, resource in ${placeText(scope)}) ${body};`
 }
 
-/** Both sorts of patterns mean what Cedar's `like` does, because an action always has three parts. */
+/**
+ * Action and resource patterns both match like Cedar's `like`, because an action always has three
+ * parts.
+ */
 function permits(permissions: readonly Permission[], ifUnknown: boolean): string {
   const texts = permissions.map(({ actions, resources, condition }) => {
     const parts = [
@@ -137,7 +143,10 @@ function permits(permissions: readonly Permission[], ifUnknown: boolean): string
 const holds = (condition: Condition, ifUnknown: boolean): string =>
   ifUnknown ? `!${certainly(condition, false)}` : certainly(condition, true)
 
-/** Cedar knows no third truth. So this says that a condition is known to hold, or known not to. */
+/**
+ * Cedar has no three-valued logic, so this builds an expression for "the condition is known to
+ * equal `truth`".
+ */
 function certainly(condition: Condition, truth: boolean): string {
   if ('not' in condition) return certainly(condition.not, !truth)
   if ('all' in condition) {
@@ -195,7 +204,7 @@ function testText(test: Test, truth: boolean): string {
   }
 }
 
-/** A text that names a value of the request, `${principal.id}`, is compared with that, if it is known. */
+/** A variable such as `${principal.id}` is compared by its value, if that is known. */
 function equalsText(key: string, text: string, truth: boolean): string {
   const sign = truth ? '==' : '!='
   const [, name] = /^\$\{([^}]*)\}$/.exec(text) ?? []
@@ -218,10 +227,10 @@ const principalUid = ({ kind, id }: PrincipalRef): TypeAndId => ({
 })
 const entityText = ({ type, id }: TypeAndId): string => `${type}::${quote(id)}`
 
-/** What is undefined is not named. */
+/** Allows explicit undefined fields. */
 type Named<T> = { readonly [K in keyof T]: T[K] | undefined }
 
-/** The places of a scope, itself first. */
+/** Returns a scope and its ancestors, innermost first. */
 function placesOf({ org, project, resource }: Named<Scope>): TypeAndId[] {
   const ids = ['system']
   if (org !== undefined) ids.unshift(`org ${org}`)
@@ -231,7 +240,10 @@ function placesOf({ org, project, resource }: Named<Scope>): TypeAndId[] {
 }
 const placeText = (scope: Scope): string => entityText(placesOf(scope)[0] as TypeAndId)
 
-/** Everything that conditions may read, by name, one record for each type: a value of another type is not known. */
+/**
+ * Groups the attributes that conditions can read by type. An attribute of the wrong type counts as
+ * unknown.
+ */
 function valuesOf(
   { principal, resource, context }: Asked,
   isRead: (name: string) => boolean,

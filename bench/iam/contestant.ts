@@ -1,6 +1,6 @@
 /**
- * One engine over one policy, in a process of its own: its memory is nobody else's, and it can be stopped. The job comes
- * as a message, the result goes back as one. Every answer is compared with the right one, also while time is taken.
+ * Child process that measures one engine on one policy. A separate process isolates its memory and
+ * can be killed. Decisions are verified during the throughput measurement.
  */
 
 import { ENGINES, type Engine, type EngineName } from './engines.ts'
@@ -11,15 +11,15 @@ export interface Contest extends Size {
 }
 
 export interface Contested {
-  /** Of one thread's processor time. */
+  /** Decisions per second of thread CPU time. */
   readonly perSecond: number
   readonly p50Us: number
   readonly p99Us: number
-  /** From the records to the first answer. */
+  /** Time from loading the policy to the first decision. */
   readonly startMs: number
-  /** Of the policy and all that was made of it. */
+  /** Memory used by the policy and its compiled form. */
   readonly bytes: number
-  /** Decisions looked at, and how many were wrong. */
+  /** Number of decisions verified. */
   readonly decisions: number
   readonly wrong: number
 }
@@ -59,7 +59,7 @@ function ask(answer: Engine, questions: readonly Question[], forMs: number) {
   let wrong = 0
   let tookMs = 0
   while (tookMs < forMs) {
-    // A clock looked at for each decision would be a part of it.
+    // Reading the clock for each decision would distort the result.
     const until = asked + Math.max(1, Math.min(SINGLE, Math.floor(asked / 10)))
     for (; asked < until; asked++) {
       const i = asked % QUESTIONS
@@ -70,7 +70,7 @@ function ask(answer: Engine, questions: readonly Question[], forMs: number) {
   return { asked, wrong, perSecond: (asked / tookMs) * 1000 }
 }
 
-/** Of a processor: on a machine that others use too, the clock on the wall tells of them. */
+/** Uses CPU time, because wall time on a shared machine includes other processes. */
 function threadMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000

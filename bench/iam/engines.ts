@@ -1,4 +1,7 @@
-/** Engines that answer the same questions by the same policy. Questions are put in each one's words beforehand. */
+/**
+ * The authorization engines to compare. Requests are translated to each engine's format before
+ * timing starts.
+ */
 
 import { preparsePolicySet, statefulIsAuthorized } from '@cedar-policy/cedar-wasm/nodejs'
 import { newEnforcer, newModel } from 'casbin'
@@ -7,7 +10,7 @@ import { Snapshot } from '../../src/core/iam/snapshot.ts'
 import type { Asked, Policy, PrincipalRef, Scope } from '../../src/core/iam/types.ts'
 import { CedarPolicy } from './cedar-policy.ts'
 
-/** Whether the question of this number is allowed. */
+/** Returns whether the request at this index is allowed. */
 export type Engine = (question: number) => boolean
 type Start = (policy: Policy, questions: readonly Asked[]) => Engine | Promise<Engine>
 
@@ -46,7 +49,7 @@ m = keyMatch(r.obj, p.obj) && keyMatch(r.act, p.act) && g(r.sub, p.sub) && \
 (p.when == "always" || ((r.env == "prod" || r.env == "test") && ipMatch(r.ip, "10.0.0.0/8")))
 `
 
-/** A rule for each action of a binding's role; its places are beginnings of paths. */
+/** Creates one rule per action of each binding's role. Scopes become path prefixes. */
 async function casbin(policy: Policy, questions: readonly Asked[]): Promise<Engine> {
   const enforcer = await newEnforcer(newModel(CASBIN_MODEL))
   const rules = policy.bindings.flatMap(({ principal, role, scope, effect, condition }) =>
@@ -81,7 +84,10 @@ async function casbin(policy: Policy, questions: readonly Asked[]): Promise<Engi
 
 const nameOf = ({ kind, id }: PrincipalRef): string => `${kind}/${id}`
 
-/** Of a tenant's policy: everything is bound in an org, and roles have one pattern of resources. */
+/**
+ * Assumes the generated tenant policy: every binding is within an org, and each role has one
+ * resource pattern.
+ */
 function pathOf({ org, project, resource }: Scope, pattern: string): string {
   if (resource !== undefined) return `/${org}/${project}/${resource.kind}/${resource.id}`
   return project === undefined ? `/${org}/*` : `/${org}/${project}/${pattern}`

@@ -1,4 +1,4 @@
-/** Authorize and BatchAuthorize on a running node that guards itself and keeps its audit. */
+/** Measures Authorize and BatchAuthorize on a node with `access: iam` and auditing enabled. */
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,7 +19,7 @@ export interface GrpcRow {
   readonly decisionsPerSecond: number
   readonly meanMs: number
   readonly p99Ms: number
-  /** Of the node's processor time, for a decision. */
+  /** Node CPU time per decision. */
   readonly cpuUs: number
   readonly failed: number
   readonly failure: string
@@ -29,13 +29,13 @@ const TENANTS = 10
 const BATCH = 100
 const CONNECTIONS = 4
 const STREAMS = 16
-/** What a node takes in one change. */
+/** Maximum records in one policy change. */
 const CHANGE_MAX = 200
-/** Calls before the first that count: a node's code is compiled while it runs. */
+/** Warm-up calls for the JIT. */
 const WARM = 20_000
 const WARM_BATCHES = 1_000
 const PACED_SECONDS = 5
-/** Of those allowed, one in so many is noted; it is the config's own default, and said beside the figures. */
+/** One in this many allowed calls is audited, as in the default config. */
 export const AUDITED_ALLOWS = 100
 
 export async function measureOverGrpc(scale: number): Promise<GrpcRow[]> {
@@ -49,16 +49,16 @@ export async function measureOverGrpc(scale: number): Promise<GrpcRow[]> {
     const run = (question: Asking): Promise<GrpcRow> => measure(load, token, question)
     await run({ name: 'warm', server: asked, calls: WARM })
     const single = await run({
-      name: 'Authorize, all it takes',
+      name: 'Authorize, saturated',
       server: asked,
       calls: 60_000 * scale,
     })
     const perSecond = single.decisionsPerSecond / 2
     const paced = { perSecond, calls: Math.ceil(perSecond * PACED_SECONDS * scale) }
     await run({ name: 'warm', server: asked, ...paced })
-    const half = await run({ name: 'Authorize, half of that', server: asked, ...paced })
+    const half = await run({ name: 'Authorize, half load', server: asked, ...paced })
     const bare = await run({
-      name: 'a server that only answers, as many',
+      name: 'baseline server, half load',
       server: answerer,
       ...paced,
     })
@@ -80,7 +80,7 @@ export async function measureOverGrpc(scale: number): Promise<GrpcRow[]> {
 interface Server {
   readonly endpoint: string
   readonly pid: number
-  /** It knows no policy. */
+  /** The baseline server, which evaluates no policy. */
   readonly isBare?: boolean
 }
 
@@ -88,9 +88,9 @@ interface Asking {
   readonly name: string
   readonly server: Server
   readonly calls: number
-  /** Questions in a call; none: not a batch. */
+  /** Requests per batch. Undefined for single calls. */
   readonly size?: number
-  /** None: as many as it takes. */
+  /** Target rate. Undefined to saturate the server. */
   readonly perSecond?: number
 }
 
@@ -133,7 +133,7 @@ async function startAnswerer(): Promise<Server & { end(): void }> {
   }
 }
 
-/** As programs show it: an access token, for which the bootstrap credential is exchanged. */
+/** Exchanges the bootstrap credential for an access token, as applications do. */
 async function tokenOf(contender: Contender): Promise<string> {
   const endpoints = contender.members.map(({ endpoint }) => endpoint)
   const client = connect({ endpoints })
@@ -145,7 +145,7 @@ async function tokenOf(contender: Contender): Promise<string> {
   }
 }
 
-/** One node writes it, as soon as there is a leader. */
+/** Waits for the bootstrap credential, which one node writes once there is a leader. */
 async function credentialOf({ members }: Contender): Promise<string> {
   for (let tries = 0; tries < 300; tries++) {
     const file = members.map(({ data }) => join(data, 'bootstrap-credential')).find(existsSync)
@@ -167,7 +167,7 @@ async function makeTenants({ members }: Contender, token: string): Promise<void>
   }
 }
 
-/** The policy as an administrator makes it: what a record names comes before it. */
+/** Returns the policy's records in dependency order. */
 function tenantRecords(): PolicyRecord[] {
   const policy = policyOf({ tenants: TENANTS, conditions: false })
   const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
@@ -187,7 +187,7 @@ function tenantRecords(): PolicyRecord[] {
         return { of: 'user', record: { id, title, disabled: false, deleted: false } }
       }),
     ),
-    // Teams before the staff that they are in.
+    // Create the teams before the staff group that contains them.
     ...recordsOf({ ...policy, groups: policy.groups.toReversed() }),
   ]
 }

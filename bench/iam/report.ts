@@ -1,4 +1,4 @@
-/** Figures of IAM as tables, and beside each goal whether it was reached. */
+/** Formats the IAM results and compares them with the goals. */
 
 import { columns } from '../report.ts'
 import { AUDITED_ALLOWS, type GrpcRow } from './over-grpc.ts'
@@ -14,7 +14,7 @@ export function renderIam(figures: IamFigures): string {
   return [
     columns([ENGINE_HEAD, ...engines]),
     columns([GRPC_HEAD, ...grpc]),
-    `Over gRPC the gate asks first, and the audit notes every refusal and one in ${AUDITED_ALLOWS} allowed calls.`,
+    `gRPC calls are themselves authorized. Every denial and one in ${AUDITED_ALLOWS} allowed calls is audited.`,
     columns([['goal', 'measured', ''], ...goals(figures)]),
   ].join('\n\n')
 }
@@ -42,11 +42,11 @@ export function engineCells({ bindings, conditions, engine, result }: EngineRow)
     p99Us.toFixed(1),
     startMs.toFixed(0),
     (bytes / 2 ** 20).toFixed(0),
-    wrong === 0 ? `${decisions} right` : `void: ${wrong} of ${decisions} wrong`,
+    wrong === 0 ? `${decisions} correct` : `invalid: ${wrong} of ${decisions} wrong`,
   ]
 }
 
-const GRPC_HEAD = ['call', 'bindings', 'decisions/s', 'mean ms', 'p99 ms', 'CPU µs each', '']
+const GRPC_HEAD = ['call', 'bindings', 'decisions/s', 'mean ms', 'p99 ms', 'CPU µs/decision', '']
 
 const grpcCells = (row: GrpcRow): string[] => [
   row.name,
@@ -55,7 +55,7 @@ const grpcCells = (row: GrpcRow): string[] => [
   row.meanMs.toFixed(2),
   row.p99Ms.toFixed(2),
   row.cpuUs.toFixed(1),
-  row.failed === 0 ? 'all right' : `void: ${row.failed} failed, ${row.failure}`,
+  row.failed === 0 ? 'ok' : `invalid: ${row.failed} failed, ${row.failure}`,
 ]
 
 function goals({ engines, grpc }: IamFigures): string[][] {
@@ -74,8 +74,8 @@ function goals({ engines, grpc }: IamFigures): string[][] {
   const atLeast = (what: string, figure = 0, least: number): string[] =>
     goal(`${what} at least ${least}`, figure, figure >= least)
   return [
-    atMost('p50 µs over the largest policy', large?.p50Us, 2),
-    atLeast('decisions/s of a thread there, one by one or in batches', large?.perSecond, 500_000),
+    atMost('p50 µs with the largest policy', large?.p50Us, 2),
+    atLeast('decisions/s per thread with the largest policy', large?.perSecond, 500_000),
     atLeast(`times Cedar's decisions/s at ${cedar?.bindings} bindings`, ratio, 50),
     atMost('MB of the largest policy, with conditions', bytes / 2 ** 20, 200),
     atMost('p99 ms of Authorize over gRPC at half load', paced?.p99Ms, 5),

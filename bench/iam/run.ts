@@ -1,4 +1,7 @@
-/** `npm run bench -- iam`: decisions of Plasma, Cedar and Casbin by the same policies, then a guarded node's over gRPC. */
+/**
+ * `npm run bench -- iam`: compares Plasma, Cedar and Casbin on the same policies, then measures a
+ * node over gRPC.
+ */
 
 import { fork } from 'node:child_process'
 import { ownFile } from '../../src/config/own-files.ts'
@@ -12,7 +15,7 @@ export interface EngineRow {
   readonly bindings: number
   readonly conditions: boolean
   readonly engine: EngineName
-  /** Undefined: it was stopped. */
+  /** Undefined if the run exceeded the CPU limit. */
   readonly result: Contested | undefined
 }
 
@@ -24,7 +27,7 @@ export interface IamFigures {
 const NAMES: readonly EngineName[] = ['plasma', 'cedar', 'casbin']
 const SIZES = [1, 10, 100, 1_000]
 const QUICK_SIZES = [1, 1_000]
-/** Of a processor, for a row with all that belongs to it. */
+/** CPU time limit per run, including setup. */
 export const PATIENCE_SECONDS = 10
 const LOOK_MS = 100
 
@@ -37,7 +40,7 @@ export async function measureIam(
     const stopped = new Set<EngineName>()
     for (const tenants of quick ? QUICK_SIZES : SIZES) {
       for (const engine of NAMES) {
-        // What was too slow for a smaller policy is not asked about a larger one.
+        // Skip larger policies once an engine has exceeded the limit.
         const result = stopped.has(engine)
           ? undefined
           : await contest({ engine, tenants, conditions })
@@ -51,7 +54,7 @@ export async function measureIam(
   return { engines, grpc: await measureOverGrpc(quick ? 0.1 : 1) }
 }
 
-/** Undefined: it took longer than our patience. */
+/** Resolves to undefined if the run exceeds the CPU limit. */
 function contest(asked: Contest): Promise<Contested | undefined> {
   const child = fork(ownFile('bench/iam/contestant.ts'), {
     execArgv: ['--expose-gc'],
@@ -70,7 +73,7 @@ function contest(asked: Contest): Promise<Contested | undefined> {
     child.on('exit', (code) => {
       clearInterval(timer)
       process.off('exit', kill)
-      if (code !== 0 && code !== null) reject(new Error(`${asked.engine} ended with ${code}`))
+      if (code !== 0 && code !== null) reject(new Error(`${asked.engine} exited with code ${code}`))
       else resolve(result)
     })
   })

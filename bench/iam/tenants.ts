@@ -1,7 +1,7 @@
 /**
- * A policy as a hosted cluster has it, of any size, and questions whose right answers follow from how it was made. 100
- * bindings a tenant: its staff sees all of its ten projects, five teams in the staff change two each, everybody
- * restarts a machine of his own next door, twenty read its stores, and ten are denied a project.
+ * Generates a multi-tenant policy of any size, and requests with known decisions. Each tenant has
+ * 100 bindings: the staff group views all ten projects, five teams edit two projects each, each of
+ * 50 users restarts one VM, 20 users read the stores, and ten users are denied one project.
  */
 
 import type {
@@ -24,7 +24,7 @@ const AUDITORS = 20
 
 export interface Size {
   readonly tenants: number
-  /** Every binding that allows looks at a label and an address. */
+  /** Whether every allow binding has a condition on a label and an IP address. */
   readonly conditions: boolean
 }
 
@@ -111,10 +111,13 @@ function bindingsOf(tenant: number, conditions: boolean): Binding[] {
 const machineOf = (user: number) => ({ kind: 'vm', id: `vm${user}` })
 
 const VERBS = ['get', 'start', 'restart'] as const
-/** A prime, so that neighbours in the row of questions are none in the policy. */
+/** A prime, so that consecutive requests hit distant parts of the policy. */
 const STRIDE = 7_919
 
-/** Spread over all tenants and users; one of eight is about a machine in a laboratory, one about another tenant's. */
+/**
+ * Spreads requests over all tenants and users. One in eight targets a lab VM, and one in eight
+ * another tenant's VM.
+ */
 export function questionsOf({ tenants, conditions }: Size, count: number): Question[] {
   return range(count).map((i) => {
     const n = i * STRIDE

@@ -1,4 +1,6 @@
-/** Questions to IAM over gRPC, one or many in a call, about a tenants' policy: every answer is compared with the right one. */
+/**
+ * Workload of single or batched Authorize calls on the tenant policy. Every decision is verified.
+ */
 
 import { authorizeRequest } from '../../src/client/iam/convert.ts'
 import {
@@ -14,12 +16,12 @@ import { Template } from './template.ts'
 
 export interface AuthorizationSpec {
   readonly kind: 'authorize'
-  /** False: the server only answers, and knows no policy. */
+  /** False for the baseline server, whose responses are not verified. */
   readonly judged: boolean
   readonly tenants: number
-  /** Questions in a call; 0: not a batch. */
+  /** Requests per batch, or 0 for single calls. */
   readonly size: number
-  /** Shown with every call. */
+  /** Bearer token for every call. */
   readonly token: string
 }
 
@@ -49,14 +51,14 @@ export function authorizations({ judged, tenants, size, token }: AuthorizationSp
         size === 0
           ? [AuthorizeResponse.decode(body)]
           : BatchAuthorizeResponse.decode(body).responses
-      if (answers.length !== questions.length) return `${answers.length} answers`
+      if (answers.length !== questions.length) return `unexpected batch of ${answers.length} responses`
       const wrong = answers.findIndex(({ allowed }, i) => allowed !== questions[i]?.allowed)
-      return wrong < 0 ? undefined : `a wrong answer: ${JSON.stringify(questions[wrong])}`
+      return wrong < 0 ? undefined : `wrong decision for ${JSON.stringify(questions[wrong])}`
     },
   }
 }
 
-/** What is believed of a request's circumstances is not asked here: nothing in this policy hangs on them. */
+/** Omits the request context, which this policy does not use. */
 const requestOf = ({ asked }: Question): AuthorizeRequest => ({
   ...authorizeRequest(asked),
   context: undefined,

@@ -1,6 +1,6 @@
 /**
- * Values of which no two are alike. How well they compress decides much of what a put costs on links and disks:
- * records shrink to about a third, random bytes not at all.
+ * Generates distinct values. Compressibility largely determines a put's network and disk cost:
+ * records compress to about a third, random bytes not at all.
  */
 
 import { randomBytes, randomInt } from 'node:crypto'
@@ -15,7 +15,7 @@ export function drawValue(content: Content, bytes: number): Buffer {
   return Buffer.from(text.slice(0, bytes))
 }
 
-/** As a scheduler may keep one of a container. */
+/** A record like a scheduler's description of a container. */
 const recordOf = () => ({
   name: `web-${randomBytes(3).toString('hex')}`,
   uid: randomBytes(8).toString('hex'),

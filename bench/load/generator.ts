@@ -1,6 +1,6 @@
 /**
- * The load generator, a process of its own: keeps a number of operations under way on each connection until all are
- * done, and says how long it took, what failed, and how much of a processor it used itself.
+ * Load generator process for unary calls. Keeps a fixed number of operations in flight per
+ * connection, and reports latency, failures and its own CPU time.
  */
 
 import { type AuthorizationSpec, authorizations } from './authorizations.ts'
@@ -16,16 +16,20 @@ import {
 import { serve } from './serve.ts'
 
 export interface Job {
-  /** Connections are spread over them. */
+  /** Connections are spread evenly over the endpoints. */
   readonly endpoints: readonly string[]
   readonly connections: number
-  /** Operations under way on each connection. */
+  /** Concurrent operations per connection. */
   readonly streams: number
   readonly operations: number
   readonly load: LoadSpec | AuthorizationSpec | ContentSpec
-  /** Begin so many each second, however long answers take; `streams` means nothing then. */
+  /**
+   * Open-loop mode: starts operations at this rate regardless of latency, and ignores `streams`.
+   */
   readonly perSecond?: number
-  /** Whether the server writes trailers as literals, so that its status can be read here. */
+  /**
+   * Whether to check the gRPC status. Requires a server that encodes trailers as HPACK literals.
+   */
   readonly status: boolean
 }
 
@@ -34,10 +38,10 @@ export interface JobResult {
   readonly meanMs: number
   readonly p99Ms: number
   readonly failed: number
-  /** What the first failure was. */
+  /** The first failure. */
   readonly failure: string
   readonly answerBytes: number
-  /** Of the generator itself. */
+  /** CPU time of the generator. */
   readonly cpuSeconds: number
 }
 
@@ -67,7 +71,7 @@ class Run {
     this.#call(client, operation, this.#load.begin(operation), sinceMs)
   }
 
-  /** An operation's time counts from when it was due, so that a server that stalls is not spared the others. */
+  /** Measures latency from each operation's scheduled start, which avoids coordinated omission. */
   keepPace(clients: readonly Http2Client[], perSecond: number): void {
     const startMs = performance.now()
     const timer = setInterval(() => {
@@ -95,7 +99,7 @@ class Run {
   #judge(operation: number, answer: Answer): Call | string | undefined {
     this.answerBytes += answer.bodyBytes
     if (this.#job.status && !answer.trailers.includes(OK)) {
-      return `a status: ${answer.trailers.toString('latin1').slice(0, 200)}`
+      return `error status: ${answer.trailers.toString('latin1').slice(0, 200)}`
     }
     return this.#load.goOn(operation, answer)
   }

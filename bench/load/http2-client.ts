@@ -1,18 +1,18 @@
 /**
- * One HTTP/2 connection of the load generator, with prior knowledge: as little of RFC 9113 as unary gRPC calls
- * take, so that the generator costs a small part of what it measures. Frames of one turn leave in one write.
- * Whatever goes wrong with the connection ends the run: a server that cuts a line is no figure.
+ * A minimal HTTP/2 client (RFC 9113, prior knowledge) for gRPC load generation, much cheaper than
+ * the servers it measures. Frames queued in one event loop iteration share one write. Any
+ * connection error fails the run.
  */
 
 import { connect, type Socket } from 'node:net'
 import { NumberMap } from '../../src/base/number-map.ts'
 
 const HEAD_BYTES = 9
-/** Of a gRPC message. */
+/** Size of the gRPC message prefix. */
 const PREFIX_BYTES = 5
 const FRAME_MAX = 16_384
 const FIRST_WINDOW = 65_535
-/** Of the connection and of each stream: nobody waits for credit to answer. */
+/** Connection and stream window, large enough that the server never blocks on flow control. */
 const RECEIVE_WINDOW = 2 ** 30
 const CREDIT_AT = 2 ** 29
 
@@ -23,7 +23,7 @@ const Setting = { tableSize: 1, push: 2, window: 4 } as const
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
 export interface Answer {
-  /** The message behind its prefix, if bodies are wanted. */
+  /** The message without its prefix, if `wantsBody` was set. */
   readonly body: Buffer
   readonly bodyBytes: number
   readonly trailers: Buffer
@@ -31,7 +31,7 @@ export interface Answer {
 
 interface Stream {
   readonly done: (answer: Answer) => void
-  /** Of a call that stays open: takes each message, which is there no longer than it is looked at. */
+  /** Receives each message of a streaming call. The buffer is valid only during the callback. */
   readonly hear?: (message: Buffer) => void
   readonly wantsBody: boolean
   parts: Buffer[]
@@ -49,7 +49,7 @@ interface Frame {
 interface Outgoing {
   readonly stream: number
   readonly frame: Buffer
-  /** Nothing comes behind it. */
+  /** Whether to end the stream after this message. */
   readonly last: boolean
   from: number
 }
@@ -63,7 +63,7 @@ export class Http2Client {
   #window = FIRST_WINDOW
   #streamWindow = FIRST_WINDOW
   #heard = 0
-  /** Leaves in one write, when this turn of the loop is over. */
+  /** Frames to write at the end of this event loop iteration. */
   #unsent: Frame[] = []
   #unsentBytes = 0
   #room: Buffer = Buffer.alloc(0)
@@ -99,13 +99,19 @@ export class Http2Client {
     })
   }
 
-  /** `head`: a block that `headerBlock` made; `body`: a gRPC message with its prefix, not changed until it is sent. */
+  /**
+   * Makes a unary call. `head` comes from `headerBlock`. `body` is a prefixed gRPC message and must
+   * not change until it is sent.
+   */
   call(head: Buffer, body: Buffer, wantsBody: boolean, done: (answer: Answer) => void): void {
     const stream = this.#open(head, { done, wantsBody })
     this.#put({ stream, frame: body, last: true, from: 0 })
   }
 
-  /** A call that stays open, which takes further messages of the client's. That the server ends it fails the run. */
+  /**
+   * Opens a bidirectional stream and returns a function that sends on it. The run fails if the
+   * server ends the stream.
+   */
   stand(head: Buffer, hear: (message: Buffer) => void): (frame: Buffer) => void {
     const done = ({ trailers }: Answer): void => {
       throw new Error(`the server ended a stream: ${trailers.toString('latin1').slice(0, 200)}`)
@@ -131,7 +137,7 @@ export class Http2Client {
     if (this.#blocked.length > 0 || !this.#sendData(outgoing)) this.#blocked.push(outgoing)
   }
 
-  /** False: there is no window for the rest of it. */
+  /** Returns false if flow control blocks the remainder. */
   #sendData(outgoing: Outgoing): boolean {
     const { stream, frame, last } = outgoing
     const state = this.#streams.get(stream)
@@ -163,7 +169,7 @@ export class Http2Client {
   }
 
   #flush(): void {
-    // Fresh memory for every write would be most of what long values cost here.
+    // Reuse the buffer: allocation would dominate the cost of large values.
     const isFree = this.#socket.writableLength === 0 && this.#unsentBytes <= this.#room.length
     if (!isFree) this.#room = Buffer.allocUnsafe(this.#unsentBytes)
     const bytes = this.#room.subarray(0, this.#unsentBytes)
@@ -209,7 +215,7 @@ export class Http2Client {
       case Type.reset:
         throw new Error(`the server reset a stream with code ${payload.readUInt32BE(0)}`)
       case Type.goaway:
-        throw new Error(`the server goes away with code ${payload.readUInt32BE(4)}`)
+        throw new Error(`the server sent GOAWAY with code ${payload.readUInt32BE(4)}`)
     }
   }
 
@@ -222,7 +228,7 @@ export class Http2Client {
     }
     if (stream === undefined) return
     stream.bodyBytes += payload.length
-    // The chunk is its own until the answer was looked at.
+    // No copy is needed, because the socket does not reuse chunks.
     if (stream.hear !== undefined) hearAll(stream, stream.hear, payload)
     else if (stream.wantsBody) stream.parts.push(payload)
     if ((flags & Flag.endStream) !== 0) this.#end(id, Buffer.alloc(0))
@@ -258,7 +264,7 @@ export class Http2Client {
   }
 }
 
-/** Tells of all messages that are whole; what is left waits for its rest. */
+/** Delivers all complete messages and buffers the remainder. */
 function hearAll(stream: Stream, hear: (message: Buffer) => void, payload: Buffer): void {
   const [rest] = stream.parts
   const bytes = rest === undefined ? payload : Buffer.concat([rest, payload])
@@ -272,7 +278,7 @@ function hearAll(stream: Stream, hear: (message: Buffer) => void, payload: Buffe
   stream.parts = at === bytes.length ? [] : [bytes.subarray(at)]
 }
 
-/** The header block of a gRPC call: indexed fields and literals, no table. */
+/** Encodes the headers of a gRPC call with HPACK, without the dynamic table. */
 export function headerBlock(path: string, token?: string): Buffer {
   const method = [0x83, 0x86]
   const named = (index: readonly number[], value: string): number[] => [
@@ -290,7 +296,7 @@ export function headerBlock(path: string, token?: string): Buffer {
   ])
 }
 
-/** An integer behind a flag that is not set (RFC 7541, section 5.1). */
+/** Encodes a string length with the Huffman flag clear (RFC 7541, section 5.1). */
 function lengthOf({ length }: string): number[] {
   if (length < 0x7f) return [length]
   const octets = [0x7f]
@@ -299,7 +305,7 @@ function lengthOf({ length }: string): number[] {
   return [...octets, rest]
 }
 
-/** Returns where the next one begins. */
+/** Returns the offset after the frame. */
 function writeFrame(bytes: Buffer, at: number, frame: Frame): number {
   const { length } = frame.payload
   bytes.writeUInt32BE(length * 256 + frame.type, at)

@@ -1,4 +1,7 @@
-/** Leases that are kept alive, each by a stream of its own that asks again as soon as it was answered. */
+/**
+ * Lease keep-alive workload. Each lease has its own stream, which sends the next request as soon as
+ * a response arrives.
+ */
 
 import {
   LeaseGrantResponse,
@@ -33,7 +36,7 @@ export async function keepAlive(job: KeepAliveJob): Promise<StandingResult> {
       sinceMs = performance.now()
       send(frame)
     }
-    // All that is behind the header: to decode each answer would take longer than to give it.
+    // Compare the bytes after the header, since decoding would cost more than the server's work.
     const renewed = { header: undefined, ID: id, TTL: BigInt(LEASE_SECONDS) }
     const due = LeaseKeepAliveResponse.encode(renewed).finish()
     const send = client.stand(KEEP_ALIVE, (message) => {

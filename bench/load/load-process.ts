@@ -1,4 +1,4 @@
-/** The bench's end of a load generator. */
+/** Starts and controls load generator processes. */
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,7 +8,7 @@ import type { Said } from './serve.ts'
 import type { StandingJob } from './standing.ts'
 import type { StandingResult } from './standing-run.ts'
 
-const ENDED = { error: 'the load generator ended' }
+const ENDED = { error: 'the load generator exited' }
 
 class LoadGenerator<Job extends object, Result> {
   readonly #child: ChildProcess
@@ -18,7 +18,7 @@ class LoadGenerator<Job extends object, Result> {
     process.once('exit', () => this.#child.kill('SIGKILL'))
   }
 
-  /** One at a time. Rejects when a server cuts a connection. */
+  /** Runs one job at a time. Rejects if a server closes a connection. */
   async run(job: Job): Promise<Result> {
     const over = new AbortController()
     const { signal } = over
@@ -28,7 +28,7 @@ class LoadGenerator<Job extends object, Result> {
     ])
     this.#child.send(job)
     const outcome = await said.finally(() => over.abort())
-    if ('error' in outcome) throw new Error(`the load broke off: ${outcome.error}`)
+    if ('error' in outcome) throw new Error(`the load was aborted: ${outcome.error}`)
     return outcome.result
   }
 
@@ -37,21 +37,21 @@ class LoadGenerator<Job extends object, Result> {
   }
 }
 
-/** Calls with one answer each. */
+/** Generates unary calls. */
 export class LoadProcess extends LoadGenerator<Job, JobResult> {
   constructor() {
     super('bench/load/generator.ts')
   }
 }
 
-/** Calls that stay open. */
+/** Generates streaming calls. */
 export class StandingLoad extends LoadGenerator<StandingJob, StandingResult> {
   constructor() {
     super('bench/load/standing.ts')
   }
 }
 
-/** One of each. */
+/** A unary and a streaming generator. */
 export class Loads {
   readonly calls = new LoadProcess()
   readonly standing = new StandingLoad()

@@ -1,7 +1,7 @@
 /**
- * The operations that are put on a store, each by its number: which call it is, and whether an answer is one. All
- * writes of one pass go to different keys, in an order that jumps over the whole range, so that regions share every
- * moment's load; values say row and pass, by which the store is read back.
+ * Key-value workloads: each maps an operation number to a call and checks the response. A pass
+ * writes every key once, in strides across the key range so that load is spread over all regions.
+ * Values encode the run's tag and the pass, for later verification.
  */
 
 import { PutRequest } from '../../src/wire/proto/etcdserverpb/kv.ts'
@@ -28,11 +28,11 @@ export const VALUE_BYTES = 256
 export interface LoadSpec {
   readonly kind: 'put' | 'get' | 'batch' | 'scan' | 'txn' | 'raw-batch' | 'etcd-put'
   readonly namespace: string
-  /** Different keys: `keyAt(0)` and so on. */
+  /** Number of distinct keys, starting at `keyAt(0)`. */
   readonly keys: number
-  /** Stands in every value of the row. */
+  /** Identifies the run in every value. */
   readonly tag: number
-  /** Keys of a batch or transaction, rows of a page. */
+  /** Keys per batch or transaction, or rows per page. */
   readonly size: number
 }
 
@@ -45,16 +45,19 @@ export interface Load {
   readonly wantsBody: boolean
   /** The first call of an operation. */
   begin(operation: number): Call
-  /** The call that an answer makes due; a text: the operation failed; undefined: it is done. */
+  /**
+   * Handles a response. Returns the operation's next call, a failure message, or undefined on
+   * success.
+   */
   goOn(operation: number, answer: Answer): Call | string | undefined
 }
 
 export const keyAt = (index: number): string => `k${decimal(index)}`
 
-/** Which key the nth access of a row goes to: each once in every pass. */
+/** Maps the nth access to a key index, visiting each key once per pass. */
 export const keyOf = (access: number, keys: number): number => (access * strideOf(keys)) % keys
 
-/** About 0.618 of the keys, and without a common divisor. */
+/** Returns a stride near 0.618 × `keys` that is coprime to `keys`. */
 function strideOf(keys: number): number {
   let stride = Math.max(1, Math.round(keys * 0.618))
   while (divisor(stride, keys) !== 1) stride++
@@ -63,11 +66,10 @@ function strideOf(keys: number): number {
 
 const divisor = (a: number, b: number): number => (b === 0 ? a : divisor(b, a % b))
 
-/** Of row and pass. */
 export const valueText = (tag: string, pass: string): string =>
   `${tag}${pass}`.padEnd(VALUE_BYTES, 'v')
 
-/** Puts of one key of etcd's, each with a value of its own. */
+/** Puts of distinct values to one etcd key. */
 export interface ContentSpec {
   readonly kind: 'etcd-contents'
   readonly key: string
@@ -75,11 +77,11 @@ export interface ContentSpec {
   readonly valueBytes: number
 }
 
-/** Drawn before the row begins, then sent again and again: far more than are ever under way. */
+/** Size of the pre-generated value pool, far more than is ever in flight. */
 const DRAWN_BYTES = 16 * 1024 * 1024
 const DRAWN_MOST = 4096
 
-/** Once for all contenders and rounds: each is sent the very same values. */
+/** Cached so that all systems and rounds receive identical values. */
 const drawn = new Map<string, readonly Buffer[]>()
 
 export function contents({ key, content, valueBytes }: ContentSpec): Load {
@@ -151,7 +153,7 @@ function writes(spec: LoadSpec, head: Buffer, size: number, encode: () => Uint8A
   }
 }
 
-/** Of each key that an operation writes: key, tag, pass. */
+/** Returns the key index, tag and pass for each key that an operation writes. */
 function numbersOf({ keys, tag }: LoadSpec, operation: number, size: number): number[] {
   const numbers: number[] = []
   for (let i = 0; i < size; i++) {
@@ -178,7 +180,7 @@ const BATCH: Pick<Load, 'wantsBody' | 'goOn'> = {
     const { parts } = BatchResponse.decode(body)
     const failed = parts.find(({ outcome }) => outcome?.$case !== 'written')?.outcome
     if (failed === undefined) return undefined
-    return failed.$case === 'failure' ? failed.value.text : 'a version that nobody expected'
+    return failed.$case === 'failure' ? failed.value.text : 'unexpected version mismatch'
   },
 }
 
@@ -197,7 +199,7 @@ const RAW_BATCH: Pick<Load, 'wantsBody' | 'goOn'> = {
   },
 }
 
-/** Draws a start, then commits puts of several keys. */
+/** Begins a transaction, then commits puts of several keys. */
 function transactions(spec: LoadSpec): Load {
   const begin: Call = {
     head: flare('Txn', 'Begin'),
@@ -223,7 +225,7 @@ function transactions(spec: LoadSpec): Load {
       }
       committing.add(operation)
       const frame = template.fill(numbersOf(spec, operation, spec.size))
-      // Field 1 in both messages, nine bytes of varint until the year 6400.
+      // Copy the start timestamp: field 1 of both messages, a nine-byte varint until the year 6400.
       frame.set(body.subarray(1, 10), 6)
       return { head, frame }
     },
@@ -239,11 +241,11 @@ function gets({ namespace, keys }: LoadSpec): Load {
     wantsBody: false,
     begin: (operation) => ({ head, frame: template.fill([keyOf(operation, keys)]) }),
     goOn: (_operation, { bodyBytes }) =>
-      bodyBytes > VALUE_BYTES ? undefined : 'a key that was loaded is not there',
+      bodyBytes > VALUE_BYTES ? undefined : 'a loaded key is missing',
   }
 }
 
-/** Pages that begin anywhere, but for the last page's worth of keys. */
+/** Scans full pages from pseudo-random start keys. */
 function scans({ namespace, keys, size }: LoadSpec): Load {
   const head = flare('Kv', 'Scan')
   const request = { namespace, startKey: holeKey, endKey: Buffer.alloc(0), limit: size }
@@ -255,7 +257,7 @@ function scans({ namespace, keys, size }: LoadSpec): Load {
     wantsBody: true,
     begin: (operation) => ({ head, frame: template.fill([keyOf(operation, starts)]) }),
     goOn(operation, { body, bodyBytes }) {
-      if (bodyBytes < size * VALUE_BYTES) return `a page of ${bodyBytes} bytes`
+      if (bodyBytes < size * VALUE_BYTES) return `short page of ${bodyBytes} bytes`
       answers++
       if (answers % LOOKED_AT !== 0) return undefined
       return pageProblem(ScanResponse.decode(body), keyOf(operation, starts), size)
@@ -263,11 +265,11 @@ function scans({ namespace, keys, size }: LoadSpec): Load {
   }
 }
 
-/** Of so many pages one is looked at row by row. */
+/** One in this many pages is verified row by row. */
 const LOOKED_AT = 50
 
 function pageProblem({ rows }: ScanResponse, from: number, size: number): string | undefined {
-  if (rows.length !== size) return `a page of ${rows.length} rows`
+  if (rows.length !== size) return `unexpected page of ${rows.length} rows`
   const wrong = rows.findIndex(({ key }, i) => Buffer.from(key).toString() !== keyAt(from + i))
-  return wrong < 0 ? undefined : `row ${wrong} of a page is another key`
+  return wrong < 0 ? undefined : `row ${wrong} of a page has the wrong key`
 }

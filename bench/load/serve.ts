@@ -1,4 +1,4 @@
-/** The load generators' end of the bench: a job comes as a message, its result goes back as one. */
+/** The IPC loop of a load generator process: receives jobs and replies with results. */
 
 export type Said<Result> = { readonly result: Result } | { readonly error: string }
 

@@ -1,25 +1,25 @@
-/** One run of calls that stay open: its connections, its end, and what it took. */
+/** Tracks the connections, completion and latencies of a streaming workload. */
 
 import { Http2Client } from './http2-client.ts'
 
 export interface Lines {
   readonly endpoint: string
   readonly connections: number
-  /** On each connection. */
+  /** Streams per connection. */
   readonly streams: number
 }
 
 export interface StandingResult {
   readonly seconds: number
-  /** Events, or leases kept alive. */
+  /** Events or keep-alives per second. */
   readonly perSecond: number
   readonly meanMs: number
   readonly p99Ms: number
-  /** Of the generator itself. */
+  /** CPU time of the generator. */
   readonly cpuSeconds: number
 }
 
-/** When nothing came for so long it will not come. */
+/** A run fails after this long without progress. */
 const SILENCE_MS = 10_000
 
 export class StandingRun {
@@ -39,10 +39,10 @@ export class StandingRun {
     return this.#clients
   }
 
-  /** Until `done`; `progress` says how far it came, should it stop there. */
+  /** Waits for `done`. `progress` describes the state for the error if the run stalls. */
   async until(progress: () => string): Promise<void> {
     const silence = setInterval(() => {
-      if (!this.#moved) this.fail(new Error(`nothing comes any more: ${progress()}`))
+      if (!this.#moved) this.fail(new Error(`the run stalled at ${progress()}`))
       this.#moved = false
     }, SILENCE_MS)
     try {
@@ -60,7 +60,7 @@ export class StandingRun {
     this.#over.resolve()
   }
 
-  /** What came before does not count. */
+  /** Starts the measurement. */
   start(): void {
     this.#startMs = performance.now()
     this.#cpu = process.cpuUsage()
@@ -75,7 +75,7 @@ export class StandingRun {
     for (const client of this.#clients) client.close()
   }
 
-  /** Ends it. */
+  /** Ends the run and closes its connections. */
   result(count: number): StandingResult {
     const seconds = (performance.now() - this.#startMs) / 1000
     const { user, system } = process.cpuUsage(this.#cpu)

@@ -1,7 +1,4 @@
-/**
- * The load of calls that stay open, a process of its own: watchers of a key that is written all the time, and leases
- * that are kept alive.
- */
+/** Load generator process for streaming calls: watches and lease keep-alives. */
 
 import { type KeepAliveJob, keepAlive } from './keep-alives.ts'
 import { serve } from './serve.ts'

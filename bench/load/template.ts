@@ -1,21 +1,20 @@
 /**
- * A gRPC message that is sent again and again with other numbers in it: encoded once, with holes of fixed length
- * that are filled in place. Keys and tags are decimal, so that they keep their order as bytes.
+ * A gRPC message that is encoded once, with fixed-width placeholders for numbers. Numbers are
+ * zero-padded decimals, so byte order matches numeric order.
  */
 
 export const DIGITS = 8
-/** Ten digits beyond every number that fits eight. */
 const HOLE = '#'.repeat(DIGITS)
 
-/** What stands in a message where a number will be. */
+/** The placeholder for a number. */
 export const hole = (): string => HOLE
 
 export class Template {
   readonly #frame: Buffer
-  /** Where numbers stand, in their order. */
+  /** Offsets of the placeholders. */
   readonly #holes: readonly number[]
 
-  /** Of a message that was encoded with `hole`s. */
+  /** `message` is an encoded message that contains placeholders. */
   constructor(message: Uint8Array) {
     this.#frame = Buffer.alloc(5 + message.length)
     this.#frame.writeUInt32BE(message.length, 1)
@@ -27,10 +26,10 @@ export class Template {
     this.#holes = holes
   }
 
-  /** The whole frame, a new one. `numbers`: one for each hole. */
+  /** Returns a new frame with one number in each placeholder. */
   fill(numbers: readonly number[]): Buffer {
     if (numbers.length !== this.#holes.length) {
-      throw new Error(`${this.#holes.length} holes, ${numbers.length} numbers`)
+      throw new Error(`got ${numbers.length} numbers for ${this.#holes.length} placeholders`)
     }
     const frame = Buffer.allocUnsafeSlow(this.#frame.length)
     frame.set(this.#frame)

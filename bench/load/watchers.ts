@@ -1,6 +1,6 @@
 /**
- * Many watchers of one key. A put is over when all of them have heard of it, and then the next one begins: what counts
- * is how fast events come, not how many can be left lying.
+ * Watch workload with many watchers of one key. A new put starts only when an earlier one has
+ * reached every watcher, so the result is the delivery rate rather than the buffering capacity.
  */
 
 import { WatchResponse } from '../../src/wire/proto/etcdserverpb/watch.ts'
@@ -10,18 +10,18 @@ import { type Lines, type StandingResult, StandingRun } from './standing-run.ts'
 
 export interface WatchJob extends Lines {
   readonly kind: 'watch'
-  /** On each stream. */
+  /** Watchers per stream. */
   readonly watchers: number
   readonly key: string
   readonly value: string
   readonly puts: number
-  /** Puts that some watcher has not heard of. */
+  /** Maximum puts that have not reached every watcher. */
   readonly underWay: number
 }
 
 const WATCH = headerBlock('/etcdserverpb.Watch/Watch')
 const PUT = headerBlock('/etcdserverpb.KV/Put')
-/** The field `events` of a response, in its first byte. */
+/** The protobuf tag of `WatchResponse.events`. */
 const EVENTS_TAG = (11 << 3) | 2
 
 export async function watch(job: WatchJob): Promise<StandingResult> {
@@ -66,7 +66,7 @@ export async function watch(job: WatchJob): Promise<StandingResult> {
   return run.result(events)
 }
 
-/** Counted without decoding them, which would take longer than to send them. */
+/** Counts events without decoding them, which would cost more than the server's work. */
 function eventsIn(message: Buffer): number {
   let events = 0
   let at = 0
