@@ -29,10 +29,10 @@ const PROGRAM = [
   'src/cli/main.ts',
   'src/node/worker.ts',
   'bench/load/generator.ts',
-  'bench/load/standing.ts',
-  'bench/bare/answers.ts',
+  'bench/load/streaming-generator.ts',
+  'bench/bare/grpc-server.ts',
   'bench/bare/writer.ts',
-  'bench/iam/contestant.ts',
+  'bench/iam/engine-process.ts',
 ]
 /** Must match `exports` in package.json. */
 const CLIENTS = [

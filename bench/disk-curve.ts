@@ -6,8 +6,8 @@
 import { randomBytes } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { connect, type PlasmaClient } from '../src/client/chainfire/index.ts'
-import { type Contender, leaderFirst } from './contenders.ts'
+import { connect, type PlasmaClient } from '../src/client/index.ts'
+import { type BenchCluster, leaderFirst } from './clusters.ts'
 import { columns } from './report.ts'
 
 export interface CurveOptions {
@@ -30,7 +30,7 @@ export interface CurvePoint {
   readonly diskBytes: readonly number[]
 }
 
-const LANES = 64
+const CONCURRENCY = 64
 const KEY_BYTES = 16
 const COMPACT_MS = 1000
 
@@ -52,7 +52,7 @@ class Overwriter {
   readonly #options: CurveOptions
   readonly #noise: Buffer
   readonly #points: CurvePoint[] = []
-  readonly #beganMs = performance.now()
+  readonly #startMs = performance.now()
   #writtenBytes = 0
   #next = 0
   #revision = 0
@@ -65,10 +65,10 @@ class Overwriter {
   }
 
   async run(): Promise<CurvePoint[]> {
-    const lane = async (): Promise<void> => {
+    const worker = async (): Promise<void> => {
       while (this.#writtenBytes < this.#options.totalBytes) await this.#put(this.#next++)
     }
-    await Promise.all(Array.from({ length: LANES }, lane))
+    await Promise.all(Array.from({ length: CONCURRENCY }, worker))
     return this.#points
   }
 
@@ -79,19 +79,19 @@ class Overwriter {
   async #put(number: number): Promise<void> {
     const { keys, valueBytes } = this.#options
     const key = String(number % keys).padStart(KEY_BYTES, '0')
-    const at = number % valueBytes
-    const { revision } = await this.#client.kv.put(key, this.#noise.subarray(at, at + valueBytes))
+    const offset = number % valueBytes
+    const { revision } = await this.#client.kv.put(key, this.#noise.subarray(offset, offset + valueBytes))
     this.#revision = Math.max(this.#revision, revision)
     this.#writtenBytes += KEY_BYTES + valueBytes
     const { totalBytes, samples } = this.#options
     const due = (totalBytes * (this.#points.length + 1)) / samples
-    if (this.#writtenBytes >= due) this.#points.push(this.#look())
+    if (this.#writtenBytes >= due) this.#points.push(this.#sample())
   }
 
-  #look(): CurvePoint {
+  #sample(): CurvePoint {
     const { keys, valueBytes, directories } = this.#options
     return {
-      seconds: Math.round((performance.now() - this.#beganMs) / 1000),
+      seconds: Math.round((performance.now() - this.#startMs) / 1000),
       writtenBytes: this.#writtenBytes,
       liveBytes: keys * (KEY_BYTES + valueBytes),
       diskBytes: directories.map(bytesIn),
@@ -110,7 +110,7 @@ function bytesIn(directory: string): number {
 }
 
 /** Runs the workload on three nodes with default limits. */
-export async function measureDisk(contender: Contender, mebibytes: number): Promise<CurvePoint[]> {
+export async function measureDisk(contender: BenchCluster, mebibytes: number): Promise<CurvePoint[]> {
   const [leader] = await leaderFirst(contender)
   return diskCurve({
     endpoint: leader?.endpoint ?? '',

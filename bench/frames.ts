@@ -5,7 +5,7 @@ import { LeaseGrantRequest, LeaseKeepAliveRequest } from '../src/wire/proto/etcd
 import { WatchCreateRequest, WatchRequest } from '../src/wire/proto/etcdserverpb/watch.ts'
 
 /** Decodes to a message with all fields at their defaults. */
-const NOTHING = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 
 function framed(message: Uint8Array): Buffer {
   const prefix = Buffer.alloc(5)
@@ -14,7 +14,7 @@ function framed(message: Uint8Array): Buffer {
 }
 
 const putOf = (key: string, value: string | Buffer): PutRequest => ({
-  ...PutRequest.decode(NOTHING),
+  ...PutRequest.decode(EMPTY),
   key: Buffer.from(key),
   value: typeof value === 'string' ? Buffer.from(value) : value,
 })
@@ -25,20 +25,20 @@ export const putFrame = (key: string, value: string | Buffer): Buffer =>
 
 /** `KV/Range` of one key: linearizable, unless `serializable`. */
 export function getFrame(key: string, serializable: boolean): Buffer {
-  const request = { ...RangeRequest.decode(NOTHING), key: Buffer.from(key), serializable }
+  const request = { ...RangeRequest.decode(EMPTY), key: Buffer.from(key), serializable }
   return framed(RangeRequest.encode(request).finish())
 }
 
 /** `KV/Txn` that puts the key if it exists. Nearly all real transactions include a compare. */
 export function txnFrame(key: string, value: string): Buffer {
-  const isThere: Compare = {
-    ...Compare.decode(NOTHING),
+  const exists: Compare = {
+    ...Compare.decode(EMPTY),
     result: 1,
     key: Buffer.from(key),
     targetUnion: { $case: 'version', value: 0n },
   }
   const put = { request: { $case: 'requestPut', value: putOf(key, value) } } as const
-  return framed(TxnRequest.encode({ compare: [isThere], success: [put], failure: [] }).finish())
+  return framed(TxnRequest.encode({ compare: [exists], success: [put], failure: [] }).finish())
 }
 
 /** `Lease/LeaseGrant`; the server picks an id. */
@@ -50,7 +50,7 @@ export const keepAliveFrame = (id: bigint): Buffer =>
 
 /** Creates a watcher of one key at the current revision. */
 export function watchFrame(key: string): Buffer {
-  const value = { ...WatchCreateRequest.decode(NOTHING), key: Buffer.from(key) }
+  const value = { ...WatchCreateRequest.decode(EMPTY), key: Buffer.from(key) }
   const requestUnion = { $case: 'createRequest', value } as const
   return framed(WatchRequest.encode({ requestUnion }).finish())
 }

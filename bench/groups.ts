@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { leaderFirst, type Member, startPlasma } from './contenders.ts'
+import { leaderFirst, type Member, startPlasma } from './clusters.ts'
 import { countSyncs } from './processes.ts'
 import { columns } from './report.ts'
 
@@ -20,7 +20,7 @@ export interface GroupsRow {
 
 /** Total over all groups. */
 const PUTS = 10_000
-const AT_ONCE = 100
+const CONCURRENCY = 100
 
 /** Spreads a fixed number of puts, at fixed concurrency, over `groups` groups. */
 export async function measureGroups(groups: number): Promise<GroupsRow> {
@@ -47,7 +47,7 @@ export async function measureGroups(groups: number): Promise<GroupsRow> {
 /** Returns the number of failed puts. */
 async function putIntoAll({ data }: Member, groups: number, puts: number): Promise<number> {
   const { http } = JSON.parse(readFileSync(join(data, 'ready.json'), 'utf8')) as { http: string }
-  const each = `puts=${puts / groups}&at_once=${AT_ONCE / groups}`
+  const each = `puts=${puts / groups}&at_once=${CONCURRENCY / groups}`
   const response = await fetch(`http://${http}/debug/groups?${each}`, { method: 'POST' })
   if (!response.ok) throw new Error(await response.text())
   const results = (await response.json()) as { readonly failed: number }[]

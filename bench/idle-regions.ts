@@ -3,9 +3,9 @@
  * first write to one.
  */
 
-import { connect, type FlareClient } from '../src/client/flaredb/index.ts'
-import { startPlasma } from './contenders.ts'
-import { patiently, regionsOf, until } from './flaredb/namespaces.ts'
+import { connect, type FlareClient } from '../src/client/flare/index.ts'
+import { startPlasma } from './clusters.ts'
+import { withRetries, regionsOf, until } from './flaredb/namespaces.ts'
 import { keyAt } from './load/loads.ts'
 import { cpuSeconds, memoryOf, sleep } from './processes.ts'
 import { columns } from './report.ts'
@@ -24,26 +24,26 @@ export interface IdleRegions {
 
 const NAMESPACE = 'idle'
 /** Regions created by one split request. */
-const PARTS = 200
+const REGIONS_PER_SPLIT = 200
 const SPLIT_MS = 600_000
 /** Time for regions to quiesce and the placement driver to finish balancing. */
 const SETTLE_MS = 60_000
-const REST_MS = 30_000
-const DRAWN = 100
+const IDLE_MS = 30_000
+const SAMPLED_WRITES = 100
 
 export async function measureIdleRegions(regions: number): Promise<IdleRegions> {
   const contender = await startPlasma()
   const flare = connect({ endpoints: contender.members.map(({ endpoint }) => endpoint) })
   try {
-    await cut(flare, regions)
+    await split(flare, regions)
     await sleep(SETTLE_MS)
     const pids = contender.members.map(({ pid }) => pid)
     const before = pids.map(cpuSeconds)
-    await sleep(REST_MS)
+    await sleep(IDLE_MS)
     const spent = pids.map((pid, i) => cpuSeconds(pid) - (before[i] as number))
     return {
       regions,
-      restShare: Math.max(...spent) / (REST_MS / 1000),
+      restShare: Math.max(...spent) / (IDLE_MS / 1000),
       restBytes: Math.max(...pids.map((pid) => memoryOf(pid).now)),
       ...(await writeIntoSome(flare, regions)),
     }
@@ -54,16 +54,16 @@ export async function measureIdleRegions(regions: number): Promise<IdleRegions> 
 }
 
 /** Splits from left to right. The rightmost region keeps the ID and is split next. */
-async function cut(flare: FlareClient, regions: number): Promise<void> {
-  await patiently(() => flare.admin.createNamespace(NAMESPACE, 'strong'))
+async function split(flare: FlareClient, regions: number): Promise<void> {
+  await withRetries(() => flare.admin.createNamespace(NAMESPACE, 'strong'))
   const count = async () => (await regionsOf(flare, NAMESPACE)).length
   await until(async () => (await count()) === 1, 'there is a first region', SPLIT_MS)
   const [first] = await regionsOf(flare, NAMESPACE)
   const { id } = first as { readonly id: bigint }
   for (let have = 1; have < regions; ) {
-    const more = Math.min(PARTS, regions - have)
+    const more = Math.min(REGIONS_PER_SPLIT, regions - have)
     const keys = Array.from({ length: more }, (_, i) => keyAt(have + i))
-    await patiently(() => flare.admin.split(id, keys))
+    await withRetries(() => flare.admin.split(id, keys))
     have += more
     await until(async () => (await count()) === have, `there are ${have} regions`, SPLIT_MS)
   }
@@ -75,11 +75,11 @@ async function writeIntoSome(
 ): Promise<Pick<IdleRegions, 'writeMs' | 'failed'>> {
   const writeMs: number[] = []
   let failed = 0
-  for (let i = 0; i < DRAWN; i++) {
-    const began = performance.now()
+  for (let i = 0; i < SAMPLED_WRITES; i++) {
+    const startMs = performance.now()
     try {
       await flare.namespace(NAMESPACE).put(keyAt(Math.floor(Math.random() * regions)), 'awake')
-      writeMs.push(performance.now() - began)
+      writeMs.push(performance.now() - startMs)
     } catch {
       failed++
     }

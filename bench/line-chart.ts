@@ -20,18 +20,18 @@ const COLORS = ['#2f6fde', '#d9822b', '#2a9d5c', '#b0409c', '#7a7a7a']
 
 export function lineChart({ title, xUnit, yUnit, lines }: LineChart): string {
   const points = lines.flatMap((line) => line.points)
-  const xMost = roundUp(Math.max(...points.map(({ x }) => x)))
-  const yMost = roundUp(Math.max(...points.map(({ y }) => y)))
-  const atX = (x: number): string => (PLOT.left + ((PLOT.right - PLOT.left) * x) / xMost).toFixed(1)
+  const xMax = roundUp(Math.max(...points.map(({ x }) => x)))
+  const yMax = roundUp(Math.max(...points.map(({ y }) => y)))
+  const atX = (x: number): string => (PLOT.left + ((PLOT.right - PLOT.left) * x) / xMax).toFixed(1)
   const atY = (y: number): string =>
-    (PLOT.bottom - ((PLOT.bottom - PLOT.top) * y) / yMost).toFixed(1)
+    (PLOT.bottom - ((PLOT.bottom - PLOT.top) * y) / yMax).toFixed(1)
   const grid = Array.from({ length: TICKS + 1 }, (_, i) => {
-    const [x, y] = [(xMost * i) / TICKS, (yMost * i) / TICKS]
+    const [x, y] = [(xMax * i) / TICKS, (yMax * i) / TICKS]
     return `<path d="M${PLOT.left} ${atY(y)}H${PLOT.right}" stroke="#999" stroke-opacity=".3"/>
-<text x="${PLOT.left - 6}" y="${atY(y)}" text-anchor="end" dy="4">${shown(y)}</text>
-<text x="${atX(x)}" y="${PLOT.bottom + 18}" text-anchor="middle">${shown(x)}</text>`
+<text x="${PLOT.left - 6}" y="${atY(y)}" text-anchor="end" dy="4">${format(y)}</text>
+<text x="${atX(x)}" y="${PLOT.bottom + 18}" text-anchor="middle">${format(x)}</text>`
   })
-  const drawn = lines.map(({ name, points }, i) => {
+  const polylines = lines.map(({ name, points }, i) => {
     const color = COLORS[i % COLORS.length]
     const path = points.map(({ x, y }) => `${atX(x)},${atY(y)}`).join(' ')
     const x = PLOT.left + i * 120
@@ -43,12 +43,12 @@ export function lineChart({ title, xUnit, yUnit, lines }: LineChart): string {
 <text x="${PLOT.left}" y="20" font-size="14">${title}</text>
 <text x="${PLOT.left - 6}" y="${PLOT.top - 12}" text-anchor="end">${yUnit}</text>
 <text x="${PLOT.right + 8}" y="${PLOT.bottom + 18}">${xUnit}</text>
-${[...grid, ...drawn].join('\n')}
+${[...grid, ...polylines].join('\n')}
 </svg>
 `
 }
 
-const shown = (value: number): string => String(Number(value.toPrecision(3)))
+const format = (value: number): string => String(Number(value.toPrecision(3)))
 
 /** Rounds up to a value that gives round tick labels. */
 function roundUp(value: number): number {

@@ -8,7 +8,7 @@ import { parseArgs } from 'node:util'
 import { PARTS } from './chainfire/plan.ts'
 import { goalsOf, renderChainfire, renderRow as renderChainfireRow } from './chainfire/report.ts'
 import { measureChainfire } from './chainfire/run.ts'
-import { startPlasma } from './contenders.ts'
+import { startPlasma } from './clusters.ts'
 import { measureDisk, renderDisk } from './disk-curve.ts'
 import type { Row } from './flaredb/measure.ts'
 import { ratiosOf, renderFlare, renderRow } from './flaredb/report.ts'
@@ -110,12 +110,12 @@ async function benchFlare(flags: Flags): Promise<number> {
 async function benchIam(flags: Flags): Promise<number> {
   // Imported lazily: Cedar and Casbin are dev dependencies, absent from the published package.
   const { measureIam } = await import('./iam/run.ts')
-  const { engineCells, isSound, renderIam } = await import('./iam/report.ts')
-  const figures = await measureIam(flags.quick ?? false, (row) =>
+  const { engineCells, isValid, renderIam } = await import('./iam/report.ts')
+  const results = await measureIam(flags.quick ?? false, (row) =>
     console.error(engineCells(row).join('  ')),
   )
-  print(figures, renderIam(figures))
-  return isSound(figures) ? 0 : 1
+  print(results, renderIam(results))
+  return isValid(results) ? 0 : 1
 }
 
 /** Prints an error and returns undefined if the flags are invalid. */
@@ -142,9 +142,9 @@ function flagsOf(args: readonly string[]): Flags | undefined {
  * undefined for an unknown name.
  */
 function rowsOf<Row extends string>(flags: Flags, all: readonly Row[]): readonly Row[] | undefined {
-  const asked = flags.rows?.split(',') ?? all
-  const unknown = asked.filter((row) => !all.some((known) => known === row))
-  if (unknown.length === 0) return all.filter((row) => asked.includes(row))
+  const requested = flags.rows?.split(',') ?? all
+  const unknown = requested.filter((row) => !all.some((known) => known === row))
+  if (unknown.length === 0) return all.filter((row) => requested.includes(row))
   console.error(`unknown rows "${unknown.join(', ')}"; choose from ${all.join(', ')}`)
   return undefined
 }

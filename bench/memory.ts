@@ -3,9 +3,9 @@
  * continuous puts, watches and keep-alives. History is compacted, so memory must level off.
  */
 
-import { type Contender, leaderFirst, type Member, startPlasma } from './contenders.ts'
+import { type BenchCluster, leaderFirst, type Member, startPlasma } from './clusters.ts'
 import { type Line, lineChart } from './line-chart.ts'
-import { LoadProcess, StandingLoad } from './load/load-process.ts'
+import { LoadProcess, StreamingLoad } from './load/load-process.ts'
 import { memoryOf } from './processes.ts'
 import { columns } from './report.ts'
 
@@ -30,7 +30,7 @@ export async function measureMemory(
 ): Promise<MemoryPoint[]> {
   const contender = await startPlasma([KEPT])
   const load = new LoadProcess()
-  const standing = new StandingLoad()
+  const streaming = new StreamingLoad()
   const startMs = performance.now()
   const minutesNow = (): number => (performance.now() - startMs) / 60_000
   const points: MemoryPoint[] = []
@@ -38,7 +38,7 @@ export async function measureMemory(
   let broken = 0
   try {
     while (minutesNow() < minutes) {
-      await round(contender, load, standing, points.length).then(
+      await round(contender, load, streaming, points.length).then(
         (done) => {
           operations += done
         },
@@ -53,21 +53,21 @@ export async function measureMemory(
     return points
   } finally {
     load.end()
-    standing.end()
+    streaming.end()
     await contender.stop()
   }
 }
 
 /** Runs each workload once and returns the number of operations. */
 async function round(
-  contender: Contender,
+  contender: BenchCluster,
   load: LoadProcess,
-  standing: StandingLoad,
+  streaming: StreamingLoad,
   tag: number,
 ): Promise<number> {
   const [{ endpoint }] = (await leaderFirst(contender)) as [Member]
   const endpoints = contender.members.map((member) => member.endpoint)
-  const lines = { endpoint, connections: 10, streams: 10 }
+  const connectionSpec = { endpoint, connections: 10, streams: 10 }
   await load.run({
     endpoints,
     connections: 30,
@@ -76,9 +76,9 @@ async function round(
     load: { kind: 'etcd-put', namespace: '', keys: KEYS, tag, size: 1 },
     status: false,
   })
-  const watch = { key: 'watched', value: 'v'.repeat(256), watchers: 1, puts: 50, underWay: 10 }
-  await standing.run({ ...lines, ...watch, kind: 'watch' })
-  await standing.run({ ...lines, kind: 'keep-alive', count: 2_000 })
+  const watch = { key: 'watched', value: 'v'.repeat(256), watchers: 1, puts: 50, inFlight: 10 }
+  await streaming.run({ ...connectionSpec, ...watch, kind: 'watch' })
+  await streaming.run({ ...connectionSpec, kind: 'keep-alive', count: 2_000 })
   return PUTS + 50 * 100 + 2_000
 }
 
@@ -93,7 +93,7 @@ export function growthOf(points: readonly MemoryPoint[]): number {
 }
 
 export function memoryChart(points: readonly MemoryPoint[]): string {
-  const lines = (points[0]?.bytes ?? []).map(
+  const connectionSpec = (points[0]?.bytes ?? []).map(
     (_, node): Line => ({
       name: `n${node + 1}`,
       points: points.map(({ minutes, bytes }) => ({
@@ -103,7 +103,7 @@ export function memoryChart(points: readonly MemoryPoint[]): string {
     }),
   )
   const title = `Memory of three nodes under load, ${points.at(-1)?.operations ?? 0} operations`
-  return lineChart({ title, xUnit: 'minutes', yUnit: 'MB', lines })
+  return lineChart({ title, xUnit: 'minutes', yUnit: 'MB', lines: connectionSpec })
 }
 
 const BARS = '▁▂▃▄▅▆▇█'

@@ -6,7 +6,7 @@
 import { availableParallelism } from 'node:os'
 import { measureRow } from './chainfire/measure.ts'
 import { plansOf, type RowPlan, warmUpOf } from './chainfire/plan.ts'
-import { leaderFirst, type Member, startPlasma } from './contenders.ts'
+import { leaderFirst, type Member, startPlasma } from './clusters.ts'
 import { Loads } from './load/load-process.ts'
 import { runFile, type ThreadTime, threadTimes } from './processes.ts'
 import { columns } from './report.ts'
@@ -83,10 +83,10 @@ function microsOf(
 ): ThreadsRow['micros'] {
   const spent = after.map(({ id, name, seconds }) => ({
     name,
-    micros: (1e6 * (seconds - (before.find((it) => it.id === id)?.seconds ?? 0))) / operations,
+    micros: (1e6 * (seconds - (before.find((thread) => thread.id === id)?.seconds ?? 0))) / operations,
   }))
   const of = (name: string): number[] =>
-    spent.filter((it) => it.name === name).map(({ micros }) => micros)
+    spent.filter((thread) => thread.name === name).map(({ micros }) => micros)
   const sum = (all: readonly number[]): number => all.reduce((total, one) => total + one, 0)
   const main = sum(of('MainThread'))
   const allWorkers = sum(of('WorkerThread'))

@@ -18,7 +18,7 @@ export interface BareScan {
 
 const FILL_ROWS = 1000
 /** With the default high-water mark, `nextv` returns fewer rows than requested. */
-const WHOLE_PAGES = { fillCache: false, highWaterMarkBytes: 4 * 1024 * 1024 } as const
+const FULL_PAGES = { fillCache: false, highWaterMarkBytes: 4 * 1024 * 1024 } as const
 
 /** `page` is the number of rows per `nextv` call. */
 export async function measureBareScan(keys: number, page: number, rows: number): Promise<BareScan> {
@@ -30,13 +30,13 @@ export async function measureBareScan(keys: number, page: number, rows: number):
   try {
     await database.open()
     await fill(database, keys)
-    await once(database, page)
+    await scanAll(database, page)
     const startMs = performance.now()
     let read = 0
-    while (read < rows) read += await once(database, page)
+    while (read < rows) read += await scanAll(database, page)
     const middleMs = performance.now()
     let paged = 0
-    for (let pages = 0; paged < rows; pages++) paged += await onePage(database, pages, keys, page)
+    for (let pages = 0; paged < rows; pages++) paged += await scanPage(database, pages, keys, page)
     const endMs = performance.now()
     return {
       rows: read,
@@ -60,22 +60,22 @@ async function fill(database: ClassicLevel<Bytes, Bytes>, keys: number): Promise
 }
 
 /** Reads one page at a pseudo-random position and returns its row count. */
-async function onePage(
+async function scanPage(
   database: ClassicLevel<Bytes, Bytes>,
   number: number,
   keys: number,
   page: number,
 ): Promise<number> {
   const gte = Buffer.from(keyAt(keyOf(number, keys - page)))
-  const iterator = database.iterator({ ...WHOLE_PAGES, gte })
+  const iterator = database.iterator({ ...FULL_PAGES, gte })
   const { length } = await iterator.nextv(page)
   await iterator.close()
   return length
 }
 
 /** Scans all rows and returns their count. */
-async function once(database: ClassicLevel<Bytes, Bytes>, page: number): Promise<number> {
-  const iterator = database.iterator(WHOLE_PAGES)
+async function scanAll(database: ClassicLevel<Bytes, Bytes>, page: number): Promise<number> {
+  const iterator = database.iterator(FULL_PAGES)
   try {
     let rows = 0
     for (;;) {

@@ -33,13 +33,13 @@ const HEAD_BYTES = 5
 const BLOCK = 0
 const ACK = 1
 /** Retry delay for a frame dropped because the link's queue was full. */
-const AGAIN_MS = 1
+const RETRY_MS = 1
 
 type Row = readonly [key: Bytes, value: Bytes]
 
 interface Queued {
   readonly block: Bytes
-  landed(): void
+  onDurable(): void
 }
 
 class Writer {
@@ -61,29 +61,29 @@ class Writer {
     this.#writing = true
     while (this.#queue.length > 0) {
       const batch = this.#database.batch()
-      const taken: Queued[] = []
+      const included: Queued[] = []
       for (let bytes = 0; bytes < BATCH_BYTES && this.#queue.length > 0; ) {
         const queued = this.#queue.shift() as Queued
         bytes += queued.block.length
         for (const [key, value] of rowsOf(queued.block)) batch.put(key, value)
-        taken.push(queued)
+        included.push(queued)
       }
       await batch.write({ sync: true })
-      for (const { landed } of taken) landed()
+      for (const { onDurable } of included) onDurable()
     }
     this.#writing = false
   }
 }
 
-class Feeder {
+class Replicator {
   readonly #links: SwarmLinks
   readonly #writer: Writer
   readonly #peers: readonly NodeName[]
   readonly #acks = new Map<number, number>()
   #job: WriterJob = { blocks: 0, rows: 0, keys: 1, window: 0 }
-  #begun = 0
+  #started = 0
   #done = 0
-  #over: () => void = () => {}
+  #onFinished: () => void = () => {}
 
   constructor(links: SwarmLinks, writer: Writer, peers: readonly NodeName[]) {
     this.#links = links
@@ -93,46 +93,46 @@ class Feeder {
 
   run(job: WriterJob): Promise<void> {
     this.#job = job
-    this.#begun = 0
+    this.#started = 0
     this.#done = 0
     this.#acks.clear()
     return new Promise((resolve) => {
-      this.#over = resolve
+      this.#onFinished = resolve
       for (let i = 0; i < job.window; i++) this.#begin()
     })
   }
 
   frame(from: NodeName, frame: Bytes): void {
     const number = new DataView(frame.buffer, frame.byteOffset).getUint32(1)
-    if (frame[0] === ACK) this.#acked(number)
-    else this.#writer.put({ block: frame, landed: () => this.#send(from, headOf(ACK, number, 0)) })
+    if (frame[0] === ACK) this.#onAck(number)
+    else this.#writer.put({ block: frame, onDurable: () => this.#send(from, allocateFrame(ACK, number, 0)) })
   }
 
   #begin(): void {
-    if (this.#begun === this.#job.blocks) return
-    const number = this.#begun++
+    if (this.#started === this.#job.blocks) return
+    const number = this.#started++
     const block = makeBlock(number, this.#job)
     for (const peer of this.#peers) this.#send(peer, block)
-    this.#writer.put({ block, landed: () => this.#acked(number) })
+    this.#writer.put({ block, onDurable: () => this.#onAck(number) })
   }
 
   #send(to: NodeName, frame: Bytes): void {
-    if (!this.#links.send(to, 'raft', frame)) setTimeout(() => this.#send(to, frame), AGAIN_MS)
+    if (!this.#links.send(to, 'raft', frame)) setTimeout(() => this.#send(to, frame), RETRY_MS)
   }
 
-  #acked(number: number): void {
+  #onAck(number: number): void {
     const acks = (this.#acks.get(number) ?? 0) + 1
     this.#acks.set(number, acks)
     if (acks !== MAJORITY) return
     this.#done++
-    if (this.#done === this.#job.blocks) this.#over()
+    if (this.#done === this.#job.blocks) this.#onFinished()
     else this.#begin()
   }
 }
 
 const MAJORITY = 2
 
-function headOf(kind: number, number: number, payloadBytes: number): Bytes {
+function allocateFrame(kind: number, number: number, payloadBytes: number): Bytes {
   const frame = new Uint8Array(HEAD_BYTES + payloadBytes)
   frame[0] = kind
   new DataView(frame.buffer).setUint32(1, number)
@@ -140,7 +140,7 @@ function headOf(kind: number, number: number, payloadBytes: number): Bytes {
 }
 
 function makeBlock(number: number, { rows, keys }: WriterJob): Bytes {
-  const block = headOf(BLOCK, number, rows * ROW_BYTES)
+  const block = allocateFrame(BLOCK, number, rows * ROW_BYTES)
   const into = Buffer.from(block.buffer)
   for (let i = 0; i < rows; i++) {
     const access = number * rows + i
@@ -153,15 +153,15 @@ function makeBlock(number: number, { rows, keys }: WriterJob): Bytes {
 
 function rowsOf(block: Bytes): Row[] {
   const rows: Row[] = []
-  for (let at = HEAD_BYTES; at < block.length; at += ROW_BYTES) {
-    const value = at + KEY_BYTES
-    rows.push([block.subarray(at, value), block.subarray(value, at + ROW_BYTES)])
+  for (let offset = HEAD_BYTES; offset < block.length; offset += ROW_BYTES) {
+    const value = offset + KEY_BYTES
+    rows.push([block.subarray(offset, value), block.subarray(value, offset + ROW_BYTES)])
   }
   return rows
 }
 
-const quiet = (): void => {}
-const QUIET: Log = { debug: quiet, info: quiet, warn: quiet, error: quiet }
+const noop = (): void => {}
+const NULL_LOG: Log = { debug: noop, info: noop, warn: noop, error: noop }
 
 async function main([name, port, directory, ...others]: readonly string[]): Promise<void> {
   const database = new ClassicLevel<Bytes, Bytes>(directory as string, {
@@ -173,7 +173,7 @@ async function main([name, port, directory, ...others]: readonly string[]): Prom
   })
   await database.open()
   const up = new Set<string>()
-  let feeder: Feeder | undefined
+  let replicator: Replicator | undefined
   const links = await openSwarmLinks({
     cluster: 'bare',
     secrets: ['benchmark cluster secret'],
@@ -189,19 +189,19 @@ async function main([name, port, directory, ...others]: readonly string[]): Prom
         up.add(peer.name)
         if (up.size === others.length) process.send?.({ ready: true })
       },
-      down: quiet,
-      frame: (peer, _lane, frame) => feeder?.frame(peer.name, frame),
+      down: noop,
+      frame: (peer, _lane, frame) => replicator?.frame(peer.name, frame),
     },
     greeting: () => new Uint8Array(),
     admit: () => ({ type: 'accept' }),
     clock: REAL_CLOCK,
     random: REAL_RANDOM,
-    log: QUIET,
+    log: NULL_LOG,
   })
   const peers = others.map((other) => nodeName(other.slice(0, other.indexOf('@'))))
-  feeder = new Feeder(links, new Writer(database), peers)
+  replicator = new Replicator(links, new Writer(database), peers)
   process.on('message', (job: WriterJob) => {
-    void feeder.run(job).then(() => process.send?.({ done: true }))
+    void replicator.run(job).then(() => process.send?.({ done: true }))
   })
 }
 

@@ -4,7 +4,7 @@
  * create leases.
  */
 
-import { type Contender, leaseCount, type Member, readBack } from '../contenders.ts'
+import { type BenchCluster, leaseCount, type Member, readBack } from '../clusters.ts'
 import { getFrame, grantFrame, putFrame, txnFrame } from '../frames.ts'
 import { runLoad } from '../h2load.ts'
 import type { Content } from '../load/contents.ts'
@@ -15,7 +15,7 @@ import type { Part, RowPlan } from './plan.ts'
 const KEY = 'bench/key'
 const LEASE_SECONDS = 600
 /** Maximum puts that have not reached every watcher. */
-const PUTS_UNDER_WAY = 10
+const PUTS_IN_FLIGHT = 10
 
 export interface Row {
   readonly who: string
@@ -34,14 +34,14 @@ export interface Row {
   readonly void: string
 }
 
-export interface Place {
-  readonly contender: Contender
+export interface Target {
+  readonly contender: BenchCluster
   readonly part: Part
   readonly target: Member
   readonly loads: Loads
 }
 
-interface Driven extends Pick<Row, 'perSecond' | 'meanMs' | 'p99Ms'> {
+interface LoadOutcome extends Pick<Row, 'perSecond' | 'meanMs' | 'p99Ms'> {
   readonly seconds: number
   /**
    * Responses that the load generator saw as successful. `validate` checks the rest against the
@@ -52,20 +52,20 @@ interface Driven extends Pick<Row, 'perSecond' | 'meanMs' | 'p99Ms'> {
 }
 
 /** The state of the store before or after a run. */
-interface Seen {
+interface StoreState {
   readonly revision: number
   readonly value: string
   readonly leases: number
 }
 
-export async function measureRow(place: Place, plan: RowPlan): Promise<Row> {
-  const { contender, part, target } = place
+export async function measureRow(context: Target, plan: RowPlan): Promise<Row> {
+  const { contender, part, target } = context
   const cpu = (): number => contender.members.reduce((sum, { pid }) => sum + cpuSeconds(pid), 0)
-  const before = await look(target)
+  const before = await readState(target)
   const cpuBefore = cpu()
-  const driven = await drive(place, plan)
+  const outcome = await drive(context, plan)
   const spent = cpu() - cpuBefore
-  const { perSecond, meanMs, p99Ms, seconds } = driven
+  const { perSecond, meanMs, p99Ms, seconds } = outcome
   return {
     who: contender.name,
     part,
@@ -75,43 +75,43 @@ export async function measureRow(place: Place, plan: RowPlan): Promise<Row> {
     p99Ms,
     cpuSeconds: (spent / (perSecond * seconds)) * 100_000,
     memoryBytes: memoryOf(target.pid).now,
-    void: verdict(plan, driven, before, await look(target)),
+    void: validate(plan, outcome, before, await readState(target)),
   }
 }
 
-async function look(target: Member): Promise<Seen> {
+async function readState(target: Member): Promise<StoreState> {
   return { ...(await readBack(target, KEY)), leases: await leaseCount(target) }
 }
 
-async function drive(place: Place, plan: RowPlan): Promise<Driven> {
-  const { target, loads } = place
+async function drive(context: Target, plan: RowPlan): Promise<LoadOutcome> {
+  const { target, loads } = context
   const { operation, connections, streams, requests } = plan
-  if (plan.content !== undefined) return driveContents(place, plan, plan.content)
+  if (plan.content !== undefined) return driveContents(context, plan, plan.content)
   const value = valueText(plan)
-  const lines = { endpoint: target.endpoint, connections, streams }
-  const whole = { succeeded: requests, dataBytes: 0 }
+  const connectionSpec = { endpoint: target.endpoint, connections, streams }
+  const complete = { succeeded: requests, dataBytes: 0 }
   if (operation === 'watch') {
-    const job = { ...lines, kind: 'watch', key: KEY, value, watchers: plan.watchers } as const
+    const job = { ...connectionSpec, kind: 'watch', key: KEY, value, watchers: plan.watchers } as const
     return {
-      ...(await loads.standing.run({ ...job, puts: requests, underWay: PUTS_UNDER_WAY })),
-      ...whole,
+      ...(await loads.streaming.run({ ...job, puts: requests, inFlight: PUTS_IN_FLIGHT })),
+      ...complete,
     }
   }
   if (operation === 'lease keep-alive') {
     return {
-      ...(await loads.standing.run({ ...lines, kind: 'keep-alive', count: requests })),
-      ...whole,
+      ...(await loads.streaming.run({ ...connectionSpec, kind: 'keep-alive', count: requests })),
+      ...complete,
     }
   }
   const [method, frame] = CALLS[operation](value)
-  return runLoad({ ...lines, secure: target.ca !== undefined, method, frame, requests })
+  return runLoad({ ...connectionSpec, secure: target.ca !== undefined, method, frame, requests })
 }
 
 async function driveContents(
-  { target, loads }: Place,
+  { target, loads }: Target,
   { connections, streams, requests, valueBytes }: RowPlan,
   content: Content,
-): Promise<Driven> {
+): Promise<LoadOutcome> {
   const spec = { kind: 'etcd-contents', key: KEY, content, valueBytes } as const
   const job = { endpoints: [target.endpoint], connections, streams, status: false, load: spec }
   const result = await loads.calls.run({ ...job, operations: requests })
@@ -129,10 +129,10 @@ const CALLS = {
   'lease grant': () => ['Lease/LeaseGrant', grantFrame(LEASE_SECONDS)],
 } as const satisfies Record<string, (value: string) => readonly [string, Buffer]>
 
-function verdict(plan: RowPlan, driven: Driven, before: Seen, after: Seen): string {
+function validate(plan: RowPlan, outcome: LoadOutcome, before: StoreState, after: StoreState): string {
   const { operation, requests } = plan
-  if (driven.succeeded !== requests) {
-    return `${requests - driven.succeeded} of ${requests} requests failed`
+  if (outcome.succeeded !== requests) {
+    return `${requests - outcome.succeeded} of ${requests} requests failed`
   }
   const grown = after.revision - before.revision
   const granted = after.leases - before.leases
@@ -143,11 +143,11 @@ function verdict(plan: RowPlan, driven: Driven, before: Seen, after: Seen): stri
   }
   if (operation === 'lease keep-alive') return ''
   const value = valueText(plan)
-  const isRight =
+  const valueMatches =
     plan.content === undefined ? after.value === value : after.value.length === value.length
-  if (!isRight) return 'the stored value differs from the value written'
+  if (!valueMatches) return 'the stored value differs from the value written'
   const least = writes ? 0 : requests * value.length
-  return driven.dataBytes >= least
+  return outcome.dataBytes >= least
     ? ''
-    : `received ${driven.dataBytes} response bytes, expected at least ${least}`
+    : `received ${outcome.dataBytes} response bytes, expected at least ${least}`
 }

@@ -35,14 +35,14 @@ function plan(
   connections: number,
   streams: number,
   requests: number,
-  more: Partial<RowPlan> = {},
+  overrides: Partial<RowPlan> = {},
 ): RowPlan {
   const name = `${operation} ${connections}×${streams}`
-  const usual = { valueBytes: VALUE_BYTES, watchers: 0 }
-  return { name, operation, connections, streams, requests, ...usual, ...more }
+  const defaults = { valueBytes: VALUE_BYTES, watchers: 0 }
+  return { name, operation, connections, streams, requests, ...defaults, ...overrides }
 }
 
-const AT_A_NODE: readonly RowPlan[] = [
+const BASIC_WORKLOADS: readonly RowPlan[] = [
   plan('put', 1, 1, 3_000),
   plan('linearizable get', 1, 1, 5_000),
   plan('put', 10, 10, 60_000),
@@ -52,8 +52,8 @@ const AT_A_NODE: readonly RowPlan[] = [
 ]
 
 const ROWS: Readonly<Record<Part, readonly RowPlan[]>> = {
-  leader: AT_A_NODE,
-  follower: AT_A_NODE,
+  leader: BASIC_WORKLOADS,
+  follower: BASIC_WORKLOADS,
   values: [
     ...CONTENTS.flatMap((content) => [
       plan('put', 100, 10, 120_000, { name: `put ${content} 100×10`, content }),

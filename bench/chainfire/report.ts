@@ -9,7 +9,7 @@ interface Goal {
   readonly part: Part
   /** The row's name. */
   readonly row: string
-  readonly figure: (typeof FIGURES)[number]
+  readonly figure: (typeof METRICS)[number]
   /** Bounds on the ratio to etcd: `least` for throughput, `most` for latency and resource use. */
   readonly least?: number
   readonly most?: number
@@ -23,7 +23,7 @@ const UNITS: Readonly<Record<Goal['figure'], string>> = {
   memoryBytes: 'node memory MB',
 }
 
-const atANode = (part: Part): readonly Goal[] => [
+const basicGoals = (part: Part): readonly Goal[] => [
   { part, row: 'put 100×10', figure: 'perSecond', least: 4 },
   { part, row: 'put 10×10', figure: 'perSecond', least: 2.5 },
   { part, row: 'put 1×1', figure: 'meanMs', most: 0.85 },
@@ -35,9 +35,9 @@ const atANode = (part: Part): readonly Goal[] => [
 ]
 
 const GOALS: readonly Goal[] = [
-  ...atANode('leader'),
+  ...basicGoals('leader'),
   { part: 'leader', row: 'serializable get 100×10', figure: 'memoryBytes', most: 1.5 },
-  ...atANode('follower'),
+  ...basicGoals('follower'),
   { part: 'values', row: 'put 1 KiB records 100×10', figure: 'perSecond', least: 4 },
   { part: 'values', row: 'put 64 KiB records 10×10', figure: 'perSecond', least: 2.5 },
   { part: 'txn', row: 'txn put 10×10', figure: 'perSecond', least: 2.5 },
@@ -51,7 +51,7 @@ const GOALS: readonly Goal[] = [
   { part: 'tls', row: 'linearizable get 100×10', figure: 'perSecond', least: 4 },
 ]
 
-export interface Reached extends Goal {
+export interface GoalResult extends Goal {
   /** `etcd`, `plasma` and `ratio` are medians over the rounds. */
   readonly etcd: number
   readonly plasma: number
@@ -62,13 +62,13 @@ export interface Reached extends Goal {
 }
 
 /** Evaluates the goals that have valid results for both systems. */
-export function goalsOf({ rounds }: Measured): readonly Reached[] {
+export function goalsOf({ rounds }: Measured): readonly GoalResult[] {
   return GOALS.flatMap((goal) => {
     const pairs = rounds.flatMap((rows) => {
-      const of = (who: string): number | undefined =>
+      const of = (system: string): number | undefined =>
         rows.find(
           (row) =>
-            row.who === who && row.part === goal.part && row.name === goal.row && row.void === '',
+            row.who === system && row.part === goal.part && row.name === goal.row && row.void === '',
         )?.[goal.figure]
       const [etcd, plasma] = [of('etcd'), of('plasma')]
       return etcd === undefined || plasma === undefined ? [] : [{ etcd, plasma }]
@@ -95,14 +95,14 @@ function median(values: readonly number[]): number {
  * none.
  */
 function medianRow(rows: readonly Row[]): Row {
-  const sound = rows.filter((row) => row.void === '')
-  const [first] = sound
+  const valid = rows.filter((row) => row.void === '')
+  const [first] = valid
   if (first === undefined) return rows[0] as Row
-  const of = (figure: (typeof FIGURES)[number]): number => median(sound.map((row) => row[figure]))
-  return { ...first, ...Object.fromEntries(FIGURES.map((figure) => [figure, of(figure)])) }
+  const of = (figure: (typeof METRICS)[number]): number => median(valid.map((row) => row[figure]))
+  return { ...first, ...Object.fromEntries(METRICS.map((figure) => [figure, of(figure)])) }
 }
 
-const FIGURES = ['perSecond', 'meanMs', 'p99Ms', 'cpuSeconds', 'memoryBytes'] as const
+const METRICS = ['perSecond', 'meanMs', 'p99Ms', 'cpuSeconds', 'memoryBytes'] as const
 
 export const renderRow = (row: Row): string => cellsOf(row).join('  ')
 
@@ -111,17 +111,17 @@ export function renderChainfire(measured: Measured): string {
   const rows = rounds.flat()
   const tables = PARTS.filter((part) => rows.some((row) => row.part === part)).map((part) => {
     const head = [part, '', 'ops/s', 'mean ms', 'p99 ms', 'CPU s/100k', 'memory MB']
-    const here = rows.filter((row) => row.part === part)
-    const names = [...new Set(here.map(({ name }) => name))]
+    const partRows = rows.filter((row) => row.part === part)
+    const names = [...new Set(partRows.map(({ name }) => name))]
     const lines = names.flatMap((name) =>
-      ['etcd', 'plasma'].flatMap((who) => {
-        const these = here.filter((row) => row.name === name && row.who === who)
-        return these.length === 0 ? [] : [cellsOf(medianRow(these))]
+      ['etcd', 'plasma'].flatMap((system) => {
+        const matching = partRows.filter((row) => row.name === name && row.who === system)
+        return matching.length === 0 ? [] : [cellsOf(medianRow(matching))]
       }),
     )
     return columns([head, ...lines])
   })
-  const calls = Object.entries(syncs).map(([who, count]) => `${who} ${count.toFixed(0)}`)
+  const calls = Object.entries(syncs).map(([system, count]) => `${system} ${count.toFixed(0)}`)
   if (calls.length > 0) {
     tables.push(`leader fsync calls per 10,000 puts: ${calls.join(', ')}`)
   }
@@ -145,15 +145,15 @@ function cellsOf(row: Row): string[] {
 
 const GOAL_HEAD = ['workload', '', '', 'etcd', 'plasma', 'ratio', 'range', 'goal', '']
 
-function goalCells(goal: Reached): string[] {
+function goalCells(goal: GoalResult): string[] {
   const { part, row, figure, etcd, plasma, ratio, ratios, least, most, reached } = goal
-  const shown = (value: number): string =>
+  const format = (value: number): string =>
     figure === 'memoryBytes'
       ? (value / 2 ** 20).toFixed(0)
       : value.toFixed(figure === 'perSecond' ? 0 : 2)
   const bound = least === undefined ? `at most ${most}` : `at least ${least}`
   const range = [ratios[0], ratios.at(-1)].map((each) => each?.toFixed(2)).join(' to ')
-  const figures = [shown(etcd), shown(plasma), ratio.toFixed(2), range, bound]
-  const cells = [part, row, UNITS[figure], ...figures]
+  const values = [format(etcd), format(plasma), ratio.toFixed(2), range, bound]
+  const cells = [part, row, UNITS[figure], ...values]
   return [...cells, reached ? 'reached' : 'not reached']
 }

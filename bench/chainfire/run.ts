@@ -3,10 +3,10 @@
  * them back to back, in alternating order, so that background load affects both equally.
  */
 
-import { type Contender, leaderFirst, type Member, startEtcd, startPlasma } from '../contenders.ts'
+import { type BenchCluster, leaderFirst, type Member, startEtcd, startPlasma } from '../clusters.ts'
 import { Loads } from '../load/load-process.ts'
 import { countSyncs } from '../processes.ts'
-import { measureRow, type Place, type Row } from './measure.ts'
+import { measureRow, type Target, type Row } from './measure.ts'
 import { type Part, plansOf, type RowPlan, warmUpOf } from './plan.ts'
 
 export interface ChainfireOptions {
@@ -38,18 +38,18 @@ export async function measureChainfire(options: ChainfireOptions): Promise<Measu
   try {
     // TLS is configured per port, so the TLS workloads need separate clusters.
     for (const secure of [false, true]) {
-      const these = parts.filter((part) => (part === 'tls') === secure)
-      if (these.length === 0) continue
-      const contenders: Contender[] = []
+      const selected = parts.filter((part) => (part === 'tls') === secure)
+      if (selected.length === 0) continue
+      const contenders: BenchCluster[] = []
       try {
         if (vsEtcd) contenders.push(await startEtcd(secure))
         contenders.push(await startPlasma(sets, secure))
-        const field = new Field(contenders, loads, options)
+        const runner = new Runner(contenders, loads, options)
         for (const rows of rounds) {
-          for (const part of these) rows.push(...(await field.run(part)))
-          field.turn()
+          for (const part of selected) rows.push(...(await runner.run(part)))
+          runner.swapOrder()
         }
-        if (these.includes('leader')) Object.assign(syncs, await field.syncs())
+        if (selected.includes('leader')) Object.assign(syncs, await runner.syncs())
       } finally {
         for (const contender of contenders) await contender.stop()
       }
@@ -61,13 +61,13 @@ export async function measureChainfire(options: ChainfireOptions): Promise<Measu
 }
 
 /** Runs workloads on the clusters, warming up each node once. */
-class Field {
-  #contenders: readonly Contender[]
+class Runner {
+  #contenders: readonly BenchCluster[]
   readonly #loads: Loads
   readonly #options: ChainfireOptions
   readonly #warm = new Set<string>()
 
-  constructor(contenders: readonly Contender[], loads: Loads, options: ChainfireOptions) {
+  constructor(contenders: readonly BenchCluster[], loads: Loads, options: ChainfireOptions) {
     this.#contenders = contenders
     this.#loads = loads
     this.#options = options
@@ -75,21 +75,21 @@ class Field {
 
   async run(part: Part): Promise<Row[]> {
     const rows: Row[] = []
-    const places = await Promise.all(this.#contenders.map((each) => this.#placeOf(each, part)))
-    for (const place of places) await this.#warmUp(place)
+    const targets = await Promise.all(this.#contenders.map((each) => this.#targetOf(each, part)))
+    for (const target of targets) await this.#warmUp(target)
     for (const plan of plansOf(part, this.#options.scale)) {
-      for (const place of places) {
-        const row = await measureRow(place, plan)
+      for (const target of targets) {
+        const row = await measureRow(target, plan)
         rows.push(row)
         this.#options.onRow(row)
       }
-      places.reverse()
+      targets.reverse()
     }
     return rows
   }
 
   /** Reverses the order in which the clusters are measured. */
-  turn(): void {
+  swapOrder(): void {
     this.#contenders = this.#contenders.toReversed()
   }
 
@@ -97,26 +97,26 @@ class Field {
     const counts: Record<string, number> = {}
     const busiest = plansOf('leader', 1).find(({ name }) => name === 'put 100×10') as RowPlan
     for (const contender of this.#contenders) {
-      const place = await this.#placeOf(contender, 'leader')
-      const calls = await countSyncs([place.target.pid], async () => {
-        await measureRow(place, { ...busiest, requests: SYNCED_PUTS })
+      const target = await this.#targetOf(contender, 'leader')
+      const calls = await countSyncs([target.target.pid], async () => {
+        await measureRow(target, { ...busiest, requests: SYNCED_PUTS })
       })
       if (calls !== undefined) counts[contender.name] = calls
     }
     return counts
   }
 
-  async #placeOf(contender: Contender, part: Part): Promise<Place> {
+  async #targetOf(contender: BenchCluster, part: Part): Promise<Target> {
     const target = (await leaderFirst(contender))[part === 'follower' ? 1 : 0] as Member
     return { contender, part, target, loads: this.#loads }
   }
 
-  async #warmUp(place: Place): Promise<void> {
-    for (const plan of warmUpOf(place.part)) {
-      const warmth = `${place.target.endpoint} ${plan.name}`
-      if (this.#warm.has(warmth)) continue
-      this.#warm.add(warmth)
-      await measureRow(place, plan)
+  async #warmUp(target: Target): Promise<void> {
+    for (const plan of warmUpOf(target.part)) {
+      const key = `${target.target.endpoint} ${plan.name}`
+      if (this.#warm.has(key)) continue
+      this.#warm.add(key)
+      await measureRow(target, plan)
     }
   }
 }

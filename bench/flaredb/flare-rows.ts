@@ -1,12 +1,12 @@
 /** Runs the FlareDB workloads, and Chainfire puts for comparison, on one three-node cluster. */
 
-import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
-import { type Contender, leaderFirst, type Member, readBack as readKey } from '../contenders.ts'
+import { connect, type FlareClient } from '../../src/client/flare/index.ts'
+import { type BenchCluster, leaderFirst, type Member, readBack as readKey } from '../clusters.ts'
 import type { LoadProcess } from '../load/load-process.ts'
 import { keyAt, keyOf, valueText } from '../load/loads.ts'
 import { decimal } from '../load/template.ts'
-import { measureRow, type Row, type Target, voidRow } from './measure.ts'
-import { prepare, readBack, readBackSoon, regionsOf, type Written } from './namespaces.ts'
+import { measureRow, type Row, type Target, emptyRow } from './measure.ts'
+import { prepare, verifyContents, verifyConverged, regionsOf, type Written } from './namespaces.ts'
 import {
   BATCH,
   CHAINFIRE_PUT,
@@ -21,7 +21,7 @@ import {
 const EVENTUAL_REGIONS = 16
 
 export class FlareBench {
-  readonly #contender: Contender
+  readonly #contender: BenchCluster
   readonly #load: LoadProcess
   readonly #flare: FlareClient
   readonly #scale: number
@@ -29,7 +29,7 @@ export class FlareBench {
   #tag = 0
 
   constructor(
-    contender: Contender,
+    contender: BenchCluster,
     load: LoadProcess,
     scale: number,
     operations: readonly Operation[],
@@ -56,13 +56,13 @@ export class FlareBench {
   async rows(regions: number): Promise<Row[]> {
     const rows: Row[] = []
     if (this.#plans.length === 0) return rows
-    await this.#inNamespace(regions, async (target, wrote) => {
+    await this.#inNamespace(regions, async (target, verifierFor) => {
       for (const plan of this.#plans) {
         // Measure the baseline for strong puts immediately before them.
         if (plan.operation === 'put') rows.push(await this.chainfire())
         const tag = this.#nextTag()
         const scaledPlan = scaled(plan, this.#scale)
-        rows.push(await measureRow({ ...target, tag, agrees: wrote(tag) }, scaledPlan))
+        rows.push(await measureRow({ ...target, tag, verify: verifierFor(tag) }, scaledPlan))
       }
     })
     return rows
@@ -85,7 +85,7 @@ export class FlareBench {
     try {
       await prepare(this.#flare, this.#contender, name, EVENTUAL_REGIONS, 'eventual')
     } catch (error) {
-      return voidRow('flaredb', plan, (error as Error).message)
+      return emptyRow('flaredb', plan, (error as Error).message)
     }
     await measureRow(this.#eventualTarget(name), scaled(EVENTUAL_PUT, 0.3))
     return measureRow(this.#eventualTarget(name), plan)
@@ -101,8 +101,8 @@ export class FlareBench {
       regions: EVENTUAL_REGIONS,
       tag,
       status: true,
-      agrees: ({ operations, size }) =>
-        readBackSoon(this.#contender, namespace, { tag, accesses: operations * size }),
+      verify: ({ operations, size }) =>
+        verifyConverged(this.#contender, namespace, { tag, accesses: operations * size }),
     }
   }
 
@@ -110,13 +110,13 @@ export class FlareBench {
     regions: number,
     run: (
       target: Target,
-      wrote: (tag: number) => (plan: RowPlan) => Promise<string>,
+      verifierFor: (tag: number) => (plan: RowPlan) => Promise<string>,
     ) => Promise<void>,
   ): Promise<void> {
     const name = `bench-${this.#nextTag()}`
     await prepare(this.#flare, this.#contender, name, regions)
     let written: Written = { tag: this.#nextTag(), accesses: KEYS }
-    const agrees = async (): Promise<string> => readBack(this.#flare, name, written)
+    const verify = async (): Promise<string> => verifyContents(this.#flare, name, written)
     const target: Target = {
       who: 'flaredb',
       contender: this.#contender,
@@ -125,17 +125,17 @@ export class FlareBench {
       regions,
       tag: written.tag,
       status: true,
-      agrees,
+      verify,
     }
     const fill = FLARE_ROWS.find(({ operation }) => operation === 'batch') as RowPlan
     const filled = await measureRow(target, { ...fill, operations: KEYS / BATCH })
     if (filled.void !== '') throw new Error(`filling ${name}: ${filled.void}`)
-    const wrote = (tag: number) => (plan: RowPlan) => {
+    const verifierFor = (tag: number) => (plan: RowPlan) => {
       const writes = plan.operation !== 'get' && plan.operation !== 'scan'
       if (writes) written = { tag, accesses: plan.operations * plan.size }
-      return agrees()
+      return verify()
     }
-    await run({ ...target, agrees: async () => '' }, wrote)
+    await run({ ...target, verify: async () => '' }, verifierFor)
     const after = (await regionsOf(this.#flare, name)).length
     if (after !== regions)
       console.error(`${name} split during the run: ${regions} regions became ${after}`)
@@ -156,13 +156,13 @@ export async function revisionTarget(
 ): Promise<Target> {
   const [leader] = (await leaderFirst(shared.contender)) as [Member]
   const before = await readKey(leader, keyAt(0))
-  const agrees = async ({ operations }: RowPlan): Promise<string> => {
+  const verify = async ({ operations }: RowPlan): Promise<string> => {
     const last = operations - 1
     const after = await readKey(leader, keyAt(keyOf(last, KEYS)))
     const grown = after.revision - before.revision
     if (grown !== operations) return `${operations} puts created ${grown} revisions`
-    const due = valueText(decimal(shared.tag), decimal(Math.floor(last / KEYS)))
-    return after.value === due ? '' : 'the stored value differs from the value written'
+    const expected = valueText(decimal(shared.tag), decimal(Math.floor(last / KEYS)))
+    return after.value === expected ? '' : 'the stored value differs from the value written'
   }
-  return { ...shared, who, namespace: '', regions: 0, status, agrees }
+  return { ...shared, who, namespace: '', regions: 0, status, verify }
 }

@@ -1,6 +1,6 @@
 /** Measures one result row: runs the load, records the nodes' CPU time, and verifies the store. */
 
-import type { Contender } from '../contenders.ts'
+import type { BenchCluster } from '../clusters.ts'
 import type { Job } from '../load/generator.ts'
 import type { LoadProcess } from '../load/load-process.ts'
 import { cpuSeconds, memoryOf } from '../processes.ts'
@@ -31,7 +31,7 @@ export interface Row {
 
 export interface Target {
   readonly who: string
-  readonly contender: Contender
+  readonly contender: BenchCluster
   readonly load: LoadProcess
   readonly namespace: string
   readonly regions: number
@@ -39,7 +39,7 @@ export interface Target {
   /** Whether the generator can read this server's gRPC status. */
   readonly status: boolean
   /** Checks the store after a run. Returns the discrepancy, or an empty string. */
-  agrees(plan: RowPlan): Promise<string>
+  verify(plan: RowPlan): Promise<string>
 }
 
 export async function measureRow(target: Target, plan: RowPlan): Promise<Row> {
@@ -64,7 +64,7 @@ export async function measureRow(target: Target, plan: RowPlan): Promise<Row> {
     cpuPerRow: (1e6 * spent) / (operations * size),
     memoryBytes: Math.max(...pids.map((pid) => memoryOf(pid).now)),
     generator: result.cpuSeconds / seconds,
-    void: wrong || (await target.agrees(plan)),
+    void: wrong || (await target.verify(plan)),
   }
 }
 
@@ -81,7 +81,7 @@ const jobOf = (
 })
 
 /** A row without measurements, marked invalid with `why`. */
-export const voidRow = (who: string, plan: RowPlan, why: string): Row => ({
+export const emptyRow = (who: string, plan: RowPlan, why: string): Row => ({
   who,
   operation: plan.operation,
   regions: 0,

@@ -9,15 +9,15 @@ import {
   FlareError,
   type ModeName,
   type Row,
-} from '../../src/client/flaredb/index.ts'
-import type { Contender, Member } from '../contenders.ts'
+} from '../../src/client/flare/index.ts'
+import type { BenchCluster, Member } from '../clusters.ts'
 import { keyAt, keyOf, valueText } from '../load/loads.ts'
 import { decimal } from '../load/template.ts'
 import { sleep } from '../processes.ts'
 import { KEYS } from './plan.ts'
 
-const PATIENCE_MS = 30_000
-const LOOK_MS = 50
+const TIMEOUT_MS = 30_000
+const POLL_MS = 50
 const READ_PAGE = 5000
 const CONVERGED_MS = 10_000
 
@@ -31,15 +31,15 @@ export interface Written {
 /** Creates a namespace and waits until it has `regions` regions with evenly spread leaders. */
 export async function prepare(
   flare: FlareClient,
-  { members }: Contender,
+  { members }: BenchCluster,
   name: string,
   regions: number,
   mode: ModeName = 'strong',
 ): Promise<void> {
-  await patiently(() => create(flare, name, mode))
+  await withRetries(() => create(flare, name, mode))
   await until(async () => (await regionsOf(flare, name)).length === 1, `${name} has a region`)
-  if (regions > 1) await cut(flare, name, regions)
-  await until(() => spread(flare, name, members), `the leaders of ${name} are balanced`)
+  if (regions > 1) await split(flare, name, regions)
+  await until(() => balanceLeaders(flare, name, members), `the leaders of ${name} are balanced`)
 }
 
 /**
@@ -55,10 +55,10 @@ async function create(flare: FlareClient, name: string, mode: ModeName): Promise
 }
 
 /** Transfers misplaced leaders. Returns true if there were none. */
-async function spread(
+async function balanceLeaders(
   flare: FlareClient,
   name: string,
-  members: Contender['members'],
+  members: BenchCluster['members'],
 ): Promise<boolean> {
   const wrong = (await regionsOf(flare, name)).flatMap(({ id, leader }, i) => {
     const { name: to } = members[i % members.length] as Member
@@ -68,12 +68,12 @@ async function spread(
   return wrong.length === 0
 }
 
-async function cut(flare: FlareClient, name: string, regions: number): Promise<void> {
+async function split(flare: FlareClient, name: string, regions: number): Promise<void> {
   const [first] = await regionsOf(flare, name)
   const keys = Array.from({ length: regions - 1 }, (_, i) =>
     keyAt(Math.round(((i + 1) * KEYS) / regions)),
   )
-  await patiently(() => flare.admin.split((first as { id: bigint }).id, keys))
+  await withRetries(() => flare.admin.split((first as { id: bigint }).id, keys))
   await until(
     async () => (await regionsOf(flare, name)).length === regions,
     `${name} has ${regions} regions`,
@@ -90,7 +90,7 @@ export async function regionsOf(flare: FlareClient, name: string) {
  * Checks that the namespace holds the values written last. Returns the discrepancy, or an empty
  * string.
  */
-export function readBack(flare: FlareClient, name: string, written: Written): Promise<string> {
+export function verifyContents(flare: FlareClient, name: string, written: Written): Promise<string> {
   return compare(flare.namespace(name).scan({ limit: READ_PAGE }), written)
 }
 
@@ -104,11 +104,11 @@ async function compare(
   for await (const { key, value } of rows) {
     if (Buffer.from(key).toString() !== keyAt(row)) return `key ${row} is missing`
     const pass = passes[row] as number
-    const held = Buffer.from(value).toString()
-    const due = (of: number): boolean => held === valueText(decimal(tag), decimal(of))
-    if (!due(pass)) {
+    const stored = Buffer.from(value).toString()
+    const isFromPass = (of: number): boolean => stored === valueText(decimal(tag), decimal(of))
+    if (!isFromPass(pass)) {
       // The end of one pass overlaps with the start of the next.
-      if (pass === 0 || !due(pass - 1)) return `${keyAt(row)} has an unexpected value`
+      if (pass === 0 || !isFromPass(pass - 1)) return `${keyAt(row)} has an unexpected value`
       overtaken++
     }
     row++
@@ -122,21 +122,21 @@ async function compare(
  * win, because writes through different replicas without a causal token are ordered by the
  * replicas' clocks.
  */
-export async function readBackSoon(
-  { members }: Contender,
+export async function verifyConverged(
+  { members }: BenchCluster,
   name: string,
   { tag }: Written,
 ): Promise<string> {
   const endMs = performance.now() + CONVERGED_MS
   for (;;) {
-    const held = await Promise.all(members.map((member) => valuesAt(member, name)))
-    const [first] = held as [string[]]
+    const stored = await Promise.all(members.map((member) => valuesAt(member, name)))
+    const [first] = stored as [string[]]
     const stray = first.findIndex((value) => !value.startsWith(decimal(tag)))
-    const apart = held.some((values) => values.join() !== first.join())
-    if (first.length === KEYS && stray < 0 && !apart) return ''
+    const diverged = stored.some((values) => values.join() !== first.join())
+    if (first.length === KEYS && stray < 0 && !diverged) return ''
     if (performance.now() > endMs)
-      return apart ? 'replicas differ' : `${keyAt(stray)} was not written by this run`
-    await sleep(LOOK_MS)
+      return diverged ? 'replicas differ' : `${keyAt(stray)} was not written by this run`
+    await sleep(POLL_MS)
   }
 }
 
@@ -166,24 +166,24 @@ function passesOf(accesses: number): readonly number[] {
 export async function until(
   check: () => Promise<boolean>,
   what: string,
-  patienceMs = PATIENCE_MS,
+  timeoutMs = TIMEOUT_MS,
 ): Promise<void> {
-  const endMs = performance.now() + patienceMs
+  const endMs = performance.now() + timeoutMs
   while (!(await check())) {
-    if (performance.now() > endMs) throw new Error(`timed out after ${patienceMs / 1000} s waiting until ${what}`)
-    await sleep(LOOK_MS)
+    if (performance.now() > endMs) throw new Error(`timed out after ${timeoutMs / 1000} s waiting until ${what}`)
+    await sleep(POLL_MS)
   }
 }
 
 /** Retries FlareDB errors, which occur until a new cluster has elected its placement driver. */
-export async function patiently<T>(call: () => Promise<T>): Promise<T> {
-  const endMs = performance.now() + PATIENCE_MS
+export async function withRetries<T>(call: () => Promise<T>): Promise<T> {
+  const endMs = performance.now() + TIMEOUT_MS
   for (;;) {
     try {
       return await call()
     } catch (error) {
       if (!(error instanceof FlareError) || performance.now() > endMs) throw error
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   }
 }

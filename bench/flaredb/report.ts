@@ -34,28 +34,28 @@ function cells(row: Row): string[] {
   const { operation, who, regions, load, unit } = row
   const begin = [operation, who, regions === 0 ? '' : String(regions), load]
   if (row.void !== '') return [...begin, 'invalid:', row.void]
-  const known = (value: number, digits: number): string =>
+  const format = (value: number, digits: number): string =>
     value === 0 ? '' : value.toFixed(digits)
   return [
     ...begin,
     `${row.perSecond.toFixed(0)} ${unit}`,
     row.rowsPerSecond.toFixed(0),
-    known(row.meanMs, 2),
-    known(row.p99Ms, 1),
-    known(row.cpuPerRow, 1),
-    known(row.memoryBytes / MIB, 0),
+    format(row.meanMs, 2),
+    format(row.p99Ms, 1),
+    format(row.cpuPerRow, 1),
+    format(row.memoryBytes / MIB, 0),
     row.generator === 0 ? '' : `${(100 * row.generator).toFixed(0)} %`,
   ]
 }
 
 /** Charts rows per second relative to the fastest system for each operation. */
 function bars(rows: readonly Row[]): string {
-  const counted = rows.filter((row) => row.void === '')
-  const operations = [...new Set(counted.map(({ operation }) => operation))]
+  const valid = rows.filter((row) => row.void === '')
+  const operations = [...new Set(valid.map(({ operation }) => operation))]
   const lines = operations.flatMap((operation) => {
-    const here = counted.filter((row) => row.operation === operation)
-    const most = Math.max(...here.map(({ rowsPerSecond }) => rowsPerSecond))
-    return here.map((row) => [
+    const matching = valid.filter((row) => row.operation === operation)
+    const most = Math.max(...matching.map(({ rowsPerSecond }) => rowsPerSecond))
+    return matching.map((row) => [
       operation,
       row.regions === 0 ? `${row.who} ${row.load}` : `${row.who}, ${row.regions} regions`,
       '█'.repeat(Math.max(1, Math.round((BAR * row.rowsPerSecond) / most))),

@@ -2,12 +2,12 @@
 
 import { type BareScan, measureBareScan } from '../bare/rows-scan.ts'
 import { BareWriters } from '../bare/writers.ts'
-import { type Contender, startEtcd, startPlasma } from '../contenders.ts'
+import { type BenchCluster, startEtcd, startPlasma } from '../clusters.ts'
 import { LoadProcess } from '../load/load-process.ts'
 import { VALUE_BYTES } from '../load/loads.ts'
 import { hasRedis, Redis } from '../redis.ts'
 import { FlareBench, revisionTarget } from './flare-rows.ts'
-import { measureRow, type Row, voidRow } from './measure.ts'
+import { measureRow, type Row, emptyRow } from './measure.ts'
 import {
   BARE_BLOCKS,
   BARE_SCAN_ROWS,
@@ -44,7 +44,7 @@ export async function measureFlare(options: FlareBenchOptions): Promise<Row[]> {
   const { scale, onRow, operations } = options
   const measures = (operation: Operation): boolean => operations.includes(operation)
   const rows: Row[] = []
-  const take = (...more: readonly Row[]): void => {
+  const report = (...more: readonly Row[]): void => {
     for (const row of more) {
       rows.push(row)
       onRow(row)
@@ -52,15 +52,15 @@ export async function measureFlare(options: FlareBenchOptions): Promise<Row[]> {
   }
   const load = new LoadProcess()
   try {
-    if (measures('eventual')) take(...(await redisRows(scale)))
+    if (measures('eventual')) report(...(await redisRows(scale)))
     if (measures('scan')) {
-      take(...scanRows(await measureBareScan(KEYS, PAGE, BARE_SCAN_ROWS * scale)))
+      report(...scanRows(await measureBareScan(KEYS, PAGE, BARE_SCAN_ROWS * scale)))
     }
-    if (measures('batch')) take(await bareRow(scale))
-    if (measures('put')) take(await etcdRow(load, scale))
-    await plasmaRows(load, options, take)
+    if (measures('batch')) report(await bareRow(scale))
+    if (measures('put')) report(await etcdRow(load, scale))
+    await plasmaRows(load, options, report)
     // Repeat the baseline, because the machine's speed may have drifted.
-    if (measures('batch')) take(await bareRow(scale))
+    if (measures('batch')) report(await bareRow(scale))
   } finally {
     load.end()
   }
@@ -81,7 +81,7 @@ async function redisRows(scale: number): Promise<Row[]> {
   const pipelines = [1, REDIS_PIPELINE]
   if (!hasRedis()) {
     const missing = 'redis-server is not installed: apt-get install redis-server'
-    return pipelines.map((pipeline) => voidRow('redis', plan(pipeline), missing))
+    return pipelines.map((pipeline) => emptyRow('redis', plan(pipeline), missing))
   }
   const redis = await Redis.start()
   try {
@@ -90,7 +90,7 @@ async function redisRows(scale: number): Promise<Row[]> {
       const sets = Math.round(REDIS_SETS * scale)
       const row = await redis.sets(sets, KEYS, VALUE_BYTES, pipeline)
       rows.push({
-        ...voidRow('redis', plan(pipeline), row.void),
+        ...emptyRow('redis', plan(pipeline), row.void),
         perSecond: row.perSecond,
         rowsPerSecond: row.perSecond,
         cpuPerRow: (1e6 * row.cpuSeconds) / sets,
@@ -112,7 +112,7 @@ function scanRows({ perSecond, pagedPerSecond }: BareScan): Row[] {
     unit: 'pages',
   }
   const row = (who: string, rows: number): Row => ({
-    ...voidRow(who, plan, ''),
+    ...emptyRow(who, plan, ''),
     perSecond: rows / PAGE,
     rowsPerSecond: rows,
   })
@@ -136,7 +136,7 @@ async function bareRow(scale: number): Promise<Row> {
       unit: 'batches',
     }
     return {
-      ...voidRow('bare writers', plan, ''),
+      ...emptyRow('bare writers', plan, ''),
       perSecond,
       rowsPerSecond: perSecond * BATCH,
       cpuPerRow: (1e6 * cpuSeconds) / (blocks * BATCH),
@@ -148,7 +148,7 @@ async function bareRow(scale: number): Promise<Row> {
 }
 
 async function etcdRow(load: LoadProcess, scale: number): Promise<Row> {
-  return during(await startEtcd(), async (contender) => {
+  return withCluster(await startEtcd(), async (contender) => {
     const plan = scaled(CHAINFIRE_PUT, scale)
     const warm = await revisionTarget('etcd', { contender, load, tag: 1 }, false)
     await measureRow(warm, scaled(plan, 0.3))
@@ -159,21 +159,21 @@ async function etcdRow(load: LoadProcess, scale: number): Promise<Row> {
 async function plasmaRows(
   load: LoadProcess,
   { scale, sets, regions, operations }: FlareBenchOptions,
-  take: (...rows: readonly Row[]) => void,
+  report: (...rows: readonly Row[]) => void,
 ): Promise<void> {
-  await during(await startPlasma(sets), async (contender) => {
+  await withCluster(await startPlasma(sets), async (contender) => {
     const bench = new FlareBench(contender, load, scale, operations)
     try {
       await bench.warm()
-      for (const count of regions) take(...(await bench.rows(count)))
-      if (operations.includes('eventual')) take(await bench.eventual())
+      for (const count of regions) report(...(await bench.rows(count)))
+      if (operations.includes('eventual')) report(await bench.eventual())
     } finally {
       bench.close()
     }
   })
 }
 
-async function during<T>(contender: Contender, run: (at: Contender) => Promise<T>): Promise<T> {
+async function withCluster<T>(contender: BenchCluster, run: (at: BenchCluster) => Promise<T>): Promise<T> {
   try {
     return await run(contender)
   } finally {

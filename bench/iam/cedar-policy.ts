@@ -19,7 +19,7 @@ import type {
   Test,
 } from '../../src/core/iam/types.ts'
 
-export interface CedarQuestion {
+export interface CedarRequest {
   readonly principal: TypeAndId
   readonly action: TypeAndId
   readonly resource: TypeAndId
@@ -52,14 +52,14 @@ export class CedarPolicy {
   }
 
   /** `token` is the index of the permission ceiling that applies to the request. */
-  question(asked: Asked, token?: number): CedarQuestion {
+  request(asked: Asked, token?: number): CedarRequest {
     const { org, project, kind, id } = asked.resource
-    const places = placesOf({ org, project, resource: { kind, id } })
+    const ancestry = ancestryOf({ org, project, resource: { kind, id } })
     const principal = principalUid(asked.principal)
     return {
       principal,
       action: { type: 'Action', id: 'ask' },
-      resource: places[0] as TypeAndId,
+      resource: ancestry[0] as TypeAndId,
       context: {
         action: asked.action,
         path: `${kind}/${id}`,
@@ -68,7 +68,7 @@ export class CedarPolicy {
       },
       entities: [
         ...this.#withGroups(principal),
-        ...places.map((uid, i) => ({ uid, attrs: {}, parents: places.slice(i + 1, i + 2) })),
+        ...ancestry.map((uid, i) => ({ uid, attrs: {}, parents: ancestry.slice(i + 1, i + 2) })),
       ].filter(({ parents }) => parents.length > 0),
     }
   }
@@ -107,13 +107,13 @@ function textsOf(
 
 function bindingText(binding: Binding, permissions: readonly Permission[]): string {
   const denies = binding.effect === 'deny'
-  const who = entityText(principalUid(binding.principal))
+  const principal = entityText(principalUid(binding.principal))
   const conditions = [permits(permissions, denies)]
   if (binding.condition !== undefined) conditions.push(holds(binding.condition, denies))
   if (binding.expiresAt !== undefined) {
     conditions.push(`context.numbers["request.time"] < ${binding.expiresAt}`)
   }
-  return `${denies ? 'forbid' : 'permit'} (principal in ${who}, action, resource in ${placeText(binding.scope)}) when { ${every(conditions)} };`
+  return `${denies ? 'forbid' : 'permit'} (principal in ${principal}, action, resource in ${scopeText(binding.scope)}) when { ${every(conditions)} };`
 }
 
 function guardrailText({ scope, kind, permissions }: Guardrail): string {
@@ -121,7 +121,7 @@ function guardrailText({ scope, kind, permissions }: Guardrail): string {
     kind === 'deny'
       ? `when { ${permits(permissions, true)} }`
       : `unless { ${permits(permissions, false)} }`
-  return `forbid (principal, action, resource in ${placeText(scope)}) ${body};`
+  return `forbid (principal, action, resource in ${scopeText(scope)}) ${body};`
 }
 
 /**
@@ -231,14 +231,14 @@ const entityText = ({ type, id }: TypeAndId): string => `${type}::${quote(id)}`
 type Named<T> = { readonly [K in keyof T]: T[K] | undefined }
 
 /** Returns a scope and its ancestors, innermost first. */
-function placesOf({ org, project, resource }: Named<Scope>): TypeAndId[] {
+function ancestryOf({ org, project, resource }: Named<Scope>): TypeAndId[] {
   const ids = ['system']
   if (org !== undefined) ids.unshift(`org ${org}`)
   if (project !== undefined) ids.unshift(`project ${org}/${project}`)
   if (resource !== undefined) ids.unshift(`${resource.kind}/${resource.id} of ${ids[0]}`)
   return ids.map((id) => ({ type: 'Place', id }))
 }
-const placeText = (scope: Scope): string => entityText(placesOf(scope)[0] as TypeAndId)
+const scopeText = (scope: Scope): string => entityText(ancestryOf(scope)[0] as TypeAndId)
 
 /**
  * Groups the attributes that conditions can read by type. An attribute of the wrong type counts as

@@ -12,26 +12,26 @@ import { CedarPolicy } from './cedar-policy.ts'
 
 /** Returns whether the request at this index is allowed. */
 export type Engine = (question: number) => boolean
-type Start = (policy: Policy, questions: readonly Asked[]) => Engine | Promise<Engine>
+type Start = (policy: Policy, requests: readonly Asked[]) => Engine | Promise<Engine>
 
 export const ENGINES = { plasma, cedar, casbin } satisfies Record<string, Start>
 export type EngineName = keyof typeof ENGINES
 
-function plasma(policy: Policy, questions: readonly Asked[]): Engine {
+function plasma(policy: Policy, requests: readonly Asked[]): Engine {
   const snapshot = new Snapshot(policy)
-  return (i) => decide(snapshot, questions[i] as Asked).allowed
+  return (i) => decide(snapshot, requests[i] as Asked).allowed
 }
 
-function cedar(policy: Policy, questions: readonly Asked[]): Engine {
+function cedar(policy: Policy, requests: readonly Asked[]): Engine {
   const preparsedPolicySetId = 'bench'
   const translated = new CedarPolicy(policy)
   const read = preparsePolicySet(preparsedPolicySetId, { staticPolicies: translated.texts })
   if (read.type === 'failure') throw new Error(JSON.stringify(read.errors))
-  const calls = questions.map((asked) => ({ ...translated.question(asked), preparsedPolicySetId }))
+  const calls = requests.map((request) => ({ ...translated.request(request), preparsedPolicySetId }))
   return (i) => {
-    const answer = statefulIsAuthorized(calls[i] as (typeof calls)[number])
-    if (answer.type === 'failure') throw new Error(JSON.stringify(answer.errors))
-    return answer.response.decision === 'allow'
+    const result = statefulIsAuthorized(calls[i] as (typeof calls)[number])
+    if (result.type === 'failure') throw new Error(JSON.stringify(result.errors))
+    return result.response.decision === 'allow'
   }
 }
 
@@ -50,7 +50,7 @@ m = keyMatch(r.obj, p.obj) && keyMatch(r.act, p.act) && g(r.sub, p.sub) && \
 `
 
 /** Creates one rule per action of each binding's role. Scopes become path prefixes. */
-async function casbin(policy: Policy, questions: readonly Asked[]): Promise<Engine> {
+async function casbin(policy: Policy, requests: readonly Asked[]): Promise<Engine> {
   const enforcer = await newEnforcer(newModel(CASBIN_MODEL))
   const rules = policy.bindings.flatMap(({ principal, role, scope, effect, condition }) =>
     policy.roles
@@ -72,7 +72,7 @@ async function casbin(policy: Policy, questions: readonly Asked[]): Promise<Engi
       members.map((member) => [nameOf(member), nameOf({ kind: 'group', id })]),
     ),
   )
-  const calls = questions.map(({ principal, action, resource, context }) => [
+  const calls = requests.map(({ principal, action, resource, context }) => [
     nameOf(principal),
     `/${resource.org}/${resource.project}/${resource.kind}/${resource.id}`,
     action,

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { connect } from '../../src/client/chainfire/index.ts'
 import { ownFile } from '../../src/config/own-files.ts'
 import { type PolicyRecord, recordsOf } from '../../src/core/iam/policy/records.ts'
-import { type Contender, startPlasma } from '../contenders.ts'
+import { type BenchCluster, startPlasma } from '../clusters.ts'
 import type { AuthorizationSpec } from '../load/authorizations.ts'
 import { LoadProcess } from '../load/load-process.ts'
 import { cpuSeconds, sleep } from '../processes.ts'
@@ -30,7 +30,7 @@ const BATCH = 100
 const CONNECTIONS = 4
 const STREAMS = 16
 /** Maximum records in one policy change. */
-const CHANGE_MAX = 200
+const MAX_CHANGE_RECORDS = 200
 /** Warm-up calls for the JIT. */
 const WARM = 20_000
 const WARM_BATCHES = 1_000
@@ -41,38 +41,38 @@ export const AUDITED_ALLOWS = 100
 export async function measureOverGrpc(scale: number): Promise<GrpcRow[]> {
   const contender = await startPlasma(['access=iam', `audit.allows=${AUDITED_ALLOWS}`])
   const load = new LoadProcess()
-  const answerer = await startAnswerer()
+  const baseline = await startBaselineServer()
   try {
     const token = await tokenOf(contender)
     await makeTenants(contender, token)
-    const asked = contender.members[0] as Server
-    const run = (question: Asking): Promise<GrpcRow> => measure(load, token, question)
-    await run({ name: 'warm', server: asked, calls: WARM })
+    const node = contender.members[0] as Server
+    const run = (workload: Workload): Promise<GrpcRow> => measure(load, token, workload)
+    await run({ name: 'warm', server: node, calls: WARM })
     const single = await run({
       name: 'Authorize, saturated',
-      server: asked,
+      server: node,
       calls: 60_000 * scale,
     })
     const perSecond = single.decisionsPerSecond / 2
     const paced = { perSecond, calls: Math.ceil(perSecond * PACED_SECONDS * scale) }
-    await run({ name: 'warm', server: asked, ...paced })
-    const half = await run({ name: 'Authorize, half load', server: asked, ...paced })
+    await run({ name: 'warm', server: node, ...paced })
+    const half = await run({ name: 'Authorize, half load', server: node, ...paced })
     const bare = await run({
       name: 'baseline server, half load',
-      server: answerer,
+      server: baseline,
       ...paced,
     })
-    await run({ name: 'warm', server: asked, calls: WARM_BATCHES, size: BATCH })
+    await run({ name: 'warm', server: node, calls: WARM_BATCHES, size: BATCH })
     const batch = await run({
       name: `BatchAuthorize of ${BATCH}`,
-      server: asked,
+      server: node,
       calls: 5_000 * scale,
       size: BATCH,
     })
     return [single, half, bare, batch]
   } finally {
     load.end()
-    answerer.end()
+    baseline.end()
     await contender.stop()
   }
 }
@@ -84,7 +84,7 @@ interface Server {
   readonly isBare?: boolean
 }
 
-interface Asking {
+interface Workload {
   readonly name: string
   readonly server: Server
   readonly calls: number
@@ -94,10 +94,10 @@ interface Asking {
   readonly perSecond?: number
 }
 
-async function measure(load: LoadProcess, token: string, asking: Asking): Promise<GrpcRow> {
-  const { name, server, calls, size = 0, perSecond } = asking
+async function measure(load: LoadProcess, token: string, workload: Workload): Promise<GrpcRow> {
+  const { name, server, calls, size = 0, perSecond } = workload
   const judged = server.isBare !== true
-  const spec: AuthorizationSpec = { kind: 'authorize', judged, tenants: TENANTS, size, token }
+  const spec: AuthorizationSpec = { kind: 'authorize', verified: judged, tenants: TENANTS, size, token }
   const cpuBefore = cpuSeconds(server.pid)
   const result = await load.run({
     endpoints: [server.endpoint],
@@ -122,8 +122,8 @@ async function measure(load: LoadProcess, token: string, asking: Asking): Promis
   }
 }
 
-async function startAnswerer(): Promise<Server & { end(): void }> {
-  const child = fork(ownFile('bench/bare/answers.ts'))
+async function startBaselineServer(): Promise<Server & { end(): void }> {
+  const child = fork(ownFile('bench/bare/grpc-server.ts'))
   const [{ port }] = await once(child, 'message')
   return {
     endpoint: `127.0.0.1:${port}`,
@@ -134,7 +134,7 @@ async function startAnswerer(): Promise<Server & { end(): void }> {
 }
 
 /** Exchanges the bootstrap credential for an access token, as applications do. */
-async function tokenOf(contender: Contender): Promise<string> {
+async function tokenOf(contender: BenchCluster): Promise<string> {
   const endpoints = contender.members.map(({ endpoint }) => endpoint)
   const client = connect({ endpoints })
   try {
@@ -146,7 +146,7 @@ async function tokenOf(contender: Contender): Promise<string> {
 }
 
 /** Waits for the bootstrap credential, which one node writes once there is a leader. */
-async function credentialOf({ members }: Contender): Promise<string> {
+async function credentialOf({ members }: BenchCluster): Promise<string> {
   for (let tries = 0; tries < 300; tries++) {
     const file = members.map(({ data }) => join(data, 'bootstrap-credential')).find(existsSync)
     if (file !== undefined) return readFileSync(file, 'utf8').trim()
@@ -155,12 +155,12 @@ async function credentialOf({ members }: Contender): Promise<string> {
   throw new Error('no node wrote a bootstrap credential')
 }
 
-async function makeTenants({ members }: Contender, token: string): Promise<void> {
+async function makeTenants({ members }: BenchCluster, token: string): Promise<void> {
   const client = connect({ endpoints: members.map(({ endpoint }) => endpoint), token })
   try {
     const records = tenantRecords()
-    for (let i = 0; i < records.length; i += CHANGE_MAX) {
-      await client.iam.create(...records.slice(i, i + CHANGE_MAX))
+    for (let i = 0; i < records.length; i += MAX_CHANGE_RECORDS) {
+      await client.iam.create(...records.slice(i, i + MAX_CHANGE_RECORDS))
     }
   } finally {
     client.close()

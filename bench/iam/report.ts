@@ -2,20 +2,20 @@
 
 import { columns } from '../report.ts'
 import { AUDITED_ALLOWS, type GrpcRow } from './over-grpc.ts'
-import { type EngineRow, type IamFigures, PATIENCE_SECONDS } from './run.ts'
+import { type EngineRow, type IamResults, CPU_LIMIT_SECONDS } from './run.ts'
 
-export const isSound = ({ engines, grpc }: IamFigures): boolean =>
+export const isValid = ({ engines, grpc }: IamResults): boolean =>
   engines.every(({ result }) => (result?.wrong ?? 0) === 0) &&
   grpc.every(({ failed }) => failed === 0)
 
-export function renderIam(figures: IamFigures): string {
-  const engines = figures.engines.map((row) => engineCells(row))
-  const grpc = figures.grpc.map((row) => grpcCells(row))
+export function renderIam(results: IamResults): string {
+  const engines = results.engines.map((row) => engineCells(row))
+  const grpc = results.grpc.map((row) => grpcCells(row))
   return [
     columns([ENGINE_HEAD, ...engines]),
     columns([GRPC_HEAD, ...grpc]),
     `gRPC calls are themselves authorized. Every denial and one in ${AUDITED_ALLOWS} allowed calls is audited.`,
-    columns([['goal', 'measured', ''], ...goals(figures)]),
+    columns([['goal', 'measured', ''], ...goals(results)]),
   ].join('\n\n')
 }
 
@@ -33,7 +33,7 @@ const ENGINE_HEAD = [
 
 export function engineCells({ bindings, conditions, engine, result }: EngineRow): string[] {
   const head = [String(bindings), conditions ? 'with' : 'without', engine]
-  if (result === undefined) return [...head, `stopped after ${PATIENCE_SECONDS} s`]
+  if (result === undefined) return [...head, `stopped after ${CPU_LIMIT_SECONDS} s`]
   const { perSecond, p50Us, p99Us, startMs, bytes, decisions, wrong } = result
   return [
     ...head,
@@ -58,21 +58,21 @@ const grpcCells = (row: GrpcRow): string[] => [
   row.failed === 0 ? 'ok' : `invalid: ${row.failed} failed, ${row.failure}`,
 ]
 
-function goals({ engines, grpc }: IamFigures): string[][] {
+function goals({ engines, grpc }: IamResults): string[][] {
   const plain = (engine: string) =>
     engines.filter((row) => row.engine === engine && !row.conditions && row.result)
   const large = plain('plasma').at(-1)?.result
   const cedar = plain('cedar').at(-1)
-  const beside = plain('plasma').find(({ bindings }) => bindings === cedar?.bindings)?.result
-  const ratio = (beside?.perSecond ?? 0) / (cedar?.result?.perSecond ?? Number.POSITIVE_INFINITY)
+  const comparable = plain('plasma').find(({ bindings }) => bindings === cedar?.bindings)?.result
+  const ratio = (comparable?.perSecond ?? 0) / (cedar?.result?.perSecond ?? Number.POSITIVE_INFINITY)
   const [, paced, , batch] = grpc
   const bytes = Math.max(
     ...engines.map(({ engine, result }) => (engine === 'plasma' ? (result?.bytes ?? 0) : 0)),
   )
-  const atMost = (what: string, figure = Number.POSITIVE_INFINITY, most: number): string[] =>
-    goal(`${what} at most ${most}`, figure, figure <= most)
-  const atLeast = (what: string, figure = 0, least: number): string[] =>
-    goal(`${what} at least ${least}`, figure, figure >= least)
+  const atMost = (what: string, value = Number.POSITIVE_INFINITY, most: number): string[] =>
+    goal(`${what} at most ${most}`, value, value <= most)
+  const atLeast = (what: string, value = 0, least: number): string[] =>
+    goal(`${what} at least ${least}`, value, value >= least)
   return [
     atMost('p50 µs with the largest policy', large?.p50Us, 2),
     atLeast('decisions/s per thread with the largest policy', large?.perSecond, 500_000),
@@ -83,8 +83,8 @@ function goals({ engines, grpc }: IamFigures): string[][] {
   ]
 }
 
-const goal = (what: string, figure: number, reached: boolean): string[] => [
+const goal = (what: string, value: number, reached: boolean): string[] => [
   what,
-  figure < 100 ? figure.toFixed(1) : figure.toFixed(0),
+  value < 100 ? value.toFixed(1) : value.toFixed(0),
   reached ? 'reached' : 'not reached',
 ]

@@ -6,7 +6,7 @@
 import { fork } from 'node:child_process'
 import { ownFile } from '../../src/config/own-files.ts'
 import { cpuSeconds } from '../processes.ts'
-import type { Contest, Contested } from './contestant.ts'
+import type { EngineJob, EngineResult } from './engine-process.ts'
 import type { EngineName } from './engines.ts'
 import { type GrpcRow, measureOverGrpc } from './over-grpc.ts'
 import { TENANT_BINDINGS } from './tenants.ts'
@@ -16,10 +16,10 @@ export interface EngineRow {
   readonly conditions: boolean
   readonly engine: EngineName
   /** Undefined if the run exceeded the CPU limit. */
-  readonly result: Contested | undefined
+  readonly result: EngineResult | undefined
 }
 
-export interface IamFigures {
+export interface IamResults {
   readonly engines: readonly EngineRow[]
   readonly grpc: readonly GrpcRow[]
 }
@@ -28,13 +28,13 @@ const NAMES: readonly EngineName[] = ['plasma', 'cedar', 'casbin']
 const SIZES = [1, 10, 100, 1_000]
 const QUICK_SIZES = [1, 1_000]
 /** CPU time limit per run, including setup. */
-export const PATIENCE_SECONDS = 10
-const LOOK_MS = 100
+export const CPU_LIMIT_SECONDS = 10
+const POLL_MS = 100
 
 export async function measureIam(
   quick: boolean,
   onRow: (row: EngineRow) => void,
-): Promise<IamFigures> {
+): Promise<IamResults> {
   const engines: EngineRow[] = []
   for (const conditions of [false, true]) {
     const stopped = new Set<EngineName>()
@@ -43,7 +43,7 @@ export async function measureIam(
         // Skip larger policies once an engine has exceeded the limit.
         const result = stopped.has(engine)
           ? undefined
-          : await contest({ engine, tenants, conditions })
+          : await runEngine({ engine, tenants, conditions })
         if (result === undefined) stopped.add(engine)
         const row = { bindings: tenants * TENANT_BINDINGS, conditions, engine, result }
         engines.push(row)
@@ -55,25 +55,25 @@ export async function measureIam(
 }
 
 /** Resolves to undefined if the run exceeds the CPU limit. */
-function contest(asked: Contest): Promise<Contested | undefined> {
-  const child = fork(ownFile('bench/iam/contestant.ts'), {
+function runEngine(job: EngineJob): Promise<EngineResult | undefined> {
+  const child = fork(ownFile('bench/iam/engine-process.ts'), {
     execArgv: ['--expose-gc'],
   })
   const kill = (): boolean => child.kill('SIGKILL')
   process.once('exit', kill)
-  child.send(asked)
+  child.send(job)
   return new Promise((resolve, reject) => {
     const timer = setInterval(() => {
-      if (child.exitCode === null && cpuSeconds(child.pid as number) > PATIENCE_SECONDS) kill()
-    }, LOOK_MS)
-    let result: Contested | undefined
+      if (child.exitCode === null && cpuSeconds(child.pid as number) > CPU_LIMIT_SECONDS) kill()
+    }, POLL_MS)
+    let result: EngineResult | undefined
     child.on('message', (message) => {
-      result = message as Contested
+      result = message as EngineResult
     })
     child.on('exit', (code) => {
       clearInterval(timer)
       process.off('exit', kill)
-      if (code !== 0 && code !== null) reject(new Error(`${asked.engine} exited with code ${code}`))
+      if (code !== 0 && code !== null) reject(new Error(`${job.engine} exited with code ${code}`))
       else resolve(result)
     })
   })

@@ -28,8 +28,8 @@ export interface Size {
   readonly conditions: boolean
 }
 
-export interface Question {
-  readonly asked: Asked
+export interface Sample {
+  readonly request: Asked
   readonly allowed: boolean
 }
 
@@ -118,7 +118,7 @@ const STRIDE = 7_919
  * Spreads requests over all tenants and users. One in eight targets a lab VM, and one in eight
  * another tenant's VM.
  */
-export function questionsOf({ tenants, conditions }: Size, count: number): Question[] {
+export function generateRequests({ tenants, conditions }: Size, count: number): Sample[] {
   return range(count).map((i) => {
     const n = i * STRIDE
     const tenant = n % tenants
@@ -132,7 +132,7 @@ export function questionsOf({ tenants, conditions }: Size, count: number): Quest
     const granted = verb === 'get' || mayChange || (verb === 'restart' && isOwn)
     const isDenied = user < DENIED && project === user
     return {
-      asked: {
+      request: {
         principal: userOf(tenant, user),
         action: `compute:vm:${verb}`,
         resource: {

@@ -8,7 +8,7 @@ import { randomBytes, randomInt } from 'node:crypto'
 export const CONTENTS = ['records', 'random'] as const
 export type Content = (typeof CONTENTS)[number]
 
-export function drawValue(content: Content, bytes: number): Buffer {
+export function generateValue(content: Content, bytes: number): Buffer {
   if (content === 'random') return randomBytes(bytes)
   let text = ''
   while (text.length < bytes) text += JSON.stringify(recordOf())

@@ -4,7 +4,7 @@
  */
 
 import { type AuthorizationSpec, authorizations } from './authorizations.ts'
-import { type Answer, Http2Client } from './http2-client.ts'
+import { type GrpcResponse, Http2Client } from './http2-client.ts'
 import {
   type Call,
   type ContentSpec,
@@ -40,7 +40,7 @@ export interface JobResult {
   readonly failed: number
   /** The first failure. */
   readonly failure: string
-  readonly answerBytes: number
+  readonly responseBytes: number
   /** CPU time of the generator. */
   readonly cpuSeconds: number
 }
@@ -50,58 +50,58 @@ const OK = Buffer.from([11, ...Buffer.from('grpc-status'), 1, 0x30])
 class Run {
   readonly #job: Job
   readonly #load: Load
-  readonly #tookMs: Float64Array
+  readonly #latenciesMs: Float64Array
   readonly #done: () => void
-  #begun = 0
+  #started = 0
   #ended = 0
   failed = 0
   failure = ''
-  answerBytes = 0
+  responseBytes = 0
 
   constructor(job: Job, done: () => void) {
     this.#job = job
     this.#load = loadOf(job.load)
-    this.#tookMs = new Float64Array(job.operations)
+    this.#latenciesMs = new Float64Array(job.operations)
     this.#done = done
   }
 
   begin(client: Http2Client, sinceMs = performance.now()): void {
-    if (this.#begun === this.#job.operations) return
-    const operation = this.#begun++
+    if (this.#started === this.#job.operations) return
+    const operation = this.#started++
     this.#call(client, operation, this.#load.begin(operation), sinceMs)
   }
 
   /** Measures latency from each operation's scheduled start, which avoids coordinated omission. */
-  keepPace(clients: readonly Http2Client[], perSecond: number): void {
+  runAtRate(clients: readonly Http2Client[], perSecond: number): void {
     const startMs = performance.now()
     const timer = setInterval(() => {
       const due = ((performance.now() - startMs) * perSecond) / 1000
-      while (this.#begun < Math.min(due, this.#job.operations)) {
-        const client = clients[this.#begun % clients.length] as Http2Client
-        this.begin(client, startMs + (this.#begun * 1000) / perSecond)
+      while (this.#started < Math.min(due, this.#job.operations)) {
+        const client = clients[this.#started % clients.length] as Http2Client
+        this.begin(client, startMs + (this.#started * 1000) / perSecond)
       }
-      if (this.#begun === this.#job.operations) clearInterval(timer)
+      if (this.#started === this.#job.operations) clearInterval(timer)
     }, 1)
   }
 
-  took(): Float64Array {
-    return this.#tookMs.toSorted()
+  latencies(): Float64Array {
+    return this.#latenciesMs.toSorted()
   }
 
   #call(client: Http2Client, operation: number, { head, frame }: Call, sinceMs: number): void {
-    client.call(head, frame, this.#load.wantsBody, (answer) => {
-      const next = this.#judge(operation, answer)
+    client.call(head, frame, this.#load.wantsBody, (response) => {
+      const next = this.#check(operation, response)
       if (typeof next === 'object') this.#call(client, operation, next, sinceMs)
       else this.#end(client, next, sinceMs)
     })
   }
 
-  #judge(operation: number, answer: Answer): Call | string | undefined {
-    this.answerBytes += answer.bodyBytes
-    if (this.#job.status && !answer.trailers.includes(OK)) {
-      return `error status: ${answer.trailers.toString('latin1').slice(0, 200)}`
+  #check(operation: number, response: GrpcResponse): Call | string | undefined {
+    this.responseBytes += response.bodyBytes
+    if (this.#job.status && !response.trailers.includes(OK)) {
+      return `error status: ${response.trailers.toString('latin1').slice(0, 200)}`
     }
-    return this.#load.goOn(operation, answer)
+    return this.#load.onResponse(operation, response)
   }
 
   #end(client: Http2Client, failure: string | undefined, sinceMs: number): void {
@@ -109,7 +109,7 @@ class Run {
       this.failed++
       this.failure ||= failure
     }
-    this.#tookMs[this.#ended++] = performance.now() - sinceMs
+    this.#latenciesMs[this.#ended++] = performance.now() - sinceMs
     if (this.#ended === this.#job.operations) this.#done()
     else if (this.#job.perSecond === undefined) this.begin(client)
   }
@@ -121,29 +121,29 @@ function loadOf(spec: Job['load']): Load {
 }
 
 async function perform(job: Job): Promise<JobResult> {
-  const over = Promise.withResolvers<void>()
+  const finished = Promise.withResolvers<void>()
   const endpointOf = (i: number): string => job.endpoints[i % job.endpoints.length] as string
   const clients = await Promise.all(
-    Array.from({ length: job.connections }, (_, i) => Http2Client.open(endpointOf(i), over.reject)),
+    Array.from({ length: job.connections }, (_, i) => Http2Client.open(endpointOf(i), finished.reject)),
   )
-  const run = new Run(job, over.resolve)
+  const run = new Run(job, finished.resolve)
   const cpuBefore = process.cpuUsage()
   const startMs = performance.now()
-  if (job.perSecond !== undefined) run.keepPace(clients, job.perSecond)
+  if (job.perSecond !== undefined) run.runAtRate(clients, job.perSecond)
   else for (let i = 0; i < job.streams; i++) for (const client of clients) run.begin(client)
-  await over.promise.finally(() => {
+  await finished.promise.finally(() => {
     for (const client of clients) client.close()
   })
   const seconds = (performance.now() - startMs) / 1000
   const { user, system } = process.cpuUsage(cpuBefore)
-  const took = run.took()
+  const took = run.latencies()
   return {
     seconds,
     meanMs: took.reduce((sum, ms) => sum + ms, 0) / took.length,
     p99Ms: took[Math.floor(0.99 * (took.length - 1))] ?? 0,
     failed: run.failed,
     failure: run.failure,
-    answerBytes: run.answerBytes,
+    responseBytes: run.responseBytes,
     cpuSeconds: (user + system) / 1e6,
   }
 }

@@ -7,14 +7,14 @@
 import { connect, type Socket } from 'node:net'
 import { NumberMap } from '../../src/base/number-map.ts'
 
-const HEAD_BYTES = 9
+const FRAME_HEADER_BYTES = 9
 /** Size of the gRPC message prefix. */
 const PREFIX_BYTES = 5
 const FRAME_MAX = 16_384
-const FIRST_WINDOW = 65_535
+const INITIAL_WINDOW = 65_535
 /** Connection and stream window, large enough that the server never blocks on flow control. */
 const RECEIVE_WINDOW = 2 ** 30
-const CREDIT_AT = 2 ** 29
+const WINDOW_UPDATE_BYTES = 2 ** 29
 
 const Type = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goaway: 7, window: 8 } as const
 const Flag = { endStream: 0x1, ack: 0x1, endHeaders: 0x4, padded: 0x8 } as const
@@ -22,7 +22,7 @@ const Setting = { tableSize: 1, push: 2, window: 4 } as const
 
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
-export interface Answer {
+export interface GrpcResponse {
   /** The message without its prefix, if `wantsBody` was set. */
   readonly body: Buffer
   readonly bodyBytes: number
@@ -30,9 +30,9 @@ export interface Answer {
 }
 
 interface Stream {
-  readonly done: (answer: Answer) => void
+  readonly done: (response: GrpcResponse) => void
   /** Receives each message of a streaming call. The buffer is valid only during the callback. */
-  readonly hear?: (message: Buffer) => void
+  readonly onMessage?: (message: Buffer) => void
   readonly wantsBody: boolean
   parts: Buffer[]
   bodyBytes: number
@@ -60,13 +60,13 @@ export class Http2Client {
   readonly #blocked: Outgoing[] = []
   #rest: Buffer = Buffer.alloc(0)
   #next = 1
-  #window = FIRST_WINDOW
-  #streamWindow = FIRST_WINDOW
-  #heard = 0
+  #window = INITIAL_WINDOW
+  #streamWindow = INITIAL_WINDOW
+  #receivedBytes = 0
   /** Frames to write at the end of this event loop iteration. */
   #unsent: Frame[] = []
   #unsentBytes = 0
-  #room: Buffer = Buffer.alloc(0)
+  #writeBuffer: Buffer = Buffer.alloc(0)
 
   private constructor(socket: Socket, fail: (error: Error) => void) {
     this.#socket = socket
@@ -87,13 +87,13 @@ export class Http2Client {
       0,
       settings([Setting.tableSize, 0], [Setting.push, 0], [Setting.window, RECEIVE_WINDOW]),
     )
-    this.#send(Type.window, 0, 0, uint32(RECEIVE_WINDOW - FIRST_WINDOW))
+    this.#send(Type.window, 0, 0, uint32(RECEIVE_WINDOW - INITIAL_WINDOW))
   }
 
   static open(endpoint: string, fail: (error: Error) => void): Promise<Http2Client> {
-    const at = endpoint.lastIndexOf(':')
+    const offset = endpoint.lastIndexOf(':')
     return new Promise((resolve, reject) => {
-      const socket = connect(Number(endpoint.slice(at + 1)), endpoint.slice(0, at))
+      const socket = connect(Number(endpoint.slice(offset + 1)), endpoint.slice(0, offset))
       socket.once('error', reject)
       socket.once('connect', () => resolve(new Http2Client(socket, fail)))
     })
@@ -103,7 +103,7 @@ export class Http2Client {
    * Makes a unary call. `head` comes from `headerBlock`. `body` is a prefixed gRPC message and must
    * not change until it is sent.
    */
-  call(head: Buffer, body: Buffer, wantsBody: boolean, done: (answer: Answer) => void): void {
+  call(head: Buffer, body: Buffer, wantsBody: boolean, done: (response: GrpcResponse) => void): void {
     const stream = this.#open(head, { done, wantsBody })
     this.#put({ stream, frame: body, last: true, from: 0 })
   }
@@ -112,11 +112,11 @@ export class Http2Client {
    * Opens a bidirectional stream and returns a function that sends on it. The run fails if the
    * server ends the stream.
    */
-  stand(head: Buffer, hear: (message: Buffer) => void): (frame: Buffer) => void {
-    const done = ({ trailers }: Answer): void => {
+  openStream(head: Buffer, onMessage: (message: Buffer) => void): (frame: Buffer) => void {
+    const done = ({ trailers }: GrpcResponse): void => {
       throw new Error(`the server ended a stream: ${trailers.toString('latin1').slice(0, 200)}`)
     }
-    const stream = this.#open(head, { done, hear, wantsBody: false })
+    const stream = this.#open(head, { done, onMessage, wantsBody: false })
     return (frame) => this.#put({ stream, frame, last: false, from: 0 })
   }
 
@@ -125,7 +125,7 @@ export class Http2Client {
     this.#socket.destroy()
   }
 
-  #open(head: Buffer, parts: Pick<Stream, 'done' | 'hear' | 'wantsBody'>): number {
+  #open(head: Buffer, parts: Pick<Stream, 'done' | 'onMessage' | 'wantsBody'>): number {
     const stream = this.#next
     this.#next += 2
     this.#streams.set(stream, { ...parts, parts: [], bodyBytes: 0, window: this.#streamWindow })
@@ -143,9 +143,9 @@ export class Http2Client {
     const state = this.#streams.get(stream)
     if (state === undefined) return true
     while (outgoing.from < frame.length) {
-      const room = Math.min(FRAME_MAX, this.#window, state.window)
-      if (room <= 0) return false
-      const part = frame.subarray(outgoing.from, outgoing.from + room)
+      const capacity = Math.min(FRAME_MAX, this.#window, state.window)
+      if (capacity <= 0) return false
+      const part = frame.subarray(outgoing.from, outgoing.from + capacity)
       outgoing.from += part.length
       this.#window -= part.length
       state.window -= part.length
@@ -165,16 +165,16 @@ export class Http2Client {
   #send(type: number, flags: number, stream: number, payload: Buffer): void {
     if (this.#unsent.length === 0) setImmediate(() => this.#flush())
     this.#unsent.push({ type, flags, stream, payload })
-    this.#unsentBytes += HEAD_BYTES + payload.length
+    this.#unsentBytes += FRAME_HEADER_BYTES + payload.length
   }
 
   #flush(): void {
     // Reuse the buffer: allocation would dominate the cost of large values.
-    const isFree = this.#socket.writableLength === 0 && this.#unsentBytes <= this.#room.length
-    if (!isFree) this.#room = Buffer.allocUnsafe(this.#unsentBytes)
-    const bytes = this.#room.subarray(0, this.#unsentBytes)
-    let at = 0
-    for (const frame of this.#unsent) at = writeFrame(bytes, at, frame)
+    const isFree = this.#socket.writableLength === 0 && this.#unsentBytes <= this.#writeBuffer.length
+    if (!isFree) this.#writeBuffer = Buffer.allocUnsafe(this.#unsentBytes)
+    const bytes = this.#writeBuffer.subarray(0, this.#unsentBytes)
+    let offset = 0
+    for (const frame of this.#unsent) offset = writeFrame(bytes, offset, frame)
     this.#unsent = []
     this.#unsentBytes = 0
     this.#socket.write(bytes)
@@ -182,17 +182,17 @@ export class Http2Client {
 
   #read(chunk: Buffer): void {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
-    let at = 0
-    while (bytes.length - at >= HEAD_BYTES) {
-      const length = bytes.readUIntBE(at, 3)
-      const end = at + HEAD_BYTES + length
+    let offset = 0
+    while (bytes.length - offset >= FRAME_HEADER_BYTES) {
+      const length = bytes.readUIntBE(offset, 3)
+      const end = offset + FRAME_HEADER_BYTES + length
       if (end > bytes.length) break
-      const stream = bytes.readUInt32BE(at + 5) & 0x7fff_ffff
-      const payload = bytes.subarray(at + HEAD_BYTES, end)
-      this.#frame(bytes[at + 3] as number, bytes[at + 4] as number, stream, payload)
-      at = end
+      const stream = bytes.readUInt32BE(offset + 5) & 0x7fff_ffff
+      const payload = bytes.subarray(offset + FRAME_HEADER_BYTES, end)
+      this.#frame(bytes[offset + 3] as number, bytes[offset + 4] as number, stream, payload)
+      offset = end
     }
-    this.#rest = bytes.subarray(at)
+    this.#rest = bytes.subarray(offset)
   }
 
   #frame(type: number, flags: number, stream: number, payload: Buffer): void {
@@ -221,15 +221,15 @@ export class Http2Client {
 
   #data(flags: number, id: number, payload: Buffer): void {
     const stream = this.#streams.get(id)
-    this.#heard += payload.length
-    if (this.#heard >= CREDIT_AT) {
-      this.#send(Type.window, 0, 0, uint32(this.#heard))
-      this.#heard = 0
+    this.#receivedBytes += payload.length
+    if (this.#receivedBytes >= WINDOW_UPDATE_BYTES) {
+      this.#send(Type.window, 0, 0, uint32(this.#receivedBytes))
+      this.#receivedBytes = 0
     }
     if (stream === undefined) return
     stream.bodyBytes += payload.length
     // No copy is needed, because the socket does not reuse chunks.
-    if (stream.hear !== undefined) hearAll(stream, stream.hear, payload)
+    if (stream.onMessage !== undefined) deliverMessages(stream, stream.onMessage, payload)
     else if (stream.wantsBody) stream.parts.push(payload)
     if ((flags & Flag.endStream) !== 0) this.#end(id, Buffer.alloc(0))
   }
@@ -244,9 +244,9 @@ export class Http2Client {
   }
 
   #settings(payload: Buffer): void {
-    for (let at = 0; at + 6 <= payload.length; at += 6) {
-      if (payload.readUInt16BE(at) !== Setting.window) continue
-      const window = payload.readUInt32BE(at + 2)
+    for (let offset = 0; offset + 6 <= payload.length; offset += 6) {
+      if (payload.readUInt16BE(offset) !== Setting.window) continue
+      const window = payload.readUInt32BE(offset + 2)
       for (const stream of this.#streams.values()) stream.window += window - this.#streamWindow
       this.#streamWindow = window
     }
@@ -265,17 +265,17 @@ export class Http2Client {
 }
 
 /** Delivers all complete messages and buffers the remainder. */
-function hearAll(stream: Stream, hear: (message: Buffer) => void, payload: Buffer): void {
+function deliverMessages(stream: Stream, onMessage: (message: Buffer) => void, payload: Buffer): void {
   const [rest] = stream.parts
   const bytes = rest === undefined ? payload : Buffer.concat([rest, payload])
-  let at = 0
-  while (bytes.length - at >= PREFIX_BYTES) {
-    const end = at + PREFIX_BYTES + bytes.readUInt32BE(at + 1)
+  let offset = 0
+  while (bytes.length - offset >= PREFIX_BYTES) {
+    const end = offset + PREFIX_BYTES + bytes.readUInt32BE(offset + 1)
     if (end > bytes.length) break
-    hear(bytes.subarray(at + PREFIX_BYTES, end))
-    at = end
+    onMessage(bytes.subarray(offset + PREFIX_BYTES, end))
+    offset = end
   }
-  stream.parts = at === bytes.length ? [] : [bytes.subarray(at)]
+  stream.parts = offset === bytes.length ? [] : [bytes.subarray(offset)]
 }
 
 /** Encodes the headers of a gRPC call with HPACK, without the dynamic table. */
@@ -306,13 +306,13 @@ function lengthOf({ length }: string): number[] {
 }
 
 /** Returns the offset after the frame. */
-function writeFrame(bytes: Buffer, at: number, frame: Frame): number {
+function writeFrame(bytes: Buffer, offset: number, frame: Frame): number {
   const { length } = frame.payload
-  bytes.writeUInt32BE(length * 256 + frame.type, at)
-  bytes[at + 4] = frame.flags
-  bytes.writeUInt32BE(frame.stream, at + 5)
-  bytes.set(frame.payload, at + HEAD_BYTES)
-  return at + HEAD_BYTES + length
+  bytes.writeUInt32BE(length * 256 + frame.type, offset)
+  bytes[offset + 4] = frame.flags
+  bytes.writeUInt32BE(frame.stream, offset + 5)
+  bytes.set(frame.payload, offset + FRAME_HEADER_BYTES)
+  return offset + FRAME_HEADER_BYTES + length
 }
 
 function settings(...pairs: readonly (readonly [number, number])[]): Buffer {

@@ -4,9 +4,9 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { ownFile } from '../../src/config/own-files.ts'
 import type { Job, JobResult } from './generator.ts'
-import type { Said } from './serve.ts'
-import type { StandingJob } from './standing.ts'
-import type { StandingResult } from './standing-run.ts'
+import type { Reply } from './serve.ts'
+import type { StreamingJob } from './streaming-generator.ts'
+import type { StreamingResult } from './streaming-run.ts'
 
 const ENDED = { error: 'the load generator exited' }
 
@@ -20,14 +20,14 @@ class LoadGenerator<Job extends object, Result> {
 
   /** Runs one job at a time. Rejects if a server closes a connection. */
   async run(job: Job): Promise<Result> {
-    const over = new AbortController()
-    const { signal } = over
-    const said = Promise.race([
-      once(this.#child, 'message', { signal }).then(([message]) => message as Said<Result>),
+    const controller = new AbortController()
+    const { signal } = controller
+    const reply = Promise.race([
+      once(this.#child, 'message', { signal }).then(([message]) => message as Reply<Result>),
       once(this.#child, 'exit', { signal }).then(() => ENDED),
     ])
     this.#child.send(job)
-    const outcome = await said.finally(() => over.abort())
+    const outcome = await reply.finally(() => controller.abort())
     if ('error' in outcome) throw new Error(`the load was aborted: ${outcome.error}`)
     return outcome.result
   }
@@ -45,19 +45,19 @@ export class LoadProcess extends LoadGenerator<Job, JobResult> {
 }
 
 /** Generates streaming calls. */
-export class StandingLoad extends LoadGenerator<StandingJob, StandingResult> {
+export class StreamingLoad extends LoadGenerator<StreamingJob, StreamingResult> {
   constructor() {
-    super('bench/load/standing.ts')
+    super('bench/load/streaming-generator.ts')
   }
 }
 
 /** A unary and a streaming generator. */
 export class Loads {
   readonly calls = new LoadProcess()
-  readonly standing = new StandingLoad()
+  readonly streaming = new StreamingLoad()
 
   end(): void {
     this.calls.end()
-    this.standing.end()
+    this.streaming.end()
   }
 }

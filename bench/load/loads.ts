@@ -19,8 +19,8 @@ import {
   ScanResponse,
 } from '../../src/wire/proto/flaredb/v1/flaredb.ts'
 import { putFrame } from '../frames.ts'
-import { type Content, drawValue } from './contents.ts'
-import { type Answer, headerBlock } from './http2-client.ts'
+import { type Content, generateValue } from './contents.ts'
+import { type GrpcResponse, headerBlock } from './http2-client.ts'
 import { decimal, hole, Template } from './template.ts'
 
 export const VALUE_BYTES = 256
@@ -49,7 +49,7 @@ export interface Load {
    * Handles a response. Returns the operation's next call, a failure message, or undefined on
    * success.
    */
-  goOn(operation: number, answer: Answer): Call | string | undefined
+  onResponse(operation: number, response: GrpcResponse): Call | string | undefined
 }
 
 export const keyAt = (index: number): string => `k${decimal(index)}`
@@ -60,11 +60,11 @@ export const keyOf = (access: number, keys: number): number => (access * strideO
 /** Returns a stride near 0.618 × `keys` that is coprime to `keys`. */
 function strideOf(keys: number): number {
   let stride = Math.max(1, Math.round(keys * 0.618))
-  while (divisor(stride, keys) !== 1) stride++
+  while (gcd(stride, keys) !== 1) stride++
   return stride
 }
 
-const divisor = (a: number, b: number): number => (b === 0 ? a : divisor(b, a % b))
+const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b))
 
 export const valueText = (tag: string, pass: string): string =>
   `${tag}${pass}`.padEnd(VALUE_BYTES, 'v')
@@ -78,24 +78,24 @@ export interface ContentSpec {
 }
 
 /** Size of the pre-generated value pool, far more than is ever in flight. */
-const DRAWN_BYTES = 16 * 1024 * 1024
-const DRAWN_MOST = 4096
+const POOL_BYTES = 16 * 1024 * 1024
+const MAX_POOL_VALUES = 4096
 
 /** Cached so that all systems and rounds receive identical values. */
-const drawn = new Map<string, readonly Buffer[]>()
+const pools = new Map<string, readonly Buffer[]>()
 
 export function contents({ key, content, valueBytes }: ContentSpec): Load {
   const head = path('etcdserverpb.KV', 'Put')
-  const count = Math.min(DRAWN_MOST, Math.floor(DRAWN_BYTES / valueBytes))
+  const count = Math.min(MAX_POOL_VALUES, Math.floor(POOL_BYTES / valueBytes))
   const name = `${key} ${content} ${valueBytes}`
   const frames =
-    drawn.get(name) ??
-    Array.from({ length: count }, () => putFrame(key, drawValue(content, valueBytes)))
-  drawn.set(name, frames)
+    pools.get(name) ??
+    Array.from({ length: count }, () => putFrame(key, generateValue(content, valueBytes)))
+  pools.set(name, frames)
   return {
     wantsBody: false,
     begin: (operation) => ({ head, frame: frames[operation % count] as Buffer }),
-    goOn: () => undefined,
+    onResponse: () => undefined,
   }
 }
 
@@ -149,7 +149,7 @@ function writes(spec: LoadSpec, head: Buffer, size: number, encode: () => Uint8A
   return {
     wantsBody: false,
     begin: (operation) => ({ head, frame: template.fill(numbersOf(spec, operation, size)) }),
-    goOn: () => undefined,
+    onResponse: () => undefined,
   }
 }
 
@@ -174,9 +174,9 @@ function batchOf({ namespace, size }: LoadSpec): Uint8Array {
   return BatchRequest.encode({ namespace, ops, session: undefined }).finish()
 }
 
-const BATCH: Pick<Load, 'wantsBody' | 'goOn'> = {
+const BATCH: Pick<Load, 'wantsBody' | 'onResponse'> = {
   wantsBody: true,
-  goOn(_operation, { body }) {
+  onResponse(_operation, { body }) {
     const { parts } = BatchResponse.decode(body)
     const failed = parts.find(({ outcome }) => outcome?.$case !== 'written')?.outcome
     if (failed === undefined) return undefined
@@ -190,9 +190,9 @@ function rawBatchOf({ namespace, size }: LoadSpec): Uint8Array {
   return RawBatchWriteRequest.encode({ namespace, ops, after: 0n }).finish()
 }
 
-const RAW_BATCH: Pick<Load, 'wantsBody' | 'goOn'> = {
+const RAW_BATCH: Pick<Load, 'wantsBody' | 'onResponse'> = {
   wantsBody: true,
-  goOn(_operation, { body }) {
+  onResponse(_operation, { body }) {
     const { parts } = RawBatchWriteResponse.decode(body)
     const failed = parts.find(({ outcome }) => outcome?.$case !== 'written')?.outcome
     return failed?.$case === 'failure' ? failed.value.text : undefined
@@ -218,7 +218,7 @@ function transactions(spec: LoadSpec): Load {
   return {
     wantsBody: true,
     begin: () => begin,
-    goOn(operation, { body }) {
+    onResponse(operation, { body }) {
       if (committing.delete(operation)) {
         const { committed, aborted } = CommitResponse.decode(body)
         return committed ? undefined : (aborted?.text ?? 'not committed')
@@ -240,7 +240,7 @@ function gets({ namespace, keys }: LoadSpec): Load {
   return {
     wantsBody: false,
     begin: (operation) => ({ head, frame: template.fill([keyOf(operation, keys)]) }),
-    goOn: (_operation, { bodyBytes }) =>
+    onResponse: (_operation, { bodyBytes }) =>
       bodyBytes > VALUE_BYTES ? undefined : 'a loaded key is missing',
   }
 }
@@ -252,21 +252,21 @@ function scans({ namespace, keys, size }: LoadSpec): Load {
   const rest = { reverse: false, keysOnly: false, at: 0n }
   const template = new Template(ScanRequest.encode({ ...request, ...rest }).finish())
   const starts = keys - size
-  let answers = 0
+  let responses = 0
   return {
     wantsBody: true,
     begin: (operation) => ({ head, frame: template.fill([keyOf(operation, starts)]) }),
-    goOn(operation, { body, bodyBytes }) {
+    onResponse(operation, { body, bodyBytes }) {
       if (bodyBytes < size * VALUE_BYTES) return `short page of ${bodyBytes} bytes`
-      answers++
-      if (answers % LOOKED_AT !== 0) return undefined
+      responses++
+      if (responses % VERIFY_EVERY !== 0) return undefined
       return pageProblem(ScanResponse.decode(body), keyOf(operation, starts), size)
     },
   }
 }
 
 /** One in this many pages is verified row by row. */
-const LOOKED_AT = 50
+const VERIFY_EVERY = 50
 
 function pageProblem({ rows }: ScanResponse, from: number, size: number): string | undefined {
   if (rows.length !== size) return `unexpected page of ${rows.length} rows`

@@ -20,8 +20,8 @@ export class Template {
     this.#frame.writeUInt32BE(message.length, 1)
     this.#frame.set(message, 5)
     const holes: number[] = []
-    for (let at = this.#frame.indexOf(HOLE); at >= 0; at = this.#frame.indexOf(HOLE, at + DIGITS)) {
-      holes.push(at)
+    for (let offset = this.#frame.indexOf(HOLE); offset >= 0; offset = this.#frame.indexOf(HOLE, offset + DIGITS)) {
+      holes.push(offset)
     }
     this.#holes = holes
   }
@@ -40,9 +40,9 @@ export class Template {
   }
 }
 
-function putDecimal(frame: Buffer, at: number, value: number): void {
+function putDecimal(frame: Buffer, offset: number, value: number): void {
   let rest = value
-  for (let i = at + DIGITS - 1; i >= at; i--) {
+  for (let i = offset + DIGITS - 1; i >= offset; i--) {
     frame[i] = 0x30 + (rest % 10)
     rest = Math.floor(rest / 10)
   }

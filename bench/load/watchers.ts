@@ -6,9 +6,9 @@
 import { WatchResponse } from '../../src/wire/proto/etcdserverpb/watch.ts'
 import { putFrame, watchFrame } from '../frames.ts'
 import { type Http2Client, headerBlock } from './http2-client.ts'
-import { type Lines, type StandingResult, StandingRun } from './standing-run.ts'
+import { type ConnectionSpec, type StreamingResult, StreamingRun } from './streaming-run.ts'
 
-export interface WatchJob extends Lines {
+export interface WatchJob extends ConnectionSpec {
   readonly kind: 'watch'
   /** Watchers per stream. */
   readonly watchers: number
@@ -16,7 +16,7 @@ export interface WatchJob extends Lines {
   readonly value: string
   readonly puts: number
   /** Maximum puts that have not reached every watcher. */
-  readonly underWay: number
+  readonly inFlight: number
 }
 
 const WATCH = headerBlock('/etcdserverpb.Watch/Watch')
@@ -24,44 +24,44 @@ const PUT = headerBlock('/etcdserverpb.KV/Put')
 /** The protobuf tag of `WatchResponse.events`. */
 const EVENTS_TAG = (11 << 3) | 2
 
-export async function watch(job: WatchJob): Promise<StandingResult> {
-  const run = new StandingRun()
+export async function watch(job: WatchJob): Promise<StreamingResult> {
+  const run = new StreamingRun()
   const clients = await run.connect(job)
   const watchers = clients.length * job.streams * job.watchers
   const put = putFrame(job.key, job.value)
-  const begunMs: number[] = []
+  const startedMs: number[] = []
   let created = 0
   let events = 0
 
   const begin = (): void => {
-    const writer = clients[begunMs.length % clients.length] as Http2Client
-    begunMs.push(performance.now())
+    const writer = clients[startedMs.length % clients.length] as Http2Client
+    startedMs.push(performance.now())
     writer.call(PUT, put, false, () => {})
   }
-  const hear = (message: Buffer): void => {
+  const onMessage = (message: Buffer): void => {
     const more = eventsIn(message)
     if (more === 0) {
       if (WatchResponse.decode(message).created && ++created === watchers) run.done()
       return
     }
-    const over = Math.floor(events / watchers)
+    const completed = Math.floor(events / watchers)
     events += more
-    for (let i = over; i < Math.floor(events / watchers); i++) {
-      run.took(begunMs[i] as number)
-      if (begunMs.length < job.puts) begin()
+    for (let i = completed; i < Math.floor(events / watchers); i++) {
+      run.recordLatency(startedMs[i] as number)
+      if (startedMs.length < job.puts) begin()
     }
     if (events === job.puts * watchers) run.done()
   }
 
   for (const client of clients) {
     for (let i = 0; i < job.streams; i++) {
-      const send = client.stand(WATCH, hear)
+      const send = client.openStream(WATCH, onMessage)
       for (let j = 0; j < job.watchers; j++) send(watchFrame(job.key))
     }
   }
   await run.until(() => `${created} of ${watchers} watchers`)
   run.start()
-  for (let i = 0; i < job.underWay; i++) begin()
+  for (let i = 0; i < job.inFlight; i++) begin()
   await run.until(() => `${events} of ${job.puts * watchers} events`)
   return run.result(events)
 }
@@ -69,21 +69,21 @@ export async function watch(job: WatchJob): Promise<StandingResult> {
 /** Counts events without decoding them, which would cost more than the server's work. */
 function eventsIn(message: Buffer): number {
   let events = 0
-  let at = 0
+  let offset = 0
   const varint = (): number => {
     let value = 0
     let scale = 1
     for (;;) {
-      const byte = message[at++] as number
+      const byte = message[offset++] as number
       value += (byte & 0x7f) * scale
       if (byte < 0x80) return value
       scale *= 128
     }
   }
-  while (at < message.length) {
+  while (offset < message.length) {
     const tag = varint()
     const value = varint()
-    if ((tag & 7) === 2) at += value
+    if ((tag & 7) === 2) offset += value
     if (tag === EVENTS_TAG) events++
   }
   return events

@@ -123,9 +123,9 @@ describe('plasma', () => {
   })
   it('runs no benchmark for an unknown name, an invalid flag or --help', async () => {
     const cases = [
-      ['nothing', /there is no bench «nothing»/, 1],
+      ['nothing', /unknown benchmark "nothing"/, 1],
       ['flaredb --qick', /Unknown option '--qick'/, 1],
-      ['chainfire --rounds many', /--rounds takes a number above 0, not «many»/, 1],
+      ['chainfire --rounds many', /--rounds must be a positive number, not "many"/, 1],
       ['flaredb --help', /^plasma bench chainfire/, 0],
     ] as const
     for (const [args, expected, code] of cases) {

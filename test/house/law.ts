@@ -151,9 +151,9 @@ export const ENTRIES = [
   'sim/seed.ts',
   'bench/main.ts',
   'bench/load/generator.ts',
-  'bench/load/standing.ts',
-  'bench/iam/contestant.ts',
-  'bench/bare/answers.ts',
+  'bench/load/streaming-generator.ts',
+  'bench/iam/engine-process.ts',
+  'bench/bare/grpc-server.ts',
   'bench/bare/writer.ts',
 ]
 

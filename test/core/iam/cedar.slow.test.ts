@@ -61,7 +61,7 @@ function agreed(
   cedar: CedarPolicy,
 ): Ending {
   const answer = statefulIsAuthorized({
-    ...cedar.question(asked, token),
+    ...cedar.request(asked, token),
     preparsedPolicySetId: POLICY,
   })
   assert.ok(answer.type === 'success', JSON.stringify(answer))

@@ -2,12 +2,12 @@
 
 import { type KeepAliveJob, keepAlive } from './keep-alives.ts'
 import { serve } from './serve.ts'
-import type { StandingResult } from './standing-run.ts'
+import type { StreamingResult } from './streaming-run.ts'
 import { type WatchJob, watch } from './watchers.ts'
 
-export type StandingJob = WatchJob | KeepAliveJob
+export type StreamingJob = WatchJob | KeepAliveJob
 
 serve(
-  (job: StandingJob): Promise<StandingResult> =>
+  (job: StreamingJob): Promise<StreamingResult> =>
     job.kind === 'watch' ? watch(job) : keepAlive(job),
 )

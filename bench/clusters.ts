@@ -16,7 +16,7 @@ export interface Member {
   readonly data: string
 }
 
-export interface Contender {
+export interface BenchCluster {
   readonly name: string
   readonly members: readonly Member[]
   stop(): Promise<void>
@@ -29,13 +29,13 @@ const MAIN = join(PACKAGE, 'bin/plasma.js')
 export async function startPlasma(
   sets: readonly string[] = [],
   secure = false,
-): Promise<Contender> {
+): Promise<BenchCluster> {
   const directory = mkdtempSync(join(tmpdir(), 'plasma-bench-'))
   const certificates = secure ? await certificatesIn(directory) : undefined
   // Allocate all ports together so that they are distinct.
-  const drawn = await freePorts(2 * MEMBERS)
-  const ports = drawn.slice(0, MEMBERS)
-  const clientPorts = drawn.slice(MEMBERS)
+  const allocated = await freePorts(2 * MEMBERS)
+  const ports = allocated.slice(0, MEMBERS)
+  const clientPorts = allocated.slice(MEMBERS)
   const names = ports.map((_, i) => `n${i + 1}`)
   const bootstrap = ports.map((port) => `"127.0.0.1:${port}"`).join(', ')
   const overrides = sets.flatMap((set) => ['--set', set])
@@ -61,12 +61,12 @@ ${certificates === undefined ? '' : `tls: { cert: ${certificates.cert}, key: ${c
   return contender('plasma', { directory, names, children, ports: clientPorts, certificates })
 }
 
-export async function startEtcd(secure = false): Promise<Contender> {
+export async function startEtcd(secure = false): Promise<BenchCluster> {
   const directory = mkdtempSync(join(tmpdir(), 'plasma-bench-'))
   const certificates = secure ? await certificatesIn(directory) : undefined
-  const drawn = await freePorts(2 * MEMBERS)
-  const clientPorts = drawn.slice(0, MEMBERS)
-  const peerPorts = drawn.slice(MEMBERS)
+  const allocated = await freePorts(2 * MEMBERS)
+  const clientPorts = allocated.slice(0, MEMBERS)
+  const peerPorts = allocated.slice(MEMBERS)
   const names = clientPorts.map((_, i) => `e${i + 1}`)
   const initial = names.map((name, i) => `${name}=http://127.0.0.1:${peerPorts[i]}`).join(',')
   const children = await Promise.all(
@@ -115,7 +115,7 @@ interface Started {
   readonly certificates: Certificates | undefined
 }
 
-function contender(name: string, started: Started): Contender {
+function contender(name: string, started: Started): BenchCluster {
   const { directory, names, children, ports, certificates } = started
   const members = names.map((member, i) => ({
     name: member,
@@ -137,7 +137,7 @@ interface EndpointStatus {
 }
 
 /** The members, leader first. Waits for one to be elected. */
-export async function leaderFirst({ name, members }: Contender): Promise<Member[]> {
+export async function leaderFirst({ name, members }: BenchCluster): Promise<Member[]> {
   for (let attempt = 0; attempt < 100; attempt++) {
     const statuses = await endpointStatus(members)
     const leader = statuses.find(
@@ -154,9 +154,9 @@ export async function leaderFirst({ name, members }: Contender): Promise<Member[
 
 async function endpointStatus(members: readonly Member[]): Promise<EndpointStatus[]> {
   try {
-    const said = await etcdctl(members, 'endpoint', 'status', '-w', 'json')
+    const output = await etcdctl(members, 'endpoint', 'status', '-w', 'json')
     // Member IDs exceed the precision of a JavaScript number.
-    return JSON.parse(said.replace(/"(member_id|leader)":(\d+)/g, '"$1":"$2"'))
+    return JSON.parse(output.replace(/"(member_id|leader)":(\d+)/g, '"$1":"$2"'))
   } catch {
     return []
   }
@@ -167,25 +167,25 @@ export async function readBack(
   member: Member,
   key: string,
 ): Promise<{ revision: number; value: string }> {
-  const said = JSON.parse(await etcdctl([member], 'get', key, '-w', 'json')) as {
+  const output = JSON.parse(await etcdctl([member], 'get', key, '-w', 'json')) as {
     header: { revision: number }
     kvs?: { value?: string }[]
   }
-  const value = Buffer.from(said.kvs?.[0]?.value ?? '', 'base64').toString('latin1')
-  return { revision: said.header.revision, value }
+  const value = Buffer.from(output.kvs?.[0]?.value ?? '', 'base64').toString('latin1')
+  return { revision: output.header.revision, value }
 }
 
 export async function leaseCount(member: Member): Promise<number> {
-  const said = await etcdctl([member], 'lease', 'list')
-  return Number(/found (\d+) leases/.exec(said)?.[1])
+  const output = await etcdctl([member], 'lease', 'list')
+  return Number(/found (\d+) leases/.exec(output)?.[1])
 }
 
-const ANSWER_BYTES = 2 ** 26
+const MAX_OUTPUT_BYTES = 2 ** 26
 
 async function etcdctl(members: readonly Member[], ...args: readonly string[]): Promise<string> {
   const ca = members[0]?.ca
   const scheme = ca === undefined ? 'http' : 'https'
   const endpoints = members.map(({ endpoint }) => `${scheme}://${endpoint}`).join(',')
   const all = [`--endpoints=${endpoints}`, ...(ca === undefined ? [] : [`--cacert=${ca}`]), ...args]
-  return (await runFile('etcdctl', all, { maxBuffer: ANSWER_BYTES })).stdout
+  return (await runFile('etcdctl', all, { maxBuffer: MAX_OUTPUT_BYTES })).stdout
 }

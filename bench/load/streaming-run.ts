@@ -2,14 +2,14 @@
 
 import { Http2Client } from './http2-client.ts'
 
-export interface Lines {
+export interface ConnectionSpec {
   readonly endpoint: string
   readonly connections: number
   /** Streams per connection. */
   readonly streams: number
 }
 
-export interface StandingResult {
+export interface StreamingResult {
   readonly seconds: number
   /** Events or keep-alives per second. */
   readonly perSecond: number
@@ -20,19 +20,19 @@ export interface StandingResult {
 }
 
 /** A run fails after this long without progress. */
-const SILENCE_MS = 10_000
+const STALL_TIMEOUT_MS = 10_000
 
-export class StandingRun {
+export class StreamingRun {
   readonly #clients: Http2Client[] = []
-  readonly #tookMs: number[] = []
-  #over = Promise.withResolvers<void>()
-  #moved = true
+  readonly #latenciesMs: number[] = []
+  #finished = Promise.withResolvers<void>()
+  #progressed = true
   #startMs = 0
   #cpu = process.cpuUsage()
 
-  readonly fail = (error: Error): void => this.#over.reject(error)
+  readonly fail = (error: Error): void => this.#finished.reject(error)
 
-  async connect({ endpoint, connections }: Lines): Promise<readonly Http2Client[]> {
+  async connect({ endpoint, connections }: ConnectionSpec): Promise<readonly Http2Client[]> {
     for (let i = 0; i < connections; i++) {
       this.#clients.push(await Http2Client.open(endpoint, this.fail))
     }
@@ -42,12 +42,12 @@ export class StandingRun {
   /** Waits for `done`. `progress` describes the state for the error if the run stalls. */
   async until(progress: () => string): Promise<void> {
     const silence = setInterval(() => {
-      if (!this.#moved) this.fail(new Error(`the run stalled at ${progress()}`))
-      this.#moved = false
-    }, SILENCE_MS)
+      if (!this.#progressed) this.fail(new Error(`the run stalled at ${progress()}`))
+      this.#progressed = false
+    }, STALL_TIMEOUT_MS)
     try {
-      await this.#over.promise
-      this.#over = Promise.withResolvers<void>()
+      await this.#finished.promise
+      this.#finished = Promise.withResolvers<void>()
     } catch (error) {
       this.#close()
       throw error
@@ -57,7 +57,7 @@ export class StandingRun {
   }
 
   done(): void {
-    this.#over.resolve()
+    this.#finished.resolve()
   }
 
   /** Starts the measurement. */
@@ -66,9 +66,9 @@ export class StandingRun {
     this.#cpu = process.cpuUsage()
   }
 
-  took(sinceMs: number): void {
-    this.#moved = true
-    this.#tookMs.push(performance.now() - sinceMs)
+  recordLatency(sinceMs: number): void {
+    this.#progressed = true
+    this.#latenciesMs.push(performance.now() - sinceMs)
   }
 
   #close(): void {
@@ -76,16 +76,16 @@ export class StandingRun {
   }
 
   /** Ends the run and closes its connections. */
-  result(count: number): StandingResult {
+  result(count: number): StreamingResult {
     const seconds = (performance.now() - this.#startMs) / 1000
     const { user, system } = process.cpuUsage(this.#cpu)
     this.#close()
-    const took = this.#tookMs.toSorted((a, b) => a - b)
+    const recordLatency = this.#latenciesMs.toSorted((a, b) => a - b)
     return {
       seconds,
       perSecond: count / seconds,
-      meanMs: took.reduce((sum, ms) => sum + ms, 0) / took.length,
-      p99Ms: took[Math.floor(0.99 * (took.length - 1))] ?? 0,
+      meanMs: recordLatency.reduce((sum, ms) => sum + ms, 0) / recordLatency.length,
+      p99Ms: recordLatency[Math.floor(0.99 * (recordLatency.length - 1))] ?? 0,
       cpuSeconds: (user + system) / 1e6,
     }
   }

@@ -5,7 +5,7 @@
 
 import { createServer, type Socket } from 'node:net'
 
-const HEAD_BYTES = 9
+const FRAME_HEADER_BYTES = 9
 const PREFACE_BYTES = 24
 const Type = { data: 0, headers: 1, settings: 4, window: 8 } as const
 const Flag = { endStream: 0x1, ack: 0x1, endHeaders: 0x4 } as const
@@ -13,7 +13,7 @@ const Flag = { endStream: 0x1, ack: 0x1, endHeaders: 0x4 } as const
 const STATUS_200 = Buffer.from([0x88])
 const TRAILERS = Buffer.from([0x00, 11, ...Buffer.from('grpc-status'), 1, 0x30])
 /** A connection window large enough for any run. */
-const CREDIT = Buffer.from([0x7f, 0xff, 0, 0])
+const WINDOW_INCREMENT = Buffer.from([0x7f, 0xff, 0, 0])
 const EMPTY_MESSAGE = Buffer.alloc(5)
 
 const server = createServer((socket) => {
@@ -26,32 +26,32 @@ process.once('disconnect', () => process.exit())
 
 function serve(socket: Socket): void {
   socket.write(frame(Type.settings, 0, 0, Buffer.alloc(0)))
-  socket.write(frame(Type.window, 0, 0, CREDIT))
+  socket.write(frame(Type.window, 0, 0, WINDOW_INCREMENT))
   let rest: Buffer = Buffer.alloc(0)
   let toSkip = PREFACE_BYTES
   socket.on('data', (chunk) => {
     const bytes = Buffer.concat([rest, chunk])
-    const answers: Buffer[] = []
-    let at = toSkip
-    while (bytes.length - at >= HEAD_BYTES) {
-      const end = at + HEAD_BYTES + bytes.readUIntBE(at, 3)
+    const responses: Buffer[] = []
+    let offset = toSkip
+    while (bytes.length - offset >= FRAME_HEADER_BYTES) {
+      const end = offset + FRAME_HEADER_BYTES + bytes.readUIntBE(offset, 3)
       if (end > bytes.length) break
-      const [type, flags] = bytes.subarray(at + 3, at + 5) as unknown as [number, number]
+      const [type, flags] = bytes.subarray(offset + 3, offset + 5) as unknown as [number, number]
       if (type === Type.data && flags & Flag.endStream) {
-        answers.push(answer(bytes.readUInt32BE(at + 5)))
+        responses.push(response(bytes.readUInt32BE(offset + 5)))
       }
       if (type === Type.settings && !(flags & Flag.ack)) {
-        answers.push(frame(Type.settings, Flag.ack, 0, Buffer.alloc(0)))
+        responses.push(frame(Type.settings, Flag.ack, 0, Buffer.alloc(0)))
       }
-      at = end
+      offset = end
     }
-    rest = bytes.subarray(at)
+    rest = bytes.subarray(offset)
     toSkip = 0
-    if (answers.length > 0) socket.write(Buffer.concat(answers))
+    if (responses.length > 0) socket.write(Buffer.concat(responses))
   })
 }
 
-function answer(stream: number): Buffer {
+function response(stream: number): Buffer {
   return Buffer.concat([
     frame(Type.headers, Flag.endHeaders, stream, STATUS_200),
     frame(Type.data, 0, stream, EMPTY_MESSAGE),
@@ -60,7 +60,7 @@ function answer(stream: number): Buffer {
 }
 
 function frame(type: number, flags: number, stream: number, payload: Buffer): Buffer {
-  const head = Buffer.alloc(HEAD_BYTES)
+  const head = Buffer.alloc(FRAME_HEADER_BYTES)
   head.writeUIntBE(payload.length, 0, 3)
   head[3] = type
   head[4] = flags
