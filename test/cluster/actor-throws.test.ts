@@ -1,4 +1,4 @@
-/** One actor after the other throws in the middle of a turn, on real shards and under load. */
+/** Makes each kind of actor throw during a turn, on worker shards and under load. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -6,10 +6,10 @@ import { type TestCluster, until } from '../support/cluster.ts'
 import type { Load } from '../support/load.ts'
 import { type LoadedCluster, startLoadedCluster } from '../support/loaded-cluster.ts'
 
-/** Those of the supervision tree; test/actors/tree.test.ts sees to it that none is left out. */
+/** The actor kinds of the supervision tree. */
 const KINDS = ['failure-detector', 'watch-server', 'watch-hub', 'lease-expirer', 'raft-group'] as const
 
-describe('an actor that throws under load comes back', () => {
+describe('an actor that throws under load is restarted', () => {
   let loaded: LoadedCluster
   let cluster: TestCluster
   let load: Load
@@ -31,7 +31,7 @@ describe('an actor that throws under load comes back', () => {
         await cluster.child(node).line(threw, 10_000)
         await until(
           20_000,
-          () => `${kind} of node ${node} is not back`,
+          () => `${kind} on node ${node} was not restarted`,
           async () => (await fallen(cluster, node)).length === 0,
         )
         await load.more(50)
@@ -40,15 +40,15 @@ describe('an actor that throws under load comes back', () => {
     })
   }
 
-  it('and nothing acknowledged is lost', async () => {
+  it('and no acknowledged write is lost', async () => {
     await load.stop()
     await load.verifyAt(...cluster.endpoints)
     assert.deepEqual((await Promise.all([0, 1, 2].map((node) => fallen(cluster, node)))).flat(), [])
   })
 })
 
-/** Actors of a node that do not run. */
+/** Returns the actors of a node that are not running. */
 async function fallen(cluster: TestCluster, node: number): Promise<readonly string[]> {
   const status = await cluster.status(node)
-  return status?.shards.flatMap(({ fallen: some }) => some) ?? ['the node does not answer']
+  return status?.shards.flatMap(({ fallen: some }) => some) ?? ['the node does not respond']
 }

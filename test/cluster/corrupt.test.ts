@@ -1,4 +1,7 @@
-/** Bytes that changed on disk while a node was down: it names them at its start, and does not serve. */
+/**
+ * A node whose files were corrupted while it was down reports the damage at startup and does not
+ * serve.
+ */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -11,7 +14,7 @@ import { TestCluster } from '../support/cluster.ts'
 const KEYS = 200
 const VALUE_BYTES = 1000
 
-describe('a store in which a byte has changed', () => {
+describe('a node with a corrupt store', () => {
   let cluster: TestCluster
   const values = Array.from({ length: KEYS }, () => randomBytes(VALUE_BYTES))
 
@@ -26,31 +29,31 @@ describe('a store in which a byte has changed', () => {
   })
   after(() => cluster?.stop())
 
-  it('serves as long as no byte has', async () => {
+  it('starts normally before the corruption', async () => {
     await cluster.startNode(0)
     await cluster.leader()
     await cluster.child(0).stop()
-    // The start made tables of LevelDB's log.
+    // Startup flushed LevelDB's log into tables.
     assert.ok(files(cluster, '.ldb').length > 0)
     copy(cluster.node(0).data, join(cluster.directory, 'as-tables'))
   })
 
   for (const at of [0, KEYS / 2, KEYS - 1]) {
-    it(`names the record, be it the ${at + 1}. of ${KEYS}`, async () => {
+    it(`reports corruption in record ${at + 1} of ${KEYS}`, async () => {
       copy(join(cluster.directory, 'as-tables'), cluster.node(0).data)
       flip(files(cluster, '.ldb'), values[at] as Buffer)
       assert.match(await lastWord(cluster), /corrupt record under gchainfire\S+.*--rejoin/)
     })
   }
 
-  it('names a damaged record in the write-ahead log', async () => {
+  it('reports a damaged record in the write-ahead log', async () => {
     copy(join(cluster.directory, 'as-written'), cluster.node(0).data)
     flip(files(cluster, '.log'), values[KEYS / 2] as Buffer)
     assert.match(await lastWord(cluster), /\d+\.log has a damaged record.*--rejoin/)
   })
 })
 
-/** The one line with which a node that starts ends. */
+/** Starts the node and returns its only fatal error line. */
 async function lastWord(cluster: TestCluster): Promise<string> {
   const child = cluster.launch(0)
   const { code } = await child.exit
@@ -72,7 +75,7 @@ function files(cluster: TestCluster, end: string): string[] {
     .map((name) => join(store, name))
 }
 
-/** Changes one bit in the middle of every place where the bytes lie. */
+/** Flips one bit in the middle of every occurrence of `bytes`. */
 function flip(paths: readonly string[], bytes: Buffer): void {
   let flipped = 0
   for (const file of paths) {

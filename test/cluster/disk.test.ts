@@ -1,4 +1,4 @@
-/** Disk use stays bounded while the same keys are overwritten and compacted behind. */
+/** Disk use stays bounded while the same keys are overwritten and history is compacted. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -8,9 +8,12 @@ import { TestCluster } from '../support/cluster.ts'
 const MIB = 2 ** 20
 const SAMPLES = 16
 const TOTAL = 128 * MIB
-/** Compactions hold rows twice. Without compaction the log would take 128 MiB, and the versions 128 more. */
+/**
+ * Peak limit; LevelDB compactions temporarily duplicate rows. Without compaction, the log and the
+ * versions would take 128 MiB each.
+ */
 const MOST = 96 * MIB
-/** Between two compactions, which hold rows twice: LevelDB's two buffers of 16 MiB and what is alive. */
+/** Limit between LevelDB compactions: two write buffers of 16 MiB plus the live data. */
 const LEAST = 48 * MIB
 
 describe('disk use under overwrites with compaction', () => {
@@ -31,10 +34,10 @@ describe('disk use under overwrites with compaction', () => {
   })
   after(() => cluster?.stop())
 
-  it('stays below a bound that does not grow with what was written', () => {
+  it('stays below a bound that is independent of the amount written', () => {
     assert.equal(points.length, SAMPLES)
     const most = points.map(({ diskBytes }) => Math.max(...diskBytes))
-    const shown = `MiB on disk along the way: ${most.map((bytes) => Math.round(bytes / MIB)).join(' ')}`
+    const shown = `MiB on disk per sample: ${most.map((bytes) => Math.round(bytes / MIB)).join(' ')}`
     assert.ok(Math.max(...most) < MOST, shown)
     assert.ok(Math.min(...most.slice(SAMPLES / 2)) < LEAST, shown)
   })

@@ -1,4 +1,7 @@
-/** E1 to E6 on real processes: a founder and a FlareDB-only store in an environment that fails in every way at once. */
+/**
+ * E1 to E6 on real processes: an initial member and a FlareDB-only store, with all environment
+ * failures at once.
+ */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -23,7 +26,10 @@ function launch(file: string, setUp: string, sets: readonly string[]): Child {
   return new Child('sh', ['-c', `${setUp}; exec "$@"`, 'sh', ...node], { tied: true })
 }
 
-/** A directory in the place of a draft file makes the write fail, even for root. */
+/**
+ * Makes writes of these files fail, even for root, by putting a directory at the temporary file's
+ * path.
+ */
 function block(data: string, ...files: readonly string[]): void {
   for (const file of files) mkdirSync(join(data, `${file}.new`), { recursive: true, mode: 0o700 })
 }
@@ -117,7 +123,7 @@ describe('nodes in a failing environment', { skip }, () => {
     assert.match(body, /^plasma_connections_evicted_total\{port="http"\} [1-9]/m)
   })
 
-  for (const [i, role] of ['a founder', 'a store'].entries()) {
+  for (const [i, role] of ['an initial member', 'a store'].entries()) {
     it(`E5 ${role} without disk space is not ready, and recovers`, async (context) => {
       const { endpoint } = cluster.node(i)
       const caller = new RawGrpc(Number(endpoint.split(':')[1]))
@@ -170,7 +176,7 @@ describe('nodes in a failing environment', { skip }, () => {
   })
 })
 
-it('E2 the bootstrap credential is written once its file can be', async (context) => {
+it('E2 the bootstrap credential is written once its file is writable', async (context) => {
   const cluster = await TestCluster.make({ nodes: 1, sets: ['access=iam'] })
   context.after(() => cluster.stop())
   const { data } = cluster.node(0)
@@ -185,7 +191,7 @@ it('E2 the bootstrap credential is written once its file can be', async (context
   )
 })
 
-it('E4 a node with too few descriptors says how many it needs', async (context) => {
+it('E4 a node with too few file descriptors reports how many it needs', async (context) => {
   const cluster = await TestCluster.make({ nodes: 1 })
   context.after(() => cluster.stop())
   const node = launch(cluster.node(0).file, 'ulimit -n 64', ['shards=0'])

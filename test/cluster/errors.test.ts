@@ -1,4 +1,4 @@
-/** What a node cannot start with: each is one clear line and an exit code that is not zero. */
+/** Each startup failure prints one clear line and exits with a non-zero code. */
 
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
@@ -13,14 +13,14 @@ import { PLASMA } from '../support/program.ts'
 
 const PATIENCE_MS = 30_000
 
-describe('a node that cannot start says why in one line', () => {
+describe('a node that cannot start prints a one-line error', () => {
   let cluster: TestCluster
   let config: string
 
   before(async () => {
     cluster = await TestCluster.make({ nodes: 2 })
     config = readFileSync(cluster.node(0).file, 'utf8')
-    // One short life each, so that there are data directories to mistake.
+    // Run both nodes once to create their data directories.
     await Promise.all([0, 1].map((node) => cluster.startNode(node)))
     await cluster.leader()
     await Promise.all([0, 1].map((node) => cluster.child(node).stop()))
@@ -30,24 +30,24 @@ describe('a node that cannot start says why in one line', () => {
   const start = (...sets: readonly string[]): Promise<string> =>
     refusal(cluster.node(0).file, ...sets)
 
-  it('for a key that does not exist, with its line and what was meant', async () => {
+  it('for an unknown key, with its line and a suggestion', async () => {
     const file = join(cluster.directory, 'wrong.yml')
     writeFileSync(file, config.replace('node: n1', 'node: n1\nshard: 2'))
     assert.match(await refusal(file), /wrong\.yml:3.*shard.*did you mean shards\?/)
   })
 
-  it('for YAML that is none, with its line', async () => {
+  it('for invalid YAML, with its line', async () => {
     const file = join(cluster.directory, 'broken.yml')
     writeFileSync(file, config.replace('client: {', 'client: {{'))
     const line = config.slice(0, config.indexOf('client: {')).split('\n').length
-    // The parser notices at the end of the line.
+    // The parser may report the following line.
     assert.match(
       await refusal(file),
       new RegExp(`broken\\.yml:(${line}|${line + 1}): not valid YAML`),
     )
   })
 
-  it('for an occupied port, with who has it', async () => {
+  it('for a port in use, with the process that holds it', async () => {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     const at = server.address()
@@ -59,7 +59,7 @@ describe('a node that cannot start says why in one line', () => {
     server.close()
   })
 
-  it('for an occupied port of the links', async () => {
+  it('for a link port in use', async () => {
     const socket = createSocket('udp4').bind(0, '127.0.0.1')
     await once(socket, 'listening')
     const { port } = socket.address()
@@ -78,7 +78,7 @@ describe('a node that cannot start says why in one line', () => {
   })
 
   it('for a data directory that cannot be written', async () => {
-    // Not even root makes a directory there.
+    // Not even root can create a directory under /sys.
     assert.match(await start('data=/sys/plasma'), /data directory \/sys\/plasma cannot be used/)
   })
 
@@ -97,7 +97,7 @@ describe('a node that cannot start says why in one line', () => {
     assert.match(await start('cluster.name=other'), /belongs to another cluster/)
   })
 
-  it('for a data directory that a running node has', async () => {
+  it('for a data directory locked by a running node', async () => {
     const child = await cluster.startNode(0)
     assert.match(await start(), new RegExp(`in use by process ${child.pid} \\(node n1\\)`))
     await child.stop()
@@ -116,7 +116,7 @@ describe('a node that cannot start says why in one line', () => {
     writeFileSync(file, format)
   })
 
-  it('for a damaged name tag', async () => {
+  it('for a damaged FORMAT file', async () => {
     const file = join(cluster.node(0).data, 'FORMAT')
     const format = readFileSync(file, 'utf8')
     writeFileSync(file, format.slice(0, 40))
@@ -125,7 +125,7 @@ describe('a node that cannot start says why in one line', () => {
   })
 })
 
-/** The one line with which a start ends. */
+/** Starts a node that must fail, and returns its only error line. */
 async function refusal(file: string, ...sets: readonly string[]): Promise<string> {
   const args = [PLASMA, 'node', '-c', file, ...sets.flatMap((set) => ['--set', set])]
   const { code, stdout, stderr } = await finish(process.execPath, args, { timeoutMs: PATIENCE_MS })

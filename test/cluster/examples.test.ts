@@ -1,4 +1,4 @@
-/** The programs in `examples` keep, on a cluster of real processes, what they show to a reader. */
+/** Runs the programs in `examples` against a real cluster. */
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -35,7 +35,7 @@ describe('the examples', { timeout: 120_000 }, () => {
     return child
   }
 
-  it('objects: each is watched and scheduled, listed once, and not overwritten unseen', async () => {
+  it('objects: watches, schedules and lists each object, and rejects a stale update', async () => {
     const { code, stdout, stderr } = await run('objects/main.ts')
     assert.equal(code, 0, stderr)
     const names = Array.from({ length: 10 }, (_, i) => `web-${i}`)
@@ -50,7 +50,7 @@ describe('the examples', { timeout: 120_000 }, () => {
     assert.equal(JSON.parse(textOf(row?.value ?? new Uint8Array())).spec.image, 'shop:2')
   })
 
-  it('vm-lock: the second host takes over from the one that is killed, and goes on where it was', async () => {
+  it('vm-lock: the second host takes over from a killed host and resumes its state', async () => {
     const { code, stdout, stderr } = await run('vm-lock/main.ts')
     assert.equal(code, 0, stderr)
     const [before = '', then = ''] = stdout.split('kill -9')
@@ -60,7 +60,7 @@ describe('the examples', { timeout: 120_000 }, () => {
     assert.ok(last > 0 && next > last, stdout)
   })
 
-  it('vm-lock: a host that slept through the end of its lease writes nothing more', async () => {
+  it('vm-lock: a host suspended past its lease expiry cannot write', async () => {
     const sleeper = host('sleeper')
     await sleeper.line(/web beats/, LINE_MS)
     sleeper.process.kill('SIGSTOP')

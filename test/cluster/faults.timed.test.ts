@@ -1,4 +1,7 @@
-/** A leader that does not die but stops: frozen, with a disk that stalls, or with a full one. */
+/**
+ * A leader that stays alive but makes no progress: suspended, with a stalled disk, or with a full
+ * disk.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -11,7 +14,7 @@ const PAUSE_MS = 2 * 3000
 /** Longer than any election. */
 const STALL_MS = 8000
 
-describe('a leader that stands still', () => {
+describe('a stalled leader', () => {
   let cluster: TestCluster
   let load: Load
   let clients: readonly PlasmaClient[]
@@ -31,13 +34,13 @@ describe('a leader that stands still', () => {
 
   const at = (node: number): PlasmaClient => clients[node] as PlasmaClient
 
-  it('is replaced while frozen, and tells nothing old when it wakes', async () => {
+  it('is replaced while suspended, and serves no stale read when it resumes', async () => {
     const leader = await cluster.leader()
     const { pid } = cluster.child(leader)
     process.kill(pid, 'SIGSTOP')
     try {
       const pause = await load.pauseAfter(performance.now())
-      assert.ok(pause < PAUSE_MS, `${pause} ms without an answer`)
+      assert.ok(pause < PAUSE_MS, `writes paused for ${pause} ms`)
       await at((leader + 1) % 3).kv.put('written', 'while it slept')
     } finally {
       process.kill(pid, 'SIGCONT')
@@ -47,16 +50,16 @@ describe('a leader that stands still', () => {
     await cluster.caughtUp()
   })
 
-  it('holds up nobody for long when its disk stalls', async () => {
+  it('delays writes only briefly when its disk stalls', async () => {
     const leader = await cluster.leader()
     await cluster.fault(leader, 'stall-disk', { ms: STALL_MS })
     const pause = await load.pauseAfter(performance.now() + 500)
-    assert.ok(pause < PAUSE_MS, `${pause} ms without an answer`)
+    assert.ok(pause < PAUSE_MS, `writes paused for ${pause} ms`)
     await cluster.fault(leader, 'stall-disk', { ms: 0 })
     await cluster.caughtUp(60_000)
   })
 
-  it('refuses writes while its disk is full, and takes them again', async () => {
+  it('rejects writes while its disk is full, then accepts them again', async () => {
     const leader = await cluster.leader()
     await cluster.fault(leader, 'fill-disk', { full: true })
     await assert.rejects(
@@ -66,13 +69,13 @@ describe('a leader that stands still', () => {
       })(),
       (error) => error instanceof CallFailed && /space/.test(error.message),
     )
-    assert.ok((await at(leader).kv.get('written')).count === 1, 'reads go on')
+    assert.ok((await at(leader).kv.get('written')).count === 1, 'reads still succeed')
     await cluster.fault(leader, 'fill-disk', { full: false })
     await load.more(50)
     await at(leader).kv.put('full', 'no more')
   })
 
-  it('and nothing acknowledged is lost', async () => {
+  it('and no acknowledged write is lost', async () => {
     await load.stop()
     await load.verifyAt(...cluster.endpoints)
   })

@@ -1,4 +1,4 @@
-/** All nodes die at once while regions split and move; what was acknowledged is there when they are back. */
+/** Kills all nodes while regions split and move. Acknowledged writes must survive. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -22,7 +22,7 @@ describe('all nodes killed at once', { timeout: LONG ? 1_800_000 : 240_000 }, ()
   })
 
   for (let round = 1; round <= ROUNDS; round++) {
-    it(`in the middle of splits and moves, time ${round}`, async (t) => {
+    it(`during splits and moves, round ${round}`, async (t) => {
       const keys = Array.from(
         { length: 32 },
         (_, i) => `row/${String(i * 180).padStart(7, '0')}-${round}`,
@@ -32,14 +32,14 @@ describe('all nodes killed at once', { timeout: LONG ? 1_800_000 : 240_000 }, ()
       await registers.more(50)
       if (round === 1) await cluster.nodes.startNode(3)
       else await cluster.db.admin.setStore(cluster.nameOf(round % 3), 'draining')
-      // Grows by some regions while replicas go to the fourth node, or leave one.
+      // Cause splits while replicas move to the fourth node or off a draining one.
       const before = await cluster.regions()
       let filling = true
       const filled = cluster.fill(`more-${round}`, 12_000, 256).catch((error) => {
         if (filling) throw error
       })
-      await cluster.regionsAre('nothing moves', (now) => now.some(({ doing }) => doing !== ''))
-      await cluster.regionsAre('nothing splits', ({ length }) => length > before.length)
+      await cluster.regionsAre('no replica is moving', (now) => now.some(({ doing }) => doing !== ''))
+      await cluster.regionsAre('no region has split', ({ length }) => length > before.length)
       filling = false
       await Promise.all(every.map((node) => cluster.nodes.kill(node)))
       await Promise.all(every.map((node) => cluster.nodes.startNode(node)))
@@ -47,13 +47,13 @@ describe('all nodes killed at once', { timeout: LONG ? 1_800_000 : 240_000 }, ()
       await registers.more(50, 60_000)
       await registers.stop(cluster.nodes.node(0).endpoint)
       t.diagnostic(
-        `${registers.acknowledged} writes, ${registers.open} open, ${registers.reads} reads`,
+        `${registers.acknowledged} writes, ${registers.open} undetermined, ${registers.reads} reads`,
       )
       if (round > 1) await cluster.db.admin.setStore(cluster.nameOf(round % 3), 'up')
     })
   }
 
-  it('in the end all moves are done, and every replica is like the others', async (t) => {
+  it('all moves finish and the replicas are consistent', async (t) => {
     const regions = await cluster.balanced(every.map((node) => cluster.nameOf(node)))
     const counts = every.map((node) => replicasOn(cluster.nameOf(node), regions))
     t.diagnostic(`${regions.length} regions, replicas ${counts.join(', ')}`)

@@ -1,6 +1,6 @@
 /**
- * What operators do to a cluster, and what befalls it, while clients write and verify: a node is killed and comes
- * back when its log is gone, a fourth takes its share, one is drained and taken out, regions are split and merged.
+ * Cluster changes under a verifying workload: a killed node recovers by snapshot, a fourth node
+ * joins, a node is drained and removed, and regions are split and merged.
  */
 
 import assert from 'node:assert/strict'
@@ -12,12 +12,12 @@ import { Registers } from '../support/flare-registers.ts'
 const LONG = process.env.PLASMA_LONG === '1'
 const ROWS = LONG ? 200_000 : 12_000
 const REGION_MIB = LONG ? 8 : 1
-/** Promised are 3 s; machines of tests are slow. */
+/** Twice the guaranteed 3 s, to allow for slow test machines. */
 const PAUSE_MS = 6000
-/** More entries than a region keeps of its log. */
+/** More entries than a region retains in its log. */
 const TRUNCATING = 4000
 
-describe('FlareDB while its nodes come and go', { timeout: LONG ? 1_200_000 : 240_000 }, () => {
+describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_000 }, () => {
   let cluster: FlareCluster
   let registers: Registers
   const FOURTH = 3
@@ -25,7 +25,7 @@ describe('FlareDB while its nodes come and go', { timeout: LONG ? 1_200_000 : 24
   before(async () => {
     cluster = await FlareCluster.start({ regionMiB: REGION_MIB, stores: 1 })
     await cluster.fill('row', ROWS, 256)
-    await cluster.regionsAre('nothing splits', (regions) => regions.length >= 3)
+    await cluster.regionsAre('no region has split', (regions) => regions.length >= 3)
     const step = Math.ceil(ROWS / 64)
     const keys = Array.from({ length: 64 }, (_, i) => `row/${String(i * step).padStart(7, '0')}-r`)
     const { endpoints } = cluster.nodes
@@ -45,7 +45,7 @@ describe('FlareDB while its nodes come and go', { timeout: LONG ? 1_200_000 : 24
     assert.ok(pauseMs < PAUSE_MS, `a call took ${pauseMs} ms; ${registers.failures.slice(-3)}`)
   }
 
-  it('kill -9 of a node, which comes back by snapshot', async (t) => {
+  it('a killed node recovers by snapshot', async (t) => {
     const [first] = await cluster.regions()
     const victim = await cluster.leaderOf(first?.id as bigint)
     await cluster.nodes.kill(victim)
@@ -54,20 +54,20 @@ describe('FlareDB while its nodes come and go', { timeout: LONG ? 1_200_000 : 24
     await cluster.nodes.startNode(victim)
     await until(
       60_000,
-      () => 'it took no snapshot',
+      () => 'the node installed no snapshot',
       async () => (await cluster.metric(victim, 'plasma_region_snapshots_total')) > 0,
     )
     await goesOn(t)
   })
 
-  it('a fourth node takes its share', async (t) => {
+  it('replicas are rebalanced onto a fourth node', async (t) => {
     await cluster.nodes.startNode(FOURTH)
     const all = [0, 1, 2, 3].map((node) => cluster.nameOf(node))
     await cluster.balanced(all)
     await goesOn(t)
   })
 
-  it('a node is drained and taken out', async (t) => {
+  it('a node is drained and removed', async (t) => {
     const leaving = cluster.nameOf(1)
     await cluster.db.admin.setStore(leaving, 'draining')
     await cluster.regionsAre(
@@ -81,13 +81,14 @@ describe('FlareDB while its nodes come and go', { timeout: LONG ? 1_200_000 : 24
     await goesOn(t)
   })
 
-  it('regions are split and merged by hand', async (t) => {
+  it('regions are split and merged manually', async (t) => {
     const before = await cluster.regions()
     const [region] = before
-    // Refused while it splits by itself, or the driver has not heard of a new leader.
+    // The request is rejected during an automatic split, or until the placement driver knows the
+    // new leader.
     await until(
       10_000,
-      () => 'it may not be split',
+      () => 'the split request is rejected',
       () =>
         cluster.db.admin.split(region?.id as bigint).then(
           () => true,
@@ -95,21 +96,21 @@ describe('FlareDB while its nodes come and go', { timeout: LONG ? 1_200_000 : 24
         ),
     )
     const split = await cluster.regionsAre(
-      'it is not split',
+      'the region has not split',
       ({ length }) => length > before.length,
     )
     await goesOn(t)
     const [left, right] = split.toSorted((a, b) => Buffer.compare(a.startKey, b.startKey))
     const merged = await cluster.flaredb('region', 'merge', `${left?.id}`, `${right?.id}`)
     assert.equal(merged.code, 0, merged.stderr)
-    await cluster.regionsAre('it is not merged', (now) => !now.some(({ id }) => id === left?.id))
+    await cluster.regionsAre('the regions have not merged', (now) => !now.some(({ id }) => id === left?.id))
     await goesOn(t)
   })
 
-  it('in the end nothing is lost, and every replica is like the others', async (t) => {
+  it('no write is lost and the replicas are consistent', async (t) => {
     await registers.stop(cluster.nodes.node(0).endpoint)
     t.diagnostic(
-      `${registers.acknowledged} writes, ${registers.reads} reads, ${registers.open} open`,
+      `${registers.acknowledged} writes, ${registers.reads} reads, ${registers.open} undetermined`,
     )
     assert.deepEqual(registers.failures, [])
     let rows = 0
@@ -120,7 +121,10 @@ describe('FlareDB while its nodes come and go', { timeout: LONG ? 1_200_000 : 24
     await cluster.isClean()
   })
 
-  /** Writes to one region more than the log of a replica that is away is kept for: what expects a version has an entry of its own. */
+  /**
+   * Forces log compaction in one region. Uses compare-and-swap, because each one gets its own log
+   * entry.
+   */
   async function truncate(): Promise<void> {
     let left = TRUNCATING
     const lane = async (number: number): Promise<void> => {

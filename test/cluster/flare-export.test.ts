@@ -10,7 +10,7 @@ import { finish } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { FLAREDB } from '../support/program.ts'
 
-describe('files of FlareDB', { timeout: 120_000 }, () => {
+describe('FlareDB export and import', { timeout: 120_000 }, () => {
   let cluster: TestCluster
   let db: FlareClient
   before(async () => {
@@ -52,7 +52,7 @@ describe('files of FlareDB', { timeout: 120_000 }, () => {
     assert.deepEqual(readdirSync(directory), ['backup.jsonl'])
   })
 
-  it('a mistake is one line, and writes nothing', async () => {
+  it('invalid input prints a one-line error and writes nothing', async () => {
     for (const [args, input, why] of [
       ['put unsent caf\ufffd', '', /argument \d is not valid UTF-8/],
       ['txn', '{"key":"unsent","value":"1","expct":"1"}', /line 1: unknown field "expct"/],

@@ -1,4 +1,7 @@
-/** `flaredb load` of many keys: regions split by themselves, spread over nodes and threads, and a scan finds every key once. */
+/**
+ * Bulk load with `flaredb load`: regions split automatically and spread over nodes and shards, and
+ * a scan returns every key once.
+ */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -11,10 +14,10 @@ const LONG = process.env.PLASMA_LONG === '1'
 const ROWS = LONG ? 2_000_000 : 60_000
 const REGION_MIB = LONG ? 64 : 2
 const VALUE = 'v'.repeat(256)
-/** As many as the rows fill to the half at least. */
+/** Minimum number of regions that the data must split into. */
 const REGIONS = LONG ? 6 : 4
 
-describe('many keys', { timeout: LONG ? 1_800_000 : 240_000 }, () => {
+describe('a bulk load', { timeout: LONG ? 1_800_000 : 240_000 }, () => {
   let cluster: FlareCluster
 
   before(async () => {
@@ -24,7 +27,7 @@ describe('many keys', { timeout: LONG ? 1_800_000 : 240_000 }, () => {
     await cluster?.stop()
   })
 
-  it('are loaded with progress', async (t) => {
+  it('completes and reports the row count', async (t) => {
     const file = join(cluster.nodes.directory, 'rows.csv')
     await writeRows(file)
     const began = performance.now()
@@ -32,10 +35,10 @@ describe('many keys', { timeout: LONG ? 1_800_000 : 240_000 }, () => {
     assert.equal(code, 0, stderr)
     assert.match(stdout + stderr, new RegExp(`${ROWS.toLocaleString('en')}|${ROWS}`))
     const seconds = (performance.now() - began) / 1000
-    t.diagnostic(`${ROWS} rows in ${seconds.toFixed(1)} s: ${Math.round(ROWS / seconds)} a second`)
+    t.diagnostic(`${ROWS} rows in ${seconds.toFixed(1)} s: ${Math.round(ROWS / seconds)} rows/s`)
   })
 
-  it('make regions, which nodes and threads share', async (t) => {
+  it('splits into regions that are spread over nodes and shards', async (t) => {
     const names = cluster.nodes.nodes.map(({ name }) => name)
     const leads = (name: string, regions: readonly { readonly leader: string }[]): number =>
       regions.filter(({ leader }) => leader === name).length
@@ -46,13 +49,13 @@ describe('many keys', { timeout: LONG ? 1_800_000 : 240_000 }, () => {
     for (const node of names.keys()) {
       const { shards = [] } = (await cluster.nodes.status(node)) ?? {}
       const carrying = shards.filter(({ regions: { peers } }) => peers > 0)
-      assert.ok(carrying.length > 1, `one thread of ${names[node]} carries them all`)
+      assert.ok(carrying.length > 1, `one shard of ${names[node]} hosts all regions`)
     }
     const counts = names.map((name) => `${name} leads ${leads(name, regions)}`)
     t.diagnostic(`${regions.length} regions: ${counts.join(', ')}`)
   })
 
-  it('are each found once, in order', async () => {
+  it('is returned by a scan in order, each key once', async () => {
     let number = 0
     const options = { prefix: 'load/', limit: 10_000, keysOnly: true }
     for await (const { key } of cluster.db.namespace().scan(options)) {

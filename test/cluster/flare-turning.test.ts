@@ -1,4 +1,7 @@
-/** A namespace turned from eventual to strong and back while clients at every node use it: nothing they were told is undone. */
+/**
+ * Switches a namespace between eventual and strong mode while clients use every node, then checks
+ * their history.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, it } from 'node:test'
@@ -27,7 +30,7 @@ async function turn(mode: ModeName): Promise<void> {
   let doing = ''
   await until(
     90_000,
-    () => `it is not ${mode}: ${doing}`,
+    () => `the namespace is not ${mode}: ${doing}`,
     async () => {
       const [info] = await cluster.db.admin.namespaces(NAME)
       doing = info?.doing ?? 'gone'
@@ -36,14 +39,14 @@ async function turn(mode: ModeName): Promise<void> {
   )
 }
 
-it('eventual, strong, eventual, strong, under load', { timeout: 240_000 }, async (t) => {
+it('mode changes under load preserve every acknowledged result', { timeout: 240_000 }, async (t) => {
   clients = new TurningClients(NAME, cluster.nodes.endpoints, 40)
   await clients.more('eventual', CALLS)
   await turn('strong')
   await clients.more('strong', CALLS)
   await turn('eventual')
   await clients.more('eventual', CALLS)
-  // A node dies under the change: it is waited for.
+  // The mode change must wait for a node that is down.
   await cluster.nodes.kill(2)
   const turned = turn('strong')
   await cluster.nodes.startNode(2)

@@ -1,4 +1,7 @@
-/** FlareDB on three processes: every node answers for every key; nothing acknowledged is lost with a leader. */
+/**
+ * FlareDB on three processes: every node serves every key, and acknowledged writes survive leader
+ * failure.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -28,7 +31,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     cluster = await TestCluster.start({ sets: ['shards=2'] })
     clients = cluster.endpoints.map((endpoint) => connect({ endpoints: [endpoint] }))
     all = connect({ endpoints: cluster.endpoints })
-    // The first namespace comes to be when its stores are known.
+    // The default namespace is created once its stores have registered.
     await all.namespace().put('first', '1', { timeoutMs: 30_000 })
   })
   after(async () => {
@@ -44,12 +47,12 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     return found
   }
 
-  /** The number of the node that leads a region. */
+  /** Returns the index of the node that leads a region. */
   async function leaderOf(region: bigint): Promise<number> {
     let leader = -1
     await until(
       20_000,
-      () => `nobody leads region ${region}`,
+      () => `region ${region} has no leader`,
       async () => {
         const found = (await regions()).find(({ id }) => id === region)
         leader = cluster.nodes.findIndex(({ name }) => name === found?.leader)
@@ -59,14 +62,14 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     return leader
   }
 
-  /** Calls of `Get` that this node answered. */
+  /** Returns the number of `Get` calls that a node has handled. */
   async function getsAt(node: number): Promise<number> {
     const { body } = await askPage({ at: cluster.node(node).http, path: '/metrics' })
     const counted = body.matchAll(/^grpc_server_handled_total\{.*grpc_method="Get".*\} (\d+)$/gm)
     return Array.from(counted, ([, count]) => Number(count)).reduce((sum, one) => sum + one, 0)
   }
 
-  it('put, compare-and-swap and scan through every node, read at every other', async () => {
+  it('puts, compare-and-swaps and scans work through every node', async () => {
     for (const writer of [0, 1, 2]) {
       const version = await client(writer).namespace().put('greeting', `from ${writer}`)
       for (const reader of [0, 1, 2]) {
@@ -94,7 +97,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     }
   })
 
-  it('a client that was forwarded asks whoever leads from then on', async () => {
+  it('a client sends requests directly to the leader after being forwarded', async () => {
     const leader = await leaderOf(1n)
     const others = cluster.endpoints.filter((_, i) => i !== leader)
     const routed = connect({
@@ -109,7 +112,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
       }
       await until(
         10_000,
-        () => 'calls go round by others',
+        () => 'requests are still forwarded',
         async () => (await served()) === 20,
       )
     } finally {
@@ -117,7 +120,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     }
   })
 
-  it('after a split the keys are where they were, and a batch over both parts tells of each', async () => {
+  it('a split preserves the data, and a batch across both regions has a result for each', async () => {
     const ns = client(1).namespace()
     const before = await ns.checksum()
     await leaderOf(1n)
@@ -125,7 +128,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
       20_000,
       () => 'the region is not split',
       async () => {
-        // Refused while the driver has not heard of a new leader, and once it is done.
+        // Rejected until the placement driver knows the new leader, and after the split is done.
         await all.admin.split(1n, ['n']).catch(() => {})
         return (await regions()).length === 2
       },
@@ -145,7 +148,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     )
   })
 
-  it('transactions move money over both regions; every snapshot has all of it, a leader dies meanwhile', async () => {
+  it('cross-region transfers keep the total constant in every snapshot, even when a leader is killed', async () => {
     const account = (i: number): string => `${i % 2 === 0 ? 'a' : 'z'}-account-${i}`
     await all.transact(async (txn) => {
       for (let i = 0; i < ACCOUNTS; i++) txn.namespace().put(account(i), `${EACH}`)
@@ -174,7 +177,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
           await transfer(all, i % ACCOUNTS, (i * 3 + 1) % ACCOUNTS)
           moved++
         } catch (error) {
-          // Open or given up, never half done: the auditor sees to that.
+          // The auditor checks that undetermined and aborted transfers are atomic.
           if (!(error instanceof Undetermined || error instanceof Conflict)) throw error
         }
       }
@@ -190,21 +193,21 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     const victim = await leaderOf(1n)
     await until(
       20_000,
-      () => 'nothing moves',
+      () => 'no transfers commit',
       () => moved >= 20,
     )
     await cluster.kill(victim)
     const movedThen = moved
     await until(
       20_000,
-      () => 'nothing moves without the leader',
+      () => 'no transfers commit after the leader was killed',
       () => moved >= movedThen + 20,
     )
     await cluster.startNode(victim)
     const movedAgain = moved
     await until(
       20_000,
-      () => 'nothing moves with it again',
+      () => 'no transfers commit after the restart',
       () => moved >= movedAgain + 20,
     )
     running = false
@@ -213,14 +216,14 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     for (const db of clients) assert.equal(await total(db), ACCOUNTS * EACH)
   })
 
-  it('kill -9 of a leader under load: what was acknowledged is there, each write once', async () => {
+  it('acknowledged writes are applied exactly once across kill -9 of a leader', async () => {
     const ns = all.namespace()
     const acknowledged = new Map<string, bigint>()
     let running = true
     const writer = async (name: string): Promise<void> => {
       let version = 0n
       for (let i = 0; running; i++) {
-        // Each swap builds on the last: a write done twice, or lost, breaks the chain.
+        // Each swap depends on the previous one, so a lost or duplicated write breaks the chain.
         version = await ns.cas(`chain/${name}`, `${i}`, version)
         acknowledged.set(name, version)
       }
@@ -236,7 +239,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     const stood = new Map(acknowledged)
     await until(
       20_000,
-      () => 'writes do not go on',
+      () => 'writes did not resume',
       () => [...acknowledged].every(([name, version]) => version > (stood.get(name) ?? 0n)),
     )
     await cluster.startNode(victim)
@@ -248,7 +251,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     }
   })
 
-  it('flaredb speaks to any of them', async () => {
+  it('the flaredb command works with any node', async () => {
     for (const endpoint of cluster.endpoints) {
       const done = await finish(process.execPath, [
         FLAREDB,

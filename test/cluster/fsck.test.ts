@@ -1,4 +1,6 @@
-/** `flaredb fsck` on three processes: clean, then with one byte of one node's disk flipped, then with that node away. */
+/**
+ * `flaredb fsck` on three processes: when healthy, with a corrupt replica, and with a node down.
+ */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -11,7 +13,7 @@ import { TestCluster } from '../support/cluster.ts'
 import { FLAREDB } from '../support/program.ts'
 
 const VICTIM = 'the-victim'
-/** Incompressible: its bytes stand in the table as they are. */
+/** Incompressible, so that the bytes appear verbatim in the table file. */
 const VALUE = randomBytes(3000)
 
 interface Line {
@@ -53,7 +55,7 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
     return { code, lines: told.map((line) => JSON.parse(line) as Line) }
   }
 
-  it('a cluster that is written to is clean: a table, and exit code 0', async () => {
+  it('passes with exit code 0 during concurrent writes', async () => {
     let writing = true
     const writer = (async () => {
       for (let i = 0; writing; i++) await client.namespace().put(`key-${i % 200}`, `${i}`)
@@ -66,16 +68,16 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
     assert.match(stdout, /3 replicas of 1 regions compared: all consistent/)
   })
 
-  it('one flipped byte: region and node are named, the cluster goes on, and the exit code is 6', async () => {
+  it('reports the region and node of a flipped byte with exit code 6, and the cluster keeps serving', async () => {
     const victim = await follower()
     await cluster.child(victim).stop()
-    // What was in the store's own log goes into a table when it is opened.
+    // Opening the store flushes its write-ahead log into a table.
     await cluster.startNode(victim)
     await cluster.child(victim).stop()
     flip(join(cluster.node(victim).data))
     await cluster.startNode(victim)
     let found = await lines()
-    // 5: the node that has just come back could not be asked yet.
+    // Exit code 5: the restarted node is not reachable yet.
     for (let tries = 1; found.code === 5 && tries < 10; tries++) found = await lines()
     const { code, lines: told } = found
     assert.equal(code, 6, JSON.stringify(told))
@@ -88,7 +90,7 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
     await client.namespace().put('after', '1')
   })
 
-  it('a node that is away: it is behind, and the exit code says that not all is known', async () => {
+  it('reports a stopped node as behind, with a non-zero exit code', async () => {
     const away = await follower()
     await cluster.kill(away)
     const { code, lines: told } = await lines()
@@ -97,7 +99,7 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
     assert.ok(code === 5 || code === 6, `code ${code}`)
   })
 
-  /** One that the command is not given, and that does not lead the region. */
+  /** Returns a node that is neither the command's endpoint nor the region's leader. */
   async function follower(): Promise<number> {
     for (;;) {
       for await (const { leader } of client.admin.regions('default')) {
@@ -108,7 +110,10 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
   }
 })
 
-/** A byte of the victim's value in its version's row, which is told from the log's by what follows the key. */
+/**
+ * Corrupts the value in the victim's MVCC row. The key suffix distinguishes that row from the Raft
+ * log entry.
+ */
 function flip(directory: string): void {
   const key = Buffer.concat([Buffer.from(VICTIM.slice(-6)), Uint8Array.of(0, 1)])
   const tables = readdirSync(directory, { recursive: true, encoding: 'utf8' })

@@ -1,4 +1,4 @@
-/** What `acknowledged` means, as the kernel saw it: a majority had the put on disk before its answer. */
+/** Verifies with strace that a majority of nodes fsync each put before it is acknowledged. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -44,28 +44,28 @@ for (const shards of [0, 2]) {
     })
     after(() => cluster?.stop())
 
-    it('syncs on a majority between a put’s arrival and its answer', () => {
+    it("a majority syncs between each put's request and its response", () => {
       for (const [i, { sentMs, answeredMs }] of puts.entries()) {
         const synced = calls.filter((ofNode) =>
           ofNode.some(({ beganMs, endedMs }) => beganMs > sentMs && endedMs < answeredMs),
         )
-        assert.ok(synced.length >= MAJORITY, `put ${i} was on ${synced.length} disks when answered`)
+        assert.ok(synced.length >= MAJORITY, `put ${i} was durable on only ${synced.length} nodes when acknowledged`)
       }
     })
 
-    it('syncs no more than once on each node for each put', () => {
+    it('each node syncs at most once per put', () => {
       const counts = calls.map((ofNode) => ofNode.length)
-      // Fewer on a follower that came late, and took two of them at once.
+      // A lagging follower may sync two puts at once.
       for (const count of counts) {
         assert.ok(count <= PUTS, `syncs per node for ${PUTS} puts: ${counts}`)
       }
     })
 
-    /** Nodes write of themselves when they start; their group goes quiet after it. */
+    /** Nodes register in the system group at startup. Waits until those writes are finished. */
     async function restOfStart(): Promise<void> {
       await until(
         30_000,
-        () => 'group `system` is not quiet',
+        () => 'the system group is not quiescent',
         async () => {
           const nodes = await Promise.all(cluster.nodes.map((_, i) => cluster.status(i)))
           const groups = nodes.flatMap(

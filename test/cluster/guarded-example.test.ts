@@ -1,4 +1,4 @@
-/** `examples/guarded`, by the commands of its README as they stand there: only the ports are others. */
+/** Runs the commands in the README of `examples/guarded`, changing only the ports. */
 
 import assert from 'node:assert/strict'
 import {
@@ -40,13 +40,13 @@ describe(EXAMPLE, { timeout: 240_000 }, () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  it('lets the account of a project use its keys, refuses it beside them, and says who refused', async () => {
+  it("allows a service account its project's keys, denies other keys, and explains the denial", async () => {
     await up.line(/nobody may administer the system/, 60_000)
     const env = { NO_COLOR: '1', PLASMA_ENDPOINTS: endpoints, ETCDCTL_ENDPOINTS: endpoints }
     const bin = join(directory, 'node_modules/.bin')
-    // npx itself takes longer than most of the commands.
+    // Bypass npx, which is slower than most of the commands.
     const steps = `npx() { "$@"; }\n${STEPS.join('')}`
-    // A refusal is on record a second later.
+    // A denial reaches the audit log about a second later.
     const noted = 'until npx plasma iam audit list --outcome denied | grep denied; do :; done'
     const done = await finish('bash', ['-c', steps + noted], {
       cwd: directory,
@@ -64,7 +64,9 @@ describe(EXAMPLE, { timeout: 240_000 }, () => {
   })
 })
 
-/** With free ports, and the command `plasma`. Gives the client ports. */
+/**
+ * Copies the example with free ports and links the `plasma` command. Returns the client endpoints.
+ */
 async function copyExample(directory: string): Promise<string> {
   const configs = readdirSync(SOURCE).filter((name) => name.endsWith('.yaml'))
   const texts = configs.map((name) => readFileSync(join(SOURCE, name), 'utf8'))

@@ -1,4 +1,6 @@
-/** IAM after kill -9 of all nodes: of each kind that it keeps, what was answered for is there, and what was taken back is not. */
+/**
+ * For every kind of IAM record, acknowledged writes and revocations survive kill -9 of all nodes.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -10,12 +12,12 @@ import { CLIENT, OidcIssuer } from '../support/oidc-issuer.ts'
 import { account, binding, org, project, role, user } from '../support/policy-requests.ts'
 
 type Check = () => Promise<void>
-/** Makes something before the nodes die; what it returns looks for it afterwards. */
+/** Creates state before the crash and returns the check to run afterwards. */
 type Case = () => Promise<Check>
 
 const FOREVER = { scope: '', label: '', expiresMs: 0n, publicKey: new Uint8Array() }
 
-describe('what IAM keeps, after all nodes were killed at once', { timeout: 240_000 }, () => {
+describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
   let cluster: TestCluster
   let outside: OidcIssuer
   let admin: PlasmaClient
@@ -51,11 +53,11 @@ describe('what IAM keeps, after all nodes were killed at once', { timeout: 240_0
   const refreshed = (token: string) =>
     admin.tokens.issue({ proof: { $case: 'refreshToken', value: token }, scope: '' })
   const isNobody = (token: string) => assert.rejects(as(token).tokens.whoAmI(), /invalid auth/)
-  /** What ends now is known to all nodes within a second; twice that is asserted. */
+  /** A revocation must reach all nodes within 1 s; the test allows 2 s. */
   const isSoonNobody = (token: string) =>
     until(
       2000,
-      () => 'the token is still good',
+      () => 'the token is still valid',
       () =>
         as(token)
           .tokens.whoAmI()
@@ -79,7 +81,7 @@ describe('what IAM keeps, after all nodes were killed at once', { timeout: 240_0
       return async () => assert.deepEqual((await recordsOf(node)).slice(0, told.length), told)
     }
 
-  /** In this order: later ones stand on earlier ones. */
+  /** Ordered: later cases depend on earlier ones. */
   const CASES: Readonly<Record<IamKind, Case>> = {
     org: kept(org('acme')),
     project: kept(project('acme/shop', 'key/shop/*')),
@@ -142,8 +144,8 @@ describe('what IAM keeps, after all nodes were killed at once', { timeout: 240_0
       return async () => {
         const third = await refreshed(second.refreshToken)
         assert.equal((await as(third.accessToken).tokens.whoAmI()).principal, 'federated/corp#zoe')
-        await assert.rejects(refreshed(first.refreshToken), 'used again: two have it')
-        await assert.rejects(refreshed(third.refreshToken), 'so the session is over')
+        await assert.rejects(refreshed(first.refreshToken), 'reuse of a refresh token is rejected')
+        await assert.rejects(refreshed(third.refreshToken), 'reuse revokes the session')
         await isSoonNobody(third.accessToken)
       }
     },
@@ -151,14 +153,14 @@ describe('what IAM keeps, after all nodes were killed at once', { timeout: 240_0
     'audit of decisions': chainOf('n1'),
   }
 
-  it('is as it was answered for', async () => {
+  it('matches what was acknowledged', async () => {
     const checks: [string, Check][] = []
     for (const [kind, make] of Object.entries(CASES)) checks.push([kind, await make()])
     await Promise.all(cluster.nodes.map((_, i) => cluster.kill(i)))
     await Promise.all(cluster.nodes.map((_, i) => cluster.startNode(i)))
     await until(
       60_000,
-      () => 'nobody is let in',
+      () => 'authentication does not succeed',
       async () =>
         await admin.tokens.whoAmI().then(
           () => true,
@@ -167,7 +169,7 @@ describe('what IAM keeps, after all nodes were killed at once', { timeout: 240_0
     )
     for (const [kind, check] of checks) {
       await check().catch((error: unknown) => {
-        throw new Error(`${kind} is not as it was: ${String(error)}`, { cause: error })
+        throw new Error(`${kind} changed across the crash: ${String(error)}`, { cause: error })
       })
     }
   })

@@ -1,4 +1,7 @@
-/** The audit of real nodes: who did what is told by any of them, survives kill -9 of all, and is checked on their disks. */
+/**
+ * The audit log on real nodes: it can be queried through any node, survives kill -9 of all, and is
+ * verifiable offline.
+ */
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -22,7 +25,7 @@ interface Line {
   readonly details?: { readonly method?: string }
 }
 
-describe('the audit of a guarded cluster', { timeout: 240_000 }, () => {
+describe('the audit log', { timeout: 240_000 }, () => {
   let cluster: TestCluster
   let token: string
   let admin: PlasmaClient
@@ -47,7 +50,7 @@ describe('the audit of a guarded cluster', { timeout: 240_000 }, () => {
     await cluster?.stop()
   })
 
-  it('tells who did what, was refused, and changed the policy', async () => {
+  it('records allowed calls, failed authentication and policy changes', async () => {
     await admin.kv.put('greeting', 'hello')
     await admin.iam.change(changeOf(creating(org('acme'))))
     const stranger = connect({ endpoints: cluster.endpoints, token: 'no-token' })
@@ -55,7 +58,7 @@ describe('the audit of a guarded cluster', { timeout: 240_000 }, () => {
     stranger.close()
     await until(
       10_000,
-      () => 'the refusals are not there',
+      () => 'the failed calls are not in the audit log',
       async () => (await exported('--outcome', 'failed')).length > 0,
     )
     const puts = await exported('--action', 'chainfire:kv:write', '--principal', 'user/bootstrap')
@@ -75,7 +78,7 @@ describe('the audit of a guarded cluster', { timeout: 240_000 }, () => {
     assert.match(stdout, /user\/bootstrap/)
   })
 
-  it('tells which decisions on record a change would turn, and makes no change', async () => {
+  it('simulate lists the recorded decisions that a change would reverse, without applying it', async () => {
     const ci = { kind: 'service-account', id: 'ci' } as const
     const account = { id: 'ci', title: '', disabled: false, deleted: false }
     const permission = { actions: ['chainfire:kv:*'], resources: ['key/app/*'] }
@@ -106,7 +109,7 @@ describe('the audit of a guarded cluster', { timeout: 240_000 }, () => {
     }
     await until(
       10_000,
-      () => 'the decisions are not on record',
+      () => 'the decisions are not in the audit log',
       async () => (await rows('--rm', 'binding/ci-app')).length === 2,
     )
     const found = (await rows('--rm', 'binding/ci-app')).map((line) => JSON.parse(line))
@@ -128,7 +131,7 @@ describe('the audit of a guarded cluster', { timeout: 240_000 }, () => {
     assert.match((await simulated()).stderr, /specify a policy file or --rm/)
   })
 
-  it('has what was refused at the HTTP port right before a node was stopped', async () => {
+  it('keeps an HTTP request that was rejected just before shutdown', async () => {
     const url = `http://${cluster.node(0).http}/v1/iam/orgs/acme`
     const headers = { authorization: 'Bearer no-token' }
     assert.equal((await fetch(url, { headers })).status, 401)
@@ -138,13 +141,13 @@ describe('the audit of a guarded cluster', { timeout: 240_000 }, () => {
     assert.ok(refused.some(({ details }) => details?.method === 'iam.v1.IamAdmin/Get'))
   })
 
-  it('security 28, 30: has all of it after every node was killed, and finds what was done to a disk', async () => {
+  it('security 28, 30: survives kill -9 of all nodes and passes offline verification', async () => {
     const before = await exported()
     await Promise.all([0, 1, 2].map((node) => cluster.kill(node)))
     await Promise.all([0, 1, 2].map((node) => cluster.startNode(node)))
     await until(
       60_000,
-      () => 'nobody is let in',
+      () => 'authentication does not succeed',
       () =>
         admin.tokens.whoAmI().then(
           () => true,

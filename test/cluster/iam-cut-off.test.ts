@@ -1,4 +1,7 @@
-/** A node that is cut off from the policy: it goes on deciding for `iam.maxStaleness`, then refuses, says so, and comes back. */
+/**
+ * A partitioned node keeps authorizing for `iam.maxStaleness`, then fails closed until the
+ * partition heals.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -12,10 +15,10 @@ import {
 import { askPage } from '../support/page.ts'
 
 const STALE_SECONDS = 8
-/** The one that is cut off. */
+/** Index of the partitioned node. */
 const ALONE = 2
 
-describe('a node that hears nothing of the policy', { timeout: 240_000 }, () => {
+describe('a node that receives no policy updates', { timeout: 240_000 }, () => {
   let guarded: GuardedCluster
   let client: PlasmaClient
   before(async () => {
@@ -39,7 +42,7 @@ describe('a node that hears nothing of the policy', { timeout: 240_000 }, () => 
       await cluster.fault(i, 'block-link', { peer: cluster.node(ALONE).name, blocked })
     }
   }
-  /** Answered by the node alone; a text: why it is not. */
+  /** Makes a serializable read. Returns the key count or the error message. */
   const read = (): Promise<number | string> =>
     client.kv.get('greeting', { serializable: true }).then(
       ({ count }) => count,
@@ -48,13 +51,13 @@ describe('a node that hears nothing of the policy', { timeout: 240_000 }, () => 
   const page = async (path: string): Promise<string> =>
     (await askPage({ at: guarded.cluster.node(ALONE).http, path })).body
 
-  it('security 18: decides on, then refuses as unavailable, and decides again once it hears', async () => {
+  it('security 18: keeps authorizing, then reports unavailable, and recovers after the partition', async () => {
     await cutOff(true)
     assert.equal(await read(), 1)
     await until(
       3_000 * STALE_SECONDS,
-      () => 'it still decides',
-      // A call that ran out of its own time says nothing of the policy.
+      () => 'the node still authorizes requests',
+      // Match the message, so that a plain timeout does not count.
       async () =>
         /^iam: unavailable: this node has not heard of the policy/.test(String(await read())),
     )
@@ -68,12 +71,12 @@ describe('a node that hears nothing of the policy', { timeout: 240_000 }, () => 
     await cutOff(false)
     await until(
       60_000,
-      () => 'it decides no more',
+      () => 'the node does not authorize requests again',
       async () => (await read()) === 1,
     )
     await until(
       30_000,
-      () => 'it is not ready again',
+      () => 'the node is not ready again',
       async () => (await page('/ready')) === 'ok\n',
     )
   })

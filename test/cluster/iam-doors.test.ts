@@ -1,6 +1,6 @@
 /**
- * Every way into a node with `access: iam`: each method of gRPC and each route of HTTP. Who shows nothing is refused, who shows
- * a token leaves a record; what is public is listed, with the reason.
+ * With `access: iam`, every gRPC method and HTTP route rejects anonymous calls and audits
+ * authenticated ones. Public endpoints are listed with a justification.
  */
 
 import assert from 'node:assert/strict'
@@ -18,16 +18,16 @@ import { frame, type RawAnswer, RawGrpc } from '../support/raw-grpc.ts'
 import { RPCS } from '../support/rpcs.ts'
 
 const PUBLIC_RPCS: Readonly<Record<string, string>> = {
-  'etcdserverpb.Auth/Authenticate': 'it is how clients of etcd log in',
-  'iam.v1.IamToken/IssueToken': 'who asks proves himself by the request',
-  'iam.v1.IamToken/RevokeToken': 'whoever has a token may end it',
+  'etcdserverpb.Auth/Authenticate': 'etcd clients log in with it',
+  'iam.v1.IamToken/IssueToken': 'the request carries its own credential',
+  'iam.v1.IamToken/RevokeToken': 'the holder of a token may revoke it',
 }
 const UNAUTHENTICATED = '16'
-/** etcd's own status for a call without a user. */
+/** etcd's error for an anonymous call. */
 const NOBODY = 'etcdserver: user name is empty'
 const UNIMPLEMENTED = '12'
 
-describe('the doors of a guarded node', { timeout: 240_000 }, () => {
+describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
   let guarded: GuardedCluster
   let token: string
   let client: PlasmaClient
@@ -46,7 +46,7 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
     await guarded?.cluster.stop()
   })
 
-  /** An empty request; streams that would go on are ended by their time. */
+  /** Sends an empty request. The deadline ends streaming calls. */
   const call = (rpc: string, fields: Record<string, string> = {}): Promise<RawAnswer> =>
     grpc.call(`/${rpc}`, [frame(new Uint8Array())], { 'grpc-timeout': '1S', ...fields })
   const isAbsent = ({ status, message = '' }: RawAnswer): boolean =>
@@ -54,7 +54,7 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
   const isRefused = ({ status, message }: RawAnswer): boolean =>
     status === UNAUTHENTICATED || message === NOBODY
 
-  /** The methods that the audit has heard of, and how often each. */
+  /** Returns the number of audited calls per method. */
   async function noted(principal = ''): Promise<ReadonlyMap<string, bigint>> {
     const found = new Map<string, bigint>()
     for (let from = 0n; ; ) {
@@ -72,7 +72,7 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
     }
   }
 
-  /** Whose records are those of one test. */
+  /** Creates a separate user, so that the HTTP test can filter for its own audit records. */
   async function someoneOnTheWeb(): Promise<{ readonly secret: string }> {
     const web = user('web')
     await client.iam.create(account('web'), binding('web', web, 'SystemAdmin'))
@@ -85,7 +85,7 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
     })
   }
 
-  it('gRPC: each method asks who it is, and notes who it was', async () => {
+  it('every non-public gRPC method requires authentication and is audited', async () => {
     const there: string[] = []
     for (const rpc of RPCS) {
       const answer = await call(rpc)
@@ -94,7 +94,7 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
       assert.equal(isRefused(answer), !isPublic, `${rpc}: ${answer.status} ${answer.message}`)
       if (!isPublic) there.push(rpc)
     }
-    assert.ok(there.length > 60, `${there.length} methods are there`)
+    assert.ok(there.length > 60, `only ${there.length} methods are implemented`)
     for (const rpc of there) {
       const answer = await call(rpc, { authorization: `Bearer ${token}` })
       assert.ok(!isRefused(answer), `${rpc}: ${answer.message}`)
@@ -103,7 +103,7 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
     let missing: readonly string[] = []
     await until(
       20_000,
-      () => `no record of ${missing}`,
+      () => `no audit record of ${missing}`,
       async () => {
         const known = await noted()
         missing = there.filter((rpc) => !known.has(rpc))
@@ -112,7 +112,7 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
     )
   })
 
-  it('HTTP: each route asks who it is, but the public ones, and notes who it was', async () => {
+  it('every non-public HTTP route requires authentication and is audited', async () => {
     const { secret } = await someoneOnTheWeb()
     const base = `http://${guarded.cluster.node(0).http}`
     const ask = async (method: string, path: string, sent = {}, headers = {}): Promise<number> => {
@@ -133,13 +133,13 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
     for (const path of FIGURE_PAGES) {
       assert.equal(await ask('GET', path), 401, path)
       assert.equal(await ask('GET', path, {}, { authorization: `Bearer ${secret}` }), 200, path)
-      assert.equal((await guarded.cluster.figures(0, path)).status, 200, `${path}, by the secret`)
+      assert.equal((await guarded.cluster.figures(0, path)).status, 200, `${path} with a monitoring token`)
       called.set(`http${path}`, 1n)
     }
     let missing: readonly string[] = []
     await until(
       20_000,
-      () => `no record of ${missing}`,
+      () => `no audit record of ${missing}`,
       async () => {
         const known = await noted('user/web')
         missing = [...called].flatMap(([name, times]) =>
@@ -150,7 +150,7 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
     )
   })
 
-  it('security 25: clients of etcd who fail to log in all the time are told to wait', async () => {
+  it('security 25: repeated failed etcd logins are rate-limited', async () => {
     // AuthenticateRequest: a name and a password.
     const request = Buffer.from('\n\x03ada\x12\x05guess')
     const heard: (string | undefined)[] = []
@@ -162,7 +162,7 @@ describe('the doors of a guarded node', { timeout: 240_000 }, () => {
     assert.equal(heard.at(-1), 'etcdserver: too many requests')
   })
 
-  it('tells figures of its decisions, policy, tokens and audit', async () => {
+  it('exports metrics for decisions, policy, tokens and audit', async () => {
     const proof = { $case: 'secret', value: token } as const
     const { accessToken } = await client.tokens.issue({ proof, scope: '' })
     for (const _ of ['read', 'remembered']) {

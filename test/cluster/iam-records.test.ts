@@ -1,4 +1,4 @@
-/** `plasma iam` as an administrator uses it from day to day: people come, change groups and go, and the audit knows why. */
+/** Routine administration with `plasma iam`: users, groups, roles and policy files. */
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { firstAdministrator, startGuarded } from '../support/guarded-cluster.ts'
 import { account, questionOf, user } from '../support/policy-requests.ts'
 import { PLASMA } from '../support/program.ts'
 
-describe('the records of a policy, by the command line', { timeout: 240_000 }, () => {
+describe('policy administration from the command line', { timeout: 240_000 }, () => {
   let cluster: TestCluster
   let env: Record<string, string>
   let client: PlasmaClient
@@ -40,7 +40,7 @@ describe('the records of a policy, by the command line', { timeout: 240_000 }, (
     return (await client.iam.authorize(asked)).allowed
   }
 
-  it('members come and go, also beside one who is deleted', async () => {
+  it('group members can be added and removed, even if another member was deleted', async () => {
     await client.iam.create(...['ada', 'bob', 'eve'].map(account))
     await told('group create devs --member user/ada --title Developers')
     await told('bind group/devs ProjectViewer')
@@ -58,12 +58,12 @@ describe('the records of a policy, by the command line', { timeout: 240_000 }, (
     assert.equal(JSON.parse(record ?? '').reason, 'moved')
   })
 
-  it('a role may be given on one resource alone', async () => {
+  it('a role can be bound on a single resource', async () => {
     await told('bind user/eve ProjectViewer --on key/greeting')
     assert.deepEqual([await may('eve', 'greeting'), await may('eve')], [true, false])
   })
 
-  it('an account is let in no longer, and again', async () => {
+  it('an account can be disabled and re-enabled', async () => {
     const key = await told('key create user/bob')
     await told('user disable bob')
     assert.equal((await plasma(`whoami --token ${key}`)).code, 1)
@@ -74,7 +74,7 @@ describe('the records of a policy, by the command line', { timeout: 240_000 }, (
     assert.match(await told('key ls user/bob'), /api-key .* 2\S+ \(expired\)/)
   })
 
-  it('what is said is changed, and the rest stays', async () => {
+  it('an update changes only the given fields', async () => {
     await told('role create reader --allow chainfire:kv:read --on key/a/*')
     const changed = await shown('role set reader --on key/b/* --title Readers --json')
     assert.deepEqual(
@@ -88,7 +88,7 @@ describe('the records of a policy, by the command line', { timeout: 240_000 }, (
     assert.equal(await may('bob'), true)
   })
 
-  it('a policy file becomes that of the cluster, as a whole', async () => {
+  it('a policy file is applied atomically', async () => {
     const file = join(cluster.directory, 'policy.yaml')
     const write = (who: string) =>
       writeFileSync(
@@ -108,7 +108,7 @@ bindings:
     assert.equal((await shown('role show reader')).title, 'Readers')
   })
 
-  it('whoever has read enough of a long answer ends it without a word', async () => {
+  it('a closed output pipe ends the command silently', async () => {
     const command = [
       '-c',
       '"$@" | true',

@@ -1,4 +1,7 @@
-/** All keys of all administrators are lost: who has a node's disk and the cluster's secret comes back in, and it is on record. */
+/**
+ * After all administrator keys are lost, a node's disk and the cluster secret are enough to regain
+ * access, and the recovery is audited.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -34,7 +37,7 @@ describe('plasma iam recover', { timeout: 240_000 }, () => {
     }
   }
 
-  it('wants the node stopped, and the right secret', async () => {
+  it('requires a stopped node and the correct secret', async () => {
     const { cluster } = guarded
     const running = await recover()
     assert.equal(running.code, 1)
@@ -47,7 +50,7 @@ describe('plasma iam recover', { timeout: 240_000 }, () => {
     await assert.rejects(whoIs(wrong.stdout.trim()), /invalid auth token/)
   })
 
-  it('security 21: gives a key that may do everything, and says so in the audit', async () => {
+  it('security 21: creates an administrator key and audits the recovery', async () => {
     const { cluster } = guarded
     await cluster.child(0).stop()
     const { code, stdout, stderr } = await recover()

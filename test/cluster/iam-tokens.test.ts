@@ -1,4 +1,7 @@
-/** Who is who on real nodes: by the command line, by etcdctl, over HTTP; and after all nodes died at once. */
+/**
+ * Authentication on real nodes through the command line, etcdctl and HTTP, including after a crash
+ * of all nodes.
+ */
 
 import assert from 'node:assert/strict'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -13,7 +16,7 @@ import { account, binding, changeOf, creating, user } from '../support/policy-re
 import { freePorts } from '../support/ports.ts'
 import { PLASMA } from '../support/program.ts'
 
-describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
+describe('tokens on a cluster with IAM', { timeout: 600_000 }, () => {
   let cluster: TestCluster
   const clients: PlasmaClient[] = []
   const clientOf = (token: string): PlasmaClient => {
@@ -56,7 +59,7 @@ describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
     await cluster.stop()
   })
 
-  it('the bootstrap credential logs in the first one, who makes a key for himself', async () => {
+  it('the bootstrap credential can log in and create keys until an administrator exists', async () => {
     await told('login', '--secret-file', credential)
     assert.match(await told('whoami'), /^user\/bootstrap by token, until /)
     const first = clientOf(readFileSync(credential, 'utf8').trim())
@@ -68,13 +71,13 @@ describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
     for (const token of [await told('token'), own]) {
       await until(
         10_000,
-        () => 'the first one is let in although there is an administrator',
+        () => 'the bootstrap user is still accepted although an administrator exists',
         async () => (await plasma('whoami', '--token', token)).code === 1,
       )
     }
   })
 
-  it('a key pair in a file logs in whoever has it, as often as he needs', async () => {
+  it('a key pair file can be used to log in', async () => {
     const file = join(cluster.directory, 'ada.json')
     await told('key', 'create', 'user/ada', '--pair', file, '--token', apiKey)
     assert.equal(statSync(file).mode & 0o777, 0o600)
@@ -98,7 +101,7 @@ describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
     }
   })
 
-  it('somebody of an outside issuer logs in there with a browser', async () => {
+  it('a federated user logs in at an external issuer with a browser', async () => {
     const outside = await OidcIssuer.open()
     try {
       const { url } = outside
@@ -125,7 +128,7 @@ describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
       await told('issuer', 'rm', 'corp', '--token', apiKey)
       await until(
         10_000,
-        () => 'somebody of an issuer that is not believed any more is let in',
+        () => 'a user of a removed issuer is still accepted',
         async () => (await plasma('whoami')).code === 1,
       )
     } finally {
@@ -133,7 +136,7 @@ describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
     }
   })
 
-  it('etcdctl logs in with a name and a key, and works on', async () => {
+  it('etcdctl authenticates with a user name and an API key', async () => {
     const etcdctl = (...args: readonly string[]): ReturnType<typeof finish> =>
       finish('etcdctl', ['--endpoints', cluster.endpoints.join(','), ...args], {
         env: { ETCDCTL_API: '3', PATH: process.env.PATH ?? '' },
@@ -145,7 +148,7 @@ describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
     assert.match((await etcdctl('get', 'greeting')).stderr, /user name is empty/)
   })
 
-  it('security 6: what was revoked, and what was not, is so after all nodes were killed', async () => {
+  it('security 6: valid and revoked tokens keep their state after all nodes are killed', async () => {
     const grant = { grant_type: 'client_credentials', client_id: 'ada', client_secret: apiKey }
     const [kept, gone] = [await form(0, 'token', grant), await form(1, 'token', grant)]
     await form(2, 'revoke', { token: String(gone.access_token) })
@@ -155,7 +158,7 @@ describe('tokens of a guarded cluster', { timeout: 600_000 }, () => {
       (await form(i, 'introspect', { ...grant, token: String(token) })).active
     await until(
       60_000,
-      () => 'a token that nobody revoked is not good any more',
+      () => 'a token that was not revoked is inactive',
       async () => (await isActive(0, kept.access_token)) === true,
     )
     assert.equal(await isActive(0, gone.access_token), false)

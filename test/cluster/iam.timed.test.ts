@@ -1,4 +1,7 @@
-/** `access: iam` on real nodes: nobody without a proof, the bootstrap credential once, and what the policy says. */
+/**
+ * `access: iam` on real nodes: authentication is required, and the bootstrap credential works only
+ * until an administrator exists.
+ */
 
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, statSync } from 'node:fs'
@@ -18,10 +21,10 @@ import {
   user,
 } from '../support/policy-requests.ts'
 
-/** What is promised of connected nodes. */
+/** The guaranteed time for a revocation to reach connected nodes. */
 const REVOKED_MS = 1000
 
-describe('a guarded cluster', { timeout: 180_000 }, () => {
+describe('a cluster with IAM', { timeout: 180_000 }, () => {
   let cluster: TestCluster
   let first: PlasmaClient
   const clients: PlasmaClient[] = []
@@ -43,13 +46,13 @@ describe('a guarded cluster', { timeout: 180_000 }, () => {
     await cluster.stop()
   })
 
-  it('security 24: writes one credential, for its owner alone', async () => {
+  it('security 24: writes one bootstrap credential, readable only by its owner', async () => {
     await first.iam.list({ kind: 'user', within: '', pageSize: 0, pageToken: '' })
     assert.equal(files().length, 1)
     assert.equal(statSync(files()[0] as string).mode & 0o777, 0o600)
   })
 
-  it('refuses who shows nothing, and who shows something else', async () => {
+  it('rejects missing and invalid tokens', async () => {
     const heard = [
       [undefined, 'etcdserver: user name is empty'],
       ['bootstrap-wrong', 'etcdserver: invalid auth token'],
@@ -63,7 +66,7 @@ describe('a guarded cluster', { timeout: 180_000 }, () => {
     }
   })
 
-  it('security 24: lets the credential in until somebody may administer the system, and a watch no longer', async () => {
+  it('security 24: creating an administrator invalidates the bootstrap credential and ends its watches', async () => {
     await first.kv.put('greeting', 'hello')
     await first.iam.change(
       changeOf(creating(org('acme')), creating(project('acme/shop', 'key/shop/*'))),
@@ -79,10 +82,10 @@ describe('a guarded cluster', { timeout: 180_000 }, () => {
     const since = performance.now()
     await assert.rejects(watch.next(), /invalid auth token|permission denied/)
     const tookMs = performance.now() - since
-    assert.ok(tookMs < 2 * REVOKED_MS, `the watch went on for ${tookMs} ms`)
+    assert.ok(tookMs < 2 * REVOKED_MS, `the watch continued for ${tookMs} ms`)
     await until(
       5_000,
-      () => 'the credential is still good',
+      () => 'the credential is still valid',
       async () => {
         const ended = await Promise.allSettled([first.kv.put('greeting', 'again')])
         return ended[0]?.status === 'rejected'

@@ -42,7 +42,7 @@ describe('a cluster of three', () => {
   })
   after(() => cluster?.stop())
 
-  it('forms whatever the order of cluster.nodes, under one ID', async () => {
+  it('forms with one cluster ID regardless of the order of cluster.nodes', async () => {
     const orders = ['[n1,n2,n3]', '[n2,n3,n1]', '[n3,n1,n2]']
     await Promise.all(orders.map((it, i) => cluster.startNode(i, ...sets(`cluster.nodes=${it}`))))
     await assertServes(cluster, 0, 1, 2)
@@ -76,7 +76,7 @@ describe('a cluster of three', () => {
     await assertServes(cluster, 1, 0, 2)
   })
 
-  it('rejects an outdated copy of a data directory, and takes the right one back', async () => {
+  it('rejects an outdated copy of a data directory, and accepts the current one', async () => {
     await cluster.child(1).stop()
     await assertExits(cluster.launch(1, ...sets(`data=${backup}`)), /outdated copy.*--rejoin/)
     await cluster.startNode(1)

@@ -1,6 +1,6 @@
 /**
- * A client writes numbered keys at 200 a second while every node in turn is killed with -9 and started
- * again, and then all three at once. `PLASMA_LONG=1` goes on for a minute.
+ * Kills and restarts each node, then all three at once, under 200 writes per second.
+ * `PLASMA_LONG=1` repeats this for a minute.
  */
 
 import assert from 'node:assert/strict'
@@ -8,7 +8,7 @@ import { after, before, describe, it } from 'node:test'
 import { TestCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
 
-/** 3 s are promised; twice that on a machine that others use too. */
+/** Twice the guaranteed 3 s, to allow for slow test machines. */
 const PAUSE_MS = 2 * 3000
 const LEAST_MS = process.env.PLASMA_LONG === undefined ? 0 : 60_000
 
@@ -27,20 +27,20 @@ describe('under kill -9 of every node in turn, and then of all at once', () => {
     await cluster?.stop()
   })
 
-  it('writes go on within seconds of a death, a leader’s too', async () => {
+  it('writes resume within seconds after a node is killed, including the leader', async () => {
     const began = performance.now()
     let leaders = 0
     do {
       for (const victim of [0, 1, 2]) {
         leaders += await killAndRestart(cluster, load, victim)
       }
-      // Whoever leads by now dies as well: the three in turn may all have been followers.
+      // Also kill the current leader, since all three victims may have been followers.
       leaders += await killAndRestart(cluster, load, await cluster.leader())
     } while (performance.now() - began < LEAST_MS)
     assert.ok(leaders > 0, 'at least one leader died')
   })
 
-  it('has every acknowledged write after all died at once, with growing revisions', async () => {
+  it('all acknowledged writes survive a full crash, with increasing revisions', async () => {
     await Promise.all([0, 1, 2].map((node) => cluster.kill(node)))
     await Promise.all([0, 1, 2].map((node) => cluster.startNode(node)))
     await load.more(200)
@@ -49,12 +49,12 @@ describe('under kill -9 of every node in turn, and then of all at once', () => {
   })
 })
 
-/** 1 if it led. Returns once the node is back with all that its peers have committed. */
+/** Returns 1 if the victim was the leader, otherwise 0. Waits until it has caught up. */
 async function killAndRestart(cluster: TestCluster, load: Load, victim: number): Promise<number> {
   const led = (await cluster.leader()) === victim
   await cluster.kill(victim)
   const pause = await load.pauseAfter(performance.now())
-  assert.ok(pause < PAUSE_MS, `${pause} ms without an answer after node ${victim} died`)
+  assert.ok(pause < PAUSE_MS, `writes paused for ${pause} ms after node ${victim} was killed`)
   await cluster.startNode(victim)
   await cluster.caughtUp()
   return led ? 1 : 0

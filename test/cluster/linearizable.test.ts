@@ -1,7 +1,6 @@
 /**
- * A real cluster, judged from outside like any other: clients at every node read, write and swap a few
- * keys while one node after the other is killed, and nothing but times and answers tells whether there
- * is an order of their calls that explains every answer.
+ * A black-box linearizability test in the style of Jepsen. Clients on every node read, write and
+ * compare-and-swap a few keys while leaders are killed, and the recorded history is checked.
  */
 
 import assert from 'node:assert/strict'
@@ -16,7 +15,7 @@ import { TestCluster } from '../support/cluster.ts'
 const KEYS = ['a', 'b', 'c', 'd']
 const CLIENTS = 6
 const CALL_MS = 3000
-/** Between the calls of one client: a node that comes back needs processors, too. */
+/** Pause between one client's calls, to leave CPU for restarting nodes. */
 const REST_MS = 5
 
 describe('three nodes, killed in turn', () => {
@@ -27,7 +26,7 @@ describe('three nodes, killed in turn', () => {
   })
   after(() => cluster?.stop())
 
-  it('answer as one copy of the data would', async () => {
+  it('produce a linearizable history', async () => {
     const past = new Past()
     let ended = false
     const clients = Array.from({ length: CLIENTS }, async (_, i) => {
@@ -64,7 +63,7 @@ describe('three nodes, killed in turn', () => {
   })
 })
 
-/** What clients did, and when, by key. */
+/** The history of client calls, by key. */
 class Past {
   readonly #calls = new Map<string, RegisterCall[]>()
   #answered = 0
@@ -79,7 +78,7 @@ class Past {
       .join('\n')
   }
 
-  /** Resolves once so many more calls were answered. */
+  /** Waits for `count` more completed calls. */
   async grow(count: number): Promise<void> {
     const goal = this.#answered + count
     const deadline = performance.now() + 60_000
@@ -89,7 +88,10 @@ class Past {
     }
   }
 
-  /** One call, drawn by `turn`: a read, a write, or a swap of what was read just before. */
+  /**
+   * Runs the step that `turn` selects: a read, a write and a read, or a read and a
+   * compare-and-swap.
+   */
   async call(client: PlasmaClient, value: string, turn: number): Promise<void> {
     const key = KEYS[turn % KEYS.length] as string
     if (turn % 3 === 0) await this.#write(key, value, client)
@@ -146,7 +148,7 @@ async function outcome<T>(call: Promise<T>): Promise<Outcome<T>> {
     return { type: 'answer', value: await call }
   } catch (error) {
     if (!(error instanceof CallFailed)) throw error
-    // A node that is down refuses at once: not a thousand times a second.
+    // A stopped node rejects connections immediately, so avoid a busy loop.
     await sleep(50)
     return { type: error.outcome === 'unknown' ? 'unknown' : 'nothing' }
   }

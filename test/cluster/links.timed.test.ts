@@ -1,4 +1,7 @@
-/** What nodes tell each other goes over their links and nothing else: no TCP, all bytes counted, none when blocked. */
+/**
+ * All traffic between nodes uses the links: there are no TCP connections, all bytes are counted,
+ * and blocking a link stops replication.
+ */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -10,7 +13,7 @@ import { tcpConnections } from '../support/sockets.ts'
 
 const PUTS = 300
 const VALUE_BYTES = 4000
-/** 5 s are promised for a healed link. */
+/** Twice the guaranteed 5 s for reconnecting. */
 const HEALED_MS = 2 * 5000
 
 describe('the links of three nodes under load', () => {
@@ -31,13 +34,13 @@ describe('the links of three nodes under load', () => {
     await cluster?.stop()
   })
 
-  it('are no TCP connections', async () => {
+  it('do not use TCP', async () => {
     await load.more(100)
     const ends = cluster.nodes.map((_, i) => tcpConnections(cluster.child(i).pid))
     const ours = new Set(tcpConnections(process.pid).map(({ localPort }) => localPort))
     for (const [node, connections] of ends.entries()) {
       const toUs = connections.filter(({ remotePort }) => ours.has(remotePort))
-      assert.ok(toUs.length > 0, `this very client is seen at node ${node}`)
+      assert.ok(toUs.length > 0, `the test's own connection is visible on node ${node}`)
       for (const other of ends.filter((_, i) => i !== node)) {
         const ports = new Set(other.map(({ localPort }) => localPort))
         const between = connections.filter(({ remotePort }) => ports.has(remotePort))
@@ -51,7 +54,7 @@ describe('the links of three nodes under load', () => {
     await cluster.caughtUp()
     const client = connect({ endpoints: [cluster.node(leader).endpoint] })
     const before = await bytes(cluster, leader)
-    // Random: what shrinks is compressed on its way.
+    // Random values, because the links compress frames.
     for (let i = 0; i < PUTS; i++) await client.kv.put('replicated', randomBytes(VALUE_BYTES))
     await cluster.caughtUp()
     const after = await bytes(cluster, leader)
@@ -83,7 +86,9 @@ describe('the links of three nodes under load', () => {
   })
 })
 
-/** Bytes that the followers received from the leader by their own count, and it sent by its own, the lesser. */
+/**
+ * Returns, per follower, the smaller of the leader's sent bytes and the follower's received bytes.
+ */
 async function bytes(cluster: TestCluster, leader: number): Promise<Map<string, number>> {
   const sent = (await cluster.status(leader))?.links ?? []
   const counted = new Map<string, number>()

@@ -8,7 +8,7 @@ import { TestCluster } from '../support/cluster.ts'
 
 const NODES = [0, 1, 2]
 
-test('long values, put at all nodes at once, are on each after kill -9 of all', async (t) => {
+test('large values written concurrently through all nodes survive kill -9 of all', async (t) => {
   const cluster = await TestCluster.start()
   t.after(() => cluster.stop())
   const kvAt = (node: number) => {

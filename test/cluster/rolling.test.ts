@@ -1,4 +1,4 @@
-/** Nodes that are restarted one after the other, as for an upgrade: clients of the others notice nothing but a pause. */
+/** During a rolling restart, clients of the other nodes see only a pause. */
 
 import assert from 'node:assert/strict'
 import { after, before, it } from 'node:test'
@@ -6,7 +6,7 @@ import { connect, type PlasmaClient } from '../../src/client/chainfire/index.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 
 const WRITES = 300
-/** At each node. */
+/** Concurrent writers per node. */
 const WRITERS = 16
 
 let cluster: TestCluster

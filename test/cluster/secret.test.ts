@@ -1,4 +1,7 @@
-/** A node with a wrong secret gets nothing, ends with one line, and is admitted once its secret is right. */
+/**
+ * A node with a wrong secret receives no data and exits with an error. It is admitted once the
+ * secret is corrected.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -11,7 +14,7 @@ describe('a node with a wrong secret', () => {
   let cluster: TestCluster
 
   before(async () => {
-    // A new cluster begins with all its founders.
+    // A new cluster needs all its initial members to bootstrap.
     cluster = await TestCluster.start()
     await cluster.leader()
     await cluster.child(STRANGER).stop()
@@ -19,9 +22,9 @@ describe('a node with a wrong secret', () => {
   })
   after(() => cluster?.stop())
 
-  it('moves no byte over a link, and ends with one line that names the secret', async () => {
+  it('exchanges no frames, and exits with one error that mentions the secret', async () => {
     const before = await bytesMoved(cluster)
-    const child = cluster.launch(STRANGER, '--set', 'cluster.secret=a secret of strangers')
+    const child = cluster.launch(STRANGER, '--set', 'cluster.secret=a different cluster secret')
     const { code } = await child.exit
     assert.notEqual(code, 0)
     const last = child.lines.filter((line) => line.includes('"fatal":true'))
@@ -30,7 +33,7 @@ describe('a node with a wrong secret', () => {
     assert.deepEqual(await bytesMoved(cluster), before)
   })
 
-  it('is admitted once its secret is right', async () => {
+  it('is admitted once its secret is corrected', async () => {
     const client = connect({ endpoints: [cluster.node(0).endpoint] })
     const { revision } = await client.kv.put('after', 'the wrong secret')
     await cluster.startNode(STRANGER)
@@ -42,7 +45,7 @@ describe('a node with a wrong secret', () => {
   })
 })
 
-/** Bytes between the stranger and the others, as these count them. */
+/** Returns the bytes exchanged with the misconfigured node, as counted by the others. */
 function bytesMoved(cluster: TestCluster): Promise<readonly (readonly number[])[]> {
   return Promise.all(
     [0, 1].map(async (node) => {

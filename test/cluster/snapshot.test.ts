@@ -1,4 +1,4 @@
-/** A node that was away while its peers cut their logs comes back by snapshot, under load. */
+/** A node that was down while its peers compacted their logs catches up by snapshot, under load. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -10,7 +10,7 @@ const CUT = 200
 const KEPT = 50
 const AWAY = 1000
 
-describe('a node whose log its peers no longer have', () => {
+describe("a node that is behind its peers' compacted logs", () => {
   let cluster: TestCluster
   let load: Load
   let away: number
@@ -27,7 +27,7 @@ describe('a node whose log its peers no longer have', () => {
     await cluster?.stop()
   })
 
-  it('comes back by snapshot while clients write', async () => {
+  it('catches up by snapshot while clients write', async () => {
     await cluster.kill(away)
     await load.more(AWAY)
     const child = await cluster.startNode(away)
@@ -35,10 +35,10 @@ describe('a node whose log its peers no longer have', () => {
     await cluster.caughtUp()
     const written = load.acknowledged.length
     await load.more(100)
-    assert.ok(load.acknowledged.length > written, 'clients wrote all the while')
+    assert.ok(load.acknowledged.length > written, 'writes continued')
   })
 
-  it('then holds and takes what everybody else does', async () => {
+  it('then has all data and accepts writes', async () => {
     const { endpoint } = cluster.node(away)
     await load.stop()
     const client = connect({ endpoints: [endpoint] })
@@ -48,7 +48,7 @@ describe('a node whose log its peers no longer have', () => {
     client.close()
   })
 
-  it('comes back from its own disk the next time', async () => {
+  it('restarts from its own disk without another snapshot', async () => {
     await cluster.kill(away)
     const child = await cluster.startNode(away)
     await cluster.caughtUp()

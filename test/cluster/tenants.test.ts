@@ -1,4 +1,6 @@
-/** `examples/tenants` on real processes: two tenants in six scenarios, each person with a key of his own. */
+/**
+ * Runs `examples/tenants` on real processes: two tenants in six scenarios, with one key per user.
+ */
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -34,7 +36,7 @@ describe('examples/tenants', { timeout: 240_000 }, () => {
   })
   after(() => guarded.cluster.stop())
 
-  it('lets everybody do what is his, refuses the rest, and can be run again', async () => {
+  it('allows and denies the expected actions, and can be run twice', async () => {
     for (const _ of ['once', 'again']) {
       const argv = ['--conditions=plasma-source', MAIN]
       const { code, stdout, stderr } = await finish(process.execPath, argv, {

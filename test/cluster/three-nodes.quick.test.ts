@@ -1,4 +1,4 @@
-/** Three processes over real links and disks: the main job. */
+/** Smoke test of three processes with real links and disks. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -26,21 +26,21 @@ describe('three nodes', () => {
     return kvs[0] && textOf(kvs[0].value)
   }
 
-  it('says at its start that everybody may do everything', () => {
+  it('warns at startup that access is open', () => {
     assert.match(
       cluster.child(0).output,
       /access is open: whoever reaches a port may do everything/,
     )
   })
 
-  it('a put at any node is read at every other', async () => {
+  it('a put through any node is visible on every node', async () => {
     for (const writer of [0, 1, 2]) {
       await client(writer).kv.put('greeting', `from ${writer}`)
       for (const reader of [0, 1, 2]) assert.equal(await read(reader, 'greeting'), `from ${writer}`)
     }
   })
 
-  it('a watch at one node sees what another writes', async () => {
+  it('a watch on one node receives writes made through another', async () => {
     const stop = new AbortController()
     const events = client(2).watch('watched', { signal: stop.signal })
     const created = (await events.next()).value
@@ -55,7 +55,7 @@ describe('three nodes', () => {
     await events.return()
   })
 
-  it('every node names all members with the URLs that clients may dial', async () => {
+  it('every node lists all members with their client URLs', async () => {
     const urls = cluster.endpoints.map((endpoint) => `http://${endpoint}`).sort()
     for (const one of clients) {
       const members = await one.cluster.members()
@@ -63,14 +63,14 @@ describe('three nodes', () => {
     }
   })
 
-  it('every node meters the way to each of its peers and back', async () => {
+  it('every node measures the round-trip time to each peer', async () => {
     for (const { name, http } of cluster.nodes) {
       const peers = cluster.nodes.map((node) => node.name).filter((peer) => peer !== name)
       const counted = (peer: string) =>
         `etcd_network_peer_round_trip_time_seconds_count{To="${peer}"} [1-9]`
       await until(
         10_000,
-        () => `${name} tells no round trip`,
+        () => `${name} reports no round-trip time`,
         async () => {
           const text = await (await fetch(`http://${http}/metrics`)).text()
           return peers.every((peer) => new RegExp(counted(peer)).test(text))
@@ -79,7 +79,7 @@ describe('three nodes', () => {
     }
   })
 
-  it('a clean stop ends with code 0, and the store opens again', async () => {
+  it('a graceful stop exits with code 0, and the node restarts with its data', async () => {
     assert.deepEqual(await cluster.child(1).stop('SIGTERM'), { code: 0, signal: null })
     await cluster.startNode(1)
     await cluster.leader()

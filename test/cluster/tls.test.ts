@@ -1,4 +1,4 @@
-/** Three nodes in TLS that ask for certificates, with what `plasma init --tls` made: every client's way in, and strangers'. */
+/** Three nodes with mutual TLS, using certificates from `plasma init --tls`. */
 
 import assert from 'node:assert/strict'
 import { copyFileSync, writeFileSync } from 'node:fs'
@@ -12,12 +12,12 @@ import { CERTIFICATES, clientTls, type NodeStatus, TestCluster, until } from '..
 import { askPage } from '../support/page.ts'
 import { PLASMA } from '../support/program.ts'
 
-/** Connections enough that each worker thread has some of them. */
+/** Enough connections to reach every worker thread. */
 const MANY = 12
 
-describe('three nodes in TLS', () => {
+describe('three nodes with TLS', () => {
   let cluster: TestCluster
-  /** Where another authority's certificates are. */
+  /** Directory of certificates from an unrelated CA. */
   let strange: string
 
   before(async () => {
@@ -52,7 +52,7 @@ describe('three nodes in TLS', () => {
     assert.equal(get.stdout, 'hello\n', get.stderr)
   })
 
-  it('members name https, and etcdctl finds each of them healthy by it', async () => {
+  it('members advertise https URLs, and etcdctl finds each healthy', async () => {
     const { endpoint } = cluster.node(1)
     const list = await etcdctl(endpoint, ...flags(own()), 'member', 'list')
     for (const each of cluster.endpoints) assert.ok(list.stdout.includes(`https://${each}`))
@@ -60,7 +60,7 @@ describe('three nodes in TLS', () => {
     assert.equal(health.code, 0, health.stderr)
   })
 
-  it('curl reads the pages of both ports, metrics of all threads among them', async () => {
+  it('curl can read health and metrics on both ports', async () => {
     const { endpoint, http } = cluster.node(0)
     const [client, pages] = [`https://${endpoint}`, `https://${http}`]
     assert.match(await curl(...flags(own()), `${client}/health`), /"health":"true"/)
@@ -89,7 +89,7 @@ describe('three nodes in TLS', () => {
     }
   })
 
-  it('plasma status asks by the configs alone, or by address with flags', async () => {
+  it('plasma status connects using the config files, or an address and TLS flags', async () => {
     const all = await plasma('status', cluster.directory)
     assert.equal(all.code, 0, all.stdout + all.stderr)
     const { http } = cluster.node(1)
@@ -104,7 +104,7 @@ describe('three nodes in TLS', () => {
     assert.match(nameless.stdout, /client certificate missing or rejected.*--cert/)
   })
 
-  it('refuses who shows no certificate, who shows a stranger, and who speaks plain text', async () => {
+  it('rejects a missing certificate, an untrusted certificate and plaintext', async () => {
     const { endpoint, http } = cluster.node(0)
     const wrong = [
       ['--cacert', join(own(), 'ca.crt')],
@@ -125,7 +125,7 @@ describe('three nodes in TLS', () => {
     assert.equal(get.stdout, 'hello\n', get.stderr)
   })
 
-  it('takes up new certificates by SIGHUP on every thread, and keeps the old while new ones are broken', async () => {
+  it('SIGHUP reloads certificates on every thread, and keeps the old ones if the new ones are invalid', async () => {
     const node = cluster.child(0)
     writeFileSync(join(own(), 'n1.key'), 'torn')
     node.process.kill('SIGHUP')
@@ -140,7 +140,7 @@ describe('three nodes in TLS', () => {
     await everyThreadIsOf(clientTls(strange).ca)
   })
 
-  it('a worker that begins again has the new ones', async () => {
+  it('a restarted worker uses the reloaded certificates', async () => {
     const tls = { ...cluster.tls, ca: clientTls(strange).ca }
     const at = cluster.node(0).http
     const body = JSON.stringify({ shard: 1 })
@@ -148,7 +148,7 @@ describe('three nodes in TLS', () => {
     await cluster.child(0).line(/another thread takes its place/, 5000)
     await until(
       10_000,
-      () => 'the worker is not back',
+      () => 'the worker did not restart',
       async () => {
         const status = JSON.parse((await askPage({ at, path: '/status', tls })).body) as NodeStatus
         return (status.shards[1]?.groups.length ?? 0) > 0
@@ -157,7 +157,7 @@ describe('three nodes in TLS', () => {
     await everyThreadIsOf(clientTls(strange).ca)
   })
 
-  /** By connections enough, of both protocols. */
+  /** Opens enough HTTP and gRPC connections to check every thread's certificate. */
   async function everyThreadIsOf(ca: string): Promise<void> {
     const tls = { ...cluster.tls, ca }
     for (let i = 0; i < MANY; i++) {
@@ -167,7 +167,7 @@ describe('three nodes in TLS', () => {
     }
   }
 
-  it('keeps the HTTP port plain where the config says so', async () => {
+  it('http.tls=false serves the HTTP port in plaintext', async () => {
     await cluster.child(2).stop()
     await cluster.startNode(2, '--set', 'http.tls=false')
     const { endpoint, http } = cluster.node(2)
@@ -175,7 +175,7 @@ describe('three nodes in TLS', () => {
     assert.match(await curl(...flags(own()), `https://${endpoint}/version`), /etcdserver/)
   })
 
-  it('does not start with a key of another certificate, and says so in one line', async () => {
+  it('a key that does not match the certificate fails startup with a one-line error', async () => {
     await cluster.child(1).stop()
     copyFileSync(join(strange, 'n2.key'), join(own(), 'n2.key'))
     const child = cluster.launch(1)

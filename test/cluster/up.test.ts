@@ -1,4 +1,6 @@
-/** `plasma up`: three nodes from a directory, which end with it whatever ends it, and come back with their data. */
+/**
+ * `plasma up` runs the nodes of a directory, stops them however it exits, and preserves their data.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -30,19 +32,19 @@ describe('plasma up', () => {
     await cluster?.stop()
   })
 
-  it('runs each node as a process of its own, and one answers what another was told', async () => {
+  it('runs each node in its own process, and the nodes replicate', async () => {
     assert.equal(new Set([...pids, up.pid]).size, 4)
     await using(cluster.node(0).endpoint, (client) => client.kv.put('greeting', 'hello'))
     assert.equal(await valueAt(cluster.node(2).endpoint, 'greeting'), 'hello')
   })
 
-  it('prints one JSON object a line into a pipe, each with its node', () => {
+  it('prints JSON lines with the node name when piped', () => {
     const names = new Set(up.lines.map((line) => JSON.parse(line).node))
     assert.deepEqual([...names].sort(), ['n1', 'n2', 'n3'])
   })
 
-  it('ends clean, and its nodes with it, however often one Ctrl-C arrives', async () => {
-    // A terminal tells every process; npm and the launcher pass theirs on.
+  it('stops all nodes cleanly even if one Ctrl-C is delivered several times', async () => {
+    // The terminal signals every process, and npm and the launcher also forward the signal.
     for (const pid of [...pids, up.pid]) process.kill(pid, 'SIGINT')
     const { code } = await up.stop('SIGINT', 30_000)
     assert.equal(code, 0, up.output)
@@ -50,7 +52,7 @@ describe('plasma up', () => {
     assert.deepEqual(pids.filter(isAlive), [])
   })
 
-  it('starts again with what it held', async () => {
+  it('restarts with its data', async () => {
     await start()
     assert.equal(await valueAt(cluster.node(1).endpoint, 'greeting'), 'hello')
   })
@@ -64,12 +66,12 @@ describe('plasma up', () => {
     )
   })
 
-  it('starts again after that, too', async () => {
+  it('restarts with its data after kill -9', async () => {
     await start()
     assert.equal(await valueAt(cluster.node(0).endpoint, 'greeting'), 'hello')
   })
 
-  it('says when a node dies, and the others go on', async () => {
+  it('reports a node that dies, and keeps the others running', async () => {
     process.kill(pids[1] as number, 'SIGKILL')
     await up.line(/"node":"n2","code":137,"msg":"ended"/, 15_000)
     assert.equal(await valueAt(cluster.node(2).endpoint, 'greeting'), 'hello')

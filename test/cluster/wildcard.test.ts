@@ -19,7 +19,7 @@ it('R4 the member list, /status and ready.json of wildcard listeners', {
   const { cluster, credential } = await startGuarded({ nodes: 2, sets })
   t.after(() => cluster.stop())
   const token = readFileSync(credential, 'utf8').trim()
-  // The node that wrote the credential knows it first.
+  // The node that wrote the credential is the first to accept it.
   const i = cluster.nodes.findIndex(({ data }) => credential.startsWith(data))
   const ready = cluster.ready(i)
   assert.deepEqual([ready.client, ready.http], [cluster.node(i).endpoint, cluster.node(i).http])

@@ -1,4 +1,4 @@
-/** One of three loses its data directory: it must not vote as if it were new, and comes back by `--rejoin`. */
+/** A node that has lost its data directory must not vote, and can return with `--rejoin`. */
 
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test'
 import { chainfireOf, TestCluster, until } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
 
-describe('one of three is wiped', () => {
+describe('a node with a wiped data directory', () => {
   let cluster: TestCluster
   let load: Load
   let wiped: number
@@ -24,7 +24,7 @@ describe('one of three is wiped', () => {
     await cluster?.stop()
   })
 
-  it('and ends with one line that offers --rejoin', async () => {
+  it('exits with one error that suggests --rejoin', async () => {
     const child = cluster.launch(wiped)
     const { code } = await child.exit
     assert.notEqual(code, 0)
@@ -32,7 +32,7 @@ describe('one of three is wiped', () => {
     assert.equal(said.length, 1, child.output)
   })
 
-  it('and does so without having voted: with it alone there is no majority', async () => {
+  it('does not count towards a majority', async () => {
     const leader = await cluster.leader()
     const follower = [0, 1, 2].find((node) => node !== wiped && node !== leader) as number
     await cluster.kill(follower)
@@ -41,18 +41,18 @@ describe('one of three is wiped', () => {
     const { code } = await child.exit
     assert.notEqual(code, 0, child.output)
     const answered = load.acknowledged.filter(({ startedMs }) => startedMs >= momentMs)
-    assert.equal(answered.length, 0, 'nothing was committed by the leader and the wiped one')
+    assert.equal(answered.length, 0, 'the leader and the wiped node commit nothing')
     await cluster.startNode(follower)
     await cluster.leader()
     await load.more(100)
   })
 
-  it('and rejoins as a member, under load', async () => {
+  it('rejoins as a voter under load', async () => {
     rmSync(cluster.node(wiped).data, { recursive: true, force: true })
     await cluster.startNode(wiped, '--rejoin')
     await until(
       60_000,
-      () => `no voter: ${cluster.child(wiped).lines.slice(-5).join('\n')}`,
+      () => `the node is not a voter: ${cluster.child(wiped).lines.slice(-5).join('\n')}`,
       async () => {
         const views = await Promise.all([0, 1, 2].map((node) => cluster.status(node)))
         return views.every((view) => {
@@ -64,7 +64,7 @@ describe('one of three is wiped', () => {
     await cluster.caughtUp()
   })
 
-  it('and then holds all that was acknowledged, and counts for a majority', async () => {
+  it('then has all acknowledged writes and counts towards a majority', async () => {
     const gone = [0, 1, 2].find((node) => node !== wiped) as number
     await cluster.kill(gone)
     await load.pauseAfter(performance.now())
@@ -72,7 +72,7 @@ describe('one of three is wiped', () => {
     await load.verifyAt(cluster.node(wiped).endpoint)
   })
 
-  it('and starts again as what it is, without --rejoin', async () => {
+  it('then restarts without --rejoin', async () => {
     await cluster.child(wiped).stop()
     await cluster.startNode(wiped)
     await cluster.leader()

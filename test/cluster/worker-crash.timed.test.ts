@@ -1,4 +1,7 @@
-/** A worker thread dies under load: its process stays, its actors come back from disk, the rest goes on. */
+/**
+ * A worker thread crashes under load. The process survives, the shard's actors recover from disk,
+ * and other shards keep serving.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -9,7 +12,7 @@ import { workerTicks } from '../support/threads.ts'
 
 const PAUSE_MS = 2 * 3000
 
-describe('the worker that carries Chainfire crashes under load', () => {
+describe('the worker that hosts Chainfire crashes under load', () => {
   let loaded: LoadedCluster
   let cluster: TestCluster
   let load: Load
@@ -20,17 +23,17 @@ describe('the worker that carries Chainfire crashes under load', () => {
   })
   after(() => loaded?.stop())
 
-  it('at a follower, which stays up and catches up', async () => {
+  it('on a follower, which stays up and catches up', async () => {
     await crash(cluster, load, ((await cluster.leader()) + 1) % 3)
   })
-  it('at the leader, too', async () => crash(cluster, load, await cluster.leader()))
+  it('on the leader, which stays up and catches up', async () => crash(cluster, load, await cluster.leader()))
 
-  it('and nothing acknowledged is lost', async () => {
+  it('and no acknowledged write is lost', async () => {
     await load.stop()
     await load.verifyAt(...cluster.endpoints)
   })
 
-  it('and the node that lost a thread still ends clean', async () => {
+  it('and the nodes still shut down cleanly', async () => {
     const exits = await Promise.all([0, 1, 2].map((node) => cluster.child(node).stop()))
     assert.deepEqual(
       exits.map(({ code }) => code),
@@ -45,10 +48,10 @@ async function crash(cluster: TestCluster, load: Load, node: number): Promise<vo
   await cluster.fault(node, 'crash-shard', { shard })
   await cluster.child(node).line(/a shard crashed, another thread takes its place/, 10_000)
   const pause = await load.pauseAfter(performance.now())
-  assert.ok(pause < PAUSE_MS, `${pause} ms without an answer`)
+  assert.ok(pause < PAUSE_MS, `writes paused for ${pause} ms`)
   await until(
     20_000,
-    () => 'the group is not back',
+    () => 'the group did not recover',
     async () => {
       const view = chainfireOf(await cluster.status(node))
       return view !== undefined && view.role !== 'recovering'
@@ -93,7 +96,7 @@ describe('one of two shards crashes while 16 groups are written to', () => {
     const loading = cluster.post(0, `/debug/groups?puts=${puts}&at_once=2`)
     await until(
       20_000,
-      () => 'the load does not get under way',
+      () => 'the load did not start',
       async () => {
         const views = (await cluster.status(0))?.shards.flatMap(({ groups }) => groups) ?? []
         return views.length === GROUPS && views.every(({ revision }) => revision > 60)
@@ -105,24 +108,24 @@ describe('one of two shards crashes while 16 groups are written to', () => {
   })
   after(() => cluster?.stop())
 
-  it('has groups on both', () => {
+  it('both shards host groups', () => {
     assert.equal(results.length, GROUPS)
     assert.ok(crashed.length > 0 && crashed.length < GROUPS, `${crashed.length} on shard 1`)
   })
 
-  it('commits in the groups of the other throughout', () => {
+  it('groups on the other shard keep committing', () => {
     for (const { group, acknowledged, failed, longestPauseMs } of results) {
       if (crashed.includes(group)) continue
       assert.equal(acknowledged, puts, `${group}: ${failed} failed`)
-      assert.ok(longestPauseMs < PAUSE_MS, `${group} stood still for ${longestPauseMs} ms`)
+      assert.ok(longestPauseMs < PAUSE_MS, `${group} stalled for ${longestPauseMs} ms`)
     }
   })
 
-  it('loses answers in the groups of the crashed one: it crashed while they were written to', () => {
+  it('some writes to the crashed shard fail, which shows that it crashed under load', () => {
     assert.ok(results.some(({ group, failed }) => crashed.includes(group) && failed > 0))
   })
 
-  it('goes on in the groups of the crashed one when it is back', async () => {
+  it('groups on the crashed shard commit again after its restart', async () => {
     const again = (await cluster.post(0, '/debug/groups?puts=10')) as readonly GroupLoad[]
     assert.deepEqual(
       again.map(({ acknowledged }) => acknowledged),
@@ -130,7 +133,7 @@ describe('one of two shards crashes while 16 groups are written to', () => {
     )
   })
 
-  it('had used the CPU by both workers', () => {
+  it('both workers used CPU time', () => {
     const used = ticks.after.map((after, i) => after - (ticks.before[i] ?? 0))
     assert.equal(used.length, 2)
     for (const of of used) assert.ok(of > 0, `CPU ticks of the workers: ${used}`)

@@ -1,6 +1,6 @@
 /**
- * Where Debian's etcd 3.4 and etcd 3.6 differ, we do as 3.6. Each entry names a step and what we say
- * instead; one that no longer applies fails the test.
+ * Known differences from etcd 3.4, where Plasma follows etcd 3.6. Each entry has a step and
+ * Plasma's output. An obsolete entry fails the test.
  */
 
 export interface Difference {
@@ -15,16 +15,16 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     step: 'Watch/Watch [{"act":"send","request":{"progress_request":{}}},{"act":"pause","ms":150}]',
     ours: '',
-    why: 'since 3.5.11, progress is told to a watcher of the stream, and this stream has none',
+    why: 'since 3.5.11, progress notifications need a watcher, and this stream has none',
   },
   {
     step: 'Maintenance/Alarm {"action":"GET"}',
     ours: `{${HEADER}"revision":"REV","raft_term":0}}`,
-    why: 'since 3.5 the answer has a header',
+    why: 'since 3.5 the response has a header',
   },
   {
     step: 'etcdctl alarm list -w json',
     ours: `exit 0\n{${HEADER}"revision":REV,"raft_term":0}}`,
-    why: 'since 3.5 the answer has a header',
+    why: 'since 3.5 the response has a header',
   },
 ]

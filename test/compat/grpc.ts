@@ -1,4 +1,4 @@
-/** Raw gRPC by the proto files alone, independent of the project's own codecs and server. */
+/** A gRPC client built from the proto files alone, independent of Plasma's codecs. */
 
 import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
@@ -22,7 +22,7 @@ const packages = grpc.loadPackageDefinition(loaded)
 
 const BYTE_FIELDS = new Set(['key', 'range_end', 'value', 'keys'])
 
-/** Texts in byte fields as bytes, one a character. */
+/** Converts the strings in byte fields to Latin-1 buffers. */
 function withBytes(value: unknown, field = ''): unknown {
   if (typeof value === 'string') {
     return BYTE_FIELDS.has(field) ? Buffer.from(value, 'latin1') : value
@@ -34,7 +34,7 @@ function withBytes(value: unknown, field = ''): unknown {
   )
 }
 
-/** A response with its bytes as text, and only what is there. */
+/** Converts the buffers in a response to Latin-1 strings. */
 export function plain(value: unknown): unknown {
   if (Buffer.isBuffer(value)) return value.toString('latin1')
   if (Array.isArray(value)) return value.map(plain)
@@ -58,7 +58,7 @@ export class RawClient {
     this.#endpoint = endpoint
   }
 
-  /** The response, or the code and text of the error. */
+  /** Resolves to the response, or to the error's code and details. */
   call(method: string, request: object, metadata: Readonly<Record<string, string>>) {
     const { client, name } = this.#method(method)
     const headers = new grpc.Metadata()

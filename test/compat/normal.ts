@@ -1,4 +1,4 @@
-/** Makes outputs of two clusters comparable: what must differ (ids, terms, times) gets one name. */
+/** Normalizes the values that legitimately differ between clusters: IDs, terms and times. */
 
 const HEADER_IDS = /"(cluster_id|member_id|raft_term)":\s*"?\d+"?/g
 const FIELD_IDS = /"(ClusterID|MemberID|RaftTerm)"\s*:\s*\d+/g
@@ -8,7 +8,7 @@ const ATTACHED_KEYS = /attached keys\(\[(.*)\]\)/g
 const RETRY_WARNING = /^\{"level":"warn".*\}$/gm
 const GRPC_ERROR = /"error":"((?:[^"\\]|\\.)*)"/
 
-/** Everything but lease ids, which need the whole conversation: see `LeaseNames`. */
+/** Normalizes everything except lease IDs, which `LeaseNames` handles. */
 export function normalText(text: string): string {
   return text
     .replace(HEADER_IDS, '"$1":0')
@@ -19,7 +19,7 @@ export function normalText(text: string): string {
     .trimEnd()
 }
 
-/** Lease ids that a server drew, by the names that the script gave them. */
+/** Maps the script's lease names to server-assigned IDs. */
 export class LeaseNames {
   readonly #hex = new Map<string, string>()
 
@@ -27,12 +27,12 @@ export class LeaseNames {
     this.#hex.set(name, hex)
   }
 
-  /** `$name` in what is sent. */
+  /** Replaces each `$name` with its ID. */
   fill(text: string): string {
     return text.replace(/\$(\w+)/g, (whole, name: string) => this.#hex.get(name) ?? whole)
   }
 
-  /** The ids, in hex or decimal, back to names in what came. */
+  /** Replaces each ID, in hex or decimal, with its `$name`. */
   hide(text: string): string {
     let hidden = text
     for (const [name, hex] of this.#hex) {

@@ -1,4 +1,4 @@
-/** Plays the script against one server and writes down all it says, made comparable. */
+/** Runs the script against one server and records the normalized output. */
 
 import { Child, finish } from '../support/child.ts'
 import { ETCDCTL } from '../support/etcd.ts'
@@ -14,7 +14,6 @@ import {
   type StreamStep,
 } from './steps.ts'
 
-/** How long an answer may take before it counts as none. */
 const PATIENCE_MS = 5_000
 
 export interface Said {
@@ -97,7 +96,7 @@ class Player {
     child.process.stdin?.write(step.input)
     const started = performance.now()
     while (child.lines.length < lines && performance.now() - started < PATIENCE_MS) await sleep(10)
-    // A line too many would come at once.
+    // Give any unexpected extra line time to arrive.
     await sleep(50)
     await child.stop('SIGKILL')
     return normalText(child.output)
@@ -143,7 +142,7 @@ class Player {
   }
 }
 
-/** Each watcher's responses in their order; between watchers there is none. */
+/** Groups responses by watcher, since order is guaranteed only per watcher. */
 function byWatcher(said: readonly string[]): string[] {
   const watcher = (line: string): string => /"watch_id":"(-?\d+)"/.exec(line)?.[1] ?? '0'
   return said.toSorted((a, b) => Number(watcher(a)) - Number(watcher(b)))

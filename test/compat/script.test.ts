@@ -1,6 +1,6 @@
 /**
- * One script of commands and raw requests, played to Debian's etcd and to each of our nodes: every
- * output, code and text must be the same, but for the list of known differences.
+ * Runs one script of etcdctl commands and raw requests against etcd and each Plasma node. All
+ * output must be identical, apart from the known differences.
  */
 
 import assert from 'node:assert/strict'
@@ -17,13 +17,13 @@ describe('the compatibility script', { skip: unlessInstalled(ETCD, ETCDCTL) }, (
   let oracle: readonly Said[]
   let ours: readonly (readonly Said[])[]
 
-  // Much of the script is waiting for leases to end.
+  // Run concurrently, because much of the script waits for leases to expire.
   before(async () => {
     const nodes = Promise.all([0, 1, 2].map(playToNode))
     ;[oracle, ours] = await Promise.all([playToEtcd(), nodes])
   })
 
-  it('is long enough to mean something', () => assert.ok(oracle.length >= LEAST_STEPS))
+  it('has the minimum number of steps', () => assert.ok(oracle.length >= LEAST_STEPS))
 
   for (const node of [0, 1, 2]) {
     describe(`at node ${node + 1} of three`, () => {
@@ -33,12 +33,12 @@ describe('the compatibility script', { skip: unlessInstalled(ETCD, ETCDCTL) }, (
         said = ours[node] as readonly Said[]
       })
 
-      it('says what etcd says', () => {
+      it("matches etcd's output", () => {
         assert.equal(said.length, oracle.length)
         const wrong = oracle.flatMap((theirs, i) => compare(theirs, said[i] as Said))
         assert.equal(wrong.join('\n\n'), '')
       })
-      it('differs where the list says so', () => {
+      it('has exactly the listed differences', () => {
         for (const { step, ours } of DIFFERENCES) {
           const at = oracle.findIndex((theirs) => theirs.step === step)
           assert.notEqual(at, -1, `no step is called ${step}`)
@@ -46,7 +46,7 @@ describe('the compatibility script', { skip: unlessInstalled(ETCD, ETCDCTL) }, (
           assert.notEqual(
             (oracle[at] as Said).output,
             (said[at] as Said).output,
-            `${step} is equal now`,
+            `${step} no longer differs`,
           )
         }
       })

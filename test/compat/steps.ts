@@ -1,17 +1,20 @@
-/** The words in which the compatibility script is written: what to do, never what to expect. */
+/**
+ * The step types of the compatibility script. Steps describe only actions; etcd provides the
+ * expected output.
+ */
 
 /** An `etcdctl` command. */
 export interface CtlStep {
   readonly kind: 'ctl'
   readonly args: readonly string[]
   readonly input: string
-  /** Names the lease that the command grants; later commands may say `$name`. */
+  /** A name for the granted lease, which later commands can use as `$name`. */
   readonly lease?: string
-  /** For commands that do not end by themselves: end it after so many lines of output. */
+  /** Stops a long-running command after this many lines of output. */
   readonly lines?: number
 }
 
-/** One gRPC request by itself. */
+/** A unary gRPC call. */
 export interface CallStep {
   readonly kind: 'call'
   /** `Service/Method`, without the package. */
@@ -20,7 +23,7 @@ export interface CallStep {
   readonly metadata: Readonly<Record<string, string>>
 }
 
-/** A bidirectional stream: requests, pauses until so many responses came, and steps in between. */
+/** A bidirectional stream, driven by a sequence of actions. */
 export interface StreamStep {
   readonly kind: 'stream'
   readonly method: string
@@ -29,10 +32,10 @@ export interface StreamStep {
 
 export type Act =
   | { readonly act: 'send'; readonly request: object }
-  /** Waits until this many responses came in all. */
+  /** Waits until this many responses have arrived in total. */
   | { readonly act: 'until'; readonly responses: number }
   | { readonly act: 'do'; readonly step: Step }
-  /** Gives what must not come the time to come. */
+  /** Gives unexpected responses time to arrive. */
   | { readonly act: 'pause'; readonly ms: number }
 
 /** Lets time pass, for leases to expire. */
@@ -43,7 +46,7 @@ export interface PauseStep {
 
 export type Step = CtlStep | CallStep | StreamStep | PauseStep
 
-/** Splits at spaces; give a list where an argument has some of its own. */
+/** A string command is split at spaces. Pass an array if an argument contains spaces. */
 export function ctl(command: string | readonly string[], input = ''): CtlStep {
   return { kind: 'ctl', args: words(command), input }
 }
@@ -77,7 +80,7 @@ function words(command: string | readonly string[]): readonly string[] {
   return typeof command === 'string' ? command.split(' ') : command
 }
 
-/** How a step is called in reports and in the list of differences. */
+/** Returns the step's name in reports and in the list of differences. */
 export function describeStep(step: Step): string {
   switch (step.kind) {
     case 'ctl':

@@ -1,4 +1,4 @@
-/** Certificates of tests, made anew each time, in files of a temporary directory. */
+/** Generates a test CA and certificates in a temporary directory. */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,7 +23,7 @@ export class TestCertificates {
     return this.authority.issued.cert
   }
 
-  /** A server on this machine. */
+  /** Issues a server certificate for localhost. */
   server(days = 1): Promise<Issued> {
     return this.authority.issue({ name: 'server', hosts: LOCAL, days })
   }
@@ -33,7 +33,7 @@ export class TestCertificates {
     return this.authority.issue({ name: 'client', hosts: [], days: 1, ...named })
   }
 
-  /** The path of a file with this text. */
+  /** Writes a file and returns its path. */
   file(name: string, text: string): string {
     const path = join(this.directory, name)
     writeFileSync(path, text)

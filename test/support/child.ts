@@ -1,4 +1,4 @@
-/** Child processes of tests: started, watched line by line, and surely ended. */
+/** Child processes for tests, with captured output and guaranteed cleanup. */
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 export interface ChildOptions {
   readonly cwd?: string
   readonly env?: Readonly<Record<string, string | undefined>>
-  /** It ends with this process, even if this one is killed: for `plasma`, which watches a pipe. */
+  /** Passes a pipe that makes a `plasma` child exit when this process dies, even by SIGKILL. */
   readonly tied?: boolean
 }
 
@@ -19,7 +19,7 @@ export interface Exit {
 export class Child {
   readonly process: ChildProcess
   readonly lines: string[] = []
-  /** Resolves when the process is gone and its output read. */
+  /** Resolves when the process has exited and all its output is read. */
   readonly exit: Promise<Exit>
   readonly #listeners = new Set<(line: string) => void>()
 
@@ -49,11 +49,14 @@ export class Child {
     return this.lines.join('\n')
   }
 
-  /** The first line, past or to come, that the predicate takes. Rejects when the process ends before. */
+  /**
+   * Waits for the first matching line, including earlier output. Rejects on timeout or if the
+   * process exits first.
+   */
   line(matches: RegExp, timeoutMs: number): Promise<string> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
-        () => end(new Error(`no line like ${matches} in ${timeoutMs} ms; output:\n${this.output}`)),
+        () => end(new Error(`no line matched ${matches} within ${timeoutMs} ms; output:\n${this.output}`)),
         timeoutMs,
       )
       const end = (result: string | Error): void => {
@@ -68,12 +71,12 @@ export class Child {
       this.#listeners.add(look)
       for (const line of this.lines) look(line)
       this.exit.then(({ code, signal }) =>
-        end(new Error(`ended (${code ?? signal}) before a line like ${matches}:\n${this.output}`)),
+        end(new Error(`exited (${code ?? signal}) before a line matched ${matches}:\n${this.output}`)),
       )
     })
   }
 
-  /** Ends the process; with SIGKILL when it does not end by itself in time. */
+  /** Sends `signal`, then SIGKILL after `graceMs`. */
   async stop(signal: NodeJS.Signals = 'SIGTERM', graceMs = 10_000): Promise<Exit> {
     if (this.process.exitCode !== null || this.process.signalCode !== null) return this.exit
     this.process.kill(signal)
@@ -103,7 +106,7 @@ export class Child {
 }
 
 const running = new Set<Child>()
-// Whatever ends a test file, its processes end with it.
+// Kill any remaining children when the test process exits.
 process.on('exit', () => {
   for (const child of running) child.process.kill('SIGKILL')
 })
@@ -114,7 +117,7 @@ export interface Finished {
   readonly stderr: string
 }
 
-/** Runs a program to its end, within a time. */
+/** Runs a program to completion, with a timeout. */
 export async function finish(
   program: string,
   args: readonly string[],
@@ -140,7 +143,7 @@ export async function finish(
   return { code, stdout, stderr }
 }
 
-/** A child must not take itself for part of this test run. */
+/** Prevents a child from acting as a subprocess of the test runner. */
 function withoutTestContext(): NodeJS.ProcessEnv {
   const { NODE_TEST_CONTEXT: _outer, ...rest } = process.env
   return rest

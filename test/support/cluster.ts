@@ -1,4 +1,4 @@
-/** Clusters of real processes, through the command line alone: started, killed, looked at, ended. */
+/** Runs a cluster of real node processes, controlled only through the command line and HTTP. */
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,13 +11,13 @@ import { freePorts } from './ports.ts'
 import { defaultShards, PLASMA } from './program.ts'
 
 export interface ClusterOptions {
-  /** Founders. */
+  /** Number of initial members. */
   readonly nodes?: number
-  /** More nodes behind them, which are only stores; tests start them. */
+  /** Number of additional FlareDB-only nodes, which the test starts itself. */
   readonly stores?: number
   /** `--set key=value` for every node. */
   readonly sets?: readonly string[]
-  /** With certificates of `plasma init --tls`, asked of clients too. */
+  /** Use mutual TLS with certificates from `plasma init --tls`. */
   readonly tls?: boolean
 }
 
@@ -25,9 +25,9 @@ export interface TestNode {
   readonly name: string
   readonly file: string
   readonly data: string
-  /** `host:port` of gRPC. */
+  /** `host:port` of the gRPC listener. */
   readonly endpoint: string
-  /** `host:port` of health, metrics and status. */
+  /** `host:port` of the HTTP listener. */
   readonly http: string
 }
 
@@ -37,7 +37,7 @@ const READY_MS = 60_000
 export class TestCluster {
   readonly directory: string
   readonly nodes: readonly TestNode[]
-  /** What a client needs; undefined in plain text. */
+  /** Client TLS settings, or undefined without TLS. */
   readonly tls: ClientTls | undefined
   readonly #sets: readonly string[]
   readonly #children = new Map<string, Child>()
@@ -85,7 +85,7 @@ ${options.tls ? tlsOf(name) : ''}`,
     return new TestCluster(directory, nodes, options)
   }
 
-  /** All founders, ready; none is left running when one does not get so far. */
+  /** Starts the initial members and waits until they are ready. Stops them all if one fails. */
   static async start(options: ClusterOptions = {}): Promise<TestCluster> {
     const cluster = await TestCluster.make(options)
     try {
@@ -108,14 +108,14 @@ ${options.tls ? tlsOf(name) : ''}`,
     return node
   }
 
-  /** Starts a node and waits until it says that it is ready. */
+  /** Starts a node and waits for its `ready` log line. */
   async startNode(i: number, ...args: readonly string[]): Promise<Child> {
     const child = this.launch(i, ...args)
     await child.line(/"msg":"ready"/, READY_MS)
     return child
   }
 
-  /** Starts a node and waits for nothing. */
+  /** Starts a node without waiting. */
   launch(i: number, ...args: readonly string[]): Child {
     const { name, file } = this.node(i)
     // Always explicit, so that a test does not depend on the machine's core count.
@@ -137,7 +137,7 @@ ${options.tls ? tlsOf(name) : ''}`,
     return this.child(i).stop('SIGKILL')
   }
 
-  /** What a node tells of itself; undefined while it does not answer. */
+  /** Returns a node's `/status`, or undefined if it does not respond. */
   async status(i: number): Promise<NodeStatus | undefined> {
     try {
       const { status, body } = await this.figures(i, '/status')
@@ -147,18 +147,18 @@ ${options.tls ? tlsOf(name) : ''}`,
     }
   }
 
-  /** A page about how a node is, as who holds the cluster's secret may see it. */
+  /** Fetches a monitoring page, authenticated with a monitoring token. */
   figures(i: number, path: string): Promise<PageAnswer> {
     const token = writeGlance(SECRET, Date.now())
     return askPage({ at: this.node(i).http, path, token, tls: this.tls, timeoutMs: 10_000 })
   }
 
-  /** Breaks something on purpose; the nodes need `debug.faults=true`. */
+  /** Injects a fault. Requires `debug.faults=true`. */
   async fault(i: number, name: string, wish: object): Promise<void> {
     await this.post(i, `/debug/faults/${name}`, wish)
   }
 
-  /** What a node's HTTP port answers to a request with a body. */
+  /** Posts JSON to a node's HTTP port and returns the parsed response. */
   async post(i: number, path: string, body: object = {}): Promise<unknown> {
     const answer = await askPage({
       at: this.node(i).http,
@@ -171,15 +171,15 @@ ${options.tls ? tlsOf(name) : ''}`,
     return JSON.parse(answer.body)
   }
 
-  /** The number of the node that leads Chainfire, as the nodes themselves say; waits for one. */
+  /** Waits for a Chainfire leader and returns its node index. */
   async leader(timeoutMs = 30_000): Promise<number> {
     let leader = -1
     await until(
       timeoutMs,
-      () => `no node says that it leads:\n${this.#lastLines()}`,
+      () => `no leader was elected:\n${this.#lastLines()}`,
       async () => {
         const views = await this.#views()
-        // One that was cut off may still believe in an older term.
+        // A partitioned node may still claim leadership in an older term.
         const terms = views.map((view) => (view?.role === 'leader' ? view.term : 0))
         const newest = Math.max(...terms)
         leader = newest === 0 ? -1 : terms.indexOf(newest)
@@ -189,12 +189,12 @@ ${options.tls ? tlsOf(name) : ''}`,
     return leader
   }
 
-  /** Waits until every node that answers has applied what any of them has committed by now. */
+  /** Waits until every node has applied the highest index committed at the time of the call. */
   async caughtUp(timeoutMs = 30_000): Promise<void> {
     let goal = 0
     await until(
       timeoutMs,
-      () => `not all nodes came as far as ${goal}`,
+      () => `not all nodes applied index ${goal}`,
       async () => {
         const views = await this.#views()
         if (goal === 0) goal = Math.max(...views.map((view) => view?.commitIndex ?? 0))
@@ -203,7 +203,7 @@ ${options.tls ? tlsOf(name) : ''}`,
     )
   }
 
-  /** Ends every process and removes the directory. */
+  /** Stops all processes and removes the directory. */
   async stop(): Promise<void> {
     await Promise.all([...this.#children.values()].map((child) => child.stop()))
     rmSync(this.directory, { recursive: true, force: true })
@@ -217,11 +217,11 @@ ${options.tls ? tlsOf(name) : ''}`,
     return (await Promise.all(this.nodes.map((_, i) => this.status(i)))).map(chainfireOf)
   }
 
-  /** The worker shard of a node that carries a group. */
+  /** Returns the shard of a node that hosts a group. */
   async shardOf(i: number, group: string): Promise<number> {
     const shards = (await this.status(i))?.shards ?? []
     const found = shards.find(({ groups }) => groups.some((view) => view.group === group))
-    if (found === undefined) throw new Error(`no shard of node ${i} carries ${group}`)
+    if (found === undefined) throw new Error(`no shard of node ${i} hosts ${group}`)
     return found.shard
   }
 
@@ -230,7 +230,7 @@ ${options.tls ? tlsOf(name) : ''}`,
   }
 }
 
-/** Where `plasma init --tls` wrote, beside the configs of a cluster of tests. */
+/** The output directory of `plasma init --tls`, relative to the cluster's directory. */
 export const CERTIFICATES = 'issued/certs'
 
 async function makeCertificates(directory: string, names: readonly string[]): Promise<void> {
@@ -245,7 +245,7 @@ const tlsOf = (name: string): string => `tls:
   ca: ./${CERTIFICATES}/ca.crt
 `
 
-/** The client's certificate and who signed the servers'. */
+/** Reads the client certificate, its key and the CA certificate. */
 export function clientTls(directory: string): { ca: string; cert: string; key: string } {
   const [ca, cert, key] = ['ca.crt', 'client.crt', 'client.key'].map((name) =>
     readFileSync(join(directory, name), 'utf8'),
@@ -253,7 +253,7 @@ export function clientTls(directory: string): { ca: string; cert: string; key: s
   return { ca, cert, key }
 }
 
-/** Looks again and again until it is so; throws with what was missing. */
+/** Polls until the condition holds. On timeout, throws with the message from `describeFailure`. */
 export async function until(
   timeoutMs: number,
   missing: () => string,
@@ -266,7 +266,6 @@ export async function until(
   }
 }
 
-/** Whether a process runs. */
 export function isAlive(pid: number): boolean {
   try {
     return process.kill(pid, 0)
@@ -287,7 +286,7 @@ export interface GroupView {
   readonly learners: readonly string[]
 }
 
-/** What tests read of `/status`. */
+/** The subset of `/status` that tests use. */
 export interface NodeStatus {
   readonly clusterId: string
   readonly node: string
@@ -299,7 +298,7 @@ export interface NodeStatus {
     readonly fallen: readonly string[]
     readonly groups: readonly GroupView[]
     readonly regions: { readonly peers: number; readonly leaders: number }
-    /** Of threads that let clients in by the policy. */
+    /** Present on shards that authorize client requests. */
     readonly guard?: { readonly policy?: { readonly revision: number } }
   }[]
   readonly links: readonly {

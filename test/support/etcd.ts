@@ -1,4 +1,7 @@
-/** Debian's etcd, as the oracle. Where it is not installed, what needs it is skipped, but never on CI. */
+/**
+ * Runs the system's etcd as a reference. Tests that need it are skipped if it is not installed,
+ * except on CI.
+ */
 
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +12,7 @@ import { freePorts } from './ports.ts'
 export const ETCD = '/usr/bin/etcd'
 export const ETCDCTL = '/usr/bin/etcdctl'
 
-/** The option `skip` of a test that needs these programs. */
+/** Returns the `skip` option for a test that needs these programs. */
 export function unlessInstalled(...programs: readonly string[]): string | false {
   const missing = programs.filter((program) => !existsSync(program))
   if (missing.length === 0 || process.env.CI !== undefined) return false

@@ -1,4 +1,4 @@
-/** A cluster of real processes with FlareDB under load: its regions and stores, looked at and waited for. */
+/** A cluster of real processes with helpers to load FlareDB and to wait for region states. */
 
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -10,9 +10,9 @@ import { FLAREDB } from './program.ts'
 const MIB = 1024 * 1024
 
 export interface FlareClusterOptions {
-  /** Regions split at so many MiB. */
+  /** Region split threshold in MiB. */
   readonly regionMiB: number
-  /** Nodes that may join as stores. */
+  /** Number of additional nodes that can join as stores. */
   readonly stores?: number
 }
 
@@ -25,7 +25,7 @@ export class FlareCluster {
     this.db = connect({ endpoints: nodes.endpoints, timeoutMs: 20_000 })
   }
 
-  /** Once its first namespace is there. */
+  /** Resolves once the default namespace accepts writes. */
   static async start({ regionMiB, stores = 0 }: FlareClusterOptions): Promise<FlareCluster> {
     const sets = ['shards=2', `flare.regionBytes=${regionMiB * MIB}`]
     const cluster = new FlareCluster(await TestCluster.start({ sets, stores }))
@@ -48,7 +48,10 @@ export class FlareCluster {
     return found
   }
 
-  /** Until this is so of all regions; all that they hold is known then, and led. */
+  /**
+   * Waits until the regions cover the key space, all have leaders, and satisfy the condition.
+   * `what` is the timeout message.
+   */
   async regionsAre(
     what: string,
     isSo: (regions: readonly Region[]) => boolean,
@@ -67,7 +70,7 @@ export class FlareCluster {
     return regions
   }
 
-  /** Nothing moves any more, and every store has as many replicas as each other, but for one. */
+  /** Waits until no operator is running and the stores' replica counts differ by at most two. */
   balanced(stores: readonly string[], timeoutMs = 120_000): Promise<readonly Region[]> {
     return this.regionsAre(
       `replicas are not spread over ${stores}`,
@@ -81,15 +84,15 @@ export class FlareCluster {
     )
   }
 
-  /** The number of the node that leads a region. */
+  /** Returns the index of the node that leads a region. */
   async leaderOf(region: bigint): Promise<number> {
-    const [found] = (await this.regionsAre(`nobody leads region ${region}`, () => true)).filter(
+    const [found] = (await this.regionsAre(`region ${region} has no leader`, () => true)).filter(
       ({ id }) => id === region,
     )
     return this.nodes.nodes.findIndex(({ name }) => name === found?.leader)
   }
 
-  /** Rows `prefix/number`, of so many bytes each. */
+  /** Writes `rows` keys named `prefix/number`. */
   async fill(prefix: string, rows: number, valueBytes: number): Promise<void> {
     const value = 'x'.repeat(valueBytes)
     let next = 0
@@ -114,7 +117,10 @@ export class FlareCluster {
     return lines.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0)
   }
 
-  /** Every replica is the same as the others of its region; one that moves cannot say so at once. */
+  /**
+   * Asserts that `flaredb fsck` passes, retrying while replicas are unavailable because they are
+   * moving.
+   */
   async isClean(timeoutMs = 60_000): Promise<void> {
     let told = ''
     await until(
@@ -138,16 +144,16 @@ export class FlareCluster {
     for (let left = ops; left.length > 0; ) {
       const parts = await this.db.namespace().batch(left)
       const failed = parts.filter(({ error }) => error !== undefined)
-      // Too much at once, or a region that splits: puts do no harm twice.
+      // Parts fail on overload or during a split. Puts are idempotent, so retry them.
       left = failed.flatMap((part) => part.ops.map((at) => left[at] as (typeof left)[number]))
       if (left.length > 0) await sleep(AGAIN_MS)
     }
   }
 }
 
-/** The exit code of docs/cli.md. */
+/** Exit code; see docs/cli.md. */
 const UNAVAILABLE = 5
-/** A load of millions of rows takes its time. */
+/** Long enough to load millions of rows. */
 const COMMAND_MS = 1_500_000
 const AGAIN_MS = 50
 const BATCH = 100
@@ -156,7 +162,7 @@ const LANES = 4
 export const replicasOn = (store: string, regions: readonly Region[]): number =>
   regions.filter(({ peers }) => peers.some((peer) => peer.store === store)).length
 
-/** No gap between them, and all are led. */
+/** Whether the regions have no gaps and all have leaders. */
 function isWhole(regions: readonly Region[]): boolean {
   const sorted = regions.toSorted((a, b) => Buffer.compare(a.startKey, b.startKey))
   return (

@@ -1,6 +1,6 @@
 /**
- * Clients that write registers, one writer to each, and read all of them, while a test does things to the cluster.
- * Every answer is checked: nothing acknowledged is ever lost, no read is older than what was known when it began.
+ * A workload of single-writer registers that runs while a test injects faults. It checks that no
+ * acknowledged write is lost and that no read is stale.
  */
 
 import assert from 'node:assert/strict'
@@ -15,31 +15,34 @@ import {
 
 interface Register {
   readonly key: string
-  /** The highest number that was sent. */
+  /** The highest value sent. */
   sent: number
-  /** The highest that is known to be there, or to have been: acknowledged, or read. */
+  /** The highest value acknowledged or read. */
   known: number
-  /** Its last write was never answered and may still arrive: another one could be undone by it. */
+  /**
+   * The last write is undetermined and could overwrite a later one, so the register is not written
+   * again.
+   */
   open: boolean
 }
 
 export interface RegistersOptions {
   readonly endpoints: readonly string[]
-  /** Their names; they should lie all over the keys. */
+  /** The register keys, which should be spread over the key space. */
   readonly keys: readonly string[]
   readonly writers: number
   readonly readers: number
 }
 
 const CALL_MS = 10_000
-/** Between the calls of one client: the machine has other things to do, too. */
+/** Pause between one client's calls, to leave CPU for the nodes. */
 const REST_MS = 5
 
 export class Registers {
   acknowledged = 0
   reads = 0
   open = 0
-  /** Calls that nobody who could do them answered in time. */
+  /** Calls that failed or timed out. */
   readonly failures: string[] = []
   readonly #registers: readonly Register[]
   readonly #clients: FlareClient[] = []
@@ -54,26 +57,26 @@ export class Registers {
     for (let i = 0; i < readers; i++) this.#begin(endpoints, i, (db) => this.#read(db))
   }
 
-  /** Resolves once so many more writes are acknowledged, and reads answered, than now. */
+  /** Waits for `count` more writes and `count` more reads. */
   async more(count: number, timeoutMs = 30_000): Promise<void> {
     const [writes, reads] = [this.acknowledged + count, this.reads + count]
     const deadline = performance.now() + timeoutMs
     while (this.acknowledged < writes || this.reads < reads) {
       if (this.#fault !== undefined) throw this.#fault
       const told = this.failures.slice(-3).join('; ')
-      assert.ok(performance.now() < deadline, `no ${count} calls in ${timeoutMs} ms; ${told}`)
+      assert.ok(performance.now() < deadline, `fewer than ${count} calls completed in ${timeoutMs} ms; ${told}`)
       await sleep(10)
     }
   }
 
-  /** Milliseconds that the slowest call took since this was last asked. */
+  /** Returns the maximum call latency since the previous call of this method. */
   takeLongestMs(): number {
     const longestMs = Math.round(this.#longestMs)
     this.#longestMs = 0
     return longestMs
   }
 
-  /** Begins nothing more; every register is read once more, through this endpoint. Throws what was found. */
+  /** Stops the clients and verifies every register through `endpoint`. Throws on any violation. */
   async stop(endpoint: string): Promise<void> {
     this.#running = false
     await Promise.all(this.#work)
@@ -85,7 +88,7 @@ export class Registers {
   }
 
   #begin(endpoints: readonly string[], at: number, step: (db: FlareClient) => Promise<void>): void {
-    // Each enters through another node first.
+    // Each client starts with a different node.
     const order = endpoints.map((_, i) => endpoints[(i + at) % endpoints.length] as string)
     const client = connect({ endpoints: order, timeoutMs: CALL_MS })
     this.#clients.push(client)
@@ -111,7 +114,7 @@ export class Registers {
 
   async #write(db: FlareClient, writer: number, writers: number): Promise<void> {
     const own = this.#registers.filter(({ open }, i) => i % writers === writer && !open)
-    assert.ok(own.length > 0, 'the last of its writes are all undetermined')
+    assert.ok(own.length > 0, 'all registers of this writer have an undetermined write')
     const register = own[Math.floor(Math.random() * own.length)] as Register
     const number = ++register.sent
     try {
@@ -136,8 +139,8 @@ export class Registers {
     const { key, known } = register
     const row = await db.namespace().get(key)
     const found = row === undefined ? 0 : Number(textOf(row.value))
-    assert.ok(found >= known, `${key} was ${known} before, and is read as ${found}`)
-    assert.ok(found <= register.sent, `${key} is ${found}, which nobody wrote`)
+    assert.ok(found >= known, `stale read of ${key}: got ${found} after ${known}`)
+    assert.ok(found <= register.sent, `${key} is ${found}, which was never written`)
     register.known = Math.max(register.known, found)
   }
 }

@@ -1,4 +1,4 @@
-/** Real processes with `access: iam`, and the way in that one of them writes. */
+/** Starts a cluster of real processes with `access: iam`. */
 
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { PLASMA } from './program.ts'
 
 export interface GuardedCluster {
   readonly cluster: TestCluster
-  /** The file with the bootstrap credential. */
+  /** Path of the bootstrap credential file. */
   readonly credential: string
 }
 
@@ -24,7 +24,10 @@ export async function startGuarded(options: ClusterOptions = {}): Promise<Guarde
   return { cluster, credential: files.find(existsSync) ?? '' }
 }
 
-/** The API key of the first administrator, `root`, once every thread of every node knows what he may. */
+/**
+ * Creates the first administrator, `root`, and returns its API key once every shard has the new
+ * policy.
+ */
 export async function firstAdministrator({ cluster, credential }: GuardedCluster): Promise<string> {
   const token = readFileSync(credential, 'utf8').trim()
   const argv = [PLASMA, 'iam', 'bootstrap', 'root', '--token', token]
@@ -39,7 +42,7 @@ export async function firstAdministrator({ cluster, credential }: GuardedCluster
   return stdout.trim()
 }
 
-/** Of the policy, by thread; the one that took the last change has the newest. */
+/** Returns the policy revision of every shard on every node. */
 async function revisionsOf(cluster: TestCluster): Promise<readonly (number | undefined)[]> {
   const told = await Promise.all(cluster.nodes.map((_, i) => cluster.status(i)))
   return told.flatMap((status) =>

@@ -1,4 +1,4 @@
-/** Puts an entry that cannot be applied into a data directory. */
+/** Injects a Raft entry that cannot be applied into a data directory. */
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

@@ -1,4 +1,7 @@
-/** A client that writes numbered keys at a steady rate to every node in turn, and remembers what was acknowledged. */
+/**
+ * A workload that writes numbered keys at a fixed rate, round-robin over the nodes, and records
+ * acknowledged writes.
+ */
 
 import assert from 'node:assert/strict'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
@@ -16,13 +19,13 @@ export interface LoadOptions {
   readonly perSecond: number
   readonly prefix?: string
   readonly valueBytes?: number
-  /** Numbers wrap at this many keys, which overwrites; by default each key is written once. */
+  /** Number of distinct keys to cycle through. By default each key is written once. */
   readonly keys?: number
 }
 
 const PUT_MS = 5000
 const PAGE = 2000
-/** Puts that may be under way at once: what a dead node holds up must not starve the living. */
+/** Maximum puts in flight, high enough that puts stuck on a dead node do not starve the others. */
 const MAX_OPEN = 3000
 
 export class Load {
@@ -45,25 +48,28 @@ export class Load {
     this.#timer = setInterval(() => this.#begin(), 5)
   }
 
-  /** Resolves once so many more writes are acknowledged than now. */
+  /** Waits for `count` more acknowledged writes. */
   async more(count: number, timeoutMs = 30_000): Promise<void> {
     const goal = this.acknowledged.length + count
     const deadline = performance.now() + timeoutMs
     while (this.acknowledged.length < goal) {
       const last = this.failures.slice(-3).join('; ')
-      assert.ok(performance.now() < deadline, `no ${count} writes in ${timeoutMs} ms; ${last}`)
+      assert.ok(performance.now() < deadline, `fewer than ${count} writes completed in ${timeoutMs} ms; ${last}`)
       await this.#next(deadline - performance.now())
     }
   }
 
-  /** Begins nothing more and waits for what is under way. */
+  /** Stops writing and waits for the puts in flight. */
   async stop(): Promise<void> {
     clearInterval(this.#timer)
     await Promise.all(this.#open)
     for (const { client } of this.#clients) client.close()
   }
 
-  /** Milliseconds from a moment to the first answer to a write begun after it; waits for one. */
+  /**
+   * Waits for the first acknowledged write started after `momentMs`, and returns the milliseconds
+   * from then until it completed.
+   */
   async pauseAfter(momentMs: number): Promise<number> {
     for (;;) {
       const answer = this.acknowledged.find(({ startedMs }) => startedMs >= momentMs)
@@ -72,7 +78,7 @@ export class Load {
     }
   }
 
-  /** Every acknowledged write is there, at each of these nodes, under the revision it was told. */
+  /** Asserts that each of these nodes has every acknowledged write at its acknowledged revision. */
   async verifyAt(...endpoints: readonly string[]): Promise<void> {
     for (const endpoint of endpoints) {
       const client = connect({ endpoints: [endpoint] })
@@ -110,10 +116,10 @@ export class Load {
       once ? found.get(key) !== revision : (found.get(key) ?? 0) < revision,
     )
     const shown = lost.slice(0, 5).map(([key, at]) => `${key}@${at}: ${found.get(key)}`)
-    assert.equal(lost.length, 0, `of ${told.size} acknowledged keys lost: ${shown.join(', ')} …`)
+    assert.equal(lost.length, 0, `lost some of ${told.size} acknowledged keys: ${shown.join(', ')}`)
   }
 
-  /** A write begun after another's answer has a greater revision than it, and none shares one. */
+  /** Asserts that revisions are unique and consistent with real-time order. */
   #verifyOrder(): void {
     const revisions = new Set(this.acknowledged.map(({ revision }) => revision))
     assert.equal(revisions.size, this.acknowledged.length, 'no two writes share a revision')

@@ -1,4 +1,4 @@
-/** Three nodes that take faults, and a client that writes to all of them meanwhile. */
+/** A three-node cluster with fault injection enabled and a running write workload. */
 
 import { TestCluster } from './cluster.ts'
 import { Load } from './load.ts'
@@ -9,7 +9,7 @@ export interface LoadedCluster {
   stop(): Promise<void>
 }
 
-/** Resolves once so many writes are acknowledged. */
+/** Resolves once `writes` writes are acknowledged. */
 export async function startLoadedCluster(writes: number): Promise<LoadedCluster> {
   const cluster = await TestCluster.start({ sets: ['shards=2', 'debug.faults=true'] })
   const load = new Load({ endpoints: cluster.endpoints, perSecond: 200 })

@@ -1,4 +1,4 @@
-/** An HTTP page of a node, plain or in TLS. */
+/** Makes an HTTP or HTTPS request to a node. */
 
 import { request as plain } from 'node:http'
 import { request as secure } from 'node:https'
@@ -11,9 +11,9 @@ export interface PageRequest {
   readonly path: string
   readonly method?: string
   readonly body?: string
-  /** Who asks. */
+  /** Bearer token. */
   readonly token?: string
-  /** Plain text without. */
+  /** Undefined for plain HTTP. */
   readonly tls?: ClientTls | undefined
   readonly timeoutMs?: number
 }

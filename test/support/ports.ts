@@ -1,6 +1,6 @@
 /**
- * Ports for servers that must know them beforehand, and keep them when they start again: free now over
- * TCP and UDP, handed out once, and below those from which systems give outgoing connections theirs.
+ * Allocates fixed ports for servers that must keep them across restarts. Each port is free for TCP
+ * and UDP, is returned only once, and is below the ephemeral range.
  */
 
 import { randomInt } from 'node:crypto'
@@ -12,7 +12,10 @@ const HOST = '127.0.0.1'
 const LOWEST = 15_000
 const HIGHEST = 32_000
 const given = new Set<number>()
-/** Files that run beside each other take every third port: a node that is down keeps its own. */
+/**
+ * Concurrent test files use disjoint sets of ports, so that no test takes the port of another's
+ * stopped node.
+ */
 const LANES = 3
 const LANE = Number(process.env.PLASMA_TEST_LANE ?? 0)
 

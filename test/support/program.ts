@@ -1,12 +1,12 @@
 /**
- * What tests start as users do. `npm test` has them start the built program, as a package brings it; a file of tests by
- * itself starts the sources.
+ * Paths of the executables under test. `npm test` uses the built package; a test file run directly
+ * uses the sources.
  */
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** Names the directory of a package. */
+/** Environment variable: the directory of the built package. */
 export const BUILT = 'PLASMA_BUILT'
 
 /** Environment variable: `shards` for the nodes of tests that do not set it. The default is 0. */
@@ -19,7 +19,10 @@ const PACKAGE = process.env[BUILT] ?? join(import.meta.dirname, '../..')
 export const PLASMA: string = join(PACKAGE, 'bin/plasma.js')
 export const FLAREDB: string = join(PACKAGE, 'bin/flaredb.js')
 
-/** Returns the `shards` setting for a test that does not choose one, and tells the runner so. */
+/**
+ * Returns the `shards` setting for a test that does not choose one, and records that the default
+ * was used.
+ */
 export function defaultShards(): string {
   const marker = process.env[DEFAULT_SHARDS_MARKER]
   if (marker !== undefined) writeFileSync(marker, '')

@@ -1,4 +1,4 @@
-/** Debian's strace on running nodes: when each thread asked for its data to be on disk, and when it was. */
+/** Records the fsync calls of a running process with strace. */
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -9,18 +9,18 @@ import { Child } from './child.ts'
 const STRACE = '/usr/bin/strace'
 const SYNCED = /^\w*sync\w*\(/
 
-/** One call, in milliseconds of the wall clock. */
+/** Start and end of one call, in wall-clock milliseconds. */
 export interface SyncCall {
   readonly beganMs: number
   readonly endedMs: number
 }
 
-/** The option `skip` of a test that needs strace; on CI it must work. */
+/** Returns the `skip` option for a test that needs strace. Never skips on CI. */
 export function unlessTraceable(): string | false {
   if (process.env.CI === 'true') return false
   const { error, status, stderr } = spawnSync(STRACE, ['-o', '/dev/null', '-e', 'fsync', 'true'])
   if (error !== undefined) return 'needs strace (Debian: apt-get install strace)'
-  return status === 0 ? false : `strace may not trace here: ${String(stderr).split('\n')[0]}`
+  return status === 0 ? false : `strace cannot trace here: ${String(stderr).split('\n')[0]}`
 }
 
 export class Strace {
@@ -48,13 +48,13 @@ export class Strace {
     return strace
   }
 
-  /** Lets the process go; what it called meanwhile, in order of time. */
+  /** Detaches and returns the recorded calls, sorted by start time. */
   async detach(): Promise<SyncCall[]> {
     const text = await this.#stop()
     return callsIn(text).sort((a, b) => a.beganMs - b.beganMs)
   }
 
-  /** Leaves nothing behind but what it wrote. */
+  /** Stops strace, removes its files and returns the trace. */
   async #stop(): Promise<string> {
     await this.#child.stop('SIGINT')
     const text = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : ''
@@ -63,7 +63,10 @@ export class Strace {
   }
 }
 
-/** `PID 1700000000.123456 fdatasync(31) = 0 <0.000100>`, or in two halves when threads interleave. */
+/**
+ * Parses lines like `PID 1700000000.123456 fdatasync(31) = 0 <0.000100>`, which strace splits in
+ * two when threads interleave.
+ */
 function callsIn(text: string): SyncCall[] {
   const begun = new Map<string, number>()
   const calls: SyncCall[] = []

@@ -1,4 +1,4 @@
-/** What Linux tells of a process's threads. */
+/** Reads per-thread CPU time from /proc. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 
@@ -6,7 +6,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 export function workerTicks(pid: number): number[] {
   const tasks = readdirSync(`/proc/${pid}/task`).sort((a, b) => Number(a) - Number(b))
   return tasks.flatMap((task) => {
-    // The name in brackets may hold spaces; user and system time are the 12th and 13th field after it.
+    // The parenthesized name may contain spaces. User and system time are the 12th and 13th fields
+    // after it.
     const stat = readFileSync(`/proc/${pid}/task/${task}/stat`, 'utf8')
     if (!stat.includes('(WorkerThread)')) return []
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')

@@ -1,6 +1,6 @@
 /**
- * Clients of a namespace that changes its mode, on a cluster of real processes. They call as the mode wants that they believe
- * in, believe the other one once they are refused by name, and write down what they were told for the simulator's checker.
+ * Clients of a namespace that changes mode on a real cluster. Each switches API when it gets a
+ * `NamespaceMode` error, and records its history for the simulator's checker.
  */
 
 import assert from 'node:assert/strict'
@@ -16,11 +16,11 @@ import {
   Undetermined,
 } from '../../src/client/flaredb/index.ts'
 
-/** An eventual write that is not answered for so long is sent again: then it may be there twice. */
+/** An eventual write is resent after this long, so a slower one may have been applied twice. */
 const ONCE_US = 700_000
 const REST_MS = 5
 const CALL_MS = 20_000
-/** A number of a call that reads. */
+/** A call number that selects a read. */
 const READ = 0
 
 export class TurningClients {
@@ -31,19 +31,19 @@ export class TurningClients {
   readonly #answered = { strong: 0, eventual: 0 }
   #running = true
 
-  /** One to each endpoint. */
+  /** Starts one client per endpoint. */
   constructor(namespace: string, endpoints: readonly string[], keys: number) {
     this.#namespace = namespace
     this.#keys = Array.from({ length: keys }, (_, i) => `key${i}`)
     this.#work = endpoints.map((endpoint, i) => this.#live(endpoint, `c${i}`))
   }
 
-  /** Resolves once so many more calls of this mode were answered than now. */
+  /** Waits for `count` more successful calls in this mode. */
   async more(mode: ModeName, count: number, timeoutMs = 60_000): Promise<void> {
     const goal = this.#answered[mode] + count
     const deadline = performance.now() + timeoutMs
     while (this.#answered[mode] < goal) {
-      assert.ok(performance.now() < deadline, `no ${count} ${mode} calls in ${timeoutMs} ms`)
+      assert.ok(performance.now() < deadline, `fewer than ${count} ${mode} calls completed in ${timeoutMs} ms`)
       await sleep(20)
     }
   }
@@ -62,7 +62,7 @@ export class TurningClients {
       if (await client.call(key, n)) this.#answered[mode]++
       await sleep(REST_MS)
     }
-    // Each sees all that was acknowledged, in the end.
+    // The final reads must observe every acknowledged write.
     for (const key of this.#keys) while (!(await client.call(key, READ))) await sleep(REST_MS)
     db.close()
   }
@@ -83,7 +83,7 @@ class TurningClient {
     this.#calls = calls
   }
 
-  /** Whether it was answered. */
+  /** Returns whether the call succeeded. */
   async call(key: string, n: number): Promise<boolean> {
     try {
       if (n % 3 === 0) await this.read(key)
@@ -104,7 +104,9 @@ class TurningClient {
     this.#calls.push({ type: 'read', row: seen, ...begun, returnUs: nowUs() })
   }
 
-  /** A put or a delete; in a strong phase every other one expects the version that was seen last. */
+  /**
+   * Puts or deletes. In strong mode, every second write is conditional on the last version seen.
+   */
   async #write(key: string, n: number): Promise<void> {
     const value = n % 5 === 0 ? undefined : `${this.#name}.${n}`
     const expect = this.mode === 'strong' && n % 2 === 0 ? (this.#known.get(key) ?? 0n) : undefined

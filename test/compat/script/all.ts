@@ -1,4 +1,4 @@
-/** The whole script, in the order in which one store goes through it. */
+/** The sections of the script, which run in order on one store. */
 
 import type { Step } from '../steps.ts'
 import { compactionScript } from './compaction.ts'
@@ -11,7 +11,7 @@ import { watchScript } from './watch.ts'
 
 export interface Section {
   readonly name: string
-  /** The steps, for a store that stands at this revision. */
+  /** Builds the steps for a store at this revision. */
   steps(revision: number): readonly Step[]
 }
 

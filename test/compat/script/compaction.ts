@@ -1,4 +1,4 @@
-/** Compaction, and what it leaves readable. Knows the revision it starts at. */
+/** Compaction, and the reads and watches that remain possible after it. */
 
 import { call, ctl, type Step, send, stream, until, watching } from '../steps.ts'
 

@@ -1,4 +1,4 @@
-/** Leases: grant, attach, renew, look, revoke, expire. */
+/** Leases: grant, attach, renew, inspect, revoke and expire. */
 
 import { call, ctl, grant, pause, perform, type Step, send, stream, until } from '../steps.ts'
 

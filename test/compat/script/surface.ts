@@ -1,4 +1,4 @@
-/** What else of the surface a client asks for: health, status, members, alarms, what is not there. */
+/** The remaining APIs that clients use: health, authentication and alarms. */
 
 import { call, ctl, type Step } from '../steps.ts'
 

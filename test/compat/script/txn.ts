@@ -1,4 +1,4 @@
-/** Transactions: compares, branches, nesting, and what must leave the store alone. */
+/** Transactions: compares, branches, nesting and read-only cases. */
 
 import { call, ctl, type Step } from '../steps.ts'
 

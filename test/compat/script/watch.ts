@@ -1,11 +1,11 @@
-/** Watches: from history through etcdctl, live as streams. */
+/** Watches: historical ones through etcdctl, live ones as raw streams. */
 
 import { call, ctl, pause, perform, type Step, send, stream, until, watching } from '../steps.ts'
 
 const create = (request: object) => send({ create_request: request })
 const put = (key: string, value: string) => perform(call('KV/Put', { key, value }))
 
-/** Knows the revision it starts at: `start`. */
+/** `start` is the store's current revision. */
 export function watchScript(start: number): readonly Step[] {
   const from = start + 1
   return [
