@@ -80,7 +80,10 @@ class Overwriter {
     const { keys, valueBytes } = this.#options
     const key = String(number % keys).padStart(KEY_BYTES, '0')
     const offset = number % valueBytes
-    const { revision } = await this.#client.kv.put(key, this.#noise.subarray(offset, offset + valueBytes))
+    const { revision } = await this.#client.kv.put(
+      key,
+      this.#noise.subarray(offset, offset + valueBytes),
+    )
     this.#revision = Math.max(this.#revision, revision)
     this.#writtenBytes += KEY_BYTES + valueBytes
     const { totalBytes, samples } = this.#options
@@ -110,7 +113,10 @@ function bytesIn(directory: string): number {
 }
 
 /** Runs the workload on three nodes with default limits. */
-export async function measureDisk(contender: BenchCluster, mebibytes: number): Promise<CurvePoint[]> {
+export async function measureDisk(
+  contender: BenchCluster,
+  mebibytes: number,
+): Promise<CurvePoint[]> {
   const [leader] = await leaderFirst(contender)
   return diskCurve({
     endpoint: leader?.endpoint ?? '',

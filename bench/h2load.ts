@@ -31,7 +31,6 @@ export interface LoadResult {
 
 const MILLISECONDS: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1000 }
 
-
 export async function runLoad(load: Load): Promise<LoadResult> {
   const directory = mkdtempSync(join(tmpdir(), 'plasma-bench-'))
   const body = join(directory, 'request')
@@ -64,7 +63,8 @@ function p99Of(log: string): number {
 function parse(output: string): Omit<LoadResult, 'p99Ms'> {
   const find = (pattern: RegExp): RegExpExecArray => {
     const found = pattern.exec(output)
-    if (found === null) throw new Error(`the output of h2load does not match ${pattern}:\n${output}`)
+    if (found === null)
+      throw new Error(`the output of h2load does not match ${pattern}:\n${output}`)
     return found
   }
   const [, seconds, secondsUnit, perSecond] = find(/finished in ([\d.]+)(us|ms|s), ([\d.]+) req\/s/)

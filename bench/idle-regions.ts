@@ -5,7 +5,7 @@
 
 import { connect, type FlareClient } from '../src/client/flare/index.ts'
 import { startPlasma } from './clusters.ts'
-import { withRetries, regionsOf, until } from './flaredb/namespaces.ts'
+import { regionsOf, until, withRetries } from './flaredb/namespaces.ts'
 import { keyAt } from './load/loads.ts'
 import { cpuSeconds, memoryOf, sleep } from './processes.ts'
 import { columns } from './report.ts'

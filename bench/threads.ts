@@ -83,7 +83,8 @@ function microsOf(
 ): ThreadsRow['micros'] {
   const spent = after.map(({ id, name, seconds }) => ({
     name,
-    micros: (1e6 * (seconds - (before.find((thread) => thread.id === id)?.seconds ?? 0))) / operations,
+    micros:
+      (1e6 * (seconds - (before.find((thread) => thread.id === id)?.seconds ?? 0))) / operations,
   }))
   const of = (name: string): number[] =>
     spent.filter((thread) => thread.name === name).map(({ micros }) => micros)
@@ -95,14 +96,7 @@ function microsOf(
 }
 
 const HEAD = [
-  ...[
-    'cores',
-    'workers',
-    'operation',
-    'ops/s',
-    'main thread µs',
-    'busiest worker µs',
-  ],
+  ...['cores', 'workers', 'operation', 'ops/s', 'main thread µs', 'busiest worker µs'],
   ...['all workers µs', 'V8 and libuv µs', 'projected ops/s, one core per thread'],
 ]
 

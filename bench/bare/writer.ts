@@ -105,7 +105,11 @@ class Replicator {
   frame(from: NodeName, frame: Bytes): void {
     const number = new DataView(frame.buffer, frame.byteOffset).getUint32(1)
     if (frame[0] === ACK) this.#onAck(number)
-    else this.#writer.put({ block: frame, onDurable: () => this.#send(from, allocateFrame(ACK, number, 0)) })
+    else
+      this.#writer.put({
+        block: frame,
+        onDurable: () => this.#send(from, allocateFrame(ACK, number, 0)),
+      })
   }
 
   #begin(): void {

@@ -91,7 +91,13 @@ async function drive(context: Target, plan: RowPlan): Promise<LoadOutcome> {
   const connectionSpec = { endpoint: target.endpoint, connections, streams }
   const complete = { succeeded: requests, dataBytes: 0 }
   if (operation === 'watch') {
-    const job = { ...connectionSpec, kind: 'watch', key: KEY, value, watchers: plan.watchers } as const
+    const job = {
+      ...connectionSpec,
+      kind: 'watch',
+      key: KEY,
+      value,
+      watchers: plan.watchers,
+    } as const
     return {
       ...(await loads.streaming.run({ ...job, puts: requests, inFlight: PUTS_IN_FLIGHT })),
       ...complete,
@@ -129,7 +135,12 @@ const CALLS = {
   'lease grant': () => ['Lease/LeaseGrant', grantFrame(LEASE_SECONDS)],
 } as const satisfies Record<string, (value: string) => readonly [string, Buffer]>
 
-function validate(plan: RowPlan, outcome: LoadOutcome, before: StoreState, after: StoreState): string {
+function validate(
+  plan: RowPlan,
+  outcome: LoadOutcome,
+  before: StoreState,
+  after: StoreState,
+): string {
   const { operation, requests } = plan
   if (outcome.succeeded !== requests) {
     return `${requests - outcome.succeeded} of ${requests} requests failed`
@@ -137,7 +148,8 @@ function validate(plan: RowPlan, outcome: LoadOutcome, before: StoreState, after
   const grown = after.revision - before.revision
   const granted = after.leases - before.leases
   const writes = operation === 'put' || operation === 'txn put' || operation === 'watch'
-  if (grown !== (writes ? requests : 0)) return `${requests} × ${operation} created ${grown} revisions`
+  if (grown !== (writes ? requests : 0))
+    return `${requests} × ${operation} created ${grown} revisions`
   if (operation === 'lease grant') {
     return granted === requests ? '' : `${requests} grants created ${granted} leases`
   }

@@ -68,7 +68,10 @@ export function goalsOf({ rounds }: Measured): readonly GoalResult[] {
       const of = (system: string): number | undefined =>
         rows.find(
           (row) =>
-            row.who === system && row.part === goal.part && row.name === goal.row && row.void === '',
+            row.who === system &&
+            row.part === goal.part &&
+            row.name === goal.row &&
+            row.void === '',
         )?.[goal.figure]
       const [etcd, plasma] = [of('etcd'), of('plasma')]
       return etcd === undefined || plasma === undefined ? [] : [{ etcd, plasma }]

@@ -6,7 +6,7 @@
 import { type BenchCluster, leaderFirst, type Member, startEtcd, startPlasma } from '../clusters.ts'
 import { Loads } from '../load/load-process.ts'
 import { countSyncs } from '../processes.ts'
-import { measureRow, type Target, type Row } from './measure.ts'
+import { measureRow, type Row, type Target } from './measure.ts'
 import { type Part, plansOf, type RowPlan, warmUpOf } from './plan.ts'
 
 export interface ChainfireOptions {

@@ -5,8 +5,8 @@ import { type BenchCluster, leaderFirst, type Member, readBack as readKey } from
 import type { LoadProcess } from '../load/load-process.ts'
 import { keyAt, keyOf, valueText } from '../load/loads.ts'
 import { decimal } from '../load/template.ts'
-import { measureRow, type Row, type Target, emptyRow } from './measure.ts'
-import { prepare, verifyContents, verifyConverged, regionsOf, type Written } from './namespaces.ts'
+import { emptyRow, measureRow, type Row, type Target } from './measure.ts'
+import { prepare, regionsOf, verifyContents, verifyConverged, type Written } from './namespaces.ts'
 import {
   BATCH,
   CHAINFIRE_PUT,

@@ -90,7 +90,11 @@ export async function regionsOf(flare: FlareClient, name: string) {
  * Checks that the namespace holds the values written last. Returns the discrepancy, or an empty
  * string.
  */
-export function verifyContents(flare: FlareClient, name: string, written: Written): Promise<string> {
+export function verifyContents(
+  flare: FlareClient,
+  name: string,
+  written: Written,
+): Promise<string> {
   return compare(flare.namespace(name).scan({ limit: READ_PAGE }), written)
 }
 
@@ -170,7 +174,8 @@ export async function until(
 ): Promise<void> {
   const endMs = performance.now() + timeoutMs
   while (!(await check())) {
-    if (performance.now() > endMs) throw new Error(`timed out after ${timeoutMs / 1000} s waiting until ${what}`)
+    if (performance.now() > endMs)
+      throw new Error(`timed out after ${timeoutMs / 1000} s waiting until ${what}`)
     await sleep(POLL_MS)
   }
 }

@@ -7,7 +7,7 @@ import { LoadProcess } from '../load/load-process.ts'
 import { VALUE_BYTES } from '../load/loads.ts'
 import { hasRedis, Redis } from '../redis.ts'
 import { FlareBench, revisionTarget } from './flare-rows.ts'
-import { measureRow, type Row, emptyRow } from './measure.ts'
+import { emptyRow, measureRow, type Row } from './measure.ts'
 import {
   BARE_BLOCKS,
   BARE_SCAN_ROWS,
@@ -173,7 +173,10 @@ async function plasmaRows(
   })
 }
 
-async function withCluster<T>(contender: BenchCluster, run: (at: BenchCluster) => Promise<T>): Promise<T> {
+async function withCluster<T>(
+  contender: BenchCluster,
+  run: (at: BenchCluster) => Promise<T>,
+): Promise<T> {
   try {
     return await run(contender)
   } finally {

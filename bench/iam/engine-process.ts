@@ -4,7 +4,7 @@
  */
 
 import { ENGINES, type Engine, type EngineName } from './engines.ts'
-import { policyOf, type Sample, generateRequests, type Size } from './tenants.ts'
+import { generateRequests, policyOf, type Sample, type Size } from './tenants.ts'
 
 export interface EngineJob extends Size {
   readonly engine: EngineName
@@ -85,7 +85,8 @@ function timeEach(decide: Engine, perSecond: number): Pick<EngineResult, 'p50Us'
     latencies[i] = performance.now() - start
   }
   latencies.sort()
-  const at = (share: number): number => (latencies[Math.floor(share * (count - 1))] as number) * 1000
+  const at = (share: number): number =>
+    (latencies[Math.floor(share * (count - 1))] as number) * 1000
   return { p50Us: at(0.5), p99Us: at(0.99) }
 }
 

@@ -27,7 +27,10 @@ function cedar(policy: Policy, requests: readonly Asked[]): Engine {
   const translated = new CedarPolicy(policy)
   const read = preparsePolicySet(preparsedPolicySetId, { staticPolicies: translated.texts })
   if (read.type === 'failure') throw new Error(JSON.stringify(read.errors))
-  const calls = requests.map((request) => ({ ...translated.request(request), preparsedPolicySetId }))
+  const calls = requests.map((request) => ({
+    ...translated.request(request),
+    preparsedPolicySetId,
+  }))
   return (i) => {
     const result = statefulIsAuthorized(calls[i] as (typeof calls)[number])
     if (result.type === 'failure') throw new Error(JSON.stringify(result.errors))

@@ -97,7 +97,13 @@ interface Workload {
 async function measure(load: LoadProcess, token: string, workload: Workload): Promise<GrpcRow> {
   const { name, server, calls, size = 0, perSecond } = workload
   const judged = server.isBare !== true
-  const spec: AuthorizationSpec = { kind: 'authorize', verified: judged, tenants: TENANTS, size, token }
+  const spec: AuthorizationSpec = {
+    kind: 'authorize',
+    verified: judged,
+    tenants: TENANTS,
+    size,
+    token,
+  }
   const cpuBefore = cpuSeconds(server.pid)
   const result = await load.run({
     endpoints: [server.endpoint],

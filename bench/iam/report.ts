@@ -2,7 +2,7 @@
 
 import { columns } from '../report.ts'
 import { AUDITED_ALLOWS, type GrpcRow } from './over-grpc.ts'
-import { type EngineRow, type IamResults, CPU_LIMIT_SECONDS } from './run.ts'
+import { CPU_LIMIT_SECONDS, type EngineRow, type IamResults } from './run.ts'
 
 export const isValid = ({ engines, grpc }: IamResults): boolean =>
   engines.every(({ result }) => (result?.wrong ?? 0) === 0) &&
@@ -64,7 +64,8 @@ function goals({ engines, grpc }: IamResults): string[][] {
   const large = plain('plasma').at(-1)?.result
   const cedar = plain('cedar').at(-1)
   const comparable = plain('plasma').find(({ bindings }) => bindings === cedar?.bindings)?.result
-  const ratio = (comparable?.perSecond ?? 0) / (cedar?.result?.perSecond ?? Number.POSITIVE_INFINITY)
+  const ratio =
+    (comparable?.perSecond ?? 0) / (cedar?.result?.perSecond ?? Number.POSITIVE_INFINITY)
   const [, paced, , batch] = grpc
   const bytes = Math.max(
     ...engines.map(({ engine, result }) => (engine === 'plasma' ? (result?.bytes ?? 0) : 0)),

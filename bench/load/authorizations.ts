@@ -9,7 +9,7 @@ import {
   BatchAuthorizeRequest,
   BatchAuthorizeResponse,
 } from '../../src/wire/proto/iam/v1/iam.ts'
-import { type Sample, generateRequests } from '../iam/tenants.ts'
+import { generateRequests, type Sample } from '../iam/tenants.ts'
 import { headerBlock } from './http2-client.ts'
 import type { Load } from './loads.ts'
 import { Template } from './template.ts'
@@ -51,7 +51,8 @@ export function authorizations({ verified, tenants, size, token }: Authorization
         size === 0
           ? [AuthorizeResponse.decode(body)]
           : BatchAuthorizeResponse.decode(body).responses
-      if (responses.length !== samples.length) return `unexpected batch of ${responses.length} responses`
+      if (responses.length !== samples.length)
+        return `unexpected batch of ${responses.length} responses`
       const wrong = responses.findIndex(({ allowed }, i) => allowed !== samples[i]?.allowed)
       return wrong < 0 ? undefined : `wrong decision for ${JSON.stringify(samples[wrong])}`
     },

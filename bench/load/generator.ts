@@ -124,7 +124,9 @@ async function perform(job: Job): Promise<JobResult> {
   const finished = Promise.withResolvers<void>()
   const endpointOf = (i: number): string => job.endpoints[i % job.endpoints.length] as string
   const clients = await Promise.all(
-    Array.from({ length: job.connections }, (_, i) => Http2Client.open(endpointOf(i), finished.reject)),
+    Array.from({ length: job.connections }, (_, i) =>
+      Http2Client.open(endpointOf(i), finished.reject),
+    ),
   )
   const run = new Run(job, finished.resolve)
   const cpuBefore = process.cpuUsage()

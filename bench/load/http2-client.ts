@@ -103,7 +103,12 @@ export class Http2Client {
    * Makes a unary call. `head` comes from `headerBlock`. `body` is a prefixed gRPC message and must
    * not change until it is sent.
    */
-  call(head: Buffer, body: Buffer, wantsBody: boolean, done: (response: GrpcResponse) => void): void {
+  call(
+    head: Buffer,
+    body: Buffer,
+    wantsBody: boolean,
+    done: (response: GrpcResponse) => void,
+  ): void {
     const stream = this.#open(head, { done, wantsBody })
     this.#put({ stream, frame: body, last: true, from: 0 })
   }
@@ -170,7 +175,8 @@ export class Http2Client {
 
   #flush(): void {
     // Reuse the buffer: allocation would dominate the cost of large values.
-    const isFree = this.#socket.writableLength === 0 && this.#unsentBytes <= this.#writeBuffer.length
+    const isFree =
+      this.#socket.writableLength === 0 && this.#unsentBytes <= this.#writeBuffer.length
     if (!isFree) this.#writeBuffer = Buffer.allocUnsafe(this.#unsentBytes)
     const bytes = this.#writeBuffer.subarray(0, this.#unsentBytes)
     let offset = 0
@@ -265,7 +271,11 @@ export class Http2Client {
 }
 
 /** Delivers all complete messages and buffers the remainder. */
-function deliverMessages(stream: Stream, onMessage: (message: Buffer) => void, payload: Buffer): void {
+function deliverMessages(
+  stream: Stream,
+  onMessage: (message: Buffer) => void,
+  payload: Buffer,
+): void {
   const [rest] = stream.parts
   const bytes = rest === undefined ? payload : Buffer.concat([rest, payload])
   let offset = 0

@@ -20,7 +20,11 @@ export class Template {
     this.#frame.writeUInt32BE(message.length, 1)
     this.#frame.set(message, 5)
     const holes: number[] = []
-    for (let offset = this.#frame.indexOf(HOLE); offset >= 0; offset = this.#frame.indexOf(HOLE, offset + DIGITS)) {
+    for (
+      let offset = this.#frame.indexOf(HOLE);
+      offset >= 0;
+      offset = this.#frame.indexOf(HOLE, offset + DIGITS)
+    ) {
       holes.push(offset)
     }
     this.#holes = holes

@@ -9,7 +9,7 @@ import { connect } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
 import { Child, type Finished, finish } from '../support/child.ts'
 import { isAlive, until } from '../support/cluster.ts'
-import { askPage } from '../support/page.ts'
+import { fetchPage } from '../support/page.ts'
 import { freePorts } from '../support/ports.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -92,7 +92,7 @@ describe('the packed package', () => {
       '/dashboard/style.css',
       '/dashboard/uplot.js',
     ]) {
-      const { status: code, body } = await askPage({ at: ready.http, path })
+      const { status: code, body } = await fetchPage({ at: ready.http, path })
       assert.equal(code, 200, `${path}: ${body}`)
     }
   })

@@ -32,7 +32,7 @@ describe('an actor that throws under load is restarted', () => {
         await until(
           20_000,
           () => `${kind} on node ${node} was not restarted`,
-          async () => (await fallen(cluster, node)).length === 0,
+          async () => (await stoppedActors(cluster, node)).length === 0,
         )
         await load.more(50)
       }
@@ -43,12 +43,15 @@ describe('an actor that throws under load is restarted', () => {
   it('and no acknowledged write is lost', async () => {
     await load.stop()
     await load.verifyAt(...cluster.endpoints)
-    assert.deepEqual((await Promise.all([0, 1, 2].map((node) => fallen(cluster, node)))).flat(), [])
+    assert.deepEqual(
+      (await Promise.all([0, 1, 2].map((node) => stoppedActors(cluster, node)))).flat(),
+      [],
+    )
   })
 })
 
 /** Returns the actors of a node that are not running. */
-async function fallen(cluster: TestCluster, node: number): Promise<readonly string[]> {
+async function stoppedActors(cluster: TestCluster, node: number): Promise<readonly string[]> {
   const status = await cluster.status(node)
   return status?.shards.flatMap(({ fallen: some }) => some) ?? ['the node does not respond']
 }

@@ -42,19 +42,19 @@ describe('a node with a corrupt store', () => {
     it(`reports corruption in record ${at + 1} of ${KEYS}`, async () => {
       copy(join(cluster.directory, 'as-tables'), cluster.node(0).data)
       flip(files(cluster, '.ldb'), values[at] as Buffer)
-      assert.match(await lastWord(cluster), /corrupt record under gchainfire\S+.*--rejoin/)
+      assert.match(await fatalError(cluster), /corrupt record under gchainfire\S+.*--rejoin/)
     })
   }
 
   it('reports a damaged record in the write-ahead log', async () => {
     copy(join(cluster.directory, 'as-written'), cluster.node(0).data)
     flip(files(cluster, '.log'), values[KEYS / 2] as Buffer)
-    assert.match(await lastWord(cluster), /\d+\.log has a damaged record.*--rejoin/)
+    assert.match(await fatalError(cluster), /\d+\.log has a damaged record.*--rejoin/)
   })
 })
 
 /** Starts the node and returns its only fatal error line. */
-async function lastWord(cluster: TestCluster): Promise<string> {
+async function fatalError(cluster: TestCluster): Promise<string> {
   const child = cluster.launch(0)
   const { code } = await child.exit
   assert.notEqual(code, 0)

@@ -12,9 +12,9 @@ const TOTAL = 128 * MIB
  * Peak limit; LevelDB compactions temporarily duplicate rows. Without compaction, the log and the
  * versions would take 128 MiB each.
  */
-const MOST = 96 * MIB
+const MAX_PEAK_BYTES = 96 * MIB
 /** Limit between LevelDB compactions: two write buffers of 16 MiB plus the live data. */
-const LEAST = 48 * MIB
+const MAX_TROUGH_BYTES = 48 * MIB
 
 describe('disk use under overwrites with compaction', () => {
   let cluster: TestCluster
@@ -38,7 +38,7 @@ describe('disk use under overwrites with compaction', () => {
     assert.equal(points.length, SAMPLES)
     const most = points.map(({ diskBytes }) => Math.max(...diskBytes))
     const shown = `MiB on disk per sample: ${most.map((bytes) => Math.round(bytes / MIB)).join(' ')}`
-    assert.ok(Math.max(...most) < MOST, shown)
-    assert.ok(Math.min(...most.slice(SAMPLES / 2)) < LEAST, shown)
+    assert.ok(Math.max(...most) < MAX_PEAK_BYTES, shown)
+    assert.ok(Math.min(...most.slice(SAMPLES / 2)) < MAX_TROUGH_BYTES, shown)
   })
 })

@@ -38,11 +38,11 @@ const skip = !existsSync('/dev/full') && 'needs /dev/full'
 
 describe('nodes in a failing environment', { skip }, () => {
   let cluster: TestCluster
-  let founder: Child
+  let member: Child
   let store: Child
   let client: PlasmaClient
   const page = (i: number, path: string) =>
-    cluster.figures(i, path).catch(() => ({ status: 0, body: '' }))
+    cluster.monitoringPage(i, path).catch(() => ({ status: 0, body: '' }))
   const becomes = (i: number, path: string, status: number) =>
     until(
       WAIT_MS,
@@ -57,7 +57,7 @@ describe('nodes in a failing environment', { skip }, () => {
       block(data, 'members.json', 'peers.json')
     }
     block(cluster.node(1).data, 'ready.json')
-    founder = launch(
+    member = launch(
       cluster.node(0).file,
       `umask 0; ulimit -n ${OPEN_FILES}; exec >/dev/full 2>&1`,
       ['debug.faults=true', 'shards=2'],
@@ -73,7 +73,7 @@ describe('nodes in a failing environment', { skip }, () => {
   })
   after(async () => {
     client?.close()
-    await Promise.all([founder?.stop(), store?.stop()])
+    await Promise.all([member?.stop(), store?.stop()])
     await cluster.stop()
   })
 
@@ -167,7 +167,7 @@ describe('nodes in a failing environment', { skip }, () => {
 
   it('E6 keep every file private, whatever the umask', async () => {
     assert.deepEqual(await store.stop(), { code: 0, signal: null })
-    assert.deepEqual(await founder.stop(), { code: 0, signal: null })
+    assert.deepEqual(await member.stop(), { code: 0, signal: null })
     for (const { data } of cluster.nodes) {
       const names = ['.', ...readdirSync(data, { recursive: true, encoding: 'utf8' })]
       const open = names.filter((name) => (statSync(join(data, name)).mode & 0o077) !== 0)

@@ -11,7 +11,7 @@ import { finish } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { PLASMA } from '../support/program.ts'
 
-const PATIENCE_MS = 30_000
+const TIMEOUT_MS = 30_000
 
 describe('a node that cannot start prints a one-line error', () => {
   let cluster: TestCluster
@@ -28,12 +28,12 @@ describe('a node that cannot start prints a one-line error', () => {
   after(() => cluster?.stop())
 
   const start = (...sets: readonly string[]): Promise<string> =>
-    refusal(cluster.node(0).file, ...sets)
+    startupError(cluster.node(0).file, ...sets)
 
   it('for an unknown key, with its line and a suggestion', async () => {
     const file = join(cluster.directory, 'wrong.yml')
     writeFileSync(file, config.replace('node: n1', 'node: n1\nshard: 2'))
-    assert.match(await refusal(file), /wrong\.yml:3.*shard.*did you mean shards\?/)
+    assert.match(await startupError(file), /wrong\.yml:3.*shard.*did you mean shards\?/)
   })
 
   it('for invalid YAML, with its line', async () => {
@@ -42,7 +42,7 @@ describe('a node that cannot start prints a one-line error', () => {
     const line = config.slice(0, config.indexOf('client: {')).split('\n').length
     // The parser may report the following line.
     assert.match(
-      await refusal(file),
+      await startupError(file),
       new RegExp(`broken\\.yml:(${line}|${line + 1}): not valid YAML`),
     )
   })
@@ -126,9 +126,9 @@ describe('a node that cannot start prints a one-line error', () => {
 })
 
 /** Starts a node that must fail, and returns its only error line. */
-async function refusal(file: string, ...sets: readonly string[]): Promise<string> {
+async function startupError(file: string, ...sets: readonly string[]): Promise<string> {
   const args = [PLASMA, 'node', '-c', file, ...sets.flatMap((set) => ['--set', set])]
-  const { code, stdout, stderr } = await finish(process.execPath, args, { timeoutMs: PATIENCE_MS })
+  const { code, stdout, stderr } = await finish(process.execPath, args, { timeoutMs: TIMEOUT_MS })
   assert.equal(code, 1, `${stdout}${stderr}`)
   const lines = stderr.trim().split('\n')
   assert.equal(lines.length, 1, stderr)

@@ -64,17 +64,17 @@ describe('the examples', { timeout: 120_000 }, () => {
     const sleeper = host('sleeper')
     await sleeper.line(/web beats/, LINE_MS)
     sleeper.process.kill('SIGSTOP')
-    const heir = host('heir')
-    await heir.line(/web beats/, LINE_MS)
+    const successor = host('heir')
+    await successor.line(/web beats/, LINE_MS)
     sleeper.process.kill('SIGCONT')
     await sleeper.line(/no longer holds the lock/, LINE_MS)
-    const [, taken] = /after (\d+) beats/.exec(heir.output) ?? []
+    const [, taken] = /after (\d+) beats/.exec(successor.output) ?? []
     const late = beatsOf(sleeper.output).filter((beat) => beat > Number(taken))
     assert.deepEqual(late, [], sleeper.output)
-    await heir.stop()
-    assert.match(heir.output, /no longer holds the lock/)
+    await successor.stop()
+    assert.match(successor.output, /no longer holds the lock/)
   })
 })
 
-const beatsOf = (said: string): number[] =>
-  [...said.matchAll(/web beats: (\d+)/g)].map(([, beat]) => Number(beat))
+const beatsOf = (output: string): number[] =>
+  [...output.matchAll(/web beats: (\d+)/g)].map(([, beat]) => Number(beat))

@@ -38,8 +38,10 @@ describe('all nodes killed at once', { timeout: LONG ? 1_800_000 : 240_000 }, ()
       const filled = cluster.fill(`more-${round}`, 12_000, 256).catch((error) => {
         if (filling) throw error
       })
-      await cluster.regionsAre('no replica is moving', (now) => now.some(({ doing }) => doing !== ''))
-      await cluster.regionsAre('no region has split', ({ length }) => length > before.length)
+      await cluster.waitForRegions('no replica is moving', (now) =>
+        now.some(({ doing }) => doing !== ''),
+      )
+      await cluster.waitForRegions('no region has split', ({ length }) => length > before.length)
       filling = false
       await Promise.all(every.map((node) => cluster.nodes.kill(node)))
       await Promise.all(every.map((node) => cluster.nodes.startNode(node)))
@@ -47,7 +49,7 @@ describe('all nodes killed at once', { timeout: LONG ? 1_800_000 : 240_000 }, ()
       await registers.more(50, 60_000)
       await registers.stop(cluster.nodes.node(0).endpoint)
       t.diagnostic(
-        `${registers.acknowledged} writes, ${registers.open} undetermined, ${registers.reads} reads`,
+        `${registers.acknowledged} writes, ${registers.undetermined} undetermined, ${registers.reads} reads`,
       )
       if (round > 1) await cluster.db.admin.setStore(cluster.nameOf(round % 3), 'up')
     })
@@ -62,6 +64,6 @@ describe('all nodes killed at once', { timeout: LONG ? 1_800_000 : 240_000 }, ()
       if (Buffer.from(key).toString().length === 'row/0000000'.length) rows++
     }
     assert.equal(rows, ROWS)
-    await cluster.isClean()
+    await cluster.assertConsistent()
   })
 })

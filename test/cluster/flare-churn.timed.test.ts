@@ -15,7 +15,7 @@ const REGION_MIB = LONG ? 8 : 1
 /** Twice the guaranteed 3 s, to allow for slow test machines. */
 const PAUSE_MS = 6000
 /** More entries than a region retains in its log. */
-const TRUNCATING = 4000
+const COMPACTION_WRITES = 4000
 
 describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_000 }, () => {
   let cluster: FlareCluster
@@ -25,7 +25,7 @@ describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_
   before(async () => {
     cluster = await FlareCluster.start({ regionMiB: REGION_MIB, stores: 1 })
     await cluster.fill('row', ROWS, 256)
-    await cluster.regionsAre('no region has split', (regions) => regions.length >= 3)
+    await cluster.waitForRegions('no region has split', (regions) => regions.length >= 3)
     const step = Math.ceil(ROWS / 64)
     const keys = Array.from({ length: 64 }, (_, i) => `row/${String(i * step).padStart(7, '0')}-r`)
     const { endpoints } = cluster.nodes
@@ -38,7 +38,7 @@ describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_
     await cluster?.stop()
   })
 
-  async function goesOn(t: TestContext): Promise<void> {
+  async function assertProgress(t: TestContext): Promise<void> {
     await registers.more(100)
     const pauseMs = registers.takeLongestMs()
     t.diagnostic(`the longest call took ${pauseMs} ms; ${registers.acknowledged} writes so far`)
@@ -49,36 +49,36 @@ describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_
     const [first] = await cluster.regions()
     const victim = await cluster.leaderOf(first?.id as bigint)
     await cluster.nodes.kill(victim)
-    await goesOn(t)
-    await truncate()
+    await assertProgress(t)
+    await forceCompaction()
     await cluster.nodes.startNode(victim)
     await until(
       60_000,
       () => 'the node installed no snapshot',
       async () => (await cluster.metric(victim, 'plasma_region_snapshots_total')) > 0,
     )
-    await goesOn(t)
+    await assertProgress(t)
   })
 
   it('replicas are rebalanced onto a fourth node', async (t) => {
     await cluster.nodes.startNode(FOURTH)
     const all = [0, 1, 2, 3].map((node) => cluster.nameOf(node))
     await cluster.balanced(all)
-    await goesOn(t)
+    await assertProgress(t)
   })
 
   it('a node is drained and removed', async (t) => {
     const leaving = cluster.nameOf(1)
     await cluster.db.admin.setStore(leaving, 'draining')
-    await cluster.regionsAre(
+    await cluster.waitForRegions(
       `${leaving} is not empty`,
       (regions) => replicasOn(leaving, regions) === 0,
       120_000,
     )
-    await goesOn(t)
+    await assertProgress(t)
     await cluster.nodes.child(1).stop()
     await cluster.db.admin.setStore(leaving, 'gone')
-    await goesOn(t)
+    await assertProgress(t)
   })
 
   it('regions are split and merged manually', async (t) => {
@@ -95,22 +95,25 @@ describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_
           () => false,
         ),
     )
-    const split = await cluster.regionsAre(
+    const split = await cluster.waitForRegions(
       'the region has not split',
       ({ length }) => length > before.length,
     )
-    await goesOn(t)
+    await assertProgress(t)
     const [left, right] = split.toSorted((a, b) => Buffer.compare(a.startKey, b.startKey))
     const merged = await cluster.flaredb('region', 'merge', `${left?.id}`, `${right?.id}`)
     assert.equal(merged.code, 0, merged.stderr)
-    await cluster.regionsAre('the regions have not merged', (now) => !now.some(({ id }) => id === left?.id))
-    await goesOn(t)
+    await cluster.waitForRegions(
+      'the regions have not merged',
+      (now) => !now.some(({ id }) => id === left?.id),
+    )
+    await assertProgress(t)
   })
 
   it('no write is lost and the replicas are consistent', async (t) => {
     await registers.stop(cluster.nodes.node(0).endpoint)
     t.diagnostic(
-      `${registers.acknowledged} writes, ${registers.reads} reads, ${registers.open} undetermined`,
+      `${registers.acknowledged} writes, ${registers.reads} reads, ${registers.undetermined} undetermined`,
     )
     assert.deepEqual(registers.failures, [])
     let rows = 0
@@ -118,21 +121,21 @@ describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_
       if (!Buffer.from(key).toString().endsWith('-r')) rows++
     }
     assert.equal(rows, ROWS)
-    await cluster.isClean()
+    await cluster.assertConsistent()
   })
 
   /**
    * Forces log compaction in one region. Uses compare-and-swap, because each one gets its own log
    * entry.
    */
-  async function truncate(): Promise<void> {
-    let left = TRUNCATING
-    const lane = async (number: number): Promise<void> => {
+  async function forceCompaction(): Promise<void> {
+    let left = COMPACTION_WRITES
+    const worker = async (number: number): Promise<void> => {
       let version = 0n
       while (left-- > 0) {
         version = await cluster.db.namespace().cas(`row/0000000-${number}-r`, `${left}`, version)
       }
     }
-    await Promise.all(Array.from({ length: 32 }, (_, i) => lane(i)))
+    await Promise.all(Array.from({ length: 32 }, (_, i) => worker(i)))
   }
 })

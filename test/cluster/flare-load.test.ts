@@ -42,7 +42,7 @@ describe('a bulk load', { timeout: LONG ? 1_800_000 : 240_000 }, () => {
     const names = cluster.nodes.nodes.map(({ name }) => name)
     const leads = (name: string, regions: readonly { readonly leader: string }[]): number =>
       regions.filter(({ leader }) => leader === name).length
-    const regions = await cluster.regionsAre('regions are not spread', (now) => {
+    const regions = await cluster.waitForRegions('regions are not spread', (now) => {
       const counts = names.map((name) => leads(name, now))
       return now.length >= REGIONS && Math.max(...counts) - Math.min(...counts) <= 2
     })

@@ -16,11 +16,11 @@ import {
 } from '../../src/client/flaredb/index.ts'
 import { finish } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
-import { askPage } from '../support/page.ts'
+import { fetchPage } from '../support/page.ts'
 import { FLAREDB } from '../support/program.ts'
 
 const ACCOUNTS = 8
-const EACH = 100
+const INITIAL_BALANCE = 100
 
 describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
   let cluster: TestCluster
@@ -64,7 +64,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
 
   /** Returns the number of `Get` calls that a node has handled. */
   async function getsAt(node: number): Promise<number> {
-    const { body } = await askPage({ at: cluster.node(node).http, path: '/metrics' })
+    const { body } = await fetchPage({ at: cluster.node(node).http, path: '/metrics' })
     const counted = body.matchAll(/^grpc_server_handled_total\{.*grpc_method="Get".*\} (\d+)$/gm)
     return Array.from(counted, ([, count]) => Number(count)).reduce((sum, one) => sum + one, 0)
   }
@@ -151,7 +151,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
   it('cross-region transfers keep the total constant in every snapshot, even when a leader is killed', async () => {
     const account = (i: number): string => `${i % 2 === 0 ? 'a' : 'z'}-account-${i}`
     await all.transact(async (txn) => {
-      for (let i = 0; i < ACCOUNTS; i++) txn.namespace().put(account(i), `${EACH}`)
+      for (let i = 0; i < ACCOUNTS; i++) txn.namespace().put(account(i), `${INITIAL_BALANCE}`)
     })
     const total = async (db: FlareClient): Promise<number> => {
       const keys = Array.from({ length: ACCOUNTS }, (_, i) => account(i))
@@ -171,7 +171,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
         { tries: 50 },
       )
     }
-    const clerk = async (number: number): Promise<void> => {
+    const transferLoop = async (number: number): Promise<void> => {
       for (let i = number; running; i++) {
         try {
           await transfer(all, i % ACCOUNTS, (i * 3 + 1) % ACCOUNTS)
@@ -185,11 +185,11 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     let audits = 0
     const auditor = async (): Promise<void> => {
       while (running) {
-        assert.equal(await total(all), ACCOUNTS * EACH)
+        assert.equal(await total(all), ACCOUNTS * INITIAL_BALANCE)
         audits++
       }
     }
-    const work = Promise.all([clerk(0), clerk(1), clerk(2), auditor()])
+    const work = Promise.all([transferLoop(0), transferLoop(1), transferLoop(2), auditor()])
     const victim = await leaderOf(1n)
     await until(
       20_000,
@@ -213,7 +213,7 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     running = false
     await work
     assert.ok(audits > 3)
-    for (const db of clients) assert.equal(await total(db), ACCOUNTS * EACH)
+    for (const db of clients) assert.equal(await total(db), ACCOUNTS * INITIAL_BALANCE)
   })
 
   it('acknowledged writes are applied exactly once across kill -9 of a leader', async () => {
@@ -236,11 +236,11 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
     )
     const victim = await leaderOf(1n)
     await cluster.kill(victim)
-    const stood = new Map(acknowledged)
+    const beforeKill = new Map(acknowledged)
     await until(
       20_000,
       () => 'writes did not resume',
-      () => [...acknowledged].every(([name, version]) => version > (stood.get(name) ?? 0n)),
+      () => [...acknowledged].every(([name, version]) => version > (beforeKill.get(name) ?? 0n)),
     )
     await cluster.startNode(victim)
     running = false

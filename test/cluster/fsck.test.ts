@@ -50,9 +50,9 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
     readonly lines: readonly Line[]
   }> {
     const { code, stdout, stderr } = await fsck('--json')
-    const told = stdout.split('\n').filter((line) => line !== '')
-    assert.ok(told.length > 0, stderr)
-    return { code, lines: told.map((line) => JSON.parse(line) as Line) }
+    const report = stdout.split('\n').filter((line) => line !== '')
+    assert.ok(report.length > 0, stderr)
+    return { code, lines: report.map((line) => JSON.parse(line) as Line) }
   }
 
   it('passes with exit code 0 during concurrent writes', async () => {
@@ -79,9 +79,9 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
     let found = await lines()
     // Exit code 5: the restarted node is not reachable yet.
     for (let tries = 1; found.code === 5 && tries < 10; tries++) found = await lines()
-    const { code, lines: told } = found
-    assert.equal(code, 6, JSON.stringify(told))
-    const bad = told.filter(({ verdict }) => verdict !== 'ok')
+    const { code, lines: report } = found
+    assert.equal(code, 6, JSON.stringify(report))
+    const bad = report.filter(({ verdict }) => verdict !== 'ok')
     assert.deepEqual(
       bad.map(({ region, replica, verdict }) => [region, replica, verdict]),
       [['1', cluster.node(victim).name, 'corrupt']],
@@ -91,11 +91,11 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
   })
 
   it('reports a stopped node as behind, with a non-zero exit code', async () => {
-    const away = await follower()
-    await cluster.kill(away)
-    const { code, lines: told } = await lines()
-    const { name } = cluster.node(away)
-    assert.equal(told.find(({ replica }) => replica === name)?.verdict, 'behind')
+    const stopped = await follower()
+    await cluster.kill(stopped)
+    const { code, lines: report } = await lines()
+    const { name } = cluster.node(stopped)
+    assert.equal(report.find(({ replica }) => replica === name)?.verdict, 'behind')
     assert.ok(code === 5 || code === 6, `code ${code}`)
   })
 

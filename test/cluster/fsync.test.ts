@@ -29,7 +29,7 @@ for (const shards of [0, 2]) {
       const client = connect({ endpoints: [cluster.node(leader).endpoint] })
       for (let i = 0; i < WARM_UP; i++) await client.kv.put('warm', `${i}`)
       await cluster.caughtUp()
-      await restOfStart()
+      await waitForQuiescence()
       const traces = await Promise.all(
         cluster.nodes.map((_, i) => Strace.attach(cluster.child(i).pid)),
       )
@@ -49,7 +49,10 @@ for (const shards of [0, 2]) {
         const synced = calls.filter((ofNode) =>
           ofNode.some(({ beganMs, endedMs }) => beganMs > sentMs && endedMs < answeredMs),
         )
-        assert.ok(synced.length >= MAJORITY, `put ${i} was durable on only ${synced.length} nodes when acknowledged`)
+        assert.ok(
+          synced.length >= MAJORITY,
+          `put ${i} was durable on only ${synced.length} nodes when acknowledged`,
+        )
       }
     })
 
@@ -62,7 +65,7 @@ for (const shards of [0, 2]) {
     })
 
     /** Nodes register in the system group at startup. Waits until those writes are finished. */
-    async function restOfStart(): Promise<void> {
+    async function waitForQuiescence(): Promise<void> {
       await until(
         30_000,
         () => 'the system group is not quiescent',

@@ -19,7 +19,7 @@ const FOREVER = { scope: '', label: '', expiresMs: 0n, publicKey: new Uint8Array
 
 describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
   let cluster: TestCluster
-  let outside: OidcIssuer
+  let provider: OidcIssuer
   let admin: PlasmaClient
   const clients: PlasmaClient[] = []
   const as = (token: string): PlasmaClient => {
@@ -31,20 +31,20 @@ describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
     const guarded = await startGuarded({ sets: ['audit.allows=1'] })
     cluster = guarded.cluster
     admin = as(await firstAdministrator(guarded))
-    outside = await OidcIssuer.open()
+    provider = await OidcIssuer.open()
   })
   after(async () => {
     for (const client of clients) client.close()
-    outside?.close()
+    provider?.close()
     await cluster?.stop()
   })
 
   const kept =
     (record: ReturnType<typeof account>): Case =>
     async () => {
-      const [made] = await admin.iam.create(record)
+      const [created] = await admin.iam.create(record)
       return async () =>
-        assert.deepEqual(await admin.iam.record(record.of, record.record.id), made, record.of)
+        assert.deepEqual(await admin.iam.record(record.of, record.record.id), created, record.of)
     }
   const keyOf = async (principal: string) =>
     await admin.tokens.createCredential({ ...FOREVER, principal })
@@ -52,9 +52,10 @@ describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
     admin.tokens.issue({ proof: { $case: 'secret', value: secret }, scope: '' })
   const refreshed = (token: string) =>
     admin.tokens.issue({ proof: { $case: 'refreshToken', value: token }, scope: '' })
-  const isNobody = (token: string) => assert.rejects(as(token).tokens.whoAmI(), /invalid auth/)
+  const assertRejected = (token: string) =>
+    assert.rejects(as(token).tokens.whoAmI(), /invalid auth/)
   /** A revocation must reach all nodes within 1 s; the test allows 2 s. */
-  const isSoonNobody = (token: string) =>
+  const waitUntilRejected = (token: string) =>
     until(
       2000,
       () => 'the token is still valid',
@@ -66,19 +67,20 @@ describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
             (error: Error) => /invalid auth/.test(error.message),
           ),
     )
-  const isUser = async (token: string, id: string) =>
+  const assertUser = async (token: string, id: string) =>
     assert.equal((await as(token).tokens.whoAmI()).principal, `user/${id}`)
 
   async function recordsOf(node: string) {
-    const asked = { node, filter: undefined, newestFirst: false, from: 0n, limit: 1000 }
-    return (await admin.iam.listAudit(asked)).records
+    const request = { node, filter: undefined, newestFirst: false, from: 0n, limit: 1000 }
+    return (await admin.iam.listAudit(request)).records
   }
   const chainOf =
     (node: string): Case =>
     async () => {
-      const told = await recordsOf(node)
-      assert.ok(told.length > 0)
-      return async () => assert.deepEqual((await recordsOf(node)).slice(0, told.length), told)
+      const expected = await recordsOf(node)
+      assert.ok(expected.length > 0)
+      return async () =>
+        assert.deepEqual((await recordsOf(node)).slice(0, expected.length), expected)
     }
 
   /** Ordered: later cases depend on earlier ones. */
@@ -109,36 +111,36 @@ describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
       const [good, gone] = [await keyOf('user/ada'), await keyOf('user/ada')]
       await admin.tokens.deleteCredential({ principal: 'user/ada', id: gone.id })
       return async () => {
-        await isUser(good.secret, 'ada')
-        await isNobody(gone.secret)
+        await assertUser(good.secret, 'ada')
+        await assertRejected(gone.secret)
       }
     },
     async keyring() {
       const { accessToken } = await tokenFor((await keyOf('user/ada')).secret)
-      return () => isUser(accessToken, 'ada')
+      return () => assertUser(accessToken, 'ada')
     },
     async revoked() {
       const { accessToken } = await tokenFor((await keyOf('user/ada')).secret)
       await admin.tokens.revoke(accessToken)
-      return () => isNobody(accessToken)
+      return () => assertRejected(accessToken)
     },
     async cut() {
       await admin.iam.create(account('eve'))
       const { secret } = await keyOf('user/eve')
-      await isUser(secret, 'eve')
+      await assertUser(secret, 'eve')
       await admin.tokens.revokeAll('user/eve')
-      return () => isNobody(secret)
+      return () => assertRejected(secret)
     },
     async issuer() {
-      const { url } = outside
+      const { url } = provider
       const corp = { id: 'corp', issuer: url, audience: CLIENT, subjectClaim: 'sub' }
       await admin.tokens.putIssuer({ ...corp, required: [], origins: [url] })
-      const told = await admin.tokens.issuers()
-      assert.equal(told.length, 1)
-      return async () => assert.deepEqual(await admin.tokens.issuers(), told)
+      const expected = await admin.tokens.issuers()
+      assert.equal(expected.length, 1)
+      return async () => assert.deepEqual(await admin.tokens.issuers(), expected)
     },
     async session() {
-      const proof = { $case: 'outsideToken', value: await outside.idToken('zoe') } as const
+      const proof = { $case: 'outsideToken', value: await provider.idToken('zoe') } as const
       const first = await admin.tokens.issue({ proof, scope: '' })
       const second = await refreshed(first.refreshToken)
       return async () => {
@@ -146,7 +148,7 @@ describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
         assert.equal((await as(third.accessToken).tokens.whoAmI()).principal, 'federated/corp#zoe')
         await assert.rejects(refreshed(first.refreshToken), 'reuse of a refresh token is rejected')
         await assert.rejects(refreshed(third.refreshToken), 'reuse revokes the session')
-        await isSoonNobody(third.accessToken)
+        await waitUntilRejected(third.accessToken)
       }
     },
     'audit of changes': chainOf('admin'),

@@ -53,9 +53,9 @@ describe('the audit log', { timeout: 240_000 }, () => {
   it('records allowed calls, failed authentication and policy changes', async () => {
     await admin.kv.put('greeting', 'hello')
     await admin.iam.change(changeOf(creating(org('acme'))))
-    const stranger = connect({ endpoints: cluster.endpoints, token: 'no-token' })
-    for (let i = 0; i < 5; i++) await assert.rejects(stranger.kv.put('greeting', 'mine'))
-    stranger.close()
+    const unauthenticated = connect({ endpoints: cluster.endpoints, token: 'no-token' })
+    for (let i = 0; i < 5; i++) await assert.rejects(unauthenticated.kv.put('greeting', 'mine'))
+    unauthenticated.close()
     await until(
       10_000,
       () => 'the failed calls are not in the audit log',
@@ -158,8 +158,8 @@ describe('the audit log', { timeout: 240_000 }, () => {
     const kept = new Set(after.map(({ node, number }) => `${node} ${number}`))
     for (const { node, number } of before) assert.ok(kept.has(`${node} ${number}`))
     await Promise.all([0, 1, 2].map((node) => cluster.child(node).stop('SIGTERM')))
-    const whole = await audit('verify', ...cluster.nodes.map(({ data }) => data))
-    assert.equal(whole.code, 0, whole.stdout)
-    assert.match(whole.stdout, /n1 decisions: records 1 to \d+, intact\nn1 changes: records 1 to/)
+    const verified = await audit('verify', ...cluster.nodes.map(({ data }) => data))
+    assert.equal(verified.code, 0, verified.stdout)
+    assert.match(verified.stdout, /n1 decisions: records 1 to \d+, intact\nn1 changes: records 1 to/)
   })
 })

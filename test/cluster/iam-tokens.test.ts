@@ -33,18 +33,18 @@ describe('tokens on a cluster with IAM', { timeout: 600_000 }, () => {
     finish(process.execPath, [PLASMA, 'iam', ...args], {
       env: environment(),
     })
-  const told = async (...args: readonly string[]): Promise<string> => {
+  const run = async (...args: readonly string[]): Promise<string> => {
     const { code, stdout, stderr } = await plasma(...args)
     assert.equal(code, 0, stderr)
     return stdout.trim()
   }
   const form = async (i: number, path: string, fields: Record<string, string>) => {
     const body = new URLSearchParams(fields)
-    const answer = await fetch(`http://${cluster.node(i).http}/oauth/${path}`, {
+    const response = await fetch(`http://${cluster.node(i).http}/oauth/${path}`, {
       method: 'POST',
       body,
     })
-    return (await answer.json()) as Readonly<Record<string, unknown>>
+    return (await response.json()) as Readonly<Record<string, unknown>>
   }
   let credential: string
   let apiKey: string
@@ -60,15 +60,15 @@ describe('tokens on a cluster with IAM', { timeout: 600_000 }, () => {
   })
 
   it('the bootstrap credential can log in and create keys until an administrator exists', async () => {
-    await told('login', '--secret-file', credential)
-    assert.match(await told('whoami'), /^user\/bootstrap by token, until /)
+    await run('login', '--secret-file', credential)
+    assert.match(await run('whoami'), /^user\/bootstrap by token, until /)
     const first = clientOf(readFileSync(credential, 'utf8').trim())
     const root = binding('root', user('ada'), 'SystemAdmin')
     await first.iam.change(changeOf(creating(account('ada'))))
-    apiKey = await told('key', 'create', 'user/ada', '--label', 'laptop')
-    const own = await told('key', 'create', 'user/bootstrap')
+    apiKey = await run('key', 'create', 'user/ada', '--label', 'laptop')
+    const own = await run('key', 'create', 'user/bootstrap')
     await first.iam.change(changeOf(creating(root)))
-    for (const token of [await told('token'), own]) {
+    for (const token of [await run('token'), own]) {
       await until(
         10_000,
         () => 'the bootstrap user is still accepted although an administrator exists',
@@ -79,12 +79,12 @@ describe('tokens on a cluster with IAM', { timeout: 600_000 }, () => {
 
   it('a key pair file can be used to log in', async () => {
     const file = join(cluster.directory, 'ada.json')
-    await told('key', 'create', 'user/ada', '--pair', file, '--token', apiKey)
+    await run('key', 'create', 'user/ada', '--pair', file, '--token', apiKey)
     assert.equal(statSync(file).mode & 0o777, 0o600)
-    assert.equal(await told('login', '--key-file', file), 'logged in')
-    assert.match(await told('whoami'), /^user\/ada by token/)
-    assert.equal((await told('key', 'ls', 'user/ada', '--json')).match(/key-pair/g)?.length, 1)
-    await told('logout')
+    assert.equal(await run('login', '--key-file', file), 'logged in')
+    assert.match(await run('whoami'), /^user\/ada by token/)
+    assert.equal((await run('key', 'ls', 'user/ada', '--json')).match(/key-pair/g)?.length, 1)
+    await run('logout')
     assert.equal((await plasma('whoami')).code, 1)
   })
 
@@ -102,37 +102,37 @@ describe('tokens on a cluster with IAM', { timeout: 600_000 }, () => {
   })
 
   it('a federated user logs in at an external issuer with a browser', async () => {
-    const outside = await OidcIssuer.open()
+    const provider = await OidcIssuer.open()
     try {
-      const { url } = outside
-      await told('issuer', 'put', 'corp', url, '--origin', url, '--token', apiKey)
+      const { url } = provider
+      await run('issuer', 'put', 'corp', url, '--origin', url, '--token', apiKey)
       const argv = [PLASMA, 'iam', 'login', '--issuer', url, '--client', CLIENT]
       const login = new Child(process.execPath, argv, { env: environment() })
       const link = await login.line(/^http:/, 60_000)
-      await fetch(await outside.browse(link, 'eve'))
+      await fetch(await provider.browse(link, 'eve'))
       assert.equal((await login.exit).code, 0, login.output)
-      assert.match(await told('whoami'), /^federated\/corp#eve by token/)
+      assert.match(await run('whoami'), /^federated\/corp#eve by token/)
       const file = join(cluster.directory, 'id-token')
-      writeFileSync(file, `${await outside.idToken('auth0|a/b')}\n`)
-      await told('login', '--id-token-file', file)
-      assert.match(await told('whoami'), /^federated\/corp#auth0\|a\/b by token/)
+      writeFileSync(file, `${await provider.idToken('auth0|a/b')}\n`)
+      await run('login', '--id-token-file', file)
+      assert.match(await run('whoami'), /^federated\/corp#auth0\|a\/b by token/)
       const [port] = await freePorts(1)
       const redirect = `http://127.0.0.1:${port}/callback`
       const options = ['--redirect-uri', redirect, '--issuer-scope', 'groups']
       const fixed = new Child(process.execPath, [...argv, ...options], { env: environment() })
-      const asked = new URL(await fixed.line(/^http:/, 60_000))
-      await fetch(await outside.browse(asked.href, 'eve'))
+      const authorizeUrl = new URL(await fixed.line(/^http:/, 60_000))
+      await fetch(await provider.browse(authorizeUrl.href, 'eve'))
       assert.equal((await fixed.exit).code, 0, fixed.output)
-      assert.equal(asked.searchParams.get('redirect_uri'), redirect)
-      assert.equal(asked.searchParams.get('scope'), 'openid groups')
-      await told('issuer', 'rm', 'corp', '--token', apiKey)
+      assert.equal(authorizeUrl.searchParams.get('redirect_uri'), redirect)
+      assert.equal(authorizeUrl.searchParams.get('scope'), 'openid groups')
+      await run('issuer', 'rm', 'corp', '--token', apiKey)
       await until(
         10_000,
         () => 'a user of a removed issuer is still accepted',
         async () => (await plasma('whoami')).code === 1,
       )
     } finally {
-      outside.close()
+      provider.close()
     }
   })
 

@@ -53,15 +53,15 @@ describe('a cluster with IAM', { timeout: 180_000 }, () => {
   })
 
   it('rejects missing and invalid tokens', async () => {
-    const heard = [
+    const cases = [
       [undefined, 'etcdserver: user name is empty'],
       ['bootstrap-wrong', 'etcdserver: invalid auth token'],
     ] as const
-    for (const [token, message] of heard) {
-      const stranger = clientOf(token)
-      await assert.rejects(stranger.kv.put('a', '1'), { message })
+    for (const [token, message] of cases) {
+      const unauthenticated = clientOf(token)
+      await assert.rejects(unauthenticated.kv.put('a', '1'), { message })
       await assert.rejects(
-        stranger.iam.authorize(questionOf(user('ada'), 'a:b:c', { kind: 'k', id: 'i' })),
+        unauthenticated.iam.authorize(questionOf(user('ada'), 'a:b:c', { kind: 'k', id: 'i' })),
       )
     }
   })

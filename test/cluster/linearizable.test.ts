@@ -16,7 +16,7 @@ const KEYS = ['a', 'b', 'c', 'd']
 const CLIENTS = 6
 const CALL_MS = 3000
 /** Pause between one client's calls, to leave CPU for restarting nodes. */
-const REST_MS = 5
+const THINK_TIME_MS = 5
 
 describe('three nodes, killed in turn', () => {
   let cluster: TestCluster
@@ -27,44 +27,44 @@ describe('three nodes, killed in turn', () => {
   after(() => cluster?.stop())
 
   it('produce a linearizable history', async () => {
-    const past = new Past()
+    const history = new History()
     let ended = false
     const clients = Array.from({ length: CLIENTS }, async (_, i) => {
       const endpoint = cluster.node(i % cluster.nodes.length).endpoint
       const client = connect({ endpoints: [endpoint], timeoutMs: CALL_MS })
       for (let n = 0; !ended; n++) {
-        await past.call(client, `${i}.${n}`, i + n)
-        await sleep(REST_MS)
+        await history.call(client, `${i}.${n}`, i + n)
+        await sleep(THINK_TIME_MS)
       }
       client.close()
     })
     try {
       for (const _ of cluster.nodes) {
-        await past.grow(60)
+        await history.waitForCalls(60)
         const victim = await cluster.leader()
         await cluster.kill(victim)
-        await past.grow(60)
+        await history.waitForCalls(60)
         await cluster.startNode(victim)
       }
-      await past.grow(60)
+      await history.waitForCalls(60)
     } finally {
       ended = true
     }
     await Promise.all(clients)
     for (const key of KEYS) {
-      const calls = past.of(key)
+      const calls = history.of(key)
       assert.equal(
         searchLinearization(calls, 2_000_000),
         'linearizable',
-        `${key}: ${past.tell(key)}`,
+        `${key}: ${history.format(key)}`,
       )
     }
-    assert.ok(KEYS.every((key) => past.of(key).some(({ action }) => action.type === 'read')))
+    assert.ok(KEYS.every((key) => history.of(key).some(({ action }) => action.type === 'read')))
   })
 })
 
 /** The history of client calls, by key. */
-class Past {
+class History {
   readonly #calls = new Map<string, RegisterCall[]>()
   #answered = 0
 
@@ -72,14 +72,14 @@ class Past {
     return this.#calls.get(key) ?? []
   }
 
-  tell(key: string): string {
+  format(key: string): string {
     return this.of(key)
       .map(({ invokeUs, returnUs, action }) => `${invokeUs}..${returnUs} ${JSON.stringify(action)}`)
       .join('\n')
   }
 
   /** Waits for `count` more completed calls. */
-  async grow(count: number): Promise<void> {
+  async waitForCalls(count: number): Promise<void> {
     const goal = this.#answered + count
     const deadline = performance.now() + 60_000
     while (this.#answered < goal) {

@@ -8,7 +8,7 @@ import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import { TestCluster } from '../support/cluster.ts'
 
-const STRANGER = 2
+const MISCONFIGURED = 2
 
 describe('a node with a wrong secret', () => {
   let cluster: TestCluster
@@ -17,14 +17,18 @@ describe('a node with a wrong secret', () => {
     // A new cluster needs all its initial members to bootstrap.
     cluster = await TestCluster.start()
     await cluster.leader()
-    await cluster.child(STRANGER).stop()
+    await cluster.child(MISCONFIGURED).stop()
     await cluster.leader()
   })
   after(() => cluster?.stop())
 
   it('exchanges no frames, and exits with one error that mentions the secret', async () => {
     const before = await bytesMoved(cluster)
-    const child = cluster.launch(STRANGER, '--set', 'cluster.secret=a different cluster secret')
+    const child = cluster.launch(
+      MISCONFIGURED,
+      '--set',
+      'cluster.secret=a different cluster secret',
+    )
     const { code } = await child.exit
     assert.notEqual(code, 0)
     const last = child.lines.filter((line) => line.includes('"fatal":true'))
@@ -36,9 +40,9 @@ describe('a node with a wrong secret', () => {
   it('is admitted once its secret is corrected', async () => {
     const client = connect({ endpoints: [cluster.node(0).endpoint] })
     const { revision } = await client.kv.put('after', 'the wrong secret')
-    await cluster.startNode(STRANGER)
+    await cluster.startNode(MISCONFIGURED)
     await cluster.caughtUp()
-    const other = connect({ endpoints: [cluster.node(STRANGER).endpoint] })
+    const other = connect({ endpoints: [cluster.node(MISCONFIGURED).endpoint] })
     const { kvs } = await other.kv.get('after')
     assert.equal(kvs[0]?.modRevision, revision)
     for (const one of [client, other]) one.close()
@@ -50,9 +54,9 @@ function bytesMoved(cluster: TestCluster): Promise<readonly (readonly number[])[
   return Promise.all(
     [0, 1].map(async (node) => {
       const links = (await cluster.status(node))?.links ?? []
-      const stranger = links.find(({ name }) => name === cluster.node(STRANGER).name)
-      assert.equal(stranger?.connected, false)
-      return [stranger?.sentBytes ?? 0, stranger?.receivedBytes ?? 0]
+      const link = links.find(({ name }) => name === cluster.node(MISCONFIGURED).name)
+      assert.equal(link?.connected, false)
+      return [link?.sentBytes ?? 0, link?.receivedBytes ?? 0]
     }),
   )
 }

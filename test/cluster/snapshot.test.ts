@@ -6,19 +6,19 @@ import { connect } from '../../src/client/connect.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
 
-const CUT = 200
-const KEPT = 50
-const AWAY = 1000
+const SNAPSHOT_COUNT = 200
+const CATCH_UP_ENTRIES = 50
+const MISSED_WRITES = 1000
 
 describe("a node that is behind its peers' compacted logs", () => {
   let cluster: TestCluster
   let load: Load
-  let away: number
+  let lagging: number
 
   before(async () => {
-    const sets = [`raft.snapshotCount=${CUT}`, `raft.catchUpEntries=${KEPT}`]
+    const sets = [`raft.snapshotCount=${SNAPSHOT_COUNT}`, `raft.catchUpEntries=${CATCH_UP_ENTRIES}`]
     cluster = await TestCluster.start({ sets })
-    away = ((await cluster.leader()) + 1) % 3
+    lagging = ((await cluster.leader()) + 1) % 3
     load = new Load({ endpoints: cluster.endpoints, perSecond: 200, valueBytes: 1000 })
     await load.more(100)
   })
@@ -28,9 +28,9 @@ describe("a node that is behind its peers' compacted logs", () => {
   })
 
   it('catches up by snapshot while clients write', async () => {
-    await cluster.kill(away)
-    await load.more(AWAY)
-    const child = await cluster.startNode(away)
+    await cluster.kill(lagging)
+    await load.more(MISSED_WRITES)
+    const child = await cluster.startNode(lagging)
     await child.line(/installed a snapshot/, 60_000)
     await cluster.caughtUp()
     const written = load.acknowledged.length
@@ -39,7 +39,7 @@ describe("a node that is behind its peers' compacted logs", () => {
   })
 
   it('then has all data and accepts writes', async () => {
-    const { endpoint } = cluster.node(away)
+    const { endpoint } = cluster.node(lagging)
     await load.stop()
     const client = connect({ endpoints: [endpoint] })
     await load.verifyAt(endpoint)
@@ -49,10 +49,10 @@ describe("a node that is behind its peers' compacted logs", () => {
   })
 
   it('restarts from its own disk without another snapshot', async () => {
-    await cluster.kill(away)
-    const child = await cluster.startNode(away)
+    await cluster.kill(lagging)
+    const child = await cluster.startNode(lagging)
     await cluster.caughtUp()
     assert.doesNotMatch(child.output, /snapshot took/)
-    await load.verifyAt(cluster.node(away).endpoint)
+    await load.verifyAt(cluster.node(lagging).endpoint)
   })
 })

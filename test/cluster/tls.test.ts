@@ -9,23 +9,23 @@ import type { ClientTls } from '../../src/client/endpoints.ts'
 import { textOf } from '../../src/client/values.ts'
 import { type Finished, finish } from '../support/child.ts'
 import { CERTIFICATES, clientTls, type NodeStatus, TestCluster, until } from '../support/cluster.ts'
-import { askPage } from '../support/page.ts'
+import { fetchPage } from '../support/page.ts'
 import { PLASMA } from '../support/program.ts'
 
 /** Enough connections to reach every worker thread. */
-const MANY = 12
+const CONNECTIONS = 12
 
 describe('three nodes with TLS', () => {
   let cluster: TestCluster
   /** Directory of certificates from an unrelated CA. */
-  let strange: string
+  let foreign: string
 
   before(async () => {
     cluster = await TestCluster.start({ tls: true, sets: ['shards=2', 'debug.faults=true'] })
     await cluster.leader()
     const directory = join(cluster.directory, 'strange')
     await finish(process.execPath, [PLASMA, 'init', directory, '--tls'])
-    strange = join(directory, 'certs')
+    foreign = join(directory, 'certs')
   })
   after(() => cluster?.stop())
 
@@ -42,7 +42,7 @@ describe('three nodes with TLS', () => {
   const curl = async (...args: string[]): Promise<string> =>
     (await finish('curl', ['-sS', '--max-time', '5', ...args])).stdout
   const pageOf = async (i: number, tls: ClientTls | undefined): Promise<string> =>
-    (await askPage({ at: cluster.node(i).endpoint, path: '/version', tls })).body
+    (await fetchPage({ at: cluster.node(i).endpoint, path: '/version', tls })).body
 
   it('etcdctl writes at one and reads at another', async () => {
     const put = await etcdctl(cluster.node(0).endpoint, ...flags(own()), 'put', 'greeting', 'hello')
@@ -108,8 +108,8 @@ describe('three nodes with TLS', () => {
     const { endpoint, http } = cluster.node(0)
     const wrong = [
       ['--cacert', join(own(), 'ca.crt')],
-      [...flags(strange).slice(2), '--cacert', join(own(), 'ca.crt')],
-      flags(strange),
+      [...flags(foreign).slice(2), '--cacert', join(own(), 'ca.crt')],
+      flags(foreign),
     ]
     for (const args of wrong) {
       const quick = ['--command-timeout=1s', '--dial-timeout=1s']
@@ -134,33 +134,35 @@ describe('three nodes with TLS', () => {
       5000,
     )
     assert.match(await pageOf(0, cluster.tls), /etcdserver/)
-    for (const name of ['n1.crt', 'n1.key']) copyFileSync(join(strange, name), join(own(), name))
+    for (const name of ['n1.crt', 'n1.key']) copyFileSync(join(foreign, name), join(own(), name))
     node.process.kill('SIGHUP')
     await node.line(/new certificates are in use/, 5000)
-    await everyThreadIsOf(clientTls(strange).ca)
+    await assertAllThreadsUse(clientTls(foreign).ca)
   })
 
   it('a restarted worker uses the reloaded certificates', async () => {
-    const tls = { ...cluster.tls, ca: clientTls(strange).ca }
+    const tls = { ...cluster.tls, ca: clientTls(foreign).ca }
     const at = cluster.node(0).http
     const body = JSON.stringify({ shard: 1 })
-    await askPage({ at, path: '/debug/faults/crash-shard', method: 'POST', body, tls })
+    await fetchPage({ at, path: '/debug/faults/crash-shard', method: 'POST', body, tls })
     await cluster.child(0).line(/another thread takes its place/, 5000)
     await until(
       10_000,
       () => 'the worker did not restart',
       async () => {
-        const status = JSON.parse((await askPage({ at, path: '/status', tls })).body) as NodeStatus
+        const status = JSON.parse(
+          (await fetchPage({ at, path: '/status', tls })).body,
+        ) as NodeStatus
         return (status.shards[1]?.groups.length ?? 0) > 0
       },
     )
-    await everyThreadIsOf(clientTls(strange).ca)
+    await assertAllThreadsUse(clientTls(foreign).ca)
   })
 
   /** Opens enough HTTP and gRPC connections to check every thread's certificate. */
-  async function everyThreadIsOf(ca: string): Promise<void> {
+  async function assertAllThreadsUse(ca: string): Promise<void> {
     const tls = { ...cluster.tls, ca }
-    for (let i = 0; i < MANY; i++) {
+    for (let i = 0; i < CONNECTIONS; i++) {
       assert.match(await pageOf(0, tls), /etcdserver/)
       const client = connect({ endpoints: [cluster.node(0).endpoint], tls })
       await client.kv.get('greeting').finally(() => client.close())
@@ -177,7 +179,7 @@ describe('three nodes with TLS', () => {
 
   it('a key that does not match the certificate fails startup with a one-line error', async () => {
     await cluster.child(1).stop()
-    copyFileSync(join(strange, 'n2.key'), join(own(), 'n2.key'))
+    copyFileSync(join(foreign, 'n2.key'), join(own(), 'n2.key'))
     const child = cluster.launch(1)
     assert.equal((await child.exit).code, 1)
     assert.equal(child.lines.length, 1, child.output)

@@ -28,8 +28,8 @@ describe('a node with a wiped data directory', () => {
     const child = cluster.launch(wiped)
     const { code } = await child.exit
     assert.notEqual(code, 0)
-    const said = child.lines.filter((line) => line.includes('--rejoin'))
-    assert.equal(said.length, 1, child.output)
+    const errors = child.lines.filter((line) => line.includes('--rejoin'))
+    assert.equal(errors.length, 1, child.output)
   })
 
   it('does not count towards a majority', async () => {

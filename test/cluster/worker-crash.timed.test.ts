@@ -26,7 +26,8 @@ describe('the worker that hosts Chainfire crashes under load', () => {
   it('on a follower, which stays up and catches up', async () => {
     await crash(cluster, load, ((await cluster.leader()) + 1) % 3)
   })
-  it('on the leader, which stays up and catches up', async () => crash(cluster, load, await cluster.leader()))
+  it('on the leader, which stays up and catches up', async () =>
+    crash(cluster, load, await cluster.leader()))
 
   it('and no acknowledged write is lost', async () => {
     await load.stop()

@@ -3,7 +3,7 @@
 import { Child, finish } from '../support/child.ts'
 import { ETCDCTL } from '../support/etcd.ts'
 import { plain, RawClient } from './grpc.ts'
-import { LeaseNames, normalText } from './normal.ts'
+import { LeaseNames, normalize } from './normalize.ts'
 import type { Section } from './script/all.ts'
 import {
   type Act,
@@ -14,32 +14,32 @@ import {
   type StreamStep,
 } from './steps.ts'
 
-const PATIENCE_MS = 5_000
+const RESPONSE_TIMEOUT_MS = 5_000
 
-export interface Said {
+export interface StepOutput {
   readonly section: string
   readonly step: string
   readonly output: string
 }
 
-export async function play(script: readonly Section[], endpoint: string): Promise<Said[]> {
+export async function play(script: readonly Section[], endpoint: string): Promise<StepOutput[]> {
   const player = new Player(endpoint)
-  const said: Said[] = []
+  const output: StepOutput[] = []
   try {
     for (const section of script) {
       const steps = section.steps(await player.revision())
       for (const step of steps) {
-        said.push({
+        output.push({
           section: section.name,
           step: describeStep(step),
-          output: await player.take(step),
+          output: await player.runStep(step),
         })
       }
     }
   } finally {
     player.close()
   }
-  return said
+  return output
 }
 
 class Player {
@@ -57,11 +57,11 @@ class Player {
   }
 
   async revision(): Promise<number> {
-    const said = await this.#raw.call('KV/Range', { key: 'any' }, {})
-    return Number((said as { header?: { revision?: string } }).header?.revision)
+    const output = await this.#raw.call('KV/Range', { key: 'any' }, {})
+    return Number((output as { header?: { revision?: string } }).header?.revision)
   }
 
-  async take(step: Step): Promise<string> {
+  async runStep(step: Step): Promise<string> {
     switch (step.kind) {
       case 'ctl':
         return this.#leases.hide(
@@ -88,64 +88,65 @@ class Player {
     if (step.lease !== undefined && granted !== null) {
       this.#leases.learn(step.lease, granted[1] as string)
     }
-    return normalText(`exit ${code}\n${stdout}${stderr}`)
+    return normalize(`exit ${code}\n${stdout}${stderr}`)
   }
 
   async #watch(step: CtlStep, lines: number): Promise<string> {
     const child = new Child(ETCDCTL, this.#argsOf(step))
     child.process.stdin?.write(step.input)
     const started = performance.now()
-    while (child.lines.length < lines && performance.now() - started < PATIENCE_MS) await sleep(10)
+    while (child.lines.length < lines && performance.now() - started < RESPONSE_TIMEOUT_MS)
+      await sleep(10)
     // Give any unexpected extra line time to arrive.
     await sleep(50)
     await child.stop('SIGKILL')
-    return normalText(child.output)
+    return normalize(child.output)
   }
 
   async #call(step: CallStep): Promise<string> {
-    const said = await this.#raw.call(step.method, step.request, step.metadata)
-    return normalText(JSON.stringify(said))
+    const output = await this.#raw.call(step.method, step.request, step.metadata)
+    return normalize(JSON.stringify(output))
   }
 
   async #stream(step: StreamStep): Promise<string> {
     const { send, duplex } = this.#raw.stream(step.method)
-    const said: string[] = []
-    const meanwhile: string[] = []
-    duplex.on('data', (response: unknown) => said.push(JSON.stringify(plain(response))))
+    const output: string[] = []
+    const nestedOutput: string[] = []
+    duplex.on('data', (response: unknown) => output.push(JSON.stringify(plain(response))))
     const ended = new Promise<void>((resolve) => {
       duplex.on('error', (error: Error & { code?: number; details?: string }) => {
-        if (error.code !== 1) said.push(`error ${error.code} ${error.details}`)
+        if (error.code !== 1) output.push(`error ${error.code} ${error.details}`)
         resolve()
       })
       duplex.on('end', resolve)
     })
-    for (const act of step.acts) await this.#act(act, send, said, meanwhile)
+    for (const act of step.acts) await this.#act(act, send, output, nestedOutput)
     duplex.cancel()
     await ended
-    return normalText([...byWatcher(said), ...meanwhile].join('\n'))
+    return normalize([...byWatcher(output), ...nestedOutput].join('\n'))
   }
 
   async #act(
     act: Act,
     send: (request: object) => void,
-    said: readonly string[],
-    meanwhile: string[],
+    output: readonly string[],
+    nestedOutput: string[],
   ): Promise<void> {
     if (act.act === 'send') send(act.request)
     else if (act.act === 'pause') await sleep(act.ms)
-    else if (act.act === 'do') meanwhile.push(await this.take(act.step))
+    else if (act.act === 'do') nestedOutput.push(await this.runStep(act.step))
     else {
       const started = performance.now()
-      while (said.length < act.responses && performance.now() - started < PATIENCE_MS)
+      while (output.length < act.responses && performance.now() - started < RESPONSE_TIMEOUT_MS)
         await sleep(5)
     }
   }
 }
 
 /** Groups responses by watcher, since order is guaranteed only per watcher. */
-function byWatcher(said: readonly string[]): string[] {
+function byWatcher(output: readonly string[]): string[] {
   const watcher = (line: string): string => /"watch_id":"(-?\d+)"/.exec(line)?.[1] ?? '0'
-  return said.toSorted((a, b) => Number(watcher(a)) - Number(watcher(b)))
+  return output.toSorted((a, b) => Number(watcher(a)) - Number(watcher(b)))
 }
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))

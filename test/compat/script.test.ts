@@ -8,14 +8,14 @@ import { before, describe, it } from 'node:test'
 import { TestCluster } from '../support/cluster.ts'
 import { ETCD, ETCDCTL, startEtcd, unlessInstalled } from '../support/etcd.ts'
 import { DIFFERENCES } from './differences.ts'
-import { play, type Said } from './play.ts'
+import { play, type StepOutput } from './play.ts'
 import { SCRIPT } from './script/all.ts'
 
-const LEAST_STEPS = 150
+const MIN_STEPS = 150
 
 describe('the compatibility script', { skip: unlessInstalled(ETCD, ETCDCTL) }, () => {
-  let oracle: readonly Said[]
-  let ours: readonly (readonly Said[])[]
+  let oracle: readonly StepOutput[]
+  let ours: readonly (readonly StepOutput[])[]
 
   // Run concurrently, because much of the script waits for leases to expire.
   before(async () => {
@@ -23,29 +23,29 @@ describe('the compatibility script', { skip: unlessInstalled(ETCD, ETCDCTL) }, (
     ;[oracle, ours] = await Promise.all([playToEtcd(), nodes])
   })
 
-  it('has the minimum number of steps', () => assert.ok(oracle.length >= LEAST_STEPS))
+  it('has the minimum number of steps', () => assert.ok(oracle.length >= MIN_STEPS))
 
   for (const node of [0, 1, 2]) {
     describe(`at node ${node + 1} of three`, () => {
-      let said: readonly Said[]
+      let outputs: readonly StepOutput[]
 
       before(() => {
-        said = ours[node] as readonly Said[]
+        outputs = ours[node] as readonly StepOutput[]
       })
 
       it("matches etcd's output", () => {
-        assert.equal(said.length, oracle.length)
-        const wrong = oracle.flatMap((theirs, i) => compare(theirs, said[i] as Said))
+        assert.equal(outputs.length, oracle.length)
+        const wrong = oracle.flatMap((theirs, i) => compare(theirs, outputs[i] as StepOutput))
         assert.equal(wrong.join('\n\n'), '')
       })
       it('has exactly the listed differences', () => {
         for (const { step, ours } of DIFFERENCES) {
           const at = oracle.findIndex((theirs) => theirs.step === step)
           assert.notEqual(at, -1, `no step is called ${step}`)
-          assert.equal(withoutRevision((said[at] as Said).output), ours)
+          assert.equal(withoutRevision((outputs[at] as StepOutput).output), ours)
           assert.notEqual(
-            (oracle[at] as Said).output,
-            (said[at] as Said).output,
+            (oracle[at] as StepOutput).output,
+            (outputs[at] as StepOutput).output,
             `${step} no longer differs`,
           )
         }
@@ -54,7 +54,7 @@ describe('the compatibility script', { skip: unlessInstalled(ETCD, ETCDCTL) }, (
   }
 })
 
-async function playToEtcd(): Promise<readonly Said[]> {
+async function playToEtcd(): Promise<readonly StepOutput[]> {
   const etcd = await startEtcd()
   try {
     return await play(SCRIPT, etcd.endpoint)
@@ -63,7 +63,7 @@ async function playToEtcd(): Promise<readonly Said[]> {
   }
 }
 
-async function playToNode(node: number): Promise<readonly Said[]> {
+async function playToNode(node: number): Promise<readonly StepOutput[]> {
   const cluster = await TestCluster.start()
   try {
     await cluster.leader()
@@ -73,7 +73,7 @@ async function playToNode(node: number): Promise<readonly Said[]> {
   }
 }
 
-function compare(theirs: Said, ours: Said): string[] {
+function compare(theirs: StepOutput, ours: StepOutput): string[] {
   if (theirs.output === ours.output) return []
   if (DIFFERENCES.some(({ step }) => step === theirs.step)) return []
   return [`${theirs.section}: ${theirs.step}\netcd: ${theirs.output}\nours: ${ours.output}`]

@@ -40,7 +40,10 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
   const connected = (body: (subject: LinksUnderTest) => Promise<void>) => async () => {
     const subject = await open()
     try {
-      await Promise.all([subject.a.recorder.connected(subject.b.name), subject.b.recorder.connected(subject.a.name)])
+      await Promise.all([
+        subject.a.recorder.connected(subject.b.name),
+        subject.b.recorder.connected(subject.a.name),
+      ])
       await body(subject)
     } finally {
       await subject.close()
@@ -61,10 +64,16 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
     )
 
     for (const lane of ['raft', 'bulk'] as const) {
-      it(`preserves order on the ${lane} lane in both directions concurrently`, connected(inOrder(lane)))
+      it(
+        `preserves order on the ${lane} lane in both directions concurrently`,
+        connected(inOrder(lane)),
+      )
     }
 
-    it('returns false while the queue is full, and sends again after it drains', connected(overflow))
+    it(
+      'returns false while the queue is full, and sends again after it drains',
+      connected(overflow),
+    )
 
     it(
       'accepts a 4 MiB frame when the queue is empty',
@@ -95,7 +104,10 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
     )
 
     it('closes a rejected connection and lets the peer reconnect', connected(rejection))
-    it('closes a connection that is blocked in one direction, and reconnects when unblocked', connected(partition))
+    it(
+      'closes a connection that is blocked in one direction, and reconnects when unblocked',
+      connected(partition),
+    )
 
     it(
       'reports a peer as down when it closes',

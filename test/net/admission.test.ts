@@ -5,8 +5,8 @@ import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
 import { Dialer, openEndpoint } from '../../src/net/swarm/endpoint.ts'
-import { createIdentity, rendezvousKeys, raftKeys } from '../../src/net/swarm/identity.ts'
 import { decodeHello, encodeHello } from '../../src/net/swarm/handshake.ts'
+import { createIdentity, raftKeys, rendezvousKeys } from '../../src/net/swarm/identity.ts'
 import type { RememberedPeer } from '../../src/net/swarm/swarm-options.ts'
 import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { freePorts } from '../support/ports.ts'
@@ -120,7 +120,8 @@ describe('link admission', () => {
       () => pair({}, { versions: { min: 1, max: 9 } }),
       async (...nodes) => {
         await allConnected(nodes)
-        for (const { recorder } of nodes) assert.equal(recorder.ups[0]?.wireVersion, WIRE_VERSIONS.max)
+        for (const { recorder } of nodes)
+          assert.equal(recorder.ups[0]?.wireVersion, WIRE_VERSIONS.max)
       },
     ))
 
@@ -143,7 +144,10 @@ describe('link admission', () => {
       async (honest) => {
         const { recorder, rejections } = honest as SwarmNode
         await recorder.until(() => rejections.length > 0, 'a rejection')
-        assert.deepEqual([rejections[0]?.reason, recorder.ups], ['the peer does not own the key that it claims', []])
+        assert.deepEqual(
+          [rejections[0]?.reason, recorder.ups],
+          ['the peer does not own the key that it claims', []],
+        )
       },
     ))
 

@@ -8,7 +8,15 @@ import type { NodeName } from '../../src/base/ids.ts'
 import { createIdentity } from '../../src/net/swarm/identity.ts'
 import type { RememberedPeer } from '../../src/net/swarm/swarm-options.ts'
 import { freePorts } from '../support/ports.ts'
-import { healAfterPartition, allConnected, HOST, openCluster, openNode, type SwarmNode, withNodes } from './swarm-nodes.ts'
+import {
+  allConnected,
+  HOST,
+  healAfterPartition,
+  openCluster,
+  openNode,
+  type SwarmNode,
+  withNodes,
+} from './swarm-nodes.ts'
 
 const N1 = 'n1' as NodeName
 const N2 = 'n2' as NodeName
@@ -178,7 +186,10 @@ describe('lanes', () => {
         assert.ok(a?.links.send(N2, 'raft', Uint8Array.of(1)))
         await b?.recorder.until(() => b.recorder.frames.length === bulk + 1, 'all frames')
         const position = b?.recorder.frames.findIndex(({ lane }) => lane === 'raft') ?? bulk
-        assert.ok(position < bulk / 2, `the raft frame arrived after ${position} of ${bulk} bulk frames`)
+        assert.ok(
+          position < bulk / 2,
+          `the raft frame arrived after ${position} of ${bulk} bulk frames`,
+        )
       },
     ))
 })

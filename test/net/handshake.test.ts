@@ -2,7 +2,15 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type ChannelBinding, decodeIntroduction, encodeIntroduction, type Hello, type Introduction, findProvedSecret, proveSecret } from '../../src/net/swarm/handshake.ts'
+import {
+  type ChannelBinding,
+  decodeIntroduction,
+  encodeIntroduction,
+  findProvedSecret,
+  type Hello,
+  type Introduction,
+  proveSecret,
+} from '../../src/net/swarm/handshake.ts'
 
 const SECRETS = ['current', 'next']
 const here: ChannelBinding = { handshakeHash: new Uint8Array(64).fill(1), byInitiator: true }

@@ -52,7 +52,8 @@ export class LinkRecorder implements LinkEvents {
     const end = performance.now() + withinMs
     try {
       while (!condition()) {
-        if (performance.now() >= end) throw new Error(`timed out after ${withinMs} ms waiting for ${what}`)
+        if (performance.now() >= end)
+          throw new Error(`timed out after ${withinMs} ms waiting for ${what}`)
         await new Promise<void>((resolve) => this.#waiting.push(resolve))
       }
     } finally {

@@ -33,7 +33,10 @@ describe('the peer cache', () => {
   for (const [what, content] of [
     ['torn', '[{"name":"n2"'],
     ['not an array', '{"name":"n2"}'],
-    ['an array of invalid entries', '[null,{"name":1},{"name":"n2","publicKey":"zz","host":"h","port":1}]'],
+    [
+      'an array of invalid entries',
+      '[null,{"name":1},{"name":"n2","publicKey":"zz","host":"h","port":1}]',
+    ],
   ] as const) {
     it(`is empty if the file is ${what}`, () => {
       const path = join(folder, 'other.json')

@@ -3,7 +3,13 @@
  * with 1 if the median exceeds 2 s or the maximum 5 s.
  */
 
-import { healAfterPartition, allConnected, openCluster, type SwarmNode, withNodes } from './swarm-nodes.ts'
+import {
+  allConnected,
+  healAfterPartition,
+  openCluster,
+  type SwarmNode,
+  withNodes,
+} from './swarm-nodes.ts'
 
 const count = Number(process.argv[2] ?? 50)
 const times: number[] = []

@@ -36,9 +36,9 @@ export class Child {
     running.add(this)
     const reading = [this.process.stdout, this.process.stderr].map(async (stream) => {
       if (stream === null) return
-      for await (const line of createInterface({ input: stream })) this.#take(line)
+      for await (const line of createInterface({ input: stream })) this.#addLine(line)
     })
-    this.exit = this.#ended(reading)
+    this.exit = this.#waitForExit(reading)
   }
 
   get pid(): number {
@@ -56,22 +56,27 @@ export class Child {
   line(matches: RegExp, timeoutMs: number): Promise<string> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
-        () => end(new Error(`no line matched ${matches} within ${timeoutMs} ms; output:\n${this.output}`)),
+        () =>
+          end(
+            new Error(`no line matched ${matches} within ${timeoutMs} ms; output:\n${this.output}`),
+          ),
         timeoutMs,
       )
       const end = (result: string | Error): void => {
         clearTimeout(timer)
-        this.#listeners.delete(look)
+        this.#listeners.delete(onLine)
         if (typeof result === 'string') resolve(result)
         else reject(result)
       }
-      const look = (line: string): void => {
+      const onLine = (line: string): void => {
         if (matches.test(line)) end(line)
       }
-      this.#listeners.add(look)
-      for (const line of this.lines) look(line)
+      this.#listeners.add(onLine)
+      for (const line of this.lines) onLine(line)
       this.exit.then(({ code, signal }) =>
-        end(new Error(`exited (${code ?? signal}) before a line matched ${matches}:\n${this.output}`)),
+        end(
+          new Error(`exited (${code ?? signal}) before a line matched ${matches}:\n${this.output}`),
+        ),
       )
     })
   }
@@ -86,11 +91,11 @@ export class Child {
     return exit
   }
 
-  async #ended(reading: readonly Promise<void>[]): Promise<Exit> {
+  async #waitForExit(reading: readonly Promise<void>[]): Promise<Exit> {
     const [code, signal] = await Promise.race([
       once(this.process, 'exit'),
       once(this.process, 'error').then(([error]) => {
-        this.#take(String(error))
+        this.#addLine(String(error))
         return [127, null]
       }),
     ])
@@ -99,7 +104,7 @@ export class Child {
     return { code, signal }
   }
 
-  #take(line: string): void {
+  #addLine(line: string): void {
     this.lines.push(line)
     for (const listener of this.#listeners) listener(line)
   }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { writeGlance } from '../../src/api/rest/glance.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
 import { Child, type Exit, finish } from './child.ts'
-import { askPage, type PageAnswer } from './page.ts'
+import { fetchPage, type PageResponse } from './page.ts'
 import { freePorts } from './ports.ts'
 import { defaultShards, PLASMA } from './program.ts'
 
@@ -55,14 +55,14 @@ export class TestCluster {
 
   /** Writes the config files; starts nothing. */
   static async make(options: ClusterOptions = {}): Promise<TestCluster> {
-    const { nodes: founders = 3, stores = 0 } = options
-    const count = founders + stores
+    const { nodes: initialMembers = 3, stores = 0 } = options
+    const count = initialMembers + stores
     const directory = mkdtempSync(join(tmpdir(), 'plasma-cluster-'))
     mkdirSync(join(directory, 'data'))
     const names = Array.from({ length: count }, (_, i) => `n${i + 1}`)
     const ports = await freePorts(3 * count)
     const link = (i: number): number => ports[3 * i + 2] as number
-    const voters = names.slice(0, founders)
+    const voters = names.slice(0, initialMembers)
     const bootstrap = voters.map((_, i) => `"127.0.0.1:${link(i)}"`).join(', ')
     const nodes = names.map((name, i): TestNode => {
       const [client, http] = [ports[3 * i], ports[3 * i + 1]]
@@ -89,8 +89,8 @@ ${options.tls ? tlsOf(name) : ''}`,
   static async start(options: ClusterOptions = {}): Promise<TestCluster> {
     const cluster = await TestCluster.make(options)
     try {
-      const founders = cluster.nodes.slice(0, options.nodes ?? 3)
-      await Promise.all(founders.map((_, i) => cluster.startNode(i)))
+      const initialMembers = cluster.nodes.slice(0, options.nodes ?? 3)
+      await Promise.all(initialMembers.map((_, i) => cluster.startNode(i)))
     } catch (error) {
       await cluster.stop()
       throw error
@@ -140,7 +140,7 @@ ${options.tls ? tlsOf(name) : ''}`,
   /** Returns a node's `/status`, or undefined if it does not respond. */
   async status(i: number): Promise<NodeStatus | undefined> {
     try {
-      const { status, body } = await this.figures(i, '/status')
+      const { status, body } = await this.monitoringPage(i, '/status')
       return status === 200 ? (JSON.parse(body) as NodeStatus) : undefined
     } catch {
       return undefined
@@ -148,27 +148,27 @@ ${options.tls ? tlsOf(name) : ''}`,
   }
 
   /** Fetches a monitoring page, authenticated with a monitoring token. */
-  figures(i: number, path: string): Promise<PageAnswer> {
+  monitoringPage(i: number, path: string): Promise<PageResponse> {
     const token = writeGlance(SECRET, Date.now())
-    return askPage({ at: this.node(i).http, path, token, tls: this.tls, timeoutMs: 10_000 })
+    return fetchPage({ at: this.node(i).http, path, token, tls: this.tls, timeoutMs: 10_000 })
   }
 
   /** Injects a fault. Requires `debug.faults=true`. */
-  async fault(i: number, name: string, wish: object): Promise<void> {
-    await this.post(i, `/debug/faults/${name}`, wish)
+  async fault(i: number, name: string, params: object): Promise<void> {
+    await this.post(i, `/debug/faults/${name}`, params)
   }
 
   /** Posts JSON to a node's HTTP port and returns the parsed response. */
   async post(i: number, path: string, body: object = {}): Promise<unknown> {
-    const answer = await askPage({
+    const response = await fetchPage({
       at: this.node(i).http,
       path,
       method: 'POST',
       body: JSON.stringify(body),
       tls: this.tls,
     })
-    if (answer.status !== 200) throw new Error(`${path}: ${answer.status} ${answer.body}`)
-    return JSON.parse(answer.body)
+    if (response.status !== 200) throw new Error(`${path}: ${response.status} ${response.body}`)
+    return JSON.parse(response.body)
   }
 
   /** Waits for a Chainfire leader and returns its node index. */
@@ -256,12 +256,12 @@ export function clientTls(directory: string): { ca: string; cert: string; key: s
 /** Polls until the condition holds. On timeout, throws with the message from `describeFailure`. */
 export async function until(
   timeoutMs: number,
-  missing: () => string,
-  isSo: () => Promise<boolean> | boolean,
+  describeFailure: () => string,
+  condition: () => Promise<boolean> | boolean,
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs
-  while (!(await isSo())) {
-    if (performance.now() > deadline) throw new Error(`after ${timeoutMs} ms: ${missing()}`)
+  while (!(await condition())) {
+    if (performance.now() > deadline) throw new Error(`after ${timeoutMs} ms: ${describeFailure()}`)
     await new Promise((resolve) => setTimeout(resolve, 50))
   }
 }

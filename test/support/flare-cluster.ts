@@ -52,19 +52,19 @@ export class FlareCluster {
    * Waits until the regions cover the key space, all have leaders, and satisfy the condition.
    * `what` is the timeout message.
    */
-  async regionsAre(
+  async waitForRegions(
     what: string,
-    isSo: (regions: readonly Region[]) => boolean,
+    condition: (regions: readonly Region[]) => boolean,
     timeoutMs = 60_000,
   ): Promise<readonly Region[]> {
     let regions: readonly Region[] = []
-    const told = (): string => regions.map(wordsOf).join('\n')
+    const output = (): string => regions.map(describeRegion).join('\n')
     await until(
       timeoutMs,
-      () => `${what}:\n${told()}`,
+      () => `${what}:\n${output()}`,
       async () => {
         regions = await this.regions()
-        return isWhole(regions) && isSo(regions)
+        return coversKeySpace(regions) && condition(regions)
       },
     )
     return regions
@@ -72,13 +72,13 @@ export class FlareCluster {
 
   /** Waits until no operator is running and the stores' replica counts differ by at most two. */
   balanced(stores: readonly string[], timeoutMs = 120_000): Promise<readonly Region[]> {
-    return this.regionsAre(
+    return this.waitForRegions(
       `replicas are not spread over ${stores}`,
       (regions) => {
         const counts = stores.map((store) => replicasOn(store, regions))
         const all = counts.reduce((sum, count) => sum + count, 0)
-        const whole = all === 3 * regions.length && regions.every(({ doing }) => doing === '')
-        return whole && Math.max(...counts) - Math.min(...counts) <= 2
+        const settled = all === 3 * regions.length && regions.every(({ doing }) => doing === '')
+        return settled && Math.max(...counts) - Math.min(...counts) <= 2
       },
       timeoutMs,
     )
@@ -86,9 +86,9 @@ export class FlareCluster {
 
   /** Returns the index of the node that leads a region. */
   async leaderOf(region: bigint): Promise<number> {
-    const [found] = (await this.regionsAre(`region ${region} has no leader`, () => true)).filter(
-      ({ id }) => id === region,
-    )
+    const [found] = (
+      await this.waitForRegions(`region ${region} has no leader`, () => true)
+    ).filter(({ id }) => id === region)
     return this.nodes.nodes.findIndex(({ name }) => name === found?.leader)
   }
 
@@ -96,7 +96,7 @@ export class FlareCluster {
   async fill(prefix: string, rows: number, valueBytes: number): Promise<void> {
     const value = 'x'.repeat(valueBytes)
     let next = 0
-    const lane = async (): Promise<void> => {
+    const worker = async (): Promise<void> => {
       while (next < rows) {
         const from = next
         next += BATCH
@@ -108,11 +108,11 @@ export class FlareCluster {
         await this.#putAll(ops)
       }
     }
-    await Promise.all(Array.from({ length: LANES }, lane))
+    await Promise.all(Array.from({ length: CONCURRENCY }, worker))
   }
 
   async metric(node: number, name: string): Promise<number> {
-    const { body } = await this.nodes.figures(node, '/metrics')
+    const { body } = await this.nodes.monitoringPage(node, '/metrics')
     const lines = body.split('\n').filter((line) => new RegExp(`^${name}[ {]`).test(line))
     return lines.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0)
   }
@@ -121,15 +121,15 @@ export class FlareCluster {
    * Asserts that `flaredb fsck` passes, retrying while replicas are unavailable because they are
    * moving.
    */
-  async isClean(timeoutMs = 60_000): Promise<void> {
-    let told = ''
+  async assertConsistent(timeoutMs = 60_000): Promise<void> {
+    let output = ''
     await until(
       timeoutMs,
-      () => told,
+      () => output,
       async () => {
         const { code, stdout, stderr } = await this.flaredb('fsck')
-        told = stdout + stderr
-        assert.ok(code === 0 || code === UNAVAILABLE, told)
+        output = stdout + stderr
+        assert.ok(code === 0 || code === UNAVAILABLE, output)
         return code === 0
       },
     )
@@ -141,12 +141,14 @@ export class FlareCluster {
   }
 
   async #putAll(ops: readonly { op: 'put'; key: string; value: string }[]): Promise<void> {
-    for (let left = ops; left.length > 0; ) {
-      const parts = await this.db.namespace().batch(left)
+    for (let remaining = ops; remaining.length > 0; ) {
+      const parts = await this.db.namespace().batch(remaining)
       const failed = parts.filter(({ error }) => error !== undefined)
       // Parts fail on overload or during a split. Puts are idempotent, so retry them.
-      left = failed.flatMap((part) => part.ops.map((at) => left[at] as (typeof left)[number]))
-      if (left.length > 0) await sleep(AGAIN_MS)
+      remaining = failed.flatMap((part) =>
+        part.ops.map((index) => remaining[index] as (typeof remaining)[number]),
+      )
+      if (remaining.length > 0) await sleep(RETRY_MS)
     }
   }
 }
@@ -155,15 +157,15 @@ export class FlareCluster {
 const UNAVAILABLE = 5
 /** Long enough to load millions of rows. */
 const COMMAND_MS = 1_500_000
-const AGAIN_MS = 50
+const RETRY_MS = 50
 const BATCH = 100
-const LANES = 4
+const CONCURRENCY = 4
 
 export const replicasOn = (store: string, regions: readonly Region[]): number =>
   regions.filter(({ peers }) => peers.some((peer) => peer.store === store)).length
 
 /** Whether the regions have no gaps and all have leaders. */
-function isWhole(regions: readonly Region[]): boolean {
+function coversKeySpace(regions: readonly Region[]): boolean {
   const sorted = regions.toSorted((a, b) => Buffer.compare(a.startKey, b.startKey))
   return (
     sorted.length > 0 &&
@@ -174,7 +176,7 @@ function isWhole(regions: readonly Region[]): boolean {
   )
 }
 
-const wordsOf = ({ id, startKey, leader, peers, doing }: Region): string => {
+const describeRegion = ({ id, startKey, leader, peers, doing }: Region): string => {
   const stores = peers.map(({ store }) => store).join(' ')
   return `region ${id} from ${Buffer.from(startKey)}: ${leader} of ${stores} ${doing}`
 }

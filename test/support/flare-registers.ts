@@ -23,7 +23,7 @@ interface Register {
    * The last write is undetermined and could overwrite a later one, so the register is not written
    * again.
    */
-  open: boolean
+  undetermined: boolean
 }
 
 export interface RegistersOptions {
@@ -34,14 +34,14 @@ export interface RegistersOptions {
   readonly readers: number
 }
 
-const CALL_MS = 10_000
+const CALL_TIMEOUT_MS = 10_000
 /** Pause between one client's calls, to leave CPU for the nodes. */
-const REST_MS = 5
+const THINK_TIME_MS = 5
 
 export class Registers {
   acknowledged = 0
   reads = 0
-  open = 0
+  undetermined = 0
   /** Calls that failed or timed out. */
   readonly failures: string[] = []
   readonly #registers: readonly Register[]
@@ -49,12 +49,13 @@ export class Registers {
   readonly #work: Promise<void>[] = []
   #running = true
   #longestMs = 0
-  #fault: unknown
+  #violation: unknown
 
   constructor({ endpoints, keys, writers, readers }: RegistersOptions) {
-    this.#registers = keys.map((key) => ({ key, sent: 0, known: 0, open: false }))
-    for (let i = 0; i < writers; i++) this.#begin(endpoints, i, (db) => this.#write(db, i, writers))
-    for (let i = 0; i < readers; i++) this.#begin(endpoints, i, (db) => this.#read(db))
+    this.#registers = keys.map((key) => ({ key, sent: 0, known: 0, undetermined: false }))
+    for (let i = 0; i < writers; i++)
+      this.#startClient(endpoints, i, (db) => this.#write(db, i, writers))
+    for (let i = 0; i < readers; i++) this.#startClient(endpoints, i, (db) => this.#read(db))
   }
 
   /** Waits for `count` more writes and `count` more reads. */
@@ -62,9 +63,12 @@ export class Registers {
     const [writes, reads] = [this.acknowledged + count, this.reads + count]
     const deadline = performance.now() + timeoutMs
     while (this.acknowledged < writes || this.reads < reads) {
-      if (this.#fault !== undefined) throw this.#fault
-      const told = this.failures.slice(-3).join('; ')
-      assert.ok(performance.now() < deadline, `fewer than ${count} calls completed in ${timeoutMs} ms; ${told}`)
+      if (this.#violation !== undefined) throw this.#violation
+      const recentFailures = this.failures.slice(-3).join('; ')
+      assert.ok(
+        performance.now() < deadline,
+        `fewer than ${count} calls completed in ${timeoutMs} ms; ${recentFailures}`,
+      )
       await sleep(10)
     }
   }
@@ -81,39 +85,45 @@ export class Registers {
     this.#running = false
     await Promise.all(this.#work)
     for (const client of this.#clients) client.close()
-    if (this.#fault !== undefined) throw this.#fault
+    if (this.#violation !== undefined) throw this.#violation
     const last = connect({ endpoints: [endpoint], timeoutMs: 30_000 })
-    for (const register of this.#registers) await this.#look(last, register)
+    for (const register of this.#registers) await this.#verify(last, register)
     last.close()
   }
 
-  #begin(endpoints: readonly string[], at: number, step: (db: FlareClient) => Promise<void>): void {
+  #startClient(
+    endpoints: readonly string[],
+    index: number,
+    step: (db: FlareClient) => Promise<void>,
+  ): void {
     // Each client starts with a different node.
-    const order = endpoints.map((_, i) => endpoints[(i + at) % endpoints.length] as string)
-    const client = connect({ endpoints: order, timeoutMs: CALL_MS })
+    const order = endpoints.map((_, i) => endpoints[(i + index) % endpoints.length] as string)
+    const client = connect({ endpoints: order, timeoutMs: CALL_TIMEOUT_MS })
     this.#clients.push(client)
-    this.#work.push(this.#go(client, step))
+    this.#work.push(this.#runClient(client, step))
   }
 
-  async #go(client: FlareClient, step: (db: FlareClient) => Promise<void>): Promise<void> {
+  async #runClient(client: FlareClient, step: (db: FlareClient) => Promise<void>): Promise<void> {
     while (this.#running) {
-      const began = performance.now()
+      const startMs = performance.now()
       try {
         await step(client)
       } catch (error) {
         if (!(error instanceof FlareError)) {
-          this.#fault ??= error
+          this.#violation ??= error
           return
         }
         this.failures.push(`${error.reason}: ${error.message}`)
       }
-      this.#longestMs = Math.max(this.#longestMs, performance.now() - began)
-      await sleep(REST_MS)
+      this.#longestMs = Math.max(this.#longestMs, performance.now() - startMs)
+      await sleep(THINK_TIME_MS)
     }
   }
 
   async #write(db: FlareClient, writer: number, writers: number): Promise<void> {
-    const own = this.#registers.filter(({ open }, i) => i % writers === writer && !open)
+    const own = this.#registers.filter(
+      ({ undetermined }, i) => i % writers === writer && !undetermined,
+    )
     assert.ok(own.length > 0, 'all registers of this writer have an undetermined write')
     const register = own[Math.floor(Math.random() * own.length)] as Register
     const number = ++register.sent
@@ -121,8 +131,8 @@ export class Registers {
       await db.namespace().put(register.key, `${number}`)
     } catch (error) {
       if (!(error instanceof Undetermined)) throw error
-      register.open = true
-      this.open++
+      register.undetermined = true
+      this.undetermined++
       return
     }
     register.known = Math.max(register.known, number)
@@ -130,12 +140,12 @@ export class Registers {
   }
 
   async #read(db: FlareClient): Promise<void> {
-    const at = Math.floor(Math.random() * this.#registers.length)
-    await this.#look(db, this.#registers[at] as Register)
+    const index = Math.floor(Math.random() * this.#registers.length)
+    await this.#verify(db, this.#registers[index] as Register)
     this.reads++
   }
 
-  async #look(db: FlareClient, register: Register): Promise<void> {
+  async #verify(db: FlareClient, register: Register): Promise<void> {
     const { key, known } = register
     const row = await db.namespace().get(key)
     const found = row === undefined ? 0 : Number(textOf(row.value))

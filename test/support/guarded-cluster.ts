@@ -44,8 +44,8 @@ export async function firstAdministrator({ cluster, credential }: GuardedCluster
 
 /** Returns the policy revision of every shard on every node. */
 async function revisionsOf(cluster: TestCluster): Promise<readonly (number | undefined)[]> {
-  const told = await Promise.all(cluster.nodes.map((_, i) => cluster.status(i)))
-  return told.flatMap((status) =>
+  const statuses = await Promise.all(cluster.nodes.map((_, i) => cluster.status(i)))
+  return statuses.flatMap((status) =>
     (status?.shards ?? []).flatMap(({ guard }) => (guard ? [guard.policy?.revision] : [])),
   )
 }

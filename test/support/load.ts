@@ -23,17 +23,17 @@ export interface LoadOptions {
   readonly keys?: number
 }
 
-const PUT_MS = 5000
+const PUT_TIMEOUT_MS = 5000
 const PAGE = 2000
 /** Maximum puts in flight, high enough that puts stuck on a dead node do not starve the others. */
-const MAX_OPEN = 3000
+const MAX_IN_FLIGHT = 3000
 
 export class Load {
   readonly acknowledged: Acknowledged[] = []
   readonly failures: string[] = []
   readonly #options: LoadOptions
   readonly #clients: readonly { readonly endpoint: string; readonly client: PlasmaClient }[]
-  readonly #open = new Set<Promise<void>>()
+  readonly #inFlight = new Set<Promise<void>>()
   readonly #timer: NodeJS.Timeout
   readonly #beganMs = performance.now()
   #listeners: (() => void)[] = []
@@ -43,7 +43,7 @@ export class Load {
     this.#options = options
     this.#clients = options.endpoints.map((endpoint) => ({
       endpoint,
-      client: connect({ endpoints: [endpoint], timeoutMs: PUT_MS }),
+      client: connect({ endpoints: [endpoint], timeoutMs: PUT_TIMEOUT_MS }),
     }))
     this.#timer = setInterval(() => this.#begin(), 5)
   }
@@ -54,7 +54,10 @@ export class Load {
     const deadline = performance.now() + timeoutMs
     while (this.acknowledged.length < goal) {
       const last = this.failures.slice(-3).join('; ')
-      assert.ok(performance.now() < deadline, `fewer than ${count} writes completed in ${timeoutMs} ms; ${last}`)
+      assert.ok(
+        performance.now() < deadline,
+        `fewer than ${count} writes completed in ${timeoutMs} ms; ${last}`,
+      )
       await this.#next(deadline - performance.now())
     }
   }
@@ -62,7 +65,7 @@ export class Load {
   /** Stops writing and waits for the puts in flight. */
   async stop(): Promise<void> {
     clearInterval(this.#timer)
-    await Promise.all(this.#open)
+    await Promise.all(this.#inFlight)
     for (const { client } of this.#clients) client.close()
   }
 
@@ -72,8 +75,8 @@ export class Load {
    */
   async pauseAfter(momentMs: number): Promise<number> {
     for (;;) {
-      const answer = this.acknowledged.find(({ startedMs }) => startedMs >= momentMs)
-      if (answer !== undefined) return Math.round(answer.endedMs - momentMs)
+      const write = this.acknowledged.find(({ startedMs }) => startedMs >= momentMs)
+      if (write !== undefined) return Math.round(write.endedMs - momentMs)
       await this.more(1)
     }
   }
@@ -106,17 +109,21 @@ export class Load {
   }
 
   #verifyPresence(found: ReadonlyMap<string, number>): void {
-    const told = new Map<string, number>()
+    const expected = new Map<string, number>()
     for (const { number, revision } of this.acknowledged) {
       const key = this.#key(number)
-      told.set(key, Math.max(told.get(key) ?? 0, revision))
+      expected.set(key, Math.max(expected.get(key) ?? 0, revision))
     }
     const once = this.#options.keys === undefined
-    const lost = [...told].filter(([key, revision]) =>
+    const lost = [...expected].filter(([key, revision]) =>
       once ? found.get(key) !== revision : (found.get(key) ?? 0) < revision,
     )
     const shown = lost.slice(0, 5).map(([key, at]) => `${key}@${at}: ${found.get(key)}`)
-    assert.equal(lost.length, 0, `lost some of ${told.size} acknowledged keys: ${shown.join(', ')}`)
+    assert.equal(
+      lost.length,
+      0,
+      `lost some of ${expected.size} acknowledged keys: ${shown.join(', ')}`,
+    )
   }
 
   /** Asserts that revisions are unique and consistent with real-time order. */
@@ -139,10 +146,10 @@ export class Load {
     const due = Math.floor(((performance.now() - this.#beganMs) / 1000) * this.#options.perSecond)
     while (this.#number < due) {
       const number = this.#number++
-      if (this.#open.size >= MAX_OPEN) continue
+      if (this.#inFlight.size >= MAX_IN_FLIGHT) continue
       const write = this.#write(number)
-      this.#open.add(write)
-      void write.then(() => this.#open.delete(write))
+      this.#inFlight.add(write)
+      void write.then(() => this.#inFlight.delete(write))
     }
   }
 

@@ -18,13 +18,13 @@ export interface PageRequest {
   readonly timeoutMs?: number
 }
 
-export interface PageAnswer {
+export interface PageResponse {
   readonly status: number
   readonly body: string
 }
 
-export function askPage(asked: PageRequest): Promise<PageAnswer> {
-  const { at, path, method = 'GET', body, token, tls, timeoutMs } = asked
+export function fetchPage(pageRequest: PageRequest): Promise<PageResponse> {
+  const { at, path, method = 'GET', body, token, tls, timeoutMs } = pageRequest
   return new Promise((resolve, reject) => {
     const signal = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }

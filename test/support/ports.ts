@@ -11,7 +11,7 @@ import { createServer } from 'node:net'
 const HOST = '127.0.0.1'
 const LOWEST = 15_000
 const HIGHEST = 32_000
-const given = new Set<number>()
+const allocated = new Set<number>()
 /**
  * Concurrent test files use disjoint sets of ports, so that no test takes the port of another's
  * stopped node.
@@ -23,14 +23,14 @@ export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = []
   while (ports.length < count) {
     const port = randomInt(LOWEST, HIGHEST)
-    if (port % LANES !== LANE || given.has(port)) continue
-    given.add(port)
-    if ((await isFreeForStreams(port)) && (await isFreeForDatagrams(port))) ports.push(port)
+    if (port % LANES !== LANE || allocated.has(port)) continue
+    allocated.add(port)
+    if ((await isTcpFree(port)) && (await isUdpFree(port))) ports.push(port)
   }
   return ports
 }
 
-async function isFreeForStreams(port: number): Promise<boolean> {
+async function isTcpFree(port: number): Promise<boolean> {
   const server = createServer()
   try {
     await once(server.listen(port, HOST), 'listening')
@@ -41,7 +41,7 @@ async function isFreeForStreams(port: number): Promise<boolean> {
   return true
 }
 
-async function isFreeForDatagrams(port: number): Promise<boolean> {
+async function isUdpFree(port: number): Promise<boolean> {
   const socket = createSocket('udp4')
   try {
     await once(socket.bind({ port, address: HOST, exclusive: true }), 'listening')

@@ -7,11 +7,22 @@ import type { Bytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import type { PeerIdentity } from '../link.ts'
 import type { Contact, DialOutcome } from './contacts.ts'
-import { exchangeDecisions, HANDSHAKE_TIMEOUT_MS, type AuthResult, authenticate, type AuthenticatedPeer, type HandshakeOptions, type KnownPeer, type Purpose, type RejectionCause, type Decision } from './handshake.ts'
+import {
+  type AuthenticatedPeer,
+  type AuthResult,
+  authenticate,
+  type Decision,
+  exchangeDecisions,
+  HANDSHAKE_TIMEOUT_MS,
+  type HandshakeOptions,
+  type KnownPeer,
+  type Purpose,
+  type RejectionCause,
+} from './handshake.ts'
+import type { Endpoint } from './hyperswarm-types.ts'
 import { isDialKeyOf } from './identity.ts'
 import type { Lane } from './lane.ts'
 import { Session, type SessionEvents, type Sessions } from './session.ts'
-import type { Endpoint } from './hyperswarm-types.ts'
 import type { Admission, Rejection } from './swarm-options.ts'
 
 export interface ConnectorDeps {
@@ -60,7 +71,8 @@ export class Connector {
     const { partner } = auth
     if (partner.purpose !== expected) lane.close('wrong purpose for this endpoint')
     else if (expected === 'raft') await this.#createSession(lane, partner)
-    else if (expected === 'bulk') await this.#joinSession(lane, partner, partner.introduction.ticket)
+    else if (expected === 'bulk')
+      await this.#joinSession(lane, partner, partner.introduction.ticket)
     else setTimeout(() => lane.close('rendezvous finished'), HANDSHAKE_TIMEOUT_MS).unref()
   }
 
@@ -134,7 +146,8 @@ export class Connector {
       if (own.answer === 'accepted' && !lane.closed) this.#install(lane, peer, bootId)
       return own
     })
-    if (decision.answer !== 'accepted') return this.#onDeclined(lane, decision, decision !== own, peer)
+    if (decision.answer !== 'accepted')
+      return this.#onDeclined(lane, decision, decision !== own, peer)
     if (!decides && !lane.closed) this.#install(lane, peer, bootId)
     const session = sessions.get(peer.name)
     return session?.raft === lane ? { outcome: 'connected', session, bulkKey } : FAILED
@@ -164,7 +177,12 @@ export class Connector {
     return decline(admission.type === 'wait' ? 'later' : 'identity', admission.reason)
   }
 
-  #onDeclined(lane: Lane, { answer, reason }: Decision, byPeer: boolean, peer: PeerIdentity): ConnectResult {
+  #onDeclined(
+    lane: Lane,
+    { answer, reason }: Decision,
+    byPeer: boolean,
+    peer: PeerIdentity,
+  ): ConnectResult {
     lane.closeGracefully(reason)
     if (answer === 'later' || answer === 'accepted') return FAILED
     this.#reportRejection(lane, answer, reason, byPeer, peer)

@@ -69,7 +69,8 @@ export class Contacts {
     const known = entry.contact
     const addresses = contact.addresses.length > 0 ? contact.addresses : known.addresses
     entry.contact = { ...known, ...contact, addresses }
-    if (entry.timer === undefined) this.#scheduleDial(entry, this.#initialDelayMs(contact.publicKey))
+    if (entry.timer === undefined)
+      this.#scheduleDial(entry, this.#initialDelayMs(contact.publicKey))
   }
 
   /** Adds an address that a third node reports. It may be stale, so it gets only every second attempt. */
@@ -84,7 +85,10 @@ export class Contacts {
     const entry = this.#entries.get(publicKey)
     if (entry === undefined) return
     if (wasStable) entry.failures = 0
-    this.#scheduleDial(entry, wasStable ? this.#initialDelayMs(publicKey) : this.#nextBackoffMs(entry))
+    this.#scheduleDial(
+      entry,
+      wasStable ? this.#initialDelayMs(publicKey) : this.#nextBackoffMs(entry),
+    )
   }
 
   /** Dials every disconnected contact now, ignoring backoff. */
@@ -141,7 +145,10 @@ export class Contacts {
       this.#entries.delete(publicKey)
       return
     }
-    this.#scheduleDial(entry, outcome === 'rejected' ? REJECTION_BACKOFF_MS : this.#nextBackoffMs(entry))
+    this.#scheduleDial(
+      entry,
+      outcome === 'rejected' ? REJECTION_BACKOFF_MS : this.#nextBackoffMs(entry),
+    )
   }
 
   #nextBackoffMs(entry: Entry): number {

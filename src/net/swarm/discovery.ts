@@ -63,7 +63,11 @@ export class PeerDiscovery {
     for (const timer of this.#timers.values()) clearTimeout(timer)
   }
 
-  #repeat(name: string, intervalsMs: readonly number[], probeAll: () => Promise<void>): Promise<void> {
+  #repeat(
+    name: string,
+    intervalsMs: readonly number[],
+    probeAll: () => Promise<void>,
+  ): Promise<void> {
     let round = 0
     const run = async (): Promise<void> => {
       await probeAll()

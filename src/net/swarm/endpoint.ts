@@ -7,10 +7,10 @@ import { createSocket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
 import { isIPv6 } from 'node:net'
 import DHT from 'hyperdht'
-import { KEEP_ALIVE_MS, Lane } from './lane.ts'
-import type { Dht, Endpoint, KeyPair, SecretStream, DhtServer, Swarm } from './hyperswarm-types.ts'
 import Hyperswarm from 'hyperswarm'
 import type { Purpose } from './handshake.ts'
+import type { Dht, DhtServer, Endpoint, KeyPair, SecretStream, Swarm } from './hyperswarm-types.ts'
+import { KEEP_ALIVE_MS, Lane } from './lane.ts'
 
 export interface OpenEndpoint {
   readonly dht: Dht
@@ -48,7 +48,8 @@ async function openDht(address: Endpoint, bootstrap: readonly Endpoint[]): Promi
     firewalled: false,
     connectionKeepAlive: KEEP_ALIVE_MS,
   }
-  const dht = host === WILDCARD_HOST ? new DHT({ ...options, port }) : DHT.bootstrapper(port, host, options)
+  const dht =
+    host === WILDCARD_HOST ? new DHT({ ...options, port }) : DHT.bootstrapper(port, host, options)
   // Only `fullyBootstrapped` reports a failure to bind, but it also waits for members that are down.
   const listening = new Promise<void>((resolve) => dht.once('listening', resolve))
   await Promise.race([listening, dht.fullyBootstrapped()])

@@ -144,7 +144,11 @@ export function findProvedSecret(
   })
 }
 
-export function encodeIntroduction(message: Introduction, secret: string, binding: ChannelBinding): Bytes {
+export function encodeIntroduction(
+  message: Introduction,
+  secret: string,
+  binding: ChannelBinding,
+): Bytes {
   const mac = proveIntroduction(secret, message, binding)
   return pack(signedSchema.encode({ introduction: message, mac }))
 }
@@ -156,7 +160,9 @@ export function decodeIntroduction(
   binding: ChannelBinding,
 ): Introduction | undefined {
   const { introduction: message, mac } = signedSchema.decode(unpack(encoded))
-  const valid = secrets.some((secret) => constantTimeEqual(mac, proveIntroduction(secret, message, binding)))
+  const valid = secrets.some((secret) =>
+    constantTimeEqual(mac, proveIntroduction(secret, message, binding)),
+  )
   return valid ? message : undefined
 }
 
@@ -164,14 +170,20 @@ function proveIntroduction(secret: string, message: Introduction, binding: Chann
   return prove(secret, binding, 'introduction', pack(introduction.encode(message)))
 }
 
-function prove(secret: string, binding: ChannelBinding, label: string, payload: string | Bytes): Bytes {
+function prove(
+  secret: string,
+  binding: ChannelBinding,
+  label: string,
+  payload: string | Bytes,
+): Bytes {
   const mac = createHmac('sha256', secret)
   mac.update(`plasma link ${label} ${binding.byInitiator ? 'initiator' : 'responder'}`)
   mac.update(binding.handshakeHash)
   return new Uint8Array(mac.update(payload).digest())
 }
 
-const constantTimeEqual = (a: Bytes, b: Bytes): boolean => a.length === b.length && timingSafeEqual(a, b)
+const constantTimeEqual = (a: Bytes, b: Bytes): boolean =>
+  a.length === b.length && timingSafeEqual(a, b)
 
 export const HANDSHAKE_TIMEOUT_MS = 2_000
 
@@ -209,15 +221,20 @@ export async function authenticate(
   const theirs: ChannelBinding = { handshakeHash: lane.handshakeHash, byInitiator: !lane.initiator }
   const timer = setTimeout(() => lane.close('handshake timed out'), HANDSHAKE_TIMEOUT_MS)
   try {
-    if (purpose !== undefined) lane.writeHandshake(buildHello(options, options.secrets, purpose, ours))
+    if (purpose !== undefined)
+      lane.writeHandshake(buildHello(options, options.secrets, purpose, ours))
     const other = decodeHello(await lane.readHandshake())
     const secret = findProvedSecret(options.secrets, other, theirs)
     if (purpose === undefined) {
-      lane.writeHandshake(buildHello(options, secret === undefined ? [] : options.secrets, other.purpose, ours))
+      lane.writeHandshake(
+        buildHello(options, secret === undefined ? [] : options.secrets, other.purpose, ours),
+      )
     }
-    if (secret === undefined) return rejected('secret', 'the nodes have no cluster secret in common')
+    if (secret === undefined)
+      return rejected('secret', 'the nodes have no cluster secret in common')
     const wireVersion = commonVersion(options.versions, other)
-    if (wireVersion === undefined) return rejected('version', versionMismatch(options.versions, other))
+    if (wireVersion === undefined)
+      return rejected('version', versionMismatch(options.versions, other))
     lane.markAuthenticated()
     lane.writeHandshake(encodeIntroduction(options.introduction, secret, ours))
     const introduction = decodeIntroduction(await lane.readHandshake(), options.secrets, theirs)
@@ -288,10 +305,13 @@ function versionMismatch(ours: VersionRange, theirs: Offer): string {
   return `the peer supports wire versions ${range}, this node ${ours.min} to ${ours.max}`
 }
 
-const rejected = (cause: RejectionCause, reason: string): AuthResult => ({ ok: false, cause, reason })
+const rejected = (cause: RejectionCause, reason: string): AuthResult => ({
+  ok: false,
+  cause,
+  reason,
+})
 const failed = (reason: string): AuthResult => ({ ok: false, reason })
 
 function errorMessage(error: unknown): string {
-
   return error instanceof Error ? error.message : String(error)
 }

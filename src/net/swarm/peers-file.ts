@@ -41,7 +41,9 @@ function read(path: string): readonly RememberedPeer[] {
   }
 }
 
-function isPeer(value: Partial<Record<keyof RememberedPeer, unknown>> | null): value is RememberedPeer {
+function isPeer(
+  value: Partial<Record<keyof RememberedPeer, unknown>> | null,
+): value is RememberedPeer {
   return (
     typeof value?.name === 'string' &&
     typeof value.publicKey === 'string' &&

@@ -6,11 +6,11 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import type { LinkLane, PeerIdentity } from '../link.ts'
-import { HANDSHAKE_TIMEOUT_MS, type Decision } from './handshake.ts'
-import { type Lane, IDLE_TIMEOUT_MS } from './lane.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { Clock } from '../../base/ports/clock.ts'
+import type { LinkLane, PeerIdentity } from '../link.ts'
+import { type Decision, HANDSHAKE_TIMEOUT_MS } from './handshake.ts'
+import { IDLE_TIMEOUT_MS, type Lane } from './lane.ts'
 
 /** Maximum queued bytes per lane. */
 const MAX_QUEUED_BYTES: Readonly<Record<LinkLane, number>> = {
@@ -52,7 +52,10 @@ export class Session {
     this.raft = raft
     this.openedAt = openedAt
     this.#events = events
-    this.#bulkTimer = setTimeout(() => this.end('timed out waiting for the bulk lane'), HANDSHAKE_TIMEOUT_MS)
+    this.#bulkTimer = setTimeout(
+      () => this.end('timed out waiting for the bulk lane'),
+      HANDSHAKE_TIMEOUT_MS,
+    )
     raft.onFrame((frame) => this.#receive('raft', frame))
     raft.onClose((reason) => this.end(reason))
   }
@@ -99,7 +102,8 @@ export class Session {
       else lane?.resumeKeepAlive()
     }
     clearTimeout(this.#idleTimer)
-    if (incoming) this.#idleTimer = setTimeout(() => this.end('keepalive timed out'), IDLE_TIMEOUT_MS)
+    if (incoming)
+      this.#idleTimer = setTimeout(() => this.end('keepalive timed out'), IDLE_TIMEOUT_MS)
   }
 
   end(reason: string): void {

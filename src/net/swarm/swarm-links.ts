@@ -5,22 +5,29 @@
  * A peer rejected for its secret, cluster or identity is logged and redialed after 5 s, without a link event.
  */
 
-import type { NodeName } from '../../base/ids.ts'
-import type { LinkPeer, LinkLane, Links } from '../link.ts'
 import { randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../base/bytes.ts'
+import type { NodeName } from '../../base/ids.ts'
 import { WIRE_VERSIONS } from '../../wire/frame.ts'
+import type { LinkLane, LinkPeer, Links } from '../link.ts'
 import { BootstrapAddresses } from './bootstrap-addresses.ts'
-import { Dialer, openEndpoint, parseEndpoint, sameEndpoint, Servers } from './endpoint.ts'
-import { type Contact, Contacts, type DialOutcome, REJECTION_BACKOFF_MS } from './contacts.ts'
-import { bulkKeys, createDialKeys, rendezvousKeys, raftKeys, signDialKey, topicOf } from './identity.ts'
-import { Lane } from './lane.ts'
-import { PeerDiscovery } from './discovery.ts'
-import { type Introduction, MAX_KNOWN_PEERS } from './handshake.ts'
 import { Connector } from './connector.ts'
-import { type Session, type SessionEvents, Sessions } from './session.ts'
+import { type Contact, Contacts, type DialOutcome, REJECTION_BACKOFF_MS } from './contacts.ts'
+import { PeerDiscovery } from './discovery.ts'
+import { Dialer, openEndpoint, parseEndpoint, Servers, sameEndpoint } from './endpoint.ts'
+import { type Introduction, MAX_KNOWN_PEERS } from './handshake.ts'
 import type { Dht, Endpoint, KeyPair } from './hyperswarm-types.ts'
+import {
+  bulkKeys,
+  createDialKeys,
+  raftKeys,
+  rendezvousKeys,
+  signDialKey,
+  topicOf,
+} from './identity.ts'
+import { Lane } from './lane.ts'
+import { type Session, type SessionEvents, Sessions } from './session.ts'
 import type { Rejection, RememberedPeer, SwarmOptions } from './swarm-options.ts'
 
 type Direction = 'in' | 'out' | 'both'
@@ -138,7 +145,7 @@ class HyperswarmLinks implements SwarmLinks {
   readonly #contacts: Contacts
   readonly #discovery: PeerDiscovery
   readonly #connector: Connector
-  readonly #traffic = new Ledger()
+  readonly #traffic = new TrafficCounters()
   readonly #raftKeys: KeyPair
   readonly #bulkKeys: KeyPair
   readonly #bootId = randomBytes(16).toString('hex')
@@ -261,7 +268,8 @@ class HyperswarmLinks implements SwarmLinks {
       sessions: this.#sessions,
       greeting,
       knownPeers: () => this.#knownPeers().slice(-MAX_KNOWN_PEERS),
-      onSuggestion: ({ publicKey, host, port }) => this.#contacts.suggest(publicKey, { host, port }),
+      onSuggestion: ({ publicKey, host, port }) =>
+        this.#contacts.suggest(publicKey, { host, port }),
       admit,
       now: () => clock.monotonicMs(),
       events: this.#sessionEvents(),
@@ -331,7 +339,8 @@ class HyperswarmLinks implements SwarmLinks {
   /** Logs at most once per address in 5 s, since both ends keep dialing. */
   #logRejection(rejection: Rejection): void {
     const now = this.#options.clock.monotonicMs()
-    for (const [source, at] of this.#lastLoggedMs) if (now - at >= REJECTION_BACKOFF_MS) this.#lastLoggedMs.delete(source)
+    for (const [source, at] of this.#lastLoggedMs)
+      if (now - at >= REJECTION_BACKOFF_MS) this.#lastLoggedMs.delete(source)
     const { host, port } = rejection.address ?? {}
     const source = `${host}:${port}`
     if (this.#lastLoggedMs.has(source)) return

@@ -7,7 +7,7 @@ import type { Log } from '../../base/ports/log.ts'
 import type { Random } from '../../base/ports/random.ts'
 import type { LinkEvents, PeerIdentity } from '../link.ts'
 import type { Lookup } from './bootstrap-addresses.ts'
-import type { VersionRange, RejectionCause } from './handshake.ts'
+import type { RejectionCause, VersionRange } from './handshake.ts'
 import type { NodeIdentity } from './identity.ts'
 
 export interface SwarmOptions {

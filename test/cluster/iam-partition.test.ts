@@ -12,11 +12,11 @@ import {
   type GuardedCluster,
   startGuarded,
 } from '../support/guarded-cluster.ts'
-import { askPage } from '../support/page.ts'
+import { fetchPage } from '../support/page.ts'
 
 const STALE_SECONDS = 8
 /** Index of the partitioned node. */
-const ALONE = 2
+const PARTITIONED = 2
 
 describe('a node that receives no policy updates', { timeout: 240_000 }, () => {
   let guarded: GuardedCluster
@@ -25,7 +25,7 @@ describe('a node that receives no policy updates', { timeout: 240_000 }, () => {
     const sets = ['shards=1', `iam.maxStaleness=${STALE_SECONDS}`, 'debug.faults=true']
     guarded = await startGuarded({ sets })
     const token = await firstAdministrator(guarded)
-    const { endpoint } = guarded.cluster.node(ALONE)
+    const { endpoint } = guarded.cluster.node(PARTITIONED)
     client = connect({ endpoints: [endpoint], token, timeoutMs: 3_000 })
     await client.kv.put('greeting', 'hello', { timeoutMs: 30_000 })
   })
@@ -34,12 +34,12 @@ describe('a node that receives no policy updates', { timeout: 240_000 }, () => {
     await guarded?.cluster.stop()
   })
 
-  const cutOff = async (blocked: boolean): Promise<void> => {
+  const setPartitioned = async (blocked: boolean): Promise<void> => {
     const { cluster } = guarded
-    const others = cluster.nodes.filter((_, i) => i !== ALONE)
+    const others = cluster.nodes.filter((_, i) => i !== PARTITIONED)
     for (const [i, { name }] of others.entries()) {
-      await cluster.fault(ALONE, 'block-link', { peer: name, blocked })
-      await cluster.fault(i, 'block-link', { peer: cluster.node(ALONE).name, blocked })
+      await cluster.fault(PARTITIONED, 'block-link', { peer: name, blocked })
+      await cluster.fault(i, 'block-link', { peer: cluster.node(PARTITIONED).name, blocked })
     }
   }
   /** Makes a serializable read. Returns the key count or the error message. */
@@ -49,10 +49,10 @@ describe('a node that receives no policy updates', { timeout: 240_000 }, () => {
       (error: Error) => error.message,
     )
   const page = async (path: string): Promise<string> =>
-    (await askPage({ at: guarded.cluster.node(ALONE).http, path })).body
+    (await fetchPage({ at: guarded.cluster.node(PARTITIONED).http, path })).body
 
   it('security 18: keeps authorizing, then reports unavailable, and recovers after the partition', async () => {
-    await cutOff(true)
+    await setPartitioned(true)
     assert.equal(await read(), 1)
     await until(
       3_000 * STALE_SECONDS,
@@ -65,10 +65,10 @@ describe('a node that receives no policy updates', { timeout: 240_000 }, () => {
     assert.match(ready, /^\[-\]iam_policy failed: stale: last heard of \d+ s ago$/m)
     const [, age] =
       /^plasma_iam_policy_age_seconds\{shard="1"\} (\S+)$/m.exec(
-        (await guarded.cluster.figures(ALONE, '/metrics')).body,
+        (await guarded.cluster.monitoringPage(PARTITIONED, '/metrics')).body,
       ) ?? []
     assert.ok(Number(age) > STALE_SECONDS, `${age} s`)
-    await cutOff(false)
+    await setPartitioned(false)
     await until(
       60_000,
       () => 'the node does not authorize requests again',

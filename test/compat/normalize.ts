@@ -9,7 +9,7 @@ const RETRY_WARNING = /^\{"level":"warn".*\}$/gm
 const GRPC_ERROR = /"error":"((?:[^"\\]|\\.)*)"/
 
 /** Normalizes everything except lease IDs, which `LeaseNames` handles. */
-export function normalText(text: string): string {
+export function normalize(text: string): string {
   return text
     .replace(HEADER_IDS, '"$1":0')
     .replace(FIELD_IDS, '"$1":0')

@@ -24,7 +24,7 @@ const PUBLIC_RPCS: Readonly<Record<string, string>> = {
 }
 const UNAUTHENTICATED = '16'
 /** etcd's error for an anonymous call. */
-const NOBODY = 'etcdserver: user name is empty'
+const ANONYMOUS_ERROR = 'etcdserver: user name is empty'
 const UNIMPLEMENTED = '12'
 
 describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
@@ -52,16 +52,16 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
   const isAbsent = ({ status, message = '' }: RawAnswer): boolean =>
     status === UNIMPLEMENTED && message.endsWith('not implemented')
   const isRefused = ({ status, message }: RawAnswer): boolean =>
-    status === UNAUTHENTICATED || message === NOBODY
+    status === UNAUTHENTICATED || message === ANONYMOUS_ERROR
 
   /** Returns the number of audited calls per method. */
-  async function noted(principal = ''): Promise<ReadonlyMap<string, bigint>> {
+  async function auditedCalls(principal = ''): Promise<ReadonlyMap<string, bigint>> {
     const found = new Map<string, bigint>()
     for (let from = 0n; ; ) {
       const always = { fromMs: 0n, toMs: 0n, kind: '', action: '', outcome: '' }
       const filter = { ...always, principal }
-      const asked = { node: 'n1', filter, newestFirst: false, from, limit: 1000 }
-      const { next, records } = await client.iam.listAudit(asked)
+      const request = { node: 'n1', filter, newestFirst: false, from, limit: 1000 }
+      const { next, records } = await client.iam.listAudit(request)
       for (const { details, outcome, count } of records) {
         const { method } = details
         if (method === undefined || outcome === 'failed') continue
@@ -73,7 +73,7 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
   }
 
   /** Creates a separate user, so that the HTTP test can filter for its own audit records. */
-  async function someoneOnTheWeb(): Promise<{ readonly secret: string }> {
+  async function createHttpUser(): Promise<{ readonly secret: string }> {
     const web = user('web')
     await client.iam.create(account('web'), binding('web', web, 'SystemAdmin'))
     return await client.tokens.createCredential({
@@ -86,54 +86,72 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
   }
 
   it('every non-public gRPC method requires authentication and is audited', async () => {
-    const there: string[] = []
+    const implemented: string[] = []
     for (const rpc of RPCS) {
-      const answer = await call(rpc)
-      if (isAbsent(answer)) continue
+      const response = await call(rpc)
+      if (isAbsent(response)) continue
       const isPublic = Object.hasOwn(PUBLIC_RPCS, rpc)
-      assert.equal(isRefused(answer), !isPublic, `${rpc}: ${answer.status} ${answer.message}`)
-      if (!isPublic) there.push(rpc)
+      assert.equal(isRefused(response), !isPublic, `${rpc}: ${response.status} ${response.message}`)
+      if (!isPublic) implemented.push(rpc)
     }
-    assert.ok(there.length > 60, `only ${there.length} methods are implemented`)
-    for (const rpc of there) {
-      const answer = await call(rpc, { authorization: `Bearer ${token}` })
-      assert.ok(!isRefused(answer), `${rpc}: ${answer.message}`)
-      assert.doesNotMatch(answer.message ?? '', /nobody may call this method/, rpc)
+    assert.ok(implemented.length > 60, `only ${implemented.length} methods are implemented`)
+    for (const rpc of implemented) {
+      const response = await call(rpc, { authorization: `Bearer ${token}` })
+      assert.ok(!isRefused(response), `${rpc}: ${response.message}`)
+      assert.doesNotMatch(response.message ?? '', /nobody may call this method/, rpc)
     }
     let missing: readonly string[] = []
     await until(
       20_000,
       () => `no audit record of ${missing}`,
       async () => {
-        const known = await noted()
-        missing = there.filter((rpc) => !known.has(rpc))
+        const known = await auditedCalls()
+        missing = implemented.filter((rpc) => !known.has(rpc))
         return missing.length === 0
       },
     )
   })
 
   it('every non-public HTTP route requires authentication and is audited', async () => {
-    const { secret } = await someoneOnTheWeb()
+    const { secret } = await createHttpUser()
     const base = `http://${guarded.cluster.node(0).http}`
-    const ask = async (method: string, path: string, sent = {}, headers = {}): Promise<number> => {
+    const statusOf = async (
+      method: string,
+      path: string,
+      sent = {},
+      headers = {},
+    ): Promise<number> => {
       const json = { 'content-type': 'application/json' }
       const body = method === 'GET' ? {} : { body: JSON.stringify(sent) }
-      const answer = await fetch(base + path, { method, headers: { ...json, ...headers }, ...body })
-      await answer.body?.cancel()
-      return answer.status
+      const response = await fetch(base + path, {
+        method,
+        headers: { ...json, ...headers },
+        ...body,
+      })
+      await response.body?.cancel()
+      return response.status
     }
     const called = new Map<string, bigint>()
     for (const { verb, path, body, calls } of GUARDED_ROUTES) {
-      assert.equal(await ask(verb, path, body), 401, `${verb} ${path}`)
-      const known = await ask(verb, path, body, { authorization: `Bearer ${secret}` })
+      assert.equal(await statusOf(verb, path, body), 401, `${verb} ${path}`)
+      const known = await statusOf(verb, path, body, { authorization: `Bearer ${secret}` })
       assert.ok(![401, 403, 500].includes(known), `${verb} ${path}: ${known}`)
       called.set(calls, (called.get(calls) ?? 0n) + 1n)
     }
-    for (const path of Object.keys(PUBLIC_PAGES)) assert.notEqual(await ask('GET', path), 404, path)
+    for (const path of Object.keys(PUBLIC_PAGES))
+      assert.notEqual(await statusOf('GET', path), 404, path)
     for (const path of FIGURE_PAGES) {
-      assert.equal(await ask('GET', path), 401, path)
-      assert.equal(await ask('GET', path, {}, { authorization: `Bearer ${secret}` }), 200, path)
-      assert.equal((await guarded.cluster.figures(0, path)).status, 200, `${path} with a monitoring token`)
+      assert.equal(await statusOf('GET', path), 401, path)
+      assert.equal(
+        await statusOf('GET', path, {}, { authorization: `Bearer ${secret}` }),
+        200,
+        path,
+      )
+      assert.equal(
+        (await guarded.cluster.monitoringPage(0, path)).status,
+        200,
+        `${path} with a monitoring token`,
+      )
       called.set(`http${path}`, 1n)
     }
     let missing: readonly string[] = []
@@ -141,7 +159,7 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
       20_000,
       () => `no audit record of ${missing}`,
       async () => {
-        const known = await noted('user/web')
+        const known = await auditedCalls('user/web')
         missing = [...called].flatMap(([name, times]) =>
           (known.get(name) ?? 0n) >= times ? [] : [name],
         )
@@ -153,13 +171,13 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
   it('security 25: repeated failed etcd logins are rate-limited', async () => {
     // AuthenticateRequest: a name and a password.
     const request = Buffer.from('\n\x03ada\x12\x05guess')
-    const heard: (string | undefined)[] = []
+    const messages: (string | undefined)[] = []
     for (let i = 0; i < 11; i++) {
       const { message } = await grpc.call('/etcdserverpb.Auth/Authenticate', [frame(request)])
-      heard.push(message)
+      messages.push(message)
     }
-    assert.match(heard[0] ?? '', /authentication failed, invalid user ID or password/)
-    assert.equal(heard.at(-1), 'etcdserver: too many requests')
+    assert.match(messages[0] ?? '', /authentication failed, invalid user ID or password/)
+    assert.equal(messages.at(-1), 'etcdserver: too many requests')
   })
 
   it('exports metrics for decisions, policy, tokens and audit', async () => {
@@ -169,8 +187,8 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
       await call('iam.v1.IamToken/WhoAmI', { authorization: `Bearer ${accessToken}` })
     }
     await assert.rejects(client.tokens.issue({ proof: { $case: 'secret', value: 'x' }, scope: '' }))
-    const { body: text } = await guarded.cluster.figures(0, '/metrics')
-    const figure = (name: string): number =>
+    const { body: text } = await guarded.cluster.monitoringPage(0, '/metrics')
+    const metric = (name: string): number =>
       Number(
         text
           .split('\n')
@@ -190,9 +208,9 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
       'plasma_iam_logins_held_back_total',
       'plasma_audit_records_total',
     ]) {
-      assert.ok(figure(name) > 0, `${name} is ${figure(name)}`)
+      assert.ok(metric(name) > 0, `${name} is ${metric(name)}`)
     }
-    assert.ok(figure('plasma_iam_policy_age_seconds{shard="1"}') < 30)
-    assert.ok(figure('plasma_audit_waiting{shard="1"}') >= 0)
+    assert.ok(metric('plasma_iam_policy_age_seconds{shard="1"}') < 30)
+    assert.ok(metric('plasma_audit_waiting{shard="1"}') >= 0)
   })
 })

@@ -17,33 +17,36 @@ import {
 } from '../../src/client/flaredb/index.ts'
 
 /** An eventual write is resent after this long, so a slower one may have been applied twice. */
-const ONCE_US = 700_000
-const REST_MS = 5
+const RESEND_AFTER_US = 700_000
+const THINK_TIME_MS = 5
 const CALL_MS = 20_000
 /** A call number that selects a read. */
 const READ = 0
 
-export class TurningClients {
+export class ModeChangeClients {
   readonly calls: TurningCall[] = []
   readonly #namespace: string
   readonly #keys: readonly string[]
   readonly #work: Promise<void>[]
-  readonly #answered = { strong: 0, eventual: 0 }
+  readonly #completed = { strong: 0, eventual: 0 }
   #running = true
 
   /** Starts one client per endpoint. */
   constructor(namespace: string, endpoints: readonly string[], keys: number) {
     this.#namespace = namespace
     this.#keys = Array.from({ length: keys }, (_, i) => `key${i}`)
-    this.#work = endpoints.map((endpoint, i) => this.#live(endpoint, `c${i}`))
+    this.#work = endpoints.map((endpoint, i) => this.#runClient(endpoint, `c${i}`))
   }
 
   /** Waits for `count` more successful calls in this mode. */
   async more(mode: ModeName, count: number, timeoutMs = 60_000): Promise<void> {
-    const goal = this.#answered[mode] + count
+    const goal = this.#completed[mode] + count
     const deadline = performance.now() + timeoutMs
-    while (this.#answered[mode] < goal) {
-      assert.ok(performance.now() < deadline, `fewer than ${count} ${mode} calls completed in ${timeoutMs} ms`)
+    while (this.#completed[mode] < goal) {
+      assert.ok(
+        performance.now() < deadline,
+        `fewer than ${count} ${mode} calls completed in ${timeoutMs} ms`,
+      )
       await sleep(20)
     }
   }
@@ -53,22 +56,22 @@ export class TurningClients {
     await Promise.all(this.#work)
   }
 
-  async #live(endpoint: string, name: string): Promise<void> {
+  async #runClient(endpoint: string, name: string): Promise<void> {
     const db = connect({ endpoints: [endpoint], timeoutMs: CALL_MS })
-    const client = new TurningClient(db, this.#namespace, name, this.calls)
+    const client = new ModeChangeClient(db, this.#namespace, name, this.calls)
     for (let n = 0; this.#running; n++) {
       const { mode } = client
       const key = this.#keys[Math.floor(Math.random() * this.#keys.length)] as string
-      if (await client.call(key, n)) this.#answered[mode]++
-      await sleep(REST_MS)
+      if (await client.call(key, n)) this.#completed[mode]++
+      await sleep(THINK_TIME_MS)
     }
     // The final reads must observe every acknowledged write.
-    for (const key of this.#keys) while (!(await client.call(key, READ))) await sleep(REST_MS)
+    for (const key of this.#keys) while (!(await client.call(key, READ))) await sleep(THINK_TIME_MS)
     db.close()
   }
 }
 
-class TurningClient {
+class ModeChangeClient {
   mode: ModeName = 'eventual'
   readonly #db: FlareClient
   readonly #namespace: string
@@ -97,11 +100,11 @@ class TurningClient {
   }
 
   async read(key: string): Promise<void> {
-    const begun = this.#begun(key)
-    const row = await this.#place().get(key)
+    const invocation = this.#invocation(key)
+    const row = await this.#api().get(key)
     this.#known.set(key, row?.version ?? 0n)
     const seen = row && { key, value: textOf(row.value), version: row.version }
-    this.#calls.push({ type: 'read', row: seen, ...begun, returnUs: nowUs() })
+    this.#calls.push({ type: 'read', row: seen, ...invocation, returnUs: nowUs() })
   }
 
   /**
@@ -110,16 +113,23 @@ class TurningClient {
   async #write(key: string, n: number): Promise<void> {
     const value = n % 5 === 0 ? undefined : `${this.#name}.${n}`
     const expect = this.mode === 'strong' && n % 2 === 0 ? (this.#known.get(key) ?? 0n) : undefined
-    const begun = this.#begun(key)
-    const call: TurningWrite = { type: 'write', value, expect, fate: 'open', version: 0n, ...begun }
+    const invocation = this.#invocation(key)
+    const call: TurningWrite = {
+      type: 'write',
+      value,
+      expect,
+      fate: 'open',
+      version: 0n,
+      ...invocation,
+    }
     this.#calls.push(call)
     const what = value === undefined ? ({ op: 'delete' } as const) : ({ op: 'put', value } as const)
     const op = { key, ...what, ...(expect === undefined ? {} : { expect }) }
     try {
-      const [part] = await this.#place().batch([op])
+      const [part] = await this.#api().batch([op])
       if (part?.version === undefined) throw part?.error
       const returnUs = nowUs()
-      const once = call.mode === 'strong' || returnUs - call.invokeUs < ONCE_US
+      const once = call.mode === 'strong' || returnUs - call.invokeUs < RESEND_AFTER_US
       Object.assign(call, { fate: once ? 'done' : 'twice', version: part.version, returnUs })
       this.#known.set(key, part.version)
     } catch (error) {
@@ -128,12 +138,12 @@ class TurningClient {
     }
   }
 
-  #place() {
+  #api() {
     const name = this.#namespace
     return this.mode === 'strong' ? this.#db.namespace(name) : this.#db.eventual(name)
   }
 
-  #begun(key: string) {
+  #invocation(key: string) {
     return { client: this.#name, key, mode: this.mode, invokeUs: nowUs(), returnUs: undefined }
   }
 }

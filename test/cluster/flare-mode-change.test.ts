@@ -9,13 +9,13 @@ import { checkTurning } from '../../sim/checkers/flare/turning.ts'
 import type { ModeName } from '../../src/client/flaredb/index.ts'
 import { until } from '../support/cluster.ts'
 import { FlareCluster } from '../support/flare-cluster.ts'
-import { TurningClients } from '../support/turning-clients.ts'
+import { ModeChangeClients } from '../support/mode-change-clients.ts'
 
 const NAME = 'turning'
 const CALLS = 300
 
 let cluster: FlareCluster
-let clients: TurningClients | undefined
+let clients: ModeChangeClients | undefined
 before(async () => {
   cluster = await FlareCluster.start({ regionMiB: 64 })
   await cluster.db.admin.createNamespace(NAME, 'eventual')
@@ -25,7 +25,7 @@ after(async () => {
   await cluster?.stop()
 })
 
-async function turn(mode: ModeName): Promise<void> {
+async function changeMode(mode: ModeName): Promise<void> {
   await cluster.db.admin.setMode(NAME, mode)
   let doing = ''
   await until(
@@ -39,22 +39,24 @@ async function turn(mode: ModeName): Promise<void> {
   )
 }
 
-it('mode changes under load preserve every acknowledged result', { timeout: 240_000 }, async (t) => {
-  clients = new TurningClients(NAME, cluster.nodes.endpoints, 40)
+it('mode changes under load preserve every acknowledged result', {
+  timeout: 240_000,
+}, async (t) => {
+  clients = new ModeChangeClients(NAME, cluster.nodes.endpoints, 40)
   await clients.more('eventual', CALLS)
-  await turn('strong')
+  await changeMode('strong')
   await clients.more('strong', CALLS)
-  await turn('eventual')
+  await changeMode('eventual')
   await clients.more('eventual', CALLS)
   // The mode change must wait for a node that is down.
   await cluster.nodes.kill(2)
-  const turned = turn('strong')
+  const changed = changeMode('strong')
   await cluster.nodes.startNode(2)
-  await turned
+  await changed
   await clients.more('strong', CALLS)
   await clients.stop()
   const { calls } = clients
-  const fates = Map.groupBy(calls, (call) => (call.type === 'write' ? call.fate : 'read'))
-  t.diagnostic([...fates].map(([fate, { length }]) => `${length} ${fate}`).join(', '))
+  const outcomes = Map.groupBy(calls, (call) => (call.type === 'write' ? call.fate : 'read'))
+  t.diagnostic([...outcomes].map(([fate, { length }]) => `${length} ${fate}`).join(', '))
   assert.deepEqual(checkTurning(calls), [])
 })
