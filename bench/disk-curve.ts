@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { connect, type PlasmaClient } from '../src/client/index.ts'
+import { connect, type PlasmaClient } from '../src/client/chainfire/index.ts'
 import { type BenchCluster, leaderFirst } from './clusters.ts'
 import { columns } from './report.ts'
 

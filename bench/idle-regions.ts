@@ -3,7 +3,7 @@
  * first write to one.
  */
 
-import { connect, type FlareClient } from '../src/client/flare/index.ts'
+import { connect, type FlareClient } from '../src/client/flaredb/index.ts'
 import { startPlasma } from './clusters.ts'
 import { regionsOf, until, withRetries } from './flaredb/namespaces.ts'
 import { keyAt } from './load/loads.ts'

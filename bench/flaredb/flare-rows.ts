@@ -1,6 +1,6 @@
 /** Runs the FlareDB workloads, and Chainfire puts for comparison, on one three-node cluster. */
 
-import { connect, type FlareClient } from '../../src/client/flare/index.ts'
+import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { type BenchCluster, leaderFirst, type Member, readBack as readKey } from '../clusters.ts'
 import type { LoadProcess } from '../load/load-process.ts'
 import { keyAt, keyOf, valueText } from '../load/loads.ts'

@@ -9,7 +9,7 @@ import {
   FlareError,
   type ModeName,
   type Row,
-} from '../../src/client/flare/index.ts'
+} from '../../src/client/flaredb/index.ts'
 import type { BenchCluster, Member } from '../clusters.ts'
 import { keyAt, keyOf, valueText } from '../load/loads.ts'
 import { decimal } from '../load/template.ts'

@@ -4,10 +4,10 @@
  */
 
 import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { ClockInspection } from '../../src/actors/flaredb/clock/actor.ts'
 import { clockActor } from '../../src/actors/flaredb/clock/protocol.ts'
-import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
-import { type FlareOptions } from '../../src/actors/flaredb/options.ts'
+import type { FlareOptions } from '../../src/actors/flaredb/options.ts'
 import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
 import { GROUP_LIMITS, type GroupLimits } from '../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../src/actors/tree.ts'

@@ -8,6 +8,7 @@
  */
 
 import { type Bytes, getUint64, putUint64 } from '../base/bytes.ts'
+import { MalformedMessage } from '../base/schema.ts'
 import type { Checkpoint, CheckpointKind } from '../core/audit/checkpoint.ts'
 import {
   type ChainState,
@@ -16,7 +17,6 @@ import {
   changesWordShape,
   checkpointShape,
 } from '../wire/audit-records.ts'
-import { MalformedMessage } from '../base/schema.ts'
 import { CorruptRecord, formatKey, openRecord, sealRecord } from './record.ts'
 import type { KeyRange, Row, StoreOp } from './store.ts'
 

@@ -1,8 +1,8 @@
 /** What one replica of an eventual region knows of its rows, beside them on disk. */
 
+import { bool, count, MalformedMessage, type Schema, struct } from '../base/schema.ts'
 import type { EventualState } from '../core/eventual/state.ts'
 import { pack, unpack } from '../wire/pack.ts'
-import { bool, count, MalformedMessage, type Schema, struct } from '../base/schema.ts'
 import type { GroupKeys } from './keyspace.ts'
 import { CorruptRecord, openRecord, sealRecord } from './record.ts'
 import type { StoreOp } from './store.ts'

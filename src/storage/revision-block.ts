@@ -7,13 +7,13 @@
  */
 
 import { type Bytes, ownBytes } from '../base/bytes.ts'
+import { MalformedMessage } from '../base/schema.ts'
 import type { VersionWrite } from '../core/kv/applied.ts'
 import type { HistoryRow } from '../core/kv/machine.ts'
 import type { KeyValue } from '../core/kv/types.ts'
 import type { RevisionId } from '../core/mvcc/revision.ts'
 import { ByteReader } from '../wire/byte-reader.ts'
 import { ByteWriter } from '../wire/byte-writer.ts'
-import { MalformedMessage } from '../base/schema.ts'
 import type { GroupKeys } from './keyspace.ts'
 import {
   CorruptRecord,

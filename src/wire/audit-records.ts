@@ -1,11 +1,6 @@
 /** Audit records, checkpoints and heads of chains as they lie on disk: msgpack tuples behind a version byte. */
 
 import type { Bytes } from '../base/bytes.ts'
-import type { Head } from '../core/audit/chain.ts'
-import type { Checkpoint } from '../core/audit/checkpoint.ts'
-import type { AuditRecord } from '../core/audit/record.ts'
-import type { PrincipalRef, ResourceRef, Scalar } from '../core/iam/types.ts'
-import { type RecordShape, recordOf } from './record.ts'
 import {
   bytes,
   count,
@@ -19,6 +14,11 @@ import {
   struct,
   text,
 } from '../base/schema.ts'
+import type { Head } from '../core/audit/chain.ts'
+import type { Checkpoint } from '../core/audit/checkpoint.ts'
+import type { AuditRecord } from '../core/audit/record.ts'
+import type { PrincipalRef, ResourceRef, Scalar } from '../core/iam/types.ts'
+import { type RecordShape, recordOf } from './record.ts'
 
 /** `fitted` cuts longer texts. */
 export const AUDIT_TEXT = 1024

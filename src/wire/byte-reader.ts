@@ -1,8 +1,8 @@
 /** Reads packed fields one after another; what is not there or out of bounds is `MalformedMessage`. */
 
 import type { Bytes } from '../base/bytes.ts'
-import { getBigUint64 } from '../base/uint64.ts'
 import { MalformedMessage } from '../base/schema.ts'
+import { getBigUint64 } from '../base/uint64.ts'
 
 const TWO_32 = 0x1_0000_0000
 

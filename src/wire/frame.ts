@@ -11,8 +11,8 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { assert } from '../base/assert.ts'
 import { type Bytes, concatBytes } from '../base/bytes.ts'
-import { arrayLength, pack, unpack, unpackOwn } from './pack.ts'
 import { MalformedMessage } from '../base/schema.ts'
+import { arrayLength, pack, unpack, unpackOwn } from './pack.ts'
 
 /** What this build speaks: peers agree on the highest version that both have. */
 export const WIRE_VERSIONS = { min: 9, max: 9 } as const

@@ -5,6 +5,17 @@
 
 import type { Bytes } from '../base/bytes.ts'
 import {
+  bool,
+  bytes,
+  count,
+  grown,
+  list,
+  optional,
+  type Schema,
+  struct,
+  text,
+} from '../base/schema.ts'
+import {
   beginningOf,
   bodyOf,
   type Head as ChainHead,
@@ -13,7 +24,6 @@ import {
 } from '../core/audit/chain.ts'
 import { sha256 } from './digest.ts'
 import { type RecordShape, recordOf } from './record.ts'
-import { bool, bytes, count, grown, list, optional, type Schema, struct, text } from '../base/schema.ts'
 
 /** `iam/<kind>/<id>`: policy, keys, revocations. Every node that decides holds all of it in memory. */
 export const FOLLOWED = { from: 'iam/', to: 'iam0' } as const

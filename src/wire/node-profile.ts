@@ -1,6 +1,7 @@
 /** The encoding of a node's profile, which travels in the link handshake. */
 
 import type { Bytes } from '../base/bytes.ts'
+import { bool, list, optional, pair, struct, text } from '../base/schema.ts'
 import { MAX_PEERS } from '../core/cluster/admission.ts'
 import type {
   ClusterConfig,
@@ -11,7 +12,6 @@ import type {
   Setting,
 } from '../core/cluster/identity.ts'
 import { pack, unpack } from './pack.ts'
-import { bool, list, optional, pair, struct, text } from '../base/schema.ts'
 
 /** A profile, and the settings that should be equal on all nodes but may differ during a rolling change. */
 export interface Greeting {

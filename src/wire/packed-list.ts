@@ -9,11 +9,11 @@
  */
 
 import type { Bytes } from '../base/bytes.ts'
+import { bytes, MalformedMessage, type Schema } from '../base/schema.ts'
 import { Slab } from '../base/slab.ts'
 import { type FoundRow, timestamp, type WriteOp } from '../core/region/types.ts'
 import { ByteReader } from './byte-reader.ts'
 import { ByteWriter } from './byte-writer.ts'
-import { bytes, MalformedMessage, type Schema } from '../base/schema.ts'
 
 export interface ListLimits {
   readonly items: number

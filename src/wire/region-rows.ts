@@ -7,11 +7,11 @@
  */
 
 import type { Bytes } from '../base/bytes.ts'
+import { MalformedMessage } from '../base/schema.ts'
 import type { LockRow, VersionKind, VersionRow } from '../core/region/rows.ts'
 import { namespaceId, type Timestamp, timestamp } from '../core/region/types.ts'
 import { ByteReader } from './byte-reader.ts'
 import type { ByteWriter } from './byte-writer.ts'
-import { MalformedMessage } from '../base/schema.ts'
 
 const KINDS = ['put', 'delete', 'lock', 'rollback'] as const satisfies readonly VersionKind[]
 const KIND_MASK = 0x03

@@ -1,10 +1,10 @@
 /** What leaves FlareDB's actors without waiting for the disk is named in docs/flare.md, kind by kind, and nothing else does. */
 
-import type { ActorDefinition } from '../../src/runtime/index.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
 import { regionId } from '../../src/core/region/types.ts'
+import type { ActorDefinition } from '../../src/runtime/index.ts'
 import { listed, recordUnbuffered } from '../support/leaves-now.ts'
 import { FIRST, put, RegionCluster, silencing } from '../support/region-cluster.ts'
 import { bytes } from '../support/requests.ts'

@@ -7,7 +7,13 @@ import type { Load } from '../support/load.ts'
 import { type LoadedCluster, startLoadedCluster } from '../support/loaded-cluster.ts'
 
 /** The actor kinds of the supervision tree. */
-const KINDS = ['failure-detector', 'watch-server', 'watch-hub', 'lease-expirer', 'raft-group'] as const
+const KINDS = [
+  'failure-detector',
+  'watch-server',
+  'watch-hub',
+  'lease-expirer',
+  'raft-group',
+] as const
 
 describe('an actor that throws under load is restarted', () => {
   let loaded: LoadedCluster
@@ -25,7 +31,8 @@ describe('an actor that throws under load is restarted', () => {
       const leader = await cluster.leader()
       for (const node of [leader, (leader + 1) % 3]) {
         const shard = await cluster.shardOf(node, 'chainfire')
-        const key = kind === 'failure-detector' || kind === 'watch-server' ? String(shard) : 'chainfire'
+        const key =
+          kind === 'failure-detector' || kind === 'watch-server' ? String(shard) : 'chainfire'
         await cluster.fault(node, 'throw-in-actor', { kind, key })
         const threw = new RegExp(`${kind}/${key}.*an actor threw`)
         await cluster.child(node).line(threw, 10_000)

@@ -160,6 +160,9 @@ describe('the audit log', { timeout: 240_000 }, () => {
     await Promise.all([0, 1, 2].map((node) => cluster.child(node).stop('SIGTERM')))
     const verified = await audit('verify', ...cluster.nodes.map(({ data }) => data))
     assert.equal(verified.code, 0, verified.stdout)
-    assert.match(verified.stdout, /n1 decisions: records 1 to \d+, intact\nn1 changes: records 1 to/)
+    assert.match(
+      verified.stdout,
+      /n1 decisions: records 1 to \d+, intact\nn1 changes: records 1 to/,
+    )
   })
 })

@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { EMPTY } from '../../src/base/bytes.ts'
-import type { Command } from '../../src/core/kv/types.ts'
 import {
   bundleOf,
   commandIn,
@@ -13,7 +11,9 @@ import {
   isBundle,
   originOf,
 } from '../../src/actors/chainfire/command.ts'
+import { EMPTY } from '../../src/base/bytes.ts'
 import { MalformedMessage } from '../../src/base/schema.ts'
+import type { Command } from '../../src/core/kv/types.ts'
 
 const key = new TextEncoder().encode('greeting')
 const value = new TextEncoder().encode('hello')

@@ -6,6 +6,7 @@ import { describe, it } from 'node:test'
 import { zstdCompressSync } from 'node:zlib'
 import fc from 'fast-check'
 import { type Bytes, concatBytes } from '../../src/base/bytes.ts'
+import { MalformedMessage } from '../../src/base/schema.ts'
 import {
   decodeFrame,
   encodeFrames,
@@ -15,7 +16,6 @@ import {
   peekShard,
 } from '../../src/wire/frame.ts'
 import { pack, unpack } from '../../src/wire/pack.ts'
-import { MalformedMessage } from '../../src/base/schema.ts'
 
 const hex = (bytes: Bytes | undefined): string => Buffer.from(bytes ?? []).toString('hex')
 const malformed = (path: string) => (error: unknown) =>

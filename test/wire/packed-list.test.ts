@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { MalformedMessage } from '../../src/base/schema.ts'
 import { type FoundRow, timestamp, type WriteOp } from '../../src/core/region/types.ts'
 import { packedRows, packedWrites } from '../../src/wire/packed-list.ts'
-import { MalformedMessage } from '../../src/base/schema.ts'
 
 const LIMITS = { items: 100, keyBytes: 20, valueBytes: 40 }
 const rows = packedRows(LIMITS)

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { nodeName, peerId } from '../../src/base/ids.ts'
+import { MalformedMessage } from '../../src/base/schema.ts'
 import type { RegionEntry } from '../../src/core/region/entry.ts'
 import type { LockRow, RegionWrite, VersionRow } from '../../src/core/region/rows.ts'
 import { namespaceId, regionId, timestamp } from '../../src/core/region/types.ts'
 import { decodeRegionEntry, encodeRegionEntry } from '../../src/wire/region-entry.ts'
-import { MalformedMessage } from '../../src/base/schema.ts'
 
 const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>

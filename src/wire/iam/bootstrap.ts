@@ -1,9 +1,9 @@
 /** The bootstrap credential as the ledger keeps it: nobody can make it out of this. */
 
 import type { Bytes } from '../../base/bytes.ts'
-import { type RecordShape, recordOf } from '../record.ts'
-import { FOLLOWED } from '../iam-ledger.ts'
 import { bytes, count, struct } from '../../base/schema.ts'
+import { FOLLOWED } from '../iam-ledger.ts'
+import { type RecordShape, recordOf } from '../record.ts'
 
 export const BOOTSTRAP_KEY = `${FOLLOWED.from}bootstrap/credential`
 

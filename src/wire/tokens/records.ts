@@ -1,12 +1,21 @@
 /** How records about tokens lie in group `system`: followed ones under `iam/`, sessions under `iam-kept/`. */
 
 import type { Bytes } from '../../base/bytes.ts'
+import {
+  bytes,
+  count,
+  list,
+  oneOf,
+  optional,
+  type Schema,
+  struct,
+  text,
+} from '../../base/schema.ts'
 import type { TokenChange } from '../../core/iam/token/records.ts'
 import type { Session } from '../../core/iam/token/session.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
-import { type RecordShape, recordOf } from '../record.ts'
 import { FOLLOWED, KEPT } from '../iam-ledger.ts'
-import { bytes, count, list, oneOf, optional, type Schema, struct, text } from '../../base/schema.ts'
+import { type RecordShape, recordOf } from '../record.ts'
 
 const name = text(512)
 const words = text(4_096)

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
+import { decodeCommand } from '../../../src/actors/chainfire/command.ts'
 import { leaseExpirerActor } from '../../../src/actors/chainfire/lease-expirer/protocol.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { Command } from '../../../src/core/kv/types.ts'
 import type { ActorDefinition, Context } from '../../../src/runtime/index.ts'
-import { decodeCommand } from '../../../src/actors/chainfire/command.ts'
 import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
 import { put, range, text } from '../../support/requests.ts'
 

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { encodeCommand } from '../../../src/actors/chainfire/command.ts'
 import { createChainfireRouter } from '../../../src/api/chainfire/router/router.ts'
 import { groupId, nodeName } from '../../../src/base/ids.ts'
 import type { Command } from '../../../src/core/kv/types.ts'
 import type { ExternalCaller } from '../../../src/runtime/index.ts'
-import { encodeCommand } from '../../../src/actors/chainfire/command.ts'
 import { put } from '../../support/requests.ts'
 
 /** Returns the requests that one write causes, and its outcome if they time out. */

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { decodeCommand, encodeCommand } from '../../../src/actors/chainfire/command.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { Command, RevokeGuard } from '../../../src/core/kv/types.ts'
 import { keyBytes } from '../../../src/core/mvcc/key-text.ts'
-import { decodeCommand, encodeCommand } from '../../../src/actors/chainfire/command.ts'
 import { TestStore } from './store.ts'
 
 function apply(store: TestStore, command: Command): string {

@@ -3,6 +3,7 @@
  * writes and keep-alives are batched. Writes are never retried.
  */
 
+import { bundleOf, encodeCommand } from '../../../actors/chainfire/command.ts'
 import {
   type BundledResult,
   groupActor,
@@ -24,7 +25,6 @@ import {
   askAsync,
   type ExternalCaller,
 } from '../../../runtime/index.ts'
-import { bundleOf, encodeCommand } from '../../../actors/chainfire/command.ts'
 import { type Batch, Batcher, type BatchLimit } from '../../batcher.ts'
 import type { Chainfire, Header, Outcome, Unavailable } from './chainfire.ts'
 import { WatchClient } from './watch-client.ts'
@@ -120,7 +120,12 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
       return toOutcome(result, ({ response }) => response)
     },
     async scrubbed(revision) {
-      const result = await askAsync(external, group, { kind: 'wait-for-scrub', revision }, timeoutMs)
+      const result = await askAsync(
+        external,
+        group,
+        { kind: 'wait-for-scrub', revision },
+        timeoutMs,
+      )
       return toOutcome(result, () => undefined)
     },
     write: (command) =>

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { decodeCommand } from '../../../../src/actors/chainfire/command.ts'
 import type { KvProtocol } from '../../../../src/actors/chainfire/group/protocol.ts'
 import { type RefusalReason, refused } from '../../../../src/actors/chainfire/schemas.ts'
 import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
@@ -14,7 +15,6 @@ import { UNMETERED } from '../../../../src/base/ports/meter.ts'
 import type { KeyValue } from '../../../../src/core/kv/types.ts'
 import { Oracle } from '../../../../src/core/oracle/oracle.ts'
 import type { Context, MessageOf, ResultOf } from '../../../../src/runtime/index.ts'
-import { decodeCommand } from '../../../../src/actors/chainfire/command.ts'
 import { bytes } from '../../../support/requests.ts'
 
 const NOW_MS = 1_700_000_000_000
