@@ -40,7 +40,7 @@ const CLIENTS = [
   'src/client/flaredb/index.ts',
   'src/client/iam/index.ts',
 ]
-const DASHBOARD = 'src/admin/dashboard'
+const DASHBOARD = 'src/api/admin/dashboard'
 
 const COMMON: BuildOptions = {
   absWorkingDir: import.meta.dirname,

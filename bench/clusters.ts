@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { PACKAGE } from '../src/config/own-files.ts'
+import { PACKAGE } from '../src/node/config/own-files.ts'
 import { endProcess, freePorts, runFile, sleep, startProcess } from './processes.ts'
 
 export interface Member {

@@ -1,8 +1,8 @@
 /** Pre-encoded etcd requests, each with its five-byte gRPC prefix. */
 
-import { Compare, PutRequest, RangeRequest, TxnRequest } from '../src/wire/proto/etcdserverpb/kv.ts'
-import { LeaseGrantRequest, LeaseKeepAliveRequest } from '../src/wire/proto/etcdserverpb/lease.ts'
-import { WatchCreateRequest, WatchRequest } from '../src/wire/proto/etcdserverpb/watch.ts'
+import { Compare, PutRequest, RangeRequest, TxnRequest } from '../src/rpc/proto/etcdserverpb/kv.ts'
+import { LeaseGrantRequest, LeaseKeepAliveRequest } from '../src/rpc/proto/etcdserverpb/lease.ts'
+import { WatchCreateRequest, WatchRequest } from '../src/rpc/proto/etcdserverpb/watch.ts'
 
 /** Decodes to a message with all fields at their defaults. */
 const EMPTY = new Uint8Array(0)

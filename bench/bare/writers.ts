@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { ownFile } from '../../src/config/own-files.ts'
+import { ownFile } from '../../src/node/config/own-files.ts'
 import { cpuSeconds, endProcess, freePorts, memoryOf } from '../processes.ts'
 import type { WriterJob } from './writer.ts'
 

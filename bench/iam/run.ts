@@ -4,7 +4,7 @@
  */
 
 import { fork } from 'node:child_process'
-import { ownFile } from '../../src/config/own-files.ts'
+import { ownFile } from '../../src/node/config/own-files.ts'
 import { cpuSeconds } from '../processes.ts'
 import type { EngineJob, EngineResult } from './engine-process.ts'
 import type { EngineName } from './engines.ts'

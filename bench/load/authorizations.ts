@@ -8,7 +8,7 @@ import {
   AuthorizeResponse,
   BatchAuthorizeRequest,
   BatchAuthorizeResponse,
-} from '../../src/wire/proto/iam/v1/iam.ts'
+} from '../../src/rpc/proto/iam/v1/iam.ts'
 import { generateRequests, type Sample } from '../iam/tenants.ts'
 import { headerBlock } from './http2-client.ts'
 import type { Load } from './loads.ts'

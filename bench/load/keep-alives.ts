@@ -6,7 +6,7 @@
 import {
   LeaseGrantResponse,
   LeaseKeepAliveResponse,
-} from '../../src/wire/proto/etcdserverpb/lease.ts'
+} from '../../src/rpc/proto/etcdserverpb/lease.ts'
 import { grantFrame, keepAliveFrame } from '../frames.ts'
 import { type Http2Client, headerBlock } from './http2-client.ts'
 import { type ConnectionSpec, type StreamingResult, StreamingRun } from './streaming-run.ts'

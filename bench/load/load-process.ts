@@ -2,7 +2,7 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { ownFile } from '../../src/config/own-files.ts'
+import { ownFile } from '../../src/node/config/own-files.ts'
 import type { Job, JobResult } from './generator.ts'
 import type { Reply } from './serve.ts'
 import type { StreamingJob } from './streaming-generator.ts'

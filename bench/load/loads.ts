@@ -4,7 +4,7 @@
  * Values encode the run's tag and the pass, for later verification.
  */
 
-import { PutRequest } from '../../src/wire/proto/etcdserverpb/kv.ts'
+import { PutRequest } from '../../src/rpc/proto/etcdserverpb/kv.ts'
 import {
   BatchRequest,
   BatchResponse,
@@ -17,7 +17,7 @@ import {
   RawBatchWriteResponse,
   ScanRequest,
   ScanResponse,
-} from '../../src/wire/proto/flaredb/v1/flaredb.ts'
+} from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
 import { putFrame } from '../frames.ts'
 import { type Content, generateValue } from './contents.ts'
 import { type GrpcResponse, headerBlock } from './http2-client.ts'

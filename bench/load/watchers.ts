@@ -3,7 +3,7 @@
  * reached every watcher, so the result is the delivery rate rather than the buffering capacity.
  */
 
-import { WatchResponse } from '../../src/wire/proto/etcdserverpb/watch.ts'
+import { WatchResponse } from '../../src/rpc/proto/etcdserverpb/watch.ts'
 import { putFrame, watchFrame } from '../frames.ts'
 import { type Http2Client, headerBlock } from './http2-client.ts'
 import { type ConnectionSpec, type StreamingResult, StreamingRun } from './streaming-run.ts'

@@ -9,7 +9,7 @@ import {
   adminRecordIn,
   FOLLOWED,
   HEAD_KEY,
-} from '../../src/wire/iam-ledger.ts'
+} from '../../src/actors/iam/rows.ts'
 import type { Finding } from './findings.ts'
 import { FIRST_REVISION, keyText, type Timeline } from './timeline.ts'
 

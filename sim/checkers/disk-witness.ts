@@ -5,14 +5,14 @@
  * other must show the same one. The same for the state's hash at one applied index. Logs: log-witness.ts.
  */
 
+import { readLease, readMeta } from '../../src/actors/chainfire/rows/kv.ts'
+import { readRevisions } from '../../src/actors/chainfire/rows/revision-block.ts'
 import { type Bytes, equalBytes } from '../../src/base/bytes.ts'
 import type { GroupId } from '../../src/base/ids.ts'
-import type { HistoryRow } from '../../src/core/kv/machine.ts'
-import type { Event } from '../../src/core/kv/types.ts'
-import { compareRevisions } from '../../src/core/mvcc/revision.ts'
+import type { HistoryRow } from '../../src/core/chainfire/kv/machine.ts'
+import type { Event } from '../../src/core/chainfire/kv/types.ts'
+import { compareRevisions } from '../../src/core/chainfire/mvcc/revision.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'
-import { readLease, readMeta } from '../../src/storage/kvrows.ts'
-import { readRevisions } from '../../src/storage/revision-block.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
 import type { Finding } from './findings.ts'
 import type { LeaseLife } from './lease.ts'

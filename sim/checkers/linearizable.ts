@@ -9,7 +9,12 @@
  * Serializable reads are held to the first rule and to not seeing the future.
  */
 
-import type { CommandResult, Event, KeyValue, RangeResponse } from '../../src/core/kv/types.ts'
+import type {
+  CommandResult,
+  Event,
+  KeyValue,
+  RangeResponse,
+} from '../../src/core/chainfire/kv/types.ts'
 import {
   type Call,
   headerOf,

@@ -16,7 +16,7 @@ import type {
   ResponseOp,
   TxnRequest,
   TxnResponse,
-} from '../../src/core/kv/types.ts'
+} from '../../src/core/chainfire/kv/types.ts'
 import { inRange, keyText, type Timeline } from './timeline.ts'
 
 export interface Effect {

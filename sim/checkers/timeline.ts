@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from '../../src/base/bytes.ts'
-import type { Event, KeyValue } from '../../src/core/kv/types.ts'
+import type { Event, KeyValue } from '../../src/core/chainfire/kv/types.ts'
 
 /** Keys as text, one unit a byte: comparable, printable, usable in maps. */
 export function keyText(key: Bytes): string {

@@ -5,7 +5,7 @@
  */
 
 import type { WatchEvent, WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
-import type { Event } from '../../src/core/kv/types.ts'
+import type { Event } from '../../src/core/chainfire/kv/types.ts'
 import type { WatchRecord } from '../workloads/history.ts'
 import type { Finding } from './findings.ts'
 import { sameEvent, show } from './linearizable.ts'

@@ -1,7 +1,7 @@
 /** Reads a parsed document field by field; whatever is not known or does not fit is named with its line. */
 
-import type { ReadDocument } from '../../src/config/document.ts'
-import { ConfigError, type ConfigProblem, nearest } from '../../src/config/problem.ts'
+import type { ReadDocument } from '../../src/node/config/document.ts'
+import { ConfigError, type ConfigProblem, nearest } from '../../src/node/config/problem.ts'
 import { readBytes, readDuration, readDurations, readPpm, readShare } from './units.ts'
 
 type Path = readonly (string | number)[]

@@ -3,9 +3,9 @@
  * against every node that it can reach, until it exits. A link with it is a violation, so it needs no actors.
  */
 
-import type { PeerAdmission } from '../../src/core/cluster/admission.ts'
-import type { NodeProfile } from '../../src/core/cluster/identity.ts'
-import { decodeGreeting, encodeGreeting } from '../../src/wire/node-profile.ts'
+import type { PeerAdmission } from '../../src/core/membership/admission.ts'
+import type { NodeProfile } from '../../src/core/membership/identity.ts'
+import { decodeGreeting, encodeGreeting } from '../../src/net/node-profile.ts'
 import type { SimNode } from '../world/node.ts'
 import { emptyFiles, startAdmission } from '../world/node-identity.ts'
 import type { World } from '../world/world.ts'

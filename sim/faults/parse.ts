@@ -1,7 +1,7 @@
 /** A schedule from its YAML: every problem named with its line and, where there is one, its fix. */
 
-import { readDocument } from '../../src/config/document.ts'
-import { ConfigError } from '../../src/config/problem.ts'
+import { readDocument } from '../../src/node/config/document.ts'
+import { ConfigError } from '../../src/node/config/problem.ts'
 import { Fields } from './fields.ts'
 import {
   type ClusterShape,

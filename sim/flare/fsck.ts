@@ -1,8 +1,8 @@
 /** The replicas of every region, row by row, as they lie on their disks after a clean stop. */
 
+import { NamespaceKeys } from '../../src/actors/flaredb/rows/keyspace.ts'
 import { type Bytes, equalBytes } from '../../src/base/bytes.ts'
-import type { RegionDescriptor } from '../../src/core/region/types.ts'
-import { NamespaceKeys } from '../../src/storage/region-keyspace.ts'
+import type { RegionDescriptor } from '../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Row } from '../../src/storage/store.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { told } from '../checkers/flare/regions-on-disk.ts'

@@ -2,9 +2,9 @@
 
 import type { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import { nodeName } from '../../src/base/ids.ts'
-import type { RegionAction } from '../../src/core/placement/types.ts'
-import { areNeighbours } from '../../src/core/region/merge.ts'
-import { regionId } from '../../src/core/region/types.ts'
+import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
+import { areNeighbours } from '../../src/core/flaredb/region/merge.ts'
+import { regionId } from '../../src/core/flaredb/region/types.ts'
 import type { Of } from '../faults/injector.ts'
 import type { KeySpace } from '../workloads/flare/keys.ts'
 import { bytesOf } from '../workloads/requests.ts'

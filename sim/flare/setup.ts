@@ -4,7 +4,7 @@
  */
 
 import type { FlareRouter } from '../../src/api/flaredb/router/router.ts'
-import { timestamp } from '../../src/core/region/types.ts'
+import { timestamp } from '../../src/core/flaredb/region/types.ts'
 import { balanceValue, bodyOf, type KeySpace, OPENING_BALANCE } from '../workloads/flare/keys.ts'
 import { bytesOf } from '../workloads/requests.ts'
 import type { Kernel } from '../world/kernel.ts'

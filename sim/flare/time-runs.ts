@@ -2,7 +2,7 @@
 
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
-import { physicalMs } from '../../src/core/region/timestamps.ts'
+import { physicalMs } from '../../src/core/flaredb/region/timestamps.ts'
 import type { World } from '../world/world.ts'
 
 const INTERVAL_MS = 500

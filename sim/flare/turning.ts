@@ -4,7 +4,7 @@
  */
 
 import type { FlareRouter } from '../../src/api/flaredb/router/router.ts'
-import type { NamespaceMode } from '../../src/core/region/types.ts'
+import type { NamespaceMode } from '../../src/core/flaredb/region/types.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { unlike } from '../checkers/flare/converged.ts'
 import { checkTurning } from '../checkers/flare/turning.ts'

@@ -3,15 +3,15 @@
  * be whole by all that is known of it, and hold what was answered for, and every refusal of a thread that lived on.
  */
 
+import { AuditCheck } from '../../src/actors/iam/audit/audit-check.ts'
 import { auditActor } from '../../src/actors/iam/audit/protocol.ts'
-import { bodyOf } from '../../src/core/audit/chain.ts'
-import type { Checkpoint } from '../../src/core/audit/checkpoint.ts'
-import { type AuditRecord, PLAIN_RECORD } from '../../src/core/audit/record.ts'
-import { AuditCheck } from '../../src/storage/audit-check.ts'
-import { linkRange, readLinkRow } from '../../src/storage/audit-rows.ts'
+import { linkRange, readLinkRow } from '../../src/actors/iam/audit/rows.ts'
+import { checkpointShape, NODE_CHAINS, recordIn } from '../../src/actors/iam/audit/schemas.ts'
+import { signerOf } from '../../src/base/signatures.ts'
+import { bodyOf } from '../../src/core/iam/audit/chain.ts'
+import type { Checkpoint } from '../../src/core/iam/audit/checkpoint.ts'
+import { type AuditRecord, PLAIN_RECORD } from '../../src/core/iam/audit/record.ts'
 import type { KeyRange, Row } from '../../src/storage/store.ts'
-import { checkpointShape, NODE_CHAINS, recordIn } from '../../src/wire/audit-records.ts'
-import { signerOf } from '../../src/wire/signatures.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { keyText } from '../checkers/timeline.ts'
 import type { SimNode } from '../world/node.ts'

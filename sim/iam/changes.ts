@@ -4,13 +4,13 @@
  */
 
 import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
+import { NewestRows } from '../../src/actors/chainfire/rows/newest-rows.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { checkChanges, type Witnessed } from '../../src/actors/iam/audit/changes-check.ts'
+import { CHANGES_WORD_KEY, readChangesWord } from '../../src/actors/iam/audit/rows.ts'
+import { ADMIN_CHAIN, HEAD_KEY } from '../../src/actors/iam/rows.ts'
+import { signerOf } from '../../src/base/signatures.ts'
 import { good, type Outcome } from '../../src/core/iam/outcome.ts'
-import { CHANGES_WORD_KEY, readChangesWord } from '../../src/storage/audit-rows.ts'
-import { checkChanges, type Witnessed } from '../../src/storage/changes-check.ts'
-import { NewestRows } from '../../src/storage/newest-rows.ts'
-import { ADMIN_CHAIN, HEAD_KEY } from '../../src/wire/iam-ledger.ts'
-import { signerOf } from '../../src/wire/signatures.ts'
 import { checkAuditedChanges } from '../checkers/audited-changes.ts'
 import type { Finding } from '../checkers/findings.ts'
 import { memberOn } from '../checkers/groups.ts'

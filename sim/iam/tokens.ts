@@ -5,9 +5,9 @@
  * All of it belongs to the user of the bootstrap credential, by which a new cluster lets the first one in.
  */
 
-import { Status } from '../../src/api/grpc/status.ts'
-import type { NotedDesk } from '../../src/api/tokens/noted-desk.ts'
+import type { NotedDesk } from '../../src/api/iam/tokens/noted-desk.ts'
 import type { PrincipalRef } from '../../src/core/iam/types.ts'
+import { Status } from '../../src/rpc/grpc/status.ts'
 import type { Finding } from '../checkers/findings.ts'
 import type { Stream } from '../world/random.ts'
 import type { World } from '../world/world.ts'

@@ -11,7 +11,7 @@ import { STALL_MUTANTS } from './stalls.ts'
 
 /** Removes the check in the handshake, which would hide a bug in the Raft group's own checks. */
 const EMPTY_MEMBER_JOINS = edit(
-  'core/cluster/admission.ts',
+  'core/membership/admission.ts',
   'expected !== undefined && expected !== self.incarnation',
   'false',
 )
@@ -137,7 +137,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a keep-alive that was answered extends its lease',
     edits: [
       edit(
-        'core/lease/clock.ts',
+        'core/chainfire/lease/clock.ts',
         'Math.max(entry.deadline, nowMs + ttl * 1000)',
         'Math.max(entry.deadline, nowMs + ttl * 400)',
       ),
@@ -148,7 +148,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'after a change of leader every lease runs its full time again',
     edits: [
       edit(
-        'core/lease/clock.ts',
+        'core/chainfire/lease/clock.ts',
         'this.#extend(entry, nowMs + seconds * 1000 + this.#electionTimeoutMs)',
         'this.#extend(entry, nowMs)',
       ),
@@ -225,7 +225,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a row goes when nothing in it lives',
     edits: [
       edit(
-        'storage/revision-rows.ts',
+        'actors/chainfire/rows/revision-rows.ts',
         'dead = this.#dead[row] === this.#held[row]',
         'dead = (this.#dead[row] as number) > 0',
       ),
@@ -246,12 +246,12 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'foreign-cluster-linked',
     breaks: 'nodes of different clusters are never linked',
-    edits: [edit('core/cluster/admission.ts', 'ours.id === cluster.id', 'true')],
+    edits: [edit('core/membership/admission.ts', 'ours.id === cluster.id', 'true')],
   },
   {
     name: 'outdated-directory-linked',
     breaks: 'an outdated copy of a data directory is not linked',
-    edits: [edit('core/cluster/admission.ts', 'starts.has(last.start)', 'true')],
+    edits: [edit('core/membership/admission.ts', 'starts.has(last.start)', 'true')],
   },
   {
     name: 'catch-up-skips-one',

@@ -23,7 +23,7 @@ export const EVENTUAL_MUTANTS: readonly Mutant[] = [
     'tombstone-resurrected',
     'a tombstone goes only once every replica has it',
     edit(
-      'core/eventual/horizon.ts',
+      'core/flaredb/eventual/horizon.ts',
       'Math.min(nowMs - keptMs, ...contacts)',
       'nowMs - (keptMs + contacts.length > 0 ? 1000 : 0)',
     ),
@@ -41,7 +41,7 @@ export const EVENTUAL_MUTANTS: readonly Mutant[] = [
     'stamp-bound-not-persisted',
     'a new life gives stamps above all of the lives before it',
     edit(
-      'core/eventual/clock.ts',
+      'core/flaredb/eventual/clock.ts',
       'if (this.#ms < this.#boundMs) return undefined',
       'if (this.#ms >= 0) return undefined',
     ),

@@ -15,7 +15,7 @@ export const FEED_MUTANTS: readonly Mutant[] = [
       'resolved-passes-locks',
       'nothing is called resolved that a lock may still commit at or below',
       edit(
-        'core/region/feed/reach.ts',
+        'core/flaredb/region/feed/reach.ts',
         'if (lock.minCommit <= resolved) resolved',
         'if (lock.minCommit <= resolved && lock.minCommit === 0n) resolved',
       ),

@@ -33,7 +33,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       "if (entry.type !== 'split') this.#evaluator?.freeze()",
     ),
     edit(
-      'core/region/replica.ts',
+      'core/flaredb/region/replica.ts',
       'if (entry.version !== meta.descriptor.epoch.version) return TOO_LATE',
       '',
     ),
@@ -41,13 +41,13 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(
     'reads-leave-no-trace',
     'nothing is committed at or below a timestamp that was read at',
-    edit('core/region/evaluator.ts', '    this.#clock.read(at)\n', ''),
+    edit('core/flaredb/region/evaluator.ts', '    this.#clock.read(at)\n', ''),
   ),
   planted(
     'read-passes-the-log',
     'what is in the log and will commit at or below a reading timestamp is waited for',
     edit(
-      'core/region/evaluator.ts',
+      'core/flaredb/region/evaluator.ts',
       'wait: ahead || (lowest !== undefined && lowest <= at)',
       'wait: ahead',
     ),
@@ -78,7 +78,11 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(
     'window-not-persisted',
     'a new oracle begins above all that any other gave',
-    edit('core/oracle/oracle.ts', 'next: compose(foundMs, 0), endMs', 'next: compose(0, 0), endMs'),
+    edit(
+      'core/flaredb/oracle/oracle.ts',
+      'next: compose(foundMs, 0), endMs',
+      'next: compose(0, 0), endMs',
+    ),
   ),
   planted(
     'oracle-does-not-confirm',
@@ -125,7 +129,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'late-prewrite-accepted',
     'a first phase that comes after its rollback is refused',
     edit(
-      'core/region/evaluate/prewrite.ts',
+      'core/flaredb/region/evaluate/prewrite.ts',
       '  if (rows.some((row) => marksRollback(row, start))) return rolledBack({ key }, start)\n',
       '',
     ),
@@ -134,7 +138,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'lost-update-accepted',
     'who wrote a key since a transaction started makes it fail',
     edit(
-      'core/region/evaluate/prewrite.ts',
+      'core/flaredb/region/evaluate/prewrite.ts',
       'row.commit > start && row.kind',
       'row.commit > start && row.commit < start && row.kind',
     ),
@@ -143,7 +147,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'commit-without-lock',
     'a commit that finds no lock is refused, unless it was done before',
     edit(
-      'core/region/evaluate/finish.ts',
+      'core/flaredb/region/evaluate/finish.ts',
       "if (fate !== undefined && fate !== 'rolled-back') return undefined",
       'if (fate !== undefined) return undefined',
     ),
@@ -152,7 +156,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'commit-below-reader',
     'a transaction commits above the readers that went by its lock',
     edit(
-      'core/region/evaluate/finish.ts',
+      'core/flaredb/region/evaluate/finish.ts',
       'if (commit >= minCommit) return undefined',
       'if (commit > 0n || minCommit > 0n) return undefined',
     ),
@@ -161,7 +165,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'deletes-not-remembered',
     'a leader knows the newest version of a key that it wrote',
     edit(
-      'core/region/evaluate/newest.ts',
+      'core/flaredb/region/evaluate/newest.ts',
       "if (write.row === 'version') this",
       "if (write.row === 'version' && write.version.kind !== 'delete') this",
     ),
@@ -179,7 +183,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'read-passes-locks',
     'a lock whose transaction may commit at or below a reading timestamp is not read past',
     edit(
-      'core/region/read/locks.ts',
+      'core/flaredb/region/read/locks.ts',
       'minCommit <= at && !pushed.has(start)',
       'minCommit < 0n && !pushed.has(start)',
     ),
@@ -187,7 +191,11 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(
     'oracle-leaves-its-window',
     'timestamps are given below the end of the window on disk',
-    edit('core/oracle/oracle.ts', '    if (next > compose(reign.endMs, 0)) return undefined\n', ''),
+    edit(
+      'core/flaredb/oracle/oracle.ts',
+      '    if (next > compose(reign.endMs, 0)) return undefined\n',
+      '',
+    ),
   ),
   planted(
     'rows-behind-their-index',
@@ -202,7 +210,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'deleted-value-returns',
     'a delete goes in the same entry as the last of what it hides',
     edit(
-      'core/region/read/collect-scan.ts',
+      'core/flaredb/region/read/collect-scan.ts',
       '    this.#settled = true\n    if (!isVisible(row, physicalMs(this.#safePoint))) this.#hidden = row\n',
       '    if (isVisible(row, physicalMs(this.#safePoint))) this.#settled = true\n    else this.#hidden = row\n',
     ),
@@ -211,7 +219,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'secondaries-before-the-primary',
     'nothing else of a transaction is committed before its primary is',
     edit(
-      'core/txn/commit.ts',
+      'core/flaredb/txn/commit.ts',
       '    const keys = keysFrom(batch, this.#primary.key)\n',
       '    const keys = keysFrom(batch, this.#primary.key)\n    for (const rest of this.#locked) if (rest !== batch) this.#commitRest(rest, commit)\n',
     ),
@@ -219,13 +227,13 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   planted(
     'lost-leadership-called-refusal',
     'what is in the log when leadership is lost is of unknown fate',
-    edit('core/region/evaluator.ts', 'proposal === undefined && from === 0', 'from === 0'),
+    edit('core/flaredb/region/evaluator.ts', 'proposal === undefined && from === 0', 'from === 0'),
   ),
   planted(
     'latches-hold-nobody',
     'commands on one key are evaluated one after another',
     edit(
-      'core/region/evaluate/latches.ts',
+      'core/flaredb/region/evaluate/latches.ts',
       'return task.blocked === 0',
       'return task.blocked >= 0',
     ),
@@ -234,7 +242,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'ids-given-twice',
     'a driver begins behind all ids that earlier ones took',
     edit(
-      'core/placement/ids.ts',
+      'core/flaredb/placement/ids.ts',
       'this.#next = picture.ids.next\n',
       'this.#next = Math.max(1, picture.ids.next - 1000)\n',
     ),
@@ -257,7 +265,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'marks-not-heeded',
     'of two arrivals of a marked write one is done',
     edit(
-      'core/region/evaluate/write.ts',
+      'core/flaredb/region/evaluate/write.ts',
       'if (known !== undefined) {',
       'if (known !== undefined && ops.length === 0) {',
     ),
@@ -271,7 +279,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'parent-keeps-locks',
     'locks go with the keys that a split gives away',
     edit(
-      'core/region/replica.ts',
+      'core/flaredb/region/replica.ts',
       '    for (const child of parts.children) this.locks.takeOut(child)\n',
       '',
     ),
@@ -280,7 +288,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'newest-for-old-readers',
     'a row that is read by name is visible at the timestamp that is read at',
     edit(
-      'core/region/evaluator.ts',
+      'core/flaredb/region/evaluator.ts',
       'state !== undefined && state.top <= at ? state.live',
       'state !== undefined ? state.live',
     ),

@@ -47,12 +47,12 @@ export const IAM_MUTANTS: readonly Mutant[] = [
     'chain-by-memory',
     'the next record follows the last that is there: another leader may have taken another one than was tried',
     edit(
-      'wire/iam-ledger.ts',
+      'actors/iam/rows.ts',
       'export function accompanying(',
       'let tried: ChainHead | undefined\nexport function accompanying(',
     ),
     edit(
-      'wire/iam-ledger.ts',
+      'actors/iam/rows.ts',
       'const link = note && linkOf({ seq: records, hash }, note, rows)',
       'const link = note && linkOf(tried?.seq === records ? tried : { seq: records, hash }, note, rows)\n  tried = link && headOf(link)',
     ),
@@ -65,13 +65,13 @@ export const IAM_MUTANTS: readonly Mutant[] = [
   planted(
     'tokens-without-policy',
     'a node that does not know who is who calls no good token over',
-    edit('api/tokens/mint.ts', 'if (!policy.isKnown) return UNKNOWN\n', ''),
+    edit('api/iam/tokens/mint.ts', 'if (!policy.isKnown) return UNKNOWN\n', ''),
   ),
   planted(
     'revocation-not-written',
     'a revocation that was answered is kept, and heard of by all nodes',
     edit(
-      'api/tokens/revoker.ts',
+      'api/iam/tokens/revoker.ts',
       'good({ ...decided.value, value: undefined })',
       'good({ rows: [], value: undefined })',
     ),
@@ -98,7 +98,7 @@ export const IAM_MUTANTS: readonly Mutant[] = [
     'reuse-without-end',
     'a session ends when an old refresh token of it is used',
     edit(
-      'api/tokens/sessions.ts',
+      'api/iam/tokens/sessions.ts',
       "const ended = await this.end(token.session, 'reused')",
       'const ended = good(undefined)',
     ),
@@ -106,13 +106,13 @@ export const IAM_MUTANTS: readonly Mutant[] = [
   planted(
     'keyring-overwritten',
     'all nodes make one first key',
-    edit('api/tokens/keyring.ts', 'const found = now ?? ring', 'const found = ring'),
+    edit('api/iam/tokens/keyring.ts', 'const found = now ?? ring', 'const found = ring'),
   ),
   planted(
     'revocations-cleared-early',
     'a revocation is kept for as long as what it takes back could be used',
     edit(
-      'api/tokens/revoker.ts',
+      'api/iam/tokens/revoker.ts',
       'this.#agedRevocations(), clock.wallMs(), CLEARED',
       'book.revokedIds(), Infinity, CLEARED',
     ),

@@ -14,7 +14,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     'merge-without-locks',
     'a target serves with the locks of its source',
     edit(
-      'core/region/replica.ts',
+      'core/flaredb/region/replica.ts',
       '    for (const lock of locks) this.locks.put(lock)\n    const structure',
       '    const structure',
     ),
@@ -22,7 +22,11 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
   planted(
     'merge-forgets-sessions',
     'a target knows what its source answered to marked writes',
-    edit('core/region/replica.ts', '    this.sessions.join(sessions, meta.forgottenSession)\n', ''),
+    edit(
+      'core/flaredb/region/replica.ts',
+      '    this.sessions.join(sessions, meta.forgottenSession)\n',
+      '',
+    ),
   ),
   planted(
     'merge-keeps-evaluator',
@@ -51,14 +55,14 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
   planted(
     'merge-whatever-epoch',
     'a target takes in only whom it was sealed for, at the very epoch of the target',
-    edit('core/region/replica.ts', ' || !sameEpoch(descriptor.epoch, entry.epoch))', ')'),
+    edit('core/flaredb/region/replica.ts', ' || !sameEpoch(descriptor.epoch, entry.epoch))', ')'),
     edit(
-      'core/region/replica.ts',
+      'core/flaredb/region/replica.ts',
       'return mergeProblem(entry.source, descriptor) === undefined',
       'return true',
     ),
     edit(
-      'core/region/replica.ts',
+      'core/flaredb/region/replica.ts',
       '    if (!sameEpoch(meta.sealedFor.epoch, this.descriptor.epoch)) return TOO_LATE\n',
       '',
     ),
@@ -68,12 +72,12 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
       'const problem = undefined',
     ),
     edit(
-      'core/placement/merge-step.ts',
+      'core/flaredb/placement/merge-step.ts',
       'if (newerEpoch(target.descriptor.epoch, sealedFor.epoch)) {',
       'if (sides.late) {',
     ),
     edit(
-      'core/placement/merge-step.ts',
+      'core/flaredb/placement/merge-step.ts',
       "of: 'target', epoch: sealedFor.epoch }",
       "of: 'target', epoch: target.descriptor.epoch }",
     ),
@@ -91,7 +95,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     'session-forgotten-at-split',
     'a split copies what was answered to sessions',
     edit(
-      'core/region/replica.ts',
+      'core/flaredb/region/replica.ts',
       'sessions: this.sessions.records(), configuration',
       'sessions: [], configuration',
     ),

@@ -17,7 +17,11 @@ export const STALL_MUTANTS: readonly Mutant[] = [
     name: 'time-stands-still',
     breaks: 'cluster time keeps running after a date that was ahead is corrected',
     edits: [
-      edit('core/clock/cluster-time.ts', 'Math.max(medianMs, this.floorMs(nowMs))', 'medianMs'),
+      edit(
+        'core/flaredb/clock/cluster-time.ts',
+        'Math.max(medianMs, this.floorMs(nowMs))',
+        'medianMs',
+      ),
     ],
     suite: 'flare',
   },

@@ -5,8 +5,8 @@
 
 import type { Chainfire, Outcome } from '../../src/api/chainfire/router/chainfire.ts'
 import { assert } from '../../src/base/assert.ts'
-import { checkPut, checkTxn } from '../../src/core/kv/txn-check.ts'
-import { onlyReads } from '../../src/core/kv/txn-scan.ts'
+import { checkPut, checkTxn } from '../../src/core/chainfire/kv/txn-check.ts'
+import { onlyReads } from '../../src/core/chainfire/kv/txn-scan.ts'
 import type {
   Command,
   CommandResult,
@@ -15,7 +15,7 @@ import type {
   RequestOp,
   TxnRequest,
   TxnResponse,
-} from '../../src/core/kv/types.ts'
+} from '../../src/core/chainfire/kv/types.ts'
 import { keyText } from '../checkers/timeline.ts'
 import { hashText } from '../world/hash.ts'
 import type { Kernel } from '../world/kernel.ts'

@@ -12,7 +12,7 @@ import type {
   CommandResult,
   RangeRequest,
   RangeResponse,
-} from '../../src/core/kv/types.ts'
+} from '../../src/core/chainfire/kv/types.ts'
 
 export interface Called {
   readonly client: string

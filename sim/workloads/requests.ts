@@ -8,7 +8,7 @@ import type {
   PutRequest,
   RangeRequest,
   RequestOp,
-} from '../../src/core/kv/types.ts'
+} from '../../src/core/chainfire/kv/types.ts'
 
 const encoder = new TextEncoder()
 export const bytesOf = (text: string): Bytes => encoder.encode(text)

@@ -1,7 +1,11 @@
 /** What a simulated data directory holds besides the store, as `src/node/membership.ts` keeps it in files. */
 
-import { type AdmissionOptions, PeerAdmission } from '../../src/core/cluster/admission.ts'
-import type { ClusterConfig, ClusterIdentity, NodeStart } from '../../src/core/cluster/identity.ts'
+import { type AdmissionOptions, PeerAdmission } from '../../src/core/membership/admission.ts'
+import type {
+  ClusterConfig,
+  ClusterIdentity,
+  NodeStart,
+} from '../../src/core/membership/identity.ts'
 
 export interface IdentityFiles {
   readonly incarnation: string

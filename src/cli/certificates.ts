@@ -19,7 +19,7 @@ import {
   RelativeDistinguishedNames,
 } from 'pkijs'
 import { parseIp } from '../base/ip.ts'
-import { isWildcard, machineAddresses, withoutZone } from '../config/addresses.ts'
+import { isWildcard, machineAddresses, withoutZone } from '../node/config/addresses.ts'
 
 /** PEM-encoded. The key is in PKCS #8 format. */
 export interface Issued {

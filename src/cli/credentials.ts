@@ -5,8 +5,8 @@ import type { RequestOptions } from 'node:https'
 import { checkServerIdentity } from 'node:tls'
 import { type Command, Option } from 'commander'
 import type { ClientTls } from '../client/endpoints.ts'
-import type { NodeConfig } from '../config/schema.ts'
-import { certificatesIn, readTlsFiles } from '../config/tls-files.ts'
+import type { NodeConfig } from '../node/config/schema.ts'
+import { certificatesIn, readTlsFiles } from '../node/config/tls-files.ts'
 import { NodeRefused } from '../node/refused.ts'
 
 export type Credentials = Pick<

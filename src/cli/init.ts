@@ -6,10 +6,15 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { canonicalHost, isWildcard, localAddress, parseAdvertised } from '../config/addresses.ts'
-import { checkConfig } from '../config/load.ts'
-import { ConfigError } from '../config/problem.ts'
-import type { NodeConfig } from '../config/schema.ts'
+import {
+  canonicalHost,
+  isWildcard,
+  localAddress,
+  parseAdvertised,
+} from '../node/config/addresses.ts'
+import { checkConfig } from '../node/config/load.ts'
+import { ConfigError } from '../node/config/problem.ts'
+import type { NodeConfig } from '../node/config/schema.ts'
 import { NodeRefused } from '../node/refused.ts'
 import type { NewFile } from './certificates.ts'
 

@@ -1,9 +1,9 @@
 /** The CLI entry point: registers the commands, and maps errors to a message and an exit code. */
 
 import { Argument, Command, CommanderError, Option } from 'commander'
-import { versionOfPackage } from '../config/own-files.ts'
-import { ConfigError } from '../config/problem.ts'
-import { configJsonSchema } from '../config/schema.ts'
+import { versionOfPackage } from '../node/config/own-files.ts'
+import { ConfigError } from '../node/config/problem.ts'
+import { configJsonSchema } from '../node/config/schema.ts'
 import { NodeRefused } from '../node/refused.ts'
 import type { Shell } from './completion.ts'
 import { withCredentialFlags } from './credentials.ts'

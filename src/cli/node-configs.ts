@@ -2,8 +2,8 @@
 
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { loadConfig } from '../config/load.ts'
-import type { NodeConfig } from '../config/schema.ts'
+import { loadConfig } from '../node/config/load.ts'
+import type { NodeConfig } from '../node/config/schema.ts'
 import { NodeRefused } from '../node/refused.ts'
 
 export interface ConfiguredNode {

@@ -2,8 +2,8 @@
  * `plasma node`: runs a node in this process until a signal, the parent's exit or a fatal error.
  */
 
-import { loadConfig } from '../config/load.ts'
-import { versionOfPackage } from '../config/own-files.ts'
+import { loadConfig } from '../node/config/load.ts'
+import { versionOfPackage } from '../node/config/own-files.ts'
 import { startNode } from '../node/start.ts'
 import { onParentExit, onShutdownSignal } from './shutdown.ts'
 

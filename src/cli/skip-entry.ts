@@ -29,7 +29,7 @@ export function addSkipEntryCommand(program: Command): void {
     .option('--dry-run', 'check and show the entry, but do not skip it')
     .option('--set <key=value>', 'override a config key (repeatable)', collect)
     .action(async ({ config: file, group, index, checksum, dryRun = false, set = [] }) => {
-      const { loadConfig } = await import('../config/load.ts')
+      const { loadConfig } = await import('../node/config/load.ts')
       const { skipEntry } = await import('../node/skip-entry.ts')
       const config = loadConfig({ file, environment: process.env, sets: set })
       const request = { group: groupId(group), index: Number(index), checksum, dryRun }

@@ -16,7 +16,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js'
-import { type Encoder, encodeMessage } from '../wire/protobuf.ts'
+import { type Encoder, encodeMessage } from '../rpc/protobuf.ts'
 import { CallFailed, failureOf } from './failure.ts'
 
 /** A method of a generated service definition. */

@@ -1,8 +1,8 @@
 /** The client's value types. Revisions are numbers and ids are bigints. */
 
 import { type Bytes, prefixEnd } from '../base/bytes.ts'
-import type { KeyValue as KeyValueMessage } from '../wire/proto/mvccpb/kv.ts'
-import { encodeUtf8 } from '../wire/protobuf.ts'
+import type { KeyValue as KeyValueMessage } from '../rpc/proto/mvccpb/kv.ts'
+import { encodeUtf8 } from '../rpc/protobuf.ts'
 
 /** Text is sent as UTF-8. An unpaired surrogate throws. */
 export type Text = string | Bytes

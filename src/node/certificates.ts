@@ -4,10 +4,10 @@
  */
 
 import { X509Certificate } from 'node:crypto'
-import { checkIdentity, type TlsIdentity } from '../api/tls.ts'
 import type { Log } from '../base/ports/log.ts'
-import type { TlsConfig } from '../config/schema.ts'
-import { readTlsFiles } from '../config/tls-files.ts'
+import { checkIdentity, type TlsIdentity } from '../rpc/tls.ts'
+import type { TlsConfig } from './config/schema.ts'
+import { readTlsFiles } from './config/tls-files.ts'
 import { NodeRefused } from './refused.ts'
 
 /** The name under which a shard is told new certificates. */

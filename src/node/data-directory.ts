@@ -8,7 +8,7 @@
 
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ClusterConfig, ClusterIdentity } from '../core/cluster/identity.ts'
+import type { ClusterConfig, ClusterIdentity } from '../core/membership/identity.ts'
 import { createIdentity, publicKeyOf } from '../net/swarm/identity.ts'
 import { processStart } from './process-table.ts'
 import { NodeRefused } from './refused.ts'

@@ -1,11 +1,11 @@
 /** What a log entry does, in lines for an operator. It shows keys but never values, which may be secrets. */
 
 import { commandIn, commandsOf, noteOf } from '../actors/chainfire/command.ts'
+import { decodeRegionEntry } from '../actors/flaredb/region/log-entry.ts'
 import type { Bytes } from '../base/bytes.ts'
-import type { Command, RequestOp } from '../core/kv/types.ts'
-import type { RegionWrite } from '../core/region/rows.ts'
+import type { Command, RequestOp } from '../core/chainfire/kv/types.ts'
+import type { RegionWrite } from '../core/flaredb/region/rows.ts'
 import { formatKey } from '../storage/record.ts'
-import { decodeRegionEntry } from '../wire/region-entry.ts'
 
 const MAX_LINES = 200
 const MAX_KEY_BYTES = 100

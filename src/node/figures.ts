@@ -1,10 +1,10 @@
 /** The figures of all threads together, for `/metrics`. */
 
-import { HELP, type NodeFigures, readingsOf } from '../admin/figures.ts'
-import { MetricText } from '../admin/metric-text.ts'
+import { HELP, type NodeFigures, readingsOf } from '../api/admin/figures.ts'
+import { MetricText } from '../api/admin/metric-text.ts'
+import { memberId } from '../api/chainfire/ids.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
-import { memberId } from '../api/etcd/ids.ts'
-import { CLUSTER_VERSION, ETCD_VERSION } from '../api/etcd/version.ts'
+import { CLUSTER_VERSION, ETCD_VERSION } from '../api/chainfire/version.ts'
 import { MeterBook, type MeterReadings } from '../base/meter-book.ts'
 import type { StoreStats } from '../storage/store.ts'
 import { READINGS } from './parts.ts'

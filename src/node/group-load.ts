@@ -3,10 +3,10 @@
  * reaches but Chainfire's. For tests and benches of many groups; only where the config has some, or allows faults.
  */
 
-import { json, onlyMethod, type Page } from '../admin/page.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import type { GroupId } from '../base/ids.ts'
-import type { Command } from '../core/kv/types.ts'
+import type { Command } from '../core/chainfire/kv/types.ts'
+import { json, onlyMethod, type Page } from '../rpc/http/page.ts'
 
 export interface GroupLoadResult {
   readonly group: string

@@ -1,7 +1,7 @@
 /** The health checks that depend on the node's disk and role. */
 
-import type { Check } from '../admin/health.ts'
-import { flareServes } from '../api/flare/health.ts'
+import type { Check } from '../api/admin/health.ts'
+import { flareServes } from '../api/flaredb/health.ts'
 import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import type { StoreStats } from '../storage/store.ts'
 import { CHAINFIRE, type NodePlan } from './plan.ts'

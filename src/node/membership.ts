@@ -6,8 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports/log.ts'
-import type { NodeConfig } from '../config/schema.ts'
-import { PeerAdmission } from '../core/cluster/admission.ts'
+import { PeerAdmission } from '../core/membership/admission.ts'
 import {
   type ClusterConfig,
   type ClusterIdentity,
@@ -15,7 +14,8 @@ import {
   majorityOf,
   type Setting,
   sortedMembers,
-} from '../core/cluster/identity.ts'
+} from '../core/membership/identity.ts'
+import type { NodeConfig } from './config/schema.ts'
 import {
   type DataDirectory,
   explained,

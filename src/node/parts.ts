@@ -1,14 +1,14 @@
 /** What one thread of a node is made of, whichever thread it is: its program, its store, its door. */
 
 import { defineActors, PORTS } from '../actors/tree.ts'
-import type { TlsIdentity } from '../api/tls.ts'
 import { MeterBook } from '../base/meter-book.ts'
 import type { LogLevel } from '../base/ports/log.ts'
+import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
+import type { TlsIdentity } from '../rpc/tls.ts'
 import type { ReadyShard, ShardParts } from '../runtime/threads/parts.ts'
 import { BATCH_RING } from '../storage/batch-ring.ts'
 import { openLevelStore } from '../storage/level/level-store.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
-import { FRAMES, PLAIN_FRAMES } from '../wire/frame.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { openDoor } from './door.ts'
 import { FaultyStore } from './faulty-store.ts'

@@ -6,7 +6,7 @@
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
-import { hostPort } from '../config/addresses.ts'
+import { hostPort } from './config/addresses.ts'
 import { listenerOn } from './process-table.ts'
 import { NodeRefused } from './refused.ts'
 

@@ -6,19 +6,19 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { readMeta } from '../actors/chainfire/rows/kv.ts'
+import { readApplied } from '../actors/flaredb/rows/region.ts'
 import { entryChecksum } from '../actors/raft-host/apply-failure.ts'
 import { EMPTY } from '../base/bytes.ts'
 import type { GroupId } from '../base/ids.ts'
-import type { NodeConfig } from '../config/schema.ts'
 import type { Entry } from '../core/raft/types.ts'
 import { GroupKeys } from '../storage/keyspace.ts'
-import { readMeta } from '../storage/kvrows.ts'
 import { openLevelStore, StoreUnusable } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
 import { LogRows, readEntries } from '../storage/log-rows.ts'
 import { CorruptRecord } from '../storage/record.ts'
-import { readApplied } from '../storage/region-rows.ts'
 import type { Store } from '../storage/store.ts'
+import type { NodeConfig } from './config/schema.ts'
 import {
   explained,
   openDataDirectory,

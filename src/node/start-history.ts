@@ -18,8 +18,8 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { MAX_PEERS } from '../core/cluster/admission.ts'
-import type { NodeStart } from '../core/cluster/identity.ts'
+import { MAX_PEERS } from '../core/membership/admission.ts'
+import type { NodeStart } from '../core/membership/identity.ts'
 
 const storeOf = (data: string): string => join(data, 'store')
 const startsOf = (data: string): string => join(data, 'store', 'STARTS')

@@ -1,6 +1,6 @@
 /** What a node tells of itself at `/status`: plain JSON, read by `plasma status`, `up` and tests. */
 
-import type { GuardFigures } from '../admin/figures.ts'
+import type { GuardFigures } from '../api/admin/figures.ts'
 import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
 import type { LinkPeer } from '../net/link.ts'
 

@@ -9,10 +9,10 @@ import { AUDIT_DEFAULTS } from '../../src/actors/iam/audit/options.ts'
 import { GROUP_LIMITS } from '../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../src/actors/tree.ts'
 import { nodeName } from '../../src/base/ids.ts'
+import { pack, unpack } from '../../src/base/msgpack.ts'
 import { MalformedMessage, type Schema } from '../../src/base/schema.ts'
 import { Codec, type Envelope, kindOf } from '../../src/runtime/codec.ts'
 import type { ActorKind } from '../../src/runtime/index.ts'
-import { pack, unpack } from '../../src/wire/pack.ts'
 import { type CustomSamples, samplesOf } from '../support/schema-samples.ts'
 
 const node = nodeName('n1')

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
-import { regionId } from '../../src/core/region/types.ts'
+import { regionId } from '../../src/core/flaredb/region/types.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
 import { listed, recordUnbuffered } from '../support/leaves-now.ts'
 import { FIRST, put, RegionCluster, silencing } from '../support/region-cluster.ts'

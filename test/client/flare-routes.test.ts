@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
-import type { ClientDoor } from '../../src/api/client-door.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import type { Gate } from '../../src/api/gate/gate.ts'
-import { Code, Status } from '../../src/api/grpc/status.ts'
+import type { ClientDoor } from '../../src/api/server.ts'
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
+import { Code, Status } from '../../src/rpc/grpc/status.ts'
 import { MEMBERSHIP, openDoorOver } from '../support/running-door.ts'
 import { NODES, ScriptedRegions } from '../support/scripted-regions.ts'
 

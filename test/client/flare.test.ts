@@ -13,7 +13,7 @@ import {
   VersionMismatch,
   type Watch,
 } from '../../src/client/flaredb/index.ts'
-import type { SessionMark, Timestamp } from '../../src/core/region/types.ts'
+import type { SessionMark, Timestamp } from '../../src/core/flaredb/region/types.ts'
 import {
   type FlareDoor,
   openFlareDoor,

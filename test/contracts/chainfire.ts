@@ -15,8 +15,8 @@ import type {
   RangeRequest,
   RangeResponse,
   RequestOp,
-} from '../../src/core/kv/types.ts'
-import type { WatchCreate } from '../../src/core/watch/types.ts'
+} from '../../src/core/chainfire/kv/types.ts'
+import type { WatchCreate } from '../../src/core/chainfire/watch/types.ts'
 
 export interface ChainfireUnderTest {
   readonly chainfire: Chainfire

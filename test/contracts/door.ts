@@ -14,7 +14,7 @@ import {
   ETCD_DOOR,
   type Gone,
   type OpenStream,
-} from '../../src/api/door.ts'
+} from '../../src/rpc/transport.ts'
 
 const HEADERS = { ':status': '200', 'content-type': 'application/grpc' }
 const TRAILERS = { 'grpc-status': '0', 'x-last': 'yes' }

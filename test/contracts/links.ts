@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
+import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import type { LinkLane, LinkPeer, Links } from '../../src/net/link.ts'
-import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import type { LinkRecorder } from '../net/link-recorder.ts'
 
 export interface LinkEnd {

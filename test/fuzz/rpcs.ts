@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
 import { type DescMethod, fromBinary } from '@bufbuild/protobuf'
-import { Code } from '../../src/api/grpc/status.ts'
+import { Code } from '../../src/rpc/grpc/status.ts'
 import { Fuzzer, SEED } from './fuzzer.ts'
 import { encode, METHODS, sizeOf, type Tree, type Value } from './messages.ts'
 import { type Mutation, mutationsOf } from './mutations.ts'

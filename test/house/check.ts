@@ -18,7 +18,7 @@ export interface CheckResult {
 const CHECKS: readonly { readonly name: string; readonly command: readonly string[] }[] = [
   { name: 'types', command: ['tsc', '-p', 'tsconfig.json'] },
   { name: 'types of the deterministic land', command: ['tsc', '-p', 'src/core'] },
-  { name: 'types of the dashboard', command: ['tsc', '-p', 'src/admin/dashboard'] },
+  { name: 'types of the dashboard', command: ['tsc', '-p', 'src/api/admin/dashboard'] },
   { name: 'format and lint', command: ['biome', 'check', '--error-on-warnings', '.'] },
   { name: 'the law of the house', command: ['node', '--test', 'test/house/layers.test.ts'] },
   { name: 'generated code', command: ['node', 'proto/generate.ts', '--check'] },

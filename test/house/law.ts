@@ -25,19 +25,19 @@ export const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'src/core',
     'src/wire',
     'src/actors',
-    'src/admin/page.ts',
+    'src/rpc/http/page.ts',
   ],
-  'src/admin': [
+  'src/api/admin': [
     'src/base',
     'src/core',
     'src/wire',
     'src/runtime',
     'src/actors',
     'src/api',
-    'src/config/own-files.ts',
+    'src/node/config/own-files.ts',
   ],
-  'src/client': ['src/base', 'src/wire', 'src/core/iam', 'src/core/region'],
-  'src/config': ['src/base', 'src/core/iam/types.ts'],
+  'src/client': ['src/base', 'src/wire', 'src/core/iam', 'src/core/flaredb/region'],
+  'src/node/config': ['src/base', 'src/core/iam/types.ts'],
   'src/node': [
     'src/base',
     'src/core',
@@ -47,14 +47,14 @@ export const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'src/runtime',
     'src/actors',
     'src/api',
-    'src/admin',
-    'src/config',
+    'src/api/admin',
+    'src/node/config',
   ],
   'src/cli': [
     'src/base',
     'src/core/iam',
     'src/client',
-    'src/config',
+    'src/node/config',
     'src/node',
     'sim/main.ts',
     'bench/main.ts',
@@ -69,14 +69,14 @@ export const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'src/actors',
     'src/api',
     'src/api/gate/bootstrap.ts',
-    'src/api/grpc/status.ts',
-    'src/config/document.ts',
-    'src/config/own-files.ts',
-    'src/config/problem.ts',
+    'src/rpc/grpc/status.ts',
+    'src/node/config/document.ts',
+    'src/node/config/own-files.ts',
+    'src/node/config/problem.ts',
   ],
-  'bench/iam': ['bench', 'src/base', 'src/client', 'src/core/iam', 'src/config/own-files.ts'],
-  'bench/bare': ['bench', 'src/base', 'src/net', 'src/runtime', 'src/config/own-files.ts'],
-  bench: ['src/base', 'src/client', 'src/config', 'src/wire/proto'],
+  'bench/iam': ['bench', 'src/base', 'src/client', 'src/core/iam', 'src/node/config/own-files.ts'],
+  'bench/bare': ['bench', 'src/base', 'src/net', 'src/runtime', 'src/node/config/own-files.ts'],
+  bench: ['src/base', 'src/client', 'src/node/config', 'src/rpc/proto'],
 }
 
 /** Folders inside an allowed folder that stay closed: adapters, which only `node` chooses. */
@@ -95,13 +95,13 @@ export const PACKAGES: Readonly<Record<string, string>> = {
   hyperdht: 'src/net/swarm',
   'ipaddr.js': 'src/base',
   msgpackr: 'src/wire',
-  jose: 'src/wire/tokens',
+  jose: 'src/api/iam/formats/tokens',
   '@bufbuild/protobuf': 'src/wire',
   '@grpc/grpc-js': 'src/client',
   pino: 'src/node',
-  'prom-client': 'src/admin',
-  yaml: 'src/config',
-  zod: 'src/config',
+  'prom-client': 'src/api/admin',
+  yaml: 'src/node/config',
+  zod: 'src/node/config',
   commander: 'src/cli',
   'csv-parse': 'src/cli',
   'openid-client': 'src/cli',
@@ -160,5 +160,5 @@ export const ENTRIES = [
 /** Second implementations of ports, for tests: they pass the port's contract suite beside the first. */
 export const FOR_TESTS = ['src/storage/memory', 'src/runtime/inline']
 
-export const GENERATED = ['src/wire/proto/']
+export const GENERATED = ['src/rpc/proto/']
 export const LONGEST_FILE = 800

@@ -65,7 +65,7 @@ describe('the law bites', () => {
   })
   it('on a lazy import and on a re-export', () => {
     const code = "const m = await import('pino')\nexport { x } from '../../cli/main.ts'"
-    assert.equal(layerFindings(plant('src/core/kv/types.ts', code)).length, 2)
+    assert.equal(layerFindings(plant('src/core/chainfire/kv/types.ts', code)).length, 2)
   })
   it('on a clock in an actor, but not in a comment or in the face', () => {
     assert.equal(bannedFindings(plant('src/actors/a.ts', 'const t = Date.now()')).length, 1)

@@ -17,7 +17,7 @@ import {
 import { ExpiryTimes } from '../../src/cli/flaredb/expiry-times.ts'
 import { type FileRow, formatOf, lineOf, recordsOf } from '../../src/cli/flaredb/records.ts'
 import { EXPIRY_MS_MAX } from '../../src/client/flaredb/index.ts'
-import { loadPolicy } from '../../src/config/policy-file.ts'
+import { loadPolicy } from '../../src/node/config/policy-file.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-input-'))
 after(() => rmSync(directory, { recursive: true }))

@@ -4,11 +4,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
+import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import { Dialer, openEndpoint } from '../../src/net/swarm/endpoint.ts'
 import { decodeHello, encodeHello } from '../../src/net/swarm/handshake.ts'
 import { createIdentity, raftKeys, rendezvousKeys } from '../../src/net/swarm/identity.ts'
 import type { RememberedPeer } from '../../src/net/swarm/swarm-options.ts'
-import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { freePorts } from '../support/ports.ts'
 import {
   allConnected,

@@ -1,8 +1,8 @@
 /** The link port's contract over hyperswarm and in memory; test/sim/fabric.test.ts runs it over simulated links. */
 
 import type { NodeName } from '../../src/base/ids.ts'
+import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import type { PeerIdentity } from '../../src/net/link.ts'
-import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
 import { LinkRecorder } from './link-recorder.ts'
 import { LoopbackNetwork } from './loopback-links.ts'

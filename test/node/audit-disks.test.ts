@@ -5,38 +5,38 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, beforeEach, describe, it } from 'node:test'
+import { RevisionRows } from '../../src/actors/chainfire/rows/revision-rows.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
-import type { Bytes } from '../../src/base/bytes.ts'
-import { beginningOf, type Head, headOf, nextLink } from '../../src/core/audit/chain.ts'
-import { type Checkpoint, signCheckpoint } from '../../src/core/audit/checkpoint.ts'
-import { PLAIN_RECORD } from '../../src/core/audit/record.ts'
-import type { VersionWrite } from '../../src/core/kv/applied.ts'
-import { type DiskVerdict, verifyAudits } from '../../src/node/audit-disks.ts'
-import {
-  type DataDirectory,
-  openDataDirectory,
-  releaseDataDirectory,
-} from '../../src/node/data-directory.ts'
 import {
   auditStateOp,
   changesWordOp,
   checkpointOp,
   linkKey,
   linkOp,
-} from '../../src/storage/audit-rows.ts'
-import { GroupKeys } from '../../src/storage/keyspace.ts'
-import { openLevelStore } from '../../src/storage/level/level-store.ts'
-import { RevisionRows } from '../../src/storage/revision-rows.ts'
-import type { StoreOp } from '../../src/storage/store.ts'
+} from '../../src/actors/iam/audit/rows.ts'
 import {
   bodyFor,
   type ChangesWord,
   checkpointShape,
   nodeChainKey,
-} from '../../src/wire/audit-records.ts'
-import { sha256 } from '../../src/wire/digest.ts'
-import { type AdminNote, accompanying, adminKey, HEAD_KEY } from '../../src/wire/iam-ledger.ts'
-import { signerOf } from '../../src/wire/signatures.ts'
+} from '../../src/actors/iam/audit/schemas.ts'
+import { type AdminNote, accompanying, adminKey, HEAD_KEY } from '../../src/actors/iam/rows.ts'
+import type { Bytes } from '../../src/base/bytes.ts'
+import { sha256 } from '../../src/base/crypto.ts'
+import { signerOf } from '../../src/base/signatures.ts'
+import type { VersionWrite } from '../../src/core/chainfire/kv/applied.ts'
+import { beginningOf, type Head, headOf, nextLink } from '../../src/core/iam/audit/chain.ts'
+import { type Checkpoint, signCheckpoint } from '../../src/core/iam/audit/checkpoint.ts'
+import { PLAIN_RECORD } from '../../src/core/iam/audit/record.ts'
+import { type DiskVerdict, verifyAudits } from '../../src/node/audit-disks.ts'
+import {
+  type DataDirectory,
+  openDataDirectory,
+  releaseDataDirectory,
+} from '../../src/node/data-directory.ts'
+import { GroupKeys } from '../../src/storage/keyspace.ts'
+import { openLevelStore } from '../../src/storage/level/level-store.ts'
+import type { StoreOp } from '../../src/storage/store.ts'
 
 const LENGTH = 20
 const asRows = (versions: readonly VersionWrite[]): StoreOp[] =>

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
-import type { TlsIdentity } from '../../src/api/tls.ts'
 import type { Log } from '../../src/base/ports/log.ts'
 import { Certificates, readIdentity } from '../../src/node/certificates.ts'
 import { NodeRefused } from '../../src/node/refused.ts'
+import type { TlsIdentity } from '../../src/rpc/tls.ts'
 import { TestCertificates } from '../support/certificates.ts'
 
 describe('the certificates of a node', () => {

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { pack, unpack } from '../../src/base/msgpack.ts'
 import { count, list, MalformedMessage, nothing, oneOf, struct } from '../../src/base/schema.ts'
 import { Codec, type Envelope, type RequestEnvelope, replyTo } from '../../src/runtime/codec.ts'
 import { declareActor, message, request } from '../../src/runtime/index.ts'
-import { pack, unpack } from '../../src/wire/pack.ts'
 import { N1, N2 } from './support/actors.ts'
 
 const log = declareActor('log', {

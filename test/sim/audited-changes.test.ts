@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { checkAuditedChanges, type Told } from '../../sim/checkers/audited-changes.ts'
 import { Timeline } from '../../sim/checkers/timeline.ts'
+import { accompanying, HEAD_KEY, type LedgerPut } from '../../src/actors/iam/rows.ts'
 import type { Bytes } from '../../src/base/bytes.ts'
-import { accompanying, HEAD_KEY, type LedgerPut } from '../../src/wire/iam-ledger.ts'
 import { bytes } from '../support/requests.ts'
 
 const NOTE = { atMs: 1, actor: 'user/ada', action: 'iam:role:create', target: '', source: '' }

@@ -10,7 +10,7 @@ import { checkWatches } from '../../sim/checkers/watch.ts'
 import type { Call, WatchRecord } from '../../sim/workloads/history.ts'
 import { modIs, put, putOf, rangeOf, remove, txn, watchOf } from '../../sim/workloads/requests.ts'
 import type { WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
-import type { Command, Event, KeyValue } from '../../src/core/kv/types.ts'
+import type { Command, Event, KeyValue } from '../../src/core/chainfire/kv/types.ts'
 import { type RegisterCall, searchLinearization } from './search.ts'
 
 /** A past and a history that grow together: a call every ten microseconds, answered five later. */

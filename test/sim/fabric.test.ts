@@ -4,7 +4,7 @@ import { Fabric } from '../../sim/world/fabric.ts'
 import { Kernel } from '../../sim/world/kernel.ts'
 import { Randomness } from '../../sim/world/random.ts'
 import type { NodeName } from '../../src/base/ids.ts'
-import { WIRE_VERSIONS } from '../../src/wire/frame.ts'
+import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
 import { LinkRecorder } from '../net/link-recorder.ts'
 

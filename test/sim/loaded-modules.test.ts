@@ -16,9 +16,9 @@ const SHARED = ['src/core', 'src/actors', 'src/wire', 'src/storage', 'src/runtim
 const REPLACED = [
   'src/storage/level/',
   'src/runtime/threads/',
-  'src/wire/proto/',
-  'src/wire/message-json.ts',
-  'src/wire/protobuf.ts',
+  'src/rpc/proto/',
+  'src/rpc/message-json.ts',
+  'src/rpc/protobuf.ts',
   // Only IAM's request handlers call these.
   'src/core/iam/reverse.ts',
   'src/core/iam/policy/credentials.ts',

@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { writeGlance } from '../../src/api/rest/glance.ts'
+import { writeGlance } from '../../src/api/iam/rest/glance.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
 import { Child, type Exit, finish } from './child.ts'
 import { fetchPage, type PageResponse } from './page.ts'

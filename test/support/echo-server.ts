@@ -1,21 +1,21 @@
 /** A gRPC server of methods of every kind, over a door, with a gate and a guard that fields of a call command. */
 
 import { createServer } from 'node:net'
-import { ETCD_DOOR, type Fields } from '../../src/api/door.ts'
 import type { Gate } from '../../src/api/gate/gate.ts'
-import type { CallContext } from '../../src/api/grpc/call-context.ts'
-import { GrpcServer } from '../../src/api/grpc/grpc-server.ts'
-import { service } from '../../src/api/grpc/service.ts'
-import { Code, Status } from '../../src/api/grpc/status.ts'
-import { Deadlines } from '../../src/api/grpc/timeout.ts'
-import { FrameDoor } from '../../src/api/h2/frame-door.ts'
 import { MeterBook } from '../../src/base/meter-book.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
+import type { CallContext } from '../../src/rpc/grpc/call-context.ts'
+import { GrpcServer } from '../../src/rpc/grpc/grpc-server.ts'
+import { service } from '../../src/rpc/grpc/service.ts'
+import { Code, Status } from '../../src/rpc/grpc/status.ts'
+import { Deadlines } from '../../src/rpc/grpc/timeout.ts'
+import { FrameDoor } from '../../src/rpc/h2/frame-door.ts'
 import {
   HealthCheckRequest,
   HealthCheckResponse,
   type HealthCheckResponse_ServingStatus as Serving,
-} from '../../src/wire/proto/grpc/health/v1/health.ts'
+} from '../../src/rpc/proto/grpc/health/v1/health.ts'
+import { ETCD_DOOR, type Fields } from '../../src/rpc/transport.ts'
 
 /** Bytes of a request's message. */
 export const MAX = 1024

@@ -7,16 +7,16 @@ import {
   type RegionProtocol,
   regionActor,
 } from '../../src/actors/flaredb/region/protocol.ts'
+import { ALL_EVENTUAL, readEventualRow } from '../../src/actors/flaredb/rows/eventual.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type {
   EventualAnswer,
   EventualQuery,
   EventualStatus,
   RegionMode,
-} from '../../src/core/eventual/types.ts'
-import type { RegionEpoch, Timestamp } from '../../src/core/region/types.ts'
+} from '../../src/core/flaredb/eventual/types.ts'
+import type { RegionEpoch, Timestamp } from '../../src/core/flaredb/region/types.ts'
 import type { ReplyOf, RequestKind, ResultOf } from '../../src/runtime/index.ts'
-import { ALL_EVENTUAL, readEventualRow } from '../../src/storage/eventual-rows.ts'
 import type { Row } from '../../src/storage/store.ts'
 import { FIRST, RegionCluster, type RegionClusterOptions } from './region-cluster.ts'
 import { bytes, text } from './requests.ts'

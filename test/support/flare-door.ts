@@ -1,11 +1,11 @@
 /** A client API server over scripted regions, for tests of FlareDB's services, client and CLI. */
 
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
-import type { ClientDoorParts } from '../../src/api/client-door.ts'
 import {
   type AsyncFlareRouter,
   createAsyncFlareRouter,
 } from '../../src/api/flaredb/router/async-router.ts'
+import type { ClientDoorParts } from '../../src/api/server.ts'
 import { openDoorOver } from './running-door.ts'
 import { NODES, ScriptedRegions } from './scripted-regions.ts'
 

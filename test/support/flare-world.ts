@@ -18,7 +18,7 @@ import {
   type Timestamp,
   timestamp,
   type WriteOp,
-} from '../../src/core/region/types.ts'
+} from '../../src/core/flaredb/region/types.ts'
 import { RegionCluster, type RegionClusterOptions } from './region-cluster.ts'
 import { key, text } from './scripted-regions.ts'
 

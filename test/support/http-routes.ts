@@ -1,7 +1,7 @@
 /** What the HTTP port of a node with `access: iam` answers, and to whom. */
 
-import { BASE } from '../../src/api/rest/pages.ts'
-import { ROUTES } from '../../src/api/rest/routes.ts'
+import { BASE } from '../../src/api/iam/rest/pages.ts'
+import { ROUTES } from '../../src/api/iam/rest/routes.ts'
 
 /** Pages for everybody, and why. */
 export const PUBLIC_PAGES: Readonly<Record<string, string>> = {

@@ -11,7 +11,7 @@ import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chai
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports/log.ts'
-import type { KvMachine } from '../../src/core/kv/machine.ts'
+import type { KvMachine } from '../../src/core/chainfire/kv/machine.ts'
 import type { Raft } from '../../src/core/raft/types.ts'
 import {
   type ActorDefinition,

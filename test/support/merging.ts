@@ -6,7 +6,7 @@ import {
   driverActor,
 } from '../../src/actors/flaredb/placement-driver/protocol.ts'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
-import type { RegionAction } from '../../src/core/placement/types.ts'
+import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
 import {
   type NamespaceId,
   type RegionEpoch,
@@ -14,7 +14,7 @@ import {
   type RegionOrder,
   type RoutedRegion,
   regionId,
-} from '../../src/core/region/types.ts'
+} from '../../src/core/flaredb/region/types.ts'
 import type { ReplyOf, ResultOf } from '../../src/runtime/index.ts'
 import {
   FIRST,

@@ -1,6 +1,6 @@
 /** The plan of a node that never starts, from what its config says besides the least. */
 
-import { type ConfigInput, configSchema } from '../../src/config/schema.ts'
+import { type ConfigInput, configSchema } from '../../src/node/config/schema.ts'
 import { type NodePlan, planNode } from '../../src/node/plan.ts'
 
 export function planOf(more: Partial<ConfigInput>): NodePlan {

@@ -1,10 +1,10 @@
 /** Requests of IAM in a word each. */
 
+import { wireRecord } from '../../src/api/iam/formats/records.ts'
+import { wirePrincipal } from '../../src/api/iam/formats/shapes.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import type { Permission, PrincipalRef, Scope } from '../../src/core/iam/types.ts'
-import { wireRecord } from '../../src/wire/iam/records.ts'
-import { wirePrincipal } from '../../src/wire/iam/shapes.ts'
-import type * as wire from '../../src/wire/proto/iam/v1/iam.ts'
+import type * as wire from '../../src/rpc/proto/iam/v1/iam.ts'
 
 export const user = (id: string): PrincipalRef => ({ kind: 'user', id })
 

@@ -7,13 +7,14 @@ import { FLARE_OPTIONS, type FlareOptions } from '../../src/actors/flaredb/optio
 import { driverActor } from '../../src/actors/flaredb/placement-driver/protocol.ts'
 import { type RegionProtocol, regionActor } from '../../src/actors/flaredb/region/protocol.ts'
 import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
+import { ALL_DATA } from '../../src/actors/flaredb/rows/keyspace.ts'
 import { storeActor } from '../../src/actors/flaredb/store/protocol.ts'
 import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
-import { STRONG } from '../../src/core/eventual/mode.ts'
-import { holdsKey } from '../../src/core/region/descriptor.ts'
-import { unpackRows } from '../../src/core/region/packed-rows.ts'
+import { STRONG } from '../../src/core/flaredb/eventual/mode.ts'
+import { holdsKey } from '../../src/core/flaredb/region/descriptor.ts'
+import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import {
   type NamespaceId,
   namespaceId,
@@ -28,7 +29,7 @@ import {
   regionId,
   type Timestamp,
   type WriteOp,
-} from '../../src/core/region/types.ts'
+} from '../../src/core/flaredb/region/types.ts'
 import {
   type ActorDefinition,
   type ActorRef,
@@ -41,7 +42,6 @@ import {
   type ResultOf,
   shardOfKey,
 } from '../../src/runtime/index.ts'
-import { ALL_DATA } from '../../src/storage/region-keyspace.ts'
 import { type ClusterOptions, InlineCluster } from './inline-cluster.ts'
 import { bytes, text } from './requests.ts'
 

@@ -2,8 +2,8 @@
 
 import { rangeOf } from '../../sim/workloads/requests.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
-import type { Command, PutRequest, RangeRequest } from '../../src/core/kv/types.ts'
-import type { WatchCreate } from '../../src/core/watch/types.ts'
+import type { Command, PutRequest, RangeRequest } from '../../src/core/chainfire/kv/types.ts'
+import type { WatchCreate } from '../../src/core/chainfire/watch/types.ts'
 
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 export const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)

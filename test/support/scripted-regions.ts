@@ -9,10 +9,14 @@ import type { RegionMessage } from '../../src/actors/flaredb/region/protocol.ts'
 import type { OracleProtocol } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { type Bytes, compareBytes, EMPTY } from '../../src/base/bytes.ts'
 import { type NodeName, nodeName, peerId } from '../../src/base/ids.ts'
-import type { NamespaceView, RegionView, StoreView } from '../../src/core/placement/types.ts'
-import { holdsKey } from '../../src/core/region/descriptor.ts'
-import type { Change, ChangesWish } from '../../src/core/region/feed/types.ts'
-import { packRows } from '../../src/core/region/packed-rows.ts'
+import type {
+  NamespaceView,
+  RegionView,
+  StoreView,
+} from '../../src/core/flaredb/placement/types.ts'
+import { holdsKey } from '../../src/core/flaredb/region/descriptor.ts'
+import type { Change, ChangesWish } from '../../src/core/flaredb/region/feed/types.ts'
+import { packRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import {
   type FoundRow,
   type NamespaceMode,
@@ -27,7 +31,7 @@ import {
   regionId,
   type Timestamp,
   timestamp,
-} from '../../src/core/region/types.ts'
+} from '../../src/core/flaredb/region/types.ts'
 import type { Address, AskResult, ExternalCaller, MessageOf } from '../../src/runtime/index.ts'
 import { ScriptedTime } from './scripted-time.ts'
 

@@ -3,10 +3,10 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { serve } from '../../src/admin/page.ts'
-import { restPages } from '../../src/api/rest/pages.ts'
+import { restPages } from '../../src/api/iam/rest/pages.ts'
 import { SILENT } from '../../src/base/ports/log.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
+import { serve } from '../../src/rpc/http/page.ts'
 import type { GuardedDoor } from './guarded-door.ts'
 import { questionOf, user } from './policy-requests.ts'
 

@@ -3,9 +3,13 @@
  * ever landed on any disk. What is dead may be gone.
  */
 
-import { deadSince } from '../../../src/core/eventual/rows.ts'
-import type { RegionDescriptor } from '../../../src/core/region/types.ts'
-import { ALL_EVENTUAL, EventualKeys, readEventualRow } from '../../../src/storage/eventual-rows.ts'
+import {
+  ALL_EVENTUAL,
+  EventualKeys,
+  readEventualRow,
+} from '../../../src/actors/flaredb/rows/eventual.ts'
+import { deadSince } from '../../../src/core/flaredb/eventual/rows.ts'
+import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Row } from '../../../src/storage/store.ts'
 import type { World } from '../../world/world.ts'
 import type { Finding } from '../findings.ts'

@@ -3,10 +3,10 @@
  * goes back to an older one; none takes another store's row from further ahead than its clock ever was.
  */
 
-import { FUTURE_MS_MAX } from '../../../src/core/eventual/limits.ts'
-import { compareStamps, versionOf } from '../../../src/core/eventual/stamp.ts'
-import type { EventualRow, Stamp } from '../../../src/core/eventual/types.ts'
-import { readEventualRow } from '../../../src/storage/eventual-rows.ts'
+import { readEventualRow } from '../../../src/actors/flaredb/rows/eventual.ts'
+import { FUTURE_MS_MAX } from '../../../src/core/flaredb/eventual/limits.ts'
+import { compareStamps, versionOf } from '../../../src/core/flaredb/eventual/stamp.ts'
+import type { EventualRow, Stamp } from '../../../src/core/flaredb/eventual/types.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 import { hashBytes } from '../../world/hash.ts'
 import type { Finding } from '../findings.ts'

@@ -1,7 +1,7 @@
 /** Merges as replicas and disks show them: who was sealed when, who became part of whom, and when the last of it was gone. */
 
-import type { ReplicaMeta } from '../../../src/core/region/applied.ts'
-import type { RegionDescriptor } from '../../../src/core/region/types.ts'
+import type { ReplicaMeta } from '../../../src/core/flaredb/region/applied.ts'
+import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import type { Finding } from '../findings.ts'
 
 interface Source {

@@ -7,8 +7,8 @@
 
 import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { holdsKey } from '../../../src/core/region/descriptor.ts'
-import type { LockTable } from '../../../src/core/region/lock-table.ts'
+import { holdsKey } from '../../../src/core/flaredb/region/descriptor.ts'
+import type { LockTable } from '../../../src/core/flaredb/region/lock-table.ts'
 import { hashBytes, hashText, mixWords } from '../../world/hash.ts'
 import type { Finding } from '../findings.ts'
 import { keyText } from '../timeline.ts'

@@ -6,9 +6,9 @@
 
 import { regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
 import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
+import { overlaps, peerOf } from '../../../src/core/flaredb/region/descriptor.ts'
+import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
-import { overlaps, peerOf } from '../../../src/core/region/descriptor.ts'
-import type { RegionDescriptor } from '../../../src/core/region/types.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import { hashText, mixWords } from '../../world/hash.ts'
 import type { Finding } from '../findings.ts'

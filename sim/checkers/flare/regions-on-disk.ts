@@ -4,12 +4,16 @@
  * is the same everywhere; a peer whose tombstone has landed never lives again.
  */
 
+import { readReplicaMeta } from '../../../src/actors/flaredb/rows/region.ts'
+import { readRegionMark } from '../../../src/actors/flaredb/rows/region-marks.ts'
 import { type Bytes, compareBytes, equalBytes } from '../../../src/base/bytes.ts'
 import { groupId } from '../../../src/base/ids.ts'
-import type { NamespaceMode, RegionDescriptor, RegionId } from '../../../src/core/region/types.ts'
+import type {
+  NamespaceMode,
+  RegionDescriptor,
+  RegionId,
+} from '../../../src/core/flaredb/region/types.ts'
 import { GroupKeys } from '../../../src/storage/keyspace.ts'
-import { readRegionMark } from '../../../src/storage/region-marks.ts'
-import { readReplicaMeta } from '../../../src/storage/region-rows.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 import { hashBytes } from '../../world/hash.ts'
 import type { Finding } from '../findings.ts'

@@ -3,10 +3,10 @@
  * landed anywhere. It was committed, and by the order of versions the past of each key is known.
  */
 
+import { versionOf } from '../../../src/actors/flaredb/rows/keyspace.ts'
+import { readVersionRow } from '../../../src/actors/flaredb/rows/region.ts'
 import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
-import type { VersionRow } from '../../../src/core/region/rows.ts'
-import { versionOf } from '../../../src/storage/region-keyspace.ts'
-import { readVersionRow } from '../../../src/storage/region-rows.ts'
+import type { VersionRow } from '../../../src/core/flaredb/region/rows.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 import type { Finding } from '../findings.ts'
 import { keyText } from '../timeline.ts'

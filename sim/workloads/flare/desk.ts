@@ -8,7 +8,7 @@ import {
   type RegionDescriptor,
   type Timestamp,
   timestamp,
-} from '../../../src/core/region/types.ts'
+} from '../../../src/core/flaredb/region/types.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import { keyText } from '../../checkers/timeline.ts'
 import type { Kernel } from '../../world/kernel.ts'

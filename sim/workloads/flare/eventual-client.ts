@@ -5,7 +5,7 @@
 
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { timestamp } from '../../../src/core/region/types.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import type { Kernel } from '../../world/kernel.ts'
 import type { Stream } from '../../world/random.ts'
 import { bytesOf } from '../requests.ts'

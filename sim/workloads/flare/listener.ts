@@ -6,7 +6,7 @@
 import type { WatchHandle, WatchUpdate } from '../../../src/api/flaredb/router/change-feed.ts'
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import type { Change } from '../../../src/core/region/feed/types.ts'
+import type { Change } from '../../../src/core/flaredb/region/feed/types.ts'
 import { keyText } from '../../checkers/timeline.ts'
 import type { Kernel } from '../../world/kernel.ts'
 import type { Stream } from '../../world/random.ts'

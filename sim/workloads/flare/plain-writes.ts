@@ -2,7 +2,11 @@
 
 import type { Problem } from '../../../src/api/flaredb/router/outcome.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { type SessionMark, type Timestamp, timestamp } from '../../../src/core/region/types.ts'
+import {
+  type SessionMark,
+  type Timestamp,
+  timestamp,
+} from '../../../src/core/flaredb/region/types.ts'
 import { bytesOf } from '../requests.ts'
 import { type Desk, RECONNECT_US } from './desk.ts'
 import type { WriteCall } from './history.ts'

@@ -3,7 +3,7 @@
 import type { ScanPage, TimestampRange } from '../../../src/api/flaredb/router/async-router.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { unpackRows } from '../../../src/core/region/packed-rows.ts'
+import { unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import { bytesOf } from '../requests.ts'
 import { type Connection, type Desk, seen, stampOf } from './desk.ts'
 import type { ReadCall, Seen, StampsCall } from './history.ts'

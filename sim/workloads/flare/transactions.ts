@@ -2,7 +2,7 @@
 
 import type { NamedMutation } from '../../../src/api/flaredb/router/async-router.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
-import { timestamp } from '../../../src/core/region/types.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { bytesOf } from '../requests.ts'
 import { type Connection, type Desk, seen } from './desk.ts'
 import type { TxnCall } from './history.ts'

@@ -7,7 +7,11 @@ import type { Outcome, Problem } from '../../../src/api/flaredb/router/outcome.t
 import { RequestTrace } from '../../../src/api/flaredb/router/request-trace.ts'
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { type FoundRow, type NamespaceMode, timestamp } from '../../../src/core/region/types.ts'
+import {
+  type FoundRow,
+  type NamespaceMode,
+  timestamp,
+} from '../../../src/core/flaredb/region/types.ts'
 import type { Kernel } from '../../world/kernel.ts'
 import type { Stream } from '../../world/random.ts'
 import { bytesOf } from '../requests.ts'

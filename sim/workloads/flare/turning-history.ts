@@ -1,6 +1,6 @@
 /** What clients of a namespace that changes its mode did and saw, each call of one key. */
 
-import type { NamespaceMode } from '../../../src/core/region/types.ts'
+import type { NamespaceMode } from '../../../src/core/flaredb/region/types.ts'
 import type { Seen } from './history.ts'
 
 interface Called {

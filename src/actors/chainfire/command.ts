@@ -10,16 +10,16 @@
  * Bytes that do not decode throw `MalformedMessage`. In a committed entry that means a bug or a damaged disk.
  */
 
+import { ByteReader } from '../../base/byte-reader.ts'
+import { ByteWriter } from '../../base/byte-writer.ts'
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import type { NodeName, PeerId } from '../../base/ids.ts'
+import { packr } from '../../base/record-codec.ts'
 import { encodeChecked, MalformedMessage, type Schema, struct, text } from '../../base/schema.ts'
 import { Slab } from '../../base/slab.ts'
-import type { Command } from '../../core/kv/types.ts'
+import type { Command } from '../../core/chainfire/kv/types.ts'
+import { MAX_ENTRY_BYTES } from '../../net/frame.ts'
 import { nodeNameSchema as node } from '../../runtime/index.ts'
-import { ByteReader } from '../../wire/byte-reader.ts'
-import { ByteWriter } from '../../wire/byte-writer.ts'
-import { MAX_ENTRY_BYTES } from '../../wire/frame.ts'
-import { packr } from '../../wire/record.ts'
 import { peer } from '../raft-host/schemas.ts'
 import { command as shape } from './schemas.ts'
 

@@ -32,7 +32,7 @@ import type {
   ResponseOp,
   TxnRequest,
   TxnResponse,
-} from '../../core/kv/types.ts'
+} from '../../core/chainfire/kv/types.ts'
 
 /** Bounds any one field. The API limits a complete request to 1.5 MiB. */
 const MAX_FIELD_BYTES = 2 * 1024 * 1024

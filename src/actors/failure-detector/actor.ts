@@ -6,7 +6,6 @@
  */
 
 import type { NodeName } from '../../base/ids.ts'
-import { type LivenessChange, PulseRecord } from '../../core/pulse/liveness.ts'
 import {
   type Actor,
   type ActorRef,
@@ -18,6 +17,7 @@ import {
   shardOfKey,
   type Timer,
 } from '../../runtime/index.ts'
+import { type LivenessChange, PulseRecord } from './liveness.ts'
 import {
   type FailureDetectorProtocol,
   failureDetectorActor,

@@ -1,8 +1,8 @@
 /** The configuration of a node's FlareDB actors. It is plain data, and the same on all shards. */
 
-import { STEP_AFTER_MS } from '../../core/clock/step-filter.ts'
-import { PLACEMENT_LIMITS, type PlacementLimits } from '../../core/placement/limits.ts'
-import type { StoreLabel } from '../../core/placement/types.ts'
+import { STEP_AFTER_MS } from '../../core/flaredb/clock/step-filter.ts'
+import { PLACEMENT_LIMITS, type PlacementLimits } from '../../core/flaredb/placement/limits.ts'
+import type { StoreLabel } from '../../core/flaredb/placement/types.ts'
 
 export interface FlareOptions {
   /** The failure domains of this node's store. */

@@ -6,22 +6,22 @@
  */
 
 import { type GroupId, groupId, type PeerId } from '../../base/ids.ts'
-import { STRONG } from '../../core/eventual/mode.ts'
-import { founded } from '../../core/eventual/state.ts'
-import type { RegionMode } from '../../core/eventual/types.ts'
+import { STRONG } from '../../core/flaredb/eventual/mode.ts'
+import { founded } from '../../core/flaredb/eventual/state.ts'
+import type { RegionMode } from '../../core/flaredb/eventual/types.ts'
+import type { ChildStart, ReplicaMeta } from '../../core/flaredb/region/applied.ts'
+import { configurationOf } from '../../core/flaredb/region/peers.ts'
+import { CHILD_BASE } from '../../core/flaredb/region/split.ts'
+import { NEVER } from '../../core/flaredb/region/timestamps.ts'
+import type { RegionDescriptor, RegionId, RegionPeer } from '../../core/flaredb/region/types.ts'
 import type { Configuration } from '../../core/raft/types.ts'
-import type { ChildStart, ReplicaMeta } from '../../core/region/applied.ts'
-import { configurationOf } from '../../core/region/peers.ts'
-import { CHILD_BASE } from '../../core/region/split.ts'
-import { NEVER } from '../../core/region/timestamps.ts'
-import type { RegionDescriptor, RegionId, RegionPeer } from '../../core/region/types.ts'
-import { putEventualState } from '../../storage/eventual-state.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
 import { baseOp, hardStateOp } from '../../storage/raftlog.ts'
-import { regionMarkOp } from '../../storage/region-marks.ts'
-import { replicaOps } from '../../storage/region-rows.ts'
 import type { StoreOp } from '../../storage/store.ts'
 import type { TreeOptions } from '../options.ts'
+import { putEventualState } from './rows/eventual-state.ts'
+import { replicaOps } from './rows/region.ts'
+import { regionMarkOp } from './rows/region-marks.ts'
 
 const EMPTY_CONFIGURATION: Configuration = {
   voters: [],

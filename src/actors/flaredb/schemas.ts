@@ -15,9 +15,9 @@ import {
   text,
   union,
 } from '../../base/schema.ts'
-import type { EventualStatus, RegionMode } from '../../core/eventual/types.ts'
-import type { Change, ChangesRest, ChangesWish } from '../../core/region/feed/types.ts'
-import type { Allowance, Measure } from '../../core/region/quota.ts'
+import type { EventualStatus, RegionMode } from '../../core/flaredb/eventual/types.ts'
+import type { Change, ChangesRest, ChangesWish } from '../../core/flaredb/region/feed/types.ts'
+import type { Allowance, Measure } from '../../core/flaredb/region/quota.ts'
 import type {
   FoundRow,
   Lock,
@@ -38,10 +38,10 @@ import type {
   SessionMark,
   SplitIds,
   Timestamp,
-} from '../../core/region/types.ts'
+} from '../../core/flaredb/region/types.ts'
 import { nodeNameSchema as node } from '../../runtime/index.ts'
-import { packedRows, packedWrites } from '../../wire/packed-list.ts'
 import { peer } from '../raft-host/schemas.ts'
+import { packedRows, packedWrites } from './packed-list.ts'
 
 // Decoding limits for single fields. The API enforces its own, lower limits with clear errors.
 const MAX_KEY_BYTES = 16 * 1024

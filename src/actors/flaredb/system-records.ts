@@ -2,6 +2,7 @@
 
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
+import { type RecordShape, recordOf } from '../../base/record-codec.ts'
 import { count, grown, list, MalformedMessage, oneOf, optional, struct } from '../../base/schema.ts'
 import type {
   Change,
@@ -13,10 +14,9 @@ import type {
   NamespaceRecord,
   SafePointRecord,
   StoreRecord,
-} from '../../core/placement/records.ts'
-import { type RegionDescriptor, regionId } from '../../core/region/types.ts'
+} from '../../core/flaredb/placement/records.ts'
+import { type RegionDescriptor, regionId } from '../../core/flaredb/region/types.ts'
 import { nodeNameSchema as node } from '../../runtime/index.ts'
-import { type RecordShape, recordOf } from '../../wire/record.ts'
 import { peer } from '../raft-host/schemas.ts'
 import {
   description,

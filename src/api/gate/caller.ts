@@ -1,9 +1,9 @@
 /** Who asks, once it is proven, and the port behind which it is. */
 
 import type { Permission, PrincipalRef } from '../../core/iam/types.ts'
-import type { Fields } from '../door.ts'
-import type { Status } from '../grpc/status.ts'
-import type { Peer } from '../peer.ts'
+import type { Status } from '../../rpc/grpc/status.ts'
+import type { Peer } from '../../rpc/peer.ts'
+import type { Fields } from '../../rpc/transport.ts'
 
 export interface Caller {
   readonly principal: PrincipalRef

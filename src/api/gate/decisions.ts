@@ -3,10 +3,10 @@
  * what, from where and what decided; never what a call carried.
  */
 
-import { type AuditRecord, PLAIN_RECORD } from '../../core/audit/record.ts'
+import { type AuditRecord, PLAIN_RECORD } from '../../core/iam/audit/record.ts'
 import type { Asked, Decision } from '../../core/iam/types.ts'
 import { writtenId } from '../../core/iam/written-id.ts'
-import { Code, Status } from '../grpc/status.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
 import type { Caller } from './caller.ts'
 import type { Asking } from './gate.ts'
 

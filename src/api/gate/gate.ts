@@ -7,8 +7,8 @@
  */
 
 import type { Scope } from '../../core/iam/types.ts'
-import type { Method } from '../grpc/service.ts'
-import type { Status } from '../grpc/status.ts'
+import type { Method } from '../../rpc/grpc/service.ts'
+import type { Status } from '../../rpc/grpc/status.ts'
 import type { Caller, Proof } from './caller.ts'
 import type { Wanted } from './rules/rule.ts'
 

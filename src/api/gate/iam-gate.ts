@@ -6,14 +6,14 @@
 
 import { must } from '../../base/assert.ts'
 import type { Meter } from '../../base/ports/meter.ts'
-import type { AuditRecord } from '../../core/audit/record.ts'
+import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { decide } from '../../core/iam/decide.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import { type Allowance, Spent } from '../../core/iam/spent.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { Asked, ResourceRef, Scope } from '../../core/iam/types.ts'
 import { writtenId } from '../../core/iam/written-id.ts'
-import { Code, type CodeNumber, Status } from '../grpc/status.ts'
+import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import type { ChangePoller } from '../iam/state/change-poller.ts'
 import type { Authenticator, Caller } from './caller.ts'
 import {

@@ -3,7 +3,7 @@
  * what ends by itself. A stream that would not be let in any more is ended there.
  */
 
-import { Status } from '../grpc/status.ts'
+import { Status } from '../../rpc/grpc/status.ts'
 import type { Asking, Verdict } from './gate.ts'
 import type { Wanted } from './rules/rule.ts'
 

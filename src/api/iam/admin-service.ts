@@ -1,18 +1,18 @@
 /** `iam.v1.IamAdmin`: the records that decide, read and changed. Who may do so, the gate has looked at. */
 
+import type { AdminNote } from '../../actors/iam/rows.ts'
 import { BUILT_IN } from '../../core/iam/policy/built-in.ts'
 import type { Operation } from '../../core/iam/policy/change.ts'
 import { isRecordKind, type PolicyRecord } from '../../core/iam/policy/records.ts'
-import { wireRecord } from '../../wire/iam/records.ts'
-import { eachIn } from '../../wire/iam/shapes.ts'
-import type { AdminNote } from '../../wire/iam-ledger.ts'
+import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import {
   type ChangeRequest,
   IamAdminDefinition,
   type Record as WireRecord,
-} from '../../wire/proto/iam/v1/iam.ts'
+} from '../../rpc/proto/iam/v1/iam.ts'
 import { wantedBy } from '../gate/rules/iam.ts'
-import { type Call, type Method, service } from '../grpc/service.ts'
+import { wireRecord } from './formats/records.ts'
+import { eachIn } from './formats/shapes.ts'
 import { operationOf, refusalOf } from './operations.ts'
 import { pageOf } from './paging.ts'
 import type { PolicyCache } from './state/policy-cache.ts'

@@ -3,8 +3,8 @@
 import type { Considered, Explanation } from '../../core/iam/explain.ts'
 import type { Held } from '../../core/iam/reverse.ts'
 import type { Decision } from '../../core/iam/types.ts'
-import { wireCondition, wirePermission, wirePrincipal, wireScope } from '../../wire/iam/shapes.ts'
-import * as wire from '../../wire/proto/iam/v1/iam.ts'
+import * as wire from '../../rpc/proto/iam/v1/iam.ts'
+import { wireCondition, wirePermission, wirePrincipal, wireScope } from './formats/shapes.ts'
 
 export const answerOf = (
   decision: Decision,

@@ -2,22 +2,22 @@
 
 import { MAX_PAGE_RECORDS } from '../../actors/iam/audit/protocol.ts'
 import { nodeName } from '../../base/ids.ts'
-import type { Checkpoint } from '../../core/audit/checkpoint.ts'
-import { ANY_RECORD, type AuditFilter } from '../../core/audit/filter.ts'
-import type { AuditQuery } from '../../core/audit/page.ts'
-import type { AuditKind, AuditOutcome, AuditRecord } from '../../core/audit/record.ts'
+import type { Checkpoint } from '../../core/iam/audit/checkpoint.ts'
+import { ANY_RECORD, type AuditFilter } from '../../core/iam/audit/filter.ts'
+import type { AuditQuery } from '../../core/iam/audit/page.ts'
+import type { AuditKind, AuditOutcome, AuditRecord } from '../../core/iam/audit/record.ts'
 import { bad, good, type Outcome, type Problem } from '../../core/iam/outcome.ts'
 import { ActionPattern, MalformedPolicy } from '../../core/iam/pattern.ts'
+import { type Method, service } from '../../rpc/grpc/service.ts'
+import type { Status } from '../../rpc/grpc/status.ts'
 import {
   type AuditFilter as AskedFilter,
   type AuditChain,
   IamAuditDefinition,
   type ListAuditRequest,
   type AuditRecord as ToldRecord,
-} from '../../wire/proto/iam/v1/audit.ts'
-import { toNumber } from '../etcd/kv-requests.ts'
-import { type Method, service } from '../grpc/service.ts'
-import type { Status } from '../grpc/status.ts'
+} from '../../rpc/proto/iam/v1/audit.ts'
+import { toNumber } from '../chainfire/kv-requests.ts'
 import type { AuditClient } from './state/audit-client.ts'
 import { statusOf } from './statuses.ts'
 

@@ -1,16 +1,16 @@
 /** What requests about credentials and issuers say, checked: what is wrong is a `WrongField`. */
 
+import type { AdminNote } from '../../actors/iam/rows.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import { principalIn, subjectOf } from '../../core/iam/token/claims.ts'
 import type { CredentialRecord, IssuerRecord } from '../../core/iam/token/records.ts'
 import { permissionsIn } from '../../core/iam/token/scope.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
-import { WrongField } from '../../wire/iam/shapes.ts'
-import type { AdminNote } from '../../wire/iam-ledger.ts'
-import type { Credential, Issuer } from '../../wire/proto/iam/v1/token.ts'
-import { keyNameOf } from '../../wire/tokens/signing-key.ts'
-import type { Call } from '../grpc/service.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import type { Credential, Issuer } from '../../rpc/proto/iam/v1/token.ts'
+import { WrongField } from './formats/shapes.ts'
+import { keyNameOf } from './formats/tokens/signing-key.ts'
 
 export function subjectIn(text: string): PrincipalRef {
   const principal = principalIn(text)

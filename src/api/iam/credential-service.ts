@@ -12,16 +12,13 @@ import {
 } from '../../core/iam/policy/credentials.ts'
 import type { Giver } from '../../core/iam/policy/holding.ts'
 import type { Records } from '../../core/iam/policy/policy.ts'
-import { timeOf } from '../../wire/iam/shapes.ts'
+import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
+import type { Status } from '../../rpc/grpc/status.ts'
 import {
   type CreateCredentialRequest,
   IamCredentialsDefinition,
-} from '../../wire/proto/iam/v1/token.ts'
+} from '../../rpc/proto/iam/v1/token.ts'
 import type { Caller } from '../gate/caller.ts'
-import { type Call, type Method, service } from '../grpc/service.ts'
-import type { Status } from '../grpc/status.ts'
-import type { Created, Credentials } from '../tokens/credentials.ts'
-import type { TokenOffice } from '../tokens/office.ts'
 import {
   credentialOf,
   issuerIn,
@@ -31,8 +28,11 @@ import {
   scopeIn,
   subjectIn,
 } from './credential-requests.ts'
+import { timeOf } from './formats/shapes.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 import { naming, statusOf } from './statuses.ts'
+import type { Created, Credentials } from './tokens/credentials.ts'
+import type { TokenOffice } from './tokens/office.ts'
 
 export function credentialService(office: TokenOffice, policy: PolicyCache): readonly Method[] {
   const { credentials, issuers, revoker } = office

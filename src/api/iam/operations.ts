@@ -3,11 +3,11 @@
 import { randomBytes } from 'node:crypto'
 import type { ChangeOutcome, Operation } from '../../core/iam/policy/change.ts'
 import { isRecordKind, type PolicyRecord, prefixOf } from '../../core/iam/policy/records.ts'
-import { policyRecordOf } from '../../wire/iam/records.ts'
-import { inField, WrongField } from '../../wire/iam/shapes.ts'
-import type * as wire from '../../wire/proto/iam/v1/iam.ts'
-import { toNumber } from '../etcd/kv-requests.ts'
-import type { Status } from '../grpc/status.ts'
+import type { Status } from '../../rpc/grpc/status.ts'
+import type * as wire from '../../rpc/proto/iam/v1/iam.ts'
+import { toNumber } from '../chainfire/kv-requests.ts'
+import { policyRecordOf } from './formats/records.ts'
+import { inField, WrongField } from './formats/shapes.ts'
 import { statusOf } from './statuses.ts'
 
 /** Throws `WrongField`. */

@@ -1,6 +1,6 @@
 /** Pages of a list: how many, and behind what. */
 
-import { WrongField } from '../../wire/iam/shapes.ts'
+import { WrongField } from './formats/shapes.ts'
 
 const DEFAULT = 100
 const MOST = 1_000

@@ -13,10 +13,10 @@ import type {
   Scalar,
 } from '../../core/iam/types.ts'
 import { comparable } from '../../core/iam/written-id.ts'
-import { eachIn, inField, principalOf, timeOf, WrongField } from '../../wire/iam/shapes.ts'
-import type * as wire from '../../wire/proto/iam/v1/iam.ts'
-import type { Call } from '../grpc/service.ts'
-import { Status } from '../grpc/status.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import { Status } from '../../rpc/grpc/status.ts'
+import type * as wire from '../../rpc/proto/iam/v1/iam.ts'
+import { eachIn, inField, principalOf, timeOf, WrongField } from './formats/shapes.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 import { invalid, statusOf } from './statuses.ts'
 

@@ -1,7 +1,6 @@
 /** IAM's services, in the order of their file. */
 
-import type { Method } from '../grpc/service.ts'
-import type { TokenOffice } from '../tokens/office.ts'
+import type { Method } from '../../rpc/grpc/service.ts'
 import { adminService } from './admin-service.ts'
 import { auditService } from './audit-service.ts'
 import { authzService } from './authz-service.ts'
@@ -9,6 +8,7 @@ import { credentialService } from './credential-service.ts'
 import type { AuditClient } from './state/audit-client.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 import { tokenService } from './token-service.ts'
+import type { TokenOffice } from './tokens/office.ts'
 
 export interface IamParts {
   readonly policy: PolicyCache

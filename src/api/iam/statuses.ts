@@ -1,8 +1,8 @@
 /** gRPC's code and text for all that IAM refuses or cannot do: `iam: REASON: FIELD: sentence`, the field if there is one. */
 
 import type { Problem, ProblemReason } from '../../core/iam/outcome.ts'
-import { WrongField } from '../../wire/iam/shapes.ts'
-import { Code, type CodeNumber, Status } from '../grpc/status.ts'
+import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
+import { WrongField } from './formats/shapes.ts'
 
 const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {
   unavailable: Code.UNAVAILABLE,

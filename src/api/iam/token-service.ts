@@ -3,16 +3,16 @@
 import { bad, type Outcome } from '../../core/iam/outcome.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import { scopeOf } from '../../core/iam/token/scope.ts'
+import { type Method, service } from '../../rpc/grpc/service.ts'
 import {
   IamTokenDefinition,
   type IssueTokenRequest,
   type IssueTokenResponse,
-} from '../../wire/proto/iam/v1/token.ts'
-import { type Method, service } from '../grpc/service.ts'
-import type { Grant } from '../tokens/desk.ts'
-import type { Shown } from '../tokens/noted-desk.ts'
-import type { TokenOffice } from '../tokens/office.ts'
+} from '../../rpc/proto/iam/v1/token.ts'
 import { statusOf } from './statuses.ts'
+import type { Grant } from './tokens/desk.ts'
+import type { Shown } from './tokens/noted-desk.ts'
+import type { TokenOffice } from './tokens/office.ts'
 
 export function tokenService(office: TokenOffice): readonly Method[] {
   return service(IamTokenDefinition, {

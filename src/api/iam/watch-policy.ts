@@ -1,7 +1,7 @@
 /** `WatchPolicy`: the revision of the policy now, and each later one as it comes to this node. */
 
-import type { WatchPolicyRequest, WatchPolicyResponse } from '../../wire/proto/iam/v1/iam.ts'
-import type { StreamingCall, StreamingHandler } from '../grpc/service.ts'
+import type { StreamingCall, StreamingHandler } from '../../rpc/grpc/service.ts'
+import type { WatchPolicyRequest, WatchPolicyResponse } from '../../rpc/proto/iam/v1/iam.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 
 type Call = StreamingCall<WatchPolicyResponse>

@@ -11,7 +11,6 @@ import {
   wireContext,
   wireResource,
 } from '../../client/iam/convert.ts'
-import { loadPolicy } from '../../config/policy-file.ts'
 import { decide } from '../../core/iam/decide.ts'
 import { type Explanation, explain } from '../../core/iam/explain.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
@@ -19,6 +18,7 @@ import { type WhatCan, type WhoCan, whatCan, whoCan } from '../../core/iam/rever
 import { Snapshot } from '../../core/iam/snapshot.ts'
 import type { Asked, Decision, PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
 import { comparable } from '../../core/iam/written-id.ts'
+import { loadPolicy } from '../../node/config/policy-file.ts'
 import { NodeRefused } from '../../node/refused.ts'
 
 const PAGE_SIZE = 1_000

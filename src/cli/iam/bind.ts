@@ -1,8 +1,8 @@
 /** `plasma iam bind`: grants or denies a role to a principal in a scope. */
 
 import type { Command } from 'commander'
-import { parsePrincipal } from '../../config/policy-file.ts'
 import type { Scope } from '../../core/iam/types.ts'
+import { parsePrincipal } from '../../node/config/policy-file.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { parseTime } from '../flags.ts'
 import { resourceOf } from './query-flags.ts'

@@ -4,7 +4,7 @@
  */
 
 import type { Command } from 'commander'
-import { loadConfig } from '../../config/load.ts'
+import { loadConfig } from '../../node/config/load.ts'
 import { askForRecovery } from '../../node/recovery.ts'
 import { collect } from '../flags.ts'
 import { withClusterFlags, withIamSession } from './run.ts'

@@ -2,10 +2,10 @@
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
-import { parsePrincipal } from '../../config/policy-file.ts'
 import type { Considered } from '../../core/iam/explain.ts'
 import type { WhoCan } from '../../core/iam/reverse.ts'
 import type { PrincipalRef, Scope } from '../../core/iam/types.ts'
+import { parsePrincipal } from '../../node/config/policy-file.ts'
 import { Output } from '../output.ts'
 import { addAuditCommands } from './audit.ts'
 import { type Authorizer, clusterAuthorizer, fileAuthorizer } from './authorizer.ts'

@@ -4,13 +4,13 @@
  */
 
 import type { Command } from 'commander'
-import { parsePrincipal } from '../../config/policy-file.ts'
 import {
   homeOf,
   type PolicyRecord,
   type RecordKind,
   type RecordTypes,
 } from '../../core/iam/policy/records.ts'
+import { parsePrincipal } from '../../node/config/policy-file.ts'
 import { NodeRefused } from '../../node/refused.ts'
 import { collect } from '../flags.ts'
 

@@ -4,7 +4,6 @@
 
 import type { Command } from 'commander'
 import type { StoredRecord } from '../../client/iam/client.ts'
-import { parsePrincipal } from '../../config/policy-file.ts'
 import type {
   AccountRecord,
   GroupRecord,
@@ -12,6 +11,7 @@ import type {
   RecordKind,
 } from '../../core/iam/policy/records.ts'
 import type { Permission } from '../../core/iam/types.ts'
+import { parsePrincipal } from '../../node/config/policy-file.ts'
 import { BUILDERS, buildRecord, isBuildable, type RecordFlags } from './record-builders.ts'
 import {
   type ChangeFlags,

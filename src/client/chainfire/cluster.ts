@@ -1,7 +1,7 @@
 /** The cluster API: members and endpoint status. */
 
-import { ClusterDefinition, type Member } from '../../wire/proto/etcdserverpb/cluster.ts'
-import { MaintenanceDefinition } from '../../wire/proto/etcdserverpb/maintenance.ts'
+import { ClusterDefinition, type Member } from '../../rpc/proto/etcdserverpb/cluster.ts'
+import { MaintenanceDefinition } from '../../rpc/proto/etcdserverpb/maintenance.ts'
 import type { CallOptions, Endpoints } from '../endpoints.ts'
 
 export interface EndpointStatus {

@@ -1,6 +1,6 @@
 /** The `plasma/chainfire` package export. */
 
-export type { Member } from '../../wire/proto/etcdserverpb/cluster.ts'
+export type { Member } from '../../rpc/proto/etcdserverpb/cluster.ts'
 export { type ConnectOptions, connect, type PlasmaClient } from '../connect.ts'
 export type { CallOptions, ClientTls } from '../endpoints.ts'
 export { CallFailed, type FailureOutcome } from '../failure.ts'

@@ -5,7 +5,7 @@ import {
   LeaseDefinition,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
-} from '../../wire/proto/etcdserverpb/lease.ts'
+} from '../../rpc/proto/etcdserverpb/lease.ts'
 import type { CallOptions, Endpoints } from '../endpoints.ts'
 import { CallFailed, failureOf } from '../failure.ts'
 

@@ -9,8 +9,8 @@ import {
   WatchRequest,
   type WatchResponse,
   WatchResponse as WatchResponseType,
-} from '../../wire/proto/etcdserverpb/watch.ts'
-import { Event_EventType } from '../../wire/proto/mvccpb/kv.ts'
+} from '../../rpc/proto/etcdserverpb/watch.ts'
+import { Event_EventType } from '../../rpc/proto/mvccpb/kv.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { CallFailed, failureOf } from '../failure.ts'
 import { type KeyValue, keyValueOf, type Span, spanOf, type Text } from '../values.ts'

@@ -9,7 +9,7 @@ import {
   type Region,
   type Store,
   type StoreState,
-} from '../../wire/proto/flaredb/v1/flaredb.ts'
+} from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'
 

@@ -1,6 +1,6 @@
 /** The FlareDB client. */
 
-import { AdminDefinition } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import { AdminDefinition } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { ConnectOptions } from '../connect.ts'
 import { Endpoints } from '../endpoints.ts'
 import { Admin } from './admin.ts'

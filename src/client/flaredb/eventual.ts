@@ -8,7 +8,7 @@ import {
   type RawBatchPart,
   type RawOp,
   type Row,
-} from '../../wire/proto/flaredb/v1/flaredb.ts'
+} from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { CallOptions } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'

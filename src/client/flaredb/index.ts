@@ -1,14 +1,14 @@
 /** The `plasma/flare` package export. */
 
-export { EXPIRY_MS_MAX } from '../../core/region/expiry.ts'
-export { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../core/region/limits.ts'
+export { EXPIRY_MS_MAX } from '../../core/flaredb/region/expiry.ts'
+export { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../core/flaredb/region/limits.ts'
 export type {
   DigestResponse,
   Region,
   ReplicaDigest,
   Row,
-} from '../../wire/proto/flaredb/v1/flaredb.ts'
-export { ReplicaState } from '../../wire/proto/flaredb/v1/flaredb.ts'
+} from '../../rpc/proto/flaredb/v1/flaredb.ts'
+export { ReplicaState } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 export type { ClientTls } from '../endpoints.ts'
 export { type Text, textOf } from '../values.ts'
 export type {

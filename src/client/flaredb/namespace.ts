@@ -7,7 +7,7 @@ import {
   KvDefinition,
   type Row,
   type WriteOp as WriteOpMessage,
-} from '../../wire/proto/flaredb/v1/flaredb.ts'
+} from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { CallOptions } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'

@@ -1,7 +1,7 @@
 /** Key ranges, and paginated scans over them. */
 
 import { type Bytes, compareBytes, EMPTY, prefixEnd } from '../../base/bytes.ts'
-import type { Row } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type { Row } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import { bytesOf, type Text } from '../values.ts'
 
 /** The intersection of the given bounds. Without bounds, all keys. */

@@ -4,13 +4,13 @@
  * node serves any key, and only the client's configured endpoints are used.
  */
 
+import { LEADER_TOLD, ROUTES_WANTED } from '../../api/flaredb/formats/routes.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
-import { RouteCache } from '../../core/region/route-cache.ts'
-import type { NamespaceId, RegionId } from '../../core/region/types.ts'
-import { LEADER_TOLD, ROUTES_WANTED } from '../../wire/flare-routes.ts'
-import { ClusterDefinition } from '../../wire/proto/etcdserverpb/cluster.ts'
-import { AdminDefinition, type Region } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import { RouteCache } from '../../core/flaredb/region/route-cache.ts'
+import type { NamespaceId, RegionId } from '../../core/flaredb/region/types.ts'
+import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
+import { AdminDefinition, type Region } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { Endpoints, RouteHint } from '../endpoints.ts'
 import { CallFailed } from '../failure.ts'
 

@@ -5,7 +5,7 @@
  * untagged.
  */
 
-import type { Session as Mark } from '../../wire/proto/flaredb/v1/flaredb.ts'
+import type { Session as Mark } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 
 /** Smaller than the number of responses that a region caches per session. */
 const WINDOW = 96

@@ -10,7 +10,7 @@ import {
   type Mutation,
   type Row,
   TxnDefinition,
-} from '../../wire/proto/flaredb/v1/flaredb.ts'
+} from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { CallOptions } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'

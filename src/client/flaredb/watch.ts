@@ -11,7 +11,7 @@ import {
   type Row,
   type WatchRequest,
   type WatchResponse,
-} from '../../wire/proto/flaredb/v1/flaredb.ts'
+} from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { ResponseStream } from '../endpoints.ts'
 import type { Calls } from './calls.ts'
 import { FlareError, flareErrorOf } from './errors.ts'

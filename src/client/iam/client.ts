@@ -1,7 +1,7 @@
 /** The IAM client: authorization, policy records and the audit log. See proto/iam/v1/iam.proto. */
 
+import { policyRecordOf, wireRecord } from '../../api/iam/formats/records.ts'
 import type { PolicyRecord, RecordKind } from '../../core/iam/policy/records.ts'
-import { policyRecordOf, wireRecord } from '../../wire/iam/records.ts'
 import {
   type AuditChain,
   type AuditFilter,
@@ -9,7 +9,7 @@ import {
   IamAuditDefinition,
   type ListAuditRequest,
   type ListAuditResponse,
-} from '../../wire/proto/iam/v1/audit.ts'
+} from '../../rpc/proto/iam/v1/audit.ts'
 import {
   type AuthorizeRequest,
   type AuthorizeResponse,
@@ -29,7 +29,7 @@ import {
   type WhoCanRequest,
   type WhoCanResponse,
   type Record as WireRecord,
-} from '../../wire/proto/iam/v1/iam.ts'
+} from '../../rpc/proto/iam/v1/iam.ts'
 import type { Endpoints, UnaryMethod } from '../endpoints.ts'
 
 const PAGE_SIZE = 1_000

@@ -1,16 +1,16 @@
 /** Converts authorization requests and responses between policy types and protobuf messages. */
 
-import type { Considered, Explanation } from '../../core/iam/explain.ts'
-import type { WhatCan } from '../../core/iam/reverse.ts'
-import type { Asked, Decision, Reason, RequestContext, ResourceRef } from '../../core/iam/types.ts'
 import {
   conditionOf,
   permissionOf,
   principalOf,
   scopeOf,
   wirePrincipal,
-} from '../../wire/iam/shapes.ts'
-import * as wire from '../../wire/proto/iam/v1/iam.ts'
+} from '../../api/iam/formats/shapes.ts'
+import type { Considered, Explanation } from '../../core/iam/explain.ts'
+import type { WhatCan } from '../../core/iam/reverse.ts'
+import type { Asked, Decision, Reason, RequestContext, ResourceRef } from '../../core/iam/types.ts'
+import * as wire from '../../rpc/proto/iam/v1/iam.ts'
 
 /** The decision reflects every change acknowledged before the request. */
 const NEWEST: wire.Consistency = { atLeast: 0n, full: true }

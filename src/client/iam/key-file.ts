@@ -1,8 +1,8 @@
 /** A principal's key pair file. The private key is generated and used locally, and never sent. */
 
 import { randomUUID } from 'node:crypto'
-import { SKEW_SECONDS, signJwt } from '../../wire/tokens/jwt.ts'
-import { newOwnKey, openOwnKey } from '../../wire/tokens/signing-key.ts'
+import { SKEW_SECONDS, signJwt } from '../../api/iam/formats/tokens/jwt.ts'
+import { newOwnKey, openOwnKey } from '../../api/iam/formats/tokens/signing-key.ts'
 
 export interface KeyFile {
   /** Such as `service-account/ci`. */

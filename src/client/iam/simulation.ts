@@ -1,9 +1,9 @@
 /** Evaluates requests against a proposed policy change, without applying it. */
 
+import { wireRecord } from '../../api/iam/formats/records.ts'
 import type { PolicyRecord, RecordKind } from '../../core/iam/policy/records.ts'
 import type { Asked } from '../../core/iam/types.ts'
-import { wireRecord } from '../../wire/iam/records.ts'
-import type { Operation, SimulatedAnswer } from '../../wire/proto/iam/v1/iam.ts'
+import type { Operation, SimulatedAnswer } from '../../rpc/proto/iam/v1/iam.ts'
 import { CallFailed } from '../failure.ts'
 import type { Iam } from './client.ts'
 import { authorizeRequest } from './convert.ts'

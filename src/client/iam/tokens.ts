@@ -11,7 +11,7 @@ import {
   type IssueTokenRequest,
   type IssueTokenResponse,
   type WhoAmIResponse,
-} from '../../wire/proto/iam/v1/token.ts'
+} from '../../rpc/proto/iam/v1/token.ts'
 import type { Endpoints } from '../endpoints.ts'
 
 export type { Credential, Issuer, IssueTokenRequest, IssueTokenResponse, WhoAmIResponse }

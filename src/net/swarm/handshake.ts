@@ -10,8 +10,8 @@
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
+import { pack, unpack } from '../../base/msgpack.ts'
 import { bytes, count, list, oneOf, type StructSchema, struct, text } from '../../base/schema.ts'
-import { pack, unpack } from '../../wire/pack.ts'
 import type { Lane } from './lane.ts'
 
 /** A `rendezvous` connection only identifies the node at an address. */

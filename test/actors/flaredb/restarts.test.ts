@@ -7,7 +7,7 @@ import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import { GROUP_LIMITS } from '../../../src/actors/options.ts'
 import { defineActors } from '../../../src/actors/tree.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
-import { regionId } from '../../../src/core/region/types.ts'
+import { regionId } from '../../../src/core/flaredb/region/types.ts'
 import { CHAINFIRE } from '../../support/inline-cluster.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
 

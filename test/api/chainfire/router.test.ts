@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { encodeCommand } from '../../../src/actors/chainfire/command.ts'
 import { createChainfireRouter } from '../../../src/api/chainfire/router/router.ts'
 import { groupId, nodeName } from '../../../src/base/ids.ts'
-import type { Command } from '../../../src/core/kv/types.ts'
+import type { Command } from '../../../src/core/chainfire/kv/types.ts'
 import type { ExternalCaller } from '../../../src/runtime/index.ts'
 import { put } from '../../support/requests.ts'
 

@@ -10,8 +10,8 @@ import type {
 } from '../../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
-import type { Change } from '../../../src/core/region/feed/types.ts'
-import { namespaceId, regionId, type Timestamp } from '../../../src/core/region/types.ts'
+import type { Change } from '../../../src/core/flaredb/region/feed/types.ts'
+import { namespaceId, regionId, type Timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
 import { key, text } from '../../support/scripted-regions.ts'
 

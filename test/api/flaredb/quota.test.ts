@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Outcome } from '../../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import type { WriteOp } from '../../../src/core/region/types.ts'
+import type { WriteOp } from '../../../src/core/flaredb/region/types.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
 
 const KIB = 1024

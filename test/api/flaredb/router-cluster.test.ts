@@ -6,13 +6,13 @@ import { inspect } from 'node:util'
 import type { Outcome } from '../../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
-import { unpackRows } from '../../../src/core/region/packed-rows.ts'
+import { unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import {
   namespaceId,
   type RegionCommand,
   regionId,
   timestamp,
-} from '../../../src/core/region/types.ts'
+} from '../../../src/core/flaredb/region/types.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
 import { key, text } from '../../support/scripted-regions.ts'
 

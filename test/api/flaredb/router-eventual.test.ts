@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { EventualPart, Outcome } from '../../../src/api/flaredb/router/async-router.ts'
 import { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import type { EventualOp } from '../../../src/core/eventual/types.ts'
+import type { EventualOp } from '../../../src/core/flaredb/eventual/types.ts'
 import { type Fault, key, NODES, ScriptedRegions, text } from '../../support/scripted-regions.ts'
 
 const putOf = (name: string): EventualOp => ({

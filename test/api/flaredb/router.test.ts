@@ -7,13 +7,13 @@ import type { BatchPart, Outcome, ScanPage } from '../../../src/api/flaredb/rout
 import { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { nodeName } from '../../../src/base/ids.ts'
-import { NO_ROWS, unpackRows } from '../../../src/core/region/packed-rows.ts'
+import { NO_ROWS, unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import {
   type FoundRow,
   type Timestamp,
   timestamp,
   type WriteOp,
-} from '../../../src/core/region/types.ts'
+} from '../../../src/core/flaredb/region/types.ts'
 import { key, NODES, ScriptedRegions, text } from '../../support/scripted-regions.ts'
 
 const [n1] = NODES as [ReturnType<typeof nodeName>]

@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
-import { holdsKey } from '../../../src/core/region/descriptor.ts'
+import { holdsKey } from '../../../src/core/flaredb/region/descriptor.ts'
 import {
   namespaceId,
   type RegionCommand,
   regionId,
   type Timestamp,
-} from '../../../src/core/region/types.ts'
+} from '../../../src/core/flaredb/region/types.ts'
 import { FlareWorld } from '../../support/flare-world.ts'
 import { key } from '../../support/scripted-regions.ts'
 

@@ -3,14 +3,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
-import { TIMESTAMPS_BULK_WAITING_MAX } from '../../../src/api/flare/limits.ts'
-import { TimestampRequests } from '../../../src/api/flare/timestamp-requests.ts'
+import { TIMESTAMPS_BULK_WAITING_MAX } from '../../../src/api/flaredb/limits.ts'
+import { TimestampRequests } from '../../../src/api/flaredb/timestamp-requests.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { MAX_STAMPS } from '../../../src/core/oracle/oracle.ts'
-import type { SafePointRecord } from '../../../src/core/placement/records.ts'
-import { advanced, HOLD_MS_MAX, HOLDS_MAX, held } from '../../../src/core/placement/safe-point.ts'
-import { compose, LATEST, NEVER, physicalMs } from '../../../src/core/region/timestamps.ts'
-import { type RegionCommand, regionId } from '../../../src/core/region/types.ts'
+import { MAX_STAMPS } from '../../../src/core/flaredb/oracle/oracle.ts'
+import type { SafePointRecord } from '../../../src/core/flaredb/placement/records.ts'
+import {
+  advanced,
+  HOLD_MS_MAX,
+  HOLDS_MAX,
+  held,
+} from '../../../src/core/flaredb/placement/safe-point.ts'
+import { compose, LATEST, NEVER, physicalMs } from '../../../src/core/flaredb/region/timestamps.ts'
+import { type RegionCommand, regionId } from '../../../src/core/flaredb/region/types.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
 import { key } from '../../support/scripted-regions.ts'
 

@@ -3,7 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
-import { type SessionMark, timestamp, type WriteOp } from '../../../src/core/region/types.ts'
+import {
+  type SessionMark,
+  timestamp,
+  type WriteOp,
+} from '../../../src/core/flaredb/region/types.ts'
 import {
   key,
   NODES,

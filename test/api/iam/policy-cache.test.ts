@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { putOf } from '../../../src/actors/chainfire/system/requests.ts'
+import { accompanying, HEAD_KEY } from '../../../src/actors/iam/rows.ts'
 import { Backoff } from '../../../src/api/flaredb/router/backoff.ts'
 import {
   type Grantor,
@@ -18,7 +19,6 @@ import { decide } from '../../../src/core/iam/decide.ts'
 import type { Operation } from '../../../src/core/iam/policy/change.ts'
 import type { PolicyRecord } from '../../../src/core/iam/policy/records.ts'
 import type { PrincipalRef, Scope } from '../../../src/core/iam/types.ts'
-import { accompanying, HEAD_KEY } from '../../../src/wire/iam-ledger.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
 
 const note = {

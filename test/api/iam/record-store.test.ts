@@ -3,16 +3,16 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
-import { type PlanMutation, RecordStore } from '../../../src/api/iam/state/record-store.ts'
-import { type NodeName, nodeName } from '../../../src/base/ids.ts'
-import { bad, good, type Outcome } from '../../../src/core/iam/outcome.ts'
 import {
   ADMIN_CHAIN,
   type AdminNote,
   adminRecordIn,
   HEAD_KEY,
   headIn,
-} from '../../../src/wire/iam-ledger.ts'
+} from '../../../src/actors/iam/rows.ts'
+import { type PlanMutation, RecordStore } from '../../../src/api/iam/state/record-store.ts'
+import { type NodeName, nodeName } from '../../../src/base/ids.ts'
+import { bad, good, type Outcome } from '../../../src/core/iam/outcome.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
 import { bytes, text } from '../../support/requests.ts'
 

@@ -1,5 +1,5 @@
 /**
- * Plays the conversations of test/scenarios/raft. After a wanted change, record them anew with
+ * Plays the conversations of test/core/raft/scenarios. After a wanted change, record them anew with
  * `RERECORD=1 node --test test/core/raft/golden.test.ts` and read the difference.
  */
 
@@ -8,7 +8,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { runScript } from './script.ts'
 
-const folder = new URL('../../scenarios/raft/', import.meta.url)
+const folder = new URL('scenarios/', import.meta.url)
 
 for (const name of readdirSync(folder).sort()) {
   test(`the conversation ${name} goes as written`, () => {

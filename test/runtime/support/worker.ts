@@ -2,10 +2,10 @@
 
 import { SILENT } from '../../../src/base/ports/log.ts'
 import { UNMETERED } from '../../../src/base/ports/meter.ts'
+import { FRAMES } from '../../../src/net/frame.ts'
 import type { ShardParts, WorkerTask } from '../../../src/runtime/threads/parts.ts'
 import { runWorkerShard } from '../../../src/runtime/threads/worker-shard.ts'
 import { openLevelStore } from '../../../src/storage/level/level-store.ts'
-import { FRAMES } from '../../../src/wire/frame.ts'
 import { defineCounter, echo, programOf, relay } from './actors.ts'
 
 export interface ToyConfig {

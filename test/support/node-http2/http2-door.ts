@@ -12,9 +12,9 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2'
 import type { Socket } from 'node:net'
-import type { Door, DoorOptions, Fields, OpenStream } from '../../../src/api/door.ts'
-import { type Peer, SocketPeer } from '../../../src/api/peer.ts'
-import { PingGuard } from '../../../src/api/ping-guard.ts'
+import { PingGuard } from '../../../src/rpc/h2/ping-guard.ts'
+import { type Peer, SocketPeer } from '../../../src/rpc/peer.ts'
+import type { Door, DoorOptions, Fields, OpenStream } from '../../../src/rpc/transport.ts'
 import { Http2DoorStream } from './http2-stream.ts'
 
 const MEGABYTE = 1 << 20

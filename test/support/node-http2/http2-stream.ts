@@ -1,10 +1,16 @@
 /** One stream of the node:http2 door: the port's calls and events over a ServerHttp2Stream. */
 
 import { constants, type ServerHttp2Stream } from 'node:http2'
-import type { DoorStream, Fields, Gone, ResetCode, StreamReceiver } from '../../../src/api/door.ts'
-import type { Peer } from '../../../src/api/peer.ts'
-import type { PingGuard } from '../../../src/api/ping-guard.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
+import type { PingGuard } from '../../../src/rpc/h2/ping-guard.ts'
+import type { Peer } from '../../../src/rpc/peer.ts'
+import type {
+  DoorStream,
+  Fields,
+  Gone,
+  ResetCode,
+  StreamReceiver,
+} from '../../../src/rpc/transport.ts'
 
 const CODES: Readonly<Record<ResetCode, number>> = {
   'no-error': constants.NGHTTP2_NO_ERROR,

@@ -5,12 +5,12 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { RevisionId } from '../../../core/mvcc/revision.ts'
+import type { RevisionId } from '../../../core/chainfire/mvcc/revision.ts'
 import type { Context, SenderOf, Timer } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
-import { kvOp } from '../../../storage/kvrows.ts'
-import type { DueRow } from '../../../storage/revision-rows.ts'
 import { encodeCommand, entryData } from '../command.ts'
+import { kvOp } from '../rows/kv.ts'
+import type { DueRow } from '../rows/revision-rows.ts'
 import { refused } from '../schemas.ts'
 import { SYSTEM } from '../system/group.ts'
 import type { GroupHandlers, GroupProtocol } from './protocol.ts'

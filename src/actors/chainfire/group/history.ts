@@ -4,12 +4,12 @@
  */
 
 import { compareBytes } from '../../../base/bytes.ts'
-import type { HistoryRow, Pin } from '../../../core/kv/machine.ts'
-import type { HistoryAnswer, WatchRange } from '../../../core/watch/types.ts'
+import type { HistoryRow, Pin } from '../../../core/chainfire/kv/machine.ts'
+import type { HistoryAnswer, WatchRange } from '../../../core/chainfire/watch/types.ts'
 import type { MessageOf, SenderOf } from '../../../runtime/index.ts'
 import { after, PAGE } from '../../../storage/pages.ts'
-import { ownVersion, readRevisions } from '../../../storage/revision-block.ts'
 import type { KeyRange, Row } from '../../../storage/store.ts'
+import { ownVersion, readRevisions } from '../rows/revision-block.ts'
 import type { GroupHandlers, GroupProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'
 import type { Values } from './values.ts'

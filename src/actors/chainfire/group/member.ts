@@ -4,15 +4,18 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import type { Applied, KvWrite, LeaseEvent, ValueReader } from '../../../core/kv/applied.ts'
-import { KvMachine } from '../../../core/kv/machine.ts'
-import { KvRestore } from '../../../core/kv/restore.ts'
+import type {
+  Applied,
+  KvWrite,
+  LeaseEvent,
+  ValueReader,
+} from '../../../core/chainfire/kv/applied.ts'
+import { KvMachine } from '../../../core/chainfire/kv/machine.ts'
+import { KvRestore } from '../../../core/chainfire/kv/restore.ts'
 import type { RaftMachine } from '../../../core/raft/machine.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import type { Context, Handlers } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
-import { kvOp, kvOps, readLease, readMeta } from '../../../storage/kvrows.ts'
-import { RevisionRows } from '../../../storage/revision-rows.ts'
 import type { KeyRange } from '../../../storage/store.ts'
 import { scanRanges } from '../../raft-host/io.ts'
 import type {
@@ -22,6 +25,8 @@ import type {
   StateMachine,
 } from '../../raft-host/state-machine.ts'
 import { commandIn, commandsOf, noteOf, originOf } from '../command.ts'
+import { kvOp, kvOps, readLease, readMeta } from '../rows/kv.ts'
+import { RevisionRows } from '../rows/revision-rows.ts'
 import type { AppliedRevision } from '../watch-hub/schemas.ts'
 import { Compactor } from './compactor.ts'
 import { History } from './history.ts'

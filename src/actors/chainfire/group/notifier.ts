@@ -3,7 +3,7 @@
  * watch hub and other subscribers. They restart with the group, so nothing waits for the disk.
  */
 
-import type { LeaseEvent } from '../../../core/kv/applied.ts'
+import type { LeaseEvent } from '../../../core/chainfire/kv/applied.ts'
 import { type ActorRef, formatAddress } from '../../../runtime/index.ts'
 import { type LeaseExpirerProtocol, leaseExpirerActor } from '../lease-expirer/protocol.ts'
 import { type WatchHubProtocol, watchHubActor } from '../watch-hub/protocol.ts'

@@ -3,9 +3,9 @@
  * serializable one: it walks the key index in steps, and then gets the values from the cache or disk.
  */
 
-import type { ReadScan } from '../../../core/kv/range-scan.ts'
-import { isSerializable } from '../../../core/kv/txn-scan.ts'
-import type { KvError } from '../../../core/kv/types.ts'
+import type { ReadScan } from '../../../core/chainfire/kv/range-scan.ts'
+import { isSerializable } from '../../../core/chainfire/kv/txn-scan.ts'
+import type { KvError } from '../../../core/chainfire/kv/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import { type KvFailure, type RefusalReason, type RevisionHeader, refused } from '../schemas.ts'
 import type { GroupHandlers } from './protocol.ts'

@@ -1,16 +1,16 @@
 /** The state that a member's components share: its Raft host, its key-value store and its peers. */
 
 import type { GroupId, PeerId } from '../../../base/ids.ts'
-import type { KvMachine } from '../../../core/kv/machine.ts'
+import type { KvMachine } from '../../../core/chainfire/kv/machine.ts'
 import { RAFT_DEFAULTS, type RaftMessage } from '../../../core/raft/types.ts'
 import { type ActorRef, type Context, type MessageOf, shardOfKey } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
-import type { RevisionRows } from '../../../storage/revision-rows.ts'
 import type { GroupLimits, TreeOptions, TreePorts } from '../../options.ts'
 import { type HostLimits, RaftHost } from '../../raft-host/host.ts'
 import type { RecoveredRaft } from '../../raft-host/log-store.ts'
 import type { Peers, Snapshots, StateMachine } from '../../raft-host/state-machine.ts'
 import type { MemberNote } from '../command.ts'
+import type { RevisionRows } from '../rows/revision-rows.ts'
 import type { RefusalReason, RevisionHeader } from '../schemas.ts'
 import { Connectivity } from './connectivity.ts'
 import type { Directory } from './directory.ts'

@@ -11,7 +11,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { PassingMap } from '../../../base/passing-map.ts'
-import type { Command, RequestOp } from '../../../core/kv/types.ts'
+import type { Command, RequestOp } from '../../../core/chainfire/kv/types.ts'
 import type { ActorRef, Caller, ReplyOf, ResultOf } from '../../../runtime/index.ts'
 import { commandsOf, entryData, type Origin } from '../command.ts'
 import { type KvFailure, type RefusalReason, refused } from '../schemas.ts'

@@ -8,10 +8,10 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import type { LeaseEvent } from '../../../core/kv/applied.ts'
-import type { Command } from '../../../core/kv/types.ts'
-import { LeaseClock, type LeaseEffect } from '../../../core/lease/clock.ts'
-import { ServingTime } from '../../../core/lease/serving-time.ts'
+import type { LeaseEvent } from '../../../core/chainfire/kv/applied.ts'
+import type { Command } from '../../../core/chainfire/kv/types.ts'
+import { LeaseClock, type LeaseEffect } from '../../../core/chainfire/lease/clock.ts'
+import { ServingTime } from '../../../core/chainfire/lease/serving-time.ts'
 import {
   type Actor,
   type ActorDefinition,

@@ -12,7 +12,7 @@ import {
   struct,
   union,
 } from '../../../base/schema.ts'
-import type { LeaseEvent, LeaseRecord } from '../../../core/kv/applied.ts'
+import type { LeaseEvent, LeaseRecord } from '../../../core/chainfire/kv/applied.ts'
 import { declareActor, message, request } from '../../../runtime/index.ts'
 import { leadershipProtocol } from '../group/protocol.ts'
 import { header, key, leaseOwner, refusalReason } from '../schemas.ts'

@@ -1,7 +1,7 @@
 /** Builds requests to the system group, whose keys are text, and interprets their results. */
 
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
-import type { Compare, RangeRequest, RequestOp } from '../../../core/kv/types.ts'
+import type { Compare, RangeRequest, RequestOp } from '../../../core/chainfire/kv/types.ts'
 import type { Context, MessageOf, ResultOf } from '../../../runtime/index.ts'
 import { encodeCommand } from '../command.ts'
 import { groupActor, type KvProtocol } from '../group/protocol.ts'

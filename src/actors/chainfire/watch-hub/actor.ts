@@ -3,7 +3,7 @@
  * buffers nothing: a server that misses revisions reads them from the group's history.
  */
 
-import { type HubEffect, WatchHub } from '../../../core/watch/hub.ts'
+import { type HubEffect, WatchHub } from '../../../core/chainfire/watch/hub.ts'
 import {
   type Actor,
   type ActorDefinition,

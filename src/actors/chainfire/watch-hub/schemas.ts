@@ -1,7 +1,7 @@
 /** Schemas of the values that flow from a group through its watch hub to the watch servers. */
 
 import { count, type Infer, int, list, type Schema, struct } from '../../../base/schema.ts'
-import type { WatchStatus } from '../../../core/watch/types.ts'
+import type { WatchStatus } from '../../../core/chainfire/watch/types.ts'
 import { event } from '../schemas.ts'
 
 /** A revision is never split and may delete every key. This is the capacity of the key index. */

@@ -4,8 +4,8 @@
  */
 
 import { must } from '../../../base/assert.ts'
-import { WatchSet } from '../../../core/watch/set.ts'
-import type { WatchEffect, WatchResponse } from '../../../core/watch/types.ts'
+import { WatchSet } from '../../../core/chainfire/watch/set.ts'
+import type { WatchEffect, WatchResponse } from '../../../core/chainfire/watch/types.ts'
 import {
   type Actor,
   type ActorDefinition,

@@ -20,7 +20,7 @@ import {
   struct,
   text,
 } from '../../../base/schema.ts'
-import type { WatchCreate, WatchEvent, WatchResponse } from '../../../core/watch/types.ts'
+import type { WatchCreate, WatchEvent, WatchResponse } from '../../../core/chainfire/watch/types.ts'
 import { declareActor, message } from '../../../runtime/index.ts'
 import { header, key, keyValue } from '../schemas.ts'
 import { appliedRevisions, MAX_EVENTS, watchStatus } from '../watch-hub/schemas.ts'

@@ -4,8 +4,8 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { ClusterTime } from '../../../core/clock/cluster-time.ts'
-import { StepFilter } from '../../../core/clock/step-filter.ts'
+import { ClusterTime } from '../../../core/flaredb/clock/cluster-time.ts'
+import { StepFilter } from '../../../core/flaredb/clock/step-filter.ts'
 import {
   type Actor,
   type Context,

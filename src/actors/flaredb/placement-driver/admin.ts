@@ -4,13 +4,13 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { explain } from '../../../core/placement/decide.ts'
-import { beginMerge, mergeObstacle } from '../../../core/placement/merge.ts'
-import { beginMove, type MoveWish } from '../../../core/placement/move.ts'
-import type { RegionSeen } from '../../../core/placement/regions.ts'
-import { splitIds } from '../../../core/placement/split-ids.ts'
-import type { RegionAction, RegionView, StoreView } from '../../../core/placement/types.ts'
-import type { RegionId, RegionOrder, RegionPeer } from '../../../core/region/types.ts'
+import { explain } from '../../../core/flaredb/placement/decide.ts'
+import { beginMerge, mergeObstacle } from '../../../core/flaredb/placement/merge.ts'
+import { beginMove, type MoveWish } from '../../../core/flaredb/placement/move.ts'
+import type { RegionSeen } from '../../../core/flaredb/placement/regions.ts'
+import { splitIds } from '../../../core/flaredb/placement/split-ids.ts'
+import type { RegionAction, RegionView, StoreView } from '../../../core/flaredb/placement/types.ts'
+import type { RegionId, RegionOrder, RegionPeer } from '../../../core/flaredb/region/types.ts'
 import type { Handlers } from '../../../runtime/index.ts'
 import {
   type AnyCaller,

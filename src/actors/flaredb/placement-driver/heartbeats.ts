@@ -1,11 +1,11 @@
 /** Processes store heartbeats with their region heartbeats, and notifies peers that were removed. */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { takeWork } from '../../../core/placement/merge.ts'
-import { takeLeft, takeReport } from '../../../core/placement/reports.ts'
-import { takeBeat } from '../../../core/placement/stores.ts'
-import { allowancesOf } from '../../../core/placement/usage.ts'
-import type { RegionDescriptor } from '../../../core/region/types.ts'
+import { takeWork } from '../../../core/flaredb/placement/merge.ts'
+import { takeLeft, takeReport } from '../../../core/flaredb/placement/reports.ts'
+import { takeBeat } from '../../../core/flaredb/placement/stores.ts'
+import { allowancesOf } from '../../../core/flaredb/placement/usage.ts'
+import type { RegionDescriptor } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { regionActor } from '../region/protocol.ts'
 import { type DriverCaller, type DriverRequest, type LeaderState, reject } from './leader-state.ts'

@@ -1,19 +1,19 @@
 /** The state that the components of a leading placement driver share, and their access to the cluster. */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { Ids } from '../../../core/placement/ids.ts'
-import type { PlacementLimits } from '../../../core/placement/limits.ts'
-import { sweep } from '../../../core/placement/namespaces.ts'
-import type { Picture } from '../../../core/placement/picture.ts'
-import { takeReport } from '../../../core/placement/reports.ts'
-import { View } from '../../../core/placement/view.ts'
-import { NEVER } from '../../../core/region/timestamps.ts'
+import { Ids } from '../../../core/flaredb/placement/ids.ts'
+import type { PlacementLimits } from '../../../core/flaredb/placement/limits.ts'
+import { sweep } from '../../../core/flaredb/placement/namespaces.ts'
+import type { Picture } from '../../../core/flaredb/placement/picture.ts'
+import { takeReport } from '../../../core/flaredb/placement/reports.ts'
+import { View } from '../../../core/flaredb/placement/view.ts'
+import { NEVER } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   RegionDescriptor,
   RegionId,
   RegionOrder,
   Timestamp,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import type {
   ActorRef,
   Caller,

@@ -1,6 +1,6 @@
 /** A leading placement driver: routes requests to its components, and runs their periodic work. */
 
-import { splitIds } from '../../../core/placement/split-ids.ts'
+import { splitIds } from '../../../core/flaredb/placement/split-ids.ts'
 import {
   type CallerOf,
   dispatch,

@@ -5,17 +5,17 @@
 
 import { must } from '../../../base/assert.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { beginMerge, endMerge } from '../../../core/placement/merge.ts'
+import { beginMerge, endMerge } from '../../../core/flaredb/placement/merge.ts'
 import {
   type MergeSide,
   type MergeStep,
   nextMergeStep,
-} from '../../../core/placement/merge-step.ts'
-import { beginMove } from '../../../core/placement/move.ts'
-import type { MergeRecord } from '../../../core/placement/records.ts'
-import { storeOf } from '../../../core/placement/stores.ts'
-import type { View } from '../../../core/placement/view.ts'
-import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
+} from '../../../core/flaredb/placement/merge-step.ts'
+import { beginMove } from '../../../core/flaredb/placement/move.ts'
+import type { MergeRecord } from '../../../core/flaredb/placement/records.ts'
+import { storeOf } from '../../../core/flaredb/placement/stores.ts'
+import type { View } from '../../../core/flaredb/placement/view.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import { storeActor } from '../store/protocol.ts'
 import {
   type DriverCaller,

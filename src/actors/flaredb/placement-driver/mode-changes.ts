@@ -6,9 +6,14 @@
 
 import { EMPTY } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { coverAll, modePhaseOver, modeStep } from '../../../core/placement/mode.ts'
-import type { ModeChangeRecord, NamespaceRecord } from '../../../core/placement/records.ts'
-import type { NamespaceId, RegionId, RegionOrder, Timestamp } from '../../../core/region/types.ts'
+import { coverAll, modePhaseOver, modeStep } from '../../../core/flaredb/placement/mode.ts'
+import type { ModeChangeRecord, NamespaceRecord } from '../../../core/flaredb/placement/records.ts'
+import type {
+  NamespaceId,
+  RegionId,
+  RegionOrder,
+  Timestamp,
+} from '../../../core/flaredb/region/types.ts'
 import { regionActor } from '../region/protocol.ts'
 import { type HostedPeer, storeActor } from '../store/protocol.ts'
 import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'

@@ -1,24 +1,24 @@
 /** Creates, configures and drops namespaces, bootstraps their first region, and reports their usage. */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { modeOf } from '../../../core/eventual/mode.ts'
-import { modeWanted } from '../../../core/placement/mode.ts'
+import { modeOf } from '../../../core/flaredb/eventual/mode.ts'
+import { modeWanted } from '../../../core/flaredb/placement/mode.ts'
 import {
   createNamespace,
   DEFAULT_NAMESPACE,
   dropNamespace,
   isNamespaceName,
   viewNamespaces,
-} from '../../../core/placement/namespaces.ts'
-import type { NamespaceRecord } from '../../../core/placement/records.ts'
-import { pickStores } from '../../../core/placement/spread.ts'
-import { usageOf } from '../../../core/placement/usage.ts'
+} from '../../../core/flaredb/placement/namespaces.ts'
+import type { NamespaceRecord } from '../../../core/flaredb/placement/records.ts'
+import { pickStores } from '../../../core/flaredb/placement/spread.ts'
+import { usageOf } from '../../../core/flaredb/placement/usage.ts'
 import type {
   Namespace,
   NamespaceMode,
   RegionDescriptor,
   RegionId,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import type { Handlers } from '../../../runtime/index.ts'
 import { storeActor } from '../store/protocol.ts'
 import { removeAllPeers } from './heartbeats.ts'

@@ -1,7 +1,7 @@
 /** Loads and saves the placement driver's cluster state, which is stored in the system group. */
 
-import { Picture } from '../../../core/placement/picture.ts'
-import type { Change } from '../../../core/placement/records.ts'
+import { Picture } from '../../../core/flaredb/placement/picture.ts'
+import type { Change } from '../../../core/flaredb/placement/records.ts'
 import {
   deleteOf,
   hasValue,

@@ -1,9 +1,9 @@
 /** Advances the GC safe point by the oracle's time, and maintains service safe points as PD does. */
 
-import { lockFloor } from '../../../core/placement/lock-floor.ts'
-import { advanced, held } from '../../../core/placement/safe-point.ts'
-import { physicalMs } from '../../../core/region/timestamps.ts'
-import type { Timestamp } from '../../../core/region/types.ts'
+import { lockFloor } from '../../../core/flaredb/placement/lock-floor.ts'
+import { advanced, held } from '../../../core/flaredb/placement/safe-point.ts'
+import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
+import type { Timestamp } from '../../../core/flaredb/region/types.ts'
 import {
   type DriverCaller,
   type DriverRequest,

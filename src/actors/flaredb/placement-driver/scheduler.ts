@@ -5,13 +5,13 @@
  * status, so a new leader can continue it. A leader transfer is sent once and is not persisted.
  */
 
-import { type Decision, decide } from '../../../core/placement/decide.ts'
-import { beginMerge } from '../../../core/placement/merge.ts'
-import { beginMove, hopeless } from '../../../core/placement/move.ts'
-import type { RegionSeen } from '../../../core/placement/regions.ts'
-import { nextStep } from '../../../core/placement/step.ts'
-import type { View } from '../../../core/placement/view.ts'
-import type { RegionId, RegionOrder } from '../../../core/region/types.ts'
+import { type Decision, decide } from '../../../core/flaredb/placement/decide.ts'
+import { beginMerge } from '../../../core/flaredb/placement/merge.ts'
+import { beginMove, hopeless } from '../../../core/flaredb/placement/move.ts'
+import type { RegionSeen } from '../../../core/flaredb/placement/regions.ts'
+import { nextStep } from '../../../core/flaredb/placement/step.ts'
+import type { View } from '../../../core/flaredb/placement/view.ts'
+import type { RegionId, RegionOrder } from '../../../core/flaredb/region/types.ts'
 import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'
 import type { Merges } from './merges.ts'
 

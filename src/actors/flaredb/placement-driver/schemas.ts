@@ -24,8 +24,8 @@ import type {
   StoreState,
   StoreView,
   Verdict,
-} from '../../../core/placement/types.ts'
-import type { Namespace, NamespaceMode } from '../../../core/region/types.ts'
+} from '../../../core/flaredb/placement/types.ts'
+import type { Namespace, NamespaceMode } from '../../../core/flaredb/region/types.ts'
 import { nodeNameSchema as node } from '../../../runtime/index.ts'
 import {
   descriptor,

@@ -3,7 +3,7 @@
  * actor can only be started from its own shard. It also broadcasts messages to those regions.
  */
 
-import type { RegionId } from '../../../core/region/types.ts'
+import type { RegionId } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
   type ActorRef,

@@ -4,7 +4,7 @@
  */
 
 import { must } from '../../../base/assert.ts'
-import { type RegionId, type RegionRefusal, regionId } from '../../../core/region/types.ts'
+import { type RegionId, type RegionRefusal, regionId } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
   type ActorDefinition,
@@ -16,10 +16,10 @@ import {
   handleRequests,
   ScopedContext,
 } from '../../../runtime/index.ts'
-import { type RegionMark, readRegionMark, regionMarkKey } from '../../../storage/region-marks.ts'
 import type { TreeOptions, TreePorts } from '../../options.ts'
 import { escalateCorruption, recoverRaft } from '../../raft-host/log-store.ts'
 import { regionGroup } from '../peer-bootstrap.ts'
+import { type RegionMark, readRegionMark, regionMarkKey } from '../rows/region-marks.ts'
 import { destroyPeer, resumeDestroy } from './destroy.ts'
 import { rejectEventual } from './eventual/replica.ts'
 import { type DestroyReason, isDropped, Peer } from './peer.ts'

@@ -1,9 +1,9 @@
 /** Admission control for client writes to a region: disk pressure and the namespace's quota. */
 
-import type { EventualOp } from '../../../core/eventual/types.ts'
-import type { Size } from '../../../core/region/entry.ts'
-import { type Allowance, overQuota, puts } from '../../../core/region/quota.ts'
-import type { RegionCommand, RegionRefusal } from '../../../core/region/types.ts'
+import type { EventualOp } from '../../../core/flaredb/eventual/types.ts'
+import type { Size } from '../../../core/flaredb/region/entry.ts'
+import { type Allowance, overQuota, puts } from '../../../core/flaredb/region/quota.ts'
+import type { RegionCommand, RegionRefusal } from '../../../core/flaredb/region/types.ts'
 import type { DiskAdmission } from '../../raft-host/admission.ts'
 
 const BUSY_RETRY_MS = 200

@@ -5,13 +5,17 @@
  */
 
 import { must } from '../../../base/assert.ts'
+import type {
+  AppliedEntry,
+  SealedState,
+  StructureChange,
+} from '../../../core/flaredb/region/applied.ts'
+import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import { decodeConfiguration } from '../../../core/raft/configuration.ts'
 import type { Entry } from '../../../core/raft/types.ts'
-import type { AppliedEntry, SealedState, StructureChange } from '../../../core/region/applied.ts'
-import type { RegionDescriptor, Timestamp } from '../../../core/region/types.ts'
-import { regionOp, replicaOps } from '../../../storage/region-rows.ts'
 import type { StoreOp } from '../../../storage/store.ts'
-import { decodeRegionEntry } from '../../../wire/region-entry.ts'
+import { regionOp, replicaOps } from '../rows/region.ts'
+import { decodeRegionEntry } from './log-entry.ts'
 import { readSealedSource } from './merge-source.ts'
 import type { Replica } from './replica.ts'
 import { loadPeerState } from './storage.ts'

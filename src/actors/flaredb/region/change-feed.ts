@@ -6,14 +6,14 @@
  * memory.
  */
 
-import { intersect } from '../../../core/region/descriptor.ts'
-import type { CommandEvaluator } from '../../../core/region/evaluation.ts'
-import { reachOf } from '../../../core/region/feed/reach.ts'
-import { FeedRing } from '../../../core/region/feed/ring.ts'
-import type { ChangesWish } from '../../../core/region/feed/types.ts'
-import { FEED_HELD_MAX } from '../../../core/region/limits.ts'
-import { later, NEVER } from '../../../core/region/timestamps.ts'
-import type { RegionEpoch } from '../../../core/region/types.ts'
+import { intersect } from '../../../core/flaredb/region/descriptor.ts'
+import type { CommandEvaluator } from '../../../core/flaredb/region/evaluation.ts'
+import { reachOf } from '../../../core/flaredb/region/feed/reach.ts'
+import { FeedRing } from '../../../core/flaredb/region/feed/ring.ts'
+import type { ChangesWish } from '../../../core/flaredb/region/feed/types.ts'
+import { FEED_HELD_MAX } from '../../../core/flaredb/region/limits.ts'
+import { later, NEVER } from '../../../core/flaredb/region/timestamps.ts'
+import type { RegionEpoch } from '../../../core/flaredb/region/types.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import type { Leadership } from './leadership.ts'
 import type { RegionMessage } from './protocol.ts'

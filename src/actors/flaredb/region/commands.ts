@@ -9,28 +9,28 @@
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import { NumberMap } from '../../../base/number-map.ts'
 import { PassingMap } from '../../../base/passing-map.ts'
-import type { Entry } from '../../../core/raft/types.ts'
-import type { AppliedEntry } from '../../../core/region/applied.ts'
-import type { RegionEntry } from '../../../core/region/entry.ts'
-import { keysOf } from '../../../core/region/evaluate/task.ts'
+import type { AppliedEntry } from '../../../core/flaredb/region/applied.ts'
+import type { RegionEntry } from '../../../core/flaredb/region/entry.ts'
+import { keysOf } from '../../../core/flaredb/region/evaluate/task.ts'
 import {
   type CommandEvaluator,
   type EvaluatorEffect,
   needsStamp,
-} from '../../../core/region/evaluation.ts'
+} from '../../../core/flaredb/region/evaluation.ts'
 import type {
   RegionCommand,
   RegionEpoch,
   RegionRefusal,
   RegionResult,
   Timestamp,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
+import type { Entry } from '../../../core/raft/types.ts'
+import { MAX_ENTRY_BYTES } from '../../../net/frame.ts'
 import type { Caller } from '../../../runtime/index.ts'
-import { readVersionRow } from '../../../storage/region-rows.ts'
-import { MAX_ENTRY_BYTES } from '../../../wire/frame.ts'
-import { encodeRegionEntry } from '../../../wire/region-entry.ts'
+import { readVersionRow } from '../rows/region.ts'
 import type { Admission } from './admission.ts'
 import type { Leadership } from './leadership.ts'
+import { encodeRegionEntry } from './log-entry.ts'
 import type { RegionMessage, RegionWriteError } from './protocol.ts'
 import type { Replica } from './replica.ts'
 import { TimestampBatcher } from './timestamp-batcher.ts'

@@ -6,13 +6,13 @@
  * continue. A new check replaces the previous one.
  */
 
-import { Digest, type DigestSum } from '../../../core/region/digest.ts'
-import type { RegionRefusal, Timestamp } from '../../../core/region/types.ts'
+import { Digest, type DigestSum } from '../../../core/flaredb/region/digest.ts'
+import type { RegionRefusal, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import { CorruptRecord } from '../../../storage/record.ts'
-import { readLockRow, readVersionRow } from '../../../storage/region-rows.ts'
 import type { KeyRange, Row } from '../../../storage/store.ts'
 import { scanRanges } from '../../raft-host/io.ts'
+import { readLockRow, readVersionRow } from '../rows/region.ts'
 import type { Commands } from './commands.ts'
 import type { EventualReplica } from './eventual/replica.ts'
 import { EventualDigest } from './eventual/row-store.ts'

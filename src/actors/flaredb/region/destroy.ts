@@ -6,12 +6,12 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { EventualKeys } from '../../../storage/eventual-rows.ts'
-import { NamespaceKeys } from '../../../storage/region-keyspace.ts'
 import { deleteRows, scanRanges } from '../../raft-host/io.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
+import { EventualKeys } from '../rows/eventual.ts'
+import { NamespaceKeys } from '../rows/keyspace.ts'
 import { storeActor } from '../store/protocol.ts'
 
 const ASK_TIMEOUT_MS = 3000

@@ -4,8 +4,8 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { NEVER } from '../../../core/region/timestamps.ts'
-import type { RegionResult, Timestamp } from '../../../core/region/types.ts'
+import { NEVER } from '../../../core/flaredb/region/timestamps.ts'
+import type { RegionResult, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'

@@ -3,8 +3,8 @@
  * store forwards the report to the placement driver.
  */
 
-import { NEVER } from '../../../core/region/timestamps.ts'
-import type { Timestamp } from '../../../core/region/types.ts'
+import { NEVER } from '../../../core/flaredb/region/timestamps.ts'
+import type { Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Replica } from './replica.ts'
 
 /** A size change is reported if it exceeds both this fraction and `MIN_SIZE_CHANGE_BYTES`. */

@@ -6,11 +6,11 @@
  * it create an evaluator and accept requests. A merge source stops serving at PrepareMerge.
  */
 
-import type { MergeEntry, SplitEntry } from '../../../core/region/entry.ts'
-import type { CommandEvaluator } from '../../../core/region/evaluation.ts'
-import { Evaluator } from '../../../core/region/evaluator.ts'
-import { physicalMs } from '../../../core/region/timestamps.ts'
-import type { RegionRefusal, Timestamp } from '../../../core/region/types.ts'
+import type { MergeEntry, SplitEntry } from '../../../core/flaredb/region/entry.ts'
+import type { CommandEvaluator } from '../../../core/flaredb/region/evaluation.ts'
+import { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
+import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
+import type { RegionRefusal, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Replica } from './replica.ts'
 
 export class Leadership {

@@ -8,10 +8,14 @@
 
 import { must } from '../../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
-import { holdsKey, keyAfter } from '../../../core/region/descriptor.ts'
-import type { LockRow } from '../../../core/region/rows.ts'
-import { compose, physicalMs } from '../../../core/region/timestamps.ts'
-import type { RegionCommand, RegionResult, RoutedRegion } from '../../../core/region/types.ts'
+import { holdsKey, keyAfter } from '../../../core/flaredb/region/descriptor.ts'
+import type { LockRow } from '../../../core/flaredb/region/rows.ts'
+import { compose, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
+import type {
+  RegionCommand,
+  RegionResult,
+  RoutedRegion,
+} from '../../../core/flaredb/region/types.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
 import { regionActor } from './protocol.ts'

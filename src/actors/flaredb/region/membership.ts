@@ -6,10 +6,14 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
+import { peerOf } from '../../../core/flaredb/region/descriptor.ts'
+import type {
+  RegionDescriptor,
+  RegionOrder,
+  RegionPeer,
+} from '../../../core/flaredb/region/types.ts'
 import { isMember } from '../../../core/raft/configuration.ts'
 import type { MembershipStep } from '../../../core/raft/types.ts'
-import { peerOf } from '../../../core/region/descriptor.ts'
-import type { RegionDescriptor, RegionOrder, RegionPeer } from '../../../core/region/types.ts'
 import type { Address } from '../../../runtime/index.ts'
 import { storeActor } from '../store/protocol.ts'
 import type { RegionMessage } from './protocol.ts'

@@ -5,14 +5,14 @@
  */
 
 import { must } from '../../../base/assert.ts'
-import type { ReplicaMeta } from '../../../core/region/applied.ts'
-import { sameEpoch } from '../../../core/region/epoch.ts'
-import type { RegionDescriptor } from '../../../core/region/types.ts'
+import type { ReplicaMeta } from '../../../core/flaredb/region/applied.ts'
+import { sameEpoch } from '../../../core/flaredb/region/epoch.ts'
+import type { RegionDescriptor } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { regionMarkOp } from '../../../storage/region-marks.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 import type { TreeOptions } from '../../options.ts'
 import { ownPeer } from '../peer-bootstrap.ts'
+import { regionMarkOp } from '../rows/region-marks.ts'
 import type { Replica } from './replica.ts'
 import { readMeta } from './storage.ts'
 

@@ -8,11 +8,11 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
+import type { MergeEntry } from '../../../core/flaredb/region/entry.ts'
+import { sameEpoch } from '../../../core/flaredb/region/epoch.ts'
+import { mergeProblem } from '../../../core/flaredb/region/merge.ts'
+import type { RegionEpoch, RegionId, RegionOrder } from '../../../core/flaredb/region/types.ts'
 import { isJoint } from '../../../core/raft/configuration.ts'
-import type { MergeEntry } from '../../../core/region/entry.ts'
-import { sameEpoch } from '../../../core/region/epoch.ts'
-import { mergeProblem } from '../../../core/region/merge.ts'
-import type { RegionEpoch, RegionId, RegionOrder } from '../../../core/region/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'

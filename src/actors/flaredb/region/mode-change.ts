@@ -5,10 +5,10 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import { versionOf } from '../../../core/eventual/stamp.ts'
-import type { ModeStanding } from '../../../core/region/mode.ts'
-import { NEVER } from '../../../core/region/timestamps.ts'
-import type { RegionOrder, RegionPeer, Timestamp } from '../../../core/region/types.ts'
+import { versionOf } from '../../../core/flaredb/eventual/stamp.ts'
+import type { ModeStanding } from '../../../core/flaredb/region/mode.ts'
+import { NEVER } from '../../../core/flaredb/region/timestamps.ts'
+import type { RegionOrder, RegionPeer, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { EventualReplica } from './eventual/replica.ts'
 import type { Leadership } from './leadership.ts'
 import { RowCleaner, RowConverter } from './mode-conversion.ts'

@@ -1,13 +1,13 @@
 /** The data side of a mode change: converting rows to the new mode and deleting those of the old. */
 
-import type { ModeEntry } from '../../../core/region/mode.ts'
-import { NewestShown, versionsOf } from '../../../core/region/mode-rows.ts'
-import { type RegionWrite, versionBytes } from '../../../core/region/rows.ts'
-import type { Timestamp } from '../../../core/region/types.ts'
-import { EventualKeys, readEventualRow } from '../../../storage/eventual-rows.ts'
+import type { ModeEntry } from '../../../core/flaredb/region/mode.ts'
+import { NewestShown, versionsOf } from '../../../core/flaredb/region/mode-rows.ts'
+import { type RegionWrite, versionBytes } from '../../../core/flaredb/region/rows.ts'
+import type { Timestamp } from '../../../core/flaredb/region/types.ts'
 import { after, PAGE } from '../../../storage/pages.ts'
-import { readVersionRow } from '../../../storage/region-rows.ts'
 import type { KeyRange } from '../../../storage/store.ts'
+import { EventualKeys, readEventualRow } from '../rows/eventual.ts'
+import { readVersionRow } from '../rows/region.ts'
 import type { Replica } from './replica.ts'
 
 /** Each page becomes one log entry. */

@@ -3,8 +3,8 @@
  * epoch is not current or if it comes from a deposed driver. Both are checked again at apply time.
  */
 
-import { checkEpoch, type EpochUse } from '../../../core/region/epoch.ts'
-import type { RegionOrder } from '../../../core/region/types.ts'
+import { checkEpoch, type EpochUse } from '../../../core/flaredb/region/epoch.ts'
+import type { RegionOrder } from '../../../core/flaredb/region/types.ts'
 import type { Leadership } from './leadership.ts'
 import type { Membership } from './membership.ts'
 import type { Merges } from './merges.ts'

@@ -3,9 +3,9 @@
  * messages, applied entries, ticks and leader changes on to them.
  */
 
+import type { AppliedEntry, StructureChange } from '../../../core/flaredb/region/applied.ts'
+import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
-import type { AppliedEntry, StructureChange } from '../../../core/region/applied.ts'
-import type { RegionDescriptor, Timestamp } from '../../../core/region/types.ts'
 import { dispatch, type Handlers, handleAll, shardOfKey } from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 import type { StateMachine } from '../../raft-host/state-machine.ts'

@@ -19,7 +19,7 @@ import {
   text,
   union,
 } from '../../../base/schema.ts'
-import type { RegionRefusal } from '../../../core/region/types.ts'
+import type { RegionRefusal } from '../../../core/flaredb/region/types.ts'
 import {
   declareActor,
   type MessageOf,

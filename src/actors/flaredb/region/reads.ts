@@ -7,22 +7,22 @@
  */
 
 import { EMPTY } from '../../../base/bytes.ts'
-import { beginChanges } from '../../../core/region/feed/reader.ts'
-import { type DataQuery, lockPage, locksSince } from '../../../core/region/read/locks.ts'
-import type { PageReader, PageWish } from '../../../core/region/read/page-reader.ts'
-import { type Begun, beginRead } from '../../../core/region/read/readers.ts'
-import type { VersionRow } from '../../../core/region/rows.ts'
-import { NEVER, physicalMs } from '../../../core/region/timestamps.ts'
+import { beginChanges } from '../../../core/flaredb/region/feed/reader.ts'
+import { type DataQuery, lockPage, locksSince } from '../../../core/flaredb/region/read/locks.ts'
+import type { PageReader, PageWish } from '../../../core/flaredb/region/read/page-reader.ts'
+import { type Begun, beginRead } from '../../../core/flaredb/region/read/readers.ts'
+import type { VersionRow } from '../../../core/flaredb/region/rows.ts'
+import { NEVER, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   RegionAnswer,
   RegionEpoch,
   RegionQuery,
   RegionRefusal,
   Timestamp,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
-import { readVersionRow } from '../../../storage/region-rows.ts'
 import type { PendingRead } from '../../raft-host/read-index.ts'
+import { readVersionRow } from '../rows/region.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
 import type { RegionMessage } from './protocol.ts'

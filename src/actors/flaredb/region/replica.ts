@@ -2,14 +2,12 @@
 
 import { must } from '../../../base/assert.ts'
 import type { NodeName, PeerId } from '../../../base/ids.ts'
-import type { RaftMachine } from '../../../core/raft/machine.ts'
-import type { RaftMessage } from '../../../core/raft/types.ts'
-import { peerOf } from '../../../core/region/descriptor.ts'
-import type { RegionEntry, Size } from '../../../core/region/entry.ts'
-import { checkEpoch, type EpochUse } from '../../../core/region/epoch.ts'
-import type { FeedRing } from '../../../core/region/feed/ring.ts'
-import type { RegionReplica } from '../../../core/region/replica.ts'
-import { turnOf } from '../../../core/region/turn.ts'
+import { peerOf } from '../../../core/flaredb/region/descriptor.ts'
+import type { RegionEntry, Size } from '../../../core/flaredb/region/entry.ts'
+import { checkEpoch, type EpochUse } from '../../../core/flaredb/region/epoch.ts'
+import type { FeedRing } from '../../../core/flaredb/region/feed/ring.ts'
+import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
+import { turnOf } from '../../../core/flaredb/region/turn.ts'
 import type {
   NamespaceMode,
   RegionDescriptor,
@@ -18,11 +16,11 @@ import type {
   RegionPeer,
   RegionRefusal,
   Timestamp,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
+import type { RaftMachine } from '../../../core/raft/machine.ts'
+import type { RaftMessage } from '../../../core/raft/types.ts'
 import type { ActorRef, Context } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
-import { NamespaceKeys } from '../../../storage/region-keyspace.ts'
-import { encodeRegionEntry } from '../../../wire/region-entry.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import type { TreeOptions } from '../../options.ts'
 import { type HostOptions, RaftHost } from '../../raft-host/host.ts'
@@ -30,9 +28,11 @@ import type { Peers } from '../../raft-host/state-machine.ts'
 import type { FlareOptions } from '../options.ts'
 import { regionGroup, regionKeys } from '../peer-bootstrap.ts'
 import { type DriverProtocol, driverActor } from '../placement-driver/protocol.ts'
+import { NamespaceKeys } from '../rows/keyspace.ts'
 import { type StoreProtocol, storeActor } from '../store/protocol.ts'
 import { oracleActor } from '../timestamp-oracle/protocol.ts'
 import { RegionLoad } from './load.ts'
+import { encodeRegionEntry } from './log-entry.ts'
 import { type RegionMessage, type RegionProtocol, regionActor } from './protocol.ts'
 
 const ORACLE_TIMEOUT_MS = 3000

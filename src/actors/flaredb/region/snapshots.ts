@@ -5,15 +5,15 @@
  * safe because entries contain the resulting rows, and the receiver applies them before it can lead.
  */
 
-import type { ReplicaMeta } from '../../../core/region/applied.ts'
-import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
+import type { ReplicaMeta } from '../../../core/flaredb/region/applied.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { NamespaceKeys } from '../../../storage/region-keyspace.ts'
 import type { KeyRange, StoreOp } from '../../../storage/store.ts'
 import type { TreeOptions } from '../../options.ts'
 import { readStaged } from '../../raft-host/snapshot-install.ts'
 import type { InstallPlan, OutgoingSnapshot, Snapshots } from '../../raft-host/state-machine.ts'
 import { regionGroup, regionKeys, stateOps } from '../peer-bootstrap.ts'
+import { NamespaceKeys } from '../rows/keyspace.ts'
 import type { EventualReplica } from './eventual/replica.ts'
 import { unsyncedStateOp } from './eventual/row-store.ts'
 import { readSealedSource, sourceTombstoneOp } from './merge-source.ts'

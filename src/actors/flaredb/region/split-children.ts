@@ -7,12 +7,12 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import type { ChildStart } from '../../../core/region/applied.ts'
-import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
-import { readRegionMark, regionMarkKey } from '../../../storage/region-marks.ts'
-import { readSplitNote, splitNoteOp } from '../../../storage/split-notes.ts'
+import type { ChildStart } from '../../../core/flaredb/region/applied.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 import { childOps, ownPeer } from '../peer-bootstrap.ts'
+import { readRegionMark, regionMarkKey } from '../rows/region-marks.ts'
+import { readSplitNote, splitNoteOp } from '../rows/split-notes.ts'
 import type { Replica } from './replica.ts'
 
 const ASK_TIMEOUT_MS = 3000

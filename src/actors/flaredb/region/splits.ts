@@ -5,14 +5,14 @@
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
-import { holdsKey } from '../../../core/region/descriptor.ts'
-import type { Size, SplitEntry } from '../../../core/region/entry.ts'
-import { splitProblem } from '../../../core/region/split.ts'
-import { type Cuts, SplitSample } from '../../../core/region/split-sample.ts'
-import type { RegionOrder, SplitIds } from '../../../core/region/types.ts'
-import { EventualKeys, eventualKeyOf } from '../../../storage/eventual-rows.ts'
-import { versionOf } from '../../../storage/region-keyspace.ts'
+import { holdsKey } from '../../../core/flaredb/region/descriptor.ts'
+import type { Size, SplitEntry } from '../../../core/flaredb/region/entry.ts'
+import { splitProblem } from '../../../core/flaredb/region/split.ts'
+import { type Cuts, SplitSample } from '../../../core/flaredb/region/split-sample.ts'
+import type { RegionOrder, SplitIds } from '../../../core/flaredb/region/types.ts'
 import { scanRanges } from '../../raft-host/io.ts'
+import { EventualKeys, eventualKeyOf } from '../rows/eventual.ts'
+import { versionOf } from '../rows/keyspace.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'
 

@@ -2,15 +2,19 @@
 
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import type { ReplicaMeta, SealedState, SessionRecord } from '../../../core/region/applied.ts'
-import { RegionReplica } from '../../../core/region/replica.ts'
-import type { LockRow } from '../../../core/region/rows.ts'
-import type { RegionId } from '../../../core/region/types.ts'
+import type {
+  ReplicaMeta,
+  SealedState,
+  SessionRecord,
+} from '../../../core/flaredb/region/applied.ts'
+import { RegionReplica } from '../../../core/flaredb/region/replica.ts'
+import type { LockRow } from '../../../core/flaredb/region/rows.ts'
+import type { RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { NamespaceKeys } from '../../../storage/region-keyspace.ts'
-import { readLockRow, readReplicaMeta, readSession } from '../../../storage/region-rows.ts'
 import { scanRanges } from '../../raft-host/io.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
+import { NamespaceKeys } from '../rows/keyspace.ts'
+import { readLockRow, readReplicaMeta, readSession } from '../rows/region.ts'
 
 /** Returns undefined if the peer has no rows, for example because it was destroyed. */
 export function readMeta(

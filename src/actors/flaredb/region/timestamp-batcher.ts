@@ -1,6 +1,6 @@
 /** Batches the timestamp requests of a region's commands into few requests to the oracle. */
 
-import { type Timestamp, timestamp } from '../../../core/region/types.ts'
+import { type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Replica } from './replica.ts'
 
 /** While a request is in flight, the next batch keeps growing for up to this long. */

@@ -8,7 +8,7 @@
 
 import { must } from '../../../base/assert.ts'
 import type { PeerId } from '../../../base/ids.ts'
-import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
   type Caller,

@@ -4,8 +4,8 @@
  * reply carries the GC safe point and the quotas, which the store passes on to its peers.
  */
 
-import type { Allowance } from '../../../core/region/quota.ts'
-import type { RegionId, Timestamp } from '../../../core/region/types.ts'
+import type { Allowance } from '../../../core/flaredb/region/quota.ts'
+import type { RegionId, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, ReplyOf, Timer } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import type { TreeOptions, TreePorts } from '../../options.ts'

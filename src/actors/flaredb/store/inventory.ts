@@ -4,20 +4,15 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import { overlaps, span } from '../../../core/region/descriptor.ts'
-import { newerEpoch } from '../../../core/region/epoch.ts'
-import type { RegionDescriptor, RegionId } from '../../../core/region/types.ts'
+import { overlaps, span } from '../../../core/flaredb/region/descriptor.ts'
+import { newerEpoch } from '../../../core/flaredb/region/epoch.ts'
+import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { after, PAGE } from '../../../storage/pages.ts'
-import {
-  type RegionMark,
-  readRegionMark,
-  regionMarkOp,
-  regionMarks,
-} from '../../../storage/region-marks.ts'
-import { readReplicaMeta } from '../../../storage/region-rows.ts'
 import type { KeyRange, StoreOp } from '../../../storage/store.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
+import { readReplicaMeta } from '../rows/region.ts'
+import { type RegionMark, readRegionMark, regionMarkOp, regionMarks } from '../rows/region-marks.ts'
 import type { StoreReport } from './protocol.ts'
 
 export interface LocalPeer {

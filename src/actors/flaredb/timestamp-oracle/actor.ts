@@ -7,9 +7,9 @@
  * Unused timestamps are harmless, so failed attempts are retried until a request's deadline.
  */
 
-import { MAX_STAMPS, Oracle } from '../../../core/oracle/oracle.ts'
-import { TimestampRateLimit } from '../../../core/oracle/rate-limit.ts'
-import { timestamp } from '../../../core/region/types.ts'
+import { MAX_STAMPS, Oracle } from '../../../core/flaredb/oracle/oracle.ts'
+import { TimestampRateLimit } from '../../../core/flaredb/oracle/rate-limit.ts'
+import { timestamp } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
   type Context,

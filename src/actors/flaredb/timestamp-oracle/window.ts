@@ -4,8 +4,8 @@
  * that succeed only while that epoch is stored.
  */
 
-import type { RequestOp } from '../../../core/kv/types.ts'
-import type { Oracle } from '../../../core/oracle/oracle.ts'
+import type { RequestOp } from '../../../core/chainfire/kv/types.ts'
+import type { Oracle } from '../../../core/flaredb/oracle/oracle.ts'
 import { type Context, shardOfKey, type Timer } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import {

@@ -4,7 +4,8 @@
  * chain in the system group, which this actor countersigns.
  */
 
-import { type AuditRecord, PLAIN_RECORD } from '../../../core/audit/record.ts'
+import { signerOf } from '../../../base/signatures.ts'
+import { type AuditRecord, PLAIN_RECORD } from '../../../core/iam/audit/record.ts'
 import {
   type Actor,
   type ActorDefinition,
@@ -13,7 +14,6 @@ import {
   type Handlers,
   type SenderOf,
 } from '../../../runtime/index.ts'
-import { signerOf } from '../../../wire/signatures.ts'
 import type { TreeOptions, TreePorts } from '../../options.ts'
 import { AuditChain } from './chain.ts'
 import { Checkpointer } from './checkpoints.ts'

@@ -2,18 +2,21 @@
 
 import { assert } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
+import { sha256 } from '../../../base/crypto.ts'
 import type { Signer } from '../../../base/ports/signer.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
-import { beginningOf, bodyOf, type Head, headOf, nextLink } from '../../../core/audit/chain.ts'
-import { signCheckpoint } from '../../../core/audit/checkpoint.ts'
+import { beginningOf, bodyOf, type Head, headOf, nextLink } from '../../../core/iam/audit/chain.ts'
+import { signCheckpoint } from '../../../core/iam/audit/checkpoint.ts'
 import {
   type AuditPage,
   type AuditQuery,
   type ChainEntry,
   selectPage,
-} from '../../../core/audit/page.ts'
-import type { AuditRecord } from '../../../core/audit/record.ts'
+} from '../../../core/iam/audit/page.ts'
+import type { AuditRecord } from '../../../core/iam/audit/record.ts'
 import type { Context } from '../../../runtime/index.ts'
+import type { Row, StoreOp } from '../../../storage/store.ts'
+import { MAX_PAGE_RECORDS } from './protocol.ts'
 import {
   AUDIT_STATE_KEY,
   auditStateOp,
@@ -24,11 +27,8 @@ import {
   readAuditState,
   readCheckpoint,
   readLinkRow,
-} from '../../../storage/audit-rows.ts'
-import type { Row, StoreOp } from '../../../storage/store.ts'
-import { bodyFor, type ChainState, recordIn } from '../../../wire/audit-records.ts'
-import { sha256 } from '../../../wire/digest.ts'
-import { MAX_PAGE_RECORDS } from './protocol.ts'
+} from './rows.ts'
+import { bodyFor, type ChainState, recordIn } from './schemas.ts'
 
 const SCAN_LIMIT = { rows: MAX_PAGE_RECORDS, bytes: 512 * 1024 }
 

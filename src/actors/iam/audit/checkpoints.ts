@@ -5,14 +5,14 @@
 
 import type { NodeName } from '../../../base/ids.ts'
 import type { Signer } from '../../../base/ports/signer.ts'
-import { type Checkpoint, signCheckpoint } from '../../../core/audit/checkpoint.ts'
+import { type Checkpoint, signCheckpoint } from '../../../core/iam/audit/checkpoint.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { checkpointOp } from '../../../storage/audit-rows.ts'
-import { type ChainState, checkpointShape, nodeChainKey } from '../../../wire/audit-records.ts'
 import { groupActor } from '../../chainfire/group/protocol.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import { putOf, writeOf, writeOutcomeOf } from '../../chainfire/system/requests.ts'
 import type { TreeOptions } from '../../options.ts'
+import { checkpointOp } from './rows.ts'
+import { type ChainState, checkpointShape, nodeChainKey } from './schemas.ts'
 
 export class Checkpointer {
   readonly #context: Context

@@ -5,23 +5,17 @@
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { sha256 } from '../../../base/crypto.ts'
 import type { Signer } from '../../../base/ports/signer.ts'
-import { type Head, readLink } from '../../../core/audit/chain.ts'
-import { signCheckpoint } from '../../../core/audit/checkpoint.ts'
+import { type Head, readLink } from '../../../core/iam/audit/chain.ts'
+import { signCheckpoint } from '../../../core/iam/audit/checkpoint.ts'
 import type { ActorRef, Context } from '../../../runtime/index.ts'
-import { CHANGES_WORD_KEY, changesWordOp, readChangesWord } from '../../../storage/audit-rows.ts'
-import { sha256 } from '../../../wire/digest.ts'
-import {
-  ADMIN_BEGINNING,
-  ADMIN_CHAIN,
-  adminKey,
-  HEAD_KEY,
-  readHead,
-} from '../../../wire/iam-ledger.ts'
 import { type GroupProtocol, groupActor } from '../../chainfire/group/protocol.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import { type Found, rangeOf, viewOf, viewRowsOf } from '../../chainfire/system/requests.ts'
 import type { TreeOptions } from '../../options.ts'
+import { ADMIN_BEGINNING, ADMIN_CHAIN, adminKey, HEAD_KEY, readHead } from '../rows.ts'
+import { CHANGES_WORD_KEY, changesWordOp, readChangesWord } from './rows.ts'
 
 /** Small, because one record may list a thousand keys. */
 const PAGE_RECORDS = 100

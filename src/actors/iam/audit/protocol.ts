@@ -1,10 +1,10 @@
 /** Requests accepted by a node's audit log. Callers may be on any node. */
 
 import { count, list, oneOf, optional, pair, struct, text } from '../../../base/schema.ts'
-import type { AuditFilter } from '../../../core/audit/filter.ts'
-import type { AuditPage } from '../../../core/audit/page.ts'
+import type { AuditFilter } from '../../../core/iam/audit/filter.ts'
+import type { AuditPage } from '../../../core/iam/audit/page.ts'
 import { declareActor, request } from '../../../runtime/index.ts'
-import { auditRecord } from '../../../wire/audit-records.ts'
+import { auditRecord } from './schemas.ts'
 
 export const MAX_APPEND_RECORDS = 1024
 export const MAX_PAGE_RECORDS = 1000

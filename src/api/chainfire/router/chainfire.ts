@@ -16,10 +16,10 @@ import type {
   RangeResponse,
   TxnRequest,
   TxnResponse,
-} from '../../../core/kv/types.ts'
-import type { WatchCreate, WatchResponse } from '../../../core/watch/types.ts'
+} from '../../../core/chainfire/kv/types.ts'
+import type { WatchCreate, WatchResponse } from '../../../core/chainfire/watch/types.ts'
 
-export type { WatchCreate, WatchEvent, WatchResponse } from '../../../core/watch/types.ts'
+export type { WatchCreate, WatchEvent, WatchResponse } from '../../../core/chainfire/watch/types.ts'
 export type { GroupStatus }
 
 export type Header = RevisionHeader

@@ -18,7 +18,7 @@ import { watchServerActor } from '../../../actors/chainfire/watch-server/protoco
 import type { Bytes } from '../../../base/bytes.ts'
 import type { GroupId, NodeName } from '../../../base/ids.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
-import type { Command, CommandResult } from '../../../core/kv/types.ts'
+import type { Command, CommandResult } from '../../../core/chainfire/kv/types.ts'
 import {
   type AskFailure,
   type AskResult,

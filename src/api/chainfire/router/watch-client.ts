@@ -10,7 +10,7 @@ import {
   watchClientPort,
 } from '../../../actors/chainfire/watch-server/protocol.ts'
 import type { GroupId } from '../../../base/ids.ts'
-import type { WatchCreate, WatchResponse } from '../../../core/watch/types.ts'
+import type { WatchCreate, WatchResponse } from '../../../core/chainfire/watch/types.ts'
 import type { ActorRef, ExternalCaller, MessageOf, Port } from '../../../runtime/index.ts'
 import type { WatchStream } from './chainfire.ts'
 import { WatchResume } from './watch-resume.ts'

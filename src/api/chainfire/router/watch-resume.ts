@@ -1,6 +1,6 @@
 /** Tracks the watchers of one stream and their positions, so that a new session can resume them. */
 
-import type { WatchCreate, WatchResponse } from '../../../core/watch/types.ts'
+import type { WatchCreate, WatchResponse } from '../../../core/chainfire/watch/types.ts'
 
 interface PendingCreate {
   readonly request: WatchCreate

@@ -3,13 +3,13 @@
 import type { DriverProtocol } from '../../../actors/flaredb/placement-driver/protocol.ts'
 import { type DigestResult, regionActor } from '../../../actors/flaredb/region/protocol.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { DEFAULT_NAMESPACE } from '../../../core/placement/namespaces.ts'
+import { DEFAULT_NAMESPACE } from '../../../core/flaredb/placement/namespaces.ts'
 import type {
   NamespaceView,
   QuotaChange,
   RegionAction,
   StoreState,
-} from '../../../core/placement/types.ts'
+} from '../../../core/flaredb/placement/types.ts'
 import type {
   Namespace,
   NamespaceId,
@@ -17,7 +17,7 @@ import type {
   RegionDescriptor,
   RegionId,
   RegionPeer,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import type { ReplyOf } from '../../../runtime/index.ts'
 import type { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'

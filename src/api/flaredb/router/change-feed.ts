@@ -7,9 +7,9 @@
  * in version order for each key. After a failure, the client can resume from the resolved timestamp.
  */
 
-import { cutPart, type Part, toldPart } from '../../../core/region/feed/part.ts'
-import type { Change, ChangesTold, ChangesWish } from '../../../core/region/feed/types.ts'
-import { later, NEVER } from '../../../core/region/timestamps.ts'
+import { cutPart, type Part, toldPart } from '../../../core/flaredb/region/feed/part.ts'
+import type { Change, ChangesTold, ChangesWish } from '../../../core/flaredb/region/feed/types.ts'
+import { later, NEVER } from '../../../core/flaredb/region/timestamps.ts'
 import {
   type Lock,
   type NamespaceId,
@@ -17,7 +17,7 @@ import {
   type RegionAnswer,
   type RoutedRegion,
   type Timestamp,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'
 import { andThen, type OnFailure, type Problem } from './outcome.ts'

@@ -4,11 +4,11 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { holdsKey } from '../../../core/region/descriptor.ts'
-import { physicalMs } from '../../../core/region/timestamps.ts'
-import type { RoutedRegion, Timestamp } from '../../../core/region/types.ts'
-import { TxnCommit } from '../../../core/txn/commit.ts'
-import type { TxnAnswer, TxnAsk, TxnMutation, TxnOutcome } from '../../../core/txn/types.ts'
+import { holdsKey } from '../../../core/flaredb/region/descriptor.ts'
+import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
+import type { RoutedRegion, Timestamp } from '../../../core/flaredb/region/types.ts'
+import { TxnCommit } from '../../../core/flaredb/txn/commit.ts'
+import type { TxnAnswer, TxnAsk, TxnMutation, TxnOutcome } from '../../../core/flaredb/txn/types.ts'
 import type { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'
 import { andThen, type Failure, type OnFailure, runAll, success } from './outcome.ts'

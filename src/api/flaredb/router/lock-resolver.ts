@@ -10,7 +10,7 @@ import type {
   RegionCommand,
   RegionResult,
   Timestamp,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import type { Backoff } from './backoff.ts'
 import { andThen, type Done, errorOutcome, runAll, success } from './outcome.ts'
 import type { RegionCache, RegionGroup } from './region-cache.ts'

@@ -5,8 +5,8 @@
  */
 
 import { type Bytes, compareBytes, EMPTY } from '../../../base/bytes.ts'
-import type { EventualQuery } from '../../../core/eventual/types.ts'
-import { NO_ROWS } from '../../../core/region/packed-rows.ts'
+import type { EventualQuery } from '../../../core/flaredb/eventual/types.ts'
+import { NO_ROWS } from '../../../core/flaredb/region/packed-rows.ts'
 import type {
   FoundRow,
   Lock,
@@ -16,7 +16,7 @@ import type {
   RegionAnswer,
   RoutedRegion,
   Timestamp,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import type { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'
 import {

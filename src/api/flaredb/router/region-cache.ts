@@ -4,8 +4,8 @@
  */
 
 import { type Bytes, concatBytes } from '../../../base/bytes.ts'
-import { RouteCache } from '../../../core/region/route-cache.ts'
-import type { Namespace, NamespaceId, RoutedRegion } from '../../../core/region/types.ts'
+import { RouteCache } from '../../../core/flaredb/region/route-cache.ts'
+import type { Namespace, NamespaceId, RoutedRegion } from '../../../core/flaredb/region/types.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
 import { Backoff } from './backoff.ts'
 import type { DriverClient } from './driver-client.ts'

@@ -16,7 +16,7 @@ import type {
   RegionPeer,
   RegionResult,
   RoutedRegion,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import type { AskFailure, ExternalCaller, ReplyOf } from '../../../runtime/index.ts'
 import type { Backoff } from './backoff.ts'
 import { LinkAwareCaller } from './link-aware-caller.ts'

@@ -1,8 +1,8 @@
 /** What one call did, for the slow-request log, per-namespace metrics and routing hints. */
 
 import type { NodeName } from '../../../base/ids.ts'
-import type { RegionId } from '../../../core/region/types.ts'
-import { LEADER_TOLD } from '../../../wire/flare-routes.ts'
+import type { RegionId } from '../../../core/flaredb/region/types.ts'
+import { LEADER_TOLD } from '../formats/routes.ts'
 
 const MAX_TRACED_REGIONS = 16
 

@@ -17,8 +17,8 @@ import type {
   SessionMark,
   Timestamp,
   WriteOp,
-} from '../../../core/region/types.ts'
-import type { TxnMutation, TxnOutcome } from '../../../core/txn/types.ts'
+} from '../../../core/flaredb/region/types.ts'
+import type { TxnMutation, TxnOutcome } from '../../../core/flaredb/txn/types.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
 import { AdminClient, namespaceOrDefault } from './admin-client.ts'
 import { Backoff } from './backoff.ts'

@@ -9,9 +9,9 @@ import {
   oracleActor,
 } from '../../../actors/flaredb/timestamp-oracle/protocol.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { MAX_STAMPS } from '../../../core/oracle/oracle.ts'
-import { physicalMs } from '../../../core/region/timestamps.ts'
-import { type Timestamp, timestamp } from '../../../core/region/types.ts'
+import { MAX_STAMPS } from '../../../core/flaredb/oracle/oracle.ts'
+import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
+import { type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
 import type { ActorRef, ExternalCaller } from '../../../runtime/index.ts'
 import type { Backoff } from './backoff.ts'
 import { type Done, errorOutcome, type OnFailure, success } from './outcome.ts'

@@ -7,7 +7,7 @@
  * session mark if the command's result is unknown.
  */
 
-import { type KeyText, keyText } from '../../../core/mvcc/key-text.ts'
+import { type KeyText, keyText } from '../../../core/chainfire/mvcc/key-text.ts'
 import type {
   RegionId,
   RegionResult,
@@ -15,7 +15,7 @@ import type {
   SessionMark,
   Timestamp,
   WriteOp,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'
 import type { OnFailure } from './outcome.ts'

@@ -7,7 +7,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { EventualOp } from '../../../core/eventual/types.ts'
+import type { EventualOp } from '../../../core/flaredb/eventual/types.ts'
 import type {
   Lock,
   NamespaceId,
@@ -17,7 +17,7 @@ import type {
   SessionMark,
   Timestamp,
   WriteOp,
-} from '../../../core/region/types.ts'
+} from '../../../core/flaredb/region/types.ts'
 import type { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'
 import {

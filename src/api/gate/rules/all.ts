@@ -1,7 +1,7 @@
 /** The rule of every method that a client port offers, and of the pages that tell how a node is. */
 
-import { HealthDefinition } from '../../../wire/proto/grpc/health/v1/health.ts'
-import { ServerReflectionDefinition } from '../../../wire/proto/grpc/reflection/v1/reflection.ts'
+import { HealthDefinition } from '../../../rpc/proto/grpc/health/v1/health.ts'
+import { ServerReflectionDefinition } from '../../../rpc/proto/grpc/reflection/v1/reflection.ts'
 import { AUDIT_RULES } from './audit.ts'
 import { ETCD_RULES } from './etcd.ts'
 import { FIGURES_RULES } from './figures.ts'

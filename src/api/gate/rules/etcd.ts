@@ -5,8 +5,8 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { ResourceRef, Scope } from '../../../core/iam/types.ts'
-import { AuthDefinition } from '../../../wire/proto/etcdserverpb/auth.ts'
-import { ClusterDefinition } from '../../../wire/proto/etcdserverpb/cluster.ts'
+import { AuthDefinition } from '../../../rpc/proto/etcdserverpb/auth.ts'
+import { ClusterDefinition } from '../../../rpc/proto/etcdserverpb/cluster.ts'
 import {
   type DeleteRangeRequest,
   KVDefinition,
@@ -14,15 +14,15 @@ import {
   type RangeRequest,
   type RequestOp,
   type TxnRequest,
-} from '../../../wire/proto/etcdserverpb/kv.ts'
-import { LeaseDefinition } from '../../../wire/proto/etcdserverpb/lease.ts'
+} from '../../../rpc/proto/etcdserverpb/kv.ts'
+import { LeaseDefinition } from '../../../rpc/proto/etcdserverpb/lease.ts'
 import {
   AlarmRequest_AlarmAction,
   MaintenanceDefinition,
-} from '../../../wire/proto/etcdserverpb/maintenance.ts'
-import { type WatchCreateRequest, WatchDefinition } from '../../../wire/proto/etcdserverpb/watch.ts'
-import { ElectionDefinition } from '../../../wire/proto/v3electionpb/v3election.ts'
-import { LockDefinition } from '../../../wire/proto/v3lockpb/v3lock.ts'
+} from '../../../rpc/proto/etcdserverpb/maintenance.ts'
+import { type WatchCreateRequest, WatchDefinition } from '../../../rpc/proto/etcdserverpb/watch.ts'
+import { ElectionDefinition } from '../../../rpc/proto/v3electionpb/v3election.ts'
+import { LockDefinition } from '../../../rpc/proto/v3lockpb/v3lock.ts'
 import { ANYBODY, onSystem, PROVEN, type Rule, rulesFor, type Wanted } from './rule.ts'
 
 export interface Keys {

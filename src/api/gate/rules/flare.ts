@@ -1,14 +1,14 @@
 /** FlareDB's services: rows by their namespace, `flare:row:read` on `namespace/orders` and its like; the rest by what it is. */
 
-import { DEFAULT_NAMESPACE } from '../../../core/placement/namespaces.ts'
+import { DEFAULT_NAMESPACE } from '../../../core/flaredb/placement/namespaces.ts'
 import {
   AdminDefinition,
   KvCasDefinition,
   KvDefinition,
   KvRawDefinition,
   TxnDefinition,
-} from '../../../wire/proto/flaredb/v1/flaredb.ts'
-import { TIMESTAMPS_BULK_ABOVE } from '../../flare/limits.ts'
+} from '../../../rpc/proto/flaredb/v1/flaredb.ts'
+import { TIMESTAMPS_BULK_ABOVE } from '../../flaredb/limits.ts'
 import { onSystem, PROVEN, type Rule, rulesFor, SYSTEM_ITSELF, type Wanted } from './rule.ts'
 
 const on = (action: string, namespace: string): Wanted => ({

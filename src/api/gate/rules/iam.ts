@@ -9,7 +9,7 @@ import {
   IamAdminDefinition,
   IamAuthzDefinition,
   type Operation,
-} from '../../../wire/proto/iam/v1/iam.ts'
+} from '../../../rpc/proto/iam/v1/iam.ts'
 import { PROVEN, rulesFor, type Wanted } from './rule.ts'
 
 /** An org and a project lie in themselves: who administers one may see and change it. */

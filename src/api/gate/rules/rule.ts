@@ -1,7 +1,7 @@
 /** What a request wants: one rule for each method, so that a method without one does not compile. */
 
 import type { ResourceRef } from '../../../core/iam/types.ts'
-import type { MethodDefinition, ServiceDefinition } from '../../grpc/service.ts'
+import type { MethodDefinition, ServiceDefinition } from '../../../rpc/grpc/service.ts'
 
 export interface Wanted {
   /** `service:resource:verb`. */

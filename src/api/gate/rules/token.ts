@@ -4,7 +4,7 @@
  */
 
 import { homeOf } from '../../../core/iam/policy/records.ts'
-import { IamCredentialsDefinition, IamTokenDefinition } from '../../../wire/proto/iam/v1/token.ts'
+import { IamCredentialsDefinition, IamTokenDefinition } from '../../../rpc/proto/iam/v1/token.ts'
 import { ANYBODY, onSystem, PROVEN, rulesFor, type Wanted } from './rule.ts'
 
 /** What is no principal is refused by the service, which says what is wrong. */

@@ -3,22 +3,22 @@
 import { type Found, rangeOf } from '../../../actors/chainfire/system/requests.ts'
 import { MAX_PAGE_RECORDS } from '../../../actors/iam/audit/protocol.ts'
 import {
-  type AuditPage,
-  type AuditQuery,
-  type ChainEntry,
-  selectPage,
-} from '../../../core/audit/page.ts'
-import { type AuditRecord, PLAIN_RECORD } from '../../../core/audit/record.ts'
-import { good, type Outcome } from '../../../core/iam/outcome.ts'
-import type { PrincipalKind, PrincipalRef } from '../../../core/iam/types.ts'
-import type { RangeRequest } from '../../../core/kv/types.ts'
-import {
   type AdminRecord,
   adminKey,
   adminRecordIn,
   HEAD_KEY,
   headIn,
-} from '../../../wire/iam-ledger.ts'
+} from '../../../actors/iam/rows.ts'
+import type { RangeRequest } from '../../../core/chainfire/kv/types.ts'
+import {
+  type AuditPage,
+  type AuditQuery,
+  type ChainEntry,
+  selectPage,
+} from '../../../core/iam/audit/page.ts'
+import { type AuditRecord, PLAIN_RECORD } from '../../../core/iam/audit/record.ts'
+import { good, type Outcome } from '../../../core/iam/outcome.ts'
+import type { PrincipalKind, PrincipalRef } from '../../../core/iam/types.ts'
 
 const PRINCIPAL_KINDS: readonly PrincipalKind[] = ['user', 'service-account', 'group', 'federated']
 

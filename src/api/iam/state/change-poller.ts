@@ -4,9 +4,6 @@
  */
 
 import { type Found, rangeOf } from '../../../actors/chainfire/system/requests.ts'
-import type { Bytes } from '../../../base/bytes.ts'
-import type { RangeRequest } from '../../../core/kv/types.ts'
-import type { ExternalCaller } from '../../../runtime/index.ts'
 import {
   CHANGE_LOG,
   changeKey,
@@ -14,7 +11,10 @@ import {
   FOLLOWED,
   HEAD_KEY,
   headIn,
-} from '../../../wire/iam-ledger.ts'
+} from '../../../actors/iam/rows.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import type { RangeRequest } from '../../../core/chainfire/kv/types.ts'
+import type { ExternalCaller } from '../../../runtime/index.ts'
 import { Backoff } from '../../flaredb/router/backoff.ts'
 import { SystemGroupClient, type SystemGroupOptions, type View } from './system-group.ts'
 

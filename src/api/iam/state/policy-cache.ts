@@ -3,6 +3,7 @@
  * exactly the state that it is committed on, so concurrent changes cannot break an invariant together.
  */
 
+import { type AdminNote, HEAD_KEY, headIn } from '../../../actors/iam/rows.ts'
 import { bad, good, type Outcome } from '../../../core/iam/outcome.ts'
 import { PolicyBook } from '../../../core/iam/policy/book.ts'
 import { type ChangeOutcome, change, type Operation } from '../../../core/iam/policy/change.ts'
@@ -10,8 +11,7 @@ import type { Draft } from '../../../core/iam/policy/draft.ts'
 import type { Snapshot } from '../../../core/iam/snapshot.ts'
 import type { Asked, Permission, PrincipalRef, ResourceRef } from '../../../core/iam/types.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
-import { namedIn, recordBytes, recordIn, recordKey } from '../../../wire/iam/records.ts'
-import { type AdminNote, HEAD_KEY, headIn } from '../../../wire/iam-ledger.ts'
+import { namedIn, recordBytes, recordIn, recordKey } from '../formats/records.ts'
 import { ChangePoller } from './change-poller.ts'
 import { RecordStore, type RecordStoreOptions } from './record-store.ts'
 

@@ -7,18 +7,18 @@
  */
 
 import { deleteOf, putOf, rangeOf, unchanged } from '../../../actors/chainfire/system/requests.ts'
-import { assert } from '../../../base/assert.ts'
-import type { Bytes } from '../../../base/bytes.ts'
-import { bad, type Done, good, type Outcome } from '../../../core/iam/outcome.ts'
-import type { RangeRequest } from '../../../core/kv/types.ts'
-import type { ExternalCaller } from '../../../runtime/index.ts'
 import {
   type AdminNote,
   accompanying,
   HEAD_KEY,
   isFollowed,
   type LedgerPut,
-} from '../../../wire/iam-ledger.ts'
+} from '../../../actors/iam/rows.ts'
+import { assert } from '../../../base/assert.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import type { RangeRequest } from '../../../core/chainfire/kv/types.ts'
+import { bad, type Done, good, type Outcome } from '../../../core/iam/outcome.ts'
+import type { ExternalCaller } from '../../../runtime/index.ts'
 import { Backoff } from '../../flaredb/router/backoff.ts'
 import { SystemGroupClient, type SystemGroupOptions, tryEncode, type View } from './system-group.ts'
 

@@ -8,7 +8,7 @@ import { needsSpace } from '../../../../src/actors/chainfire/group/writes.ts'
 import { GROUP_LIMITS } from '../../../../src/actors/options.ts'
 import { DiskAdmission } from '../../../../src/actors/raft-host/admission.ts'
 import type { Bytes } from '../../../../src/base/bytes.ts'
-import type { Command, RequestOp } from '../../../../src/core/kv/types.ts'
+import type { Command, RequestOp } from '../../../../src/core/chainfire/kv/types.ts'
 import type { StoreStats } from '../../../../src/storage/store.ts'
 import { bytes, put } from '../../../support/requests.ts'
 

@@ -6,7 +6,7 @@ import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../../../src/actors/flaredb/options.ts'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
-import type { NamespaceId } from '../../../../src/core/region/types.ts'
+import type { NamespaceId } from '../../../../src/core/flaredb/region/types.ts'
 import { InlineCluster } from '../../../support/inline-cluster.ts'
 import { DriverClient, errorOf } from './client.ts'
 

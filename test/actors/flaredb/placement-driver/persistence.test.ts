@@ -8,8 +8,8 @@ import {
   type WriteOutcome,
 } from '../../../../src/actors/chainfire/system/requests.ts'
 import { StateWriter } from '../../../../src/actors/flaredb/placement-driver/persistence.ts'
-import type { Change } from '../../../../src/core/placement/records.ts'
-import { regionId } from '../../../../src/core/region/types.ts'
+import type { Change } from '../../../../src/core/flaredb/placement/records.ts'
+import { regionId } from '../../../../src/core/flaredb/region/types.ts'
 
 const deletion = (id: number): Change => ({ of: 'region', id: regionId(id), now: undefined })
 

@@ -5,7 +5,11 @@ import { test } from 'node:test'
 import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
 import { regionSupervisorActor } from '../../../../src/actors/flaredb/region-supervisor/protocol.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
-import type { RegionCommand, RegionQuery, Timestamp } from '../../../../src/core/region/types.ts'
+import type {
+  RegionCommand,
+  RegionQuery,
+  Timestamp,
+} from '../../../../src/core/flaredb/region/types.ts'
 import {
   FIRST,
   put,

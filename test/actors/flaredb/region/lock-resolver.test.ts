@@ -2,7 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Mutation, RegionDescriptor, Timestamp } from '../../../../src/core/region/types.ts'
+import type {
+  Mutation,
+  RegionDescriptor,
+  Timestamp,
+} from '../../../../src/core/flaredb/region/types.ts'
 import { RegionCluster } from '../../../support/region-cluster.ts'
 import { bytes } from '../../../support/requests.ts'
 

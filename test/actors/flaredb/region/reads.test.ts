@@ -8,12 +8,20 @@ import { type ReadCaller, Reads } from '../../../../src/actors/flaredb/region/re
 import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
 import { type PendingRead, ReadIndexQueue } from '../../../../src/actors/raft-host/read-index.ts'
 import type { Bytes } from '../../../../src/base/bytes.ts'
-import { unpackRows } from '../../../../src/core/region/packed-rows.ts'
-import { physicalMs } from '../../../../src/core/region/timestamps.ts'
-import type { RegionAnswer, RegionQuery } from '../../../../src/core/region/types.ts'
+import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
+import { physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
+import type { RegionAnswer, RegionQuery } from '../../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Page } from '../../../../src/storage/store.ts'
-import { commit, get, mutation, prewrite, put, scan, write } from '../../../core/region/commands.ts'
-import { RegionBed, textOf } from '../../../core/region/region-bed.ts'
+import {
+  commit,
+  get,
+  mutation,
+  prewrite,
+  put,
+  scan,
+  write,
+} from '../../../core/flaredb/region/commands.ts'
+import { RegionBed, textOf } from '../../../core/flaredb/region/region-bed.ts'
 
 /** The read path of a fake leader. The test confirms read indexes and applies entries. */
 class Bench {

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
 import { type NodeName, peerId } from '../../../../src/base/ids.ts'
 import { type Log, SILENT } from '../../../../src/base/ports/log.ts'
-import { regionId } from '../../../../src/core/region/types.ts'
+import { regionId } from '../../../../src/core/flaredb/region/types.ts'
 import { shardOfKey } from '../../../../src/runtime/index.ts'
 import {
   FIRST,

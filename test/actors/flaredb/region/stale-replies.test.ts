@@ -9,11 +9,11 @@ import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
 import { Splits } from '../../../../src/actors/flaredb/region/splits.ts'
 import { must } from '../../../../src/base/assert.ts'
 import { nodeName } from '../../../../src/base/ids.ts'
-import { compose } from '../../../../src/core/region/timestamps.ts'
-import { type RegionCommand, regionId } from '../../../../src/core/region/types.ts'
+import { compose } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { type RegionCommand, regionId } from '../../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Page } from '../../../../src/storage/store.ts'
-import { mutation, prewrite, put, write } from '../../../core/region/commands.ts'
-import { bytesOf, descriptorOf, RegionBed } from '../../../core/region/region-bed.ts'
+import { mutation, prewrite, put, write } from '../../../core/flaredb/region/commands.ts'
+import { bytesOf, descriptorOf, RegionBed } from '../../../core/flaredb/region/region-bed.ts'
 
 interface Request {
   readonly message: object

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
 import { TimestampBatcher } from '../../../../src/actors/flaredb/region/timestamp-batcher.ts'
-import { type Timestamp, timestamp } from '../../../../src/core/region/types.ts'
+import { type Timestamp, timestamp } from '../../../../src/core/flaredb/region/types.ts'
 
 function setUp() {
   const requests: { readonly count: number; reply(first: Timestamp): void }[] = []

@@ -12,8 +12,8 @@ import { oracleActor } from '../../../../src/actors/flaredb/timestamp-oracle/pro
 import { TimestampWindow } from '../../../../src/actors/flaredb/timestamp-oracle/window.ts'
 import { nodeName } from '../../../../src/base/ids.ts'
 import { UNMETERED } from '../../../../src/base/ports/meter.ts'
-import type { KeyValue } from '../../../../src/core/kv/types.ts'
-import { Oracle } from '../../../../src/core/oracle/oracle.ts'
+import type { KeyValue } from '../../../../src/core/chainfire/kv/types.ts'
+import { Oracle } from '../../../../src/core/flaredb/oracle/oracle.ts'
 import type { Context, MessageOf, ResultOf } from '../../../../src/runtime/index.ts'
 import { bytes } from '../../../support/requests.ts'
 

@@ -1,6 +1,12 @@
 /** A policy with the gate's rules in front of it, as a node has it, but without I/O and with a settable time. */
 
 import { wantedBy } from '../../../../src/api/gate/rules/iam.ts'
+import {
+  recordBytes,
+  recordIn,
+  recordKey,
+  wireRecord,
+} from '../../../../src/api/iam/formats/records.ts'
 import { decide } from '../../../../src/core/iam/decide.ts'
 import type { Outcome } from '../../../../src/core/iam/outcome.ts'
 import { PolicyBook } from '../../../../src/core/iam/policy/book.ts'
@@ -25,7 +31,6 @@ import type {
   ResourceRef,
   Scope,
 } from '../../../../src/core/iam/types.ts'
-import { recordBytes, recordIn, recordKey, wireRecord } from '../../../../src/wire/iam/records.ts'
 
 export const ACME: Scope = { org: 'acme' }
 export const SHOP: Scope = { org: 'acme', project: 'shop' }

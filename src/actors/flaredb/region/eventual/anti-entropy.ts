@@ -5,20 +5,24 @@
  */
 
 import type { NodeName } from '../../../../base/ids.ts'
-import { answerRanges } from '../../../../core/eventual/answer.ts'
-import { BLOCK_BYTES_MAX, COMPARE_BYTES, COMPARE_ROWS } from '../../../../core/eventual/limits.ts'
-import { deadSince, isBuried } from '../../../../core/eventual/rows.ts'
-import type { ReplicaWord, Stamp } from '../../../../core/eventual/types.ts'
-import { holdsRange, type Range } from '../../../../core/region/descriptor.ts'
-import type { RegionRefusal } from '../../../../core/region/types.ts'
+import { answerRanges } from '../../../../core/flaredb/eventual/answer.ts'
+import {
+  BLOCK_BYTES_MAX,
+  COMPARE_BYTES,
+  COMPARE_ROWS,
+} from '../../../../core/flaredb/eventual/limits.ts'
+import { deadSince, isBuried } from '../../../../core/flaredb/eventual/rows.ts'
+import type { ReplicaWord, Stamp } from '../../../../core/flaredb/eventual/types.ts'
+import { holdsRange, type Range } from '../../../../core/flaredb/region/descriptor.ts'
+import type { RegionRefusal } from '../../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, SenderOf, Timer } from '../../../../runtime/index.ts'
-import { readEventualRow } from '../../../../storage/eventual-rows.ts'
 import type { Row } from '../../../../storage/store.ts'
-import { packRows, rowBytes } from '../../../../wire/row-block.ts'
+import { readEventualRow } from '../../rows/eventual.ts'
 import type { Replica } from '../replica.ts'
 import type { PeerTracker, SessionStart, TrackedPeer } from './peer-tracker.ts'
 import type { EventualProtocol } from './protocol.ts'
 import { lastKeyOf, listRows, RepairSession } from './repair-session.ts'
+import { packRows, rowBytes } from './row-block.ts'
 import { diskBytesOf, type RowStore } from './row-store.ts'
 
 type Message<K extends keyof EventualProtocol> = MessageOf<EventualProtocol, K>

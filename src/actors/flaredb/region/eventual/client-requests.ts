@@ -4,29 +4,33 @@
  */
 
 import { type Bytes, EMPTY, equalBytes } from '../../../../base/bytes.ts'
-import { ahead } from '../../../../core/eventual/clock.ts'
-import { OPS_MAX } from '../../../../core/eventual/limits.ts'
-import { isShown } from '../../../../core/eventual/rows.ts'
-import { stampOf, versionOf } from '../../../../core/eventual/stamp.ts'
+import { ahead } from '../../../../core/flaredb/eventual/clock.ts'
+import { OPS_MAX } from '../../../../core/flaredb/eventual/limits.ts'
+import { isShown } from '../../../../core/flaredb/eventual/rows.ts'
+import { stampOf, versionOf } from '../../../../core/flaredb/eventual/stamp.ts'
 import type {
   EventualAnswer,
   EventualOp,
   EventualQuery,
   EventualRow,
   Stamp,
-} from '../../../../core/eventual/types.ts'
-import { holdsKey, intersect, keyAfter } from '../../../../core/region/descriptor.ts'
-import { expiryOf } from '../../../../core/region/expiry.ts'
-import { PAGE_BYTES_MAX, PAGE_ROWS_MAX, WRITE_BYTES_MAX } from '../../../../core/region/limits.ts'
-import { packRows } from '../../../../core/region/packed-rows.ts'
-import { RowHash } from '../../../../core/region/read/row-hash.ts'
-import type { FoundRow, RegionEpoch, RegionRefusal } from '../../../../core/region/types.ts'
+} from '../../../../core/flaredb/eventual/types.ts'
+import { holdsKey, intersect, keyAfter } from '../../../../core/flaredb/region/descriptor.ts'
+import { expiryOf } from '../../../../core/flaredb/region/expiry.ts'
+import {
+  PAGE_BYTES_MAX,
+  PAGE_ROWS_MAX,
+  WRITE_BYTES_MAX,
+} from '../../../../core/flaredb/region/limits.ts'
+import { packRows } from '../../../../core/flaredb/region/packed-rows.ts'
+import { RowHash } from '../../../../core/flaredb/region/read/row-hash.ts'
+import type { FoundRow, RegionEpoch, RegionRefusal } from '../../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, SenderOf } from '../../../../runtime/index.ts'
-import { eventualKeyOf, readEventualRow } from '../../../../storage/eventual-rows.ts'
 import { keyName } from '../../../../storage/key-name.ts'
 import { after, PAGE } from '../../../../storage/pages.ts'
 import type { KeyRange } from '../../../../storage/store.ts'
 import { DateVerification } from '../../clock/verification.ts'
+import { eventualKeyOf, readEventualRow } from '../../rows/eventual.ts'
 import type { Admission } from '../admission.ts'
 import type { Replica } from '../replica.ts'
 import type { EventualProtocol } from './protocol.ts'

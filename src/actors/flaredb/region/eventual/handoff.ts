@@ -5,8 +5,8 @@
  */
 
 import { type Bytes, EMPTY } from '../../../../base/bytes.ts'
-import { intersect, type Range } from '../../../../core/region/descriptor.ts'
-import type { RegionDescriptor } from '../../../../core/region/types.ts'
+import { intersect, type Range } from '../../../../core/flaredb/region/descriptor.ts'
+import type { RegionDescriptor } from '../../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../../runtime/index.ts'
 import { ScopedContext } from '../../../../runtime/index.ts'
 import { PAGE } from '../../../../storage/pages.ts'

@@ -6,8 +6,8 @@ import {
   ROUND_AGAIN_MS_MAX,
   ROUND_MS,
   ROUND_SPREAD_MS,
-} from '../../../../core/eventual/limits.ts'
-import type { PeerLag, ReplicaWord } from '../../../../core/eventual/types.ts'
+} from '../../../../core/flaredb/eventual/limits.ts'
+import type { PeerLag, ReplicaWord } from '../../../../core/flaredb/eventual/types.ts'
 import type { Context } from '../../../../runtime/index.ts'
 import type { Replica } from '../replica.ts'
 import type { RowStore } from './row-store.ts'

@@ -23,7 +23,7 @@ import type {
   RangeHash,
   ReplicaWord,
   Stamp,
-} from '../../../../core/eventual/types.ts'
+} from '../../../../core/flaredb/eventual/types.ts'
 import { message, request } from '../../../../runtime/index.ts'
 import {
   epoch,

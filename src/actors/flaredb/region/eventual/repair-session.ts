@@ -5,11 +5,15 @@
  */
 
 import type { Bytes } from '../../../../base/bytes.ts'
-import { Comparison, type ReadRow, type Wish } from '../../../../core/eventual/comparison.ts'
-import { COMPARE_BYTES, COMPARE_ROWS } from '../../../../core/eventual/limits.ts'
-import { isBuried } from '../../../../core/eventual/rows.ts'
-import type { ReplicaWord } from '../../../../core/eventual/types.ts'
-import type { Range } from '../../../../core/region/descriptor.ts'
+import {
+  Comparison,
+  type ReadRow,
+  type Wish,
+} from '../../../../core/flaredb/eventual/comparison.ts'
+import { COMPARE_BYTES, COMPARE_ROWS } from '../../../../core/flaredb/eventual/limits.ts'
+import { isBuried } from '../../../../core/flaredb/eventual/rows.ts'
+import type { ReplicaWord } from '../../../../core/flaredb/eventual/types.ts'
+import type { Range } from '../../../../core/flaredb/region/descriptor.ts'
 import {
   type ActorRef,
   type Context,
@@ -18,10 +22,10 @@ import {
   type ReplyOf,
   type RequestKind,
 } from '../../../../runtime/index.ts'
-import { checksumIn, eventualKeyOf, readEventualRow } from '../../../../storage/eventual-rows.ts'
 import type { Row } from '../../../../storage/store.ts'
-import { packRows } from '../../../../wire/row-block.ts'
+import { checksumIn, eventualKeyOf, readEventualRow } from '../../rows/eventual.ts'
 import type { EventualProtocol } from './protocol.ts'
+import { packRows } from './row-block.ts'
 import type { RowStore } from './row-store.ts'
 
 const TIMEOUT_MS = 5000

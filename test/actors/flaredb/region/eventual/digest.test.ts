@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DigestResult } from '../../../../../src/actors/flaredb/region/protocol.ts'
-import type { NodeName } from '../../../../../src/base/ids.ts'
-import { namespaceId } from '../../../../../src/core/region/types.ts'
 import {
   EventualKeys,
   eventualRow,
   readEventualRow,
-} from '../../../../../src/storage/eventual-rows.ts'
+} from '../../../../../src/actors/flaredb/rows/eventual.ts'
+import type { NodeName } from '../../../../../src/base/ids.ts'
+import { namespaceId } from '../../../../../src/core/flaredb/region/types.ts'
 import type { Row } from '../../../../../src/storage/store.ts'
 import { EventualCluster } from '../../../../support/eventual-cluster.ts'
 import { bytes } from '../../../../support/requests.ts'

@@ -7,7 +7,7 @@ import {
   driverProtocol,
 } from '../../../../../src/actors/flaredb/placement-driver/protocol.ts'
 import { type NodeName, nodeName, peerId } from '../../../../../src/base/ids.ts'
-import type { RegionOrder } from '../../../../../src/core/region/types.ts'
+import type { RegionOrder } from '../../../../../src/core/flaredb/region/types.ts'
 import { type ActorDefinition, defineActor, handleAll } from '../../../../../src/runtime/index.ts'
 import { EVENTUAL, EventualCluster } from '../../../../support/eventual-cluster.ts'
 import { refusalOf } from '../../../../support/region-cluster.ts'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { NodeName } from '../../../../../src/base/ids.ts'
-import { unpackRows } from '../../../../../src/core/region/packed-rows.ts'
+import { unpackRows } from '../../../../../src/core/flaredb/region/packed-rows.ts'
 import { EventualCluster } from '../../../../support/eventual-cluster.ts'
 import { put, refusalOf, scanAll } from '../../../../support/region-cluster.ts'
 import { bytes, text } from '../../../../support/requests.ts'

@@ -1,0 +1,60 @@
+/**
+ * Serves the dashboard's static files under `/dashboard`. They contain no cluster data and need no authentication: the page
+ * fetches `/cluster`, `/metrics` and `/v1/iam/audit` itself. It loads nothing from other origins.
+ */
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { ownFile } from '../../node/config/own-files.ts'
+import { type Answer, onlyMethod, type Pages, text } from '../../rpc/http/page.ts'
+
+const DIRECTORY = ownFile('src/api/admin/dashboard')
+
+/** Files served from installed packages. */
+const LIBRARIES: Readonly<Record<string, string>> = {
+  'uplot.js': 'uplot/dist/uPlot.iife.min.js',
+  'uplot.css': 'uplot/dist/uPlot.min.css',
+}
+
+const CONTENT_TYPES: Readonly<Record<string, string>> = {
+  html: 'text/html; charset=utf-8',
+  css: 'text/css; charset=utf-8',
+  js: 'text/javascript; charset=utf-8',
+  svg: 'image/svg+xml',
+}
+
+const HEADERS = {
+  'cache-control': 'no-cache',
+  'content-security-policy':
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  'referrer-policy': 'no-referrer',
+}
+
+export const DASHBOARD: Pages = {
+  '/dashboard': onlyMethod('GET', () => serveFile('index.html')),
+  '/dashboard/': onlyMethod('GET', async ({ url }) => {
+    const name = url.pathname.slice('/dashboard/'.length)
+    return name === ''
+      ? { ...text(308, ''), headers: { location: '../dashboard' } }
+      : serveFile(name)
+  }),
+}
+
+async function serveFile(name: string): Promise<Answer> {
+  const [, extension = ''] = /^[a-z-]+\.([a-z]+)$/.exec(name) ?? []
+  const type = CONTENT_TYPES[extension]
+  if (type === undefined) return NOT_FOUND
+  const library = LIBRARIES[name]
+  const path = library ? new URL(import.meta.resolve(library)) : join(DIRECTORY, name)
+  try {
+    // Synchronous, so that pipelined requests cannot hold a descriptor each.
+    const body = readFileSync(path, 'utf8')
+    return { status: 200, type, body, headers: HEADERS }
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return NOT_FOUND
+    throw error
+  }
+}
+
+const NOT_FOUND = text(404, 'the dashboard has no such file\n')

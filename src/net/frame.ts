@@ -1,0 +1,182 @@
+/**
+ * Frames: how envelope tuples travel over a link. A frame is for one shard of one node and is built by
+ * the sending shard; the main threads in between read only its header.
+ *
+ * Layout: magic `Pl` | wire version | lane, and 128 if the rest is compressed | shard, 2 bytes | tuples, 2 bytes |
+ * msgpack array of tuples.
+ * Promises: a frame is at most its lane's budget long, unless one tuple alone is longer; none is over
+ * 4 MiB. Decoding gives tuples or `MalformedMessage`. What is in a tuple is checked by the codec.
+ */
+
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+import { assert } from '../base/assert.ts'
+import { type Bytes, concatBytes } from '../base/bytes.ts'
+import { arrayLength, pack, unpack, unpackOwn } from '../base/msgpack.ts'
+import { MalformedMessage } from '../base/schema.ts'
+
+/** What this build speaks: peers agree on the highest version that both have. */
+export const WIRE_VERSIONS = { min: 9, max: 9 } as const
+
+/** The stream of a link that a frame takes. */
+export type FrameLane = 'raft' | 'bulk'
+
+/** Where frames are cut, in bytes. Small on the consensus lane, so that nothing waits behind a big one. */
+export const FRAME_BUDGET: Readonly<Record<FrameLane, number>> = {
+  raft: 64 * 1024,
+  bulk: 256 * 1024,
+}
+/** No frame is longer, whatever it holds. */
+export const FRAME_MAX: number = 4 * 1024 * 1024
+/** The largest log entry. An entry travels in one frame, together with its envelope. */
+export const MAX_ENTRY_BYTES: number = FRAME_MAX - 64 * 1024
+
+const HEADER = 8
+const MAX_TUPLES = 0xffff
+const LANES: readonly FrameLane[] = ['raft', 'bulk']
+const COMPRESSED = 0x80
+/** A body is sent compressed if it has at least this many bytes and shrinks to at most this fraction. */
+const COMPRESS_MIN_BYTES = 2 * 1024
+const COMPRESS_MAX_RATIO = 0.8
+const ZSTD_FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } }
+const [MAGIC_0, MAGIC_1] = [0x50, 0x6c]
+
+export interface Frame {
+  readonly shard: number
+  readonly lane: FrameLane
+  readonly tuples: readonly unknown[]
+}
+
+/** The tuples, in order, in about as few frames as the lane allows, and compressed where that makes them shorter. */
+export function encodeFrames(shard: number, lane: FrameLane, tuples: readonly unknown[]): Bytes[] {
+  return encodePlain(shard, lane, tuples).map(compress)
+}
+
+function encodePlain(shard: number, lane: FrameLane, tuples: readonly unknown[]): Bytes[] {
+  assert(shard >= 0 && shard <= 0xffff, 'a shard number has two bytes')
+  const frames: Bytes[] = []
+  const budget = FRAME_BUDGET[lane]
+  let from = 0
+  let bytes = HEADER
+  for (let to = 0; to < tuples.length; to++) {
+    const more = estimate(tuples[to])
+    const full = to - from === MAX_TUPLES || bytes + more > budget
+    if (full && to > from) {
+      encodeWithin(shard, lane, tuples.slice(from, to), frames)
+      from = to
+      bytes = HEADER
+    }
+    bytes += more
+  }
+  if (from < tuples.length) encodeWithin(shard, lane, tuples.slice(from), frames)
+  return frames
+}
+
+/** Packed bytes of a value, about: packing it all to see that it does not fit costs as much as sending it. */
+function estimate(value: unknown): number {
+  if (typeof value === 'string') return 3 + value.length
+  if (value instanceof Uint8Array) return 5 + value.length
+  if (!Array.isArray(value)) return typeof value === 'number' ? 5 : 9
+  let bytes = 3
+  for (let i = 0; i < value.length; i++) bytes += estimate(value[i])
+  return bytes
+}
+
+/** Splits by halves what is over the budget all the same. */
+function encodeWithin(
+  shard: number,
+  lane: FrameLane,
+  tuples: readonly unknown[],
+  into: Bytes[],
+): void {
+  const frame = pack(tuples, HEADER)
+  if (frame.length > FRAME_BUDGET[lane] && tuples.length > 1) {
+    const half = tuples.length >>> 1
+    encodeWithin(shard, lane, tuples.slice(0, half), into)
+    encodeWithin(shard, lane, tuples.slice(half), into)
+    return
+  }
+  assert(frame.length <= FRAME_MAX, `a message of ${frame.length} bytes is too long for a frame`)
+  frame.set([MAGIC_0, MAGIC_1, WIRE_VERSIONS.max, LANES.indexOf(lane)])
+  const header = new DataView(frame.buffer, 0, HEADER)
+  header.setUint16(4, shard)
+  header.setUint16(6, tuples.length)
+  into.push(frame)
+}
+
+function compress(frame: Bytes): Bytes {
+  const body = frame.subarray(HEADER)
+  if (body.length < COMPRESS_MIN_BYTES) return frame
+  const compressed = zstdCompressSync(body, ZSTD_FASTEST)
+  if (compressed.length > body.length * COMPRESS_MAX_RATIO) return frame
+  const result = concatBytes(frame.subarray(0, HEADER), compressed)
+  result[3] = (result[3] as number) | COMPRESSED
+  return result
+}
+
+function decompress(body: Bytes): Bytes {
+  const maxOutputLength = FRAME_MAX - HEADER
+  try {
+    const { buffer, byteOffset, length } = zstdDecompressSync(body, { maxOutputLength })
+    // Not a Buffer, whose `slice` returns a view where callers expect a copy.
+    return new Uint8Array(buffer, byteOffset, length)
+  } catch {
+    throw new MalformedMessage('frame.body', `zstd data of at most ${maxOutputLength} bytes`)
+  }
+}
+
+/** The shard a frame is for, from its header alone; `workers` is how many worker shards this node has. */
+export function peekShard(frame: Bytes, workers: number): number {
+  return readHeader(frame, workers).shard
+}
+
+/** The whole frame; its tuples' byte strings still alias it. */
+export function decodeFrame(frame: Bytes, workers: number): Frame {
+  const { shard, lane, count, isCompressed } = readHeader(frame, workers)
+  const rest = frame.subarray(HEADER)
+  const body = isCompressed ? decompress(rest) : rest
+  if (arrayLength(body, 0) !== count) {
+    throw new MalformedMessage('frame.body', `an array of ${count} tuples`)
+  }
+  return { shard, lane, tuples: unpack(body, 0) as unknown[] }
+}
+
+/** Tuples for another shard of this process: no header, no limit, no checks. */
+export const encodePost = (tuples: readonly unknown[]): Bytes => pack(tuples)
+
+export const decodePost = (post: Bytes): readonly unknown[] => unpackOwn(post) as unknown[]
+
+interface Header {
+  readonly shard: number
+  readonly lane: FrameLane
+  readonly count: number
+  readonly isCompressed: boolean
+}
+
+function readHeader(frame: Bytes, workers: number): Header {
+  if (frame.length <= HEADER || frame.length > FRAME_MAX) {
+    throw new MalformedMessage('frame', `over ${HEADER} and at most ${FRAME_MAX} bytes`)
+  }
+  if (frame[0] !== MAGIC_0 || frame[1] !== MAGIC_1) {
+    throw new MalformedMessage('frame.magic', '"Pl"')
+  }
+  const version = frame[2] as number
+  if (version < WIRE_VERSIONS.min || version > WIRE_VERSIONS.max) {
+    throw new MalformedMessage('frame.version', `${WIRE_VERSIONS.min} to ${WIRE_VERSIONS.max}`)
+  }
+  const way = frame[3] as number
+  const isCompressed = way >= COMPRESSED
+  const lane = LANES[isCompressed ? way - COMPRESSED : way]
+  if (lane === undefined) throw new MalformedMessage('frame.lane', '0 or 1')
+  const header = new DataView(frame.buffer, frame.byteOffset, HEADER)
+  const shard = header.getUint16(4)
+  if (shard > workers) throw new MalformedMessage('frame.shard', `at most ${workers}`)
+  const count = header.getUint16(6)
+  if (count === 0) throw new MalformedMessage('frame.count', 'at least 1')
+  return { shard, lane, count, isCompressed }
+}
+
+/** All of it, as a shard is given it. */
+export const FRAMES = { encodeFrames, peekShard, decodeFrame, encodePost, decodePost } as const
+
+/** For who wants nothing compressed; reads whatever others send. */
+export const PLAIN_FRAMES = { ...FRAMES, encodeFrames: encodePlain } as const

@@ -1,0 +1,44 @@
+/** The encoding of a node's profile, which travels in the link handshake. */
+
+import type { Bytes } from '../base/bytes.ts'
+import { pack, unpack } from '../base/msgpack.ts'
+import { bool, list, optional, pair, struct, text } from '../base/schema.ts'
+import { MAX_PEERS } from '../core/membership/admission.ts'
+import type {
+  ClusterConfig,
+  ClusterIdentity,
+  NodeProcess,
+  NodeProfile,
+  NodeStart,
+  Setting,
+} from '../core/membership/identity.ts'
+
+/** A profile, and the settings that should be equal on all nodes but may differ during a rolling change. */
+export interface Greeting {
+  readonly profile: NodeProfile
+  readonly tuning: readonly Setting[]
+}
+
+const word = text(256)
+const settings = list(pair(word, text(4096)), 64)
+const start = { name: word, incarnation: word, start: word }
+
+const greeting = struct<Greeting>({
+  profile: struct<NodeProfile>({
+    ...start,
+    address: word,
+    config: struct<ClusterConfig>({ members: list(word, 64), settings }),
+    cluster: optional(struct<ClusterIdentity>({ id: word, incarnations: list(word, 64) })),
+    running: bool,
+    established: bool,
+    listed: bool,
+    linked: list(struct<NodeProcess>({ ...start, address: word }), MAX_PEERS),
+    lastStarts: list(struct<NodeStart>(start), MAX_PEERS),
+  }),
+  tuning: settings,
+})
+
+export const encodeGreeting = (it: Greeting): Bytes => pack(greeting.encode(it))
+
+/** Throws `MalformedMessage`. */
+export const decodeGreeting = (from: Bytes): Greeting => greeting.decode(unpack(from))

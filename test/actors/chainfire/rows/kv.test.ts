@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { kvOp, kvOps, readLease, readMeta } from '../../../../src/actors/chainfire/rows/kv.ts'
+import { RevisionRows } from '../../../../src/actors/chainfire/rows/revision-rows.ts'
+import { groupId } from '../../../../src/base/ids.ts'
+import type { KvWrite, VersionWrite } from '../../../../src/core/chainfire/kv/applied.ts'
+import { GroupKeys } from '../../../../src/storage/keyspace.ts'
+import { MemoryStore } from '../../../../src/storage/memory/memory-store.ts'
+import type { Row, Store } from '../../../../src/storage/store.ts'
+import { commit, scan } from '../../../contracts/store.ts'
+
+const keys = new GroupKeys(groupId('chainfire'))
+
+async function stored(writes: readonly Exclude<KvWrite, VersionWrite>[]): Promise<Store> {
+  const store = new MemoryStore()
+  await commit(
+    store,
+    writes.map((write) => kvOp(keys, write)),
+  )
+  return store
+}
+
+const leases = async (store: Store): Promise<readonly Row[]> =>
+  (await scan(store, keys.room('e'))).rows
+
+describe("Chainfire's rows on disk", () => {
+  it('drops what is dropped', async () => {
+    const store = await stored([
+      { row: 'lease', lease: { id: 1n, granted: 3, ttl: 2, remaining: 0, owner: '' } },
+      { row: 'lease-drop', id: 1n },
+    ])
+    assert.equal((await leases(store)).length, 0)
+  })
+
+  it('makes as many operations of a slice as it needs rows, its state the last of them', () => {
+    const version = (main: number): VersionWrite => ({
+      row: 'tombstone',
+      at: { main, sub: 0 },
+      key: Uint8Array.of(1),
+    })
+    const meta = {
+      appliedIndex: 3,
+      appliedTerm: 2,
+      revision: 3,
+      compactRevision: 1,
+      scrubbedRevision: 1,
+      hash: 0,
+    }
+    const writes: KvWrite[] = [version(2), version(3), { row: 'meta', meta }]
+    const ops = kvOps(keys, new RevisionRows(keys), writes)
+    assert.deepEqual(
+      ops.map(({ key }) => key),
+      [keys.revision(2, 0), keys.applied()],
+    )
+  })
+
+  it('reads back leases of any 64-bit id', async () => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
+        fc.maxSafeNat(),
+        async (id, ttl) => {
+          const lease = { id, granted: 2 ** 50, ttl, remaining: 1, owner: 'acme/bank acme/shop' }
+          const [row] = await leases(await stored([{ row: 'lease', lease }]))
+          assert.deepEqual(readLease(keys, row!), lease)
+        },
+      ),
+    )
+  })
+
+  it('reads back the applied state, also of a store never compacted', async () => {
+    const meta = {
+      appliedIndex: 10,
+      appliedTerm: 2,
+      revision: 8,
+      compactRevision: -1,
+      scrubbedRevision: -1,
+      hash: 123,
+    }
+    const store = await stored([{ row: 'meta', meta }])
+    assert.deepEqual(readMeta(keys, store.get(keys.applied())!), meta)
+  })
+})

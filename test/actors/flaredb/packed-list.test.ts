@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { packedRows, packedWrites } from '../../../src/actors/flaredb/packed-list.ts'
+import { MalformedMessage } from '../../../src/base/schema.ts'
+import { type FoundRow, timestamp, type WriteOp } from '../../../src/core/flaredb/region/types.ts'
+
+const LIMITS = { items: 100, keyBytes: 20, valueBytes: 40 }
+const rows = packedRows(LIMITS)
+const writes = packedWrites(LIMITS)
+const key = fc.uint8Array({ maxLength: LIMITS.keyBytes })
+const value = fc.uint8Array({ maxLength: LIMITS.valueBytes })
+const stamp = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map(timestamp)
+
+const row: fc.Arbitrary<FoundRow> = fc.record(
+  { key, value, version: stamp, expiryMs: fc.maxSafeNat() },
+  { noNullPrototype: true },
+)
+const write: fc.Arbitrary<WriteOp> = fc.record(
+  {
+    key,
+    action: fc.constantFrom('put' as const, 'delete' as const),
+    value,
+    ttlMs: fc.nat(),
+    expect: fc.option(stamp, { nil: undefined }),
+    expiryMs: fc.integer({ min: 1 }),
+  },
+  { noNullPrototype: true, requiredKeys: ['key', 'action', 'value', 'ttlMs', 'expect'] },
+)
+
+const bytesOf = (tuple: unknown): Uint8Array => {
+  assert.ok(tuple instanceof Uint8Array)
+  return tuple
+}
+
+test('packed lists come back as they were', () => {
+  fc.assert(
+    fc.property(fc.array(row), fc.array(write), (someRows, someWrites) => {
+      assert.deepEqual(rows.decode(rows.encode(someRows)), someRows)
+      assert.deepEqual(writes.decode(writes.encode(someWrites)), someWrites)
+    }),
+  )
+})
+
+test('a packed list that is cut, goes on or has strange flags is malformed', () => {
+  const sample: WriteOp = {
+    key: Uint8Array.of(1),
+    action: 'put',
+    value: Uint8Array.of(2, 3),
+    ttlMs: 5,
+    expect: timestamp(7n),
+  }
+  const whole = bytesOf(writes.encode([sample]))
+  for (let end = 0; end < whole.length; end++) {
+    assert.throws(() => writes.decode(whole.slice(0, end)), MalformedMessage, `cut at ${end}`)
+  }
+  assert.throws(() => writes.decode(Uint8Array.of(...whole, 0)), MalformedMessage)
+  const strange = whole.slice()
+  strange[4] = 0x80
+  assert.throws(() => writes.decode(strange), MalformedMessage)
+  assert.throws(() => writes.decode([]), MalformedMessage)
+})
+
+test('a packed list keeps to its limits', () => {
+  const wide = { key: new Uint8Array(LIMITS.keyBytes + 1), value: new Uint8Array(0) }
+  const long = { key: new Uint8Array(0), value: new Uint8Array(LIMITS.valueBytes + 1) }
+  for (const item of [wide, long]) {
+    const encoded = rows.encode([{ ...item, version: timestamp(1n), expiryMs: 0 }])
+    assert.throws(() => rows.decode(encoded), MalformedMessage)
+  }
+  const one = {
+    key: new Uint8Array(0),
+    value: new Uint8Array(0),
+    version: timestamp(1n),
+    expiryMs: 0,
+  }
+  const many = rows.encode(new Array(LIMITS.items + 1).fill(one))
+  assert.throws(() => rows.decode(many), MalformedMessage)
+  const claims = bytesOf(rows.encode([one])).slice()
+  claims[3] = 2
+  assert.throws(() => rows.decode(claims), MalformedMessage)
+})

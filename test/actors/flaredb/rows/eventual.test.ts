@@ -1,0 +1,100 @@
+/** Eventual rows on disk: what is read is what was written, in the order of keys; damage is named. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { regionGroup } from '../../../../src/actors/flaredb/peer-bootstrap.ts'
+import { packRows, unpackRows } from '../../../../src/actors/flaredb/region/eventual/row-block.ts'
+import {
+  checksumIn,
+  EventualKeys,
+  eventualKeyOf,
+  eventualRow,
+  readEventualRow,
+  stampIn,
+} from '../../../../src/actors/flaredb/rows/eventual.ts'
+import {
+  putEventualState,
+  readEventualState,
+} from '../../../../src/actors/flaredb/rows/eventual-state.ts'
+import { compareBytes, EMPTY } from '../../../../src/base/bytes.ts'
+import { founded } from '../../../../src/core/flaredb/eventual/state.ts'
+import type { EventualRow } from '../../../../src/core/flaredb/eventual/types.ts'
+import { namespaceId, regionId } from '../../../../src/core/flaredb/region/types.ts'
+import { GroupKeys } from '../../../../src/storage/keyspace.ts'
+import { CorruptRecord } from '../../../../src/storage/record.ts'
+
+const keys = new EventualKeys(namespaceId(7))
+const someBytes = fc.uint8Array({ maxLength: 40 })
+const rows: fc.Arbitrary<EventualRow> = fc
+  .record({
+    key: someBytes,
+    stamp: fc.record({
+      ms: fc.integer({ min: 0, max: 2 ** 48 - 1 }),
+      counter: fc.integer({ min: 0, max: 65_535 }),
+      writer: fc.integer({ min: 0, max: 2 ** 48 - 1 }),
+    }),
+    kind: fc.constantFrom('put' as const, 'tombstone' as const),
+    expiryMs: fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 2 ** 50 })),
+    value: someBytes,
+  })
+  .map((row) => {
+    const plain = { ...row, stamp: { ...row.stamp } }
+    return row.kind === 'put' ? plain : { ...plain, value: EMPTY, expiryMs: 0 }
+  })
+
+test('a row is read as it was written, by itself and out of a block', () => {
+  fc.assert(
+    fc.property(fc.array(rows), (all) => {
+      const packed = all.map((row) => eventualRow(keys, row))
+      for (const [at, row] of all.entries()) {
+        const [key, record] = packed[at] as (typeof packed)[number]
+        assert.deepEqual(readEventualRow([key, record]), row)
+        assert.deepEqual(stampIn(record), row.stamp)
+        assert.deepEqual(eventualKeyOf(key), row.key)
+      }
+      const unpacked = unpackRows(packRows(packed))
+      assert.deepEqual(
+        unpacked.map(([key, record]) => [[...key], checksumIn(record)]),
+        packed.map(([key, record]) => [[...key], checksumIn(record)]),
+      )
+    }),
+  )
+})
+
+test('rows lie in the order of their keys, within the range of their region and nowhere else', () => {
+  fc.assert(
+    fc.property(someBytes, someBytes, someBytes, (a, b, key) => {
+      const [from = EMPTY, to = EMPTY] = [a, b].sort(compareBytes)
+      assert.equal(Math.sign(compareBytes(keys.row(a), keys.row(b))), Math.sign(compareBytes(a, b)))
+      const inside = compareBytes(key, from) >= 0 && (to.length === 0 || compareBytes(key, to) < 0)
+      assert.equal(keys.holds(keys.range({ from, to }), keys.row(key)), inside)
+      const other = new EventualKeys(namespaceId(8))
+      assert.ok(!keys.holds(keys.range({ from: EMPTY, to: EMPTY }), other.row(key)))
+    }),
+  )
+})
+
+test('a damaged row is named, wherever it is damaged', () => {
+  const row: EventualRow = {
+    key: Uint8Array.of(1),
+    stamp: { ms: 5, counter: 1, writer: 2 },
+    kind: 'put',
+    expiryMs: 9,
+    value: Uint8Array.of(3, 4),
+  }
+  const [key, record] = eventualRow(keys, row)
+  for (let at = 0; at < record.length; at++) {
+    const broken = record.slice()
+    broken[at] = (broken[at] as number) ^ 0x10
+    assert.throws(() => readEventualRow([key, broken]), CorruptRecord)
+  }
+})
+
+test('what a replica knows of its rows is read as it was written', () => {
+  const group = new GroupKeys(regionGroup(regionId(3)))
+  const state = { ...founded(1.5), boundMs: 77, oldestDeadMs: 5, size: { rows: 1, bytes: 2 } }
+  const op = putEventualState(group, state)
+  assert.ok(op.type === 'put')
+  assert.deepEqual(readEventualState(group, op.value), state)
+})

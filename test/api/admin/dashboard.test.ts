@@ -1,0 +1,205 @@
+/** The dashboard's static files, and how it interprets cluster reports and metrics. */
+
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
+import { type ClusterReport, clusterReport } from '../../../src/api/admin/cluster-report.ts'
+import {
+  eventsBetween,
+  healthNotices,
+  leaderOf,
+  unreachableNodes,
+} from '../../../src/api/admin/dashboard/cluster.js'
+import {
+  histogramQuantile,
+  MetricHistory,
+  parseMetrics,
+} from '../../../src/api/admin/dashboard/metrics.js'
+import { DASHBOARD } from '../../../src/api/admin/dashboard.ts'
+import { nodeName } from '../../../src/base/ids.ts'
+import { SILENT } from '../../../src/base/ports/log.ts'
+import { serve } from '../../../src/rpc/http/page.ts'
+import { Listener } from '../../../src/rpc/listener.ts'
+import { ROOT } from '../../house/tree.ts'
+import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
+import { letTimePass } from '../../support/passing-time.ts'
+
+const FILES = join(ROOT, 'src/api/admin/dashboard')
+
+describe('dashboard files', () => {
+  let server: Listener
+  before(async () => {
+    const pages = serve(DASHBOARD, SILENT)
+    server = await Listener.open({
+      host: '127.0.0.1',
+      port: 0,
+      reusePort: false,
+      tls: undefined,
+      pages,
+    })
+  })
+  after(() => server.close(0))
+  const get = (path: string): Promise<Response> =>
+    fetch(`http://127.0.0.1:${server.port}${path}`, { redirect: 'manual' })
+
+  it('each has its content type and a same-origin content security policy', async () => {
+    const types = {
+      html: 'text/html',
+      css: 'text/css',
+      js: 'text/javascript',
+      svg: 'image/svg+xml',
+    }
+    const names = readdirSync(FILES).filter((name) => name !== 'tsconfig.json')
+    assert.ok(names.length > 8)
+    for (const name of names) {
+      const answer = await get(`/dashboard/${name}`)
+      const type = types[name.split('.').at(-1) as keyof typeof types]
+      assert.deepEqual(
+        [answer.status, answer.headers.get('content-type')?.split(';')[0]],
+        [200, type],
+      )
+      const policy = answer.headers.get('content-security-policy') ?? ''
+      assert.match(policy, /^default-src 'none'; script-src 'self'; style-src 'self'; /)
+      assert.doesNotMatch(policy, /unsafe|https?:|\*/)
+      assert.equal(await answer.text(), readFileSync(join(FILES, name), 'utf8'))
+    }
+  })
+
+  it('the page has no inline script or style, and every file that it references exists', async () => {
+    const page = await (await get('/dashboard')).text()
+    assert.doesNotMatch(page, /<script>|<style|\sstyle=|\son\w+=/)
+    const named = Array.from(page.matchAll(/(?:src|href)="([^"]+)"/g), ([, path]) => `/${path}`)
+    assert.ok(named.includes('/dashboard/main.js'))
+    for (const path of named) assert.equal((await get(path)).status, 200, path)
+  })
+
+  it('no other file is served', async () => {
+    const slashed = await get('/dashboard/')
+    assert.deepEqual([slashed.status, slashed.headers.get('location')], [308, '../dashboard'])
+    for (const path of ['tsconfig.json', 'nothing.js', '..%2fpages.ts', '%2e%2e/pages.ts']) {
+      assert.equal((await get(`/dashboard/${path}`)).status, 404, path)
+    }
+  })
+})
+
+describe('dashboard data', () => {
+  it('reports every member, and a crashed one as unreachable', async () => {
+    const cluster = new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS })
+    const first = await cluster.leader()
+    await cluster.leader(20_000, SYSTEM)
+    const reporter = cluster.names.find((name) => name !== first) ?? first
+    const report = clusterReport({
+      asked: { cluster: 'demo', node: reporter, version: '1', access: 'open', noSync: false },
+      founders: cluster.names,
+      groups: [CHAINFIRE, SYSTEM],
+      external: cluster.node(reporter).external(1),
+      flare: undefined,
+    })
+    const time = letTimePass(cluster)
+    const healthy = await report()
+    assert.deepEqual(
+      healthy.members.map(({ name, groups }) => [name, groups.map(({ group }) => group)]),
+      ['n1', 'n2', 'n3'].map((name) => [name, ['chainfire', 'system']]),
+    )
+    assert.equal(leaderOf(healthy, 'chainfire')?.name, first)
+    assert.deepEqual(healthNotices(healthy), [
+      { severity: 'ok', text: `All 3 nodes are up. The leader is ${first}.` },
+    ])
+    cluster.crash(first)
+    let now = await report()
+    while (unreachableNodes(now).length === 0 || leaderOf(now, 'chainfire') === undefined) {
+      // Virtual time passes between turns of this thread.
+      await setImmediate()
+      now = await report()
+    }
+    await time.stop()
+    assert.deepEqual(unreachableNodes(now), [first])
+    const leader = leaderOf(now, 'chainfire')?.name
+    const text = `${reporter} cannot reach ${first}. The leader is ${leader}.`
+    assert.deepEqual(healthNotices(now), [{ severity: 'warning', text }])
+    const changes = eventsBetween(healthy, now).map((change) => change.text)
+    assert.ok(changes.includes(`${first} became unreachable`))
+    assert.ok(
+      changes.some((change) => change.startsWith(`${leader} became leader of chainfire in term `)),
+    )
+  })
+
+  it('a leader that only this node cannot reach is not reported as lost', () => {
+    const { members, ...rest } = reportAt(1)
+    const [known] = members[0]?.groups ?? []
+    const seenWith = (leader: string | undefined): string | undefined => {
+      const follows = (name: string, leads: string | undefined) => ({
+        name: nodeName(name),
+        groups: known === undefined ? [] : [{ ...known, role: 'follower' as const, leader: leads }],
+      })
+      const unreachable = { name: nodeName('n2'), groups: [] }
+      const each = [follows('n1', undefined), unreachable, follows('n3', leader)]
+      return healthNotices({ ...rest, members: each })[0]?.text
+    }
+    assert.equal(seenWith('n2'), 'n1 cannot reach n2. n3 reports that the leader is n2.')
+    assert.equal(
+      seenWith(undefined),
+      'n1 has no leader and cannot accept Chainfire writes. n1 cannot reach n2.',
+    )
+  })
+
+  it('rates and latencies come from the difference between scrapes', () => {
+    const text = (calls: number, quick: number) => `# TYPE x counter
+process_start_time_seconds 7
+grpc_server_handled_total{grpc_method="Put",grpc_code="OK"} ${calls}
+grpc_server_handled_total{grpc_method="Range",grpc_code="OK"} 5
+plasma_batch_seconds_bucket{le="0.001"} ${quick}
+plasma_batch_seconds_bucket{le="0.002"} ${quick + 10}
+plasma_batch_seconds_bucket{le="+Inf"} ${quick + 10}
+`
+    const history = new MetricHistory()
+    const scrape = (timeMs: number, revision: number, metrics: string) =>
+      history.add({ timeMs, report: reportAt(revision), metrics: parseMetrics(metrics) })
+    scrape(10_000, 100, text(50, 0))
+    assert.equal(history.points.length, 0)
+    scrape(12_000, 140, text(60, 30))
+    const [point] = history.points
+    assert.deepEqual([point?.writeRate, point?.requestRate, point?.requestP50], [20, 5, undefined])
+    assert.equal(point?.diskP50, 0.0005)
+    // A restart resets the counters, so this scrape yields no point.
+    scrape(14_000, 141, text(1, 0).replace('seconds 7', 'seconds 8'))
+    assert.equal(history.points.length, 1)
+  })
+
+  it('quantiles are interpolated linearly within a bucket', () => {
+    const buckets = new Map([
+      [0.001, 10],
+      [0.002, 30],
+      [Number.POSITIVE_INFINITY, 40],
+    ])
+    assert.equal(histogramQuantile(0.5, new Map(), buckets), 0.0015)
+    assert.equal(histogramQuantile(0.99, new Map(), buckets), 0.002)
+    assert.equal(histogramQuantile(0.5, buckets, buckets), undefined)
+  })
+})
+
+function reportAt(revision: number): ClusterReport {
+  const group = {
+    group: CHAINFIRE,
+    leader: 'n1',
+    role: 'leader',
+    term: 1,
+    lastIndex: 1,
+    commitIndex: 1,
+    appliedIndex: 1,
+    revision,
+    compactRevision: 0,
+    keys: 0,
+    leases: 0,
+    quiescent: false,
+    voters: ['n1'],
+    learners: [],
+  } as const
+  const node = nodeName('n1')
+  const members = [{ name: node, groups: [group] }]
+  return { cluster: 'demo', node, version: '1', access: 'open', noSync: false, members }
+}

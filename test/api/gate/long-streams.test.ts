@@ -1,0 +1,320 @@
+/** Streams outlive their access token, and end with the credential behind it or with the caller's permission. */
+
+import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, describe, it, mock } from 'node:test'
+import { type ClientDuplexStream, status } from '@grpc/grpc-js'
+import { SESSION_MS } from '../../../src/api/iam/tokens/sessions.ts'
+import { saveLogin } from '../../../src/cli/iam/login-file.ts'
+import { renewedTokenOf } from '../../../src/cli/token.ts'
+import { connect, type PlasmaClient } from '../../../src/client/connect.ts'
+import { newKeyFile, publicKeyOf, signAssertion } from '../../../src/client/iam/key-file.ts'
+import { Status } from '../../../src/rpc/grpc/status.ts'
+import { AuthDefinition } from '../../../src/rpc/proto/etcdserverpb/auth.ts'
+import { KVDefinition, RangeRequest } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
+import { LeaseDefinition } from '../../../src/rpc/proto/etcdserverpb/lease.ts'
+import { WatchCreateRequest, WatchDefinition } from '../../../src/rpc/proto/etcdserverpb/watch.ts'
+import { KvDefinition, WatchRequest } from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import { IamAuthzDefinition } from '../../../src/rpc/proto/iam/v1/iam.ts'
+import { TestCertificates } from '../../support/certificates.ts'
+import { GrpcCaller } from '../../support/grpc-caller.ts'
+import { type GuardedDoor, runAuthenticated } from '../../support/guarded-door.ts'
+import { account, binding, changeOf, creating, role, user } from '../../support/policy-requests.ts'
+import { MovedClock, must, NOTE } from '../../support/token-world.ts'
+
+const HOUR_MS = 3_600_000
+const INVALID = { code: status.UNAUTHENTICATED, details: 'etcdserver: invalid auth token' }
+const DENIED = { code: status.PERMISSION_DENIED, details: 'etcdserver: permission denied' }
+const NOTHING = new Uint8Array()
+
+function reading<Request, Response>(stream: ClientDuplexStream<Request, Response>) {
+  const responses: AsyncIterator<Response> = stream[Symbol.asyncIterator]()
+  // The iterator reports it.
+  stream.on('error', () => {})
+  const next = async (): Promise<Response> => (await responses.next()).value
+  return {
+    next,
+    send(request: Request): Promise<Response> {
+      stream.write(request)
+      return next()
+    },
+    write: (request: Request) => stream.write(request),
+    /** Rejects with the status that the stream ends with. */
+    async end(): Promise<void> {
+      while (!(await responses.next()).done);
+    },
+  }
+}
+
+const create = (key: string) => {
+  const value = { ...WatchCreateRequest.decode(NOTHING), key: Buffer.from(key) }
+  return { requestUnion: { $case: 'createRequest', value } } as const
+}
+
+describe('a long-lived stream', { timeout: 300_000 }, () => {
+  const clock = new MovedClock()
+  let door: GuardedDoor
+  let grpc: GrpcCaller
+  let root: PlasmaClient
+  let count = 0
+  const note = () => ({ ...NOTE, atMs: clock.wallMs() })
+  const credential = async (
+    id: string,
+    expiresMs = 0,
+    publicKey?: { kid: string; bytes: Uint8Array },
+  ) => {
+    const wanted = {
+      principal: user(id),
+      label: '',
+      scope: '',
+      createdMs: clock.wallMs(),
+      expiresMs,
+    }
+    return must(await door.tokens.credentials.create({ ...wanted, publicKey }, note()))
+  }
+  before(async () => {
+    clock.wall = Date.now()
+    door = await runAuthenticated(
+      clock,
+      account('root'),
+      binding('root', user('root'), 'SystemAdmin'),
+    )
+    grpc = new GrpcCaller(door.endpoint)
+    root = door.as((await credential('root')).secret)
+  })
+  after(() => {
+    grpc.close()
+    return door.close()
+  })
+
+  async function newUser(): Promise<string> {
+    const id = `u${++count}`
+    await root.iam.change(
+      changeOf(creating(account(id)), creating(binding(id, user(id), 'SystemAdmin'))),
+    )
+    return id
+  }
+  async function deny(id: string, key: string): Promise<void> {
+    const rule = role(`no-${++count}`, {
+      actions: ['chainfire:kv:watch'],
+      resources: [`key/${key}`],
+    })
+    const bound = binding(rule.record.id, user(id), rule.record.id, {}, 'deny')
+    await root.iam.change(changeOf(creating(rule), creating(bound)))
+    await door.policy.newest()
+  }
+  /** Logs in as etcd's clients do. */
+  async function login(name: string, password = ''): Promise<string> {
+    const { fullName, methods } = AuthDefinition
+    return (await grpc.call(fullName, methods.authenticate, { name, password })).token
+  }
+  async function watching(token: string, key = 'k') {
+    const watch = reading(
+      grpc.stream(WatchDefinition.fullName, WatchDefinition.methods.watch, { token }),
+    )
+    assert.equal((await watch.send(create(key))).canceled, false)
+    return watch
+  }
+  /** Advances the clock, and changes the policy so that every stream is checked. */
+  async function pass(ms: number): Promise<void> {
+    clock.pass(ms)
+    await newUser()
+    await door.policy.newest()
+  }
+
+  it('a token is bounded by its expiring key when it creates keys, but not by its session', async () => {
+    const id = `u${++count}`
+    await root.iam.change(
+      changeOf(creating(account(id)), creating(binding(id, user(id), 'OrgAdmin'))),
+    )
+    await root.iam.change(changeOf(creating(account('spare'))))
+    const createKey = (token = '') =>
+      door.as(token).tokens.createCredential({
+        principal: 'user/spare',
+        label: '',
+        scope: '',
+        expiresMs: 0n,
+        publicKey: NOTHING,
+      })
+    const expiring = await credential(id, clock.wallMs() + HOUR_MS)
+    await assert.rejects(createKey(expiring.secret), /must be at most/)
+    await assert.rejects(createKey(await login(id, expiring.secret)), /must be at most/)
+    await createKey(await login(id, (await credential(id)).secret))
+    await createKey(must(await door.tokens.desk.forGuest(user(id), '')).access.token)
+  })
+
+  it('R1 continues on every streaming method after its token expires, until its API key is removed', async () => {
+    const id = await newUser()
+    const key = await credential(id)
+    const token = await login(id, key.secret)
+    const lease = await door.as(token).lease.grant(3_600)
+    const watch = await watching(token)
+    const renewals = reading(
+      grpc.stream(LeaseDefinition.fullName, LeaseDefinition.methods.leaseKeepAlive, { token }),
+    )
+    const policy = reading(
+      grpc.stream(IamAuthzDefinition.fullName, IamAuthzDefinition.methods.watchPolicy, { token }),
+    )
+    const feed = reading(grpc.stream(KvDefinition.fullName, KvDefinition.methods.watch, { token }))
+    await renewals.send({ ID: lease.id })
+    await policy.send({})
+    await feed.send({ ...WatchRequest.decode(NOTHING), namespace: 'default', progressMs: 100 })
+
+    await pass(HOUR_MS)
+    const range = RangeRequest.decode(Uint8Array.of(10, 1, 97))
+    const unary = grpc.call(KVDefinition.fullName, KVDefinition.methods.range, range, { token })
+    assert.deepEqual(await grpc.failure(unary), INVALID)
+    await assert.rejects(watching(token), INVALID)
+    assert.equal((await watch.send(create('later'))).canceled, false)
+    await root.kv.put('k', 'v')
+    assert.equal((await watch.next()).events.length, 1)
+    assert.ok((await renewals.send({ ID: lease.id })).TTL > 0n)
+    const streams = [watch, renewals, policy, feed]
+    const ends = streams.map((stream) => assert.rejects(stream.end(), INVALID))
+    const early = await Promise.race([...ends, pass(0).then(() => 'open')])
+    assert.equal(early, 'open')
+
+    must(await door.tokens.credentials.remove(user(id), key.id, note()))
+    await Promise.all(ends)
+  })
+
+  /** Each returns a token, and what ends its streams. Two hours pass in between. */
+  const ENDS: Record<string, (id: string) => Promise<[string, () => Promise<unknown>]>> = {
+    'its API key expires': async (id) => {
+      const { secret } = await credential(id, clock.wallMs() + 3 * HOUR_MS)
+      return [await login(id, secret), () => pass(HOUR_MS)]
+    },
+    'the API key behind an exchanged token expires': async (id) => {
+      const { secret } = await credential(id, clock.wallMs() + 3 * HOUR_MS)
+      return [await login(id, await login(id, secret)), () => pass(HOUR_MS)]
+    },
+    'its key pair is removed': async (id) => {
+      const file = await newKeyFile(`user/${id}`, door.tokens.issuer)
+      await credential(id, 0, { kid: file.kid, bytes: publicKeyOf(file) })
+      const date = mock.method(Date, 'now', clock.wallMs)
+      const assertion = signAssertion(file)
+      date.mock.restore()
+      const { accessToken } = await root.tokens.issue({
+        proof: { $case: 'assertion', value: await assertion },
+        scope: '',
+      })
+      return [accessToken, () => door.tokens.credentials.remove(user(id), file.kid, note())]
+    },
+    'its expired token is revoked': async (id) => {
+      const token = await login(id, (await credential(id)).secret)
+      return [token, () => root.tokens.revoke(token)]
+    },
+    'everything of its principal is revoked': async (id) => {
+      const token = await login(id, (await credential(id)).secret)
+      return [token, () => door.tokens.revoker.cut(user(id), note())]
+    },
+    'its session is logged out': async (id) => {
+      const { access, refresh = '' } = must(await door.tokens.desk.forGuest(user(id), ''))
+      return [access.token, () => root.tokens.revoke(refresh)]
+    },
+    'its session expires': async (id) => {
+      const { access } = must(await door.tokens.desk.forGuest(user(id), ''))
+      return [access.token, () => pass(SESSION_MS)]
+    },
+  }
+  for (const [when, begin] of Object.entries(ENDS)) {
+    it(`R2 outlives its token and ends when ${when}`, async () => {
+      const [token, end] = await begin(await newUser())
+      const watch = await watching(token)
+      await pass(2 * HOUR_MS)
+      assert.equal((await watch.send(create('later'))).canceled, false)
+      await end()
+      await assert.rejects(watch.end(), INVALID)
+    })
+  }
+
+  it('R2 ends with a delegated token', async () => {
+    const [id, actor] = [await newUser(), await newUser()]
+    const token = await login(id, (await credential(id)).secret)
+    const client = must(await door.tokens.proof.bySecret((await credential(actor)).secret ?? ''))
+    const grant = must(await door.tokens.desk.exchange(client, token, { scope: '', audience: '' }))
+    const watch = await watching(grant.access.token)
+    await pass(HOUR_MS)
+    await assert.rejects(watch.end(), INVALID)
+  })
+
+  it('R2 is not authenticated by a certificate that expired after the handshake', async () => {
+    const certificates = await TestCertificates.make()
+    certificates.remove()
+    const certificate = new X509Certificate(
+      (await certificates.client('spiffe://demo/user/root')).cert,
+    )
+    const proof = { fields: {}, peer: { address: '', certificate } }
+    const { wall } = clock
+    const accepted = [-1_000, 1_000].map((ms) => {
+      clock.wall = certificate.validToDate.getTime() + ms
+      return !(door.tokens.authenticator.whoAsks(proof) instanceof Status)
+    })
+    clock.wall = wall
+    assert.deepEqual(accepted, [true, false])
+  })
+
+  it('R3 rejects a denied watch alone and in order, and ends only for the permission of an active one', async () => {
+    const id = await newUser()
+    await deny(id, 'secret')
+    const watch = await watching(await login(id, (await credential(id)).secret), 'first')
+    const keys = ['canceled', 'secret', 'last']
+    for (const key of keys) watch.write(create(key))
+    const [canceled, secret, last] = [await watch.next(), await watch.next(), await watch.next()]
+    assert.deepEqual([canceled.canceled, last.canceled], [false, false])
+    assert.deepEqual(
+      [secret.created, secret.canceled, secret.watchId, secret.cancelReason],
+      [true, true, -1n, `rpc error: code = PermissionDenied desc = ${DENIED.details}`],
+    )
+    const value = { watchId: canceled.watchId }
+    assert.ok((await watch.send({ requestUnion: { $case: 'cancelRequest', value } })).canceled)
+    await deny(id, 'canceled')
+    await root.kv.put('secret', 'v')
+    await root.kv.put('last', 'v')
+    assert.equal((await watch.next()).watchId, last.watchId)
+    await deny(id, 'first')
+    await assert.rejects(watch.end(), DENIED)
+  })
+
+  it('R1 the TypeScript client renews its token through a function, and reports denied watches', async () => {
+    const id = await newUser()
+    await deny(id, 'secret')
+    let { secret } = await credential(id)
+    const client = connect({ endpoints: [door.endpoint], token: () => login(id, secret) })
+    try {
+      await client.kv.put('a', '1')
+      await pass(HOUR_MS)
+      await client.kv.put('a', '2')
+      await assert.rejects(client.watch('secret').next(), {
+        code: DENIED.code,
+        message: DENIED.details,
+      })
+      secret = 'wrong'
+      await assert.rejects(client.kv.get('a'), /no token is available/)
+      await assert.rejects(client.watch('a').next(), /no token is available/)
+    } finally {
+      client.close()
+    }
+  })
+
+  it('R1 a command renews its login once while it runs', async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'plasma-login-'))
+    t.after(() => rmSync(directory, { recursive: true }))
+    process.env.XDG_CONFIG_HOME = directory
+    const { access, refresh = '' } = must(
+      await door.tokens.desk.forGuest(user(await newUser()), ''),
+    )
+    const login = { accessToken: access.token, refreshToken: refresh, keyFile: '' }
+    saveLogin(door.endpoint, { ...login, expiresMs: Date.now() + HOUR_MS / 4 })
+    const source = (await renewedTokenOf({ endpoints: door.endpoint })) as () => Promise<string>
+    assert.equal(await source(), access.token)
+    const { now } = Date
+    t.mock.method(Date, 'now', () => now() + HOUR_MS)
+    const [first, second] = await Promise.all([source(), source()])
+    assert.notEqual(first, access.token)
+    assert.equal(first, second)
+  })
+})

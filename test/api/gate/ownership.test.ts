@@ -1,0 +1,161 @@
+/** Every data and admin call has the owner and the permission that docs/security.md records, and keeps tenants apart. */
+
+import assert from 'node:assert/strict'
+import { globSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import type { Asking } from '../../../src/api/gate/gate.ts'
+import { RULES } from '../../../src/api/gate/rules/all.ts'
+import { ANYBODY } from '../../../src/api/gate/rules/rule.ts'
+import type { ServiceDefinition } from '../../../src/rpc/grpc/service.ts'
+import { Code } from '../../../src/rpc/grpc/status.ts'
+import { AdminDefinition } from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import { GrpcCaller } from '../../support/grpc-caller.ts'
+import type { GuardedDoor } from '../../support/guarded-door.ts'
+import { FIGURE_PAGES, PUBLIC_PAGES } from '../../support/http-routes.ts'
+import { account, binding, project, role, user } from '../../support/policy-requests.ts'
+import { RPCS } from '../../support/rpcs.ts'
+import { inProject, runTwoTenants } from '../../support/two-tenants.ts'
+
+const ROOT = join(import.meta.dirname, '../../..')
+const PAGE = readFileSync(join(ROOT, 'docs/security.md'), 'utf8')
+const SECTION = PAGE.split(/^## /m).find((it) => it.startsWith('Data objects and routes')) ?? ''
+const DATA_RPCS = RPCS.filter((rpc) => !rpc.startsWith('iam.'))
+
+const RECORDED = new Map(
+  [...SECTION.matchAll(/^\| `([\w.]+)`: (.+) \| (\w+) \| (.+) \|$/gm)].flatMap(
+    ([, service, methods = '', owner = '', requires = '']) =>
+      methods.split(', ').map((name) => [`${service}/${name.slice(1, -1)}`, { owner, requires }]),
+  ),
+)
+
+const EMPTY_REQUESTS = new Map<string, object>()
+for (const file of globSync('src/rpc/proto/**/*.ts', { cwd: ROOT })) {
+  for (const [name, value] of Object.entries(await import(join(ROOT, file)))) {
+    if (!name.endsWith('Definition')) continue
+    const { fullName, methods } = value as ServiceDefinition
+    for (const method of Object.values(methods)) {
+      EMPTY_REQUESTS.set(`${fullName}/${method.name}`, method.requestType.decode(new Uint8Array()))
+    }
+  }
+}
+
+/** A request of this method that names what project shop owns, in whichever fields the method has. */
+function requestOf(rpc: string, more: object = {}): object {
+  const keys = { key: Buffer.from('shop/a'), rangeEnd: Buffer.alloc(0) }
+  return {
+    ...EMPTY_REQUESTS.get(rpc),
+    ...keys,
+    namespace: 'shop',
+    name: rpc.startsWith('v3') ? keys.key : 'shop',
+    compare: [keys],
+    mutations: [{ namespace: 'shop' }],
+    requestUnion: { $case: 'createRequest', value: { ...keys, ...more } },
+    ...more,
+  }
+}
+
+it('docs/security.md records every call and route, with what the gate requires', () => {
+  assert.deepEqual([...RECORDED.keys()].sort(), [...DATA_RPCS].sort())
+  for (const [rpc, { owner, requires }] of RECORDED) {
+    const rule = RULES.get(rpc)
+    assert.ok(rule !== undefined, `${rpc} has no rule`)
+    assert.equal(rule === ANYBODY, requires === 'no authentication', rpc)
+    if (rule === ANYBODY) continue
+    const wanted = rule(requestOf(rpc))
+    assert.equal(wanted.length === 0, requires.startsWith('any principal'), rpc)
+    for (const { action, resource } of wanted) {
+      assert.ok(requires.includes(`\`${action}\``), `${rpc} requires ${action}`)
+      assert.equal(resource.kind, owner, rpc)
+    }
+  }
+  const pages = [...FIGURE_PAGES, ...Object.keys(PUBLIC_PAGES)].filter((it) => !/oauth/.test(it))
+  for (const path of pages) assert.ok(SECTION.includes(`\`/${path.split('/')[1]}\``), path)
+})
+
+describe('two tenants', { timeout: 120_000 }, () => {
+  let node: GuardedDoor
+  let grpc: GrpcCaller
+  before(async () => {
+    node = await runTwoTenants(
+      ...['greedy', 'watcher'].map(account),
+      project('acme/greedy', 'system/*', 'lease/*'),
+      inProject('greedy', 'greedy', 'ProjectAdmin'),
+      role('watch', { actions: ['*:*:watch'], resources: ['*'] }),
+      binding('watcher', user('watcher'), 'watch'),
+    )
+    grpc = new GrpcCaller(node.endpoint)
+  })
+  after(async () => {
+    grpc.close()
+    await node.close()
+  })
+
+  async function admits(who: string, rpc: string, more: object = {}): Promise<boolean> {
+    const [service, name] = rpc.split('/')
+    const fields = { authorization: `Bearer ${who}` }
+    const call = { method: { service, name }, fields, peer: { address: '10.0.0.1' } }
+    const verdict = await node.gate.admit(call as unknown as Asking, requestOf(rpc, more))
+    if (verdict !== undefined) assert.equal(verdict.code, Code.PERMISSION_DENIED, verdict.message)
+    return verdict === undefined
+  }
+
+  it("no call reaches another tenant's objects or the system's", async () => {
+    for (const [rpc, { owner, requires }] of RECORDED) {
+      const open = /^(any principal|no authentication)/.test(requires)
+      assert.equal(await admits('root', rpc), true, rpc)
+      assert.equal(await admits('nobody', rpc), open, rpc)
+      // The handlers check the owner of a lease: lease-tenancy.test.ts.
+      if (owner === 'lease') continue
+      for (const who of ['bank-admin', 'greedy']) assert.equal(await admits(who, rpc), open, rpc)
+      if (owner === 'system') assert.equal(await admits('acme-admin', rpc), open, rpc)
+    }
+  })
+
+  it('a tenant lists alarms, as a health check does, but does not change them', async () => {
+    const alarm = (action: number) =>
+      admits('shop-admin', 'etcdserverpb.Maintenance/Alarm', { action })
+    assert.deepEqual([await alarm(0), await alarm(1), await alarm(2)], [true, false, false])
+  })
+
+  it('resource patterns do not move leases into a project', async () => {
+    const { id } = await node.as('root').lease.grant(600)
+    await assert.rejects(node.as('greedy').lease.revoke(id), /permission denied/)
+  })
+
+  it('previous values in a watch need the permission to read', async () => {
+    for (const rpc of ['etcdserverpb.Watch/Watch', 'flaredb.v1.Kv/Watch']) {
+      assert.equal(await admits('watcher', rpc), true)
+      assert.equal(await admits('watcher', rpc, { prevKv: true, previous: true }), false)
+    }
+  })
+
+  const { fullName, methods } = AdminDefinition
+  const as = (who: string) => ({ authorization: `Bearer ${who}` })
+
+  it('only the system takes timestamps in bulk', async () => {
+    const draw = (who: string, count: number) =>
+      grpc.call(fullName, methods.timestamps, { count }, as(who))
+    await draw('nobody', 1024)
+    await assert.rejects(draw('acme-admin', 1025), /may not flare:timestamp:reserve/)
+    await Promise.all([draw('root', 2 ** 20), draw('root', 2 ** 20)])
+  })
+
+  it('a tenant cannot remove the limits of its namespace', async () => {
+    const name = 'shop'
+    const create = () =>
+      grpc.call(fullName, methods.createNamespace, { name, mode: 0 }, as('shop-admin'))
+    const drop = (who: string) => grpc.call(fullName, methods.dropNamespace, { name }, as(who))
+    const limit = (who: string, maxKeys: bigint) =>
+      grpc.call(fullName, methods.limitNamespace, { name, maxKeys, maxBytes: undefined }, as(who))
+    await create()
+    await limit('root', 10n)
+    for (const who of ['shop-admin', 'acme-admin']) {
+      await assert.rejects(limit(who, 0n), /PERMISSION_DENIED/)
+      await assert.rejects(drop(who), /namespace shop has limits/)
+    }
+    await drop('root')
+    await create()
+    await drop('shop-admin')
+  })
+})

@@ -1,0 +1,33 @@
+/** Built-in roles may call what their titles say. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { AUDIT_RULES } from '../../../src/api/gate/rules/audit.ts'
+import { ANYBODY } from '../../../src/api/gate/rules/rule.ts'
+import { decide } from '../../../src/core/iam/decide.ts'
+import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in.ts'
+import { Snapshot } from '../../../src/core/iam/snapshot.ts'
+
+const principal = { kind: 'user', id: 'ada' } as const
+
+function mayReadAudit(role: string): boolean {
+  const binding = { id: 'b', principal, role, scope: {}, effect: 'allow' } as const
+  const records = { revision: 1, groups: [], guardrails: [], bindings: [binding] }
+  const snapshot = new Snapshot({ ...records, roles: BUILT_IN_ROLES })
+  return AUDIT_RULES.every(
+    ([, rule]) =>
+      rule !== ANYBODY &&
+      rule({}).every((wanted) => {
+        const asked = { ...wanted, principal, context: { nowMs: 1 } }
+        return decide(snapshot, asked).allowed
+      }),
+  )
+}
+
+it('SystemAuditor and SecurityAdmin may read the audit, an auditor of an org may not', () => {
+  assert.deepEqual(['SystemAuditor', 'SecurityAdmin', 'OrgAuditor'].map(mayReadAudit), [
+    true,
+    true,
+    false,
+  ])
+})

@@ -1,0 +1,52 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ClusterTime } from '../../../../src/core/flaredb/clock/cluster-time.ts'
+import { StepFilter } from '../../../../src/core/flaredb/clock/step-filter.ts'
+
+const DATE = 1_700_000_000_000
+const DAY = 86_400_000
+
+for (const step of [DAY, -DAY]) {
+  test(`K3 a step of ${step} ms is followed only once it has lasted`, () => {
+    const filter = new StepFilter(1000)
+    const errorAt = (nowMs: number, skewMs: number) =>
+      filter.read(DATE + nowMs + skewMs, nowMs) - DATE - nowMs
+    assert.equal(errorAt(0, 0), 0)
+    assert.equal(errorAt(100, step), 0)
+    assert.equal(errorAt(1000, 0), 0)
+    assert.equal(errorAt(1200, step), 0, 'the correction restarted the wait')
+    assert.equal(errorAt(2100, 2 * step), 0, 'so does another step')
+    assert.equal(errorAt(3099, 2 * step), 0)
+    assert.equal(errorAt(3100, 2 * step), 2 * step)
+    assert.equal(errorAt(3101, 2 * step + 200), 2 * step + 200, 'a small change is followed')
+  })
+}
+
+test('K3 cluster time is the median date, and the earlier of two', () => {
+  const time = new ClusterTime(3, 1000)
+  assert.equal(time.read(0), undefined)
+  time.sample('a', DATE + DAY, 0)
+  time.sample('b', DATE, 0)
+  assert.equal(time.read(10), DATE + 10)
+  time.sample('c', DATE - DAY, 10)
+  assert.equal(time.read(1000), DATE + 1000)
+  assert.equal(time.read(1010), DATE - DAY + 1000, 'old samples are dropped')
+})
+
+test('K3 two of five dates that are ahead have no effect, even if they are heard first', () => {
+  const time = new ClusterTime(5, DAY)
+  time.sample('a', DATE + DAY, 0)
+  time.sample('b', DATE + DAY, 0)
+  for (const node of ['c', 'd', 'e']) {
+    time.sample(node, DATE, 0)
+    assert.equal(time.read(0), DATE, node)
+  }
+})
+
+test('K3 above the date, cluster time keeps running from the floor', () => {
+  const time = new ClusterTime(1, DAY)
+  time.sample('a', DATE, 0)
+  time.raiseFloor(DATE + DAY, 0)
+  time.raiseFloor(DATE, 500)
+  assert.equal(time.read(10_000), DATE + DAY + 9990)
+})

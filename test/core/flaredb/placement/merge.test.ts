@@ -1,0 +1,174 @@
+/** The rule that merges small neighbours, and the steps of a merge: each is right whatever came before it. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { nodeName, peerId } from '../../../../src/base/ids.ts'
+import { explain } from '../../../../src/core/flaredb/placement/decide.ts'
+import { takeWork } from '../../../../src/core/flaredb/placement/merge.ts'
+import { type MergeSide, nextMergeStep } from '../../../../src/core/flaredb/placement/merge-step.ts'
+import type { MergeRecord } from '../../../../src/core/flaredb/placement/records.ts'
+import { type RegionDescriptor, regionId } from '../../../../src/core/flaredb/region/types.ts'
+import { LIMITS, ModelCluster, NAMESPACE } from './cluster.ts'
+
+const MIB = 1024 * 1024
+const merge = { ...LIMITS.merge, restMs: 5000 }
+
+function clusterOf(sizes: readonly number[], limits = merge): ModelCluster {
+  const cluster = new ModelCluster({ merge: limits })
+  const stores = ['n1', 'n2', 'n3'].map((name) => cluster.store(name))
+  sizes.forEach((mib, i) => {
+    cluster.region(i + 1, [...stores.slice(i % 3), ...stores.slice(0, i % 3)], mib * MIB)
+  })
+  cluster.round()
+  return cluster
+}
+
+/** All that is wanted until nothing more is, as source and target. */
+function mergesOf(cluster: ModelCluster): readonly (readonly [number, number])[] {
+  for (let i = 0; i < 20; i++) cluster.round()
+  return [...cluster.picture.merges.values()].map(({ source, target }) => [source, target])
+}
+
+test('small neighbours merge, the lighter into the heavier, each with one at a time', () => {
+  assert.deepEqual(mergesOf(clusterOf([3, 5, 40, 1])), [[1, 2]])
+  assert.deepEqual(mergesOf(clusterOf([5, 3])), [[2, 1]])
+  assert.deepEqual(mergesOf(clusterOf([0, 0])), [[2, 1]], 'of two alike, the newer goes')
+  assert.deepEqual(mergesOf(clusterOf([40, 3, 40])), [], 'no small neighbour')
+  assert.deepEqual(mergesOf(clusterOf([7])), [])
+})
+
+test('nothing merges where the rule is off, and it says so', () => {
+  const cluster = clusterOf([1, 1], { ...merge, enabled: false })
+  assert.deepEqual(mergesOf(cluster), [])
+  const verdicts = explain(cluster.seen(regionId(1)), cluster.view)
+  assert.match(verdicts.find(({ rule }) => rule === 'merge')?.reason ?? '', /flare\.merge/)
+})
+
+test('whoever split not long ago, or lacks a replica, is left alone', () => {
+  const cluster = clusterOf([1, 1])
+  const region = cluster.regions.get(regionId(1))
+  const store = cluster.stores.get(nodeName('n2'))
+  assert.ok(region && store)
+  store.alive = false
+  for (let version = 2; version < 20; version++) {
+    region.descriptor = { ...region.descriptor, epoch: { version, confVer: 1 } }
+    cluster.round()
+  }
+  assert.equal(cluster.picture.merges.size, 0)
+  assert.deepEqual(mergesOf(cluster), [])
+  store.alive = true
+  assert.equal(mergesOf(cluster).length, 1)
+})
+
+test('whoever was busy is left alone for a while, also when its load has gone', () => {
+  const cluster = clusterOf([1, 1])
+  const { descriptor } = cluster.seen(regionId(2))
+  const report = { descriptor, term: 1, bytes: MIB, keys: 0, reads: 300, oldestLock: undefined }
+  for (let i = 0; i < 10; i++) {
+    takeWork(cluster.picture, { ...report, writes: 300 }, merge, cluster.nowMs)
+    cluster.round()
+  }
+  assert.equal(cluster.picture.merges.size, 0)
+  takeWork(cluster.picture, { ...report, writes: 100 }, merge, cluster.nowMs)
+  for (let i = 0; i < 3; i++) cluster.round()
+  assert.equal(cluster.picture.merges.size, 0)
+  assert.equal(mergesOf(cluster).length, 1)
+})
+
+const peersOf = (first: number, stores = ['n1', 'n2', 'n3']): RegionDescriptor['peers'] =>
+  stores.map((name, i) => ({
+    peer: peerId(first + i),
+    store: nodeName(name),
+    incarnation: name,
+    role: 'voter',
+  }))
+
+const SOURCE: RegionDescriptor = {
+  id: regionId(8),
+  namespace: NAMESPACE,
+  from: Uint8Array.of(1),
+  to: Uint8Array.of(5),
+  epoch: { version: 4, confVer: 2 },
+  peers: peersOf(80),
+}
+const TARGET: RegionDescriptor = {
+  ...SOURCE,
+  id: regionId(7),
+  from: Uint8Array.of(5),
+  to: Uint8Array.of(9),
+  epoch: { version: 3, confVer: 5 },
+  peers: peersOf(70),
+}
+const SEALED = { ...SOURCE, epoch: { version: 5, confVer: 3 } }
+const RECORD: MergeRecord = {
+  source: SOURCE.id,
+  target: TARGET.id,
+  rule: 'operator',
+  reason: '',
+  sinceMs: 0,
+  burial: undefined,
+}
+
+const side = (descriptor: RegionDescriptor, more: Partial<MergeSide> = {}): MergeSide => ({
+  descriptor,
+  changing: false,
+  allLive: true,
+  sealedFor: undefined,
+  sealedEverywhere: false,
+  absorbed: undefined,
+  ...more,
+})
+
+const step = (
+  source: MergeSide | undefined,
+  target: MergeSide | undefined,
+  late = false,
+  unwanted = false,
+) => {
+  const next = nextMergeStep(RECORD, { source, target, late, unwanted })
+  if (next.step !== 'order') return next.step
+  return `${next.of}: ${next.order.order} at ${next.epoch.version}.${next.epoch.confVer}`
+}
+
+test('the next step of a merge follows from how both regions stand', () => {
+  const sealed = side(SEALED, { sealedFor: TARGET })
+  const everywhere = side(SEALED, { sealedFor: TARGET, sealedEverywhere: true })
+  const moved = side({ ...TARGET, epoch: { version: 4, confVer: 5 } })
+  const behind = side({ ...TARGET, epoch: { version: 2, confVer: 5 } })
+  const table: readonly (readonly [string, string])[] = [
+    [step(side(SOURCE), side(TARGET)), 'source: prepare-merge at 4.2'],
+    [step(side(SOURCE, { allLive: false }), side(TARGET)), 'wait'],
+    [step(side(SOURCE), side(TARGET, { changing: true })), 'wait'],
+    [step(sealed, side(TARGET)), 'wait'],
+    [step(everywhere, side(TARGET)), 'target: commit-merge at 3.5'],
+    [step(everywhere, side(TARGET), true), 'target: commit-merge at 3.5'],
+    [step(sealed, side(TARGET), true), 'target: refuse-merge at 3.5'],
+    [step(everywhere, side(TARGET), false, true), 'target: refuse-merge at 3.5'],
+    [step(side(SOURCE), side(TARGET), false, true), 'over'],
+    [step(sealed, moved), 'source: rollback-merge at 5.3'],
+    [step(everywhere, moved), 'source: rollback-merge at 5.3'],
+    // Who speaks for the target knows less than the source was told: nothing follows from that.
+    [step(sealed, behind), 'wait'],
+    [step(sealed, undefined, true), 'wait'],
+    [step(undefined, side(TARGET)), 'wait'],
+    [
+      step(sealed, side({ ...TARGET, epoch: { version: 6, confVer: 5 } }, { absorbed: SEALED })),
+      'bury',
+    ],
+    [step(undefined, side(TARGET, { absorbed: SEALED })), 'bury'],
+  ]
+  for (const [at, [found, wanted]] of table.entries()) assert.equal(found, wanted, `row ${at}`)
+})
+
+test('replicas of the source are moved to where the target lies first', () => {
+  const away = side({ ...SOURCE, peers: peersOf(80, ['n1', 'n2', 'n4']) })
+  const next = nextMergeStep(RECORD, {
+    source: away,
+    target: side(TARGET),
+    late: false,
+    unwanted: false,
+  })
+  assert.ok(next.step === 'move')
+  assert.equal(next.to?.store, 'n3')
+  assert.equal(next.remove?.store, 'n4')
+})

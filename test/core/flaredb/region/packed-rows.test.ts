@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { rowOf } from '../../../../src/api/flaredb/shapes.ts'
+import { packRows, unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
+import { type FoundRow, timestamp } from '../../../../src/core/flaredb/region/types.ts'
+import { ScanResponse } from '../../../../src/rpc/proto/flaredb/v1/flaredb.ts'
+
+const bytes = (maxLength: number) => fc.uint8Array({ maxLength, size: 'max' })
+
+/** Versions are never 0, whose field others leave out. */
+const row: fc.Arbitrary<FoundRow> = fc.record(
+  {
+    key: bytes(200),
+    value: bytes(17_000),
+    version: fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }).map(timestamp),
+    expiryMs: fc.oneof(fc.constant(0), fc.maxSafeNat()),
+  },
+  { noNullPrototype: true },
+)
+
+test('packed rows come back as they were, and are what the API says they are', () => {
+  fc.assert(
+    fc.property(fc.array(row, { maxLength: 20 }), (rows) => {
+      const packed = packRows(rows)
+      assert.equal(packed.count, rows.length)
+      assert.deepEqual(unpackRows(packed), rows)
+      const answer = ScanResponse.encode({
+        rows: rows.map(rowOf),
+        hasMore: false,
+        nextKey: new Uint8Array(),
+      })
+      assert.deepEqual(Buffer.concat(packed.parts), Buffer.from(answer.finish()))
+    }),
+    { numRuns: 30 },
+  )
+})
+
+test('packed rows that end too early are a bug, and no row', () => {
+  const one = {
+    key: Uint8Array.of(1),
+    value: Uint8Array.of(2, 3),
+    version: timestamp(7n),
+    expiryMs: 9,
+  }
+  const [whole] = packRows([one]).parts as [Uint8Array]
+  for (let end = 1; end < whole.length; end++) {
+    assert.throws(() => unpackRows({ count: 1, parts: [whole.slice(0, end)] }), `cut at ${end}`)
+  }
+})

@@ -1,0 +1,113 @@
+/**
+ * Random conversations of a client that keeps to HTTP/2, as bytes: requests that run beside each other, padded, cut
+ * into CONTINUATION, with frames in between that mean nothing. And what became of them: answers out of bytes.
+ */
+
+import type { Random } from '../../../src/base/ports/random.ts'
+import { Flag, FrameType, frame, PREFACE, settingsFrame } from '../../../src/rpc/h2/frames.ts'
+
+export interface Conversation {
+  readonly frames: readonly Buffer[]
+  /** What each stream sends. */
+  readonly bodies: ReadonlyMap<number, Buffer>
+}
+
+const BODY_MAX = 3_000
+
+export function conversation(random: Random, streams: number): Conversation {
+  const bodies = new Map<number, Buffer>()
+  const open: Buffer[][] = []
+  const frames: Buffer[] = [PREFACE, settingsFrame([])]
+  for (let i = 0; i < streams; i++) {
+    const id = 2 * i + 1
+    const body = Buffer.alloc(random.below(BODY_MAX), 97 + random.below(26))
+    bodies.set(id, body)
+    // Streams begin in the order of their numbers; a block is one piece of the conversation.
+    frames.push(...someOf(open, random), Buffer.concat(headers(id, random)), ...noise(id, random))
+    open.push(data(id, body, random))
+  }
+  while (open.some((rest) => rest.length > 0)) frames.push(...someOf(open, random))
+  return { frames, bodies }
+}
+
+/** The next frame of some streams. */
+function someOf(open: readonly Buffer[][], random: Random): Buffer[] {
+  return open.flatMap((rest) => (random.below(3) === 0 ? rest.splice(0, 1) : []))
+}
+
+function headers(id: number, random: Random): Buffer[] {
+  const block = Buffer.concat([
+    Buffer.from([0x83, 0x86, 0x04, 5]),
+    Buffer.from('/echo'),
+    Buffer.from([0x01, 4]),
+    Buffer.from('test'),
+    ...Array.from({ length: random.below(6) }, () => literal(random)),
+  ])
+  const cuts = [0, ...(random.below(2) === 0 ? [1 + random.below(block.length)] : []), block.length]
+  return cuts.slice(1).map((end, i) => {
+    const part = block.subarray(cuts[i], end)
+    const last = i === cuts.length - 2 ? Flag.endHeaders : 0
+    if (i > 0) return frame(FrameType.continuation, last, id, part)
+    return random.below(3) === 0
+      ? padded(FrameType.headers, last, id, part, random)
+      : frame(FrameType.headers, last, id, part)
+  })
+}
+
+/** With an entry in the table, without, or never to have one. */
+function literal(random: Random): Buffer {
+  const first = [0x40, 0x00, 0x10][random.below(3)] as number
+  const text = (most: number): Buffer => {
+    const length = 1 + random.below(most)
+    return Buffer.concat([Buffer.from([length]), Buffer.alloc(length, 97 + random.below(26))])
+  }
+  return Buffer.concat([Buffer.from([first]), text(8), text(100)])
+}
+
+function data(id: number, body: Buffer, random: Random): Buffer[] {
+  const frames: Buffer[] = []
+  for (let at = 0; at < body.length; ) {
+    const part = body.subarray(at, at + 1 + random.below(1_000))
+    at += part.length
+    frames.push(
+      random.below(3) === 0
+        ? padded(FrameType.data, 0, id, part, random)
+        : frame(FrameType.data, 0, id, part),
+    )
+  }
+  return [...frames, frame(FrameType.data, Flag.endStream, id, Buffer.alloc(0))]
+}
+
+function padded(type: number, flags: number, id: number, part: Buffer, random: Random): Buffer {
+  const padding = random.below(200)
+  const payload = Buffer.concat([Buffer.from([padding]), part, Buffer.alloc(padding)])
+  return frame(type, flags | Flag.padded, id, payload)
+}
+
+function noise(id: number, random: Random): Buffer[] {
+  const all = [
+    frame(FrameType.priority, 0, id, Buffer.alloc(5)),
+    frame(0x2a, 0xff, id, Buffer.from('unknown')),
+    frame(FrameType.window, 0, 0, Buffer.from([0, 0, 1, 0])),
+    settingsFrame([[0x77, 1]]),
+  ]
+  return random.below(4) === 0 ? [all[random.below(all.length)] as Buffer] : []
+}
+
+/** The whole bodies of what a server has answered so far, by stream. */
+export function answersIn(bytes: Buffer): Map<number, Buffer> {
+  const open = new Map<number, Buffer[]>()
+  const whole = new Map<number, Buffer>()
+  for (let at = 0; at + 9 <= bytes.length; ) {
+    const end = at + 9 + bytes.readUIntBE(at, 3)
+    if (end > bytes.length) break
+    const [type, flags, id] = [bytes[at + 3], bytes[at + 4] as number, bytes.readUInt32BE(at + 5)]
+    const parts = open.get(id) ?? []
+    open.set(id, parts)
+    if (type === FrameType.data) parts.push(bytes.subarray(at + 9, end))
+    const ends = type === FrameType.data || type === FrameType.headers
+    if (ends && (flags & Flag.endStream) !== 0) whole.set(id, Buffer.concat(parts))
+    at = end
+  }
+  return whole
+}

@@ -1,0 +1,128 @@
+/** What the log says of slow calls and the meter of namespaces: names and numbers, never keys or values. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ETCD_LIMITS } from '../../src/api/limits.ts'
+import { MeterBook } from '../../src/base/meter-book.ts'
+import { type Log, SILENT } from '../../src/base/ports/log.ts'
+import type { EndedCall } from '../../src/rpc/grpc/call-context.ts'
+import type { Method } from '../../src/rpc/grpc/service.ts'
+import { SlowLog } from '../../src/rpc/grpc/slow-log.ts'
+import { KvDefinition } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
+import { openFlareDoorWith } from '../support/flare-door.ts'
+import { GrpcCaller } from '../support/grpc-caller.ts'
+import { KV as ETCD_KV, kv as etcdKv, putOf, rangeOf } from '../support/kv-requests.ts'
+import { runDoor } from '../support/running-door.ts'
+import { key } from '../support/scripted-regions.ts'
+
+const KV = KvDefinition
+/** Everything takes longer. */
+const EVERYTHING = { ...ETCD_LIMITS, slowMs: 1e-6 }
+
+class Lines {
+  readonly lines: Record<string, unknown>[] = []
+  readonly log: Log = {
+    ...SILENT,
+    warn: (fields, sentence) => this.lines.push({ ...fields, sentence }),
+  }
+}
+
+const ended = (tookMs: number): EndedCall => ({
+  method: { service: 'flaredb.v1.Kv', name: 'Get' } as Method,
+  code: 0,
+  tookMs,
+  story: undefined,
+})
+
+test('what takes as long as the threshold is logged, and nothing with a threshold of 0', () => {
+  const { lines, log } = new Lines()
+  const slow = new SlowLog(log, 500)
+  slow.ended(ended(499.9), 0)
+  slow.ended(ended(500), 0)
+  new SlowLog(log, 0).ended(ended(1e9), 0)
+  assert.deepEqual(lines, [
+    { call: 'flaredb.v1.Kv/Get', ms: 500, code: 0, unlogged: undefined, sentence: 'a slow call' },
+  ])
+})
+
+test('ten lines a second; the next one says how many were left out', () => {
+  const { lines, log } = new Lines()
+  const slow = new SlowLog(log, 500)
+  for (let i = 0; i < 25; i++) slow.ended(ended(600), 1000 + i)
+  assert.equal(lines.length, 10)
+  slow.ended(ended(600), 2000)
+  slow.ended(ended(600), 2001)
+  assert.deepEqual(
+    lines.slice(10).map(({ unlogged }) => unlogged),
+    [15, undefined],
+  )
+})
+
+test('a slow call of FlareDB names namespace, regions and pauses, and no key; requests are counted by namespace', async () => {
+  const { lines, log } = new Lines()
+  const meter = new MeterBook()
+  const door = await openFlareDoorWith({ log, meter, limits: EVERYTHING }, 'm')
+  const caller = new GrpcCaller(door.endpoint)
+  try {
+    let refusals = 3
+    door.cluster.intercept = ({ kind }) =>
+      kind === 'region' && refusals-- > 0 ? { reason: 'busy', retryMs: 40 } : undefined
+    const put = { namespace: '', key: key('a-key'), value: key('a-value'), ttlMs: 0n }
+    await caller.call(KV.fullName, KV.methods.put, { ...put, session: undefined })
+    const keys = [key('a-key'), key('z-key')]
+    await caller.call(KV.fullName, KV.methods.get, { namespace: '', keys, at: 0n })
+    const nowhere = { namespace: 'nowhere', keys, at: 0n }
+    await caller.failure(caller.call(KV.fullName, KV.methods.get, nowhere))
+    const [first, second, third] = lines
+    const { ms, ...told } = first ?? {}
+    assert.equal(typeof ms, 'number')
+    assert.deepEqual(told, {
+      call: 'flaredb.v1.Kv/Put',
+      code: 0,
+      namespace: 'default',
+      regions: [1],
+      asked: 4,
+      pauses: 3,
+      pausedMs: 120,
+      unlogged: undefined,
+      sentence: 'a slow call',
+    })
+    assert.deepEqual(second?.regions, [1, 2])
+    assert.deepEqual([third?.namespace, third?.code], [undefined, 5])
+    assert.doesNotMatch(JSON.stringify(lines), /a-key|a-value|z-key/)
+    const counted = meter.read().counters.filter(([name]) => /requests_total/.test(name))
+    assert.deepEqual(counted, [
+      ['plasma_flare_requests_total{namespace="default",method="Put",outcome="ok"}', 1],
+      ['plasma_flare_requests_total{namespace="default",method="Get",outcome="ok"}', 1],
+    ])
+  } finally {
+    caller.close()
+    await door.close()
+  }
+})
+
+test('slow calls of etcd clients are logged the same way, and all are timed by method', async () => {
+  const { lines, log } = new Lines()
+  const meter = new MeterBook()
+  const door = await runDoor({ log, meter, limits: EVERYTHING })
+  const caller = new GrpcCaller(door.endpoint)
+  try {
+    await caller.call(ETCD_KV, etcdKv.put, putOf('a-key', 'a-value'))
+    await caller.call(ETCD_KV, etcdKv.range, rangeOf('a-key'))
+    assert.deepEqual(
+      lines.map(({ call }) => call),
+      ['etcdserverpb.KV/Put', 'etcdserverpb.KV/Range'],
+    )
+    assert.doesNotMatch(JSON.stringify(lines), /a-key|a-value/)
+    const times = meter.read().histograms.filter(([name]) => /^grpc_server_handling/.test(name))
+    const labels = (method: string) =>
+      `grpc_service="etcdserverpb.KV",grpc_method="${method}",grpc_type="unary"`
+    assert.deepEqual(
+      times.map(([name, { counts }]) => [name, counts.reduce((sum, count) => sum + count)]),
+      ['Put', 'Range'].map((method) => [`grpc_server_handling_seconds{${labels(method)}}`, 1]),
+    )
+  } finally {
+    caller.close()
+    await door.close()
+  }
+})
