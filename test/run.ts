@@ -13,7 +13,7 @@ import { run } from 'node:test'
 import type { TestEvent } from 'node:test/reporters'
 import { parseArgs } from 'node:util'
 import { buildProgram } from '../build.ts'
-import { runChecks } from './house/check.ts'
+import { runChecks } from './architecture/check.ts'
 import { BUILT, DEFAULT_SHARDS, DEFAULT_SHARDS_MARKER } from './support/program.ts'
 
 interface Stage {
@@ -82,7 +82,7 @@ const total = { passed: 0, failed: 0, skipped: 0 }
 const failures: string[] = []
 
 if (words.length === 0 ? !flags.full : words.includes('check')) runCheckStage()
-const allFiles = globSync('test/**/*.test.ts', { cwd: ROOT, exclude: ['test/house/**'] }).sort()
+const allFiles = globSync('test/**/*.test.ts', { cwd: ROOT }).sort()
 for (const stage of Object.values<Stage>(STAGES)) {
   const files = allFiles.filter((file) => stageOf(file) === stage && isSelected(file, stage))
   if (files.length === 0) continue

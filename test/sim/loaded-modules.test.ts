@@ -8,7 +8,9 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { promisify } from 'node:util'
-import { ROOT, readSources, type SourceFile } from '../house/tree.ts'
+import { build } from 'esbuild'
+
+const ROOT = join(import.meta.dirname, '../..')
 
 /** Of these, everything but what stands in brackets. */
 const SHARED = ['src/core', 'src/actors', 'src/wire', 'src/storage', 'src/runtime']
@@ -45,23 +47,25 @@ async function loadedBySimulator(): Promise<Set<string>> {
   )
 }
 
-function loadedByNode(): Set<string> {
-  const byPath = new Map<string, SourceFile>(readSources(['src']).map((file) => [file.path, file]))
-  const loaded = new Set<string>()
-  const visit = (path: string): void => {
-    if (loaded.has(path)) return
-    loaded.add(path)
-    for (const found of byPath.get(path)?.imports ?? []) {
-      if (found.local && !found.typeOnly) visit(found.target)
-    }
-  }
-  for (const entry of NODE_ENTRIES) visit(entry)
-  return loaded
+/** The source files that a node's entry points import at run time, directly or not. */
+async function loadedByNode(): Promise<string[]> {
+  const { metafile } = await build({
+    absWorkingDir: ROOT,
+    entryPoints: NODE_ENTRIES,
+    bundle: true,
+    packages: 'external',
+    platform: 'node',
+    format: 'esm',
+    outdir: 'dist',
+    write: false,
+    metafile: true,
+  })
+  return Object.keys(metafile.inputs)
 }
 
 it('loads every shared file that a node loads', async () => {
   const simulator = await loadedBySimulator()
-  const shared = [...loadedByNode()].filter(
+  const shared = (await loadedByNode()).filter(
     (path) =>
       SHARED.some((folder) => path.startsWith(`${folder}/`)) &&
       !REPLACED.some((folder) => path.startsWith(folder)),

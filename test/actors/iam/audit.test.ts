@@ -18,7 +18,7 @@ import {
 } from '../../../src/actors/iam/rows.ts'
 import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
 import { nodeName } from '../../../src/base/ids.ts'
-import { signerOf } from '../../../src/base/signatures.ts'
+import { signerOf } from '../../../src/base/crypto.ts'
 import type { RequestOp } from '../../../src/core/chainfire/kv/types.ts'
 import type { Checkpoint } from '../../../src/core/iam/audit/checkpoint.ts'
 import { ANY_RECORD, type AuditFilter } from '../../../src/core/iam/audit/filter.ts'

@@ -24,10 +24,10 @@ import { nodeName } from '../../../src/base/ids.ts'
 import { SILENT } from '../../../src/base/ports/log.ts'
 import { serve } from '../../../src/rpc/http/page.ts'
 import { Listener } from '../../../src/rpc/listener.ts'
-import { ROOT } from '../../house/tree.ts'
 import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
 import { letTimePass } from '../../support/passing-time.ts'
 
+const ROOT = join(import.meta.dirname, '../../..')
 const FILES = join(ROOT, 'src/api/admin/dashboard')
 
 describe('dashboard files', () => {

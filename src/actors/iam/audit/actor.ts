@@ -4,7 +4,7 @@
  * chain in the system group, which this actor countersigns.
  */
 
-import { signerOf } from '../../../base/signatures.ts'
+import { signerOf } from '../../../base/crypto.ts'
 import { type AuditRecord, PLAIN_RECORD } from '../../../core/iam/audit/record.ts'
 import {
   type Actor,

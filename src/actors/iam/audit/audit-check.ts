@@ -5,8 +5,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { equalBytes } from '../../../base/bytes.ts'
-import { sha256 } from '../../../base/crypto.ts'
-import { isSigned } from '../../../base/signatures.ts'
+import { sha256, isSigned } from '../../../base/crypto.ts'
 import { beginningOf, type Head } from '../../../core/iam/audit/chain.ts'
 import {
   type Checkpoint,

@@ -4,8 +4,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { sha256 } from '../../../base/crypto.ts'
-import { isSigned } from '../../../base/signatures.ts'
+import { sha256, isSigned } from '../../../base/crypto.ts'
 import { holdsSignature } from '../../../core/iam/audit/checkpoint.ts'
 import {
   type ChainVerdict,

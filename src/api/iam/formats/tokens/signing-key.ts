@@ -3,7 +3,7 @@
 import { type CryptoKey, calculateJwkThumbprint, importJWK, type JWK } from 'jose'
 import type { Bytes } from '../../../../base/bytes.ts'
 import type { RandomBytes } from '../../../../base/ports/random.ts'
-import { signerOf } from '../../../../base/signatures.ts'
+import { signerOf } from '../../../../base/crypto.ts'
 import { ALGORITHM } from './access-token.ts'
 import type { SigningKey, VerifyingKey } from './jwt.ts'
 import { keyFor, seal, unseal } from './root-key.ts'

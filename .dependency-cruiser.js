@@ -1,0 +1,171 @@
+/**
+ * Import rules, checked by `npm run check`. Type-only imports count like any other.
+ * A path below names a file or a directory with everything in it; `*` matches within one segment.
+ */
+
+const SERVICES = ['chainfire', 'flaredb', 'iam']
+
+/** The parts of an actor that request handlers may use: its messages, and the formats within them. */
+const PROTOCOLS = [
+  'src/actors/**/protocol.ts',
+  'src/actors/**/schemas.ts',
+  'src/actors/chainfire/command.ts',
+  'src/actors/chainfire/system',
+  'src/actors/iam/rows.ts',
+]
+/** Conversions between protobuf messages and core types, shared by servers and clients. */
+const API_FORMATS = 'src/api/*/formats'
+const RUNTIME_API = 'src/runtime/index.ts'
+const GENERATED = 'src/rpc/proto'
+
+/** What each directory may import, besides itself. The most specific entry applies. */
+const LAYERS = {
+  'src/base': [],
+  'src/core': ['src/base'],
+  'src/storage': ['src/base', 'src/core/raft'],
+  'src/net': ['src/base', 'src/core/membership'],
+  'src/runtime': ['src/base', 'src/storage', 'src/net'],
+  'src/actors': ['src/base', 'src/core', 'src/storage', RUNTIME_API],
+  'src/rpc': ['src/base'],
+  'src/api': ['src/base', 'src/core', 'src/rpc', RUNTIME_API, ...PROTOCOLS],
+  'src/client': ['src/base', 'src/core/flaredb', 'src/core/iam', 'src/rpc', API_FORMATS],
+  'src/node/config': ['src/base', 'src/core/iam'],
+  'src/node': [
+    'src/base',
+    'src/core',
+    'src/storage',
+    'src/net',
+    'src/runtime',
+    'src/actors',
+    'src/rpc',
+    'src/api',
+  ],
+  'src/cli': ['src/base', 'src/core/iam', 'src/client', 'src/node', 'sim/main.ts', 'bench/main.ts'],
+  sim: [
+    'src/base',
+    'src/core',
+    'src/storage',
+    'src/net',
+    'src/runtime',
+    'src/actors',
+    'src/rpc',
+    'src/api',
+    'src/node/config',
+  ],
+  'bench/iam': ['bench', 'src/base', 'src/core/iam', 'src/client', 'src/node/config'],
+  'bench/bare': ['bench', 'src/base', 'src/net', 'src/runtime', 'src/node/config'],
+  bench: ['src/base', 'src/client', 'src/node/config', GENERATED],
+}
+
+/** Shared code inside layers that also contain services. It may not import any of them. */
+const SERVICE_INDEPENDENT = ['src/core/raft', 'src/actors/raft-host']
+
+/** Implementations that use real disks, sockets or threads, and who may choose them. */
+const ADAPTERS = {
+  'src/storage/level': ['src/node'],
+  'src/net/swarm': ['src/node', 'bench/bare'],
+  'src/runtime/threads': ['src/node', 'bench/bare'],
+}
+
+/** Where each package may be imported. Replacing a package then changes only these directories. */
+const PACKAGES = {
+  'ipaddr.js': ['src/base'],
+  'classic-level': ['src/storage/level'],
+  '@node-rs/crc32': ['src/storage'],
+  hyperdht: ['src/net/swarm'],
+  hyperswarm: ['src/net/swarm'],
+  msgpackr: ['src/base/msgpack.ts'],
+  piscina: ['src/runtime/threads'],
+  '@bufbuild/protobuf': ['src/rpc'],
+  jose: ['src/api/iam'],
+  'prom-client': ['src/api/admin'],
+  '@grpc/grpc-js': ['src/client'],
+  pino: ['src/node'],
+  yaml: ['src/node/config'],
+  zod: ['src/node/config'],
+  asn1js: ['src/cli'],
+  'cli-table3': ['src/cli'],
+  commander: ['src/cli'],
+  'csv-parse': ['src/cli'],
+  'log-update': ['src/cli'],
+  'openid-client': ['src/cli'],
+  picocolors: ['src/cli'],
+  pkijs: ['src/cli'],
+  '@cedar-policy/cedar-wasm': ['bench/iam'],
+  casbin: ['bench/iam'],
+}
+/** Measures packages on their own, so it may import any of them. */
+const BASELINE_BENCHMARKS = 'bench/bare'
+
+/** Code that also runs in the simulator and must not use Node's built-in modules. */
+const WITHOUT_NODE = ['src/base', 'src/core', 'src/actors']
+
+/** Hashes and signatures are deterministic, so they may use `node:crypto`. */
+const CRYPTO = 'src/base/crypto.ts'
+
+/** These use Plasma as its users do: through the client libraries and the command line. */
+const CLIENT_ONLY = ['test/cli', 'test/cluster', 'test/compat', 'examples', 'apps']
+
+const PRODUCT = ['src', 'sim', 'bench']
+
+/** Converts paths to the regular expression that dependency-cruiser expects. */
+function pattern(paths) {
+  const expand = (token) => ({ '**/': '(?:.*/|)', '*': '[^/]*', '.': '\\.' })[token]
+  return `^(?:${paths.map((path) => path.replace(/\*\*\/|[*.]/g, expand)).join('|')})(?:/|$)`
+}
+
+function select(paths, except = []) {
+  return { path: pattern(paths), ...(except.length > 0 && { pathNot: pattern(except) }) }
+}
+
+const forbid = (name, from, to) => ({ name, severity: 'error', from, to })
+const installed = (name) => `node_modules/${name}`
+const layers = Object.keys(LAYERS)
+
+export default {
+  forbidden: [
+    forbid('no-cycles', { pathNot: pattern([GENERATED]) }, { circular: true }),
+    forbid('unresolvable-import', {}, { couldNotResolve: true }),
+    forbid('directory-missing-from-LAYERS', select(PRODUCT, layers), {}),
+    ...Object.entries(LAYERS).map(([layer, allowed]) => {
+      const nested = layers.filter((other) => other.startsWith(`${layer}/`))
+      return forbid(
+        `layer:${layer}`,
+        select([layer], nested),
+        select([...PRODUCT, 'test', 'examples', 'apps'], [layer, ...allowed]),
+      )
+    }),
+    forbid(
+      'service-independent',
+      select(SERVICE_INDEPENDENT),
+      select(SERVICES.map((service) => `src/*/${service}`)),
+    ),
+    ...Object.entries(ADAPTERS).map(([adapter, users]) =>
+      forbid(`adapter:${adapter}`, select(PRODUCT, [adapter, ...users]), select([adapter])),
+    ),
+    ...Object.entries(PACKAGES).map(([name, owners]) =>
+      forbid(
+        `package:${name}`,
+        select(PRODUCT, [...owners, BASELINE_BENCHMARKS]),
+        select([installed(name)]),
+      ),
+    ),
+    forbid(
+      'package-missing-from-PACKAGES',
+      select(PRODUCT),
+      select(['node_modules'], Object.keys(PACKAGES).map(installed)),
+    ),
+    forbid('no-node-modules', select(WITHOUT_NODE, [CRYPTO]), { dependencyTypes: ['core'] }),
+    forbid('client-only', select(CLIENT_ONLY), select(['src'], ['src/client'])),
+  ],
+  options: {
+    // dependency-cruiser cannot use TypeScript 7.0 as its parser.
+    parser: 'swc',
+    doNotFollow: { path: 'node_modules' },
+    skipAnalysisNotInRules: true,
+    enhancedResolveOptions: {
+      exportsFields: ['exports'],
+      conditionNames: ['plasma-source', 'node', 'import', 'default'],
+    },
+  },
+}

@@ -1,0 +1,92 @@
+/**
+ * Runs the import and lint rules on a small tree with known violations. A wrong pattern or a missing
+ * parser would otherwise make them pass without checking anything.
+ */
+
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { it, type TestContext } from 'node:test'
+
+const ROOT = join(import.meta.dirname, '../..')
+const CONFIGS = ['.dependency-cruiser.js', 'biome.json', 'test/architecture/determinism.grit']
+
+/** Writes `files` beside the repository's configuration, runs a tool there, and returns its output. */
+function runTool(t: TestContext, files: Record<string, string>, tool: string, ...args: string[]) {
+  const cwd = mkdtempSync(join(tmpdir(), 'plasma-rules-'))
+  t.after(() => rmSync(cwd, { recursive: true }))
+  for (const path of CONFIGS) cpSync(join(ROOT, path), join(cwd, path))
+  for (const [path, text] of Object.entries({ 'package.json': '{"type":"module"}', ...files })) {
+    mkdirSync(dirname(join(cwd, path)), { recursive: true })
+    writeFileSync(join(cwd, path), text)
+  }
+  return spawnSync(join(ROOT, 'node_modules/.bin', tool), args, { cwd, encoding: 'utf8' }).stdout
+}
+
+it('the import rules report each kind of violation and nothing else', (t) => {
+  const files = {
+    'node_modules/pino/index.js': '',
+    'node_modules/left-pad/index.js': '',
+    'src/storage/level/store.ts': '',
+    'src/actors/iam/protocol.ts': '',
+    'src/actors/iam/actor.ts': '',
+    'src/api/iam/allowed.ts': "import '../../actors/iam/protocol.ts'",
+    'src/node/allowed.ts': "import 'pino'\nimport '../storage/level/store.ts'",
+    'src/api/iam/types.ts': "import type { A } from '../../actors/iam/actor.ts'",
+    'src/net/re-export.ts': "export { a } from '../actors/iam/protocol.ts'",
+    'src/actors/adapter.ts': "import '../storage/level/store.ts'",
+    'src/actors/raft-host/service.ts': "import '../iam/protocol.ts'",
+    'src/core/lazy.ts': "await import('pino')",
+    'src/core/unlisted.ts': "import 'left-pad'",
+    'src/core/builtin.ts': "import 'node:fs'",
+    'src/base/a.ts': "import type { B } from './b.ts'",
+    'src/base/b.ts': "import type { A } from './a.ts'",
+    'src/other/a.ts': "import 'node:fs'",
+    'test/cluster/internal.ts': "import '../../src/actors/iam/actor.ts'",
+  }
+  const output = runTool(t, files, 'depcruise', '--output-type', 'json', 'src', 'test')
+  const violations: { from: string; rule: { name: string } }[] =
+    JSON.parse(output).summary.violations
+  assert.deepEqual(violations.map(({ from, rule }) => `${from} ${rule.name}`).sort(), [
+    'src/actors/adapter.ts adapter:src/storage/level',
+    'src/actors/raft-host/service.ts service-independent',
+    'src/api/iam/types.ts layer:src/api',
+    'src/base/a.ts no-cycles',
+    'src/core/builtin.ts no-node-modules',
+    'src/core/lazy.ts package:pino',
+    'src/core/unlisted.ts package-missing-from-PACKAGES',
+    'src/net/re-export.ts layer:src/net',
+    'src/other/a.ts directory-missing-from-LAYERS',
+    'test/cluster/internal.ts client-only',
+  ])
+})
+
+it('the lint rules reject nondeterminism in core and actors, and long files', (t) => {
+  const rejected = {
+    'src/actors/now.ts': 'export const a = Date.now()',
+    'src/actors/date.ts': 'export const a = new Date()',
+    'src/actors/performance.ts': 'export const a = performance.now()',
+    'src/actors/timer.ts': 'setTimeout(() => 1, 1)',
+    'src/core/random.ts': 'export const a = Math.random()',
+    'src/core/await.ts': 'export const a = await Promise.resolve()',
+    'src/core/for-await.ts': 'for await (const a of []) String(a)',
+    'src/core/process.ts': 'export const a = process.pid',
+    'src/base/long.ts': 'String(1)\n'.repeat(801),
+  }
+  const accepted = {
+    'src/core/accepted.ts': '// Date.now()\nexport const a = [new Date(0), Math.max(1, 2)]',
+    'src/api/accepted.ts': 'export const a = await Promise.resolve([Date.now(), new Date()])',
+  }
+  const output = runTool(
+    t,
+    { ...rejected, ...accepted },
+    'biome',
+    'lint',
+    '--reporter=github',
+    'src',
+  )
+  const reported = new Set(output.match(/(?<=^::error .*file=.*)src\/[^,]+(?=,line=)/gm))
+  assert.deepEqual([...reported].sort(), Object.keys(rejected).sort())
+})
