@@ -58,7 +58,7 @@ ${certificates === undefined ? '' : `tls: { cert: ${certificates.cert}, key: ${c
       return startProcess(process.execPath, args, /"msg":"ready"/)
     }),
   )
-  return contender('plasma', { directory, names, children, ports: clientPorts, certificates })
+  return benchCluster('plasma', { directory, names, children, ports: clientPorts, certificates })
 }
 
 export async function startEtcd(secure = false): Promise<BenchCluster> {
@@ -91,7 +91,7 @@ export async function startEtcd(secure = false): Promise<BenchCluster> {
       return startProcess('etcd', args, /ready to serve client requests/)
     }),
   )
-  return contender('etcd', { directory, names, children, ports: clientPorts, certificates })
+  return benchCluster('etcd', { directory, names, children, ports: clientPorts, certificates })
 }
 
 interface Certificates {
@@ -115,7 +115,7 @@ interface Started {
   readonly certificates: Certificates | undefined
 }
 
-function contender(name: string, started: Started): BenchCluster {
+function benchCluster(name: string, started: Started): BenchCluster {
   const { directory, names, children, ports, certificates } = started
   const members = names.map((member, i) => ({
     name: member,

@@ -113,14 +113,11 @@ function bytesIn(directory: string): number {
 }
 
 /** Runs the workload on three nodes with default limits. */
-export async function measureDisk(
-  contender: BenchCluster,
-  mebibytes: number,
-): Promise<CurvePoint[]> {
-  const [leader] = await leaderFirst(contender)
+export async function measureDisk(cluster: BenchCluster, mebibytes: number): Promise<CurvePoint[]> {
+  const [leader] = await leaderFirst(cluster)
   return diskCurve({
     endpoint: leader?.endpoint ?? '',
-    directories: contender.members.map(({ data }) => data),
+    directories: cluster.members.map(({ data }) => data),
     totalBytes: mebibytes * 2 ** 20,
     samples: 20,
     keys: 1000,

@@ -24,14 +24,14 @@ const CONCURRENCY = 100
 
 /** Spreads a fixed number of puts, at fixed concurrency, over `groups` groups. */
 export async function measureGroups(groups: number): Promise<GroupsRow> {
-  const contender = await startPlasma(['debug.faults=true', `debug.groups=${groups - 1}`])
+  const cluster = await startPlasma(['debug.faults=true', `debug.groups=${groups - 1}`])
   try {
-    const [leader] = (await leaderFirst(contender)) as [Member]
+    const [leader] = (await leaderFirst(cluster)) as [Member]
     // Warm up, and wait for every group to have a leader.
     await putIntoAll(leader, groups, 10 * groups)
     let failed = 0
     let seconds = 0
-    const pids = contender.members.map(({ pid }) => pid)
+    const pids = cluster.members.map(({ pid }) => pid)
     const calls = await countSyncs(pids, async () => {
       const started = performance.now()
       failed = await putIntoAll(leader, groups, PUTS)
@@ -40,7 +40,7 @@ export async function measureGroups(groups: number): Promise<GroupsRow> {
     const syncsPer1000 = calls === undefined ? undefined : (calls * 1000) / PUTS
     return { groups, perSecond: (PUTS - failed) / seconds, syncsPer1000, failed }
   } finally {
-    await contender.stop()
+    await cluster.stop()
   }
 }
 

@@ -32,12 +32,12 @@ const IDLE_MS = 30_000
 const SAMPLED_WRITES = 100
 
 export async function measureIdleRegions(regions: number): Promise<IdleRegions> {
-  const contender = await startPlasma()
-  const flare = connect({ endpoints: contender.members.map(({ endpoint }) => endpoint) })
+  const cluster = await startPlasma()
+  const flare = connect({ endpoints: cluster.members.map(({ endpoint }) => endpoint) })
   try {
     await split(flare, regions)
     await sleep(SETTLE_MS)
-    const pids = contender.members.map(({ pid }) => pid)
+    const pids = cluster.members.map(({ pid }) => pid)
     const before = pids.map(cpuSeconds)
     await sleep(IDLE_MS)
     const spent = pids.map((pid, i) => cpuSeconds(pid) - (before[i] as number))
@@ -49,7 +49,7 @@ export async function measureIdleRegions(regions: number): Promise<IdleRegions> 
     }
   } finally {
     flare.close()
-    await contender.stop()
+    await cluster.stop()
   }
 }
 

@@ -179,13 +179,13 @@ async function benchRegions(flags: Flags): Promise<number> {
 }
 
 async function benchDisk(flags: Flags): Promise<number> {
-  const contender = await startPlasma()
+  const cluster = await startPlasma()
   try {
-    const points = await measureDisk(contender, Number(flags.mib ?? 200))
+    const points = await measureDisk(cluster, Number(flags.mib ?? 200))
     print(points, renderDisk(points))
     return 0
   } finally {
-    await contender.stop()
+    await cluster.stop()
   }
 }
 

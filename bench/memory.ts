@@ -28,7 +28,7 @@ export async function measureMemory(
   minutes: number,
   onPoint: (point: MemoryPoint) => void,
 ): Promise<MemoryPoint[]> {
-  const contender = await startPlasma([KEPT])
+  const cluster = await startPlasma([KEPT])
   const load = new LoadProcess()
   const streaming = new StreamingLoad()
   const startMs = performance.now()
@@ -38,14 +38,14 @@ export async function measureMemory(
   let broken = 0
   try {
     while (minutesNow() < minutes) {
-      await round(contender, load, streaming, points.length).then(
+      await round(cluster, load, streaming, points.length).then(
         (done) => {
           operations += done
         },
         () => broken++,
       )
       if (minutesNow() < (minutes * points.length) / SAMPLES) continue
-      const bytes = contender.members.map(({ pid }) => memoryOf(pid).now)
+      const bytes = cluster.members.map(({ pid }) => memoryOf(pid).now)
       const point = { minutes: minutesNow(), operations, bytes, broken }
       points.push(point)
       onPoint(point)
@@ -54,19 +54,19 @@ export async function measureMemory(
   } finally {
     load.end()
     streaming.end()
-    await contender.stop()
+    await cluster.stop()
   }
 }
 
 /** Runs each workload once and returns the number of operations. */
 async function round(
-  contender: BenchCluster,
+  cluster: BenchCluster,
   load: LoadProcess,
   streaming: StreamingLoad,
   tag: number,
 ): Promise<number> {
-  const [{ endpoint }] = (await leaderFirst(contender)) as [Member]
-  const endpoints = contender.members.map((member) => member.endpoint)
+  const [{ endpoint }] = (await leaderFirst(cluster)) as [Member]
+  const endpoints = cluster.members.map((member) => member.endpoint)
   const connectionSpec = { endpoint, connections: 10, streams: 10 }
   await load.run({
     endpoints,

@@ -53,14 +53,14 @@ async function rowsOf(
   shards: number,
   plans: readonly RowPlan[],
 ): Promise<ThreadsRow[]> {
-  const contender = await startPlasma([`shards=${shards}`])
+  const cluster = await startPlasma([`shards=${shards}`])
   const loads = new Loads()
   try {
-    for (const { pid } of contender.members) {
+    for (const { pid } of cluster.members) {
       await runFile('taskset', ['-a', '-c', '-p', `0-${cores - 1}`, String(pid)])
     }
-    const [target] = (await leaderFirst(contender)) as [Member]
-    const place = { contender, part: 'leader', target, loads } as const
+    const [target] = (await leaderFirst(cluster)) as [Member]
+    const place = { cluster, part: 'leader', target, loads } as const
     for (const plan of warmUpOf('leader')) await measureRow(place, plan)
     const rows: ThreadsRow[] = []
     for (const plan of plans) {
@@ -72,7 +72,7 @@ async function rowsOf(
     return rows
   } finally {
     loads.end()
-    await contender.stop()
+    await cluster.stop()
   }
 }
 

@@ -35,7 +35,7 @@ export interface Row {
 }
 
 export interface Target {
-  readonly contender: BenchCluster
+  readonly cluster: BenchCluster
   readonly part: Part
   readonly target: Member
   readonly loads: Loads
@@ -59,15 +59,15 @@ interface StoreState {
 }
 
 export async function measureRow(context: Target, plan: RowPlan): Promise<Row> {
-  const { contender, part, target } = context
-  const cpu = (): number => contender.members.reduce((sum, { pid }) => sum + cpuSeconds(pid), 0)
+  const { cluster, part, target } = context
+  const cpu = (): number => cluster.members.reduce((sum, { pid }) => sum + cpuSeconds(pid), 0)
   const before = await readState(target)
   const cpuBefore = cpu()
   const outcome = await drive(context, plan)
   const spent = cpu() - cpuBefore
   const { perSecond, meanMs, p99Ms, seconds } = outcome
   return {
-    who: contender.name,
+    who: cluster.name,
     part,
     name: plan.name,
     perSecond,

@@ -40,18 +40,18 @@ export async function measureChainfire(options: ChainfireOptions): Promise<Measu
     for (const secure of [false, true]) {
       const selected = parts.filter((part) => (part === 'tls') === secure)
       if (selected.length === 0) continue
-      const contenders: BenchCluster[] = []
+      const clusters: BenchCluster[] = []
       try {
-        if (vsEtcd) contenders.push(await startEtcd(secure))
-        contenders.push(await startPlasma(sets, secure))
-        const runner = new Runner(contenders, loads, options)
+        if (vsEtcd) clusters.push(await startEtcd(secure))
+        clusters.push(await startPlasma(sets, secure))
+        const runner = new Runner(clusters, loads, options)
         for (const rows of rounds) {
           for (const part of selected) rows.push(...(await runner.run(part)))
           runner.swapOrder()
         }
         if (selected.includes('leader')) Object.assign(syncs, await runner.syncs())
       } finally {
-        for (const contender of contenders) await contender.stop()
+        for (const cluster of clusters) await cluster.stop()
       }
     }
   } finally {
@@ -62,20 +62,20 @@ export async function measureChainfire(options: ChainfireOptions): Promise<Measu
 
 /** Runs workloads on the clusters, warming up each node once. */
 class Runner {
-  #contenders: readonly BenchCluster[]
+  #clusters: readonly BenchCluster[]
   readonly #loads: Loads
   readonly #options: ChainfireOptions
   readonly #warm = new Set<string>()
 
-  constructor(contenders: readonly BenchCluster[], loads: Loads, options: ChainfireOptions) {
-    this.#contenders = contenders
+  constructor(clusters: readonly BenchCluster[], loads: Loads, options: ChainfireOptions) {
+    this.#clusters = clusters
     this.#loads = loads
     this.#options = options
   }
 
   async run(part: Part): Promise<Row[]> {
     const rows: Row[] = []
-    const targets = await Promise.all(this.#contenders.map((each) => this.#targetOf(each, part)))
+    const targets = await Promise.all(this.#clusters.map((each) => this.#targetOf(each, part)))
     for (const target of targets) await this.#warmUp(target)
     for (const plan of plansOf(part, this.#options.scale)) {
       for (const target of targets) {
@@ -90,25 +90,25 @@ class Runner {
 
   /** Reverses the order in which the clusters are measured. */
   swapOrder(): void {
-    this.#contenders = this.#contenders.toReversed()
+    this.#clusters = this.#clusters.toReversed()
   }
 
   async syncs(): Promise<Record<string, number>> {
     const counts: Record<string, number> = {}
     const busiest = plansOf('leader', 1).find(({ name }) => name === 'put 100×10') as RowPlan
-    for (const contender of this.#contenders) {
-      const target = await this.#targetOf(contender, 'leader')
+    for (const cluster of this.#clusters) {
+      const target = await this.#targetOf(cluster, 'leader')
       const calls = await countSyncs([target.target.pid], async () => {
         await measureRow(target, { ...busiest, requests: SYNCED_PUTS })
       })
-      if (calls !== undefined) counts[contender.name] = calls
+      if (calls !== undefined) counts[cluster.name] = calls
     }
     return counts
   }
 
-  async #targetOf(contender: BenchCluster, part: Part): Promise<Target> {
-    const target = (await leaderFirst(contender))[part === 'follower' ? 1 : 0] as Member
-    return { contender, part, target, loads: this.#loads }
+  async #targetOf(cluster: BenchCluster, part: Part): Promise<Target> {
+    const target = (await leaderFirst(cluster))[part === 'follower' ? 1 : 0] as Member
+    return { cluster, part, target, loads: this.#loads }
   }
 
   async #warmUp(target: Target): Promise<void> {

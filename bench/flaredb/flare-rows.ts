@@ -21,7 +21,7 @@ import {
 const EVENTUAL_REGIONS = 16
 
 export class FlareBench {
-  readonly #contender: BenchCluster
+  readonly #cluster: BenchCluster
   readonly #load: LoadProcess
   readonly #flare: FlareClient
   readonly #scale: number
@@ -29,14 +29,14 @@ export class FlareBench {
   #tag = 0
 
   constructor(
-    contender: BenchCluster,
+    cluster: BenchCluster,
     load: LoadProcess,
     scale: number,
     operations: readonly Operation[],
   ) {
-    this.#contender = contender
+    this.#cluster = cluster
     this.#load = load
-    this.#flare = connect({ endpoints: contender.members.map(({ endpoint }) => endpoint) })
+    this.#flare = connect({ endpoints: cluster.members.map(({ endpoint }) => endpoint) })
     this.#scale = scale
     this.#plans = FLARE_ROWS.filter(({ operation }) => operations.includes(operation))
   }
@@ -71,7 +71,7 @@ export class FlareBench {
   /** Writes the same keys and values to Chainfire, spread over all nodes. */
   async chainfire(): Promise<Row> {
     const plan = scaled(CHAINFIRE_PUT, this.#scale)
-    const shared = { contender: this.#contender, load: this.#load, tag: this.#nextTag() }
+    const shared = { cluster: this.#cluster, load: this.#load, tag: this.#nextTag() }
     return measureRow(await revisionTarget('chainfire', shared, true), plan)
   }
 
@@ -83,7 +83,7 @@ export class FlareBench {
     const plan = scaled(EVENTUAL_PUT, this.#scale)
     const name = `bench-${this.#nextTag()}`
     try {
-      await prepare(this.#flare, this.#contender, name, EVENTUAL_REGIONS, 'eventual')
+      await prepare(this.#flare, this.#cluster, name, EVENTUAL_REGIONS, 'eventual')
     } catch (error) {
       return emptyRow('flaredb', plan, (error as Error).message)
     }
@@ -95,14 +95,14 @@ export class FlareBench {
     const tag = this.#nextTag()
     return {
       who: 'flaredb',
-      contender: this.#contender,
+      cluster: this.#cluster,
       load: this.#load,
       namespace,
       regions: EVENTUAL_REGIONS,
       tag,
       status: true,
       verify: ({ operations, size }) =>
-        verifyConverged(this.#contender, namespace, { tag, accesses: operations * size }),
+        verifyConverged(this.#cluster, namespace, { tag, accesses: operations * size }),
     }
   }
 
@@ -114,12 +114,12 @@ export class FlareBench {
     ) => Promise<void>,
   ): Promise<void> {
     const name = `bench-${this.#nextTag()}`
-    await prepare(this.#flare, this.#contender, name, regions)
+    await prepare(this.#flare, this.#cluster, name, regions)
     let written: Written = { tag: this.#nextTag(), accesses: KEYS }
     const verify = async (): Promise<string> => verifyContents(this.#flare, name, written)
     const target: Target = {
       who: 'flaredb',
-      contender: this.#contender,
+      cluster: this.#cluster,
       load: this.#load,
       namespace: name,
       regions,
@@ -151,10 +151,10 @@ export class FlareBench {
 /** A target that is verified by its revision count: etcd or Chainfire. */
 export async function revisionTarget(
   who: string,
-  shared: Pick<Target, 'contender' | 'load' | 'tag'>,
+  shared: Pick<Target, 'cluster' | 'load' | 'tag'>,
   status: boolean,
 ): Promise<Target> {
-  const [leader] = (await leaderFirst(shared.contender)) as [Member]
+  const [leader] = (await leaderFirst(shared.cluster)) as [Member]
   const before = await readKey(leader, keyAt(0))
   const verify = async ({ operations }: RowPlan): Promise<string> => {
     const last = operations - 1

@@ -31,7 +31,7 @@ export interface Row {
 
 export interface Target {
   readonly who: string
-  readonly contender: BenchCluster
+  readonly cluster: BenchCluster
   readonly load: LoadProcess
   readonly namespace: string
   readonly regions: number
@@ -43,7 +43,7 @@ export interface Target {
 }
 
 export async function measureRow(target: Target, plan: RowPlan): Promise<Row> {
-  const pids = target.contender.members.map(({ pid }) => pid)
+  const pids = target.cluster.members.map(({ pid }) => pid)
   const cpu = (): number => pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0)
   const before = cpu()
   const result = await target.load.run(jobOf(target, plan))
@@ -69,10 +69,10 @@ export async function measureRow(target: Target, plan: RowPlan): Promise<Row> {
 }
 
 const jobOf = (
-  { contender, namespace, tag, status }: Target,
+  { cluster, namespace, tag, status }: Target,
   { kind, size, connections, streams, operations }: RowPlan,
 ): Job => ({
-  endpoints: contender.members.map(({ endpoint }) => endpoint),
+  endpoints: cluster.members.map(({ endpoint }) => endpoint),
   connections,
   streams,
   operations,

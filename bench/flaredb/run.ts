@@ -148,11 +148,11 @@ async function bareRow(scale: number): Promise<Row> {
 }
 
 async function etcdRow(load: LoadProcess, scale: number): Promise<Row> {
-  return withCluster(await startEtcd(), async (contender) => {
+  return withCluster(await startEtcd(), async (cluster) => {
     const plan = scaled(CHAINFIRE_PUT, scale)
-    const warm = await revisionTarget('etcd', { contender, load, tag: 1 }, false)
+    const warm = await revisionTarget('etcd', { cluster, load, tag: 1 }, false)
     await measureRow(warm, scaled(plan, 0.3))
-    return measureRow(await revisionTarget('etcd', { contender, load, tag: 2 }, false), plan)
+    return measureRow(await revisionTarget('etcd', { cluster, load, tag: 2 }, false), plan)
   })
 }
 
@@ -161,8 +161,8 @@ async function plasmaRows(
   { scale, sets, regions, operations }: FlareBenchOptions,
   report: (...rows: readonly Row[]) => void,
 ): Promise<void> {
-  await withCluster(await startPlasma(sets), async (contender) => {
-    const bench = new FlareBench(contender, load, scale, operations)
+  await withCluster(await startPlasma(sets), async (cluster) => {
+    const bench = new FlareBench(cluster, load, scale, operations)
     try {
       await bench.warm()
       for (const count of regions) report(...(await bench.rows(count)))
@@ -174,12 +174,12 @@ async function plasmaRows(
 }
 
 async function withCluster<T>(
-  contender: BenchCluster,
+  cluster: BenchCluster,
   run: (at: BenchCluster) => Promise<T>,
 ): Promise<T> {
   try {
-    return await run(contender)
+    return await run(cluster)
   } finally {
-    await contender.stop()
+    await cluster.stop()
   }
 }

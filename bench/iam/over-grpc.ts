@@ -39,13 +39,13 @@ const PACED_SECONDS = 5
 export const AUDITED_ALLOWS = 100
 
 export async function measureOverGrpc(scale: number): Promise<GrpcRow[]> {
-  const contender = await startPlasma(['access=iam', `audit.allows=${AUDITED_ALLOWS}`])
+  const cluster = await startPlasma(['access=iam', `audit.allows=${AUDITED_ALLOWS}`])
   const load = new LoadProcess()
   const baseline = await startBaselineServer()
   try {
-    const token = await tokenOf(contender)
-    await makeTenants(contender, token)
-    const node = contender.members[0] as Server
+    const token = await tokenOf(cluster)
+    await makeTenants(cluster, token)
+    const node = cluster.members[0] as Server
     const run = (workload: Workload): Promise<GrpcRow> => measure(load, token, workload)
     await run({ name: 'warm', server: node, calls: WARM })
     const single = await run({
@@ -73,7 +73,7 @@ export async function measureOverGrpc(scale: number): Promise<GrpcRow[]> {
   } finally {
     load.end()
     baseline.end()
-    await contender.stop()
+    await cluster.stop()
   }
 }
 
@@ -140,11 +140,11 @@ async function startBaselineServer(): Promise<Server & { end(): void }> {
 }
 
 /** Exchanges the bootstrap credential for an access token, as applications do. */
-async function tokenOf(contender: BenchCluster): Promise<string> {
-  const endpoints = contender.members.map(({ endpoint }) => endpoint)
+async function tokenOf(cluster: BenchCluster): Promise<string> {
+  const endpoints = cluster.members.map(({ endpoint }) => endpoint)
   const client = connect({ endpoints })
   try {
-    const proof = { $case: 'secret', value: await credentialOf(contender) } as const
+    const proof = { $case: 'secret', value: await credentialOf(cluster) } as const
     return (await client.tokens.issue({ proof, scope: '' })).accessToken
   } finally {
     client.close()

@@ -21,7 +21,7 @@ import {
 import { putFrame } from '../frames.ts'
 import { type Content, generateValue } from './contents.ts'
 import { type GrpcResponse, headerBlock } from './http2-client.ts'
-import { decimal, hole, Template } from './template.ts'
+import { decimal, placeholder, Template } from './template.ts'
 
 export const VALUE_BYTES = 256
 
@@ -100,8 +100,8 @@ export function contents({ key, content, valueBytes }: ContentSpec): Load {
 }
 
 const bytes = (text: string): Buffer => Buffer.from(text)
-const holeKey = bytes(`k${hole()}`)
-const holeValue = bytes(valueText(hole(), hole()))
+const keyTemplate = bytes(`k${placeholder()}`)
+const valueTemplate = bytes(valueText(placeholder(), placeholder()))
 const path = (service: string, method: string): Buffer => headerBlock(`/${service}/${method}`)
 const flare = (service: string, method: string): Buffer => path(`flaredb.v1.${service}`, method)
 
@@ -111,8 +111,8 @@ export function makeLoad(spec: LoadSpec): Load {
       return writes(spec, flare('Kv', 'Put'), 1, () =>
         FlarePut.encode({
           namespace: spec.namespace,
-          key: holeKey,
-          value: holeValue,
+          key: keyTemplate,
+          value: valueTemplate,
           ttlMs: 0n,
           session: undefined,
         }).finish(),
@@ -125,8 +125,8 @@ export function makeLoad(spec: LoadSpec): Load {
     case 'etcd-put':
       return writes(spec, path('etcdserverpb.KV', 'Put'), 1, () =>
         PutRequest.encode({
-          key: holeKey,
-          value: holeValue,
+          key: keyTemplate,
+          value: valueTemplate,
           lease: 0n,
           prevKv: false,
           ignoreValue: false,
@@ -165,8 +165,8 @@ function numbersOf({ keys, tag }: LoadSpec, operation: number, size: number): nu
 
 function batchOf({ namespace, size }: LoadSpec): Uint8Array {
   const op = {
-    key: holeKey,
-    action: { $case: 'put', value: holeValue },
+    key: keyTemplate,
+    action: { $case: 'put', value: valueTemplate },
     ttlMs: 0n,
     expectedVersion: undefined,
   } as const
@@ -185,7 +185,11 @@ const BATCH: Pick<Load, 'wantsBody' | 'onResponse'> = {
 }
 
 function rawBatchOf({ namespace, size }: LoadSpec): Uint8Array {
-  const op = { key: holeKey, action: { $case: 'put', value: holeValue }, ttlMs: 0n } as const
+  const op = {
+    key: keyTemplate,
+    action: { $case: 'put', value: valueTemplate },
+    ttlMs: 0n,
+  } as const
   const ops = Array.from({ length: size }, () => op)
   return RawBatchWriteRequest.encode({ namespace, ops, after: 0n }).finish()
 }
@@ -208,9 +212,9 @@ function transactions(spec: LoadSpec): Load {
   const head = flare('Txn', 'Commit')
   const mutation = {
     namespace: spec.namespace,
-    key: holeKey,
+    key: keyTemplate,
     action: 0,
-    value: holeValue,
+    value: valueTemplate,
   } as const
   const mutations = Array.from({ length: spec.size }, () => mutation)
   const template = new Template(CommitRequest.encode({ start: LONGEST, mutations }).finish())
@@ -236,7 +240,9 @@ const LONGEST = 2n ** 63n - 1n
 
 function gets({ namespace, keys }: LoadSpec): Load {
   const head = flare('Kv', 'Get')
-  const template = new Template(GetRequest.encode({ namespace, keys: [holeKey], at: 0n }).finish())
+  const template = new Template(
+    GetRequest.encode({ namespace, keys: [keyTemplate], at: 0n }).finish(),
+  )
   return {
     wantsBody: false,
     begin: (operation) => ({ head, frame: template.fill([keyOf(operation, keys)]) }),
@@ -248,7 +254,7 @@ function gets({ namespace, keys }: LoadSpec): Load {
 /** Scans full pages from pseudo-random start keys. */
 function scans({ namespace, keys, size }: LoadSpec): Load {
   const head = flare('Kv', 'Scan')
-  const request = { namespace, startKey: holeKey, endKey: Buffer.alloc(0), limit: size }
+  const request = { namespace, startKey: keyTemplate, endKey: Buffer.alloc(0), limit: size }
   const rest = { reverse: false, keysOnly: false, at: 0n }
   const template = new Template(ScanRequest.encode({ ...request, ...rest }).finish())
   const starts = keys - size

@@ -4,41 +4,41 @@
  */
 
 export const DIGITS = 8
-const HOLE = '#'.repeat(DIGITS)
+const PLACEHOLDER = '#'.repeat(DIGITS)
 
 /** The placeholder for a number. */
-export const hole = (): string => HOLE
+export const placeholder = (): string => PLACEHOLDER
 
 export class Template {
   readonly #frame: Buffer
   /** Offsets of the placeholders. */
-  readonly #holes: readonly number[]
+  readonly #offsets: readonly number[]
 
   /** `message` is an encoded message that contains placeholders. */
   constructor(message: Uint8Array) {
     this.#frame = Buffer.alloc(5 + message.length)
     this.#frame.writeUInt32BE(message.length, 1)
     this.#frame.set(message, 5)
-    const holes: number[] = []
+    const offsets: number[] = []
     for (
-      let offset = this.#frame.indexOf(HOLE);
+      let offset = this.#frame.indexOf(PLACEHOLDER);
       offset >= 0;
-      offset = this.#frame.indexOf(HOLE, offset + DIGITS)
+      offset = this.#frame.indexOf(PLACEHOLDER, offset + DIGITS)
     ) {
-      holes.push(offset)
+      offsets.push(offset)
     }
-    this.#holes = holes
+    this.#offsets = offsets
   }
 
   /** Returns a new frame with one number in each placeholder. */
   fill(numbers: readonly number[]): Buffer {
-    if (numbers.length !== this.#holes.length) {
-      throw new Error(`got ${numbers.length} numbers for ${this.#holes.length} placeholders`)
+    if (numbers.length !== this.#offsets.length) {
+      throw new Error(`got ${numbers.length} numbers for ${this.#offsets.length} placeholders`)
     }
     const frame = Buffer.allocUnsafeSlow(this.#frame.length)
     frame.set(this.#frame)
     for (let i = 0; i < numbers.length; i++) {
-      putDecimal(frame, this.#holes[i] as number, numbers[i] as number)
+      putDecimal(frame, this.#offsets[i] as number, numbers[i] as number)
     }
     return frame
   }

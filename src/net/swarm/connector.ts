@@ -39,7 +39,7 @@ export interface ConnectorDeps {
   readonly onContact: (contact: Contact) => void
   /** A peer proved the secret but was rejected by `admit`. */
   readonly onNotAdmitted: (publicKey: string) => void
-  readonly onRejected: (refusal: Rejection) => void
+  readonly onRejected: (rejection: Rejection) => void
   /** Fault injection: whether traffic with this peer is blocked. */
   readonly isBlocked: (peer: PeerIdentity) => boolean
 }
@@ -58,35 +58,34 @@ const FAILED: ConnectResult = { outcome: 'failed' }
 const REJECTED: ConnectResult = { outcome: 'rejected' }
 
 export class Connector {
-  readonly #parts: ConnectorDeps
+  readonly #deps: ConnectorDeps
 
   constructor(deps: ConnectorDeps) {
-    this.#parts = deps
+    this.#deps = deps
   }
 
   /** Handles an inbound lane. */
   async accept(lane: Lane, expected: Purpose): Promise<void> {
     const auth = await this.#authenticate(lane, undefined)
     if (!auth.ok) return
-    const { partner } = auth
-    if (partner.purpose !== expected) lane.close('wrong purpose for this endpoint')
-    else if (expected === 'raft') await this.#createSession(lane, partner)
-    else if (expected === 'bulk')
-      await this.#joinSession(lane, partner, partner.introduction.ticket)
+    const { remote } = auth
+    if (remote.purpose !== expected) lane.close('wrong purpose for this endpoint')
+    else if (expected === 'raft') await this.#createSession(lane, remote)
+    else if (expected === 'bulk') await this.#joinSession(lane, remote, remote.introduction.ticket)
     else setTimeout(() => lane.close('rendezvous finished'), HANDSHAKE_TIMEOUT_MS).unref()
   }
 
   /** Handles an outbound raft lane. */
   async connectRaft(lane: Lane): Promise<ConnectResult> {
     const auth = await this.#authenticate(lane, 'raft')
-    if (auth.ok) return this.#createSession(lane, auth.partner)
+    if (auth.ok) return this.#createSession(lane, auth.remote)
     return auth.cause === undefined ? FAILED : REJECTED
   }
 
   /** Handles the outbound bulk lane of a session. */
   async connectBulk(lane: Lane, { ticket }: Session): Promise<void> {
     const auth = await this.#authenticate(lane, 'bulk', ticket)
-    if (auth.ok) await this.#joinSession(lane, auth.partner, ticket)
+    if (auth.ok) await this.#joinSession(lane, auth.remote, ticket)
   }
 
   /** Handles an outbound rendezvous lane, which reports the peer through `onContact`. */
@@ -96,9 +95,9 @@ export class Connector {
   }
 
   async #authenticate(lane: Lane, purpose: Purpose | undefined, ticket = ''): Promise<AuthResult> {
-    const { secrets, versions, introduction: self } = this.#parts.handshake
-    const greeting = this.#parts.greeting()
-    const peers = this.#parts.knownPeers()
+    const { secrets, versions, introduction: self } = this.#deps.handshake
+    const greeting = this.#deps.greeting()
+    const peers = this.#deps.knownPeers()
     const party = { secrets, versions, introduction: { ...self, ticket, greeting, peers } }
     const auth = await authenticate(lane, party, purpose)
     if (!auth.ok) {
@@ -107,7 +106,7 @@ export class Connector {
       if (cause) this.#reportRejection(lane, cause, reason, false)
       return auth
     }
-    const { cluster, publicKey, bootId } = auth.partner.introduction
+    const { cluster, publicKey, bootId } = auth.remote.introduction
     // Comparing keys would also match a copy of this node's data directory.
     if (bootId === self.bootId) {
       lane.close('connected to self')
@@ -116,31 +115,31 @@ export class Connector {
     if (cluster !== self.cluster) {
       const reason = `the peer belongs to cluster ${cluster}, this node to ${self.cluster}`
       lane.closeGracefully(reason)
-      this.#reportRejection(lane, 'cluster', reason, false, identify(auth.partner))
+      this.#reportRejection(lane, 'cluster', reason, false, identify(auth.remote))
       return { ok: false, cause: 'cluster', reason }
     }
-    const peer = identify(auth.partner)
-    const admission = this.#parts.admit(peer)
+    const peer = identify(auth.remote)
+    const admission = this.#deps.admit(peer)
     if (admission.type !== 'reject') {
-      this.#parts.onContact(contactOf(lane, auth.partner))
-      for (const known of auth.partner.introduction.peers) this.#parts.onSuggestion(known)
+      this.#deps.onContact(contactOf(lane, auth.remote))
+      for (const known of auth.remote.introduction.peers) this.#deps.onSuggestion(known)
     } else {
-      this.#parts.onNotAdmitted(publicKey)
-      if (auth.partner.purpose === 'rendezvous') {
+      this.#deps.onNotAdmitted(publicKey)
+      if (auth.remote.purpose === 'rendezvous') {
         this.#reportRejection(lane, 'identity', admission.reason, false, peer)
       }
     }
     return auth
   }
 
-  async #createSession(lane: Lane, partner: AuthenticatedPeer): Promise<ConnectResult> {
-    const { sessions } = this.#parts
-    const peer = identify(partner)
-    const { bootId, bulkKey } = partner.introduction
+  async #createSession(lane: Lane, remote: AuthenticatedPeer): Promise<ConnectResult> {
+    const { sessions } = this.#deps
+    const peer = identify(remote)
+    const { bootId, bulkKey } = remote.introduction
     const decides = this.#decides(peer)
     let own = ACCEPTED
     const decision = await exchangeDecisions(lane, decides, async () => {
-      own = this.#admission(lane, partner, peer)
+      own = this.#admission(lane, remote, peer)
       if (own.answer !== 'accepted' || !decides) return own
       own = sessions.decide(peer, bootId, lane.initiator)
       if (own.answer === 'accepted' && !lane.closed) this.#install(lane, peer, bootId)
@@ -153,26 +152,26 @@ export class Connector {
     return session?.raft === lane ? { outcome: 'connected', session, bulkKey } : FAILED
   }
 
-  async #joinSession(lane: Lane, partner: AuthenticatedPeer, ticket: string): Promise<void> {
-    const { publicKey, bulkKey } = partner.introduction
+  async #joinSession(lane: Lane, remote: AuthenticatedPeer, ticket: string): Promise<void> {
+    const { publicKey, bulkKey } = remote.introduction
     let session: Session | undefined
-    const decision = await exchangeDecisions(lane, this.#decides(identify(partner)), async () => {
-      session = await this.#parts.sessions.waitForTicket(ticket)
+    const decision = await exchangeDecisions(lane, this.#decides(identify(remote)), async () => {
+      session = await this.#deps.sessions.waitForTicket(ticket)
       if (session === undefined) return decline('later', 'the bulk lane matches no session')
-      const same = session.peer.publicKey === publicKey && holdsKey(lane, partner, bulkKey)
+      const same = session.peer.publicKey === publicKey && holdsKey(lane, remote, bulkKey)
       return same ? ACCEPTED : decline('identity', 'the bulk lane belongs to another node')
     })
     const joined = decision.answer === 'accepted' && session?.attachBulk(lane) === true
     if (!joined) lane.closeGracefully(decision.reason)
   }
 
-  #admission(lane: Lane, partner: AuthenticatedPeer, peer: PeerIdentity): Decision {
-    const self = this.#parts.handshake.introduction
-    if (!holdsKey(lane, partner, peer.publicKey))
+  #admission(lane: Lane, remote: AuthenticatedPeer, peer: PeerIdentity): Decision {
+    const self = this.#deps.handshake.introduction
+    if (!holdsKey(lane, remote, peer.publicKey))
       return decline('identity', 'the peer does not own the key that it claims')
     if (peer.name === self.name) return decline('identity', `both nodes are named ${self.name}`)
-    if (this.#parts.isBlocked(peer)) return decline('later', 'blocked')
-    const admission = this.#parts.admit(peer)
+    if (this.#deps.isBlocked(peer)) return decline('later', 'blocked')
+    const admission = this.#deps.admit(peer)
     if (admission.type === 'accept') return ACCEPTED
     return decline(admission.type === 'wait' ? 'later' : 'identity', admission.reason)
   }
@@ -197,7 +196,7 @@ export class Connector {
     peer?: PeerIdentity,
   ): void {
     const { initiator: called, remoteAddress: address } = lane
-    this.#parts.onRejected({
+    this.#deps.onRejected({
       cause,
       reason,
       called,
@@ -208,13 +207,13 @@ export class Connector {
   }
 
   #install(lane: Lane, peer: PeerIdentity, bootId: string): void {
-    const { sessions, now, events } = this.#parts
+    const { sessions, now, events } = this.#deps
     sessions.install(new Session(peer, bootId, lane, now(), events))
   }
 
   /** The node with the lower key decides. */
   #decides(peer: PeerIdentity): boolean {
-    return this.#parts.handshake.introduction.publicKey < peer.publicKey
+    return this.#deps.handshake.introduction.publicKey < peer.publicKey
   }
 }
 

@@ -23,23 +23,23 @@ const JITTER_MS = 100
 
 export class PeerDiscovery {
   readonly #random: Random
-  readonly #meetings: DiscoveryDeps
+  readonly #deps: DiscoveryDeps
   readonly #timers = new Map<string, NodeJS.Timeout>()
   #closed = false
 
   constructor(random: Random, deps: DiscoveryDeps) {
     this.#random = random
-    this.#meetings = deps
+    this.#deps = deps
   }
 
   /** Periodically probes each address that has no link. Resolves after the first round. */
   async probeAll(addresses: readonly Endpoint[]): Promise<void> {
     const rounds = addresses.map((address) =>
       this.#repeat(`${address.host}:${address.port}`, PROBE_INTERVALS_MS, async () => {
-        const unlinked = this.#meetings
+        const unlinked = this.#deps
           .resolve(address)
-          .filter((candidate) => !this.#meetings.isLinked(candidate))
-        await Promise.all(unlinked.map((candidate) => this.#meetings.probe(candidate)))
+          .filter((candidate) => !this.#deps.isLinked(candidate))
+        await Promise.all(unlinked.map((candidate) => this.#deps.probe(candidate)))
       }),
     )
     await Promise.all(rounds)
@@ -52,7 +52,7 @@ export class PeerDiscovery {
       for (const { publicKey, topics } of swarm.peers.values()) {
         // Inbound peers are listed too, under dial keys that accept no connections.
         if (topics.length === 0) continue
-        this.#meetings.onContact({ publicKey: publicKey.toString('hex'), addresses: [] })
+        this.#deps.onContact({ publicKey: publicKey.toString('hex'), addresses: [] })
       }
       discovery.refresh().catch(() => {})
     })

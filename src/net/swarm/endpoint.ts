@@ -12,7 +12,7 @@ import type { Purpose } from './handshake.ts'
 import type { Dht, DhtServer, Endpoint, KeyPair, SecretStream, Swarm } from './hyperswarm-types.ts'
 import { KEEP_ALIVE_MS, Lane } from './lane.ts'
 
-export interface OpenEndpoint {
+interface OpenEndpoint {
   readonly dht: Dht
   /** The bound address. */
   readonly address: Endpoint
@@ -149,13 +149,13 @@ const MAX_OUTBOUND_PEERS = 0
 /** Accepts inbound streams. */
 export class Servers {
   readonly #dht: Dht
-  readonly #arrival: StreamHandler
+  readonly #onStream: StreamHandler
   readonly #swarms: Swarm[] = []
   readonly #rendezvousServers: DhtServer[] = []
 
   constructor(dht: Dht, onStream: StreamHandler) {
     this.#dht = dht
-    this.#arrival = onStream
+    this.#onStream = onStream
   }
 
   /**
@@ -166,7 +166,7 @@ export class Servers {
     const swarm = this.#openSwarm(raft, 'raft')
     const listening = [swarm.listen(), this.#openSwarm(bulk, 'bulk').listen()]
     const server = this.#dht.createServer()
-    server.on('connection', (stream) => this.#arrival(stream, 'rendezvous'))
+    server.on('connection', (stream) => this.#onStream(stream, 'rendezvous'))
     this.#rendezvousServers.push(server)
     listening.push(server.listen(rendezvous))
     for (const announced of listening) announced.catch(() => {})
@@ -183,7 +183,7 @@ export class Servers {
 
   #openSwarm(keyPair: KeyPair, purpose: Purpose): Swarm {
     const swarm = new Hyperswarm({ dht: this.#dht, keyPair, maxPeers: MAX_OUTBOUND_PEERS })
-    swarm.on('connection', (stream) => this.#arrival(stream, purpose))
+    swarm.on('connection', (stream) => this.#onStream(stream, purpose))
     this.#swarms.push(swarm)
     return swarm
   }

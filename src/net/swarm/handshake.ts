@@ -124,8 +124,8 @@ export interface ChannelBinding {
 
 export const encodeHello = (message: Hello): Bytes => pack(helloSchema.encode(message))
 export const decodeHello = (encoded: Bytes): Hello => helloSchema.decode(unpack(encoded))
-export const encodeDecision = (message: Decision): Bytes => pack(decisionSchema.encode(message))
-export const decodeDecision = (encoded: Bytes): Decision => decisionSchema.decode(unpack(encoded))
+const encodeDecision = (message: Decision): Bytes => pack(decisionSchema.encode(message))
+const decodeDecision = (encoded: Bytes): Decision => decisionSchema.decode(unpack(encoded))
 
 /** Proves knowledge of a secret without revealing the sender's identity. */
 export function proveSecret(secret: string, purpose: Purpose, binding: ChannelBinding): Bytes {
@@ -208,7 +208,7 @@ export interface AuthenticatedPeer {
 
 /** A failure without `cause` is transient: the connection closed or sent malformed data. */
 export type AuthResult =
-  | { readonly ok: true; readonly partner: AuthenticatedPeer }
+  | { readonly ok: true; readonly remote: AuthenticatedPeer }
   | { readonly ok: false; readonly cause?: RejectionCause; readonly reason: string }
 
 /** Exchanges hello and introduction. The responder passes no `purpose` and adopts the initiator's. */
@@ -239,7 +239,7 @@ export async function authenticate(
     lane.writeHandshake(encodeIntroduction(options.introduction, secret, ours))
     const introduction = decodeIntroduction(await lane.readHandshake(), options.secrets, theirs)
     if (introduction === undefined) return rejected('secret', 'the introduction has an invalid MAC')
-    return { ok: true, partner: { introduction, purpose: other.purpose, wireVersion } }
+    return { ok: true, remote: { introduction, purpose: other.purpose, wireVersion } }
   } catch (error) {
     return failed(errorMessage(error))
   } finally {

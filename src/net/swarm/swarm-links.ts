@@ -38,7 +38,7 @@ interface Blocked {
 }
 
 /** Network fault injection for tests and `debug.faults`. */
-export interface LinkFaults {
+interface LinkFaults {
   /** Drops all traffic to the peer (`out`), from it (`in`), or both. */
   block(peer: NodeName, direction: Direction): void
   unblock(peer: NodeName): void
@@ -48,10 +48,10 @@ const NOT_BLOCKED: Blocked = { incoming: false, outgoing: false }
 
 class Faults implements LinkFaults {
   readonly #blocked = new Map<NodeName, Blocked>()
-  readonly #changed: (peer: NodeName, blocked: Blocked) => void
+  readonly #onChange: (peer: NodeName, blocked: Blocked) => void
 
   constructor(onChange: (peer: NodeName, blocked: Blocked) => void) {
-    this.#changed = onChange
+    this.#onChange = onChange
   }
 
   block(peer: NodeName, direction: Direction): void {
@@ -61,12 +61,12 @@ class Faults implements LinkFaults {
       outgoing: before.outgoing || direction !== 'in',
     }
     this.#blocked.set(peer, blocked)
-    this.#changed(peer, blocked)
+    this.#onChange(peer, blocked)
   }
 
   unblock(peer: NodeName): void {
     this.#blocked.delete(peer)
-    this.#changed(peer, NOT_BLOCKED)
+    this.#onChange(peer, NOT_BLOCKED)
   }
 
   has(peer: NodeName): boolean {
@@ -170,9 +170,9 @@ class HyperswarmLinks implements SwarmLinks {
       connected: (publicKey) => this.#sessions.withKey(publicKey) !== undefined,
     })
     this.#discovery = new PeerDiscovery(options.random, {
-      resolve: (entry) => addresses.of(entry).filter((at) => !sameEndpoint(at, address)),
-      probe: (at) => this.#probe(at),
-      isLinked: (at) => this.#isLinked(at),
+      resolve: (entry) => addresses.of(entry).filter((target) => !sameEndpoint(target, address)),
+      probe: (target) => this.#probe(target),
+      isLinked: (target) => this.#isLinked(target),
       onContact: (contact) => this.#contacts.add(contact),
     })
     this.#connector = this.#createConnector()
@@ -232,11 +232,11 @@ class HyperswarmLinks implements SwarmLinks {
     if (lane === undefined || this.#closed) return 'failed'
     const { outcome, session, bulkKey } = await this.#connector.connectRaft(lane)
     if (session === undefined || bulkKey === undefined) return outcome
-    const at = lane.remoteAddress
+    const target = lane.remoteAddress
     const bulk = await this.#dialer.dial(
       Buffer.from(bulkKey, 'hex'),
       this.#dialKeys,
-      at ? [at] : contact.addresses,
+      target ? [target] : contact.addresses,
     )
     if (bulk === undefined) {
       session.end('cannot open the bulk lane')
@@ -246,17 +246,17 @@ class HyperswarmLinks implements SwarmLinks {
     return session.up ? 'connected' : 'failed'
   }
 
-  async #probe(at: Endpoint): Promise<void> {
-    const lane = await this.#dialer.dial(rendezvousKeys().publicKey, this.#dialKeys, [at])
+  async #probe(target: Endpoint): Promise<void> {
+    const lane = await this.#dialer.dial(rendezvousKeys().publicKey, this.#dialKeys, [target])
     if (lane !== undefined) await this.#connector.probe(lane)
   }
 
-  #isLinked(at: Endpoint): boolean {
+  #isLinked(target: Endpoint): boolean {
     return this.#contacts
       .all()
       .some(
         ({ publicKey, addresses }) =>
-          addresses.some((address) => sameEndpoint(address, at)) &&
+          addresses.some((address) => sameEndpoint(address, target)) &&
           this.#sessions.withKey(publicKey) !== undefined,
       )
   }
@@ -339,8 +339,8 @@ class HyperswarmLinks implements SwarmLinks {
   /** Logs at most once per address in 5 s, since both ends keep dialing. */
   #logRejection(rejection: Rejection): void {
     const now = this.#options.clock.monotonicMs()
-    for (const [source, at] of this.#lastLoggedMs)
-      if (now - at >= REJECTION_BACKOFF_MS) this.#lastLoggedMs.delete(source)
+    for (const [source, loggedMs] of this.#lastLoggedMs)
+      if (now - loggedMs >= REJECTION_BACKOFF_MS) this.#lastLoggedMs.delete(source)
     const { host, port } = rejection.address ?? {}
     const source = `${host}:${port}`
     if (this.#lastLoggedMs.has(source)) return
@@ -355,8 +355,8 @@ class HyperswarmLinks implements SwarmLinks {
   #knownPeers(): RememberedPeer[] {
     const peers: RememberedPeer[] = []
     for (const { name, publicKey, addresses } of this.#contacts.all()) {
-      const at = addresses[0]
-      if (name !== undefined && at) peers.push({ name, publicKey, ...at })
+      const target = addresses[0]
+      if (name !== undefined && target) peers.push({ name, publicKey, ...target })
     }
     return peers
   }
