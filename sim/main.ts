@@ -4,14 +4,14 @@
  */
 
 import { readFileSync } from 'node:fs'
-import { parseSchedule, ScheduleError } from './faults/parse.ts'
-import type { Schedule } from './faults/schedule.ts'
-import { demandedMarks, MARK_SEEDS, Marks } from './marks.ts'
+import { parseSchedule, ScheduleError } from './engine/faults/parse.ts'
+import type { Schedule } from './engine/faults/schedule.ts'
+import { demandedMarks, MARK_SEEDS, Marks } from './engine/coverage.ts'
 import { runMutants } from './mutants/runner.ts'
-import { EXIT, type RunReport } from './report.ts'
-import { runSchedule } from './run.ts'
+import { EXIT, type RunReport } from './engine/report.ts'
+import { runSchedule } from './chainfire/run.ts'
 import { SUITES, type Suite, scheduleOf } from './suites.ts'
-import { countsForItself, explain, oneLine, summary, whyIdle } from './telling.ts'
+import { countsForItself, explain, oneLine, summary, whyIdle } from './engine/telling.ts'
 
 const USAGE = `usage: npm run sim -- [SUITE] --seed N [--trace]
        npm run sim -- [SUITE] --seeds A..B

@@ -3,10 +3,10 @@
  * of determinism start. Arguments: seeds with commas between; the suite; operations a seed, if not the usual.
  */
 
-import { EXIT } from './report.ts'
-import { runSchedule } from './run.ts'
+import { EXIT } from './engine/report.ts'
+import { runSchedule } from './chainfire/run.ts'
 import { type Suite, scheduleOf } from './suites.ts'
-import { oneLine } from './telling.ts'
+import { oneLine } from './engine/telling.ts'
 
 const [seeds = '0', suite = 'chainfire', operations] = process.argv.slice(2)
 for (const seed of seeds.split(',').map(Number)) {

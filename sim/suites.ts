@@ -1,13 +1,13 @@
 /** What can be run from a seed alone: Chainfire's group, FlareDB on its own, and its merges in short runs. */
 
-import { generateSchedule } from './faults/generate.ts'
-import { generateEventualSchedule } from './faults/generate-eventual.ts'
-import { generateFeedSchedule } from './faults/generate-feed.ts'
-import { generateFlareSchedule } from './faults/generate-flare.ts'
-import { generateIamSchedule } from './faults/generate-iam.ts'
-import { generateMergeSchedule } from './faults/generate-merge.ts'
-import { generateModeSchedule } from './faults/generate-mode.ts'
-import type { Schedule } from './faults/schedule.ts'
+import { generateSchedule } from './engine/faults/generate.ts'
+import { generateEventualSchedule } from './flaredb/generate-eventual.ts'
+import { generateFeedSchedule } from './flaredb/generate-feed.ts'
+import { generateFlareSchedule } from './flaredb/generate.ts'
+import { generateIamSchedule } from './iam/generate.ts'
+import { generateMergeSchedule } from './flaredb/generate-merge.ts'
+import { generateModeSchedule } from './flaredb/generate-mode.ts'
+import type { Schedule } from './engine/faults/schedule.ts'
 
 export const SUITES = ['chainfire', 'flare', 'merge', 'eventual', 'mode', 'feed', 'iam'] as const
 export type Suite = (typeof SUITES)[number]

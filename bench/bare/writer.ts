@@ -10,7 +10,7 @@ import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports/log.ts'
 import { createIdentity } from '../../src/net/swarm/identity.ts'
 import { openSwarmLinks, type SwarmLinks } from '../../src/net/swarm/swarm-links.ts'
-import { REAL_CLOCK, REAL_RANDOM } from '../../src/runtime/threads/real-clock.ts'
+import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../../src/runtime/threads/real-clock.ts'
 import { keyAt, keyOf, valueText } from '../load/loads.ts'
 import { decimal } from '../load/template.ts'
 
@@ -198,8 +198,8 @@ async function main([name, port, directory, ...others]: readonly string[]): Prom
     },
     greeting: () => new Uint8Array(),
     admit: () => ({ type: 'accept' }),
-    clock: REAL_CLOCK,
-    random: REAL_RANDOM,
+    clock: SYSTEM_CLOCK,
+    random: SYSTEM_RANDOM,
     log: NULL_LOG,
   })
   const peers = others.map((other) => nodeName(other.slice(0, other.indexOf('@'))))

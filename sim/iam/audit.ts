@@ -7,18 +7,18 @@ import { AuditCheck } from '../../src/actors/iam/audit/audit-check.ts'
 import { auditActor } from '../../src/actors/iam/audit/protocol.ts'
 import { linkRange, readLinkRow } from '../../src/actors/iam/audit/rows.ts'
 import { checkpointShape, NODE_CHAINS, recordIn } from '../../src/actors/iam/audit/schemas.ts'
-import { signerOf } from '../../src/base/crypto.ts'
+import { createSigner } from '../../src/base/crypto.ts'
 import { bodyOf } from '../../src/core/iam/audit/chain.ts'
 import type { Checkpoint } from '../../src/core/iam/audit/checkpoint.ts'
 import { type AuditRecord, PLAIN_RECORD } from '../../src/core/iam/audit/record.ts'
 import type { KeyRange, Row } from '../../src/storage/store.ts'
-import type { Finding } from '../checkers/findings.ts'
-import { keyText } from '../checkers/timeline.ts'
-import type { SimNode } from '../world/node.ts'
-import type { Stream } from '../world/random.ts'
-import type { World } from '../world/world.ts'
+import type { Finding } from '../engine/checkers/violation.ts'
+import { keyText } from '../engine/checkers/timeline.ts'
+import type { SimNode } from '../engine/world/node.ts'
+import type { Stream } from '../engine/world/random.ts'
+import type { World } from '../engine/world/world.ts'
 import { auditOptions } from './audit-options.ts'
-import type { Door, Doors } from './doors.ts'
+import type { Door, Doors } from './endpoints.ts'
 
 const PACE_US = 15_000
 const DECISIONS = 2000
@@ -87,7 +87,7 @@ export class AuditPart {
   #judge(node: SimNode, known: readonly Checkpoint[]): Finding[] {
     const { name, setup } = node
     const chain = `${name}/${`${name}-0`.padEnd(32, '0')}`
-    const { publicKey } = signerOf(auditOptions(name).signingSeed)
+    const { publicKey } = createSigner(auditOptions(name).signingSeed)
     const own = known.filter((checkpoint) => checkpoint.chain === chain)
     const check = new AuditCheck({ chain, publicKey }, (key) => setup.disk.rows.get(key), own)
     const rows = this.#rows(node, linkRange(1, 1e9))

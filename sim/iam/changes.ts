@@ -9,16 +9,16 @@ import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { checkChanges, type Witnessed } from '../../src/actors/iam/audit/changes-check.ts'
 import { CHANGES_WORD_KEY, readChangesWord } from '../../src/actors/iam/audit/rows.ts'
 import { ADMIN_CHAIN, HEAD_KEY } from '../../src/actors/iam/rows.ts'
-import { signerOf } from '../../src/base/crypto.ts'
+import { createSigner } from '../../src/base/crypto.ts'
 import { good, type Outcome } from '../../src/core/iam/outcome.ts'
-import { checkAuditedChanges } from '../checkers/audited-changes.ts'
-import type { Finding } from '../checkers/findings.ts'
-import { memberOn } from '../checkers/groups.ts'
-import type { SimNode } from '../world/node.ts'
-import type { Stream } from '../world/random.ts'
-import type { World } from '../world/world.ts'
+import { checkAuditedChanges } from './audited-changes.ts'
+import type { Finding } from '../engine/checkers/violation.ts'
+import { memberOn } from '../engine/checkers/raft-groups.ts'
+import type { SimNode } from '../engine/world/node.ts'
+import type { Stream } from '../engine/world/random.ts'
+import type { World } from '../engine/world/world.ts'
 import { auditOptions } from './audit-options.ts'
-import type { Door, Doors } from './doors.ts'
+import type { Door, Doors } from './endpoints.ts'
 
 const CHANGES = 80
 const PACE_US = 200_000
@@ -126,6 +126,6 @@ export class ChangePart {
 
 function witnessed({ name, setup }: SimNode): readonly Witnessed[] {
   const stored = setup.disk.rows.get(CHANGES_WORD_KEY)
-  const { publicKey } = signerOf(auditOptions(name).signingSeed)
+  const { publicKey } = createSigner(auditOptions(name).signingSeed)
   return stored === undefined ? [] : [{ node: name, publicKey, word: readChangesWord(stored) }]
 }

@@ -1,6 +1,6 @@
 /** What a run knows of something that proves who shows it: whether it must be taken, and since when it must not. */
 
-import { type Door, STALE_US } from './doors.ts'
+import { type Door, STALE_US } from './endpoints.ts'
 
 export class Life {
   /** It ends with what it came of. */

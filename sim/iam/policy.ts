@@ -9,10 +9,10 @@ import { explain } from '../../src/core/iam/explain.ts'
 import type { Operation } from '../../src/core/iam/policy/change.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import type { Asked } from '../../src/core/iam/types.ts'
-import type { Finding } from '../checkers/findings.ts'
-import type { Stream } from '../world/random.ts'
-import type { World } from '../world/world.ts'
-import { type Door, type Doors, STALE_US } from './doors.ts'
+import type { Finding } from '../engine/checkers/violation.ts'
+import type { Stream } from '../engine/world/random.ts'
+import type { World } from '../engine/world/world.ts'
+import { type Door, type Doors, STALE_US } from './endpoints.ts'
 
 const CHANGES = 40
 const CHANGE_US = 400_000

@@ -8,12 +8,12 @@
 import type { NotedDesk } from '../../src/api/iam/tokens/noted-desk.ts'
 import type { PrincipalRef } from '../../src/core/iam/types.ts'
 import { Status } from '../../src/rpc/grpc/status.ts'
-import type { Finding } from '../checkers/findings.ts'
-import type { Stream } from '../world/random.ts'
-import type { World } from '../world/world.ts'
-import { type Door, type Doors, isThere, STALE_US } from './doors.ts'
+import type { Finding } from '../engine/checkers/violation.ts'
+import type { Stream } from '../engine/world/random.ts'
+import type { World } from '../engine/world/world.ts'
+import { type Door, type Doors, isThere, STALE_US } from './endpoints.ts'
 import { Life } from './life.ts'
-import { Line } from './line.ts'
+import { Line } from './token-model.ts'
 
 const ACTS = 160
 const PACE_US = 110_000

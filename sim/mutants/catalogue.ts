@@ -127,7 +127,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     edits: [
       edit(
         'runtime/overlay.ts',
-        'return pending === undefined ? store.get(key) : valueIn(pending)',
+        'return pending === undefined ? store.get(key) : pendingValue(pending)',
         'return store.get(key) ?? (pending && undefined)',
       ),
     ],

@@ -16,8 +16,8 @@ export const FEED_MUTANTS: readonly Mutant[] = [
       'nothing is called resolved that a lock may still commit at or below',
       edit(
         'core/flaredb/region/feed/reach.ts',
-        'if (lock.minCommit <= resolved) resolved',
-        'if (lock.minCommit <= resolved && lock.minCommit === 0n) resolved',
+        'if (lock.minCommitTs <= resolved) resolved',
+        'if (lock.minCommitTs <= resolved && lock.minCommitTs === 0n) resolved',
       ),
     ),
     // Where it was caught before.
@@ -27,8 +27,8 @@ export const FEED_MUTANTS: readonly Mutant[] = [
     'what was committed before anybody listened is read from disk',
     edit(
       'actors/flaredb/region/change-feed.ts',
-      'new FeedRing(state.highestCommit, version)',
-      'new FeedRing((0n * state.highestCommit) as never, version)',
+      'new ChangeBuffer(state.maxCommitTs, version)',
+      'new ChangeBuffer((0n * state.maxCommitTs) as never, version)',
     ),
   ),
   planted(

@@ -34,14 +34,14 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     ),
     edit(
       'core/flaredb/region/replica.ts',
-      'if (entry.version !== meta.descriptor.epoch.version) return TOO_LATE',
+      'if (entry.version !== meta.descriptor.epoch.version) return STALE_EPOCH',
       '',
     ),
   ),
   planted(
     'reads-leave-no-trace',
     'nothing is committed at or below a timestamp that was read at',
-    edit('core/flaredb/region/evaluator.ts', '    this.#clock.read(at)\n', ''),
+    edit('core/flaredb/region/evaluator.ts', '    this.#clock.observeRead(at)\n', ''),
   ),
   planted(
     'read-passes-the-log',
@@ -80,8 +80,8 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a new oracle begins above all that any other gave',
     edit(
       'core/flaredb/oracle/oracle.ts',
-      'next: compose(foundMs, 0), endMs',
-      'next: compose(0, 0), endMs',
+      'next: composeTs(foundMs, 0), endMs',
+      'next: composeTs(0, 0), endMs',
     ),
   ),
   planted(
@@ -103,8 +103,8 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     ),
     edit(
       'actors/flaredb/region/split-children.ts',
-      'value !== undefined && readRegionMark([key, value]).peer >= peer',
-      'value !== undefined && readRegionMark([key, value]).peer < 0',
+      'value !== undefined && readPeerMarker([key, value]).peer >= peer',
+      'value !== undefined && readPeerMarker([key, value]).peer < 0',
     ),
   ),
   planted(
@@ -121,7 +121,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'locks of a transaction that lives stay',
     edit(
       'api/flaredb/router/lock-resolver.ts',
-      "status.value.op !== 'txn-is' || status.value.fate === 'alive'",
+      "status.value.op !== 'txn-is' || status.value.status === 'alive'",
       "status.value.op !== 'txn-is'",
     ),
   ),
@@ -130,7 +130,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a first phase that comes after its rollback is refused',
     edit(
       'core/flaredb/region/evaluate/prewrite.ts',
-      '  if (rows.some((row) => marksRollback(row, start))) return rolledBack({ key }, start)\n',
+      '  if (rows.some((row) => isRollbackOf(row, startTs))) return rolledBack({ key }, startTs)\n',
       '',
     ),
   ),
@@ -139,8 +139,8 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'who wrote a key since a transaction started makes it fail',
     edit(
       'core/flaredb/region/evaluate/prewrite.ts',
-      'row.commit > start && row.kind',
-      'row.commit > start && row.commit < start && row.kind',
+      'row.commitTs > startTs && row.kind',
+      'row.commitTs > startTs && row.commitTs < startTs && row.kind',
     ),
   ),
   planted(
@@ -148,8 +148,8 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a commit that finds no lock is refused, unless it was done before',
     edit(
       'core/flaredb/region/evaluate/finish.ts',
-      "if (fate !== undefined && fate !== 'rolled-back') return undefined",
-      'if (fate !== undefined) return undefined',
+      "if (status !== undefined && status !== 'rolled-back') return undefined",
+      'if (status !== undefined) return undefined',
     ),
   ),
   planted(
@@ -157,8 +157,8 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a transaction commits above the readers that went by its lock',
     edit(
       'core/flaredb/region/evaluate/finish.ts',
-      'if (commit >= minCommit) return undefined',
-      'if (commit > 0n || minCommit > 0n) return undefined',
+      'if (commitTs >= minCommitTs) return undefined',
+      'if (commitTs > 0n || minCommitTs > 0n) return undefined',
     ),
   ),
   planted(
@@ -184,8 +184,8 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a lock whose transaction may commit at or below a reading timestamp is not read past',
     edit(
       'core/flaredb/region/read/locks.ts',
-      'minCommit <= at && !pushed.has(start)',
-      'minCommit < 0n && !pushed.has(start)',
+      'minCommitTs <= at && !pushed.has(startTs)',
+      'minCommitTs < 0n && !pushed.has(startTs)',
     ),
   ),
   planted(
@@ -193,7 +193,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'timestamps are given below the end of the window on disk',
     edit(
       'core/flaredb/oracle/oracle.ts',
-      '    if (next > compose(reign.endMs, 0)) return undefined\n',
+      '    if (next > composeTs(reign.endMs, 0)) return undefined\n',
       '',
     ),
   ),
@@ -211,8 +211,8 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a delete goes in the same entry as the last of what it hides',
     edit(
       'core/flaredb/region/read/collect-scan.ts',
-      '    this.#settled = true\n    if (!isVisible(row, physicalMs(this.#safePoint))) this.#hidden = row\n',
-      '    if (isVisible(row, physicalMs(this.#safePoint))) this.#settled = true\n    else this.#hidden = row\n',
+      '    this.#seenNewest = true\n    if (!isVisible(row, physicalMs(this.#safePoint))) this.#pendingDelete = row\n',
+      '    if (isVisible(row, physicalMs(this.#safePoint))) this.#seenNewest = true\n    else this.#pendingDelete = row\n',
     ),
   ),
   planted(
@@ -220,14 +220,14 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'nothing else of a transaction is committed before its primary is',
     edit(
       'core/flaredb/txn/commit.ts',
-      '    const keys = keysFrom(batch, this.#primary.key)\n',
-      '    const keys = keysFrom(batch, this.#primary.key)\n    for (const rest of this.#locked) if (rest !== batch) this.#commitRest(rest, commit)\n',
+      '    const keys = primaryFirst(batch, this.#primary.key)\n',
+      '    const keys = primaryFirst(batch, this.#primary.key)\n    for (const rest of this.#locked) if (rest !== batch) this.#commitSecondaries(rest, commitTs)\n',
     ),
   ),
   planted(
     'lost-leadership-called-refusal',
     'what is in the log when leadership is lost is of unknown fate',
-    edit('core/flaredb/region/evaluator.ts', 'proposal === undefined && from === 0', 'from === 0'),
+    edit('core/flaredb/region/evaluator.ts', 'proposal === undefined && resumeIndex === 0', 'resumeIndex === 0'),
   ),
   planted(
     'latches-hold-nobody',
@@ -280,7 +280,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'locks go with the keys that a split gives away',
     edit(
       'core/flaredb/region/replica.ts',
-      '    for (const child of parts.children) this.locks.takeOut(child)\n',
+      '    for (const child of parts.children) this.locks.removeRange(child)\n',
       '',
     ),
   ),
@@ -289,7 +289,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'a row that is read by name is visible at the timestamp that is read at',
     edit(
       'core/flaredb/region/evaluator.ts',
-      'state !== undefined && state.top <= at ? state.live',
+      'state !== undefined && state.newestTs <= at ? state.live',
       'state !== undefined ? state.live',
     ),
   ),

@@ -24,7 +24,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     'a target knows what its source answered to marked writes',
     edit(
       'core/flaredb/region/replica.ts',
-      '    this.sessions.join(sessions, meta.forgottenSession)\n',
+      '    this.sessions.merge(sessions, meta.evictedSession)\n',
       '',
     ),
   ),
@@ -58,22 +58,22 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     edit('core/flaredb/region/replica.ts', ' || !sameEpoch(descriptor.epoch, entry.epoch))', ')'),
     edit(
       'core/flaredb/region/replica.ts',
-      'return mergeProblem(entry.source, descriptor) === undefined',
+      'return validateMerge(entry.source, descriptor) === undefined',
       'return true',
     ),
     edit(
       'core/flaredb/region/replica.ts',
-      '    if (!sameEpoch(meta.sealedFor.epoch, this.descriptor.epoch)) return TOO_LATE\n',
+      '    if (!sameEpoch(meta.sealedFor.epoch, this.descriptor.epoch)) return STALE_EPOCH\n',
       '',
     ),
     edit(
       'actors/flaredb/region/merges.ts',
-      'const problem = mergeProblem(source, descriptor)',
+      'const problem = validateMerge(source, descriptor)',
       'const problem = undefined',
     ),
     edit(
       'core/flaredb/placement/merge-step.ts',
-      'if (newerEpoch(target.descriptor.epoch, sealedFor.epoch)) {',
+      'if (isNewerEpoch(target.descriptor.epoch, sealedFor.epoch)) {',
       'if (sides.late) {',
     ),
     edit(

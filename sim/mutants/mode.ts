@@ -33,8 +33,8 @@ export const MODE_MUTANTS: readonly Mutant[] = [
     'what is left of an earlier time in the other mode is gone before rows are carried',
     edit(
       'actors/flaredb/region/mode-conversion.ts',
-      'this.clean = (epoch === 1 && !sealed) || state.carriedAt !== undefined',
-      'this.clean = epoch > 0 || (!sealed && state.carriedAt === undefined)',
+      'this.clean = (epoch === 1 && !sealed) || state.conversionTs !== undefined',
+      'this.clean = epoch > 0 || (!sealed && state.conversionTs === undefined)',
     ),
   ),
   planted(

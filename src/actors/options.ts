@@ -1,62 +1,65 @@
-/** What the actors of a node are told when they are made: plain data, the same on all its shards, and one port. */
+/** The configuration of a node's actors. It is plain data, and the same on all shards. */
 
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { FlareOptions } from './flaredb/options.ts'
 import type { AuditOptions } from './iam/audit/options.ts'
 
-export interface TreeOptions {
+export interface NodeActorOptions {
   readonly node: NodeName
   /** The initial members, sorted by name: their Raft IDs follow from this order. */
-  readonly founders: readonly NodeName[]
+  readonly initialMembers: readonly NodeName[]
   readonly groups: readonly GroupId[]
-  /** Worker shards of this node. */
+  /** The number of worker shards on this node. */
   readonly workers: number
-  /** 128 random bits in hex, drawn when the data directory was made. */
+  /** 128 random bits in hex, generated when the data directory was created. */
   readonly incarnation: string
-  /** The directory is new although the peers know this name: come back as a learner with a new id. */
+  /** The data directory replaces a lost one, so the node joins as a learner with a new Raft ID. */
   readonly rejoin: boolean
   readonly limits: GroupLimits
-  /** Undefined: this node has no FlareDB. */
+  /** Undefined if FlareDB is disabled. */
   readonly flare: FlareOptions | undefined
-  /** Absent: this node keeps no audit, since everybody may do everything. */
+  /** Absent if access control is off, in which case there is no audit log. */
   readonly audit?: AuditOptions
 }
 
-export interface TreePorts {
-  /** Admission looks at the volume's free bytes and at the store's level 0. */
+export interface NodeActorDeps {
+  /** Admission control uses the free disk space and the number of level-0 files. */
   disk(): StoreStats
 }
 
 export interface GroupLimits {
   readonly tickMs: number
   readonly electionTicks: number
-  /** Idle ticks after which a leader lets its group go quiet; 0: never. */
+  /** Idle ticks after which a leader quiesces its group. 0 disables quiescence. */
   readonly quiesceTicks: number
-  /** Entries applied since the last cut at which the log is cut again. */
+  /** The log is compacted each time this many entries have been applied. */
   readonly compactEntries: number
-  /** Entries that stay for slow followers. */
+  /** Entries that compaction retains for slow followers. */
   readonly keepEntries: number
-  /** Revisions of history that are kept at least, and about twice as many at most; 0: all that no client compacts. */
+  /**
+   * Automatic compaction retains between one and about two times this many revisions. 0 disables
+   * it.
+   */
   readonly keepRevisions: number
-  /** Committed but not applied entries beyond which clients are refused. */
+  /** Client requests are rejected while more committed entries than this are not applied. */
   readonly maxApplyLag: number
-  /** Bytes proposed and not committed beyond which clients are refused. */
+  /** Client requests are rejected while more proposed bytes than this are not committed. */
   readonly maxUncommittedBytes: number
-  /** Client writes stop below this much free disk. */
+  /** Client writes are rejected while free disk space is below this. */
   readonly minFreeBytes: number
-  /** Files at level 0 of the store from which on bulk waits, and clients are refused. */
+  /** Numbers of level-0 files at which background writes pause and client writes are rejected. */
   readonly bulkLevelZeroFiles: number
   readonly clientLevelZeroFiles: number
-  /** Bytes that go through a log before dead versions are compacted away on disk. */
+  /** Disk space of obsolete versions is reclaimed each time this many bytes have been logged. */
   readonly reclaimBytes: number
   readonly requestTimeoutMs: number
-  /** Requests of clients waiting in one group, of each kind. */
+  /** The maximum number of pending client requests of each kind in one group. */
   readonly maxWaiting: number
   readonly valueCacheBytes: number
-  /** Bytes of one snapshot chunk, about. */
+  /** The approximate size of a snapshot chunk. */
   readonly snapshotChunkBytes: number
-  /** Superseded versions dropped in one go. */
+  /** Obsolete versions deleted per compaction step. */
   readonly scrubVersions: number
   readonly scrubPauseMs: number
   readonly watchResponseBytes: number
@@ -74,7 +77,7 @@ export const GROUP_LIMITS: GroupLimits = {
   maxUncommittedBytes: 64 * 1024 * 1024,
   minFreeBytes: 512 * 1024 * 1024,
   bulkLevelZeroFiles: 7,
-  // LevelDB itself delays each write from 8 files on, and stops at 12.
+  // LevelDB delays writes at 8 files and blocks them at 12.
   clientLevelZeroFiles: 11,
   reclaimBytes: 8 * 1024 * 1024,
   requestTimeoutMs: 7000,

@@ -22,11 +22,11 @@ import { regionSupervisorActor } from './flaredb/region-supervisor/protocol.ts'
 import { defineStore } from './flaredb/store/actor.ts'
 import { defineOracle } from './flaredb/timestamp-oracle/actor.ts'
 import { defineAudit } from './iam/audit/actor.ts'
-import type { TreeOptions, TreePorts } from './options.ts'
+import type { NodeActorOptions, NodeActorDeps } from './options.ts'
 import { defineSnapshotLimiter } from './raft-host/snapshot-limiter/actor.ts'
 
 /** Returns the node's actor kinds in start order. A group's dependents start before it. */
-export function defineActors(options: TreeOptions, ports: TreePorts): ActorDefinition[] {
+export function defineActors(options: NodeActorOptions, ports: NodeActorDeps): ActorDefinition[] {
   const { flare, audit } = options
   return [
     defineFailureDetector(options.workers, (shard) => livenessSubscribers(options, shard)),
@@ -49,7 +49,7 @@ export function defineActors(options: TreeOptions, ports: TreePorts): ActorDefin
 export const PORTS: readonly ActorKind[] = [watchClientPort]
 
 /** The actors of a shard that must subscribe again when its failure detector restarts. */
-function livenessSubscribers(options: TreeOptions, shard: number): ActorRef<ResubscribeProtocol>[] {
+function livenessSubscribers(options: NodeActorOptions, shard: number): ActorRef<ResubscribeProtocol>[] {
   const { node, groups, workers, flare } = options
   return [
     ...groups

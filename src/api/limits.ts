@@ -1,18 +1,21 @@
-/** What one client may ask of a door, with etcd's defaults. Bytes, counts and seconds as named. */
+/** Limits on client requests and connections, with etcd's defaults. */
 
 export interface DoorLimits {
-  /** The largest proposal; the transport accepts 512 KiB more, so that refusing it has a good text. */
+  /**
+   * The largest proposal. The transport accepts `ENVELOPE_BYTES` more, so that the client gets
+   * etcd's error.
+   */
   readonly maxRequestBytes: number
-  /** Operations in one list of a transaction, nested ones included. */
+  /** Maximum operations in one list of a transaction, including nested ones. */
   readonly maxTxnOps: number
-  /** A shorter lease is raised to this. */
+  /** Shorter TTLs are raised to this. */
   readonly minLeaseSeconds: number
-  /** Responses under way to one watch stream before its consumer makes room. */
+  /** Maximum responses in flight on one watch stream. */
   readonly watchWindow: number
   readonly maxConcurrentStreams: number
-  /** On one thread. */
+  /** Per thread. */
   readonly maxConnections: number
-  /** A call that takes as long is logged; 0: none. */
+  /** Calls that take at least this long are logged. 0 disables the logging. */
   readonly slowMs: number
 }
 

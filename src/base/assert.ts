@@ -1,6 +1,6 @@
 /**
- * Assertions, always on. A failed one is a programmer's error: the actor that made it dies and its
- * supervisor decides. What users or the world may do wrong is never an assertion.
+ * Assertions, which are always enabled. A failure is a programming error and crashes the actor.
+ * Never use them for invalid input or I/O errors.
  */
 
 export class AssertionFailed extends Error {
@@ -11,13 +11,13 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionFailed(message)
 }
 
-/** The value, which must be there. */
+/** Returns `value`, or throws if it is null or undefined. */
 export function must<T>(value: T | undefined | null, message: string): T {
   if (value === undefined || value === null) throw new AssertionFailed(message)
   return value
 }
 
-/** Closes a switch over a union: a case without an arm does not compile, and dies if it ever runs. */
+/** For the default case of a switch over a union: a missing case becomes a compile error. */
 export function unreachable(value: never): never {
   throw new AssertionFailed(`unexpected case: ${JSON.stringify(value)}`)
 }

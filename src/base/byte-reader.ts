@@ -1,22 +1,24 @@
-/** Reads packed fields one after another; what is not there or out of bounds is `MalformedMessage`. */
+/** Sequential reading and writing of big-endian binary fields. */
 
-import type { Bytes } from '../base/bytes.ts'
+import { getUint32 } from './bytes.ts'
+import { type Bytes } from '../base/bytes.ts'
 import { MalformedMessage } from '../base/schema.ts'
 import { getBigUint64 } from '../base/uint64.ts'
 
 const TWO_32 = 0x1_0000_0000
 
+/** Throws `MalformedMessage` if the input is truncated or a value is out of range. */
 export class ByteReader {
   readonly #bytes: Bytes
-  #at: number
+  #offset: number
 
   constructor(bytes: Bytes, from = 0) {
     this.#bytes = bytes
-    this.#at = from
+    this.#offset = from
   }
 
-  get left(): number {
-    return this.#bytes.length - this.#at
+  get remaining(): number {
+    return this.#bytes.length - this.#offset
   }
 
   byte(): number {
@@ -24,13 +26,10 @@ export class ByteReader {
   }
 
   uint32(): number {
-    const at = this.#take(4)
-    const bytes = this.#bytes
-    const high = ((bytes[at] as number) << 8) | (bytes[at + 1] as number)
-    return high * 0x1_0000 + (((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number))
+    return getUint32(this.#bytes, this.#take(4))
   }
 
-  /** Within 2^53. */
+  /** An integer below 2^53. */
   varint(): number {
     let value = 0
     for (let unit = 1; ; unit *= 128) {
@@ -41,7 +40,7 @@ export class ByteReader {
     }
   }
 
-  /** Within 2^53. */
+  /** An integer below 2^53. */
   count(): number {
     const value = this.uint32() * TWO_32 + this.uint32()
     if (!Number.isSafeInteger(value)) throw new MalformedMessage('', 'a count within 2^53')
@@ -52,29 +51,29 @@ export class ByteReader {
     return getBigUint64(this.#bytes, this.#take(8))
   }
 
-  /** A view of the next `length` bytes. */
+  /** Returns a view of the next `length` bytes. */
   bytes(length: number): Bytes {
-    const at = this.#take(length)
-    return this.#bytes.subarray(at, at + length)
+    const offset = this.#take(length)
+    return this.#bytes.subarray(offset, offset + length)
   }
 
-  /** A view of what follows its own length. */
+  /** Returns a view of a field that has a 32-bit length prefix. */
   sized(): Bytes {
     return this.bytes(this.uint32())
   }
 
   rest(): Bytes {
-    return this.bytes(this.left)
+    return this.bytes(this.remaining)
   }
 
   end(): void {
-    if (this.left > 0) throw new MalformedMessage('', `${this.left} bytes shorter`)
+    if (this.remaining > 0) throw new MalformedMessage('', `${this.remaining} bytes shorter`)
   }
 
   #take(length: number): number {
-    if (length > this.left) throw new MalformedMessage('', `${length - this.left} bytes longer`)
-    const at = this.#at
-    this.#at += length
-    return at
+    if (length > this.remaining) throw new MalformedMessage('', `${length - this.remaining} bytes longer`)
+    const offset = this.#offset
+    this.#offset += length
+    return offset
   }
 }

@@ -1,9 +1,9 @@
-/** Writes packed fields one after another into bytes whose length was counted before. */
-
+import { putUint32 } from './bytes.ts'
 import { assert } from '../base/assert.ts'
 import { type Bytes, putUint64 } from '../base/bytes.ts'
 import { putBigUint64 } from '../base/uint64.ts'
 
+/** Writes into a buffer that the caller has sized in advance. */
 export class ByteWriter {
   readonly #bytes: Bytes
   #at: number
@@ -13,21 +13,21 @@ export class ByteWriter {
     this.#at = from
   }
 
-  /** Where the next field begins. */
-  get at(): number {
+  /** The position of the next field. */
+  get offset(): number {
     return this.#at
   }
 
-  /** All until there. */
+  /** A view of the bytes written so far. */
   get written(): Bytes {
     return this.#bytes.subarray(0, this.#at)
   }
 
-  /** Leaves room for what the caller writes himself; where that begins. */
+  /** Reserves `length` bytes for the caller to fill in, and returns their position. */
   skip(length: number): number {
-    const at = this.#at
+    const offset = this.#at
     this.#at += length
-    return at
+    return offset
   }
 
   byte(value: number): void {
@@ -35,23 +35,18 @@ export class ByteWriter {
   }
 
   uint32(value: number): void {
-    const at = this.#at
-    const bytes = this.#bytes
-    bytes[at] = value >>> 24
-    bytes[at + 1] = value >>> 16
-    bytes[at + 2] = value >>> 8
-    bytes[at + 3] = value
-    this.#at = at + 4
+    putUint32(this.#bytes, this.#at, value)
+    this.#at += 4
   }
 
-  /** Within 2^53, in as few bytes as it needs: seven bits in each. */
+  /** An integer below 2^53, as a base-128 varint. */
   varint(value: number): void {
     let rest = value
     for (; rest > 127; rest = Math.floor(rest / 128)) this.#bytes[this.#at++] = (rest % 128) + 128
     this.#bytes[this.#at++] = rest
   }
 
-  /** Within 2^53. */
+  /** An integer below 2^53, in eight bytes. */
   count(value: number): void {
     putUint64(this.#bytes, this.#at, value)
     this.#at += 8
@@ -67,15 +62,15 @@ export class ByteWriter {
     this.#at += value.length
   }
 
-  /** With its length before it. */
+  /** Writes a 32-bit length prefix, then the bytes. */
   sized(value: Bytes): void {
     this.uint32(value.length)
     this.bytes(value)
   }
 
-  /** Everything that was counted is written. */
+  /** Returns the buffer, which must be full. */
   end(): Bytes {
-    assert(this.#at === this.#bytes.length, 'as many bytes were written as were counted')
+    assert(this.#at === this.#bytes.length, 'the encoded size equals the computed size')
     return this.#bytes
   }
 }

@@ -1,4 +1,4 @@
-/** Byte strings: order, ranges and big-endian numbers. Pure; a result never aliases an argument. */
+/** Byte arrays: ordering, prefixes and big-endian integers. */
 
 import { assert } from './assert.ts'
 
@@ -23,26 +23,35 @@ export function equalBytes(a: Bytes, b: Bytes): boolean {
 export function concatBytes(...parts: readonly Bytes[]): Bytes {
   let length = 0
   for (const part of parts) length += part.length
-  const whole = new Uint8Array(length)
-  let at = 0
+  const result = new Uint8Array(length)
+  let offset = 0
   for (const part of parts) {
-    whole.set(part, at)
-    at += part.length
+    result.set(part, offset)
+    offset += part.length
   }
-  return whole
+  return result
 }
 
-/** A copy in a buffer of exactly its own size: safe to keep, and cheap to post to a thread. */
+/**
+ * Copies `bytes` unless it spans its entire buffer. The result can be transferred to another
+ * thread.
+ */
 export function exactBytes(bytes: Bytes): Bytes {
   return bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
 }
 
-/** The same bytes in a buffer that holds little else: what lies in a larger one is copied, not to keep that. */
+/**
+ * Copies `bytes` if it is less than half of its buffer, so that keeping it does not retain a large
+ * buffer.
+ */
 export function ownBytes(bytes: Bytes): Bytes {
   return 2 * bytes.byteLength >= bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
 }
 
-/** The first key after every key with this prefix; undefined when there is none (empty or all 0xff). */
+/**
+ * The smallest key greater than all keys with this prefix. Undefined if the prefix is empty or all
+ * 0xff.
+ */
 export function prefixEnd(prefix: Bytes): Bytes | undefined {
   for (let i = prefix.length - 1; i >= 0; i--) {
     const byte = prefix[i] as number
@@ -56,35 +65,34 @@ export function prefixEnd(prefix: Bytes): Bytes | undefined {
 }
 
 /**
- * Writes a whole number of at most 2^53 - 1 as eight big-endian bytes, so byte order is numeric order.
- * Byte by byte: a DataView for each call costs ten times as much.
+ * Writes an integer below 2^53 as eight big-endian bytes. Creating a DataView per call would be ten
+ * times slower.
  */
-export function putUint64(target: Bytes, at: number, value: number): void {
-  assert(Number.isSafeInteger(value) && value >= 0, 'a count must be a safe integer')
-  assert(at >= 0 && at + 8 <= target.length, 'eight bytes of room')
-  const high = Math.floor(value / 0x1_0000_0000)
-  const low = value >>> 0
-  target[at] = high >>> 24
-  target[at + 1] = high >>> 16
-  target[at + 2] = high >>> 8
-  target[at + 3] = high
-  target[at + 4] = low >>> 24
-  target[at + 5] = low >>> 16
-  target[at + 6] = low >>> 8
-  target[at + 7] = low
+export function putUint64(target: Bytes, offset: number, value: number): void {
+  assert(Number.isSafeInteger(value) && value >= 0, 'the value is a non-negative safe integer')
+  assert(offset >= 0 && offset + 8 <= target.length, 'the target has space for eight bytes')
+  putUint32(target, offset, Math.floor(value / 0x1_0000_0000))
+  putUint32(target, offset + 4, value >>> 0)
 }
 
-/** Reads what `putUint64` wrote; anything beyond 2^53 - 1 is refused. */
-export function getUint64(source: Bytes, at: number): number {
-  assert(at >= 0 && at + 8 <= source.length, 'eight bytes to read')
-  const value = getUint32(source, at) * 0x1_0000_0000 + getUint32(source, at + 4)
-  assert(Number.isSafeInteger(value), 'a stored count is beyond 2^53')
+/** The inverse of `putUint64`. Throws if the value is 2^53 or more. */
+export function getUint64(source: Bytes, offset: number): number {
+  assert(offset >= 0 && offset + 8 <= source.length, 'the source has eight bytes left')
+  const value = getUint32(source, offset) * 0x1_0000_0000 + getUint32(source, offset + 4)
+  assert(Number.isSafeInteger(value), 'the stored value is below 2^53')
   return value
 }
 
-function getUint32(source: Bytes, at: number): number {
-  const a = source[at] as number
-  const b = source[at + 1] as number
-  const c = source[at + 2] as number
-  return ((a << 24) | (b << 16) | (c << 8) | (source[at + 3] as number)) >>> 0
+export function putUint32(target: Bytes, offset: number, value: number): void {
+  target[offset] = value >>> 24
+  target[offset + 1] = value >>> 16
+  target[offset + 2] = value >>> 8
+  target[offset + 3] = value
+}
+
+export function getUint32(source: Bytes, offset: number): number {
+  const a = source[offset] as number
+  const b = source[offset + 1] as number
+  const c = source[offset + 2] as number
+  return ((a << 24) | (b << 16) | (c << 8) | (source[offset + 3] as number)) >>> 0
 }

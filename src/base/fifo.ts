@@ -1,4 +1,4 @@
-/** A queue on an array: push and shift in constant time, order kept. */
+/** An array-backed queue with amortized constant-time `push` and `shift`. */
 
 const COMPACT_AT = 1024
 
@@ -14,7 +14,7 @@ export class Fifo<T> {
     this.#items.push(item)
   }
 
-  /** Puts one before all others. Slow on a long queue whose head never moved. */
+  /** Inserts at the front. Takes linear time if no slot is free there. */
   unshift(item: T): void {
     if (this.#head > 0) this.#items[--this.#head] = item
     else this.#items.unshift(item)
@@ -38,12 +38,12 @@ export class Fifo<T> {
     return item
   }
 
-  /** In order; the queue must not change meanwhile. */
+  /** The queue must not change during iteration. */
   *[Symbol.iterator](): Generator<T> {
     for (let i = this.#head; i < this.#items.length; i++) yield this.#items[i] as T
   }
 
-  /** Takes out everything for which `keep` says no, and gives it in order. */
+  /** Removes the items for which `keep` returns false, and returns them in order. */
   remove(keep: (item: T) => boolean): T[] {
     const removed: T[] = []
     const kept: T[] = []

@@ -1,15 +1,15 @@
-/** Branded names, so that a node's name can never be passed where a group's is meant. */
+/** Branded identifier types, so that the compiler rejects one kind of ID in place of another. */
 
 declare const brand: unique symbol
 type Brand<T, Name extends string> = T & { readonly [brand]: Name }
 
-/** The name a node carries in the config, unique in its cluster. */
+/** A node's name from its config. Unique in the cluster. */
 export type NodeName = Brand<string, 'NodeName'>
-/** The name of a Raft group, unique in its cluster: `chainfire`, later `region-17`. */
+/** The name of a Raft group, such as `region-17`. Unique in the cluster. */
 export type GroupId = Brand<string, 'GroupId'>
-/** A member of one Raft group. Ids only grow: a peer that was removed never comes back under its id. */
+/** A member of one Raft group. The ID of a removed peer is never reused. */
 export type PeerId = Brand<number, 'PeerId'>
-/** A lease's id: any signed 64-bit number but zero. */
+/** A non-zero signed 64-bit integer. */
 export type LeaseId = Brand<bigint, 'LeaseId'>
 
 export const nodeName = (name: string): NodeName => name as NodeName

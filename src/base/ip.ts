@@ -12,7 +12,7 @@ export interface IpNetwork {
   readonly prefixLength: number
 }
 
-/** Of the longest form, `ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255`. */
+/** The length of `ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255`. */
 const MAX_LENGTH = 45
 
 /**

@@ -1,8 +1,11 @@
-/** What `JSON.parse` discards: the spelling of values, and names that an object repeats. */
+/**
+ * Scans JSON for the details that `JSON.parse` discards: the source text of values, and duplicate
+ * names.
+ */
 
 export interface JsonMember {
   readonly name: string
-  /** The value as it is written. */
+  /** The source text of the value. */
   readonly source: string
   /** 1 for a member of the outermost value. */
   readonly depth: number
@@ -14,26 +17,26 @@ interface Container {
   /** Undefined for an array. */
   readonly names: Set<string> | undefined
   name: string | undefined
-  valueAt: number
+  valueStart: number
 }
 
 /** The members of all objects in `json`, which must be valid JSON (RFC 8259). */
 export function* jsonMembers(json: string): Generator<JsonMember, void, void> {
   const open: Container[] = []
-  for (let at = 0; at < json.length; at++) {
-    const char = json[at]
+  for (let offset = 0; offset < json.length; offset++) {
+    const char = json[offset]
     const inner = open.at(-1)
     if (char === '"') {
-      const start = at
-      for (at++; json[at] !== '"'; at++) if (json[at] === '\\') at++
-      if (inner?.names !== undefined) inner.name ??= JSON.parse(json.slice(start, at + 1))
+      const start = offset
+      for (offset++; json[offset] !== '"'; offset++) if (json[offset] === '\\') offset++
+      if (inner?.names !== undefined) inner.name ??= JSON.parse(json.slice(start, offset + 1))
     } else if (char === '{' || char === '[') {
-      open.push({ names: char === '{' ? new Set() : undefined, name: undefined, valueAt: 0 })
-    } else if (char === ':' && inner !== undefined) inner.valueAt = at + 1
+      open.push({ names: char === '{' ? new Set() : undefined, name: undefined, valueStart: 0 })
+    } else if (char === ':' && inner !== undefined) inner.valueStart = offset + 1
     else if (char === ',' || char === '}' || char === ']') {
       if (inner?.names !== undefined && inner.name !== undefined) {
-        const { name, names, valueAt } = inner
-        const source = json.slice(valueAt, at).trim()
+        const { name, names, valueStart } = inner
+        const source = json.slice(valueStart, offset).trim()
         yield { name, source, depth: open.length, isDuplicate: names.has(name) }
         names.add(name)
         inner.name = undefined

@@ -1,21 +1,25 @@
 /**
- * A map from whole numbers to values, for what comes and goes all the time: streams, open questions. V8's own Map is a trap
- * there. It moves to a new table every few entries, and each old table points to the next: once one of them has
- * grown old, all that was ever under way survives every short collection, until the whole heap is collected. Here an
- * entry leaves nothing behind. No order is kept, and values must not be undefined.
+ * An unordered hash map with integer keys and linear probing, for short-lived entries such as
+ * streams and pending requests. Values must not be undefined.
  *
- * NUMBERS-I1: between an entry and the place where its search begins, no place is free.
+ * Under churn V8's Map rehashes often, and each old table points to its successor. Once one table
+ * has been promoted, all later ones and their values survive every minor GC. This map retains
+ * nothing after a delete.
+ *
+ * Invariant: no slot is empty between an entry's home slot and its actual slot.
  */
 
 import { assert } from './assert.ts'
 
-const SMALLEST = 8
-/** Places that an empty one keeps: rounds of questions fill it anew each time. */
-const KEPT = 256
+const MIN_SLOTS = 8
+/** An empty map keeps a table of up to this many slots, because it is likely to fill again. */
+const MAX_IDLE_SLOTS = 256
 
 export class NumberMap<V> {
   #keys: number[] = []
-  /** A power of two, and at most half full; undefined where a place is free. */
+  /**
+   * The length is a power of two and the load factor at most 1/2. Undefined marks an empty slot.
+   */
   #values: (V | undefined)[] = []
   #size = 0
 
@@ -24,7 +28,7 @@ export class NumberMap<V> {
   }
 
   get(key: number): V | undefined {
-    return this.#size === 0 ? undefined : this.#values[this.#placeOf(key)]
+    return this.#size === 0 ? undefined : this.#values[this.#findSlot(key)]
   }
 
   has(key: number): boolean {
@@ -33,17 +37,17 @@ export class NumberMap<V> {
 
   set(key: number, value: V): void {
     if (this.#values.length <= 2 * this.#size) this.#grow()
-    const at = this.#placeOf(key)
-    if (this.#values[at] === undefined) this.#size++
-    this.#keys[at] = key
-    this.#values[at] = value
+    const slot = this.#findSlot(key)
+    if (this.#values[slot] === undefined) this.#size++
+    this.#keys[slot] = key
+    this.#values[slot] = value
   }
 
   delete(key: number): boolean {
     if (!this.has(key)) return false
     this.#size--
-    if (this.#size === 0 && this.#values.length > KEPT) this.clear()
-    else this.#free(this.#placeOf(key))
+    if (this.#size === 0 && this.#values.length > MAX_IDLE_SLOTS) this.clear()
+    else this.#free(this.#findSlot(key))
     return true
   }
 
@@ -53,59 +57,59 @@ export class NumberMap<V> {
     this.#size = 0
   }
 
-  /** Those of now, in no order that means anything. */
+  /** Returns a copy, in unspecified order. */
   values(): V[] {
     return this.#values.filter((value) => value !== undefined)
   }
 
-  /** Asserts NUMBERS-I1; for tests. */
+  /** Asserts the probing invariant. For tests. */
   audit(): void {
-    for (const [at, value] of this.#values.entries()) {
-      const isFound = value === undefined || this.#placeOf(this.#keys[at] as number) === at
-      assert(isFound, 'an entry is found where it lies')
+    for (const [slot, value] of this.#values.entries()) {
+      const isFound = value === undefined || this.#findSlot(this.#keys[slot] as number) === slot
+      assert(isFound, 'every entry is reachable from its home slot')
     }
   }
 
-  /** Where it lies, or would. */
-  #placeOf(key: number): number {
-    let at = this.#homeOf(key)
-    while (this.#values[at] !== undefined && this.#keys[at] !== key) at = this.#after(at)
-    return at
+  /** The slot that holds `key`, or the empty slot where it would be inserted. */
+  #findSlot(key: number): number {
+    let slot = this.#homeSlot(key)
+    while (this.#values[slot] !== undefined && this.#keys[slot] !== key) slot = this.#nextSlot(slot)
+    return slot
   }
 
-  /** Neighbours are spread far apart, by the golden ratio: numbers often come in steps of two. */
-  #homeOf(key: number): number {
+  /** Fibonacci hashing, which spreads regular sequences such as HTTP/2 stream IDs. */
+  #homeSlot(key: number): number {
     return (Math.imul(key, 0x9e3779b1) >>> 8) & (this.#values.length - 1)
   }
 
-  #after(at: number): number {
-    return (at + 1) & (this.#values.length - 1)
+  #nextSlot(slot: number): number {
+    return (slot + 1) & (this.#values.length - 1)
   }
 
-  /** Those behind it move up, as far as their searches begin before it. */
-  #free(place: number): void {
+  /** Backward-shift deletion: later entries of the probe sequence move into the gap. */
+  #free(removed: number): void {
     const mask = this.#values.length - 1
-    let free = place
-    for (let at = this.#after(free); this.#values[at] !== undefined; at = this.#after(at)) {
-      const key = this.#keys[at] as number
-      if (((at - this.#homeOf(key)) & mask) < ((at - free) & mask)) continue
+    let free = removed
+    for (let slot = this.#nextSlot(free); this.#values[slot] !== undefined; slot = this.#nextSlot(slot)) {
+      const key = this.#keys[slot] as number
+      if (((slot - this.#homeSlot(key)) & mask) < ((slot - free) & mask)) continue
       this.#keys[free] = key
-      this.#values[free] = this.#values[at]
-      free = at
+      this.#values[free] = this.#values[slot]
+      free = slot
     }
     this.#values[free] = undefined
   }
 
   #grow(): void {
     const [keys, values] = [this.#keys, this.#values]
-    const length = Math.max(SMALLEST, 2 * values.length)
+    const length = Math.max(MIN_SLOTS, 2 * values.length)
     this.#keys = new Array<number>(length).fill(0)
     this.#values = new Array<V | undefined>(length).fill(undefined)
     for (const [i, value] of values.entries()) {
       if (value === undefined) continue
-      const at = this.#placeOf(keys[i] as number)
-      this.#keys[at] = keys[i] as number
-      this.#values[at] = value
+      const slot = this.#findSlot(keys[i] as number)
+      this.#keys[slot] = keys[i] as number
+      this.#values[slot] = value
     }
   }
 }

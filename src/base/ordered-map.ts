@@ -1,9 +1,10 @@
 /**
- * A map from texts to values in text order, for up to some million entries: a list of sorted chunks.
- * A look-up is two binary searches, an insertion moves part of one chunk. Values must not be undefined.
+ * A sorted map with string keys, for up to a few million entries. It is a list of sorted chunks: a
+ * lookup is two binary searches, and an insertion shifts part of one chunk. Values must not be
+ * undefined.
  *
- * ORDERED-I1: no chunk is empty, and the keys of all chunks in turn ascend strictly.
- * ORDERED-I2: `lows[i]` is the first key of chunk i.
+ * - ORDERED-I1: no chunk is empty, and keys ascend strictly across all chunks.
+ * - ORDERED-I2: `firstKeys[i]` is the first key of chunk i.
  */
 
 import { assert } from './assert.ts'
@@ -28,85 +29,84 @@ export class OrderedMap<V> {
   get(key: string): V | undefined {
     const chunk = this.#chunks[this.#chunkOf(key)]
     if (chunk === undefined) return undefined
-    const at = lowerBound(chunk.keys, key)
-    return chunk.keys[at] === key ? chunk.values[at] : undefined
+    const position = lowerBound(chunk.keys, key)
+    return chunk.keys[position] === key ? chunk.values[position] : undefined
   }
 
-  /** Adds a key that is not there yet. */
+  /** Inserts a key that must not exist yet. */
   add(key: string, value: V): void {
     this.#size++
-    const where = this.#chunkOf(key)
-    const chunk = this.#chunks[where]
+    const chunkIndex = this.#chunkOf(key)
+    const chunk = this.#chunks[chunkIndex]
     if (chunk === undefined) {
       this.#insertChunk(0, { keys: [key], values: [value] })
       return
     }
-    const at = lowerBound(chunk.keys, key)
-    assert(chunk.keys[at] !== key, 'a key is added once')
-    if (at === chunk.keys.length) {
+    const position = lowerBound(chunk.keys, key)
+    assert(chunk.keys[position] !== key, 'a key is added once')
+    if (position === chunk.keys.length) {
       chunk.keys.push(key)
       chunk.values.push(value)
     } else {
-      chunk.keys.splice(at, 0, key)
-      chunk.values.splice(at, 0, value)
-      if (at === 0) this.#lows[where] = key
+      chunk.keys.splice(position, 0, key)
+      chunk.values.splice(position, 0, value)
+      if (position === 0) this.#lows[chunkIndex] = key
     }
-    if (chunk.keys.length > CHUNK_MAX) this.#split(where, at)
+    if (chunk.keys.length > CHUNK_MAX) this.#split(chunkIndex, position)
   }
 
-  /** Adds a key, or gives it another value. */
   set(key: string, value: V): void {
     const chunk = this.#chunks[this.#chunkOf(key)]
-    const at = chunk === undefined ? 0 : lowerBound(chunk.keys, key)
-    if (chunk?.keys[at] === key) chunk.values[at] = value
+    const position = chunk === undefined ? 0 : lowerBound(chunk.keys, key)
+    if (chunk?.keys[position] === key) chunk.values[position] = value
     else this.add(key, value)
   }
 
   delete(key: string): boolean {
-    const where = this.#chunkOf(key)
-    const chunk = this.#chunks[where]
+    const chunkIndex = this.#chunkOf(key)
+    const chunk = this.#chunks[chunkIndex]
     if (chunk === undefined) return false
-    const at = lowerBound(chunk.keys, key)
-    if (chunk.keys[at] !== key) return false
-    chunk.keys.splice(at, 1)
-    chunk.values.splice(at, 1)
+    const position = lowerBound(chunk.keys, key)
+    if (chunk.keys[position] !== key) return false
+    chunk.keys.splice(position, 1)
+    chunk.values.splice(position, 1)
     this.#size--
     if (chunk.keys.length === 0) {
-      this.#chunks.splice(where, 1)
-      this.#lows.splice(where, 1)
+      this.#chunks.splice(chunkIndex, 1)
+      this.#lows.splice(chunkIndex, 1)
       return true
     }
-    if (at === 0) this.#lows[where] = chunk.keys[0] as string
-    if (chunk.keys.length < CHUNK_MIN) this.#mergeWithNext(where)
+    if (position === 0) this.#lows[chunkIndex] = chunk.keys[0] as string
+    if (chunk.keys.length < CHUNK_MIN) this.#mergeWithNext(chunkIndex)
     return true
   }
 
   /**
-   * Visits keys from `from` (inclusive) to `to` (exclusive; undefined: to the end) in order until `visit`
-   * says false; true when it came to the end. The map must not change meanwhile.
+   * Visits the keys in [from, to) in order; an undefined `to` is unbounded. Returns false if
+   * `visit` stopped the iteration by returning false. The map must not change meanwhile.
    */
   walk(from: string, to: string | undefined, visit: (key: string, value: V) => boolean): boolean {
-    let where = this.#chunkOf(from)
-    let at = -1
-    for (; where < this.#chunks.length; where++) {
-      const { keys, values } = this.#chunks[where] as Chunk<V>
-      at = at === -1 ? lowerBound(keys, from) : 0
-      for (; at < keys.length; at++) {
-        const key = keys[at] as string
+    let chunkIndex = this.#chunkOf(from)
+    let position = -1
+    for (; chunkIndex < this.#chunks.length; chunkIndex++) {
+      const { keys, values } = this.#chunks[chunkIndex] as Chunk<V>
+      position = position === -1 ? lowerBound(keys, from) : 0
+      for (; position < keys.length; position++) {
+        const key = keys[position] as string
         if (to !== undefined && key >= to) return true
-        if (!visit(key, values[at] as V)) return false
+        if (!visit(key, values[position] as V)) return false
       }
     }
     return true
   }
 
-  /** Throws when an invariant above is broken. */
+  /** Asserts the invariants. For tests. */
   audit(): void {
     let previous: string | undefined
     let size = 0
     for (const [i, chunk] of this.#chunks.entries()) {
       assert(chunk.keys.length > 0, 'ORDERED-I1: an empty chunk')
-      assert(chunk.keys[0] === this.#lows[i], 'ORDERED-I2: a wrong low key')
+      assert(chunk.keys[0] === this.#lows[i], 'ORDERED-I2: wrong first key')
       for (const key of chunk.keys) {
         assert(previous === undefined || previous < key, 'ORDERED-I1: keys out of order')
         previous = key
@@ -116,40 +116,40 @@ export class OrderedMap<V> {
     assert(size === this.#size, 'the size is wrong')
   }
 
-  /** The chunk that holds the key if any does: the last whose low is not above it, else the first. */
+  /** The last chunk whose first key is at most `key`, or 0 if there is none. */
   #chunkOf(key: string): number {
-    const lows = this.#lows
+    const firstKeys = this.#lows
     let low = 0
-    let high = lows.length
+    let high = firstKeys.length
     while (low < high) {
       const middle = (low + high) >>> 1
-      if ((lows[middle] as string) <= key) low = middle + 1
+      if ((firstKeys[middle] as string) <= key) low = middle + 1
       else high = middle
     }
     return low === 0 ? 0 : low - 1
   }
 
-  /** Halves a chunk, or, when keys come in ascending order, leaves it nearly full. */
-  #split(where: number, insertedAt: number): void {
-    const { keys, values } = this.#chunks[where] as Chunk<V>
-    const appending = where === this.#chunks.length - 1 && insertedAt === keys.length - 1
-    const at = appending ? CHUNK_MAX - CHUNK_MIN : keys.length >>> 1
-    this.#insertChunk(where + 1, { keys: keys.splice(at), values: values.splice(at) })
+  /** Splits a chunk in half. For ascending insertions it leaves the chunk nearly full instead. */
+  #split(chunkIndex: number, insertedAt: number): void {
+    const { keys, values } = this.#chunks[chunkIndex] as Chunk<V>
+    const appending = chunkIndex === this.#chunks.length - 1 && insertedAt === keys.length - 1
+    const position = appending ? CHUNK_MAX - CHUNK_MIN : keys.length >>> 1
+    this.#insertChunk(chunkIndex + 1, { keys: keys.splice(position), values: values.splice(position) })
   }
 
-  #insertChunk(where: number, chunk: Chunk<V>): void {
-    this.#chunks.splice(where, 0, chunk)
-    this.#lows.splice(where, 0, chunk.keys[0] as string)
+  #insertChunk(chunkIndex: number, chunk: Chunk<V>): void {
+    this.#chunks.splice(chunkIndex, 0, chunk)
+    this.#lows.splice(chunkIndex, 0, chunk.keys[0] as string)
   }
 
-  #mergeWithNext(where: number): void {
-    const chunk = this.#chunks[where] as Chunk<V>
-    const next = this.#chunks[where + 1]
+  #mergeWithNext(chunkIndex: number): void {
+    const chunk = this.#chunks[chunkIndex] as Chunk<V>
+    const next = this.#chunks[chunkIndex + 1]
     if (next === undefined || chunk.keys.length + next.keys.length > CHUNK_MAX / 2) return
     chunk.keys.push(...next.keys)
     chunk.values.push(...next.values)
-    this.#chunks.splice(where + 1, 1)
-    this.#lows.splice(where + 1, 1)
+    this.#chunks.splice(chunkIndex + 1, 1)
+    this.#lows.splice(chunkIndex + 1, 1)
   }
 }
 

@@ -1,15 +1,14 @@
 /**
- * A map for what comes and goes all the time, in the order in which it came, with keys of any kind; for numbers without an
- * order there is `NumberMap`, which also says why V8's own Map is a trap there. Here everything moves to a new Map
- * now and then, and nothing old points to that.
+ * An insertion-ordered map for short-lived entries. It periodically copies its entries to a new
+ * Map, which avoids the garbage retention described in number-map.ts.
  */
 
-/** Entries that may have gone before the others move, beside twice as many as there are. */
-const GONE = 64
+/** The entries are copied after this many deletions plus twice the current size. */
+const MIN_DELETIONS = 64
 
-export class PassingMap<K, V> {
+export class ChurnMap<K, V> {
   #entries = new Map<K, V>()
-  #gone = 0
+  #deletions = 0
 
   get size(): number {
     return this.#entries.size
@@ -23,24 +22,24 @@ export class PassingMap<K, V> {
     return this.#entries.has(key)
   }
 
-  /** Moves here alone, so that entries may be deleted while one walks through them. */
+  /** Only `set` replaces the underlying Map, so deleting during iteration is safe. */
   set(key: K, value: V): void {
-    if (this.#gone > GONE + 2 * this.#entries.size) {
+    if (this.#deletions > MIN_DELETIONS + 2 * this.#entries.size) {
       this.#entries = new Map(this.#entries)
-      this.#gone = 0
+      this.#deletions = 0
     }
     this.#entries.set(key, value)
   }
 
   delete(key: K): boolean {
     if (!this.#entries.delete(key)) return false
-    this.#gone += 1
+    this.#deletions += 1
     return true
   }
 
   clear(): void {
     this.#entries = new Map()
-    this.#gone = 0
+    this.#deletions = 0
   }
 
   keys(): MapIterator<K> {

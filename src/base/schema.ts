@@ -63,7 +63,7 @@ export function encodeChecked<T>(schema: Schema<T>, value: T): unknown {
 }
 
 /** Prefixes the path of a `MalformedMessage` with a field name or index. Other errors pass through. */
-export function within(step: string | number, error: unknown): unknown {
+export function prefixErrorPath(step: string | number, error: unknown): unknown {
   if (!(error instanceof MalformedMessage)) return error
   return new MalformedMessage(
     error.path === '' ? `${step}` : `${step}.${error.path}`,
@@ -180,7 +180,7 @@ export function list<T>(item: Schema<T>, max: number): Schema<readonly T[]> {
       try {
         for (; i < input.length; i++) values[i] = item.decode(input[i])
       } catch (error) {
-        throw within(i, error)
+        throw prefixErrorPath(i, error)
       }
       return values
     },
@@ -214,7 +214,7 @@ function decodeAt<T>(position: number, schema: Schema<T>, tuple: readonly unknow
   try {
     return schema.decode(tuple[position])
   } catch (error) {
-    throw within(position, error)
+    throw prefixErrorPath(position, error)
   }
 }
 
@@ -255,7 +255,7 @@ export function struct<T extends object>(
         result[names[i] as string] = (schemas[i] as Schema<unknown>).decode(tuple[offset + i])
       }
     } catch (error) {
-      throw within(names[i] as string, error)
+      throw prefixErrorPath(names[i] as string, error)
     }
     return result as T
   }
@@ -277,7 +277,7 @@ export function struct<T extends object>(
 }
 
 /** A struct that also decodes the shorter tuples of older versions. Added fields must be optional. */
-export const grown = <T>(schema: StructSchema<T>): Schema<T> => ({
+export const extensible = <T>(schema: StructSchema<T>): Schema<T> => ({
   ...schema,
   decode: (input) => schema.decode(Array.isArray(input) ? pad(input, schema.names.length) : input),
 })
@@ -320,7 +320,7 @@ export function union<const D extends string, V extends object>(
       try {
         return schema.decodeFrom(input, 1, { [discriminant]: names[tag] }) as T
       } catch (error) {
-        throw within(names[tag] as string, error)
+        throw prefixErrorPath(names[tag] as string, error)
       }
     },
   }

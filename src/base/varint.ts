@@ -1,4 +1,4 @@
-/** Protobuf's numbers: seven bits a byte, the lowest first, the top bit set but in the last. */
+/** Base-128 varints, as in Protocol Buffers. */
 
 import { assert } from './assert.ts'
 import type { Bytes } from './bytes.ts'
@@ -6,7 +6,7 @@ import type { Bytes } from './bytes.ts'
 const TWO_32 = 0x1_0000_0000
 const scratch = new DataView(new ArrayBuffer(8))
 
-/** Of a number of at most 32 bits. */
+/** The encoded size of an unsigned 32-bit integer. */
 export function varintBytes(value: number): number {
   if (value < 0x80) return 1
   if (value < 0x4000) return 2
@@ -21,10 +21,10 @@ export function varint64Bytes(value: bigint): number {
   return high < 8 ? 5 : 5 + varintBytes(high >>> 3)
 }
 
-/** Returns where it ends. */
-export function putVarint(target: Bytes, at: number, value: number): number {
+/** Writes an unsigned 32-bit integer and returns the position after it. */
+export function putVarint(target: Bytes, offset: number, value: number): number {
   let rest = value >>> 0
-  let end = at
+  let end = offset
   while (rest > 0x7f) {
     target[end++] = (rest & 0x7f) | 0x80
     rest >>>= 7
@@ -33,11 +33,11 @@ export function putVarint(target: Bytes, at: number, value: number): number {
   return end
 }
 
-export function putVarint64(target: Bytes, at: number, value: bigint): number {
+export function putVarint64(target: Bytes, offset: number, value: bigint): number {
   scratch.setBigUint64(0, value)
   let high = scratch.getUint32(0)
   let low = scratch.getUint32(4)
-  let end = at
+  let end = offset
   while (high > 0) {
     target[end++] = (low & 0x7f) | 0x80
     low = ((low >>> 7) | (high << 25)) >>> 0
@@ -46,20 +46,20 @@ export function putVarint64(target: Bytes, at: number, value: bigint): number {
   return putVarint(target, end, low)
 }
 
-/** Reads one after another, and what stands between them. Bytes that end too early are a bug of whoever wrote them. */
+/** Reads varints and byte fields from trusted input. Truncated input fails an assertion. */
 export class VarintReader {
   readonly #bytes: Bytes
-  at = 0
+  offset = 0
 
   constructor(bytes: Bytes) {
     this.#bytes = bytes
   }
 
-  get left(): number {
-    return this.#bytes.length - this.at
+  get remaining(): number {
+    return this.#bytes.length - this.offset
   }
 
-  /** Of at most 53 bits. */
+  /** Reads an integer below 2^53. */
   number(): number {
     let value = 0
     for (let weight = 1; ; weight *= 0x80) {
@@ -69,10 +69,10 @@ export class VarintReader {
     }
   }
 
-  big(): bigint {
+  bigint(): bigint {
     let low = 0
     let high = 0
-    // The fifth byte is the one with bits of both halves.
+    // The fifth byte has bits of both 32-bit halves.
     for (let shift = 0; ; shift += 7) {
       const byte = this.#next()
       const bits = byte & 0x7f
@@ -88,16 +88,16 @@ export class VarintReader {
     }
   }
 
-  /** A view of the next so many. */
+  /** Returns a view of the next `length` bytes. */
   bytes(length: number): Bytes {
-    assert(length <= this.left, 'bytes as long as they say')
-    const view = this.#bytes.subarray(this.at, this.at + length)
-    this.at += length
+    assert(length <= this.remaining, 'the field ends within the input')
+    const view = this.#bytes.subarray(this.offset, this.offset + length)
+    this.offset += length
     return view
   }
 
   #next(): number {
-    assert(this.left > 0, 'a number that ends')
-    return this.#bytes[this.at++] as number
+    assert(this.remaining > 0, 'the varint ends within the input')
+    return this.#bytes[this.offset++] as number
   }
 }

@@ -11,7 +11,7 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { assert } from '../base/assert.ts'
 import { type Bytes, concatBytes } from '../base/bytes.ts'
-import { arrayLength, pack, unpack, unpackOwn } from '../base/msgpack.ts'
+import { arrayLength, pack, unpack, unpackTrusted } from '../base/msgpack.ts'
 import { MalformedMessage } from '../base/schema.ts'
 
 /** What this build speaks: peers agree on the highest version that both have. */
@@ -143,7 +143,7 @@ export function decodeFrame(frame: Bytes, workers: number): Frame {
 /** Tuples for another shard of this process: no header, no limit, no checks. */
 export const encodePost = (tuples: readonly unknown[]): Bytes => pack(tuples)
 
-export const decodePost = (post: Bytes): readonly unknown[] => unpackOwn(post) as unknown[]
+export const decodePost = (post: Bytes): readonly unknown[] => unpackTrusted(post) as unknown[]
 
 interface Header {
   readonly shard: number

@@ -15,7 +15,7 @@ import { ADMIN_CHAIN, HEAD_KEY } from '../actors/iam/rows.ts'
 import type { Bytes } from '../base/bytes.ts'
 import type { Checkpoint } from '../core/iam/audit/checkpoint.ts'
 import type { ChainVerdict } from '../core/iam/audit/verify.ts'
-import { type LevelStore, openLevelStore, StoreUnusable } from '../storage/level/level-store.ts'
+import { type LevelStore, openLevelStore, StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
 import { CorruptRecord } from '../storage/record.ts'
 import type { KeyRange, Row, Store } from '../storage/store.ts'
@@ -70,12 +70,12 @@ async function open(data: string): Promise<Disk> {
   }
   const identity = identityOf(data)
   const torn = findLogDamage(directory)
-  const damage = torn && `${join(directory, torn.file)} is damaged at byte ${torn.at}`
+  const damage = torn && `${join(directory, torn.file)} is damaged at byte ${torn.offset}`
   try {
     const store = await openLevelStore({ directory, sync: true })
     return { data, identity, damage, store }
   } catch (error) {
-    if (error instanceof StoreUnusable) throw new NodeRefused(error.message)
+    if (error instanceof StoreOpenError) throw new NodeRefused(error.message)
     throw error
   }
 }

@@ -100,7 +100,7 @@ export async function openDoor(
 
 function membershipOf(plan: NodePlan, ready: ReadyShard): Membership {
   const { cluster, tree } = plan
-  const ids = new Map(tree.founders.map((name) => [name as string, memberId(cluster, name)]))
+  const ids = new Map(tree.initialMembers.map((name) => [name as string, memberId(cluster, name)]))
   let urls: ClientUrls = plan.clientUrls
   ready.serve(MEMBERS, (told) => {
     urls = told as ClientUrls
@@ -117,7 +117,7 @@ function membershipOf(plan: NodePlan, ready: ReadyShard): Membership {
       return Atomics.load(plan.clusterId, 0)
     },
     memberId: memberId(cluster, tree.node),
-    members: () => tree.founders.map(member),
+    members: () => tree.initialMembers.map(member),
     idOf: (name) => ids.get(name),
     sizes: () => {
       const { diskBytes } = ready.host.store.stats()

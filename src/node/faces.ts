@@ -34,6 +34,6 @@ export function policyOf(
   external: ExternalCaller,
 ): PolicyCache {
   const timeoutMs = tree.limits.requestTimeoutMs + FACE_SLACK_MS
-  const { node, founders } = tree
-  return new PolicyCache(external, { node, founders, timeoutMs, maxStalenessMs })
+  const { node, initialMembers } = tree
+  return new PolicyCache(external, { node, founders: initialMembers, timeoutMs, maxStalenessMs })
 }

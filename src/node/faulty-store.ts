@@ -2,7 +2,7 @@
 
 import type { Bytes } from '../base/bytes.ts'
 import type {
-  Done,
+  Callback,
   KeyRange,
   Page,
   PageLimit,
@@ -22,7 +22,7 @@ export class FaultyStore implements Store {
     this.#inner = inner
   }
 
-  commit(ops: readonly StoreOp[], done: Done<void>): void {
+  commit(ops: readonly StoreOp[], done: Callback<void>): void {
     const { stallMs } = this
     if (stallMs === 0) this.#inner.commit(ops, done)
     else setTimeout(() => this.#inner.commit(ops, done), stallMs)
@@ -32,15 +32,15 @@ export class FaultyStore implements Store {
     return this.#inner.get(key)
   }
 
-  getMany(keys: readonly Bytes[], done: Done<readonly (Bytes | undefined)[]>): void {
+  getMany(keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void {
     this.#inner.getMany(keys, done)
   }
 
-  scan(range: KeyRange, limit: PageLimit, done: Done<Page>): void {
+  scan(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
     this.#inner.scan(range, limit, done)
   }
 
-  compact(range: KeyRange, done: Done<void>): void {
+  compact(range: KeyRange, done: Callback<void>): void {
     this.#inner.compact(range, done)
   }
 

@@ -5,7 +5,7 @@ import { MetricText } from '../api/admin/metric-text.ts'
 import { memberId } from '../api/chainfire/ids.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { CLUSTER_VERSION, ETCD_VERSION } from '../api/chainfire/version.ts'
-import { MeterBook, type MeterReadings } from '../base/meter-book.ts'
+import { MetricsRegistry, type MetricsSnapshot } from '../base/meter-book.ts'
 import type { StoreStats } from '../storage/store.ts'
 import { READINGS } from './parts.ts'
 import { gatherShards, type ReportParts } from './report.ts'
@@ -17,16 +17,16 @@ export interface FiguresParts extends ReportParts {
 
 /** Each scrape takes what the threads counted since the one before and adds it to the whole. */
 export function metricText(parts: FiguresParts): MetricText {
-  const whole = new MeterBook()
+  const whole = new MetricsRegistry()
   return new MetricText(async () => {
     for (const answer of await parts.shards.requestAll(READINGS)) {
-      if (answer.ok) whole.absorb(answer.data as MeterReadings)
+      if (answer.ok) whole.merge(answer.data as MetricsSnapshot)
     }
     return readingsOf(await figuresOf(parts, whole))
   }, HELP)
 }
 
-async function figuresOf(parts: FiguresParts, whole: MeterBook): Promise<NodeFigures> {
+async function figuresOf(parts: FiguresParts, whole: MetricsRegistry): Promise<NodeFigures> {
   const { plan, links, chainfire } = parts
   const { diskBytes } = parts.disk()
   const shards = await gatherShards(parts.shards)
@@ -41,6 +41,6 @@ async function figuresOf(parts: FiguresParts, whole: MeterBook): Promise<NodeFig
     quotaBytes: 0,
     shards: shards.map(({ fallen, ...shard }) => ({ ...shard, failedActors: fallen.length })),
     links: links.peers(),
-    meters: whole.read(),
+    meters: whole.snapshot(),
   }
 }

@@ -13,7 +13,7 @@ import { fetchJson } from '../api/iam/tokens/outside/guarded-fetch.ts'
 import type { Clock } from '../base/ports/clock.ts'
 import type { Meter } from '../base/ports/meter.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
-import { REAL_BYTES } from '../runtime/threads/real-clock.ts'
+import { secureRandomBytes } from '../runtime/threads/real-clock.ts'
 import { policyOf } from './faces.ts'
 import type { NodePlan } from './plan.ts'
 
@@ -36,7 +36,7 @@ export interface GuardParts {
 
 export function guardOf(plan: NodePlan, { external, meter, clock }: GuardParts): Guard {
   const policy = policyOf(plan, external)
-  const host = { clock, meter, draw: REAL_BYTES, fetch: fetchJson }
+  const host = { clock, meter, draw: secureRandomBytes, fetch: fetchJson }
   const bootstrap = new Bootstrap({ ...host, policy })
   const audit = auditOf(plan, external)
   const tokens = officeOf({ ...plan.tokens, ...host, policy, bootstrap, audit })
@@ -52,8 +52,8 @@ function auditOf(
   external: ExternalCaller,
 ): AuditClient | undefined {
   if (tree.audit === undefined) return undefined
-  const { node, founders } = tree
-  return new AuditClient({ node, founders, external, buffer: desk })
+  const { node, initialMembers } = tree
+  return new AuditClient({ node, founders: initialMembers, external, buffer: desk })
 }
 
 /** Once nothing is decided any more: all that waits goes on record. */

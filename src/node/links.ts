@@ -12,7 +12,7 @@ import { decodeGreeting, encodeGreeting } from '../net/node-profile.ts'
 import { rememberPeersIn } from '../net/swarm/peers-file.ts'
 import { openSwarmLinks, type SwarmLinks } from '../net/swarm/swarm-links.ts'
 import type { Admission, Rejection } from '../net/swarm/swarm-options.ts'
-import { REAL_CLOCK, REAL_RANDOM } from '../runtime/threads/real-clock.ts'
+import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../runtime/threads/real-clock.ts'
 import { type NodeMembership, tuningSettings } from './membership.ts'
 import { NodeRefused } from './refused.ts'
 
@@ -62,18 +62,18 @@ export class NodeLinks {
         events: {
           up: (peer) => this.#up(peer),
           down: (peer, reason) => {
-            admission.linkDown(peer.name, REAL_CLOCK.monotonicMs())
+            admission.linkDown(peer.name, SYSTEM_CLOCK.monotonicMs())
             this.#events?.down(peer, reason)
           },
           frame: (peer, lane, frame) => this.#events?.frame(peer, lane, frame),
         },
         greeting: () =>
-          encodeGreeting({ profile: admission.profile(REAL_CLOCK.monotonicMs()), tuning }),
+          encodeGreeting({ profile: admission.profile(SYSTEM_CLOCK.monotonicMs()), tuning }),
         admit: ({ greeting }) => this.#admit(greeting),
         onRejected: (refusal) => this.#refused(refusal),
         remembered: rememberPeersIn(join(directory.path, 'peers.json'), isMember, log),
-        clock: REAL_CLOCK,
-        random: REAL_RANDOM,
+        clock: SYSTEM_CLOCK,
+        random: SYSTEM_RANDOM,
         log,
       })
     } catch (error) {
@@ -111,7 +111,7 @@ export class NodeLinks {
   #decide(greeting: Bytes): Decision {
     try {
       const { profile } = decodeGreeting(greeting)
-      return this.#options.membership.admission.meet(profile, REAL_CLOCK.monotonicMs())
+      return this.#options.membership.admission.meet(profile, SYSTEM_CLOCK.monotonicMs())
     } catch (error) {
       if (error instanceof MalformedMessage) return { type: 'reject', reason: error.message }
       if (error instanceof NodeRefused) return { type: 'exit', reason: error.message }
@@ -123,7 +123,7 @@ export class NodeLinks {
     const { membership, log } = this.#options
     const { profile, tuning } = decodeGreeting(peer.greeting)
     this.#everLinked = true
-    membership.admission.linkUp(profile, REAL_CLOCK.monotonicMs())
+    membership.admission.linkUp(profile, SYSTEM_CLOCK.monotonicMs())
     for (const difference of differingSettings(tuningSettings(membership.config), tuning)) {
       log.warn({ peer: peer.name, ...difference }, 'setting should be the same on all nodes')
     }
@@ -155,7 +155,7 @@ export class NodeLinks {
       : 'waiting to join the cluster; a new cluster starts once all nodes of cluster.nodes are up'
     const timer = setInterval(() => {
       if (admission.cluster !== undefined) clearInterval(timer)
-      else log.warn({ missing: admission.missing(REAL_CLOCK.monotonicMs()) }, message)
+      else log.warn({ missing: admission.missing(SYSTEM_CLOCK.monotonicMs()) }, message)
     }, WAITING_LOG_MS)
     // The UDP socket keeps the process alive.
     timer.unref()

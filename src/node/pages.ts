@@ -13,8 +13,8 @@ import type { GroupId, NodeName } from '../base/ids.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import type { Pages } from '../rpc/http/page.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
-import type { Response } from '../runtime/threads/protocol.ts'
-import { REAL_CLOCK } from '../runtime/threads/real-clock.ts'
+import type { ControlResponse } from '../runtime/threads/protocol.ts'
+import { SYSTEM_CLOCK } from '../runtime/threads/real-clock.ts'
 import { VERSIONS } from './door.ts'
 import { faceOf, flareOf } from './faces.ts'
 import { metricText } from './figures.ts'
@@ -36,7 +36,7 @@ export interface NodePagesParts {
 /** The main thread's own, which has the HTTP port. */
 export function pagesGuard({ plan, parts, shards }: Omit<NodePagesParts, 'links'>): Guard {
   const { external } = shards
-  const guard = guardOf(plan, { external, meter: parts.meter, clock: REAL_CLOCK })
+  const guard = guardOf(plan, { external, meter: parts.meter, clock: SYSTEM_CLOCK })
   if (guard.gate !== undefined) guard.policy.poller.ensurePolling()
   return guard
 }
@@ -53,7 +53,7 @@ export function nodePages({ plan, parts, shards, links }: NodePagesParts, guard:
     log,
     metrics: () => metrics.render(),
     ...nodeChecks(plan, () => parts.disk(), flareOf(plan, shards.external)),
-    checks: guardChecks(guard, REAL_CLOCK),
+    checks: guardChecks(guard, SYSTEM_CLOCK),
     guarded: guard.figures,
     reports: {
       '/status': () => statusReport({ plan, shards, links }),
@@ -74,7 +74,7 @@ function clusterOf(plan: NodePlan, { external }: NodeShards): ClusterParts {
   const { cluster, version, access, sync, tree } = plan
   return {
     asked: { cluster, node: tree.node, version, access, noSync: !sync },
-    founders: tree.founders,
+    founders: tree.initialMembers,
     groups: tree.groups.filter((group) => group === CHAINFIRE || group === SYSTEM),
     external,
     flare: tree.flare && flareOf(plan, external),
@@ -119,6 +119,6 @@ function faultsOf(shards: NodeShards, { faults }: SwarmLinks): Faults {
   }
 }
 
-function must(answer: Response): void {
+function must(answer: ControlResponse): void {
   if (!answer.ok) throw new Error(answer.reason)
 }

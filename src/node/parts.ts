@@ -1,12 +1,11 @@
 /** What one thread of a node is made of, whichever thread it is: its program, its store, its door. */
 
 import { defineActors, PORTS } from '../actors/tree.ts'
-import { MeterBook } from '../base/meter-book.ts'
+import { MetricsRegistry } from '../base/meter-book.ts'
 import type { LogLevel } from '../base/ports/log.ts'
 import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
-import type { ReadyShard, ShardParts } from '../runtime/threads/parts.ts'
-import { BATCH_RING } from '../storage/batch-ring.ts'
+import type { ReadyShard, ShardDeps } from '../runtime/threads/parts.ts'
 import { openLevelStore } from '../storage/level/level-store.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
 import { CERTIFICATES } from './certificates.ts'
@@ -26,8 +25,8 @@ export type DiskFault = { readonly stallMs: number } | { readonly full: boolean 
 /** Before the store is open nobody writes. */
 const NO_DISK: StoreStats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 0 }
 
-export interface NodeParts extends ShardParts {
-  readonly meter: MeterBook
+export interface NodeParts extends ShardDeps {
+  readonly meter: MetricsRegistry
   disk(): StoreStats
 }
 
@@ -37,7 +36,7 @@ export function openTelemetry(
   node: string,
   shard: number,
 ): Pick<NodeParts, 'log' | 'meter'> {
-  const meter = new MeterBook()
+  const meter = new MetricsRegistry()
   return { meter, log: openLogger({ level, node, meter, ...(shard > 0 ? { shard } : {}) }) }
 }
 
@@ -51,7 +50,7 @@ export function makeParts(
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   return {
-    program: { actors: defineActors(tree, { disk }), ports: PORTS, ring: BATCH_RING },
+    program: { actors: defineActors(tree, { disk }), ports: PORTS },
     frames: plan.compressLinks ? FRAMES : PLAIN_FRAMES,
     log,
     meter,

@@ -6,7 +6,7 @@
 import { SYSTEM } from '../actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS, type FlareOptions } from '../actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS, type AuditOptions } from '../actors/iam/audit/options.ts'
-import { GROUP_LIMITS, type GroupLimits, type TreeOptions } from '../actors/options.ts'
+import { GROUP_LIMITS, type GroupLimits, type NodeActorOptions } from '../actors/options.ts'
 import { type DoorLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports/log.ts'
@@ -31,7 +31,7 @@ export interface NodePlan {
   /** One element, shared by all threads: the cluster ID, or 0 until it is known. */
   readonly clusterId: BigUint64Array
   readonly version: string
-  readonly tree: TreeOptions
+  readonly tree: NodeActorOptions
   readonly data: string
   readonly storeDirectory: string
   /** False only by `unsafe.noSync`. */
@@ -86,7 +86,7 @@ export function planNode(parts: PlanParts): NodePlan {
     version,
     tree: {
       node: nodeName(config.node),
-      founders: config.cluster.nodes.map(nodeName),
+      initialMembers: config.cluster.nodes.map(nodeName),
       groups: groupsOf(config),
       workers: config.shards,
       incarnation: identity.incarnation,

@@ -16,7 +16,7 @@ import type { Log } from '../base/ports/log.ts'
 import { good } from '../core/iam/outcome.ts'
 import { SYSTEM_ADMIN } from '../core/iam/policy/built-in.ts'
 import type { PolicyRecord } from '../core/iam/policy/records.ts'
-import { REAL_BYTES } from '../runtime/threads/real-clock.ts'
+import { secureRandomBytes } from '../runtime/threads/real-clock.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { openDataDirectory, releaseDataDirectory, writeAtomically } from './data-directory.ts'
 import type { Guard } from './guard.ts'
@@ -54,7 +54,7 @@ export function askForRecovery(config: NodeConfig, reason: string): string {
   }
   openDataDirectory({ path, clusterName: cluster.name, node })
   try {
-    const key = newApiKey(REAL_BYTES)
+    const key = newApiKey(secureRandomBytes)
     const hash = Buffer.from(key.hash).toString('hex')
     const request: Request = { id: key.id, hash, atMs: Date.now(), reason }
     const [secret] = [cluster.secret].flat() as [string]
@@ -63,7 +63,7 @@ export function askForRecovery(config: NodeConfig, reason: string): string {
       Buffer.from(JSON.stringify(request)),
       keyOfSecret(secret),
       about,
-      REAL_BYTES,
+      secureRandomBytes,
     )
     const file = join(path, FILE)
     writeAtomically(file, Buffer.from(sealed).toString('base64'), 0o600)

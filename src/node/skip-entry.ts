@@ -13,7 +13,7 @@ import { EMPTY } from '../base/bytes.ts'
 import type { GroupId } from '../base/ids.ts'
 import type { Entry } from '../core/raft/types.ts'
 import { GroupKeys } from '../storage/keyspace.ts'
-import { openLevelStore, StoreUnusable } from '../storage/level/level-store.ts'
+import { openLevelStore, StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
 import { LogRows, readEntries } from '../storage/log-rows.ts'
 import { CorruptRecord } from '../storage/record.ts'
@@ -58,7 +58,7 @@ export async function skipEntry(config: NodeConfig, request: SkipRequest): Promi
       skipInStore(store, request, (entry) => saveEntry(path, request.group, entry)),
     )
   } catch (error) {
-    if (error instanceof StoreUnusable) throw new NodeRefused(error.message)
+    if (error instanceof StoreOpenError) throw new NodeRefused(error.message)
     if (error instanceof CorruptRecord) throw damaged(error.message)
     throw error
   } finally {
@@ -74,7 +74,7 @@ export async function skipInStore(
 ): Promise<string[]> {
   const keys = new GroupKeys(group)
   const isRegion = group.startsWith('region-')
-  if (store.get(keys.logStart()) === undefined) {
+  if (store.get(keys.logBase()) === undefined) {
     throw new NodeRefused(`this node is not a member of group ${group}; check --group`)
   }
   const name = `entry ${index} of ${group}`
@@ -134,7 +134,7 @@ async function withStore<T>(config: NodeConfig, use: (store: Store) => Promise<T
   const directory = join(config.data, 'store')
   const damage = config.unsafe.noSync ? undefined : findLogDamage(directory)
   if (damage?.acknowledged) {
-    throw damaged(`${join(directory, damage.file)} has a damaged record at byte ${damage.at}`)
+    throw damaged(`${join(directory, damage.file)} has a damaged record at byte ${damage.offset}`)
   }
   const store = await openLevelStore({ directory, sync: true })
   try {

@@ -11,7 +11,7 @@ import { ConnectionSlots } from '../rpc/connection-slots.ts'
 import { serve } from '../rpc/http/page.ts'
 import { Listener } from '../rpc/listener.ts'
 import { NodeShards } from '../runtime/threads/node-shards.ts'
-import { StoreUnusable } from '../storage/level/level-store.ts'
+import { StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
 import { CERTIFICATES, Certificates, readIdentity } from './certificates.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
@@ -143,12 +143,12 @@ async function startShards(plan: NodePlan, parts: NodeParts): Promise<NodeShards
       workers: plan.tree.workers,
       module: { filename: ownFile('src/node/worker.ts'), name: 'runShard' },
       config: plan,
-      parts,
+      deps: parts,
       faults: plan.faults,
       fatal: (reason) => endWith(parts.log, reason, FATAL),
     })
   } catch (error) {
-    if (error instanceof StoreUnusable) throw new NodeRefused(error.message)
+    if (error instanceof StoreOpenError) throw new NodeRefused(error.message)
     throw error
   }
 }
@@ -158,10 +158,10 @@ function refuseDamage({ storeDirectory: directory, sync }: NodePlan, log: Log): 
   // An unsynced log can have holes anywhere after a power cut.
   const damage = sync ? findLogDamage(directory) : undefined
   if (damage === undefined) return
-  const { file, at, acknowledged } = damage
-  const what = `${join(directory, file)} has a damaged record at byte ${at}`
+  const { file, offset, acknowledged } = damage
+  const what = `${join(directory, file)} has a damaged record at byte ${offset}`
   if (acknowledged) throw new NodeRefused(`${what}; start with --rejoin to come back empty`)
-  log.warn({ file, at }, 'the last write was torn, as by a power cut, and is dropped')
+  log.warn({ file, at: offset }, 'the last write was torn, as by a power cut, and is dropped')
 }
 
 /** Tells whoever waits for this node, by a record and by a file, where it is. */

@@ -8,7 +8,7 @@
  */
 
 import type { Fifo } from '../base/fifo.ts'
-import { keyName } from '../storage/key-name.ts'
+import { keyToString } from '../storage/key-name.ts'
 import type { StoreOp } from '../storage/store.ts'
 
 /** One call: its operations, in order. */
@@ -40,7 +40,7 @@ export interface Queues {
 
 /** The keys of a write, as text. */
 export function namesOf(write: Write): readonly string[] {
-  write.names ??= write.ops.map((op) => keyName(op.key))
+  write.names ??= write.ops.map((op) => keyToString(op.key))
   return write.names
 }
 

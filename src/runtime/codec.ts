@@ -9,7 +9,7 @@
  */
 
 import { assert, must } from '../base/assert.ts'
-import { count, MalformedMessage, oneOf, type Schema, text, within } from '../base/schema.ts'
+import { count, MalformedMessage, oneOf, type Schema, text, prefixErrorPath } from '../base/schema.ts'
 import {
   type ActorKind,
   type Address,
@@ -113,7 +113,7 @@ export class Codec {
       const definition = this.#protocols.get(from.kind)?.get(kind)
       return { type, to, from, id, run, kind, result: decodeResult(definition, tuple[8]) }
     } catch (error) {
-      throw within(kind, error)
+      throw prefixErrorPath(kind, error)
     }
   }
 

@@ -4,10 +4,10 @@
  */
 
 import { compareBytes } from '../base/bytes.ts'
-import type { Done, KeyRange } from '../storage/store.ts'
+import type { Callback, KeyRange } from '../storage/store.ts'
 
 export interface CompactionsParts {
-  compact(range: KeyRange, done: Done<void>): void
+  compact(range: KeyRange, done: Callback<void>): void
   failed(error: Error): void
 }
 

@@ -9,7 +9,7 @@ import { assert } from '../base/assert.ts'
 import type { Bytes } from '../base/bytes.ts'
 import type { Log } from '../base/ports/log.ts'
 import type { Meter } from '../base/ports/meter.ts'
-import { keyName } from '../storage/key-name.ts'
+import { keyToString } from '../storage/key-name.ts'
 import type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
 import type { AskOptions, Context, Task, Timer } from './actor.ts'
 import type { Cell } from './cell.ts'
@@ -191,10 +191,10 @@ export class ActorContext implements Context<Protocol> {
     const { disk, host } = this.#shard
     if (this.#unindexedWrites.length > 0) {
       for (const ops of this.#unindexedWrites.splice(0)) {
-        for (const op of ops) this.#writesByKey.set(keyName(op.key), op)
+        for (const op of ops) this.#writesByKey.set(keyToString(op.key), op)
       }
     }
-    const own = this.#writesByKey.size === 0 ? undefined : this.#writesByKey.get(keyName(key))
+    const own = this.#writesByKey.size === 0 ? undefined : this.#writesByKey.get(keyToString(key))
     if (own === undefined) return disk.overlay.read(host.store, key)
     return own.type === 'put' ? own.value : undefined
   }

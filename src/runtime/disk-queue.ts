@@ -9,7 +9,7 @@
 import { Fifo } from '../base/fifo.ts'
 import type { Store, StoreOp } from '../storage/store.ts'
 import { takeBatch, type Write, type WriteGroup, writesOf } from './batch.ts'
-import { type BatchRing, ringRecord } from './batch-ring.ts'
+import { ringRecord } from '../storage/batch-ring.ts'
 import { Overlay } from './overlay.ts'
 
 export interface BatchStats {
@@ -23,7 +23,6 @@ export interface BatchStats {
 export interface DiskQueueParts {
   readonly store: Store
   readonly shard: number
-  readonly ring: BatchRing
   readonly batchBytes: number
   /** Lazy writes force a batch of their own at this size. */
   readonly lazyBytes: number
@@ -140,7 +139,7 @@ export class DiskQueue {
   #commit(groups: readonly WriteGroup[]): void {
     const number = ++this.#batch
     const ops = writesOf(groups).flatMap((write) => write.ops)
-    ops.push(ringRecord(this.#parts.ring, this.#parts.shard, number))
+    ops.push(ringRecord(this.#parts.shard, number))
     const count = ops.length
     let bytes = 0
     for (const group of groups) {

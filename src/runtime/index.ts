@@ -1,5 +1,6 @@
 /** The public API of the actor runtime. */
 
+export { MAX_ENTRY_BYTES } from '../net/frame.ts'
 export {
   type Actor,
   type ActorDefinition,

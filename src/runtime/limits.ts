@@ -22,7 +22,7 @@ export interface ShardLimits {
   readonly lazyBytes: number
   readonly lanes: Readonly<Record<Lane, LaneLimit>>
   /** Questions one actor, or all outsiders of a shard together, may have open. */
-  readonly openAsks: number
+  readonly maxPendingRequests: number
   readonly deadLetters: number
   /** A clean stop gives up on handling what is queued after this many turns. */
   readonly drainTurns: number
@@ -42,7 +42,7 @@ export const SHARD_LIMITS: ShardLimits = {
     consensus: { messages: 4096, bytes: 32 * MIB },
     normal: { messages: 4096, bytes: 16 * MIB },
   },
-  openAsks: 16_384,
+  maxPendingRequests: 16_384,
   deadLetters: 256,
   drainTurns: 1000,
 }

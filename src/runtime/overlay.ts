@@ -5,10 +5,10 @@
 
 import type { Bytes } from '../base/bytes.ts'
 import { OrderedMap } from '../base/ordered-map.ts'
-import { PassingMap } from '../base/passing-map.ts'
-import { keyName } from '../storage/key-name.ts'
-import { fetchOver, type PendingRow, scanOver, valueIn } from '../storage/pending-rows.ts'
-import type { Done, KeyRange, Page, PageLimit, Store, StoreOp } from '../storage/store.ts'
+import { ChurnMap } from '../base/passing-map.ts'
+import { keyToString } from '../storage/key-name.ts'
+import { fetchMerged, type PendingRow, scanMerged, pendingValue } from '../storage/pending-rows.ts'
+import type { Callback, KeyRange, Page, PageLimit, Store, StoreOp } from '../storage/store.ts'
 import { namesOf, type Write } from './batch.ts'
 
 export interface Pending extends PendingRow {
@@ -18,7 +18,7 @@ export interface Pending extends PendingRow {
 export class Overlay {
   readonly #latest = new OrderedMap<Pending>()
   /** Writes that nobody has asked about yet, by sequence, in their order. */
-  readonly #fresh = new PassingMap<number, Write>()
+  readonly #fresh = new ChurnMap<number, Write>()
 
   get size(): number {
     return this.#latest.size + this.#fresh.size
@@ -27,12 +27,12 @@ export class Overlay {
   /** Reads one value, synchronously. */
   read(store: Store, key: Bytes): Bytes | undefined {
     const pending = this.size === 0 ? undefined : this.#get(key)
-    return pending === undefined ? store.get(key) : valueIn(pending)
+    return pending === undefined ? store.get(key) : pendingValue(pending)
   }
 
   /** Reads values in the background. The result includes the writes that are pending now. */
-  fetch(store: Store, keys: readonly Bytes[], done: Done<readonly (Bytes | undefined)[]>): void {
-    fetchOver(
+  fetch(store: Store, keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void {
+    fetchMerged(
       keys.map((key) => this.#get(key)),
       store,
       keys,
@@ -41,8 +41,8 @@ export class Overlay {
   }
 
   /** Reads a page in the background. The result includes the writes that are pending now. */
-  scan(store: Store, range: KeyRange, limit: PageLimit, done: Done<Page>): void {
-    scanOver(this.#within(range), store, range, limit, done)
+  scan(store: Store, range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
+    scanMerged(this.#within(range), store, range, limit, done)
   }
 
   add(write: Write): void {
@@ -60,8 +60,8 @@ export class Overlay {
   /** What is pending in a range now, in the range's order. */
   #within(range: KeyRange): readonly Pending[] {
     this.#index()
-    const from = keyName(range.from)
-    const to = keyName(range.to)
+    const from = keyToString(range.from)
+    const to = keyToString(range.to)
     const found: Pending[] = []
     this.#latest.walk(from, to, (_name, pending) => {
       found.push(pending)
@@ -72,7 +72,7 @@ export class Overlay {
 
   #get(key: Bytes): Pending | undefined {
     this.#index()
-    return this.#latest.get(keyName(key))
+    return this.#latest.get(keyToString(key))
   }
 
   #index(): void {

@@ -8,7 +8,7 @@
 
 import type { NodeName } from '../base/ids.ts'
 import type { ActorDefinition } from './actor.ts'
-import { type BatchRing, readRing } from './batch-ring.ts'
+import { readRing } from '../storage/batch-ring.ts'
 import { type Cell, RunQueue } from './cell.ts'
 import { Codec } from './codec.ts'
 import { Compactions } from './compactions.ts'
@@ -31,7 +31,6 @@ export interface ShardProgram {
   readonly actors: readonly ActorDefinition[]
   /** The kinds that `ExternalCaller.openPort` accepts. */
   readonly ports?: readonly ActorKind[]
-  readonly ring: BatchRing
   /** Default: `plain`. */
   readonly local?: LocalMode
   readonly limits?: Partial<ShardLimits>
@@ -74,9 +73,9 @@ export class Shard {
     this.#registry = registry
     this.#clock = new TurnClock(host.clock)
     this.#metrics = new TurnMetrics(host, limits.slowTurnMs)
-    const ring = readRing(program.ring, host.store, host.shard)
+    const ring = readRing(host.store, host.shard)
     this.#ringGap = ring.ok ? undefined : ring.gap
-    this.#disk = this.#createDiskQueue(program.ring, ring.ok ? ring.last : 0)
+    this.#disk = this.#createDiskQueue(ring.ok ? ring.last : 0)
     this.#durability = new DurabilityQueue(this.#disk)
     this.#router = new Router({
       host,
@@ -94,7 +93,7 @@ export class Shard {
       router: this.#router,
       registry,
       timers: this.#timers,
-      maxPending: limits.openAsks,
+      maxPending: limits.maxPendingRequests,
       run,
       isAccepting: () => this.#state === 'running',
     })
@@ -115,7 +114,7 @@ export class Shard {
           failed: ({ message }) => this.#fatal(`failed to compact the store: ${message}`),
         }),
         timers: this.#timers,
-        maxPendingRequests: limits.openAsks,
+        maxPendingRequests: limits.maxPendingRequests,
         schedule,
         start: (kind, key) => this.#supervisor.start(kind, key),
         stop: (kind, key) => this.#supervisor.stop(kind, key),
@@ -323,12 +322,11 @@ export class Shard {
     return this.#host.fatal(reason)
   }
 
-  #createDiskQueue(ring: BatchRing, lastBatch: number): DiskQueue {
+  #createDiskQueue(lastBatch: number): DiskQueue {
     const { store, shard, clock } = this.#host
     return new DiskQueue({
       store,
       shard,
-      ring,
       lastBatch,
       batchBytes: this.#limits.batchBytes,
       lazyBytes: this.#limits.lazyBytes,

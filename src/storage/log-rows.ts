@@ -1,10 +1,10 @@
 /**
- * The entries of a group's log as rows: those persisted together share a row, under the index of the first
- * of them, so that a batch of two hundred costs a few rows and their deletion a few more.
+ * Stores a group's Raft state: the hard state, the log base and the log entries.
  *
- * Promises: rows follow each other without gap or overlap, also where a conflict cuts the log within a row
- * (its beginning is written anew). A row goes once all of it is cut away; until then it may begin before
- * the log does. Leaves to others: when to write, and the order of what lands.
+ * Entries that are persisted together share a row, keyed by the index of the first, so a large
+ * batch needs few puts and few deletes. Rows have no gaps or overlaps: a truncation inside a row
+ * rewrites its remaining prefix. Compaction deletes only complete rows, so the first row may start
+ * before the log does.
  */
 
 import type { Bytes } from '../base/bytes.ts'
@@ -15,62 +15,64 @@ import { baseOp, hardStateOp } from './raftlog.ts'
 import {
   CorruptRecord,
   openRecord,
-  RECORD_HEAD_BYTES,
-  roomForRecord,
+  RECORD_HEADER_BYTES,
+  allocateRecord,
   sealInPlace,
 } from './record.ts'
 import type { KeyRange, Row, StoreOp } from './store.ts'
 
-/** A row holds at most so many bytes, or one entry: what a slow follower is sent is read by whole rows. */
+/**
+ * The maximum size of a row with several entries. It bounds read amplification for slow followers.
+ */
 const ROW_BYTES = 16 * 1024
 
-/** What Raft wants kept, as its `persist` effect says it. */
-export interface Persisted {
+/** The contents of Raft's `persist` effect. */
+export interface LogUpdate {
   readonly hardState: HardState | undefined
-  /** Indexes of entries that others have replaced. */
+  /** The inclusive range of conflicting entries to delete. */
   readonly truncate: { readonly from: number; readonly to: number } | undefined
-  /** Behind all that is kept. */
+  /** Appended after the truncation. */
   readonly entries: readonly Entry[]
 }
 
-/** Reads what was written, landed or not. */
+/** Reads a value, including writes that are not durable yet. */
 type Read = (key: Bytes) => Bytes | undefined
 
 export class LogRows {
   readonly #keys: GroupKeys
-  /** Index of each row's first entry, ascending. */
+  /** The index of each row's first entry, ascending. */
   #firsts: number[]
 
-  /** `firsts`: the rows that are there already. */
-  constructor(keys: GroupKeys, firsts: readonly number[] = []) {
+  /** `firstIndexes` describes the existing rows. */
+  constructor(keys: GroupKeys, firstIndexes: readonly number[] = []) {
     this.#keys = keys
-    this.#firsts = [...firsts]
+    this.#firsts = [...firstIndexes]
   }
 
-  /** First what was replaced goes, then what is new comes. To be written in one piece. */
-  persist({ truncate, entries, hardState }: Persisted, read: Read): StoreOp[] {
+  /** Returns the operations for a `persist` effect. They must be written atomically. */
+  persist({ truncate, entries, hardState }: LogUpdate, read: Read): StoreOp[] {
     const ops = truncate === undefined ? [] : this.#truncate(truncate.from, read)
     this.#append(entries, ops)
     if (hardState) ops.push(hardStateOp(this.#keys, hardState))
     return ops
   }
 
-  /** The log now begins after `base`: drops the rows that hold nothing behind it. */
-  cut(base: SnapshotMeta): StoreOp[] {
-    // The row before the first that begins behind the base may reach over it; the last one is kept anyway.
-    const gone = Math.max(0, this.#rowAt(base.index + 1))
-    const ops = this.#firsts.splice(0, gone).map((first) => this.#delete(first))
+  /** Records the new log base, and deletes the rows that have no entry after it. */
+  compact(base: SnapshotMeta): StoreOp[] {
+    // The row that contains the first entry after the base stays, and so does the last row.
+    const obsolete = Math.max(0, this.#rowAt(base.index + 1))
+    const ops = this.#firsts.splice(0, obsolete).map((first) => this.#delete(first))
     ops.push(baseOp(this.#keys, base))
     return ops
   }
 
-  /** The rows in which these entries lie, both inclusive. */
+  /** The key range of the rows that contain entries `from` to `to`, inclusive. */
   range(from: number, to: number): KeyRange {
     const first = this.#firsts[this.#rowAt(from)] ?? from
     return { from: this.#keys.entry(first), to: this.#keys.entry(to + 1) }
   }
 
-  /** A snapshot took the place of the log: all rows are gone. */
+  /** Forgets all rows, after a snapshot has replaced the log. */
   clear(): void {
     this.#firsts = []
   }
@@ -79,13 +81,13 @@ export class LogRows {
     const row = this.#rowAt(from)
     const first = this.#firsts[row]
     if (first === undefined) return []
-    const ops = this.#firsts.splice(row).map((it) => this.#delete(it))
-    if (first < from) this.#append(this.#beginning(first, from, read), ops)
+    const ops = this.#firsts.splice(row).map((index) => this.#delete(index))
+    if (first < from) this.#append(this.#readPrefix(first, from, read), ops)
     return ops
   }
 
-  /** The entries of a row before `end`. */
-  #beginning(first: number, end: number, read: Read): readonly Entry[] {
+  /** Reads the entries of a row whose index is below `end`. */
+  #readPrefix(first: number, end: number, read: Read): readonly Entry[] {
     const key = this.#keys.entry(first)
     const value = read(key)
     if (value === undefined) throw new CorruptRecord(`log entries from ${first} are missing`)
@@ -106,8 +108,8 @@ export class LogRows {
   #put(entries: readonly Entry[], from: number, to: number, bytes: number): StoreOp {
     const { index } = entries[from] as Entry
     const key = this.#keys.entry(index)
-    const record = roomForRecord(bytes)
-    fillBlock(record, RECORD_HEAD_BYTES, entries, from, to)
+    const record = allocateRecord(bytes)
+    fillBlock(record, RECORD_HEADER_BYTES, entries, from, to)
     this.#firsts.push(index)
     return { type: 'put', key, value: sealInPlace(key, record) }
   }
@@ -116,7 +118,7 @@ export class LogRows {
     return { type: 'delete', key: this.#keys.entry(first) }
   }
 
-  /** The row that holds an index if any does; -1 when all begin behind it. */
+  /** The position of the last row that starts at or before `index`, or -1. */
   #rowAt(index: number): number {
     let low = 0
     let high = this.#firsts.length
@@ -129,15 +131,15 @@ export class LogRows {
   }
 }
 
-/** The entries of one row. Throws `CorruptRecord`. */
+/** Decodes one log row. Throws `CorruptRecord`. */
 export function readEntries(keys: GroupKeys, row: Row): readonly Entry[] {
   const [key, value] = row
   const entries = entriesOf(openRecord(key, value), keys.entryIndex(key))
-  if (entries === undefined) throw new CorruptRecord('a row of the log that holds no entries')
+  if (entries === undefined) throw new CorruptRecord('a log row cannot be decoded')
   return entries
 }
 
-/** Puts the log together from its pages, in key order, and finds holes. */
+/** Rebuilds the log from its rows, in key order. Throws `CorruptRecord` on a gap or an overlap. */
 export class RaftLogReader {
   readonly #keys: GroupKeys
   readonly #base: SnapshotMeta
@@ -149,15 +151,15 @@ export class RaftLogReader {
     this.#base = base
   }
 
-  /** Entries at or before the base are left over: of a row that reaches over it. */
+  /** Skips entries at or before the base, which the first row may still contain. */
   add(rows: readonly Row[]): void {
     for (const row of rows) {
       this.#firsts.push(this.#keys.entryIndex(row[0]))
-      for (const entry of readEntries(this.#keys, row)) this.#take(entry)
+      for (const entry of readEntries(this.#keys, row)) this.#addEntry(entry)
     }
   }
 
-  /** The whole log behind the base. Throws when it ends before what this disk has already applied. */
+  /** Returns the log after the base. Throws if it ends before the applied index. */
   finish(applied: number): { readonly entries: readonly Entry[]; readonly rows: LogRows } {
     const last = this.#base.index + this.#entries.length
     if (last < applied) {
@@ -166,15 +168,15 @@ export class RaftLogReader {
     return { entries: this.#entries, rows: new LogRows(this.#keys, this.#firsts) }
   }
 
-  #take(entry: Entry): void {
+  #addEntry(entry: Entry): void {
     if (entry.index <= this.#base.index) return
     const expected = this.#base.index + this.#entries.length + 1
     if (entry.index !== expected) {
-      const what =
+      const problem =
         entry.index < expected
-          ? `log entry ${entry.index} is there twice`
+          ? `log entry ${entry.index} is duplicated`
           : `log entries ${expected} to ${entry.index - 1} are missing`
-      throw new CorruptRecord(what)
+      throw new CorruptRecord(problem)
     }
     this.#entries.push(entry)
   }

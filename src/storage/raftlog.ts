@@ -1,11 +1,3 @@
-/**
- * A group's Raft state as rows, but for its entries (`log-rows.ts`): hard state and the log's base. Pure
- * functions to store operations, and back.
- *
- * Promises: what is read back is what was written, or an error that names what is damaged. Leaves to
- * others: when to write, and syncing.
- */
-
 import { type Bytes, getUint64, putUint64 } from '../base/bytes.ts'
 import { type PeerId, peerId } from '../base/ids.ts'
 import type { HardState, SnapshotMeta } from '../core/raft/types.ts'
@@ -13,12 +5,12 @@ import type { GroupKeys } from './keyspace.ts'
 import { CorruptRecord, openRecord, sealRecord } from './record.ts'
 import type { StoreOp } from './store.ts'
 
-/** Stands for "voted for nobody": peer ids begin at 1. */
+/** Peer IDs start at 1. */
 const NO_VOTE = 0
 
-/** Records what the log begins after, alone: for founders and installed snapshots. */
+/** Writes only the log base. For bootstrap and snapshot installation. */
 export function baseOp(keys: GroupKeys, base: SnapshotMeta): StoreOp {
-  return putRow(keys.logStart(), packBase(base))
+  return putRow(keys.logBase(), packBase(base))
 }
 
 export function hardStateOp(keys: GroupKeys, state: HardState): StoreOp {
@@ -39,7 +31,7 @@ export function readHardState(keys: GroupKeys, value: Bytes): HardState {
 }
 
 export function readBase(keys: GroupKeys, value: Bytes): SnapshotMeta {
-  const payload = openRecord(keys.logStart(), value)
+  const payload = openRecord(keys.logBase(), value)
   return JSON.parse(new TextDecoder().decode(payload)) as SnapshotMeta
 }
 
@@ -55,7 +47,7 @@ function packHardState(state: HardState): Bytes {
   return payload
 }
 
-/** A handful of numbers, written rarely: readable beats small. */
+/** JSON, because the row is small and rarely written. */
 function packBase(base: SnapshotMeta): Bytes {
   return new TextEncoder().encode(JSON.stringify(base))
 }

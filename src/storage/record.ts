@@ -1,79 +1,78 @@
 /**
- * Checksummed values. Each value on disk carries a CRC-32 over its key and payload, so that a torn, rotten or
- * misplaced one is found at the first read and named, and never silently used.
+ * Checksummed values. Each value on disk has a CRC-32 over its key and payload, so a torn, corrupt
+ * or misplaced value is detected when it is read.
  *
- * Layout: format (1 byte) | CRC-32 of key, then payload (4 bytes, big-endian) | payload.
+ * Layout: format (1 byte) | CRC-32 of key and payload (4 bytes, big-endian) | payload.
  */
 
 import { crc32 } from '@node-rs/crc32'
-import type { Bytes } from '../base/bytes.ts'
+import { getUint32, putUint32, type Bytes } from '../base/bytes.ts'
 import { Slab } from '../base/slab.ts'
 
 const FORMAT = 1
-/** Where the payload begins. */
-export const RECORD_HEAD_BYTES = 5
+export const RECORD_HEADER_BYTES = 5
 
-/** Records are held until they are on disk, all about as long. */
+/** Records have similar lifetimes: each is retained until it is durable. */
 const slab = new Slab()
 
-/** A value on disk is not what was written under its key. The message names key and damage. */
+/** A stored value differs from the one that was written. */
 export class CorruptRecord extends Error {
   override readonly name = 'CorruptRecord'
 }
 
-/** Room for a record whose payload the caller writes behind the head, for `sealInPlace`. */
-export const roomForRecord = (payloadBytes: number): Bytes =>
-  slab.take(RECORD_HEAD_BYTES + payloadBytes)
+/** Allocates a record. The caller writes the payload after the header and calls `sealInPlace`. */
+export const allocateRecord = (payloadBytes: number): Bytes =>
+  slab.allocate(RECORD_HEADER_BYTES + payloadBytes)
 
-/** The payload may come in pieces. */
+/** Builds a record from the concatenation of `payload`. */
 export function sealRecord(key: Bytes, ...payload: readonly Bytes[]): Bytes {
   let length = 0
   for (const piece of payload) length += piece.length
-  const record = roomForRecord(length)
-  let at = RECORD_HEAD_BYTES
+  const record = allocateRecord(length)
+  let offset = RECORD_HEADER_BYTES
   for (const piece of payload) {
-    record.set(piece, at)
-    at += piece.length
+    record.set(piece, offset)
+    offset += piece.length
   }
   return sealInPlace(key, record)
 }
 
-/** Seals a record whose payload already stands behind its head: spares the hot path a copy. */
+/** Writes the header of a record whose payload is already in place, which saves a copy. */
 export function sealInPlace(key: Bytes, record: Bytes): Bytes {
   record[0] = FORMAT
-  writeUint32(record, 1, checksum(key, record.subarray(RECORD_HEAD_BYTES)))
+  putUint32(record, 1, checksum(key, record.subarray(RECORD_HEADER_BYTES)))
   return record
 }
 
-/** The payload, as a view into `record`. Throws `CorruptRecord`. */
+/** Verifies a record and returns a view of its payload. Throws `CorruptRecord`. */
 export function openRecord(key: Bytes, record: Bytes): Bytes {
-  if (record.length < RECORD_HEAD_BYTES) throw damaged(key, `${record.length} bytes are too few`)
+  if (record.length < RECORD_HEADER_BYTES) throw corrupt(key, `it has only ${record.length} bytes`)
   const [format] = record
-  if (format !== FORMAT) throw damaged(key, `format ${format} is unknown to this version`)
-  const payload = record.subarray(RECORD_HEAD_BYTES)
-  if (readUint32(record, 1) !== checksum(key, payload)) throw damaged(key, 'the checksum differs')
+  if (format !== FORMAT) throw corrupt(key, `format ${format} is unknown to this version`)
+  const payload = record.subarray(RECORD_HEADER_BYTES)
+  if (getUint32(record, 1) !== checksum(key, payload)) throw corrupt(key, 'the checksum differs')
   return payload
 }
 
-/** As it stands in the record, which was checked before: over key and payload. */
-export const recordChecksum = (record: Bytes): number => readUint32(record, 1)
+/** The stored checksum of a record that has already been verified. */
+export const recordChecksum = (record: Bytes): number => getUint32(record, 1)
 
 function checksum(key: Bytes, payload: Bytes): number {
   return crc32(payload, crc32(key))
 }
 
-function damaged(key: Bytes, how: string): CorruptRecord {
-  return new CorruptRecord(`corrupt record under ${formatKey(key)}: ${how}`)
+function corrupt(key: Bytes, problem: string): CorruptRecord {
+  return new CorruptRecord(`corrupt record under ${formatKey(key)}: ${problem}`)
 }
 
-/** One CRC-32 over many rows, keys and records: for what travels in one piece. */
+/** One CRC-32 over the keys and values of several rows. */
 export function checksumRows(rows: readonly (readonly [key: Bytes, record: Bytes])[]): number {
   let sum = 0
   for (const [key, record] of rows) sum = crc32(record, crc32(key, sum))
   return sum
 }
 
-/** A key for people: printable ASCII as it is, everything else as \xx. */
+/** Formats a key for messages, with \xx escapes for bytes that are not printable ASCII. */
 export function formatKey(key: Bytes): string {
   let text = ''
   for (const byte of key) {
@@ -81,16 +80,4 @@ export function formatKey(key: Bytes): string {
     text += printable ? String.fromCharCode(byte) : `\\${byte.toString(16).padStart(2, '0')}`
   }
   return text
-}
-
-function writeUint32(target: Bytes, at: number, value: number): void {
-  target[at] = value >>> 24
-  target[at + 1] = value >>> 16
-  target[at + 2] = value >>> 8
-  target[at + 3] = value
-}
-
-function readUint32(source: Bytes, at: number): number {
-  const high = ((source[at] as number) << 8) | (source[at + 1] as number)
-  return high * 0x1_0000 + (((source[at + 2] as number) << 8) | (source[at + 3] as number))
 }

@@ -1,10 +1,12 @@
 /**
- * The store port: one ordered map of byte strings on disk, for a whole node.
+ * The interface of a node's storage engine: one ordered map of byte arrays.
  *
- * Promises: a batch is atomic, and on disk (synced) before `commit` calls back; batches of one caller
- * land in the order they were committed; a store opened again holds every batch that landed and, of
- * those that had not, a prefix. It leaves to its callers: who owns which keys, one batch in flight per
- * shard, seeing writes that have not landed yet (the shard's overlay), checksums (`record.ts`).
+ * A batch is atomic, and is synced before `commit` calls back. The batches of one caller become
+ * durable in order. After a crash the store has every acknowledged batch and a prefix of the
+ * others.
+ *
+ * Reads do not see batches in flight (see runtime/overlay.ts), and values have no checksum of their
+ * own (see record.ts).
  */
 
 import type { Bytes } from '../base/bytes.ts'
@@ -15,50 +17,50 @@ export type StoreOp =
 
 export type Row = readonly [key: Bytes, value: Bytes]
 
-/** Keys from `from` (inclusive) to `to` (exclusive), in byte order, or backwards when `reverse`. */
+/** The keys in [from, to), in byte order, or in descending order if `reverse` is set. */
 export interface KeyRange {
   readonly from: Bytes
   readonly to: Bytes
   readonly reverse?: boolean
 }
 
-/** At most this much of a range in one answer. */
+/** The maximum size of one page of a scan. */
 export interface PageLimit {
   readonly rows: number
   readonly bytes: number
 }
 
-/** What one `scan` found; `more` says that the range goes on behind the last row. */
+/** The result of a scan. `more` is true if the range continues after the last row. */
 export interface Page {
   readonly rows: readonly Row[]
   readonly more: boolean
 }
 
-export type Done<T> = (error: Error | undefined, value?: T) => void
+export type Callback<T> = (error: Error | undefined, value?: T) => void
 
 export interface Store {
   /**
-   * Writes all of it or nothing, synced. Any error ends the process: the caller must not go on. The store may keep the
-   * bytes: nobody changes them afterwards.
+   * Writes atomically and syncs. An error is fatal. The store may retain the bytes, so do not
+   * modify them afterwards.
    */
-  commit(ops: readonly StoreOp[], done: Done<void>): void
-  /** Reads one landed value now, blocking. For apply and start-up only. */
+  commit(ops: readonly StoreOp[], done: Callback<void>): void
+  /** Reads one value and blocks the thread meanwhile. Only for applying entries and for startup. */
   get(key: Bytes): Bytes | undefined
-  /** Reads landed values off the caller's thread; an absent key gives undefined in its place. */
-  getMany(keys: readonly Bytes[], done: Done<readonly (Bytes | undefined)[]>): void
-  /** Reads one page off the caller's thread, as the store was when the call was made or later. */
-  scan(range: KeyRange, limit: PageLimit, done: Done<Page>): void
-  /** Gives back the space of what was deleted in a range. Slow; at most one at a time per node. */
-  compact(range: KeyRange, done: Done<void>): void
-  /** What admission and metrics look at. */
+  /** Reads values in the background. The value of a missing key is undefined. */
+  getMany(keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void
+  /** Reads one page in the background, from a state no older than the call. */
+  scan(range: KeyRange, limit: PageLimit, done: Callback<Page>): void
+  /** Reclaims the space of deleted rows in a range. Slow; run only one at a time. */
+  compact(range: KeyRange, done: Callback<void>): void
+  /** For admission control and metrics. */
   stats(): StoreStats
 }
 
 export interface StoreStats {
-  /** Bytes the store takes on disk, about. */
+  /** The approximate size of the store on disk. */
   readonly diskBytes: number
-  /** Files at level 0: what stalls writes when it grows. */
+  /** LevelDB stalls writes when this grows. */
   readonly levelZeroFiles: number
-  /** Bytes free on the volume. */
+  /** Free space on the volume. */
   readonly freeBytes: number
 }

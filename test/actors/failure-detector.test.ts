@@ -10,7 +10,7 @@ import {
   livenessProtocol,
 } from '../../src/actors/failure-detector/protocol.ts'
 import { nodeName } from '../../src/base/ids.ts'
-import { MeterBook } from '../../src/base/meter-book.ts'
+import { MetricsRegistry } from '../../src/base/meter-book.ts'
 import {
   type Address,
   type Context,
@@ -27,7 +27,7 @@ type Message = MessageOf<FailureDetectorProtocol & LivenessProtocol>
 
 /** Starts the detector of n1's only worker, with one subscriber that monitors n2. */
 function setUp() {
-  const meter = new MeterBook()
+  const meter = new MetricsRegistry()
   const sent: { to: Address; message: Message }[] = []
   const notifications: string[] = []
   const time = { nowMs: 0, stopwatchUs: 0 }
@@ -82,7 +82,7 @@ function setUp() {
       )
     },
     takeNotifications: () => notifications.splice(0),
-    roundTripSum: () => meter.read().histograms.find(([name]) => name === ROUND_TRIP)?.[1].sum,
+    roundTripSum: () => meter.snapshot().histograms.find(([name]) => name === ROUND_TRIP)?.[1].sum,
   }
 }
 

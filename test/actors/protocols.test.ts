@@ -19,7 +19,7 @@ const node = nodeName('n1')
 const actors = defineActors(
   {
     node,
-    founders: [node],
+    initialMembers: [node],
     groups: [],
     workers: 1,
     incarnation: 'n1',

@@ -19,7 +19,7 @@ async function converse(cluster: RegionCluster): Promise<void> {
   await cluster.keys()
   const leader = await cluster.serving()
   const follower = cluster.names.find((name) => name !== leader) as NodeName
-  const write = { op: 'write', ops: [put('k', '2')], marks: [] } as const
+  const write = { op: 'write', ops: [put('k', '2')], idempotencyKeys: [] } as const
   await cluster.tryWrite(follower, write)
   await cluster.askRegion(follower, FIRST, { kind: 'status' })
   const fourth = { peer: peerId(13), store: cluster.names[3] as NodeName, incarnation: 'n4-first' }
@@ -45,7 +45,7 @@ async function fallWhileItWrites(cluster: RegionCluster, leader: NodeName): Prom
       for (const other of others) cluster.node(other).ended || cluster.crash(other)
     return true
   }
-  const write = { op: 'write', ops: [put('k9', '2')], marks: [] } as const
+  const write = { op: 'write', ops: [put('k9', '2')], idempotencyKeys: [] } as const
   const answer = await cluster.tryWrite(leader, write)
   assert.deepEqual(answer, { ok: false, reason: 'rejected', error: { reason: 'undetermined' } })
 }

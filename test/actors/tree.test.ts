@@ -23,7 +23,7 @@ const LIMITS = { compactEntries: 20, keepEntries: 5 }
 const tree = defineActors(
   {
     node: nodeName('n1'),
-    founders: [nodeName('n1')],
+    initialMembers: [nodeName('n1')],
     groups: [CHAINFIRE],
     workers: 1,
     incarnation: 'n1',

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { PassingMap } from '../../src/base/passing-map.ts'
+import { ChurnMap } from '../../src/base/passing-map.ts'
 
 test('keeps what is there, in the order in which it came, however much has gone', () => {
-  const [map, model] = [new PassingMap<string, number>(), new Map<string, number>()]
+  const [map, model] = [new ChurnMap<string, number>(), new Map<string, number>()]
   for (let i = 0; i < 5000; i++) {
     map.set(`${i}`, i)
     model.set(`${i}`, i)
@@ -20,7 +20,7 @@ test('keeps what is there, in the order in which it came, however much has gone'
 })
 
 test('entries may go while one walks through them', () => {
-  const map = new PassingMap<number, number>()
+  const map = new ChurnMap<number, number>()
   for (let i = 0; i < 500; i++) map.set(i, i)
   const seen: number[] = []
   for (const [key] of map) {

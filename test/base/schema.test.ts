@@ -8,7 +8,7 @@ import {
   bytes,
   count,
   encodeChecked,
-  grown,
+  extensible,
   id,
   int,
   list,
@@ -140,7 +140,7 @@ test('nothing matches only null, and never matches no input', () => {
 })
 
 test('a grown struct decodes an older tuple only if the missing fields are optional', () => {
-  const schema = grown(struct({ first: count, added: optional(count) }))
+  const schema = extensible(struct({ first: count, added: optional(count) }))
   assert.deepEqual(schema.decode([1]), { first: 1, added: undefined })
   assert.equal(decodeError(schema, []).path, 'first')
   assert.equal(decodeError(schema, [1, 2, 3]).expected, 'a tuple of 2')

@@ -13,7 +13,7 @@ import {
   VersionMismatch,
   type Watch,
 } from '../../src/client/flaredb/index.ts'
-import type { SessionMark, Timestamp } from '../../src/core/flaredb/region/types.ts'
+import type { IdempotencyKey, Timestamp } from '../../src/core/flaredb/region/types.ts'
 import {
   type FlareDoor,
   openFlareDoor,
@@ -213,7 +213,7 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     door.cluster.intercept = (to, message) => {
       if (to.kind !== 'region' || message.kind !== 'write') return undefined
       const { command } = message
-      marks.push(command.op === 'write' ? command.marks[0] : 'other')
+      marks.push(command.op === 'write' ? command.idempotencyKeys[0] : 'other')
       return lost++ === 0 ? 'reply-lost' : undefined
     }
     await db.namespace().put('lost', '1')
@@ -232,13 +232,13 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
   it('many writes at a time bear marks of few sessions, none twice', async () => {
     const marks = new Set<string>()
     const seen = new Set<bigint>()
-    const first: SessionMark[] = []
+    const first: IdempotencyKey[] = []
     door.cluster.intercept = (to, message) => {
       if (to.kind !== 'region' || message.kind !== 'write') return undefined
       const { command } = message
-      assert.ok(command.op === 'write' && command.marks.length === command.ops.length)
-      for (const mark of command.marks) {
-        assert.ok(mark.sequence - mark.answeredBelow < 128)
+      assert.ok(command.op === 'write' && command.idempotencyKeys.length === command.ops.length)
+      for (const mark of command.idempotencyKeys) {
+        assert.ok(mark.sequence - mark.ackedBelow < 128)
         marks.add(`${mark.session} ${mark.sequence}`)
         if (first.length < 90) first.push(mark)
         seen.add(mark.session)
@@ -250,7 +250,7 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     assert.equal(marks.size, 300)
     // All of these left before any was answered.
     const lowest = Math.min(...first.map(({ sequence }) => sequence))
-    assert.deepEqual([...new Set(first.map(({ answeredBelow }) => answeredBelow))], [lowest])
+    assert.deepEqual([...new Set(first.map(({ ackedBelow }) => ackedBelow))], [lowest])
     assert.ok(seen.size <= 5, `${seen.size} sessions`)
     door.cluster.intercept = () => undefined
   })

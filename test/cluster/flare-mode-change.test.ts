@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, it } from 'node:test'
-import { checkTurning } from '../../sim/checkers/flare/turning.ts'
+import { checkTurning } from '../../sim/flaredb/checkers/mode-change.ts'
 import type { ModeName } from '../../src/client/flaredb/index.ts'
 import { until } from '../support/cluster.ts'
 import { FlareCluster } from '../support/flare-cluster.ts'

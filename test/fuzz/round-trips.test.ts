@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import type { DescMessage, DescMethod, JsonValue } from '@bufbuild/protobuf'
 import { fromJson, toBinary } from '@bufbuild/protobuf'
-import { EXPIRY_MS_MAX, TTL_MS_MAX } from '../../src/core/flaredb/region/expiry.ts'
+import { MAX_EXPIRY_MS, MAX_TTL_MS } from '../../src/core/flaredb/region/expiry.ts'
 import { Code } from '../../src/rpc/grpc/status.ts'
 import { WatchResponse } from '../../src/rpc/proto/etcdserverpb/watch.ts'
 import { encode, METHODS, type Tree } from './messages.ts'
@@ -36,14 +36,14 @@ describe('round trips', () => {
         codeOf(write, { namespace, ops: [{ key, put: 'v', ...life }] })
       const expiryOf = async (key: string) =>
         BigInt((await must(target, read, { namespace, keys: [key] })).rows[0].expiresMs)
-      assert.equal(await put('a', { ttl_ms: TTL_MS_MAX }), Code.OK)
+      assert.equal(await put('a', { ttl_ms: MAX_TTL_MS }), Code.OK)
       const expiresMs = await expiryOf('a')
-      assert.ok(expiresMs > TTL_MS_MAX)
+      assert.ok(expiresMs > MAX_TTL_MS)
       assert.equal(await put('b', { expires_ms: expiresMs }), Code.OK)
       assert.equal(await expiryOf('b'), expiresMs)
       for (const life of [
-        { ttl_ms: TTL_MS_MAX + 1 },
-        { expires_ms: EXPIRY_MS_MAX + 1 },
+        { ttl_ms: MAX_TTL_MS + 1 },
+        { expires_ms: MAX_EXPIRY_MS + 1 },
         { ttl_ms: 1, expires_ms: expiresMs },
       ]) {
         assert.equal(await put('a', life), Code.INVALID_ARGUMENT)

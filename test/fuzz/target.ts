@@ -22,13 +22,13 @@ import { iamServices } from '../../src/api/iam/services.ts'
 import type { ClientDoor } from '../../src/api/server.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import { nodeName } from '../../src/base/ids.ts'
-import { type Log, SILENT } from '../../src/base/ports/log.ts'
-import { UNMETERED } from '../../src/base/ports/meter.ts'
+import { type Log, NOOP_LOG } from '../../src/base/ports/log.ts'
+import { NOOP_METER } from '../../src/base/ports/meter.ts'
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import { flareOf } from '../../src/node/faces.ts'
 import { type Guard, guardOf } from '../../src/node/guard.ts'
 import { serve } from '../../src/rpc/http/page.ts'
-import { REAL_CLOCK } from '../../src/runtime/threads/real-clock.ts'
+import { SYSTEM_CLOCK } from '../../src/runtime/threads/real-clock.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
 import { planOf } from '../support/node-plan.ts'
 import { account, binding, user } from '../support/policy-requests.ts'
@@ -78,14 +78,14 @@ export class Target {
     this.access = access
     const error = (fields: object, text: string) =>
       this.errors.push(`${text} ${JSON.stringify(fields, errorsAsText)}`)
-    this.#log = { ...SILENT, error }
+    this.#log = { ...NOOP_LOG, error }
     const cluster = { name: 'test', secret: 'a secret of this test', nodes: ['n1', 'n2', 'n3'] }
     const plan = planOf({ access, cluster, audit: { allows: 1 } })
     const audit = plan.tree.audit && { ...plan.tree.audit, signingSeed: new Uint8Array(32) }
     const options = { nodes: 3, flare: FLARE_OPTIONS, log: this.#log }
     this.#cluster = new InlineCluster({ ...options, ...(audit && { audit }) })
     const external = this.#cluster.node(N1).external(1)
-    this.#guard = guardOf(plan, { external, meter: UNMETERED, clock: REAL_CLOCK })
+    this.#guard = guardOf(plan, { external, meter: NOOP_METER, clock: SYSTEM_CLOCK })
     this.#flare = flareOf(plan, external)
   }
 

@@ -16,7 +16,7 @@ import {
 } from '../../src/cli/flags.ts'
 import { ExpiryTimes } from '../../src/cli/flaredb/expiry-times.ts'
 import { type FileRow, formatOf, lineOf, recordsOf } from '../../src/cli/flaredb/records.ts'
-import { EXPIRY_MS_MAX } from '../../src/client/flaredb/index.ts'
+import { MAX_EXPIRY_MS } from '../../src/client/flaredb/index.ts'
 import { loadPolicy } from '../../src/node/config/policy-file.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-input-'))
@@ -160,7 +160,7 @@ describe('JSON lines', () => {
       text,
       fc.uint8Array({ minLength: 1 }).map((it) => Buffer.from(it)),
     )
-    const expiresMs = fc.bigInt(0n, BigInt(EXPIRY_MS_MAX))
+    const expiresMs = fc.bigInt(0n, BigInt(MAX_EXPIRY_MS))
     const longest = { key: Buffer.alloc(8192, 1), value: Buffer.alloc(2 ** 20, 1), expiresMs: 0n }
     const rows = fc.array(fc.record({ key: bytes, value: bytes, expiresMs }))
     const property = fc.asyncProperty(rows, async (given) => {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
-import { SILENT } from '../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../src/base/ports/log.ts'
 import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import { Dialer, openEndpoint } from '../../src/net/swarm/endpoint.ts'
 import { decodeHello, encodeHello } from '../../src/net/swarm/handshake.ts'
@@ -56,7 +56,7 @@ describe('link admission', () => {
 
   it('2.3 reports every rejection to the node but rate-limits the log', () => {
     let lines = 0
-    const log = { ...SILENT, warn: () => lines++ }
+    const log = { ...NOOP_LOG, warn: () => lines++ }
     return withNodes(
       () => pair({}, { secrets: ['another secret'], log }),
       (_, { recorder, rejections }) =>

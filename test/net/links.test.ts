@@ -1,4 +1,4 @@
-/** The link port's contract over hyperswarm and in memory; test/sim/fabric.test.ts runs it over simulated links. */
+/** The link port's contract over hyperswarm and in memory; test/sim/network.test.ts runs it over simulated links. */
 
 import type { NodeName } from '../../src/base/ids.ts'
 import { WIRE_VERSIONS } from '../../src/net/frame.ts'

@@ -22,7 +22,7 @@ import {
 } from '../../src/actors/iam/audit/schemas.ts'
 import { type AdminNote, accompanying, adminKey, HEAD_KEY } from '../../src/actors/iam/rows.ts'
 import type { Bytes } from '../../src/base/bytes.ts'
-import { sha256, signerOf } from '../../src/base/crypto.ts'
+import { sha256, createSigner } from '../../src/base/crypto.ts'
 import type { VersionWrite } from '../../src/core/chainfire/kv/applied.ts'
 import { beginningOf, type Head, headOf, nextLink } from '../../src/core/iam/audit/chain.ts'
 import { type Checkpoint, signCheckpoint } from '../../src/core/iam/audit/checkpoint.ts'
@@ -93,7 +93,7 @@ describe('security 28: the audit on disks of stopped nodes', () => {
       ...headOf(link),
       atMs: 9,
     } as const
-    return signCheckpoint(unsigned, signerOf(Buffer.from(directory.keySeed, 'hex')))
+    return signCheckpoint(unsigned, createSigner(Buffer.from(directory.keySeed, 'hex')))
   }
   /** As group `system` would keep it on the disk of `at`. */
   const keep = (at: DataDirectory, checkpoint: Checkpoint, main = 7): Promise<void> => {
@@ -196,7 +196,7 @@ describe('security 28: the audit on disks of stopped nodes', () => {
     const wordBy = ({ keySeed }: DataDirectory, number: number): ChangesWord => {
       const head = headOf(changed[number - 1] as Bytes)
       const unsigned = { kind: 'reached', chain: 'admin', ...head, atMs: 9 } as const
-      const signer = signerOf(Buffer.from(keySeed, 'hex'))
+      const signer = createSigner(Buffer.from(keySeed, 'hex'))
       return { checkpoint: signCheckpoint(unsigned, signer), revision }
     }
     const signedBy = (at: DataDirectory, number: number): Promise<void> =>

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { groupId } from '../../src/base/ids.ts'
-import { SILENT } from '../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../src/base/ports/log.ts'
 import { verifyAudits } from '../../src/node/audit-disks.ts'
 import { type ConfigInput, configSchema } from '../../src/node/config/schema.ts'
 import { DISK_VERSION } from '../../src/node/data-directory.ts'
@@ -43,7 +43,7 @@ function configOf(data: string, more: Partial<ConfigInput> = {}) {
 
 function open(data: string, more: Partial<ConfigInput> = {}, options: Partial<JoinOptions> = {}) {
   const config = configOf(data, more)
-  return new NodeMembership(config, { rejoin: false, updateSettings: false, ...options }, SILENT)
+  return new NodeMembership(config, { rejoin: false, updateSettings: false, ...options }, NOOP_LOG)
 }
 
 /** The directory of a one-node cluster that has run once. */

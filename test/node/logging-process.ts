@@ -1,13 +1,13 @@
 /** Logs COUNT lines on the main thread and on a worker, then a fatal line, and exits with 70. For logger.test.ts. */
 
 import { isMainThread, Worker, workerData } from 'node:worker_threads'
-import { UNMETERED } from '../../src/base/ports/meter.ts'
+import { NOOP_METER } from '../../src/base/ports/meter.ts'
 import { openLogger } from '../../src/node/logger.ts'
 
 const count = Number(isMainThread ? process.argv[2] : workerData.count)
 const done: Int32Array = isMainThread ? new Int32Array(new SharedArrayBuffer(4)) : workerData.done
 const shard = isMainThread ? {} : { shard: 1 }
-const log = openLogger({ level: 'info', node: 'n1', meter: UNMETERED, ...shard })
+const log = openLogger({ level: 'info', node: 'n1', meter: NOOP_METER, ...shard })
 
 for (let n = 0; n < count; n++) log.info({ n, pad: '.'.repeat(1000) }, 'a line')
 if (isMainThread) {

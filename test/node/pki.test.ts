@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import type { Gate } from '../../src/api/gate/gate.ts'
 import { principalOf } from '../../src/api/iam/tokens/authenticator.ts'
-import { SILENT } from '../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../src/base/ports/log.ts'
 import { credentialsOfNode } from '../../src/cli/credentials.ts'
 import { getPage } from '../../src/cli/status-client.ts'
 import { connect } from '../../src/client/connect.ts'
@@ -184,7 +184,7 @@ describe('R6 certificates', { timeout: 300_000, skip: unlessInstalled(OPENSSL) }
     for (const name of ['tls.crt', 'tls.key']) symlinkSync(`..data/${name}`, join(directory, name))
     const tls = { cert: join(directory, 'tls.crt'), key: join(directory, 'tls.key') }
     const current = { identity: readIdentity(tls) }
-    const certificates = new Certificates({ tls, current, log: SILENT, renewed() {} })
+    const certificates = new Certificates({ tls, current, log: NOOP_LOG, renewed() {} })
     t.after(() => certificates.close())
     const renewed = mount('..2', leaf())
     rmSync(join(directory, '..1'), { recursive: true })

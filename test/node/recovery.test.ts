@@ -5,7 +5,7 @@ import { chownSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { SILENT } from '../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../src/base/ports/log.ts'
 import type { NodeConfig } from '../../src/node/config/schema.ts'
 import { openDataDirectory, releaseDataDirectory } from '../../src/node/data-directory.ts'
 import type { Guard } from '../../src/node/guard.ts'
@@ -36,7 +36,7 @@ describe('a request for recovery', () => {
   it('that cannot be read is logged, and ends no node', async () => {
     mkdirSync(join(data, 'recovery'))
     const errors: string[] = []
-    const log = { ...SILENT, error: (_: object, sentence: string) => errors.push(sentence) }
+    const log = { ...NOOP_LOG, error: (_: object, sentence: string) => errors.push(sentence) }
     await recover({} as Guard, { ...planOf({ access: 'iam' }), data }, log)
     assert.match(errors.join(), /^a recovery failed: /)
   })

@@ -148,7 +148,7 @@ test('P4 an entry of a region is skipped in the same way', async (t) => {
       return applied
     },
   )
-  const command = { op: 'write', ops: [regionPut('poison', 'v')], marks: [] } as const
+  const command = { op: 'write', ops: [regionPut('poison', 'v')], idempotencyKeys: [] } as const
   await assert.rejects(cluster.tryWrite(await cluster.serving(), command), /no answer/)
 
   const request = requestIn(log)

@@ -7,7 +7,7 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { after, describe, it } from 'node:test'
 import { connect as connectTls } from 'node:tls'
 import { ETCD_LIMITS } from '../../src/api/limits.ts'
-import { MeterBook } from '../../src/base/meter-book.ts'
+import { MetricsRegistry } from '../../src/base/meter-book.ts'
 import { connect } from '../../src/client/connect.ts'
 import { ConnectionSlots } from '../../src/rpc/connection-slots.ts'
 import { FrameDoor } from '../../src/rpc/h2/frame-door.ts'
@@ -27,7 +27,7 @@ const LIMIT = 16
 const times = <T>(count: number, make: () => T): T[] => Array.from({ length: count }, make)
 
 function pool() {
-  const [meter, log] = [new MeterBook(), recordingLog()]
+  const [meter, log] = [new MetricsRegistry(), recordingLog()]
   const slots = new ConnectionSlots({ port: 'client', limit: LIMIT, meter, log })
   let remotePort = 0
   const open = (): Socket => {
@@ -56,7 +56,7 @@ describe('eviction', () => {
     times(100, open)
     assert.equal(client.destroyed, false)
     assert.equal(slots.size, LIMIT)
-    assert.deepEqual(meter.read().counters, [
+    assert.deepEqual(meter.snapshot().counters, [
       ['plasma_connections_evicted_total{port="client"}', 101 - LIMIT],
     ])
     assert.equal(log.records.length, 1)

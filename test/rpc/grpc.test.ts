@@ -239,7 +239,7 @@ describe('gRPC over a door', { timeout: 60_000 }, () => {
   })
 
   it('calls are counted by method and code', () => {
-    const counters = new Map(echo.meter.read().counters)
+    const counters = new Map(echo.meter.snapshot().counters)
     const labels = 'grpc_service="test.Echo",grpc_method="Refuse",grpc_type="unary"'
     assert.equal(counters.get(`grpc_server_started_total{${labels}}`), 1)
     const handled = `grpc_server_handled_total{${labels},grpc_code="FailedPrecondition"}`

@@ -5,8 +5,8 @@ import { test } from 'node:test'
 import { setImmediate as settled } from 'node:timers/promises'
 import fc from 'fast-check'
 import type { Bytes } from '../../src/base/bytes.ts'
-import { MeterBook } from '../../src/base/meter-book.ts'
-import { SILENT } from '../../src/base/ports/log.ts'
+import { MetricsRegistry } from '../../src/base/meter-book.ts'
+import { NOOP_LOG } from '../../src/base/ports/log.ts'
 import type { CallContext } from '../../src/rpc/grpc/call-context.ts'
 import { MessageDeframer } from '../../src/rpc/grpc/message-frames.ts'
 import type { Call, Method } from '../../src/rpc/grpc/service.ts'
@@ -54,8 +54,8 @@ const CONTEXT: CallContext = {
   ended() {},
   deadlines: new Deadlines(),
   running: new Set(),
-  meter: new MeterBook(),
-  log: SILENT,
+  meter: new MetricsRegistry(),
+  log: NOOP_LOG,
 }
 
 /** A long request that its handler has, and has not answered. */

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ETCD_LIMITS } from '../../src/api/limits.ts'
-import { MeterBook } from '../../src/base/meter-book.ts'
-import { type Log, SILENT } from '../../src/base/ports/log.ts'
+import { MetricsRegistry } from '../../src/base/meter-book.ts'
+import { type Log, NOOP_LOG } from '../../src/base/ports/log.ts'
 import type { EndedCall } from '../../src/rpc/grpc/call-context.ts'
 import type { Method } from '../../src/rpc/grpc/service.ts'
 import { SlowLog } from '../../src/rpc/grpc/slow-log.ts'
@@ -22,7 +22,7 @@ const EVERYTHING = { ...ETCD_LIMITS, slowMs: 1e-6 }
 class Lines {
   readonly lines: Record<string, unknown>[] = []
   readonly log: Log = {
-    ...SILENT,
+    ...NOOP_LOG,
     warn: (fields, sentence) => this.lines.push({ ...fields, sentence }),
   }
 }
@@ -60,7 +60,7 @@ test('ten lines a second; the next one says how many were left out', () => {
 
 test('a slow call of FlareDB names namespace, regions and pauses, and no key; requests are counted by namespace', async () => {
   const { lines, log } = new Lines()
-  const meter = new MeterBook()
+  const meter = new MetricsRegistry()
   const door = await openFlareDoorWith({ log, meter, limits: EVERYTHING }, 'm')
   const caller = new GrpcCaller(door.endpoint)
   try {
@@ -90,7 +90,7 @@ test('a slow call of FlareDB names namespace, regions and pauses, and no key; re
     assert.deepEqual(second?.regions, [1, 2])
     assert.deepEqual([third?.namespace, third?.code], [undefined, 5])
     assert.doesNotMatch(JSON.stringify(lines), /a-key|a-value|z-key/)
-    const counted = meter.read().counters.filter(([name]) => /requests_total/.test(name))
+    const counted = meter.snapshot().counters.filter(([name]) => /requests_total/.test(name))
     assert.deepEqual(counted, [
       ['plasma_flare_requests_total{namespace="default",method="Put",outcome="ok"}', 1],
       ['plasma_flare_requests_total{namespace="default",method="Get",outcome="ok"}', 1],
@@ -103,7 +103,7 @@ test('a slow call of FlareDB names namespace, regions and pauses, and no key; re
 
 test('slow calls of etcd clients are logged the same way, and all are timed by method', async () => {
   const { lines, log } = new Lines()
-  const meter = new MeterBook()
+  const meter = new MetricsRegistry()
   const door = await runDoor({ log, meter, limits: EVERYTHING })
   const caller = new GrpcCaller(door.endpoint)
   try {
@@ -114,7 +114,7 @@ test('slow calls of etcd clients are logged the same way, and all are timed by m
       ['etcdserverpb.KV/Put', 'etcdserverpb.KV/Range'],
     )
     assert.doesNotMatch(JSON.stringify(lines), /a-key|a-value/)
-    const times = meter.read().histograms.filter(([name]) => /^grpc_server_handling/.test(name))
+    const times = meter.snapshot().histograms.filter(([name]) => /^grpc_server_handling/.test(name))
     const labels = (method: string) =>
       `grpc_service="etcdserverpb.KV",grpc_method="${method}",grpc_type="unary"`
     assert.deepEqual(

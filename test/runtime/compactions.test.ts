@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Compactions } from '../../src/runtime/compactions.ts'
-import type { Done, KeyRange } from '../../src/storage/store.ts'
+import type { Callback, KeyRange } from '../../src/storage/store.ts'
 
 describe('compactions', () => {
   const range = (from: number, to: number): KeyRange => ({
@@ -14,7 +14,7 @@ describe('compactions', () => {
 
   it('run one at a time; those of one actor that wait are joined, those of others are not', () => {
     const asked: string[] = []
-    const running: Done<void>[] = []
+    const running: Callback<void>[] = []
     const compactions = new Compactions<string>({
       compact(wanted, done) {
         asked.push(shown(wanted))

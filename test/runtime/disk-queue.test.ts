@@ -1,12 +1,12 @@
 /** A shard's way to disk: what lands together, in which order, and what reads see meanwhile. */
 
+import { batchRingKey } from '../../src/storage/keyspace.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { readRing } from '../../src/runtime/batch-ring.ts'
+import { readRing } from '../../src/storage/batch-ring.ts'
 import { type BatchStats, DiskQueue } from '../../src/runtime/disk-queue.ts'
-import { BATCH_RING } from '../../src/storage/batch-ring.ts'
-import { keyName } from '../../src/storage/key-name.ts'
+import { keyToString } from '../../src/storage/key-name.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import type { Page, StoreOp } from '../../src/storage/store.ts'
 import { bytes, put, textOf } from './support/actors.ts'
@@ -18,7 +18,6 @@ function queueOver(store: SlowStore, landed: () => void = () => {}): DiskQueue {
   return new DiskQueue({
     store,
     shard: 1,
-    ring: BATCH_RING,
     lastBatch: 0,
     batchBytes: BATCH_BYTES,
     lazyBytes: BATCH_BYTES,
@@ -42,7 +41,6 @@ test('R-8 a landing says what the batch held and how long it took to be on disk'
   const queue = new DiskQueue({
     store,
     shard: 1,
-    ring: BATCH_RING,
     lastBatch: 4,
     batchBytes: BATCH_BYTES,
     lazyBytes: BATCH_BYTES,
@@ -195,11 +193,11 @@ test('R-8 every batch signs itself, and a start sees the batch that is missing',
     queue.pump()
     store.answer()
   }
-  assert.deepEqual(readRing(BATCH_RING, store, 1), { ok: true, last: 20 })
-  assert.deepEqual(readRing(BATCH_RING, store, 2), { ok: true, last: 0 })
-  store.commit([{ type: 'delete', key: BATCH_RING.key(1, 18 % BATCH_RING.slots) }], () => {})
+  assert.deepEqual(readRing(store, 1), { ok: true, last: 20 })
+  assert.deepEqual(readRing(store, 2), { ok: true, last: 0 })
+  store.commit([{ type: 'delete', key: batchRingKey(1, 18 % BATCH_RING.slots) }], () => {})
   store.answer()
-  assert.deepEqual(readRing(BATCH_RING, store, 1), {
+  assert.deepEqual(readRing(store, 1), {
     ok: false,
     gap: 'batch 18 is not on disk, but batch 20 is',
   })
@@ -211,9 +209,9 @@ test('R-8 a ring record that rotted is a gap', () => {
   queue.write([put('a', '1')], false)
   queue.pump()
   store.answer()
-  store.commit([{ type: 'put', key: BATCH_RING.key(1, 1), value: bytes('junk!!!') }], () => {})
+  store.commit([{ type: 'put', key: batchRingKey(1, 1), value: bytes('junk!!!') }], () => {})
   store.answer()
-  const state = readRing(BATCH_RING, store, 1)
+  const state = readRing(store, 1)
   assert.match(state.ok ? '' : state.gap, /^batch ring slot 1: corrupt record/)
 })
 
@@ -329,7 +327,7 @@ test('R-10 a page skips rows that are all deleted above the disk', async () => {
 test('key names sort as bytes do', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (a, b) => {
-      const [x, y] = [keyName(a), keyName(b)]
+      const [x, y] = [keyToString(a), keyToString(b)]
       assert.equal(Math.sign(Buffer.compare(a, b)), x < y ? -1 : x > y ? 1 : 0)
     }),
   )
@@ -342,7 +340,6 @@ test('R-11 a batch that fails is reported with its number and shard', () => {
   const queue = new DiskQueue({
     store,
     shard: 2,
-    ring: BATCH_RING,
     lastBatch: 41,
     batchBytes: BATCH_BYTES,
     lazyBytes: BATCH_BYTES,

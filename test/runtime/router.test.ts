@@ -183,7 +183,7 @@ test('R-16 a request to a missing actor, kind or node fails as unreachable', asy
 test('R-16 requests beyond the pending limit fail at once', async () => {
   const results: Result[] = []
   const actors = [recorder('other', []), asker(results, refOf('other'), 5)]
-  const { world } = singleNode(actors, { limits: { openAsks: 3 } })
+  const { world } = singleNode(actors, { limits: { maxPendingRequests: 3 } })
   await world.settled()
   assert.deepEqual(results, new Array(2).fill({ ok: false, reason: 'overloaded' }))
   await world.advance(100)
@@ -261,10 +261,10 @@ test('R-18 a broken link loses messages in flight, and the request times out', a
   const { world, ask } = await twoNodes()
   const lost = ask('2')
   world.step()
-  world.cut(N1, N2)
+  world.partition(N1, N2)
   await world.advance(1000)
   assert.deepEqual(await lost, { ok: false, reason: 'timeout' })
-  world.cut(N1, N2, false)
+  world.partition(N1, N2, false)
   const retry = ask('2')
   await world.settled()
   assert.ok((await retry).ok)
@@ -355,7 +355,7 @@ test('R-22 a port receives its own messages until it is closed', async () => {
 })
 
 test('R-22 external timers fire on time and count against the pending limit', async () => {
-  const { world, external } = singleNode([echo], { limits: { openAsks: 2 } })
+  const { world, external } = singleNode([echo], { limits: { maxPendingRequests: 2 } })
   await world.settled()
   const fired: number[] = []
   const startMs = external.nowMs()

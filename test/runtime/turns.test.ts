@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SILENT } from '../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../src/base/ports/log.ts'
 import type { Task } from '../../src/runtime/index.ts'
 import { SHARD_LIMITS } from '../../src/runtime/limits.ts'
 import {
@@ -118,7 +118,7 @@ test('R-6 a turn ends at its input limit even if the clock does not advance', ()
 test('R-6 a turn ends at its time limit, sees constant time, and is logged if slow', () => {
   const times: number[] = []
   const warnings: object[] = []
-  const log = { ...SILENT, warn: (fields: object) => warnings.push(fields) }
+  const log = { ...NOOP_LOG, warn: (fields: object) => warnings.push(fields) }
   const slow = looping((nowMs) => {
     world.clock.advanceTo(world.clock.monotonicMs() + 3)
     return times.push(nowMs) < 60

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { checkAuditedChanges, type Told } from '../../sim/checkers/audited-changes.ts'
-import { Timeline } from '../../sim/checkers/timeline.ts'
+import { checkAuditedChanges, type Told } from '../../sim/iam/audited-changes.ts'
+import { Timeline } from '../../sim/engine/checkers/timeline.ts'
 import { accompanying, HEAD_KEY, type LedgerPut } from '../../src/actors/iam/rows.ts'
 import type { Bytes } from '../../src/base/bytes.ts'
 import { bytes } from '../support/requests.ts'

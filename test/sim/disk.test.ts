@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { SimDisk } from '../../sim/world/disk.ts'
-import { Kernel } from '../../sim/world/kernel.ts'
-import { Randomness } from '../../sim/world/random.ts'
+import { SimDisk } from '../../sim/engine/world/disk.ts'
+import { Kernel } from '../../sim/engine/world/scheduler.ts'
+import { Randomness } from '../../sim/engine/world/random.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
 import { type StoreUnderTest, storeContract } from '../contracts/store.ts'
 

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { runSchedule } from '../../sim/run.ts'
+import { runSchedule } from '../../sim/chainfire/run.ts'
 import { scheduleOf } from '../../sim/suites.ts'
-import { countsForItself, explain, summary } from '../../sim/telling.ts'
+import { countsForItself, explain, summary } from '../../sim/engine/telling.ts'
 import { FLARE_REGRESSIONS } from './regressions.ts'
 
 const OPERATIONS = 300

@@ -8,9 +8,9 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { promisify } from 'node:util'
-import { runSchedule } from '../../sim/run.ts'
+import { runSchedule } from '../../sim/chainfire/run.ts'
 import { scheduleOf } from '../../sim/suites.ts'
-import { countsForItself, explain } from '../../sim/telling.ts'
+import { countsForItself, explain } from '../../sim/engine/telling.ts'
 
 const SEED = join(import.meta.dirname, '../../sim/seed.ts')
 

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkListAppend } from '../../sim/checkers/flare/list-append.ts'
-import type { TxnCall } from '../../sim/workloads/flare/history.ts'
+import { checkListAppend } from '../../sim/flaredb/checkers/list-append.ts'
+import type { TxnCall } from '../../sim/flaredb/workload/history.ts'
 
 type Steps = { readonly [key: string]: string }
 
@@ -12,7 +12,7 @@ function txn(
   reads: Steps,
   appends: Steps,
   [invokeUs, returnUs]: readonly [number, number],
-  outcome: TxnCall['outcome'] = { type: 'committed', at: 1n },
+  outcome: TxnCall['outcome'] = { type: 'committed', commitTs: 1n },
 ): TxnCall {
   return {
     type: 'txn',

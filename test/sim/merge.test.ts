@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { runSchedule } from '../../sim/run.ts'
+import { runSchedule } from '../../sim/chainfire/run.ts'
 import { scheduleOf } from '../../sim/suites.ts'
-import { countsForItself, explain } from '../../sim/telling.ts'
+import { countsForItself, explain } from '../../sim/engine/telling.ts'
 
 const SEEDS = 6
 /**

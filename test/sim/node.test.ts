@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { scheduleOf } from '../../sim/suites.ts'
-import { World } from '../../sim/world/world.ts'
+import { World } from '../../sim/engine/world/world.ts'
 
 it('a shard that starts anew in a running process lives none of its old lives again', () => {
   const world = new World(scheduleOf('chainfire', 1), { lost() {}, mark() {} })

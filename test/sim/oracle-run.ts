@@ -3,14 +3,14 @@
  * healed and an answer demanded of each, then all that was given judged.
  */
 
-import type { Finding } from '../../sim/checkers/findings.ts'
-import { checkStamps, type StampCall } from '../../sim/checkers/stamps.ts'
-import { Injector } from '../../sim/faults/injector.ts'
-import type { Schedule } from '../../sim/faults/schedule.ts'
-import { Marks } from '../../sim/marks.ts'
-import type { SimNode } from '../../sim/world/node.ts'
-import type { Stream } from '../../sim/world/random.ts'
-import { World } from '../../sim/world/world.ts'
+import type { Finding } from '../../sim/engine/checkers/violation.ts'
+import { checkStamps, type StampCall } from '../../sim/flaredb/checkers/timestamps.ts'
+import { Injector } from '../../sim/engine/faults/injector.ts'
+import type { Schedule } from '../../sim/engine/faults/schedule.ts'
+import { Marks } from '../../sim/engine/coverage.ts'
+import type { SimNode } from '../../sim/engine/world/node.ts'
+import type { Stream } from '../../sim/engine/world/random.ts'
+import { World } from '../../sim/engine/world/world.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'

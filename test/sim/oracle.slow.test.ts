@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { checkStamps, type StampCall } from '../../sim/checkers/stamps.ts'
-import { generateSchedule } from '../../sim/faults/generate.ts'
+import { checkStamps, type StampCall } from '../../sim/flaredb/checkers/timestamps.ts'
+import { generateSchedule } from '../../sim/engine/faults/generate.ts'
 import { runOracle } from './oracle-run.ts'
 
 /** 4 and 12 are those in which an oracle that forgets the window on disk, or confirms nothing, is found out. */

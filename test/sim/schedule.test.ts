@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { it } from 'node:test'
-import { DRAWN_FAULTS, generateSchedule } from '../../sim/faults/generate.ts'
-import { parseSchedule, ScheduleError } from '../../sim/faults/parse.ts'
+import { DRAWN_FAULTS, generateSchedule } from '../../sim/engine/faults/generate.ts'
+import { parseSchedule, ScheduleError } from '../../sim/engine/faults/parse.ts'
 
 const FOLDER = new URL('../../sim/schedules/', import.meta.url)
 

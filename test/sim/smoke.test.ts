@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { runSchedule } from '../../sim/run.ts'
+import { runSchedule } from '../../sim/chainfire/run.ts'
 import { SUITES, scheduleOf } from '../../sim/suites.ts'
-import { explain } from '../../sim/telling.ts'
+import { explain } from '../../sim/engine/telling.ts'
 
 const OPERATIONS = 200
 

@@ -42,7 +42,7 @@ class Disk {
   }
 
   cut(index: number): Promise<void> {
-    return this.land(this.rows.cut(baseAt(index)))
+    return this.land(this.rows.compact(baseAt(index)))
   }
 
   land(ops: readonly StoreOp[]): Promise<void> {
@@ -53,13 +53,13 @@ class Disk {
 
   /** The indexes under which there are rows. */
   async firsts(): Promise<number[]> {
-    return (await scan(this.store, keys.room('l'))).rows.map(([key]) => keys.entryIndex(key))
+    return (await scan(this.store, keys.section('l'))).rows.map(([key]) => keys.entryIndex(key))
   }
 
   /** Comes back from disk. */
   async log(base = zero, applied = 0): Promise<readonly Entry[]> {
     const reader = new RaftLogReader(keys, base)
-    reader.add((await scan(this.store, keys.room('l'))).rows)
+    reader.add((await scan(this.store, keys.section('l'))).rows)
     const { entries, rows } = reader.finish(applied)
     this.rows = rows
     return entries
@@ -92,7 +92,7 @@ describe('the rows of a log', () => {
     const many = entries(1, 100, 1, 1000).map(random)
     const long = random(entry(101, 1, 100_000))
     const disk = await diskOf([...many, long, entry(102)])
-    const { rows } = await scan(disk.store, keys.room('l'))
+    const { rows } = await scan(disk.store, keys.section('l'))
     const sizes = rows.map(([, value]) => value.length)
     assert.ok(rows.length > 5 && rows.length < 12)
     assert.deepEqual(

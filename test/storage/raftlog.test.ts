@@ -25,7 +25,7 @@ describe("a group's Raft state on disk", () => {
     const ops = new LogRows(keys).persist(persisted, () => undefined)
     const store = await stored([...ops, baseOp(keys, base)])
     assert.deepEqual(readHardState(keys, store.get(keys.hardState())!), hardState)
-    assert.deepEqual(readBase(keys, store.get(keys.logStart())!), base)
+    assert.deepEqual(readBase(keys, store.get(keys.logBase())!), base)
   })
 
   it('keeps "voted for nobody" apart from a vote', async () => {

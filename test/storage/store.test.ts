@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { openLevelStore, StoreUnusable } from '../../src/storage/level/level-store.ts'
+import { openLevelStore, StoreOpenError } from '../../src/storage/level/level-store.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import { type StoreUnderTest, storeContract } from '../contracts/store.ts'
 
@@ -32,7 +32,7 @@ it('a store that cannot be opened says why and where', async () => {
   await writeFile(file, '')
   await assert.rejects(
     openLevelStore({ directory: join(file, 'store'), sync: true }),
-    (error: unknown) => error instanceof StoreUnusable && error.message.includes(file),
+    (error: unknown) => error instanceof StoreOpenError && error.message.includes(file),
   )
   await rm(directory, { recursive: true })
 })

@@ -2,8 +2,8 @@
 
 import { createServer } from 'node:net'
 import type { Gate } from '../../src/api/gate/gate.ts'
-import { MeterBook } from '../../src/base/meter-book.ts'
-import { SILENT } from '../../src/base/ports/log.ts'
+import { MetricsRegistry } from '../../src/base/meter-book.ts'
+import { NOOP_LOG } from '../../src/base/ports/log.ts'
 import type { CallContext } from '../../src/rpc/grpc/call-context.ts'
 import { GrpcServer } from '../../src/rpc/grpc/grpc-server.ts'
 import { service } from '../../src/rpc/grpc/service.ts'
@@ -61,7 +61,7 @@ function verdictOf(
 }
 
 export class EchoServer {
-  readonly meter = new MeterBook()
+  readonly meter = new MetricsRegistry()
   readonly gone: string[] = []
   readonly server: GrpcServer
   readonly door: FrameDoor
@@ -77,7 +77,7 @@ export class EchoServer {
       deadlines: new Deadlines(),
       running: new Set(),
       meter: this.meter,
-      log: SILENT,
+      log: NOOP_LOG,
     }
     this.server = new GrpcServer(context, [this.#service()])
     this.door = new FrameDoor(ETCD_DOOR, (stream) => this.server.open(stream))

@@ -15,12 +15,12 @@ import { officeOf } from '../../src/api/iam/tokens/node-office.ts'
 import type { TokenOffice } from '../../src/api/iam/tokens/office.ts'
 import { fetchJson } from '../../src/api/iam/tokens/outside/guarded-fetch.ts'
 import type { Clock } from '../../src/base/ports/clock.ts'
-import { UNMETERED } from '../../src/base/ports/meter.ts'
+import { NOOP_METER } from '../../src/base/ports/meter.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import type { Method } from '../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
-import { REAL_BYTES, REAL_CLOCK } from '../../src/runtime/threads/real-clock.ts'
+import { secureRandomBytes, SYSTEM_CLOCK } from '../../src/runtime/threads/real-clock.ts'
 import { InlineCluster } from './inline-cluster.ts'
 import { letTimePass } from './passing-time.ts'
 import { openDoorOver } from './running-door.ts'
@@ -76,10 +76,10 @@ async function run(
       ? { whoAsks: (...args) => tokens.authenticator.whoAsks(...args) }
       : believing,
     audit,
-    meter: UNMETERED,
+    meter: NOOP_METER,
     callsPerSecond: 0,
   })
-  const host = { clock: clock ?? REAL_CLOCK, draw: REAL_BYTES, fetch: fetchJson, meter: UNMETERED }
+  const host = { clock: clock ?? SYSTEM_CLOCK, draw: secureRandomBytes, fetch: fetchJson, meter: NOOP_METER }
   const bootstrap = new Bootstrap({ ...host, policy })
   const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }
   const tokens = officeOf({ ...identity, ...host, policy, bootstrap, audit })

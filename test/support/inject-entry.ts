@@ -17,7 +17,7 @@ export async function injectEntry(data: string): Promise<void> {
   const store = await openLevelStore({ directory, sync: true })
   const keys = new GroupKeys(groupId('chainfire'))
   const { promise, resolve } = Promise.withResolvers<Entry | undefined>()
-  store.scan({ ...keys.room('l'), reverse: true }, { rows: 1, bytes: 1 }, (_, page) =>
+  store.scan({ ...keys.section('l'), reverse: true }, { rows: 1, bytes: 1 }, (_, page) =>
     resolve(page?.rows.flatMap((row) => readEntries(keys, row)).at(-1)),
   )
   const last = await promise

@@ -5,7 +5,7 @@ import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { FlareOptions } from '../../src/actors/flaredb/options.ts'
 import type { AuditOptions } from '../../src/actors/iam/audit/options.ts'
-import { GROUP_LIMITS, type GroupLimits, type TreeOptions } from '../../src/actors/options.ts'
+import { GROUP_LIMITS, type GroupLimits, type NodeActorOptions } from '../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../src/actors/tree.ts'
 import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
@@ -26,7 +26,6 @@ import {
 import type { InlineNode } from '../../src/runtime/inline/inline-node.ts'
 import { InlineWorld } from '../../src/runtime/inline/inline-world.ts'
 import type { ShardProgram } from '../../src/runtime/shard.ts'
-import { BATCH_RING } from '../../src/storage/batch-ring.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import type { Store, StoreOp } from '../../src/storage/store.ts'
 
@@ -79,12 +78,12 @@ export class InlineCluster {
     return this.#options.workers ?? 1
   }
 
-  start(name: NodeName, more: Partial<TreeOptions> = {}): void {
+  start(name: NodeName, more: Partial<NodeActorOptions> = {}): void {
     const store = this.#stores.get(name) ?? new MemoryStore()
     this.#stores.set(name, store)
-    const options: TreeOptions = {
+    const options: NodeActorOptions = {
       node: name,
-      founders: this.names,
+      initialMembers: this.names,
       groups: this.names.includes(name) ? this.groups : [],
       workers: this.workers,
       incarnation: `${name}-first`,
@@ -96,7 +95,7 @@ export class InlineCluster {
     }
     const definitions = defineActors(options, { disk: () => store.stats() })
     const actors = definitions.map(this.#options.watchKind ?? ((definition) => definition))
-    const program = { actors, ports: PORTS, ring: BATCH_RING }
+    const program = { actors, ports: PORTS }
     const node = this.world.add(
       name,
       this.workers,

@@ -11,7 +11,7 @@ import {
   type NamespaceId,
   type RegionEpoch,
   type RegionId,
-  type RegionOrder,
+  type OperatorStep,
   type RoutedRegion,
   regionId,
 } from '../../src/core/flaredb/region/types.ts'
@@ -56,7 +56,7 @@ export class MergeCluster extends RegionCluster {
 
   /** Like `order`, but also for a sealed region, and optionally under another epoch. */
   async direct(
-    order: RegionOrder,
+    order: OperatorStep,
     region: RegionId,
     expectedEpoch?: RegionEpoch,
   ): Promise<string | undefined> {

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { TurningCall, TurningWrite } from '../../sim/workloads/flare/turning-history.ts'
+import type { TurningCall, TurningWrite } from '../../sim/flaredb/workload/turning-history.ts'
 import {
   connect,
   type FlareClient,

@@ -13,18 +13,18 @@ import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.
 import { EMPTY } from '../../src/base/bytes.ts'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
 import { STRONG } from '../../src/core/flaredb/eventual/mode.ts'
-import { holdsKey } from '../../src/core/flaredb/region/descriptor.ts'
+import { containsKey } from '../../src/core/flaredb/region/descriptor.ts'
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import {
   type NamespaceId,
   namespaceId,
-  type RegionAnswer,
+  type QueryResult,
   type RegionCommand,
   type RegionDescriptor,
   type RegionId,
-  type RegionOrder,
+  type OperatorStep,
   type RegionQuery,
-  type RegionResult,
+  type CommandResult,
   type RoutedRegion,
   regionId,
   type Timestamp,
@@ -132,7 +132,7 @@ export class RegionCluster extends InlineCluster {
     for (let tries = 0; tries < 200; tries++) {
       const leader = this.#findLeader(bytes(key))
       if (leader !== undefined) {
-        const command = { op: 'write', ops: [put(key, value)], marks: [] } as const
+        const command = { op: 'write', ops: [put(key, value)], idempotencyKeys: [] } as const
         const done = await this.tryWrite(leader.name, command, leader.region).catch(() => undefined)
         if (done?.ok) return
       }
@@ -148,7 +148,7 @@ export class RegionCluster extends InlineCluster {
         | undefined
       for (const { descriptor } of store?.peers ?? []) {
         const status = this.peer(name, descriptor.id)?.status
-        if (status?.serving && holdsKey(status.descriptor, key)) {
+        if (status?.serving && containsKey(status.descriptor, key)) {
           return { name, region: descriptor.id }
         }
       }
@@ -209,7 +209,7 @@ export class RegionCluster extends InlineCluster {
     return await this.askRegion(name, region, { kind: 'write', epoch, command, stamp: undefined })
   }
 
-  async write(command: RegionCommand, region: RegionId = FIRST): Promise<RegionResult> {
+  async write(command: RegionCommand, region: RegionId = FIRST): Promise<CommandResult> {
     return replyOf(await this.tryWrite(await this.serving(region), command, region))
   }
 
@@ -223,17 +223,17 @@ export class RegionCluster extends InlineCluster {
     return await this.askRegion(name, region, { kind: 'read', epoch, query })
   }
 
-  async read(query: RegionQuery, region: RegionId = FIRST): Promise<RegionAnswer> {
+  async read(query: RegionQuery, region: RegionId = FIRST): Promise<QueryResult> {
     return replyOf(await this.tryRead(await this.serving(region), query, region))
   }
 
-  async put(key: string, value: string, region: RegionId = FIRST): Promise<RegionResult> {
-    return await this.write({ op: 'write', ops: [put(key, value)], marks: [] }, region)
+  async put(key: string, value: string, region: RegionId = FIRST): Promise<CommandResult> {
+    return await this.write({ op: 'write', ops: [put(key, value)], idempotencyKeys: [] }, region)
   }
 
   async get(key: string, region: RegionId = FIRST): Promise<string | undefined> {
     const answer = await this.read(
-      { op: 'get', keys: [bytes(key)], at: undefined, passing: [] },
+      { op: 'get', keys: [bytes(key)], at: undefined, bypassTxns: [] },
       region,
     )
     assert.equal(answer.op, 'get')
@@ -248,7 +248,7 @@ export class RegionCluster extends InlineCluster {
 
   /** Sends an operator step to the leader. Returns the error, if any. */
   async order(
-    order: RegionOrder,
+    order: OperatorStep,
     region: RegionId = FIRST,
     driverEpoch = 1,
   ): Promise<string | undefined> {
@@ -302,7 +302,7 @@ export const scanAll: RegionQuery = {
   reverse: false,
   keysOnly: false,
   at: undefined,
-  passing: [],
+  bypassTxns: [],
 }
 
 /** Returns the reply of a request that must have succeeded. */

@@ -1,6 +1,6 @@
 /** Requests with etcd's defaults, for tests that care about one field of them. */
 
-import { rangeOf } from '../../sim/workloads/requests.ts'
+import { rangeOf } from '../../sim/chainfire/workload/requests.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import type { Command, PutRequest, RangeRequest } from '../../src/core/chainfire/kv/types.ts'
 import type { WatchCreate } from '../../src/core/chainfire/watch/types.ts'

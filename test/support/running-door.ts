@@ -12,13 +12,13 @@ import { fetchJson } from '../../src/api/iam/tokens/outside/guarded-fetch.ts'
 import { ETCD_LIMITS } from '../../src/api/limits.ts'
 import { type ClientDoor, type ClientDoorParts, openClientDoor } from '../../src/api/server.ts'
 import { nodeName } from '../../src/base/ids.ts'
-import { SILENT } from '../../src/base/ports/log.ts'
-import { UNMETERED } from '../../src/base/ports/meter.ts'
+import { NOOP_LOG } from '../../src/base/ports/log.ts'
+import { NOOP_METER } from '../../src/base/ports/meter.ts'
 import { FrameDoor } from '../../src/rpc/h2/frame-door.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
 import { SeededRandom } from '../../src/runtime/inline/seeded-random.ts'
 
-import { REAL_BYTES, REAL_CLOCK } from '../../src/runtime/threads/real-clock.ts'
+import { secureRandomBytes, SYSTEM_CLOCK } from '../../src/runtime/threads/real-clock.ts'
 import { type RunningInline, runInline } from './running-inline.ts'
 
 export interface RunningDoor {
@@ -70,7 +70,7 @@ export function openDoorOver(
   more: Partial<ClientDoorParts> = {},
 ): Promise<ClientDoor> {
   const policy = new PolicyCache(NOBODY, ALONE)
-  const host = { clock: REAL_CLOCK, draw: REAL_BYTES, fetch: fetchJson, meter: UNMETERED }
+  const host = { clock: SYSTEM_CLOCK, draw: secureRandomBytes, fetch: fetchJson, meter: NOOP_METER }
   const bootstrap = new Bootstrap({ ...host, policy })
   return openClientDoor({
     host: '127.0.0.1',
@@ -87,8 +87,8 @@ export function openDoorOver(
     gate: OPEN_GATE,
     Door: FrameDoor,
     limits: ETCD_LIMITS,
-    meter: UNMETERED,
-    log: SILENT,
+    meter: NOOP_METER,
+    log: NOOP_LOG,
     pages: (_request, response) => response.end('a page\n'),
     ...more,
   })

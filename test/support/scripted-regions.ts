@@ -14,19 +14,19 @@ import type {
   RegionView,
   StoreView,
 } from '../../src/core/flaredb/placement/types.ts'
-import { holdsKey } from '../../src/core/flaredb/region/descriptor.ts'
-import type { Change, ChangesWish } from '../../src/core/flaredb/region/feed/types.ts'
+import { containsKey } from '../../src/core/flaredb/region/descriptor.ts'
+import type { Change, ChangesRequest } from '../../src/core/flaredb/region/feed/types.ts'
 import { packRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import {
   type FoundRow,
   type NamespaceMode,
   namespaceId,
-  type RegionAnswer,
+  type QueryResult,
   type RegionCommand,
   type RegionDescriptor,
   type RegionQuery,
-  type RegionRefusal,
-  type RegionResult,
+  type RegionError,
+  type CommandResult,
   type RoutedRegion,
   regionId,
   type Timestamp,
@@ -50,10 +50,10 @@ export type ScriptedRequest =
   | MessageOf<DriverRequests>
   | MessageOf<OracleProtocol, 'get-timestamps'>
 
-type Result = AskResult<unknown, RegionRefusal | DriverError>
+type Result = AskResult<unknown, RegionError | DriverError>
 
 const reply = (value: unknown): Result => ({ ok: true, value })
-const reject = (error: RegionRefusal | DriverError): Result => ({
+const reject = (error: RegionError | DriverError): Result => ({
   ok: false,
   reason: 'rejected',
   error,
@@ -78,7 +78,7 @@ export interface ScriptedRegion {
 
 /** A request times out after `request-lost` and `reply-lost`, but only the latter applies it. */
 export type Fault =
-  | RegionRefusal
+  | RegionError
   | 'unreachable'
   | 'overloaded'
   | 'failed'
@@ -312,11 +312,11 @@ export class ScriptedRegions implements ExternalCaller {
     message: RegionMessage<'eventual-read' | 'eventual-write'>,
   ): Result {
     if (message.kind === 'eventual-read') {
-      return reply(this.#read(region, { ...message.query, at: undefined, passing: [] }))
+      return reply(this.#read(region, { ...message.query, at: undefined, bypassTxns: [] }))
     }
     const existed = message.ops.map((op) => this.rows.has(text(op.key)))
     const ops = message.ops.map((op) => ({ ...op, expect: undefined }))
-    const { version } = this.#write(region, { op: 'write', ops, marks: [] }) as {
+    const { version } = this.#write(region, { op: 'write', ops, idempotencyKeys: [] }) as {
       version: Timestamp
     }
     return reply({ version, existed: message.checkExisting ? existed : [] })
@@ -330,11 +330,11 @@ export class ScriptedRegions implements ExternalCaller {
       .toSorted((a, b) => compareBytes(a.key, b.key))
   }
 
-  #read(region: ScriptedRegion, query: RegionQuery): RegionAnswer {
+  #read(region: ScriptedRegion, query: RegionQuery): QueryResult {
     if (query.op === 'get') {
       const { keys } = query
       const rows = keys.flatMap((each) => this.rows.get(text(each)) ?? [])
-      return { op: 'get', rows, looked: keys.length }
+      return { op: 'get', rows, processedKeys: keys.length }
     }
     if (query.op === 'locks') throw new Error(`${query.op} is not scripted`)
     if (query.op === 'changes') return this.#changesIn(region, query)
@@ -350,17 +350,17 @@ export class ScriptedRegions implements ExternalCaller {
     return { op: 'scan', rows: packRows(rows), next: beyond === undefined ? undefined : next }
   }
 
-  #changesIn({ descriptor }: ScriptedRegion, query: ChangesWish): RegionAnswer {
+  #changesIn({ descriptor }: ScriptedRegion, query: ChangesRequest): QueryResult {
     const { since, keysOnly, from, to } = query
     if (since < this.safePoint) return { op: 'too-old', safePoint: this.safePoint }
     const changes = this.changes
-      .filter(({ version, key: at }) => version > since && holdsKey(descriptor, at))
-      .filter(({ key: at }) => holdsKey({ ...descriptor, from, to }, at))
+      .filter(({ version, key: at }) => version > since && containsKey(descriptor, at))
+      .filter(({ key: at }) => containsKey({ ...descriptor, from, to }, at))
       .map((change) => (keysOnly ? { ...change, value: EMPTY } : change))
-    return { op: 'changes', changes, resolved: this.stamp(), rest: undefined, locks: [] }
+    return { op: 'changes', changes, resolved: this.stamp(), cursor: undefined, locks: [] }
   }
 
-  #write(region: ScriptedRegion, command: RegionCommand): RegionResult {
+  #write(region: ScriptedRegion, command: RegionCommand): CommandResult {
     if (command.op === 'delete-range') {
       const all = this.#rowsIn(region, command.from, command.to)
       const deleted = all.slice(0, command.limit)

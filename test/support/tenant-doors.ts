@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { restPages } from '../../src/api/iam/rest/pages.ts'
-import { SILENT } from '../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../src/base/ports/log.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import { serve } from '../../src/rpc/http/page.ts'
 import type { GuardedDoor } from './guarded-door.ts'
@@ -30,7 +30,7 @@ export const overGrpc = async (door: GuardedDoor): Promise<TenantDoor> => ({
 })
 
 export async function overHttp({ gate, services }: GuardedDoor): Promise<TenantDoor> {
-  const server = createServer(serve(restPages({ gate, services, maxRequestBytes: 10_000 }), SILENT))
+  const server = createServer(serve(restPages({ gate, services, maxRequestBytes: 10_000 }), NOOP_LOG))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v1/iam`
   async function ask(who: string, path: string, sent?: object) {

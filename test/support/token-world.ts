@@ -15,12 +15,12 @@ import { type FetchJson, fetchJson } from '../../src/api/iam/tokens/outside/guar
 import type { TokenPolicy } from '../../src/api/iam/tokens/parts.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { Clock } from '../../src/base/ports/clock.ts'
-import { UNMETERED } from '../../src/base/ports/meter.ts'
+import { NOOP_METER } from '../../src/base/ports/meter.ts'
 import type { Outcome } from '../../src/core/iam/outcome.ts'
 import { TokenBook } from '../../src/core/iam/token/book.ts'
 import type { PrincipalRef } from '../../src/core/iam/types.ts'
 import { Status } from '../../src/rpc/grpc/status.ts'
-import { REAL_BYTES } from '../../src/runtime/threads/real-clock.ts'
+import { secureRandomBytes } from '../../src/runtime/threads/real-clock.ts'
 import { letTimePass } from './passing-time.ts'
 import { RegionCluster } from './region-cluster.ts'
 
@@ -114,12 +114,12 @@ export class TokenNode extends TokenOffice {
       catchUp,
       policy,
       clock,
-      draw: REAL_BYTES,
+      draw: secureRandomBytes,
       issuer,
       secrets,
       fetch,
       bootstrap,
-      meter: UNMETERED,
+      meter: NOOP_METER,
       witness,
     })
     this.book = book

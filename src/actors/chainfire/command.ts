@@ -10,27 +10,28 @@
  * Bytes that do not decode throw `MalformedMessage`. In a committed entry that means a bug or a damaged disk.
  */
 
+import { pack, unpackTrusted } from '../../base/msgpack.ts'
 import { ByteReader } from '../../base/byte-reader.ts'
 import { ByteWriter } from '../../base/byte-writer.ts'
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import type { NodeName, PeerId } from '../../base/ids.ts'
-import { packr } from '../../base/record-codec.ts'
 import { encodeChecked, MalformedMessage, type Schema, struct, text } from '../../base/schema.ts'
 import { Slab } from '../../base/slab.ts'
 import type { Command } from '../../core/chainfire/kv/types.ts'
-import { MAX_ENTRY_BYTES } from '../../net/frame.ts'
-import { nodeNameSchema as node } from '../../runtime/index.ts'
+import { MAX_ENTRY_BYTES, nodeNameSchema as node } from '../../runtime/index.ts'
 import { peer } from '../raft-host/schemas.ts'
 import { command as shape } from './schemas.ts'
 
 const VERSION = 1
 const BUNDLE = 3
-/** Stands in a command's place where an entry announces a member. */
+/** Takes the place of the command's first byte in an entry that announces a member. */
 const NOTE = 0xff
 const ORIGIN_BYTES = 24
 const LENGTH_BYTES = 4
 
-/** Which request of which life of which member's actor an entry came from: its answer waits there. */
+/**
+ * Identifies the request that proposed an entry, so that the proposing member can reply on apply.
+ */
 export interface Origin {
   readonly peer: number
   readonly life: number
@@ -39,17 +40,17 @@ export interface Origin {
 
 const noteShape: Schema<MemberNote> = struct({ peer, node, incarnation: text(64) })
 
-/** Commands live until they are entries, or applied here, entries as long as the log's tail is in memory. */
+/** Separate slabs, because commands are short-lived and entries stay in the in-memory log. */
 const commands = new Slab()
 const entries = new Slab()
 
 /** Throws `MalformedMessage` for a command that members could not decode, or that does not fit in a frame. */
 export function encodeCommand(command: Command): Bytes {
-  const packed = packr.pack(encodeChecked(shape, command))
+  const packed = pack(encodeChecked(shape, command))
   if (packed.byteLength >= MAX_ENTRY_BYTES) {
     throw new MalformedMessage('command', `shorter than ${MAX_ENTRY_BYTES} bytes`)
   }
-  const whole = commands.take(packed.byteLength + 1)
+  const whole = commands.allocate(packed.byteLength + 1)
   whole[0] = VERSION
   whole.set(packed, 1)
   return whole
@@ -78,21 +79,21 @@ export function commandsOf(bytes: Bytes): readonly Command[] {
   if (!isBundle(bytes)) return [decodeCommand(bytes)]
   const reader = new ByteReader(bytes, 1)
   const decoded: Command[] = []
-  while (reader.left > 0) decoded.push(decodeCommand(reader.sized()))
+  while (reader.remaining > 0) decoded.push(decodeCommand(reader.sized()))
   return decoded
 }
 
 function unpacked(bytes: Bytes): unknown {
   try {
-    return packr.unpack(bytes)
+    return unpackTrusted(bytes)
   } catch {
     throw new MalformedMessage('', 'msgpack')
   }
 }
 
-/** The data of a log entry. */
+/** Builds the data of a log entry. */
 export function entryData(origin: Origin, command: Bytes): Bytes {
-  const data = entries.take(ORIGIN_BYTES + command.byteLength)
+  const data = entries.allocate(ORIGIN_BYTES + command.byteLength)
   putUint64(data, 0, origin.peer)
   putUint64(data, 8, origin.life)
   putUint64(data, 16, origin.sequence)
@@ -105,7 +106,7 @@ export function originOf(data: Bytes): Origin {
   return { peer: getUint64(data, 0), life: getUint64(data, 8), sequence: getUint64(data, 16) }
 }
 
-/** The command inside an entry's data, or a bundle of them, as a `write` request carries it. */
+/** Returns the encoded command or batch of an entry. */
 export const commandIn = (data: Bytes): Bytes => data.subarray(ORIGIN_BYTES)
 
 /** A member announced through the log, before the configuration names it. */
@@ -115,16 +116,16 @@ export interface MemberNote {
   readonly incarnation: string
 }
 
-/** The data of an entry that announces a member instead of carrying a command. */
+/** Builds the data of an entry that announces a member. */
 export function noteData(note: MemberNote): Bytes {
-  const packed = packr.pack(encodeChecked(noteShape, note))
+  const packed = pack(encodeChecked(noteShape, note))
   const data = new Uint8Array(ORIGIN_BYTES + 1 + packed.byteLength)
   data[ORIGIN_BYTES] = NOTE
   data.set(packed, ORIGIN_BYTES + 1)
   return data
 }
 
-/** Undefined when the entry carries a command. */
+/** Returns undefined if the entry contains a command. */
 export function noteOf(data: Bytes): MemberNote | undefined {
   if (data[ORIGIN_BYTES] !== NOTE) return undefined
   return noteShape.decode(unpacked(data.subarray(ORIGIN_BYTES + 1)))

@@ -1,11 +1,9 @@
 /**
- * Lists of rows as one byte string: a message with a thousand rows is one tuple with one field, and not thousands
- * of tuples that are made, packed, walked and unpacked one by one.
+ * Schemas that encode a list of rows or writes as one buffer, which is much cheaper than one
+ * msgpack tuple per item. Decoding checks limits, and decoded keys and values alias the buffer.
  *
- *     rows (4) | each: key, sized | value, sized | version (8) | expiry (8)
- *     writes (4) | each: flags (1) | key, sized | value, sized | time to live (8) | expected version (8) | expiry (8), each if flagged
- *
- * Promises what a schema promises: bounds are checked on the way in, and decoded byte strings lie in the list's.
+ *     rows:   count (4) | each: length, key | length, value | version (8) | expiry (8)
+ *     writes: count (4) | each: flags (1) | length, key | length, value | if flagged: TTL (8), expected version (8), expiry (8)
  */
 
 import { ByteReader } from '../../base/byte-reader.ts'
@@ -26,11 +24,11 @@ interface Item {
   readonly value: Bytes
 }
 
-interface Packing<T extends Item> {
-  /** Beside key and value. */
+interface ItemCodec<T extends Item> {
+  /** The size of the fields other than key and value. */
   extraBytes(item: T): number
-  write(into: ByteWriter, item: T): void
-  read(from: ByteReader): T
+  write(writer: ByteWriter, item: T): void
+  read(reader: ByteReader): T
 }
 
 const COUNT_BYTES = 4
@@ -42,88 +40,88 @@ const DELETE = 0x01
 const HAS_TTL = 0x02
 const HAS_EXPECT = 0x04
 const HAS_EXPIRY = 0x08
-const FLAGS_KNOWN = DELETE | HAS_TTL | HAS_EXPECT | HAS_EXPIRY
+const KNOWN_FLAGS = DELETE | HAS_TTL | HAS_EXPECT | HAS_EXPIRY
 
 const block = bytes(Number.MAX_SAFE_INTEGER)
-/** They live until the frame that carries them is packed. */
+/** Encoded lists are short-lived: they are copied into a frame. */
 const slab = new Slab()
 
-function packed<T extends Item>(packing: Packing<T>, limits: ListLimits): Schema<readonly T[]> {
+function packed<T extends Item>(codec: ItemCodec<T>, limits: ListLimits): Schema<readonly T[]> {
   return {
     encode(items) {
       let length = COUNT_BYTES
-      for (const item of items) length += bytesOf(packing, item)
-      const into = new ByteWriter(slab.take(length))
-      into.uint32(items.length)
-      for (const item of items) packing.write(into, item)
-      return into.end()
+      for (const item of items) length += bytesOf(codec, item)
+      const writer = new ByteWriter(slab.allocate(length))
+      writer.uint32(items.length)
+      for (const item of items) codec.write(writer, item)
+      return writer.end()
     },
-    decode(it) {
-      const from = new ByteReader(block.decode(it))
-      const count = from.uint32()
-      if (count > limits.items || count * SIZES_BYTES > from.left) {
-        throw new MalformedMessage('', `a list of at most ${limits.items}, as long as it says`)
+    decode(input) {
+      const reader = new ByteReader(block.decode(input))
+      const count = reader.uint32()
+      if (count > limits.items || count * SIZES_BYTES > reader.remaining) {
+        throw new MalformedMessage('', `a complete list of at most ${limits.items} items`)
       }
       const items: T[] = new Array(count)
-      for (let i = 0; i < count; i++) items[i] = checked(packing.read(from), limits)
-      from.end()
+      for (let i = 0; i < count; i++) items[i] = checkLimits(codec.read(reader), limits)
+      reader.end()
       return items
     },
   }
 }
 
-const bytesOf = <T extends Item>(packing: Packing<T>, item: T): number =>
-  SIZES_BYTES + item.key.length + item.value.length + packing.extraBytes(item)
+const bytesOf = <T extends Item>(codec: ItemCodec<T>, item: T): number =>
+  SIZES_BYTES + item.key.length + item.value.length + codec.extraBytes(item)
 
-function checked<T extends Item>(item: T, { keyBytes, valueBytes }: ListLimits): T {
+function checkLimits<T extends Item>(item: T, { keyBytes, valueBytes }: ListLimits): T {
   if (item.key.length <= keyBytes && item.value.length <= valueBytes) return item
-  throw new MalformedMessage('', `of keys of ${keyBytes} bytes and values of ${valueBytes} at most`)
+  throw new MalformedMessage('', `a list with keys of at most ${keyBytes} bytes and values of at most ${valueBytes}`)
 }
 
-const FOUND_ROW: Packing<FoundRow> = {
+const FOUND_ROW: ItemCodec<FoundRow> = {
   extraBytes: () => VERSION_BYTES + EXPIRY_BYTES,
-  write(into, { key, value, version, expiryMs }) {
-    into.sized(key)
-    into.sized(value)
-    into.uint64(version)
-    into.count(expiryMs)
+  write(writer, { key, value, version, expiryMs }) {
+    writer.sized(key)
+    writer.sized(value)
+    writer.uint64(version)
+    writer.count(expiryMs)
   },
-  read(from) {
+  read(reader) {
     return {
-      key: from.sized(),
-      value: from.sized(),
-      version: timestamp(from.uint64()),
-      expiryMs: from.count(),
+      key: reader.sized(),
+      value: reader.sized(),
+      version: timestamp(reader.uint64()),
+      expiryMs: reader.count(),
     }
   },
 }
 
-const WRITE_OP: Packing<WriteOp> = {
+const WRITE_OP: ItemCodec<WriteOp> = {
   extraBytes: ({ ttlMs, expect, expiryMs }) =>
     1 + (ttlMs === 0 ? 0 : 8) + (expect === undefined ? 0 : 8) + (expiryMs ? EXPIRY_BYTES : 0),
-  write(into, { key, action, value, ttlMs, expect, expiryMs }) {
-    into.byte(
+  write(writer, { key, action, value, ttlMs, expect, expiryMs }) {
+    writer.byte(
       (action === 'delete' ? DELETE : 0) |
         (ttlMs === 0 ? 0 : HAS_TTL) |
         (expect === undefined ? 0 : HAS_EXPECT) |
         (expiryMs ? HAS_EXPIRY : 0),
     )
-    into.sized(key)
-    into.sized(value)
-    if (ttlMs !== 0) into.count(ttlMs)
-    if (expect !== undefined) into.uint64(expect)
-    if (expiryMs) into.count(expiryMs)
+    writer.sized(key)
+    writer.sized(value)
+    if (ttlMs !== 0) writer.count(ttlMs)
+    if (expect !== undefined) writer.uint64(expect)
+    if (expiryMs) writer.count(expiryMs)
   },
-  read(from) {
-    const flags = from.byte()
-    if ((flags & ~FLAGS_KNOWN) !== 0) throw new MalformedMessage('', 'of known flags')
+  read(reader) {
+    const flags = reader.byte()
+    if ((flags & ~KNOWN_FLAGS) !== 0) throw new MalformedMessage('', 'a write with known flags')
     return {
-      key: from.sized(),
+      key: reader.sized(),
       action: (flags & DELETE) === 0 ? 'put' : 'delete',
-      value: from.sized(),
-      ttlMs: (flags & HAS_TTL) === 0 ? 0 : from.count(),
-      expect: (flags & HAS_EXPECT) === 0 ? undefined : timestamp(from.uint64()),
-      ...((flags & HAS_EXPIRY) !== 0 && { expiryMs: from.count() }),
+      value: reader.sized(),
+      ttlMs: (flags & HAS_TTL) === 0 ? 0 : reader.count(),
+      expect: (flags & HAS_EXPECT) === 0 ? undefined : timestamp(reader.uint64()),
+      ...((flags & HAS_EXPIRY) !== 0 && { expiryMs: reader.count() }),
     }
   },
 }

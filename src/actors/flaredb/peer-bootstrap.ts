@@ -9,19 +9,19 @@ import { type GroupId, groupId, type PeerId } from '../../base/ids.ts'
 import { STRONG } from '../../core/flaredb/eventual/mode.ts'
 import { founded } from '../../core/flaredb/eventual/state.ts'
 import type { RegionMode } from '../../core/flaredb/eventual/types.ts'
-import type { ChildStart, ReplicaMeta } from '../../core/flaredb/region/applied.ts'
+import type { ChildState, ReplicaMeta } from '../../core/flaredb/region/applied.ts'
 import { configurationOf } from '../../core/flaredb/region/peers.ts'
-import { CHILD_BASE } from '../../core/flaredb/region/split.ts'
-import { NEVER } from '../../core/flaredb/region/timestamps.ts'
+import { INITIAL_LOG_INDEX } from '../../core/flaredb/region/split.ts'
+import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
 import type { RegionDescriptor, RegionId, RegionPeer } from '../../core/flaredb/region/types.ts'
 import type { Configuration } from '../../core/raft/types.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
 import { baseOp, hardStateOp } from '../../storage/raftlog.ts'
 import type { StoreOp } from '../../storage/store.ts'
-import type { TreeOptions } from '../options.ts'
+import type { NodeActorOptions } from '../options.ts'
 import { putEventualState } from './rows/eventual-state.ts'
 import { replicaOps } from './rows/region.ts'
-import { regionMarkOp } from './rows/region-marks.ts'
+import { peerMarkerOp } from './rows/region-marks.ts'
 
 const EMPTY_CONFIGURATION: Configuration = {
   voters: [],
@@ -39,7 +39,7 @@ export const regionKeys = (region: RegionId): GroupKeys => new GroupKeys(regionG
 /** Returns the region's peer on this node and data directory. */
 export function ownPeer(
   { peers }: RegionDescriptor,
-  { node, incarnation }: Pick<TreeOptions, 'node' | 'incarnation'>,
+  { node, incarnation }: Pick<NodeActorOptions, 'node' | 'incarnation'>,
 ): RegionPeer | undefined {
   return peers.find((peer) => peer.store === node && peer.incarnation === incarnation)
 }
@@ -51,7 +51,7 @@ export function founderOps(
   mode: RegionMode,
   nowMs: number,
 ): readonly StoreOp[] {
-  const state = { ...emptyState(descriptor, CHILD_BASE), mode }
+  const state = { ...emptyState(descriptor, INITIAL_LOG_INDEX), mode }
   const start = { state, sessions: [], configuration: configurationOf(descriptor.peers) }
   const ops = childOps(start, peer)
   if (mode.mode === 'strong') return ops
@@ -62,21 +62,21 @@ export function founderOps(
 export function emptyPeerOps(descriptor: RegionDescriptor, peer: PeerId): readonly StoreOp[] {
   const keys = regionKeys(descriptor.id)
   return [
-    regionMarkOp({ region: descriptor.id, peer, living: true }),
+    peerMarkerOp({ region: descriptor.id, peer, alive: true }),
     baseOp(keys, { index: 0, term: 0, configuration: EMPTY_CONFIGURATION }),
     ...stateOps(keys, emptyState(descriptor, 0), []),
   ]
 }
 
 /** Creates a peer of a region that results from a split. */
-export function childOps(start: ChildStart, peer: PeerId): readonly StoreOp[] {
+export function childOps(start: ChildState, peer: PeerId): readonly StoreOp[] {
   const { state, sessions, configuration } = start
   const { id } = state.descriptor
   const keys = regionKeys(id)
   return [
-    regionMarkOp({ region: id, peer, living: true }),
-    baseOp(keys, { index: CHILD_BASE, term: CHILD_BASE, configuration }),
-    hardStateOp(keys, { term: CHILD_BASE, vote: undefined, commit: CHILD_BASE }),
+    peerMarkerOp({ region: id, peer, alive: true }),
+    baseOp(keys, { index: INITIAL_LOG_INDEX, term: INITIAL_LOG_INDEX, configuration }),
+    hardStateOp(keys, { term: INITIAL_LOG_INDEX, vote: undefined, commit: INITIAL_LOG_INDEX }),
     ...stateOps(keys, state, sessions),
   ]
 }
@@ -85,9 +85,9 @@ export function childOps(start: ChildStart, peer: PeerId): readonly StoreOp[] {
 export function stateOps(
   keys: GroupKeys,
   meta: ReplicaMeta,
-  sessions: ChildStart['sessions'],
+  sessions: ChildState['sessions'],
 ): readonly StoreOp[] {
-  return replicaOps(keys, { meta, shape: true, sessions: { changed: sessions, forgotten: [] } })
+  return replicaOps(keys, { meta, descriptorChanged: true, sessions: { changed: sessions, evicted: [] } })
 }
 
 const emptyState = (descriptor: RegionDescriptor, applied: number): ReplicaMeta => ({
@@ -96,12 +96,12 @@ const emptyState = (descriptor: RegionDescriptor, applied: number): ReplicaMeta 
   mode: STRONG,
   sealedFor: undefined,
   absorbed: undefined,
-  carriedAt: undefined,
+  conversionTs: undefined,
   appliedIndex: applied,
   appliedTerm: applied,
   size: { rows: 0, bytes: 0 },
   driverEpoch: 0,
-  safePoint: NEVER,
-  highestCommit: NEVER,
-  forgottenSession: NEVER,
+  safePoint: NO_TS,
+  maxCommitTs: NO_TS,
+  evictedSession: NO_TS,
 })

@@ -16,26 +16,26 @@ import {
   union,
 } from '../../base/schema.ts'
 import type { EventualStatus, RegionMode } from '../../core/flaredb/eventual/types.ts'
-import type { Change, ChangesRest, ChangesWish } from '../../core/flaredb/region/feed/types.ts'
-import type { Allowance, Measure } from '../../core/flaredb/region/quota.ts'
+import type { Change, ChangesCursor, ChangesRequest } from '../../core/flaredb/region/feed/types.ts'
+import type { Quota, QuotaUsage } from '../../core/flaredb/region/quota.ts'
 import type {
   FoundRow,
   Lock,
   Mutation,
   NamespaceId,
   PackedRows,
-  RegionAnswer,
+  QueryResult,
   RegionCommand,
   RegionDescriptor,
   RegionEpoch,
   RegionId,
-  RegionOrder,
+  OperatorStep,
   RegionPeer,
   RegionQuery,
-  RegionRefusal,
-  RegionResult,
+  RegionError,
+  CommandResult,
   RoutedRegion,
-  SessionMark,
+  IdempotencyKey,
   SplitIds,
   Timestamp,
 } from '../../core/flaredb/region/types.ts'
@@ -91,7 +91,7 @@ export const lock: Schema<Lock> = struct({
   key,
   primary: key,
   primaryNamespace: namespace,
-  start: timestamp,
+  startTs: timestamp,
   ttlMs: count,
 })
 
@@ -100,24 +100,24 @@ const PACKED_LIMITS = { items: MAX_ROWS, keyBytes: MAX_KEY_BYTES, valueBytes: MA
 const foundRows = packedRows(PACKED_LIMITS)
 const pageRows: Schema<PackedRows> = struct({ count, parts: list(bytes(MAX_PAGE_BYTES), 1) })
 const locks = list(lock, MAX_ROWS)
-const passing = list(timestamp, MAX_BYPASSED_TXNS)
+const bypassTxns = list(timestamp, MAX_BYPASSED_TXNS)
 
-const changesRest: Schema<ChangesRest> = struct({
+const changesCursor: Schema<ChangesCursor> = struct({
   since: timestamp,
   until: timestamp,
   key,
   at: timestamp,
 })
 
-export const changesWish: StructSchema<ChangesWish> = struct({
+export const changesRequest: StructSchema<ChangesRequest> = struct({
   from: key,
   to: key,
   since: timestamp,
   at: optional(timestamp),
-  passing,
+  bypassTxns,
   keysOnly: bool,
   previous: bool,
-  rest: optional(changesRest),
+  cursor: optional(changesCursor),
 })
 
 const change: Schema<Change> = struct({
@@ -130,7 +130,7 @@ const change: Schema<Change> = struct({
 })
 
 export const regionQuery: Schema<RegionQuery> = union('op', {
-  get: struct({ keys, at: optional(timestamp), passing }),
+  get: struct({ keys, at: optional(timestamp), bypassTxns }),
   scan: struct({
     from: key,
     to: key,
@@ -138,15 +138,15 @@ export const regionQuery: Schema<RegionQuery> = union('op', {
     reverse: bool,
     keysOnly: bool,
     at: optional(timestamp),
-    passing,
+    bypassTxns,
   }),
-  checksum: struct({ from: key, to: key, at: optional(timestamp), passing }),
+  checksum: struct({ from: key, to: key, at: optional(timestamp), bypassTxns }),
   locks: struct({ from: key, to: key, before: timestamp, limit: count }),
-  changes: changesWish,
+  changes: changesRequest,
 })
 
-export const regionAnswer: Schema<RegionAnswer> = union('op', {
-  get: struct({ rows: foundRows, looked: count }),
+export const queryResult: Schema<QueryResult> = union('op', {
+  get: struct({ rows: foundRows, processedKeys: count }),
   scan: struct({ rows: pageRows, next: optional(key) }),
   checksum: struct({ rows: count, bytes: count, hash: id, next: optional(key) }),
   locks: struct({ locks, next: optional(key) }),
@@ -155,7 +155,7 @@ export const regionAnswer: Schema<RegionAnswer> = union('op', {
   changes: struct({
     changes: list(change, MAX_ROWS),
     resolved: timestamp,
-    rest: optional(changesRest),
+    cursor: optional(changesCursor),
     locks,
   }),
 })
@@ -166,46 +166,46 @@ const mutation: Schema<Mutation> = struct({
   value,
 })
 
-const sessionMark: Schema<SessionMark> = struct({
+const idempotencyKey: Schema<IdempotencyKey> = struct({
   session: timestamp,
   sequence: count,
-  answeredBelow: count,
+  ackedBelow: count,
 })
 
 export const regionCommand: Schema<RegionCommand> = union('op', {
-  write: struct({ ops: packedWrites(PACKED_LIMITS), marks: list(sessionMark, MAX_ROWS) }),
+  write: struct({ ops: packedWrites(PACKED_LIMITS), idempotencyKeys: list(idempotencyKey, MAX_ROWS) }),
   'delete-range': struct({ from: key, to: key, limit: count }),
   prewrite: struct({
-    start: timestamp,
+    startTs: timestamp,
     primary: key,
     primaryNamespace: namespace,
     ttlMs: count,
     mutations: list(mutation, MAX_ROWS),
     onePhase: bool,
   }),
-  commit: struct({ start: timestamp, commit: timestamp, keys }),
-  rollback: struct({ start: timestamp, keys }),
+  commit: struct({ startTs: timestamp, commitTs: timestamp, keys }),
+  rollback: struct({ startTs: timestamp, keys }),
   'check-txn': struct({
     primary: key,
-    start: timestamp,
+    startTs: timestamp,
     now: timestamp,
-    reader: optional(timestamp),
+    readerTs: optional(timestamp),
   }),
-  'txn-alive': struct({ primary: key, start: timestamp, ttlMs: count }),
+  'txn-alive': struct({ primary: key, startTs: timestamp, ttlMs: count }),
   collect: struct({ safePoint: timestamp, from: key, limit: count }),
 })
 
-export const regionResult: Schema<RegionResult> = union('op', {
+export const commandResult: Schema<CommandResult> = union('op', {
   written: struct({ version: timestamp }),
   mismatch: struct({ versions: list(timestamp, MAX_ROWS) }),
   deleted: struct({ keys: count, next: optional(key) }),
-  prewritten: struct({ committed: optional(timestamp), minCommit: timestamp }),
+  prewritten: struct({ committed: optional(timestamp), minCommitTs: timestamp }),
   committed: struct({}),
   'rolled-back': struct({}),
   collected: struct({ rows: count, next: optional(key) }),
   'txn-is': struct({
-    fate: oneOf('alive', 'committed', 'rolled-back'),
-    commit: optional(timestamp),
+    status: oneOf('alive', 'committed', 'rolled-back'),
+    commitTs: optional(timestamp),
     ttlMs: count,
   }),
   locked: struct({ locks }),
@@ -217,7 +217,7 @@ export const regionResult: Schema<RegionResult> = union('op', {
   undetermined: struct({}),
 })
 
-export const regionRefusal: Schema<RegionRefusal> = union('reason', {
+export const regionError: Schema<RegionError> = union('reason', {
   'not-leader': struct({ leader: optional(node) }),
   epoch: struct({ regions: list(routedRegion, MAX_REGIONS) }),
   'not-here': struct({}),
@@ -232,16 +232,16 @@ export const regionRefusal: Schema<RegionRefusal> = union('reason', {
   'future-version': struct({}),
 })
 
-const measure: Schema<Measure> = struct({ max: count, used: count })
+const quotaUsage: Schema<QuotaUsage> = struct({ max: count, used: count })
 
-export const allowance: Schema<Allowance> = struct({
+export const quota: Schema<Quota> = struct({
   namespace,
   name: text(MAX_NAME_LENGTH),
-  bytes: measure,
-  keys: measure,
+  bytes: quotaUsage,
+  keys: quotaUsage,
 })
 
-export const regionOrder: Schema<RegionOrder> = union('order', {
+export const operatorStep: Schema<OperatorStep> = union('order', {
   'add-learner': struct({ peer, store: node, incarnation }),
   switch: struct({ promote: list(peer, MAX_PEERS), demote: list(peer, MAX_PEERS) }),
   remove: struct({ peer }),

@@ -2,8 +2,8 @@
 
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
-import { type RecordShape, recordOf } from '../../base/record-codec.ts'
-import { count, grown, list, MalformedMessage, oneOf, optional, struct } from '../../base/schema.ts'
+import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
+import { count, extensible, list, MalformedMessage, oneOf, optional, struct } from '../../base/schema.ts'
 import type {
   Change,
   FoundingRecord,
@@ -53,14 +53,14 @@ export interface WindowRecord {
   readonly timeMs: number
 }
 
-export const windowRecord: RecordShape<WindowRecord> = recordOf(
+export const windowRecord: RecordCodec<WindowRecord> = recordCodec(
   struct({ endMs: count, timeMs: count }),
 )
 
 /** The key range of all these records. */
 export const DRIVER_KEYS = { from: 'flare/', to: 'flare0' } as const
 
-const storeRecord: RecordShape<StoreRecord> = recordOf(
+const storeRecord: RecordCodec<StoreRecord> = recordCodec(
   struct({
     name: node,
     incarnation: name,
@@ -69,20 +69,20 @@ const storeRecord: RecordShape<StoreRecord> = recordOf(
     labels: list(storeLabel, 16),
   }),
 )
-const namespaceRecord: RecordShape<NamespaceRecord> = recordOf(
-  grown(
+const namespaceRecord: RecordCodec<NamespaceRecord> = recordCodec(
+  extensible(
     struct({
-      namespace: grown(namespace),
+      namespace: extensible(namespace),
       quota,
       change: optional(struct({ to: mode, epoch: count, phase: oneOf('seal', 'carry', 'unseal') })),
     }),
   ),
 )
-const regionRecord: RecordShape<RegionDescriptor> = recordOf(descriptor)
-const foundingRecord: RecordShape<FoundingRecord> = recordOf(
+const regionRecord: RecordCodec<RegionDescriptor> = recordCodec(descriptor)
+const foundingRecord: RecordCodec<FoundingRecord> = recordCodec(
   struct({ descriptor, waits: list(node, 64) }),
 )
-const moveRecord: RecordShape<MoveRecord> = recordOf(
+const moveRecord: RecordCodec<MoveRecord> = recordCodec(
   struct({
     region,
     rule: name,
@@ -92,7 +92,7 @@ const moveRecord: RecordShape<MoveRecord> = recordOf(
     sinceMs: count,
   }),
 )
-const mergeRecord: RecordShape<MergeRecord> = recordOf(
+const mergeRecord: RecordCodec<MergeRecord> = recordCodec(
   struct({
     source: region,
     target: region,
@@ -102,9 +102,9 @@ const mergeRecord: RecordShape<MergeRecord> = recordOf(
     burial: optional(struct({ source: descriptor, waits: list(regionPeer, 64) })),
   }),
 )
-const mergedRecord: RecordShape<MergedRecord> = recordOf(struct({ namespace: namespaceId }))
-const idsRecord: RecordShape<IdsRecord> = recordOf(struct({ next: count, nextNamespace: count }))
-const safePointRecord: RecordShape<SafePointRecord> = recordOf(
+const mergedRecord: RecordCodec<MergedRecord> = recordCodec(struct({ namespace: namespaceId }))
+const idsRecord: RecordCodec<IdsRecord> = recordCodec(struct({ next: count, nextNamespace: count }))
+const safePointRecord: RecordCodec<SafePointRecord> = recordCodec(
   struct({
     safePoint: timestamp,
     holds: list(struct({ service: name, at: timestamp, untilMs: count }), 4096),
@@ -167,6 +167,6 @@ export function decodeChange(key: string, value: Bytes): Change | undefined {
   }
 }
 
-function row<T>(key: string, shape: RecordShape<T>, now: T | undefined): DriverRow {
+function row<T>(key: string, shape: RecordCodec<T>, now: T | undefined): DriverRow {
   return { key: `flare/${key}`, value: now === undefined ? undefined : shape.encode(now) }
 }

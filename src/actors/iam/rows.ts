@@ -5,12 +5,12 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import { sha256 } from '../../base/crypto.ts'
-import { type RecordShape, recordOf } from '../../base/record-codec.ts'
+import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import {
   bool,
   bytes,
   count,
-  grown,
+  extensible,
   list,
   optional,
   type Schema,
@@ -94,7 +94,7 @@ const ROW_KEY_MAX = 1_024
 const TOLD_MAX = 500
 const ROW_BYTES_MAX = 1 << 20
 
-const headRecord: RecordShape<Head> = recordOf(
+const headRecord: RecordCodec<Head> = recordCodec(
   struct({ changes: count, records: count, hash: bytes(32) }),
 )
 /** What the first administrative record follows. */
@@ -112,15 +112,15 @@ export function readHead(value: Bytes | undefined): Head | undefined {
   }
 }
 
-export const changeRecord: RecordShape<readonly LedgerPut[]> = recordOf(
+export const changeRecord: RecordCodec<readonly LedgerPut[]> = recordCodec(
   list(struct({ key: text(ROW_KEY_MAX), value: optional(bytes(ROW_BYTES_MAX)) }), ROWS_MAX),
 )
 
-const changedRow: Schema<ChangedRow> = grown(
+const changedRow: Schema<ChangedRow> = extensible(
   struct({ key: text(ROW_KEY_MAX), deleted: bool, told: optional(text(TOLD_MAX + 1)) }),
 )
 
-const adminRecord: RecordShape<AdminRecord> = recordOf(
+const adminRecord: RecordCodec<AdminRecord> = recordCodec(
   struct({
     number: count,
     atMs: count,

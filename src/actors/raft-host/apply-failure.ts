@@ -5,7 +5,7 @@
 
 import type { GroupId } from '../../base/ids.ts'
 import type { Log } from '../../base/ports/log.ts'
-import { RollingHash } from '../../core/chainfire/kv/rolling-hash.ts'
+import { RollingHash } from '../../base/rolling-hash.ts'
 import type { Entry } from '../../core/raft/types.ts'
 import { CorruptRecord } from '../../storage/record.ts'
 

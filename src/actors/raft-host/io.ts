@@ -1,7 +1,7 @@
 /** The disk access of the Raft host's components, and scans of complete ranges. */
 
 import type { Context } from '../../runtime/index.ts'
-import { after, PAGE } from '../../storage/pages.ts'
+import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../storage/pages.ts'
 import type { KeyRange, Row } from '../../storage/store.ts'
 
 export type Disk = Pick<
@@ -37,10 +37,10 @@ export function scanRanges(
       visitor.onEnd()
       return
     }
-    disk.scan(range, PAGE, ({ rows, more }) => {
+    disk.scan(range, DEFAULT_PAGE_LIMIT, ({ rows, more }) => {
       if (visitor.isCancelled?.()) return
       visitor.onRows(rows, index)
-      if (more) scan(index, after(range, rows))
+      if (more) scan(index, rangeAfter(range, rows))
       else scan(index + 1)
     })
   }

@@ -37,13 +37,13 @@ export function recoverRaft(
 ): void {
   const keys = new GroupKeys(group)
   const readLog = (): void => {
-    const base = readBase(keys, must(disk.read(keys.logStart()), `${group} has a log base`))
+    const base = readBase(keys, must(disk.read(keys.logBase()), `${group} has a log base`))
     const record = disk.read(keys.hardState())
     const hardState = record ? readHardState(keys, record) : { term: 0, vote: undefined, commit: 0 }
     const log = new RaftLogReader(keys, base)
     scanRange(
       disk,
-      keys.room('l'),
+      keys.section('l'),
       (rows) => log.add(rows),
       () => onRecovered({ hardState, base, log }),
     )
@@ -98,7 +98,7 @@ export class LogStore {
     this.#disk.whenAllDurable(() => {
       // A snapshot brings a base of its own.
       if (resets !== this.#resets || this.#raft.core.installing !== undefined) return
-      this.#disk.writeLazily(this.#rows.cut(base))
+      this.#disk.writeLazily(this.#rows.compact(base))
     })
   }
 

@@ -3,7 +3,7 @@
  * flushes share one round of heartbeats, and then wait until its index is applied.
  */
 
-import { PassingMap } from '../../base/passing-map.ts'
+import { ChurnMap } from '../../base/passing-map.ts'
 
 export interface PendingRead {
   /** Monotonic time at which the read fails with `timeout`. */
@@ -22,7 +22,7 @@ interface Batch {
 
 export class ReadIndexQueue {
   #unsent: PendingRead[] = []
-  readonly #unconfirmed = new PassingMap<number, readonly PendingRead[]>()
+  readonly #unconfirmed = new ChurnMap<number, readonly PendingRead[]>()
   #unapplied: Batch[] = []
   #lastToken = 0
   #size = 0

@@ -10,7 +10,7 @@ import { type Bytes, concatBytes } from '../../base/bytes.ts'
 import { type GroupId, groupId } from '../../base/ids.ts'
 import type { SnapshotMeta } from '../../core/raft/types.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
-import { after, PAGE } from '../../storage/pages.ts'
+import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../storage/pages.ts'
 import { baseOp } from '../../storage/raftlog.ts'
 import { openRecord, sealRecord } from '../../storage/record.ts'
 import type { KeyRange } from '../../storage/store.ts'
@@ -49,17 +49,17 @@ export function installSnapshot(
       copy(staging)
       return
     }
-    disk.scan(range, PAGE, ({ rows, more }) => {
+    disk.scan(range, DEFAULT_PAGE_LIMIT, ({ rows, more }) => {
       deleteRows(disk, rows)
       disk.whenDurable(() => clear(more ? ranges : ranges.slice(1)))
     })
   }
 
   function copy(range: KeyRange): void {
-    disk.scan(range, PAGE, ({ rows, more }) => {
+    disk.scan(range, DEFAULT_PAGE_LIMIT, ({ rows, more }) => {
       const prefix = staging.from.length
       disk.write(rows.map(([key, value]) => ({ type: 'put', key: key.slice(prefix), value })))
-      if (more) disk.whenDurable(() => copy(after(range, rows)))
+      if (more) disk.whenDurable(() => copy(rangeAfter(range, rows)))
       else finish()
     })
   }
@@ -71,5 +71,5 @@ export function installSnapshot(
 
   const payload = new TextEncoder().encode(JSON.stringify(snapshot))
   disk.write([{ type: 'put', key: marker, value: sealRecord(marker, payload) }])
-  disk.whenDurable(() => clear([...plan.clear, keys.room('l')]))
+  disk.whenDurable(() => clear([...plan.clear, keys.section('l')]))
 }

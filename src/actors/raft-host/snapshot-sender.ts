@@ -8,7 +8,7 @@ import { must } from '../../base/assert.ts'
 import type { GroupId, PeerId } from '../../base/ids.ts'
 import type { RaftMachine } from '../../core/raft/machine.ts'
 import type { AskResult, Context, MessageOf } from '../../runtime/index.ts'
-import { after } from '../../storage/pages.ts'
+import { rangeAfter } from '../../storage/pages.ts'
 import { checksumRows } from '../../storage/record.ts'
 import type { KeyRange, Row } from '../../storage/store.ts'
 import type { SnapshotProtocol } from './protocol.ts'
@@ -177,7 +177,7 @@ export class SnapshotSender<Header> {
           this.#end(transfer, false)
           return
         }
-        if (more) transfer.unread[0] = after(range, rows)
+        if (more) transfer.unread[0] = rangeAfter(range, rows)
         else transfer.unread.shift()
         this.#sendChunk(transfer, sequence, rows)
       }),

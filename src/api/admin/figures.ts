@@ -3,7 +3,7 @@
  * not: made anew for each scrape from what the node tells. Those we cannot know are left out.
  */
 
-import type { MeterReadings } from '../../base/meter-book.ts'
+import type { MetricsSnapshot } from '../../base/meter-book.ts'
 import type { GroupStatus } from '../chainfire/router/chainfire.ts'
 
 /** What a node knows of itself at the moment of a scrape. */
@@ -20,7 +20,7 @@ export interface NodeFigures {
   readonly shards: readonly ShardFigures[]
   readonly links: readonly LinkFigures[]
   /** What the meters of all threads counted. */
-  readonly meters: MeterReadings
+  readonly meters: MetricsSnapshot
 }
 
 export interface ShardFigures {
@@ -53,7 +53,7 @@ export interface LinkFigures {
 
 type Reading = readonly [name: string, value: number]
 
-export function readingsOf(figures: NodeFigures): MeterReadings {
+export function readingsOf(figures: NodeFigures): MetricsSnapshot {
   const { meters } = figures
   return {
     counters: [
@@ -82,7 +82,7 @@ function leaderChanges({ meters }: NodeFigures): Reading[] {
 }
 
 /** And for the syncing of batches: they are the log and the data at once. */
-function syncs({ meters }: NodeFigures): MeterReadings['histograms'] {
+function syncs({ meters }: NodeFigures): MetricsSnapshot['histograms'] {
   const batches = meters.histograms.find(([name]) => name === 'plasma_batch_seconds')
   return batches === undefined ? [] : [['etcd_disk_wal_fsync_duration_seconds', batches[1]]]
 }

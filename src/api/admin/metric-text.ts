@@ -4,12 +4,12 @@
  */
 
 import { collectDefaultMetrics, Registry } from 'prom-client'
-import { boundsOf, type MeterReadings } from '../../base/meter-book.ts'
+import { bucketBounds, type MetricsSnapshot } from '../../base/meter-book.ts'
 
 type MetricType = 'counter' | 'gauge' | 'histogram'
 
 /** Called once for each scrape. */
-export type ReadMeters = () => Promise<MeterReadings>
+export type ReadMeters = () => Promise<MetricsSnapshot>
 
 export class MetricText {
   readonly contentType = Registry.PROMETHEUS_CONTENT_TYPE
@@ -29,7 +29,7 @@ export class MetricText {
   }
 
   /** The lines of each metric family. */
-  #families({ counters, gauges, histograms }: MeterReadings): string[][] {
+  #families({ counters, gauges, histograms }: MetricsSnapshot): string[][] {
     const families = new Map<string, string[]>()
     const add = (name: string, type: MetricType, ...samples: string[]): void => {
       const help = this.#help[name] ?? name.replaceAll('_', ' ')
@@ -60,7 +60,7 @@ function histogramSamples(
   counts: readonly number[],
   sum: number,
 ): string[] {
-  const bounds = boundsOf(name)
+  const bounds = bucketBounds(name)
   let total = 0
   const buckets = counts.map((count, index) => {
     total += count

@@ -1,8 +1,3 @@
-/**
- * `etcdserverpb.Auth`: how etcd's clients log in. A name and a password are the id of a service account and an API key of
- * it, or a token; what they get is an access token. Users and roles of etcd's own there are none: IAM has them.
- */
-
 import type { Problem } from '../../core/iam/outcome.ts'
 import { type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
@@ -16,6 +11,10 @@ function refusalOf({ reason }: Problem): Status {
   return reason === 'denied' ? REFUSALS.authFailed : REFUSALS.noLeader
 }
 
+/**
+ * `etcdserverpb.Auth`. `Authenticate` exchanges a service account ID and its API key, or a token,
+ * for an access token. IAM replaces etcd's users and roles.
+ */
 export function authService(parts: ServiceParts): readonly Method[] {
   const { chainfire, membership, tokens, isGuarded } = parts
   return service(AuthDefinition, {

@@ -1,8 +1,3 @@
-/**
- * What a request is refused for before it costs anybody anything: etcd's conditions in etcd's order. The
- * check for keys written twice is `core/kv`'s, made after these.
- */
-
 import type { Call } from '../../rpc/grpc/service.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import {
@@ -23,12 +18,12 @@ const SORT_ORDERS: ReadonlySet<number> = new Set(Object.values(RangeRequest_Sort
 const SORT_TARGETS: ReadonlySet<number> = new Set(Object.values(RangeRequest_SortTarget))
 const COMPARE_RESULTS: ReadonlySet<number> = new Set(Object.values(Compare_CompareResult))
 const COMPARE_TARGETS: ReadonlySet<number> = new Set(Object.values(Compare_CompareTarget))
-/** etcd runs a branch all the same, so a guard that it does not understand lets the writes pass. */
+/** etcd accepts such a compare, and may then run writes that it was meant to guard. */
 const UNKNOWN_COMPARE = new Status(
   Code.INVALID_ARGUMENT,
   'etcdserver: unknown compare result or target',
 )
-/** What etcd's log entry holds besides the request itself. */
+/** The overhead of a request in etcd's log entry, which counts toward its size limit. */
 const ENTRY_BYTES = 18
 
 type Verdict = Status | undefined
@@ -54,7 +49,7 @@ export function checkDelete(request: DeleteRangeRequest): Verdict {
   return request.key.length === 0 ? REFUSALS.emptyKey : undefined
 }
 
-/** `budget`: how many operations this level may hold; nested ones get what it leaves. */
+/** `budget` bounds each list. Nested transactions get what the longest list leaves of it. */
 export function checkTxn(request: TxnRequest, budget: number): Verdict {
   const { compare, success, failure } = request
   const longest = Math.max(compare.length, success.length, failure.length)

@@ -1,5 +1,3 @@
-/** `etcdserverpb.Cluster`: the member list. Its headers carry no revision, as in etcd. */
-
 import type { RangeRequest } from '../../core/chainfire/kv/types.ts'
 import { type Method, service } from '../../rpc/grpc/service.ts'
 import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
@@ -8,7 +6,7 @@ import { headerOf } from './header.ts'
 import type { Member } from './member-list.ts'
 import type { ServiceParts } from './services.ts'
 
-/** Reads nothing; confirmed by a quorum, it shows that this node is not cut off. */
+/** A read that returns no keys. If linearizable, it proves that this member can reach a quorum. */
 const NOTHING: RangeRequest = {
   key: Uint8Array.of(0),
   rangeEnd: Uint8Array.of(),
@@ -25,6 +23,7 @@ const NOTHING: RangeRequest = {
   serializable: false,
 }
 
+/** `etcdserverpb.Cluster`. As in etcd, its headers have no revision. */
 export function clusterService({ chainfire, membership }: ServiceParts): readonly Method[] {
   return service(ClusterDefinition, {
     async memberList({ linearizable }) {

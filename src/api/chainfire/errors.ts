@@ -1,6 +1,5 @@
 /**
- * etcd's code and text for everything that may be refused or go wrong: one table. Clients compare these
- * texts, so each byte counts.
+ * etcd's gRPC status codes and messages. Clients compare the messages, so they must match exactly.
  */
 
 import type { KvError } from '../../core/chainfire/kv/types.ts'
@@ -34,7 +33,7 @@ const KV_ERRORS: Readonly<Record<KvError, Status>> = {
   'lease-exists': etcd(Code.FAILED_PRECONDITION, 'lease already exists'),
   'key-not-found': REFUSALS.keyNotFound,
   'duplicate-key': REFUSALS.duplicateKey,
-  // Only expirers name a term, so no client meets this.
+  // Only the lease expirer can get this error.
   'stale-revoke': etcd(Code.UNAVAILABLE, 'leader changed'),
   // Reaches a client only if the lease changed during each of several attempts.
   'lease-changed': etcd(Code.UNAVAILABLE, 'lease changed during the request; retry'),
@@ -58,7 +57,7 @@ const UNAVAILABLE: Readonly<Record<Unavailable, Status>> = {
   ),
 }
 
-/** The status of an outcome that is not `ok`. */
+/** Returns the status for a failed outcome. */
 export function statusOf(
   outcome: { readonly error: KvError } | { readonly unavailable: Unavailable },
 ): Status {

@@ -1,18 +1,17 @@
-/**
- * Looks at the metadata of every call: the client's API version, and whether it insists on a leader. Counts those
- * of etcd's own services.
- */
-
 import type { Meter } from '../../base/ports/meter.ts'
 import type { Guard } from '../../rpc/grpc/call-context.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import { REFUSALS } from './errors.ts'
 import { type LeaderMonitor, wantsLeader } from './leader-monitor.ts'
 
-/** Clients choose the text: no more versions than this are counted apart. */
+/** Bounds the cardinality of the metric, because clients choose the label value. */
 const VERSIONS_COUNTED = 32
 const ETCD = 'etcdserverpb.'
 
+/**
+ * Checks the API version and the require-leader metadata of every call, and counts calls to etcd's
+ * services.
+ */
 export function etcdGuard(leaders: LeaderMonitor, meter: Meter): Guard {
   const unary = new RequestCounter(meter, 'unary')
   const stream = new RequestCounter(meter, 'stream')
@@ -52,7 +51,7 @@ async function leaderOrRefusal(leaders: LeaderMonitor): Promise<Status | undefin
   return (await leaders.hasLeader()) ? undefined : REFUSALS.noLeader
 }
 
-/** Fields arrive as one character a byte; the bytes must be UTF-8. */
+/** Header values are decoded as Latin-1, one character per byte. */
 function isText(field: string): boolean {
   try {
     new TextDecoder('utf-8', { fatal: true }).decode(Buffer.from(field, 'latin1'))

@@ -1,5 +1,3 @@
-/** The header of every answer: which cluster and member, at which revision and term. */
-
 import type { ResponseHeader } from '../../rpc/proto/etcdserverpb/header.ts'
 import type { Header } from '../chainfire/router/chainfire.ts'
 import type { Membership } from './member-list.ts'

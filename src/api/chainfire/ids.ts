@@ -1,8 +1,6 @@
-/** The 64-bit ids by which etcd's clients know members, derived from names. */
-
 import { createHash } from 'node:crypto'
 
-/** The same on every node. Never 0, which means no member. */
+/** Derives etcd's 64-bit member ID from the names. It is never 0, which means no member. */
 export const memberId = (cluster: string, node: string): bigint =>
   idOf(`member\0${cluster}\0${node}`)
 

@@ -1,8 +1,3 @@
-/**
- * Requests from protobuf to the domain's shapes, after `checks.ts` passed them. Numbers beyond 2^53 are
- * brought down to it: no revision or count ever gets there, so comparisons still come out right.
- */
-
 import { unreachable } from '../../base/assert.ts'
 import type * as domain from '../../core/chainfire/kv/types.ts'
 import {
@@ -20,6 +15,9 @@ const ORDERS: readonly domain.SortOrder[] = ['none', 'ascend', 'descend']
 const TARGETS: readonly domain.SortTarget[] = ['key', 'version', 'create', 'mod', 'value']
 const RESULTS: readonly domain.CompareResult[] = ['equal', 'greater', 'less', 'not-equal']
 
+/**
+ * Clamps to the safe integers. No revision or count gets that large, so comparisons stay correct.
+ */
 export function toNumber(value: bigint): number {
   if (value > MAX) return Number.MAX_SAFE_INTEGER
   return value < -MAX ? -Number.MAX_SAFE_INTEGER : Number(value)
@@ -72,7 +70,7 @@ function opFrom({ request }: RequestOp): domain.RequestOp {
     case 'requestTxn':
       return { op: 'txn', request: txnFrom(request.value) }
     case undefined:
-      throw new Error('an operation without a request passed its check')
+      throw new Error('validation must reject an operation without a request')
     default:
       return unreachable(request)
   }
@@ -87,7 +85,7 @@ function compareFrom(compare: Compare): domain.Compare {
   }
 }
 
-/** An operand for another target than the one named counts as absent: zero, or no bytes. */
+/** An operand that does not match the target counts as zero or empty. */
 function operandFrom({ target, targetUnion: given }: Compare): domain.Compare['operand'] {
   switch (target) {
     case Compare_CompareTarget.CREATE:

@@ -1,5 +1,3 @@
-/** Results from the domain's shapes to protobuf. */
-
 import type * as domain from '../../core/chainfire/kv/types.ts'
 import type { ResponseHeader } from '../../rpc/proto/etcdserverpb/header.ts'
 import type {
@@ -56,7 +54,7 @@ export function txnResponseOf(header: Head, response: domain.TxnResponse): TxnRe
   }
 }
 
-/** Headers inside a transaction carry the revision alone. */
+/** Headers inside a transaction contain only the revision. */
 function responseOpOf(result: domain.ResponseOp): ResponseOp {
   const header: ResponseHeader = {
     clusterId: 0n,

@@ -1,5 +1,3 @@
-/** `etcdserverpb.KV`: reads, writes, transactions, compaction. */
-
 import { assert } from '../../base/assert.ts'
 import { checkTxn as checkTxnKeys } from '../../core/chainfire/kv/txn-check.ts'
 import { onlyReads } from '../../core/chainfire/kv/txn-scan.ts'
@@ -39,7 +37,7 @@ export function kvService(parts: ServiceParts): readonly Method[] {
       return rangeResponseOf(headerOf(membership, outcome.header), outcome.value)
     },
 
-    // Not async: that would hold the value until the answer is there.
+    // Not async: the suspended function would retain the value until the reply.
     put(request, call) {
       const refused = checkPut(request) ?? checkSize(call, limits.maxRequestBytes)
       if (refused) return Promise.resolve(refused)
@@ -88,7 +86,7 @@ export function kvService(parts: ServiceParts): readonly Method[] {
   })
 }
 
-/** However long it takes: asking again costs little, and a client that gave up has its own deadline. */
+/** Waits for the physical compaction without a timeout. The client has its own deadline. */
 async function scrubbedBehind(chainfire: Chainfire, revision: number): Promise<Outcome<undefined>> {
   for (;;) {
     const outcome = await chainfire.scrubbed(revision)
@@ -100,7 +98,7 @@ async function scrubbedBehind(chainfire: Chainfire, revision: number): Promise<O
 type ResultOf<Op extends Command['op']> = Extract<CommandResult, { readonly op: Op }>
 type Done<Op extends Command['op']> = Extract<Outcome<ResultOf<Op>>, { readonly ok: true }>
 
-/** The result of the command asked for, or the status that says why there is none. */
+/** Narrows an outcome to the result of `op`, or converts its failure to a status. */
 export function resultOf<Op extends Command['op']>(
   outcome: Outcome<CommandResult> | Status,
   op: Op,
@@ -108,6 +106,6 @@ export function resultOf<Op extends Command['op']>(
   if (outcome instanceof Status) return outcome
   if (!outcome.ok) return statusOf(outcome)
   if (outcome.value.op === 'error') return statusOf(outcome.value)
-  assert(outcome.value.op === op, `a ${op} was answered with a ${outcome.value.op}`)
+  assert(outcome.value.op === op, `a ${op} command returned a ${outcome.value.op} result`)
   return outcome as Done<Op>
 }

@@ -1,8 +1,3 @@
-/**
- * For clients that would rather fail than wait for a leader (metadata `hasleader: true`): asks now and then
- * whether there is one, and tells open streams when it has been away for three election timeouts.
- */
-
 import type { StreamingHandler } from '../../rpc/grpc/service.ts'
 import type { Chainfire } from '../chainfire/router/chainfire.ts'
 import { REFUSALS } from './errors.ts'
@@ -13,6 +8,10 @@ const PATIENCE = 3
 export const wantsLeader = (fields: Readonly<Record<string, string>>): boolean =>
   fields.hasleader === 'true'
 
+/**
+ * Implements etcd's require-leader option (metadata `hasleader: true`). It polls for a leader while
+ * such streams are open, and fails them after three election timeouts without one.
+ */
 export class LeaderMonitor {
   readonly #chainfire: Chainfire
   readonly #streams = new Set<() => void>()
@@ -28,7 +27,7 @@ export class LeaderMonitor {
     return leader !== undefined
   }
 
-  /** A handler whose calls end with "no leader" when they asked for that. */
+  /** Wraps a handler so that its require-leader streams fail when there is no leader. */
   guarding<Request, Response>(
     handler: StreamingHandler<Request, Response>,
   ): StreamingHandler<Request, Response> {

@@ -68,12 +68,13 @@ export function leaseAccess(
 /** Bounds the size of a lease record. */
 const OWNER_SCOPES_MAX = 16
 const ATTEMPTS = 4
-/** Decisions between two turns of the event loop. */
+/** Authorization checks per turn of the event loop. */
 const SLICE = 1000
 
 /**
- * `acme/bank acme/shop|HASH`: the scopes, then the creator. No scope is the system. It also takes a lease with too many
- * scopes, since a subset could consist of another tenant's alone.
+ * Formats an owner as `acme/bank acme/shop|HASH`: the scopes, then the creator. Without scopes the
+ * system owns the lease. That includes a lease with too many scopes, since a subset could consist
+ * only of another tenant's.
  */
 function ownerOf(scopes: readonly Scope[], creator: string): string {
   const names = (scopes.length > OWNER_SCOPES_MAX ? [] : scopes).map(({ org, project }) =>
@@ -182,7 +183,7 @@ class OwnedLeases implements LeaseAccess {
     }
   }
 
-  /** The owner made of the scopes in which the caller may do this. */
+  /** Returns the owner formed from the scopes in which the caller is allowed `verb`. */
   #ownScopes(verb: LeaseVerb, id: bigint): string | Status {
     const wanted = onLease(verb, id)
     const scopes = this.#authorizer.scopesOf(this.#call, wanted)

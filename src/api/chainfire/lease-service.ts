@@ -1,4 +1,4 @@
-/** `etcdserverpb.Lease`: granting, revoking, keeping alive, asking for the time left. */
+/** `etcdserverpb.Lease`: grant, revoke, keep-alive, time-to-live and list. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '../../base/ports/random.ts'
@@ -18,7 +18,7 @@ import { leaseAccess } from './lease-access.ts'
 import type { ServiceParts } from './services.ts'
 
 const MAX_TTL_SECONDS = 9_000_000_000n
-/** Keep-alives of one stream under way at once. */
+/** Per stream. */
 const KEEP_ALIVES = 256
 /** A keep-alive waits 3 s for an election: an error would end the stream, and all renewals on it. */
 const LEADER_RETRIES = 30
@@ -74,7 +74,7 @@ export function leaseService(parts: ServiceParts): readonly Method[] {
   })
 }
 
-/** One answer for each request, in the order of the requests; several are asked for at once. */
+/** Renews leases concurrently and responds in request order. */
 function keepAliveHandler(
   parts: ServiceParts,
 ): StreamingHandler<LeaseKeepAliveRequest, LeaseKeepAliveResponse> {
@@ -125,7 +125,7 @@ function keepAliveHandler(
   }
 }
 
-/** A positive int63. */
+/** Returns a positive 63-bit integer. */
 function drawLeaseId(random: Random): bigint {
   const high = BigInt(random.below(0x8000_0000))
   const low = BigInt(random.below(0x1_0000_0000))

@@ -1,5 +1,3 @@
-/** `etcdserverpb.Maintenance`: this node's status; there are no alarms to tell of. */
-
 import { type Method, service } from '../../rpc/grpc/service.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import {
@@ -11,13 +9,14 @@ import { headerOf } from './header.ts'
 import type { ServiceParts } from './services.ts'
 import { ETCD_VERSION, STORAGE_VERSION } from './version.ts'
 
-/** etcd's default, named where none is set. */
+/** etcd's default, reported if no quota is set. */
 const QUOTA_BYTES = 2 * 1024 ** 3
 const NO_ALARM_TO_RAISE = new Status(
   Code.UNIMPLEMENTED,
   'method Alarm not implemented for ACTIVATE',
 )
 
+/** `etcdserverpb.Maintenance`. The alarm list is always empty. */
 export function maintenanceService({ chainfire, membership }: ServiceParts): readonly Method[] {
   return service(MaintenanceDefinition, {
     async status() {

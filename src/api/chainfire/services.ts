@@ -1,5 +1,3 @@
-/** What every service of etcd stands on, handed to each when a door is put together. */
-
 import type { Random } from '../../base/ports/random.ts'
 import type { Chainfire } from '../chainfire/router/chainfire.ts'
 import type { Gate } from '../gate/gate.ts'
@@ -16,6 +14,6 @@ export interface ServiceParts {
   readonly limits: DoorLimits
   readonly leaders: LeaderMonitor
   readonly tokens: TokenOffice
-  /** Whether clients must log in. */
+  /** Whether clients must authenticate. */
   readonly isGuarded: boolean
 }

@@ -1,5 +1,3 @@
-/** What watchers are told, as it leaves. Thousands may watch one key: what they hear alike is encoded once. */
-
 import type { Bytes } from '../../base/bytes.ts'
 import { encoderOf } from '../../rpc/grpc/service.ts'
 import {
@@ -13,12 +11,15 @@ import { keyValueOf } from './kv-responses.ts'
 import type { Membership } from './member-list.ts'
 
 const encode = encoderOf(WatchDefinition.methods.watch)
-/** Of frames that are kept for the next watcher. */
 const KEPT_BYTES = 1 << 20
 
+/**
+ * Encodes watch responses. Thousands of streams may watch one key, so identical responses share a
+ * frame.
+ */
 export class WatchFrames {
   readonly #membership: Membership
-  /** Of the last events that were told, by the watcher's id. */
+  /** The frames of the most recent events, by watch ID. */
   readonly #frames = new Map<number, Bytes>()
   #last: Pick<WatchResponse, 'header' | 'events'> | undefined
   #bytes = 0
@@ -45,7 +46,7 @@ export class WatchFrames {
 }
 
 function messageOf(membership: Membership, response: WatchResponse): WatchMessage {
-  // etcd names no revision where it ends a watcher for asking too far back.
+  // etcd sends revision 0 when it cancels a watcher because of compaction.
   const compacted = response.canceled && response.compactRevision > 0
   const { revision, term } = response.header
   return {

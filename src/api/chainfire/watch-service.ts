@@ -1,8 +1,3 @@
-/**
- * `etcdserverpb.Watch`: one stream, many watchers. Matching, order and catching up are Chainfire's; here
- * requests go in, responses come out, and the client's pace is passed on.
- */
-
 import { exactBytes } from '../../base/bytes.ts'
 import { type Method, type StreamingHandler, service } from '../../rpc/grpc/service.ts'
 import { Code, type CodeNumber } from '../../rpc/grpc/status.ts'
@@ -19,7 +14,7 @@ import type { ServiceParts } from './services.ts'
 import { WatchFrames } from './watch-frames.ts'
 
 const ZERO_BYTE = Uint8Array.of(0)
-/** Its responses would carry another ID. */
+/** A larger ID would be rounded in the responses. */
 const ID_TOO_LARGE = 'watch_id must be between -(2^53 - 1) and 2^53 - 1'
 
 /** Rejections that fail one watch and leave the others on its stream running, with the names that Go prints. */
@@ -63,7 +58,7 @@ function watchHandler({
 }: ServiceParts): StreamingHandler<WatchRequest, WatchMessage> {
   const frames = new WatchFrames(membership)
   return (call) => {
-    /** Sent but not yet taken by the client's window. */
+    /** Responses that were sent but still wait for the client's flow-control window. */
     let waiting = 0
     const permissions = new WatchPermissions()
     const stream = chainfire.watch(limits.watchWindow, (response) => {
@@ -97,7 +92,7 @@ function watchHandler({
         reject(request.value, `rpc error: code = ${name} desc = ${message}`)
         return true
       },
-      // A client that asks for nothing more still listens.
+      // A client that has half-closed the stream still receives events.
       halfClosed() {},
       drained: release,
       gone: () => stream.close(),
@@ -107,7 +102,7 @@ function watchHandler({
 
 function createFrom(request: WatchCreateRequest): WatchCreate {
   return {
-    // A watcher lives long, and its request lies in a buffer with many others.
+    // Copied, because the watcher would otherwise retain the request's shared buffer.
     key: request.key.length === 0 ? ZERO_BYTE : exactBytes(request.key),
     rangeEnd: exactBytes(request.rangeEnd),
     startRevision: toNumber(request.startRevision),

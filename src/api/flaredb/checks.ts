@@ -2,11 +2,11 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import { keyText } from '../../core/chainfire/mvcc/key-text.ts'
-import { EXPIRY_MS_MAX, TTL_MS_MAX } from '../../core/flaredb/region/expiry.ts'
+import { MAX_EXPIRY_MS, MAX_TTL_MS } from '../../core/flaredb/region/expiry.ts'
 import {
-  KEY_BYTES_MAX,
-  VALUE_BYTES_MAX,
-  WRITE_BYTES_MAX,
+  MAX_KEY_BYTES,
+  MAX_VALUE_BYTES,
+  MAX_WRITE_BYTES,
 } from '../../core/flaredb/region/limits.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import type { RawOp, Session } from '../../rpc/proto/flaredb/v1/flaredb.ts'
@@ -16,14 +16,14 @@ import { invalid } from './statuses.ts'
 type Verdict = Status | undefined
 
 /** The key after a longest key, which a page returns as `next_key`, has one byte more. */
-const BOUND_BYTES_MAX = KEY_BYTES_MAX + 1
+const BOUND_BYTES_MAX = MAX_KEY_BYTES + 1
 /** Regions store the successor of a sequence as a safe integer. */
 const SEQUENCE_MAX = Number.MAX_SAFE_INTEGER - 1
 
 export function checkKey(key: Bytes): Verdict {
   if (key.length === 0) return invalid('the key is empty; give one of 1 to 8192 bytes')
-  if (key.length <= KEY_BYTES_MAX) return undefined
-  return invalid(`the key has ${key.length} bytes; ${KEY_BYTES_MAX} at most`)
+  if (key.length <= MAX_KEY_BYTES) return undefined
+  return invalid(`the key has ${key.length} bytes; ${MAX_KEY_BYTES} at most`)
 }
 
 export function checkKeys(keys: readonly Bytes[]): Verdict {
@@ -35,9 +35,9 @@ export function checkKeys(keys: readonly Bytes[]): Verdict {
 }
 
 export function checkValue(value: Bytes): Verdict {
-  if (value.length <= VALUE_BYTES_MAX) return undefined
+  if (value.length <= MAX_VALUE_BYTES) return undefined
   return invalid(
-    `the value has ${value.length} bytes; ${VALUE_BYTES_MAX} at most, so cut it into parts`,
+    `the value has ${value.length} bytes; ${MAX_VALUE_BYTES} at most, so cut it into parts`,
   )
 }
 
@@ -49,9 +49,9 @@ export function checkRange(from: Bytes, to: Bytes): Verdict {
 }
 
 export function checkLifetime(ttlMs: bigint, expiresMs = 0n): Verdict {
-  if (ttlMs > TTL_MS_MAX) return invalid(`ttl_ms is ${ttlMs}; ${TTL_MS_MAX} (285 years) at most`)
-  if (expiresMs > EXPIRY_MS_MAX) {
-    return invalid(`expires_ms is ${expiresMs}; ${EXPIRY_MS_MAX} (the year 9999) at most`)
+  if (ttlMs > MAX_TTL_MS) return invalid(`ttl_ms is ${ttlMs}; ${MAX_TTL_MS} (285 years) at most`)
+  if (expiresMs > MAX_EXPIRY_MS) {
+    return invalid(`expires_ms is ${expiresMs}; ${MAX_EXPIRY_MS} (the year 9999) at most`)
   }
   return ttlMs === 0n || expiresMs === 0n
     ? undefined
@@ -105,8 +105,8 @@ export function checkWrites(what: string, writes: readonly Written[], most: numb
     seen.add(text)
     bytes += key.length + value.length
   }
-  if (bytes <= WRITE_BYTES_MAX) return undefined
-  return invalid(`${what} of ${bytes} bytes are too many; ${WRITE_BYTES_MAX} at most in one call`)
+  if (bytes <= MAX_WRITE_BYTES) return undefined
+  return invalid(`${what} of ${bytes} bytes are too many; ${MAX_WRITE_BYTES} at most in one call`)
 }
 
 export function scanLimit(limit: number): number | Status {

@@ -8,13 +8,13 @@ import type {
   RegionView,
   StoreView,
 } from '../../core/flaredb/placement/types.ts'
-import type { Lifetime } from '../../core/flaredb/region/expiry.ts'
+import type { Expiry } from '../../core/flaredb/region/expiry.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type { Namespace as NamespaceShape } from '../../core/flaredb/region/types.ts'
 import {
   type FoundRow,
   type NamespaceMode as Mode,
-  type SessionMark,
+  type IdempotencyKey,
   type Timestamp,
   timestamp,
 } from '../../core/flaredb/region/types.ts'
@@ -56,17 +56,17 @@ export function listsOf({ rows: packed, next }: ScanPage) {
 }
 
 /** The lifetime of a put that `checkLifetime` accepted. */
-export const lifetimeOf = ({ ttlMs, expiresMs }: RawOp): Lifetime => ({
+export const lifetimeOf = ({ ttlMs, expiresMs }: RawOp): Expiry => ({
   ttlMs: Number(ttlMs),
   expiryMs: expiresMs ? Number(expiresMs) : undefined,
 })
 
-export function sessionOf(session: Session | undefined): SessionMark | undefined {
+export function sessionOf(session: Session | undefined): IdempotencyKey | undefined {
   if (session === undefined) return undefined
   return {
     session: timestamp(session.session),
     sequence: toNumber(session.sequence),
-    answeredBelow: toNumber(session.answeredBelow),
+    ackedBelow: toNumber(session.answeredBelow),
   }
 }
 

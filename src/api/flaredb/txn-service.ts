@@ -50,7 +50,7 @@ export function txnService(flare: AsyncFlareRouter): readonly Method[] {
       const done = await within(flare, call).commit(timestamp(start), mutations)
       if (!done.ok) return statusOf(done.problem)
       return done.value.type === 'committed'
-        ? { committed: true, version: done.value.at, aborted: undefined }
+        ? { committed: true, version: done.value.commitTs, aborted: undefined }
         : { committed: false, version: 0n, aborted: abortedOf(done.value) }
     },
   })
@@ -80,10 +80,10 @@ const abortedOf = ({
   reason,
   text,
   key,
-  again,
+  retryable,
 }: Extract<CommitResult, { readonly type: 'aborted' }>): Aborted => ({
   reason,
   text,
   key: key ?? EMPTY,
-  again,
+  again: retryable,
 })

@@ -1,8 +1,11 @@
-/** The clock port. Two readings that must never be mixed: one only moves forward, one names a date. */
+/**
+ * Interfaces to the environment: time, randomness, logging and metrics. The simulator supplies its
+ * own implementations.
+ */
 
 export interface Clock {
-  /** Milliseconds since some fixed point of this process; never goes back. Whole numbers. */
+  /** Integer milliseconds since an arbitrary point. Never decreases. */
   monotonicMs(): number
-  /** Milliseconds since 1970 as this node believes; may jump either way. Whole numbers. */
+  /** Unix time in integer milliseconds. It may jump in either direction. */
   wallMs(): number
 }

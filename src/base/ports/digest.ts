@@ -1,6 +1,4 @@
-/** The hashing port: a function of its input, and of nothing else. */
-
 import type { Bytes } from '../bytes.ts'
 
-/** SHA-256, 32 bytes. */
+/** Returns the 32-byte SHA-256 hash. */
 export type Digest = (bytes: Bytes) => Bytes

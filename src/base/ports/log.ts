@@ -1,7 +1,6 @@
-/** The logging port, shaped so that pino's logger is one: fields first, then the sentence. */
-
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
-export type Log = Readonly<Record<LogLevel, (fields: object, sentence: string) => void>>
+/** A subset of pino's logger interface. */
+export type Log = Readonly<Record<LogLevel, (fields: object, message: string) => void>>
 
-const nothing = (): void => {}
-export const SILENT: Log = { debug: nothing, info: nothing, warn: nothing, error: nothing }
+const discard = (): void => {}
+export const NOOP_LOG: Log = { debug: discard, info: discard, warn: discard, error: discard }

@@ -1,12 +1,11 @@
-/** The measuring port: actors and hosts count into it, `admin` renders it. Names are those of Prometheus. */
-
+/** Records metrics under their Prometheus names. */
 export interface Meter {
   /** Adds to a counter. */
   count(name: string, by?: number): void
   /** Sets a gauge. */
   gauge(name: string, value: number): void
-  /** Observes one value of a histogram, in the unit its name ends with (`_seconds`, `_bytes`). */
+  /** Adds a sample to a histogram, in the unit that ends its name (`_seconds`, `_bytes`). */
   observe(name: string, value: number): void
 }
 
-export const UNMETERED: Meter = { count() {}, gauge() {}, observe() {} }
+export const NOOP_METER: Meter = { count() {}, gauge() {}, observe() {} }

@@ -1,11 +1,9 @@
-/** The randomness ports. */
-
 import type { Bytes } from '../bytes.ts'
 
 export interface Random {
-  /** A whole number, 0 <= n < bound. `bound` is at least 1 and at most 2^32. */
+  /** Returns an integer in [0, bound). `bound` must be between 1 and 2^32. */
   below(bound: number): number
 }
 
-/** So many bytes that nobody can guess: for keys and secret names. */
+/** Returns cryptographically secure random bytes. */
 export type RandomBytes = (length: number) => Bytes

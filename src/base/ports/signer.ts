@@ -1,10 +1,9 @@
-/** The signing port: Ed25519, whose signatures follow from key and text alone. */
-
 import type { Bytes } from '../bytes.ts'
 
+/** An Ed25519 key pair. */
 export interface Signer {
   readonly publicKey: Bytes
   sign(bytes: Bytes): Bytes
 }
 
-export type IsSigned = (publicKey: Bytes, bytes: Bytes, signature: Bytes) => boolean
+export type VerifySignature = (publicKey: Bytes, bytes: Bytes, signature: Bytes) => boolean

@@ -1,7 +1,7 @@
 /** `flaredb bench`: measures the throughput and latency of a running cluster. */
 
 import type { Command } from 'commander'
-import { VALUE_BYTES_MAX } from '../../client/flaredb/index.ts'
+import { MAX_VALUE_BYTES } from '../../client/flaredb/index.ts'
 import { parseCount, parseNumber } from '../flags.ts'
 import { EXIT } from '../output.ts'
 import type { AnyNamespace } from './any-namespace.ts'
@@ -50,7 +50,7 @@ async function bench({ keyspace, out, options }: Session, operation: string) {
   const load: Load = {
     keyspace,
     keys: parseCount('--keys', `${options.keys}`),
-    value: 'v'.repeat(parseCount('--size', `${options.size}`, VALUE_BYTES_MAX)),
+    value: 'v'.repeat(parseCount('--size', `${options.size}`, MAX_VALUE_BYTES)),
   }
   const progress = new Progress(operation, { quiet: out.json })
   const latenciesMs: number[] = []

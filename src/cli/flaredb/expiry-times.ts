@@ -3,7 +3,7 @@
  * a wrong clock was corrected, and files must not carry that offset into another cluster.
  */
 
-import { EXPIRY_MS_MAX, type FlareClient } from '../../client/flaredb/index.ts'
+import { MAX_EXPIRY_MS, type FlareClient } from '../../client/flaredb/index.ts'
 
 /** A smaller offset is ignored, so that times are copied exactly. */
 const TOLERANCE_MS = 5000
@@ -29,7 +29,7 @@ export class ExpiryTimes {
     if (ms === 0n) return 0n
     this.#leadMs ??= this.#measure()
     const shifted = Number(ms) + sign * (await this.#leadMs)
-    return BigInt(Math.min(Math.max(shifted, 1), EXPIRY_MS_MAX))
+    return BigInt(Math.min(Math.max(shifted, 1), MAX_EXPIRY_MS))
   }
 
   async #measure(): Promise<number> {

@@ -1,7 +1,7 @@
 /** Reads input files, and builds errors that name a line. `-` is standard input. */
 
 import { createReadStream } from 'node:fs'
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../client/flaredb/index.ts'
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../client/flaredb/index.ts'
 import { NodeRefused } from '../../node/refused.ts'
 
 /** Fits the longest key and value with every byte escaped as `\u0000`. */
@@ -17,11 +17,11 @@ export const inputError = ({ file, line }: Position, text: string): NodeRefused 
   new NodeRefused(`${file === '-' ? '' : `${file}: `}line ${line}: ${text}`)
 
 export function checkSizes(at: Position, key: Uint8Array, value: Uint8Array | undefined): void {
-  if (key.length === 0 || key.length > KEY_BYTES_MAX) {
-    throw inputError(at, `the key has ${key.length} bytes; it must have 1 to ${KEY_BYTES_MAX}`)
+  if (key.length === 0 || key.length > MAX_KEY_BYTES) {
+    throw inputError(at, `the key has ${key.length} bytes; it must have 1 to ${MAX_KEY_BYTES}`)
   }
-  if (value !== undefined && value.length > VALUE_BYTES_MAX) {
-    throw inputError(at, `the value has ${value.length} bytes; the limit is ${VALUE_BYTES_MAX}`)
+  if (value !== undefined && value.length > MAX_VALUE_BYTES) {
+    throw inputError(at, `the value has ${value.length} bytes; the limit is ${MAX_VALUE_BYTES}`)
   }
 }
 

@@ -1,7 +1,7 @@
 /** A strict JSON Lines reader: it rejects any input that it would otherwise alter or ignore. */
 
 import { jsonMembers } from '../../base/json-members.ts'
-import { EXPIRY_MS_MAX } from '../../client/flaredb/index.ts'
+import { MAX_EXPIRY_MS } from '../../client/flaredb/index.ts'
 import type { NodeRefused } from '../../node/refused.ts'
 import { parseTime } from '../flags.ts'
 import { decodeUtf8 } from '../output.ts'
@@ -133,7 +133,7 @@ export class JsonLine {
     const text = this.text('expires')
     if (text === undefined) return 0n
     const ms = parseTime(text)
-    if (ms > 0 && ms <= EXPIRY_MS_MAX) return BigInt(ms)
+    if (ms > 0 && ms <= MAX_EXPIRY_MS) return BigInt(ms)
     throw this.error(
       `expires ${text} is not a time between 1970 and 9999, like 2026-11-24T12:00:00Z`,
     )

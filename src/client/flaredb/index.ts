@@ -1,7 +1,7 @@
 /** The `plasma/flare` package export. */
 
-export { EXPIRY_MS_MAX } from '../../core/flaredb/region/expiry.ts'
-export { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../core/flaredb/region/limits.ts'
+export { MAX_EXPIRY_MS } from '../../core/flaredb/region/expiry.ts'
+export { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../core/flaredb/region/limits.ts'
 export type {
   DigestResponse,
   Region,

@@ -66,7 +66,7 @@ export class Routes {
 
   #leaderOf({ namespace, key }: RouteKey): string | undefined {
     const id = this.#namespaces.get(namespace)
-    const leader = id === undefined ? undefined : this.#cache.at(id, key)?.leader
+    const leader = id === undefined ? undefined : this.#cache.find(id, key)?.leader
     const endpoint = leader === undefined ? undefined : this.#byNode.get(leader)
     if (endpoint === undefined) return undefined
     return (this.#avoidUntilMs.get(endpoint) ?? 0) > Date.now() ? undefined : endpoint
@@ -75,7 +75,7 @@ export class Routes {
   #onLeaderHint(namespace: string, hint: string): void {
     const [id = '', leader = ''] = hint.split(' ')
     const region = Number(id) as RegionId
-    if (this.#cache.get(region) !== undefined) this.#cache.leads(region, nodeName(leader))
+    if (this.#cache.get(region) !== undefined) this.#cache.setLeader(region, nodeName(leader))
     else if (Date.now() >= this.#nextRefreshMs) {
       this.#nextRefreshMs = Date.now() + REFRESH_INTERVAL_MS
       this.#refresh(namespace).catch((error: unknown) => {
@@ -101,7 +101,7 @@ export class Routes {
   #learn(namespace: string, region: Region): void {
     const id = region.namespaceId as NamespaceId
     this.#namespaces.set(namespace, id)
-    this.#cache.learn({
+    this.#cache.update({
       descriptor: {
         id: Number(region.id) as RegionId,
         namespace: id,

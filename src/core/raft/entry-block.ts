@@ -6,7 +6,7 @@
  */
 
 import { assert } from '../../base/assert.ts'
-import { type Bytes, putUint64 } from '../../base/bytes.ts'
+import { getUint32, putUint32, type Bytes, putUint64 } from '../../base/bytes.ts'
 import type { Entry } from './types.ts'
 
 const HEAD_BYTES = 13
@@ -60,16 +60,4 @@ export function entriesOf(block: Bytes, first: number): Entry[] | undefined {
     at = end
   }
   return entries
-}
-
-function putUint32(target: Bytes, at: number, value: number): void {
-  target[at] = value >>> 24
-  target[at + 1] = value >>> 16
-  target[at + 2] = value >>> 8
-  target[at + 3] = value
-}
-
-function getUint32(source: Bytes, at: number): number {
-  const [a, b, c] = [source[at] as number, source[at + 1] as number, source[at + 2] as number]
-  return ((a << 24) | (b << 16) | (c << 8) | (source[at + 3] as number)) >>> 0
 }

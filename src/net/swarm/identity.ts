@@ -3,7 +3,7 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import DHT from 'hyperdht'
 import type { Bytes } from '../../base/bytes.ts'
-import { isSigned, signerOf } from '../../base/crypto.ts'
+import { verifySignature, createSigner } from '../../base/crypto.ts'
 import type { KeyPair } from './hyperswarm-types.ts'
 
 /** Created at first start and stored in the data directory. All fields are hex. */
@@ -44,12 +44,12 @@ export const createDialKeys = (): KeyPair => DHT.keyPair(randomBytes(32))
 
 /** Signs the dial key with the node's own key. */
 export function signDialKey(seed: string, { publicKey }: KeyPair): Bytes {
-  return signerOf(Buffer.from(seed, 'hex')).sign(dialKeyStatement(publicKey.toString('hex')))
+  return createSigner(Buffer.from(seed, 'hex')).sign(dialKeyStatement(publicKey.toString('hex')))
 }
 
 /** Verifies a signature made by `signDialKey`. Both keys are in hex. */
 export function isDialKeyOf(nodeKey: string, dialKey: string, signature: Bytes): boolean {
-  return isSigned(Buffer.from(nodeKey, 'hex'), dialKeyStatement(dialKey), signature)
+  return verifySignature(Buffer.from(nodeKey, 'hex'), dialKeyStatement(dialKey), signature)
 }
 
 const dialKeyStatement = (dialKey: string): Bytes => Buffer.from(`plasma links call key ${dialKey}`)

@@ -1,8 +1,8 @@
 /** One node of an inline world: its shards, each over a host of its own, all on this thread. */
 
 import type { NodeName } from '../../base/ids.ts'
-import { type Log, SILENT } from '../../base/ports/log.ts'
-import { type Meter, UNMETERED } from '../../base/ports/meter.ts'
+import { type Log, NOOP_LOG } from '../../base/ports/log.ts'
+import { type Meter, NOOP_METER } from '../../base/ports/meter.ts'
 import type { Random } from '../../base/ports/random.ts'
 import type { Store } from '../../storage/store.ts'
 import type { ExternalCaller } from '../external.ts'
@@ -23,7 +23,7 @@ export interface InlineNodeOptions {
 }
 
 /** Thrown where a real node would end its process. */
-export class NodeEnded extends Error {
+export class NodeExited extends Error {
   override readonly name = 'NodeEnded'
 }
 
@@ -105,7 +105,7 @@ export class InlineNode {
     }
   }
 
-  arrive(shard: number, tuples: readonly unknown[], peer?: NodeName): void {
+  deliver(shard: number, tuples: readonly unknown[], peer?: NodeName): void {
     this.#shards[shard]?.shard.receive(tuples, peer)
   }
 
@@ -136,7 +136,7 @@ export class InlineNode {
     const wake = (): void => {
       if (asked) return
       asked = true
-      this.#world.later(() => {
+      this.#world.defer(() => {
         asked = false
         this.#guard(() => shard.turn())
       })
@@ -161,18 +161,18 @@ export class InlineNode {
       },
       random: this.#random,
       store,
-      log: this.#options.log ?? SILENT,
-      meter: this.#options.meter ?? UNMETERED,
+      log: this.#options.log ?? NOOP_LOG,
+      meter: this.#options.meter ?? NOOP_METER,
       stopwatchUs: () => world.clock.monotonicMs() * 1000,
       wake,
       wakeAt,
-      post: (shard, tuples) => world.later(() => this.arrive(shard, tuples)),
+      post: (shard, tuples) => world.defer(() => this.deliver(shard, tuples)),
       transmit: (posts) => {
         for (const { to, shard, envelopes } of posts) {
-          world.later(() => world.reach(name, to)?.arrive(shard, envelopes, name))
+          world.defer(() => world.reachableNode(name, to)?.deliver(shard, envelopes, name))
         }
       },
-      shardsOf: (node) => world.reach(name, node)?.workers,
+      shardsOf: (node) => world.reachableNode(name, node)?.workers,
       report: (event) => {
         this.events.push(event)
         this.#options.onEvent?.(event)
@@ -181,7 +181,7 @@ export class InlineNode {
       fatal: (reason) => {
         this.fatalReason = reason
         this.crash()
-        throw new NodeEnded(reason)
+        throw new NodeExited(reason)
       },
     }
   }
@@ -190,7 +190,7 @@ export class InlineNode {
     try {
       run()
     } catch (error) {
-      if (!(error instanceof NodeEnded)) throw error
+      if (!(error instanceof NodeExited)) throw error
     }
   }
 }

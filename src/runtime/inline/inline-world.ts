@@ -45,13 +45,13 @@ export class InlineWorld {
   }
 
   /** The node as another one reaches it now. */
-  reach(from: NodeName, to: NodeName): InlineNode | undefined {
+  reachableNode(from: NodeName, to: NodeName): InlineNode | undefined {
     const node = this.#nodes.get(to)
     return node === undefined || node.ended || this.#cuts.has(`${from}>${to}`) ? undefined : node
   }
 
   /** Takes the link between two nodes away, both ways, or gives it back. */
-  cut(a: NodeName, b: NodeName, isCut = true): void {
+  partition(a: NodeName, b: NodeName, isCut = true): void {
     for (const way of [`${a}>${b}`, `${b}>${a}`]) {
       if (isCut) this.#cuts.add(way)
       else this.#cuts.delete(way)
@@ -59,7 +59,7 @@ export class InlineWorld {
   }
 
   /** Runs a task after those already queued. */
-  later(task: () => void): void {
+  defer(task: () => void): void {
     this.#tasks.push(task)
     if (this.#drive !== 'microtask' || this.#scheduled) return
     this.#scheduled = true

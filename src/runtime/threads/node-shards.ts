@@ -16,8 +16,8 @@ import type { ActorEvent } from '../host.ts'
 import type { Shard } from '../shard.ts'
 import { Mesh } from './mesh.ts'
 import { OpenShard } from './open-shard.ts'
-import type { MeshRoad, OpenStore, ShardParts, WorkerTask } from './parts.ts'
-import type { LinkFrame, Response, ToMain } from './protocol.ts'
+import type { MeshChannel, StoreHandle, ShardDeps, WorkerTask } from './parts.ts'
+import type { LinkFrame, ControlResponse, ToMain } from './protocol.ts'
 import { ServiceDesk, serveShard } from './services.ts'
 import { type ResourceLimits, ShardSupervisor, type WorkerModule } from './shard-supervisor.ts'
 
@@ -29,7 +29,7 @@ export interface NodeShardsOptions {
   /** Plain data for the workers' own parts. */
   readonly config: unknown
   /** The parts of shard 0. */
-  readonly parts: ShardParts
+  readonly deps: ShardDeps
   /** Fault injection is answered. */
   readonly faults: boolean
   readonly resourceLimits?: ResourceLimits
@@ -58,16 +58,16 @@ export class NodeShards implements LinkEvents {
 
   /** Opens the store and starts every shard; resolves when the doors of all of them are open. */
   static async start(options: NodeShardsOptions): Promise<NodeShards> {
-    const opened = await options.parts.openStore()
+    const opened = await options.deps.openStore()
     const shards = new NodeShards(options, opened)
     await shards.#start()
     return shards
   }
 
-  constructor(options: NodeShardsOptions, opened: OpenStore) {
+  constructor(options: NodeShardsOptions, opened: StoreHandle) {
     this.#options = options
-    this.#mesh = new Mesh(options.parts.frames, (tuples) => this.#main.shard.receive(tuples))
-    this.#main = new OpenShard(options.parts, this.#roads(), opened, this.#mesh)
+    this.#mesh = new Mesh(options.deps.frames, (tuples) => this.#main.shard.receive(tuples))
+    this.#main = new OpenShard(options.deps, this.#roads(), opened, this.#mesh)
     serveShard(this.#desk, this.#main.shard, options.faults)
     for (let shard = 1; shard <= options.workers; shard++) {
       this.#supervisors.set(shard, this.#supervise(shard))
@@ -104,7 +104,7 @@ export class NodeShards implements LinkEvents {
   }
 
   frame(peer: PeerIdentity, _lane: LinkLane, frame: Bytes): void {
-    const { frames } = this.#options.parts
+    const { frames } = this.#options.deps
     try {
       const shard = frames.peekShard(frame, this.#options.workers)
       if (shard > 0) this.#forward(shard, peer.name, frame)
@@ -119,7 +119,7 @@ export class NodeShards implements LinkEvents {
   }
 
   /** A named request to one shard: `inspect`, what its parts serve, and `crash` or `throw` with faults. */
-  request(shard: number, name: string, data?: unknown): Promise<Response> {
+  request(shard: number, name: string, data?: unknown): Promise<ControlResponse> {
     if (shard === 0) return this.#desk.answer(name, data)
     const supervisor = this.#supervisors.get(shard)
     if (supervisor === undefined) return Promise.resolve({ ok: false, reason: `no shard ${shard}` })
@@ -127,7 +127,7 @@ export class NodeShards implements LinkEvents {
   }
 
   /** The same to every shard, in their order. */
-  requestAll(name: string, data?: unknown): Promise<Response[]> {
+  requestAll(name: string, data?: unknown): Promise<ControlResponse[]> {
     const shards = [0, ...this.#supervisors.keys()]
     return Promise.all(shards.map((shard) => this.request(shard, name, data)))
   }
@@ -149,7 +149,7 @@ export class NodeShards implements LinkEvents {
   }
 
   #supervise(shard: number): ShardSupervisor {
-    const { module, parts, resourceLimits, restart, watchdogMs } = this.#options
+    const { module, deps, resourceLimits, restart, watchdogMs } = this.#options
     if (module === undefined) throw new Error('worker shards need a module to run')
     return new ShardSupervisor({
       shard,
@@ -157,10 +157,10 @@ export class NodeShards implements LinkEvents {
       resourceLimits,
       restart: restart ?? RESTART,
       watchdogMs: watchdogMs ?? 5000,
-      log: parts.log,
+      log: deps.log,
       makeTask: () => this.#makeTask(shard),
       hear: (message) => this.#hear(shard, message),
-      died: () => parts.meter.count('plasma_shard_crashes_total'),
+      died: () => deps.meter.count('plasma_shard_crashes_total'),
       fatal: (reason) => this.#options.fatal(reason),
     })
   }
@@ -170,7 +170,7 @@ export class NodeShards implements LinkEvents {
     const { node, workers, faults, config } = this.#options
     const main = new MessageChannel()
     this.#mesh.connect(shard, main.port1)
-    const mesh: MeshRoad[] = [{ shard: 0, port: main.port2 }]
+    const mesh: MeshChannel[] = [{ shard: 0, port: main.port2 }]
     for (const [other, supervisor] of this.#supervisors) {
       // One that is down now makes its own road here when it begins.
       if (other === shard || !supervisor.running) continue
@@ -225,7 +225,7 @@ export class NodeShards implements LinkEvents {
   }
 
   #reject(peer: NodeName, reason: string): void {
-    this.#options.parts.log.warn({ peer, reason }, 'a peer sent what does not decode')
+    this.#options.deps.log.warn({ peer, reason }, 'a peer sent what does not decode')
     this.#links?.reject(peer, reason)
   }
 

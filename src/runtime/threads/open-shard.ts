@@ -2,7 +2,7 @@
 
 import { Shard } from '../shard.ts'
 import type { Mesh } from './mesh.ts'
-import type { CloseDoors, OpenStore, ShardParts } from './parts.ts'
+import type { CloseServers, StoreHandle, ShardDeps } from './parts.ts'
 import type { ServiceDesk } from './services.ts'
 import { ThreadHost, type ThreadHostParts } from './thread-host.ts'
 
@@ -13,14 +13,14 @@ export type HostRoads = Pick<
 
 export class OpenShard {
   readonly shard: Shard
-  readonly #parts: ShardParts
+  readonly #parts: ShardDeps
   readonly #host: ThreadHost
-  readonly #opened: OpenStore
+  readonly #opened: StoreHandle
   readonly #mesh: Mesh
-  #closeDoors: CloseDoors | undefined
+  #closeDoors: CloseServers | undefined
 
   /** `opened` is this thread's handle on the store. Nothing runs before `start`. */
-  constructor(parts: ShardParts, roads: HostRoads, opened: OpenStore, mesh: Mesh) {
+  constructor(parts: ShardDeps, roads: HostRoads, opened: StoreHandle, mesh: Mesh) {
     this.#parts = parts
     this.#opened = opened
     this.#mesh = mesh
@@ -37,8 +37,8 @@ export class OpenShard {
   /** Opens the doors: the last step of a start. */
   async open(desk: ServiceDesk): Promise<void> {
     const { shard } = this
-    const { log, meter, services = {} } = this.#parts
-    for (const [name, service] of Object.entries(services)) desk.serve(name, service)
+    const { log, meter, controlHandlers = {} } = this.#parts
+    for (const [name, service] of Object.entries(controlHandlers)) desk.serve(name, service)
     this.#closeDoors = await this.#parts.onReady?.({
       shard,
       external: shard.external,

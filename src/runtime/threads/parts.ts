@@ -26,31 +26,31 @@ export interface FrameCodec {
   decodePost(post: Bytes): readonly unknown[]
 }
 
-export interface OpenStore {
+export interface StoreHandle {
   readonly store: Store
   close(): Promise<void>
 }
 
 /** Answers a named request from the main thread; plain data in and out. A throw is its refusal. */
-export type Service = (data: unknown) => unknown
+export type ControlHandler = (data: unknown) => unknown
 
-export interface ShardParts {
+export interface ShardDeps {
   readonly program: ShardProgram
   readonly frames: FrameCodec
   readonly log: Log
   readonly meter: Meter
   /** This thread's own handle on the node's store. */
-  openStore(): Promise<OpenStore>
+  openStore(): Promise<StoreHandle>
   /** Requests this shard answers beside the runtime's own (`inspect`, `crash`, `throw`). */
-  readonly services?: Readonly<Record<string, Service>>
+  readonly controlHandlers?: Readonly<Record<string, ControlHandler>>
   /**
    * The actors run: open the doors of this thread. What it returns closes them; it is called before
    * the actors are drained, and awaited. A throw ends the node with its message.
    */
-  onReady?(ready: ReadyShard): Promise<CloseDoors | undefined>
+  onReady?(ready: ReadyShard): Promise<CloseServers | undefined>
 }
 
-export type CloseDoors = () => Promise<void>
+export type CloseServers = () => Promise<void>
 
 export interface ReadyShard {
   readonly shard: Shard
@@ -59,7 +59,7 @@ export interface ReadyShard {
   readonly log: Log
   readonly meter: Meter
   /** Adds a request that this shard answers. */
-  serve(name: string, service: Service): void
+  serve(name: string, service: ControlHandler): void
 }
 
 /** What the main thread hands to a worker's one endless task. */
@@ -72,14 +72,14 @@ export interface WorkerTask {
   /** The road to the main thread. */
   readonly main: MessagePort
   /** Roads to other shards; more come later. */
-  readonly mesh: readonly MeshRoad[]
+  readonly mesh: readonly MeshChannel[]
   /** Peers connected now, with their numbers of workers. */
   readonly peers: readonly (readonly [NodeName, number])[]
   /** Plain data for whoever makes the parts. */
   readonly config: unknown
 }
 
-export interface MeshRoad {
+export interface MeshChannel {
   readonly shard: number
   readonly port: MessagePort
 }

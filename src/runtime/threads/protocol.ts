@@ -28,9 +28,9 @@ export type ToMain =
   | { readonly type: 'event'; readonly event: ActorEvent }
   | { readonly type: 'fatal'; readonly reason: string }
   | { readonly type: 'pong' }
-  | { readonly type: 'response'; readonly id: number; readonly response: Response }
+  | { readonly type: 'response'; readonly id: number; readonly response: ControlResponse }
 
-export type Response =
+export type ControlResponse =
   | { readonly ok: true; readonly data: unknown }
   | { readonly ok: false; readonly reason: string }
 

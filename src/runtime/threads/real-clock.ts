@@ -4,11 +4,11 @@ import { randomBytes, randomInt } from 'node:crypto'
 import type { Clock } from '../../base/ports/clock.ts'
 import type { Random, RandomBytes } from '../../base/ports/random.ts'
 
-export const REAL_CLOCK: Clock = {
+export const SYSTEM_CLOCK: Clock = {
   monotonicMs: () => Math.floor(performance.now()),
   wallMs: () => Date.now(),
 }
 
-export const REAL_RANDOM: Random = { below: (bound) => randomInt(bound) }
+export const SYSTEM_RANDOM: Random = { below: (bound) => randomInt(bound) }
 
-export const REAL_BYTES: RandomBytes = (length) => new Uint8Array(randomBytes(length))
+export const secureRandomBytes: RandomBytes = (length) => new Uint8Array(randomBytes(length))

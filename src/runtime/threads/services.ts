@@ -1,17 +1,17 @@
 /** The named requests that a shard answers, the runtime's own among them. */
 
 import type { Shard } from '../shard.ts'
-import type { Service } from './parts.ts'
-import { CRASH_EXIT, type Response } from './protocol.ts'
+import type { ControlHandler } from './parts.ts'
+import { CRASH_EXIT, type ControlResponse } from './protocol.ts'
 
 export class ServiceDesk {
-  readonly #services = new Map<string, Service>()
+  readonly #services = new Map<string, ControlHandler>()
 
-  serve(name: string, service: Service): void {
+  serve(name: string, service: ControlHandler): void {
     this.#services.set(name, service)
   }
 
-  async answer(name: string, data: unknown): Promise<Response> {
+  async answer(name: string, data: unknown): Promise<ControlResponse> {
     const service = this.#services.get(name)
     if (service === undefined) return { ok: false, reason: `no service ${name} on this shard` }
     try {

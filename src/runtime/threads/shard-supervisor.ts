@@ -8,7 +8,7 @@ import type { Log } from '../../base/ports/log.ts'
 import type { RestartPolicy } from '../actor.ts'
 import { RestartWindow } from '../restart-window.ts'
 import type { WorkerTask } from './parts.ts'
-import { FATAL_EXIT, type Response, type ToMain, type ToWorker } from './protocol.ts'
+import { FATAL_EXIT, type ControlResponse, type ToMain, type ToWorker } from './protocol.ts'
 import { WorkerLife } from './worker-life.ts'
 
 /** The module that a worker loads and the function in it that runs a shard (`runWorkerShard`). */
@@ -93,7 +93,7 @@ export class ShardSupervisor {
     this.#life?.tell(message, [message.port])
   }
 
-  async request(name: string, data: unknown): Promise<Response> {
+  async request(name: string, data: unknown): Promise<ControlResponse> {
     const life = this.#life
     if (life === undefined) return { ok: false, reason: 'the shard is down' }
     return life.request(name, data)

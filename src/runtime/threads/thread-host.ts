@@ -11,7 +11,7 @@ import type { ActorEvent, Host, LinkPost } from '../host.ts'
 import type { Mesh } from './mesh.ts'
 import type { FrameCodec } from './parts.ts'
 import type { LinkFrame } from './protocol.ts'
-import { REAL_CLOCK, REAL_RANDOM } from './real-clock.ts'
+import { SYSTEM_CLOCK, SYSTEM_RANDOM } from './real-clock.ts'
 
 export interface ThreadHostParts {
   readonly node: NodeName
@@ -40,8 +40,8 @@ export class ThreadHost implements Host {
   readonly node: NodeName
   readonly shard: number
   readonly workers: number
-  readonly clock = REAL_CLOCK
-  readonly random = REAL_RANDOM
+  readonly clock = SYSTEM_CLOCK
+  readonly random = SYSTEM_RANDOM
   readonly store: Store
   readonly log: Log
   readonly meter: Meter

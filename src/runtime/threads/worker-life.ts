@@ -6,13 +6,13 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import type { Piscina } from 'piscina'
 import type { WorkerTask } from './parts.ts'
-import type { Response, ToMain, ToWorker } from './protocol.ts'
+import type { ControlResponse, ToMain, ToWorker } from './protocol.ts'
 
 export type WorkerEnd =
   | { readonly type: 'stopped' }
   | { readonly type: 'crashed'; readonly reason: string }
 
-type Pending = (response: Response) => void
+type Pending = (response: ControlResponse) => void
 
 export class WorkerLife {
   /** Resolves when the shard runs and its doors are open, or with `ended`. */
@@ -46,7 +46,7 @@ export class WorkerLife {
   }
 
   /** Never rejects: a worker that ends meanwhile is a refusal. */
-  request(name: string, data: unknown): Promise<Response> {
+  request(name: string, data: unknown): Promise<ControlResponse> {
     const id = ++this.#lastRequest
     return new Promise((resolve) => {
       this.#pending.set(id, resolve)

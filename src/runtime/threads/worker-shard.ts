@@ -11,14 +11,14 @@ import { type Bytes, exactBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { Mesh } from './mesh.ts'
 import { OpenShard } from './open-shard.ts'
-import type { ShardParts, WorkerTask } from './parts.ts'
+import type { ShardDeps, WorkerTask } from './parts.ts'
 import { FATAL_EXIT, type LinkFrame, type ToMain, type ToWorker } from './protocol.ts'
 import { ServiceDesk, serveCrash, serveShard } from './services.ts'
 
 /** Longer frames are handed over, shorter ones cheaper to copy. */
 const TRANSFER_BYTES = 16 * 1024
 
-export type MakeParts = (task: WorkerTask) => ShardParts | Promise<ShardParts>
+export type MakeParts = (task: WorkerTask) => ShardDeps | Promise<ShardDeps>
 
 /** Resolves after a clean stop. */
 export async function runWorkerShard(task: WorkerTask, make: MakeParts): Promise<void> {
@@ -37,7 +37,7 @@ class WorkerShard {
   readonly #desk = new ServiceDesk()
   #mesh: Mesh | undefined
   #open: OpenShard | undefined
-  #frames: ShardParts['frames'] | undefined
+  #frames: ShardDeps['frames'] | undefined
   #stopped: () => void = () => {}
 
   constructor(task: WorkerTask) {
@@ -46,7 +46,7 @@ class WorkerShard {
     this.#peers = new Map(task.peers)
   }
 
-  async run(parts: ShardParts): Promise<void> {
+  async run(parts: ShardDeps): Promise<void> {
     const stopped = new Promise<void>((resolve) => {
       this.#stopped = resolve
     })

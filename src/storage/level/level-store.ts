@@ -1,49 +1,49 @@
 /**
- * The store port on classic-level: the only place that knows it.
+ * The `Store` implementation on LevelDB, through classic-level.
  *
- * Several threads of one process open the same directory (`multithreading`); the process crashes
- * unless the main thread opens it first and closes it last, so a worker that died is left alone.
+ * Several threads open the same directory (`multithreading`). The main thread must open it first
+ * and close it last, or the process crashes.
  */
 
 import { readdirSync, statfsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import type { Bytes } from '../../base/bytes.ts'
-import type { Done, KeyRange, Page, PageLimit, Store, StoreOp, StoreStats } from '../store.ts'
+import type { Callback, KeyRange, Page, PageLimit, Store, StoreOp, StoreStats } from '../store.ts'
 
-/** Chosen by measurement on the put path: fewer, larger files, and a cache that holds the hot tables. */
+/** Tuned on the put benchmark: fewer, larger files, and a cache that holds the hot tables. */
 const TUNING = {
   writeBufferSize: 16 * 1024 * 1024,
   maxFileSize: 16 * 1024 * 1024,
   cacheSize: 32 * 1024 * 1024,
-  // A tenth less work for flushes and compactions than by blocks of 4 KiB.
+  // Flushes and compactions do 10% less work than with the default 4 KiB blocks.
   blockSize: 16 * 1024,
   // Snappy, per table block. Nothing else compresses data on disk.
   compression: true,
 } as const
 
-/** An iterator yields rows in native batches of this size: the largest pages, and the row that tells of more, in one hop. */
-const ROWS_PER_HOP = 1025
+/** Rows per native iterator call: enough for the largest page plus one row of lookahead. */
+const ROWS_PER_CALL = 1025
 
-/** No table reaches there. */
-const BEHIND_ALL = new Uint8Array(8).fill(0xff)
+/** Sorts after every key in the store. */
+const MAX_KEY = new Uint8Array(8).fill(0xff)
 
-/** How long a look at the volume is good for: it costs a system call for each file. */
-const LOOK_MS = 500
+/** Statistics are cached because collecting them takes one system call per file. */
+const STATS_TTL_MS = 500
 
 export interface LevelStoreOptions {
   readonly directory: string
-  /** Off only by `unsafe.noSync`: an acknowledged write may then be lost with the machine. */
+  /** False only with `unsafe.noSync`, where a power failure may lose acknowledged writes. */
   readonly sync: boolean
 }
 
-export class StoreUnusable extends Error {
+export class StoreOpenError extends Error {
   override readonly name = 'StoreUnusable'
 }
 
 type Database = ClassicLevel<Bytes, Bytes>
 
-/** Opens, or creates, the database in a directory. Throws `StoreUnusable`, which says how to mend it. */
+/** Opens or creates the database. Throws `StoreOpenError`. */
 export async function openLevelStore(options: LevelStoreOptions): Promise<LevelStore> {
   const database: Database = new ClassicLevel(options.directory, {
     keyEncoding: 'view',
@@ -54,7 +54,7 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<LevelS
   try {
     await database.open()
   } catch (error) {
-    throw new StoreUnusable(explainOpenError(options.directory, error))
+    throw new StoreOpenError(explainOpenError(options.directory, error))
   }
   return new LevelStore(database, options)
 }
@@ -63,7 +63,7 @@ export class LevelStore implements Store {
   readonly #database: Database
   readonly #directory: string
   readonly #sync: boolean
-  #lookedMs = Number.NEGATIVE_INFINITY
+  #statsTimeMs = Number.NEGATIVE_INFINITY
   #stats: StoreStats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 0 }
 
   constructor(database: Database, options: LevelStoreOptions) {
@@ -72,9 +72,9 @@ export class LevelStore implements Store {
     this.#sync = options.sync
   }
 
-  commit(ops: readonly StoreOp[], done: Done<void>): void {
+  commit(ops: readonly StoreOp[], done: Callback<void>): void {
     this.#database
-      .batch(ops.map(operationOf), { sync: this.#sync })
+      .batch(ops.map(toLevelOp), { sync: this.#sync })
       .then(() => done(undefined), done)
   }
 
@@ -82,37 +82,37 @@ export class LevelStore implements Store {
     return this.#database.getSync(key)
   }
 
-  getMany(keys: readonly Bytes[], done: Done<readonly (Bytes | undefined)[]>): void {
+  getMany(keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void {
     this.#database.getMany([...keys]).then((values) => done(undefined, values), done)
   }
 
-  scan(range: KeyRange, limit: PageLimit, done: Done<Page>): void {
-    this.#page(range, limit).then((page) => done(undefined, page), done)
+  scan(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
+    this.#page(range, limit).then((readPage) => done(undefined, readPage), done)
   }
 
-  compact(range: KeyRange, done: Done<void>): void {
+  compact(range: KeyRange, done: Callback<void>): void {
     this.#database.compactRange(range.from, range.to).then(() => done(undefined), done)
   }
 
   stats(): StoreStats {
     const nowMs = performance.now()
-    if (nowMs - this.#lookedMs >= LOOK_MS) {
-      this.#lookedMs = nowMs
+    if (nowMs - this.#statsTimeMs >= STATS_TTL_MS) {
+      this.#statsTimeMs = nowMs
       try {
-        this.#stats = this.#look()
+        this.#stats = this.#collectStats()
       } catch {
-        // Listing the directory needs a free descriptor. The last measurement serves until the next one.
+        // Listing the directory needs a free file descriptor. Keep the previous statistics.
       }
     }
     return this.#stats
   }
 
-  /** Nothing may be under way. On the main thread last of all. */
+  /** No operation may be in flight. The main thread must close last. */
   close(): Promise<void> {
     return this.#database.close()
   }
 
-  #look(): StoreStats {
+  #collectStats(): StoreStats {
     const volume = statfsSync(this.#directory)
     let diskBytes = 0
     for (const name of readdirSync(this.#directory)) {
@@ -129,8 +129,8 @@ export class LevelStore implements Store {
 
   /** Moves everything in LevelDB's write-ahead log into tables. No write may be in flight. */
   async flush(): Promise<void> {
-    // Whatever the range, LevelDB first makes a table of what it has in memory.
-    await this.#database.compactRange(BEHIND_ALL, BEHIND_ALL)
+    // LevelDB flushes the memtable before it compacts any range, even an empty one.
+    await this.#database.compactRange(MAX_KEY, MAX_KEY)
   }
 
   async #page(range: KeyRange, limit: PageLimit): Promise<Page> {
@@ -145,8 +145,8 @@ export class LevelStore implements Store {
       const rows: [Bytes, Bytes][] = []
       let bytes = 0
       for (;;) {
-        // One row more than asked tells whether the range goes on.
-        const found = await iterator.nextv(Math.min(ROWS_PER_HOP, limit.rows + 1 - rows.length))
+        // One extra row shows whether the range continues.
+        const found = await iterator.nextv(Math.min(ROWS_PER_CALL, limit.rows + 1 - rows.length))
         if (found.length === 0) return { rows, more: false }
         for (const row of found) {
           bytes += row[0].length + row[1].length
@@ -162,7 +162,7 @@ export class LevelStore implements Store {
   }
 }
 
-const operationOf = (op: StoreOp) =>
+const toLevelOp = (op: StoreOp) =>
   op.type === 'put' ? op : ({ type: 'del', key: op.key } as const)
 
 function explainOpenError(directory: string, error: unknown): string {

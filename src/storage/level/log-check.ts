@@ -1,9 +1,10 @@
 /**
- * Reads LevelDB's own log before LevelDB does, which silently drops a damaged record and the rest of its
- * 32 KiB block. A record was synced before the next was begun: damage with a later record behind it has
- * hit what was acknowledged. Damage at the very end is what a power cut leaves of the last, unsynced write.
+ * Checks LevelDB's write-ahead log before LevelDB opens it, because LevelDB silently drops a
+ * corrupt record and the rest of its 32 KiB block.
  *
- * The format is LevelDB's `doc/log_format.md`: blocks of records, each CRC-32C, length, type, data.
+ * Each record is synced before the next is written. Corruption that is followed by a valid record
+ * therefore affects acknowledged data, while corruption at the end is a torn write. LevelDB's
+ * `doc/log_format.md` describes the format.
  */
 
 import { readdirSync, readFileSync } from 'node:fs'
@@ -12,26 +13,26 @@ import type { Bytes } from '../../base/bytes.ts'
 
 export interface LogDamage {
   readonly file: string
-  /** Where the damaged record begins. */
-  readonly at: number
-  /** What lies behind it was whole: this is not the torn end of a last write. */
+  /** The file offset of the corrupt record. */
+  readonly offset: number
+  /** Valid records follow, so this is not a torn final write. */
   readonly acknowledged: boolean
 }
 
-const BLOCK = 32 * 1024
-const HEAD = 7
+const BLOCK_BYTES = 32 * 1024
+const HEADER_BYTES = 7
 const FULL = 1
 const FIRST = 2
 const LAST = 4
 
-/** The first damage in the logs of a store that nobody has open, the oldest log first. */
+/** Returns the first corrupt record, oldest log first. The store must not be open. */
 export function findLogDamage(directory: string): LogDamage | undefined {
   const logs = readdirSync(directory)
     .filter((name) => /^\d+\.log$/.test(name))
     .sort()
   for (const [i, name] of logs.entries()) {
-    const damage = damageIn(readFileSync(join(directory, name)))
-    // A newer log was begun only after this one was whole.
+    const damage = checkLog(readFileSync(join(directory, name)))
+    // LevelDB starts a new log only after the previous one is complete.
     if (damage) {
       return { ...damage, file: name, acknowledged: damage.acknowledged || i < logs.length - 1 }
     }
@@ -39,50 +40,53 @@ export function findLogDamage(directory: string): LogDamage | undefined {
   return undefined
 }
 
-function damageIn(log: Bytes): Omit<LogDamage, 'file'> | undefined {
-  for (let at = 0; at < log.length; ) {
-    at = skipTrailer(at)
-    if (isUnwritten(log, at)) return undefined
-    const length = recordAt(log, at)
-    if (length === undefined) return { at, acknowledged: beginsBehind(log, at + 1) }
-    at += HEAD + length
+function checkLog(log: Bytes): Omit<LogDamage, 'file'> | undefined {
+  for (let offset = 0; offset < log.length; ) {
+    offset = skipTrailer(offset)
+    if (isUnwritten(log, offset)) return undefined
+    const length = recordLength(log, offset)
+    if (length === undefined) return { offset, acknowledged: hasRecordFrom(log, offset + 1) }
+    offset += HEADER_BYTES + length
   }
   return undefined
 }
 
-/** Whether a whole record begins anywhere at or behind a place; lengths there cannot be trusted. */
-function beginsBehind(log: Bytes, from: number): boolean {
-  for (let at = from; at + HEAD <= log.length; at++) {
-    const type = log[at + 6]
-    if ((type === FULL || type === FIRST) && recordAt(log, at) !== undefined) return true
+/**
+ * Whether a valid record starts at or after `from`. Tries every offset, since lengths are
+ * unreliable here.
+ */
+function hasRecordFrom(log: Bytes, from: number): boolean {
+  for (let offset = from; offset + HEADER_BYTES <= log.length; offset++) {
+    const type = log[offset + 6]
+    if ((type === FULL || type === FIRST) && recordLength(log, offset) !== undefined) return true
   }
   return false
 }
 
-/** Bytes of data of the whole record that begins there; undefined if none does. */
-function recordAt(log: Bytes, at: number): number | undefined {
-  const blockEnd = at - (at % BLOCK) + BLOCK
-  if (at + HEAD > Math.min(blockEnd, log.length)) return undefined
-  const view = new DataView(log.buffer, log.byteOffset + at, HEAD)
+/** The data length of the record at `offset`, or undefined if no valid record starts there. */
+function recordLength(log: Bytes, offset: number): number | undefined {
+  const blockEnd = offset - (offset % BLOCK_BYTES) + BLOCK_BYTES
+  if (offset + HEADER_BYTES > Math.min(blockEnd, log.length)) return undefined
+  const view = new DataView(log.buffer, log.byteOffset + offset, HEADER_BYTES)
   const length = view.getUint16(4, true)
-  const end = at + HEAD + length
+  const end = offset + HEADER_BYTES + length
   const type = view.getUint8(6)
   if (type < FULL || type > LAST || end > Math.min(blockEnd, log.length)) return undefined
-  const sum = maskedCrc32c(log.subarray(at + HEAD - 1, end))
+  const sum = maskedCrc32c(log.subarray(offset + HEADER_BYTES - 1, end))
   return sum === view.getUint32(0, true) ? length : undefined
 }
 
-/** What is too short for a record's head is left empty at a block's end. */
-function skipTrailer(at: number): number {
-  const left = BLOCK - (at % BLOCK)
-  return left < HEAD ? at + left : at
+/** Skips the padding at the end of a block, which is too short for a header. */
+function skipTrailer(offset: number): number {
+  const remaining = BLOCK_BYTES - (offset % BLOCK_BYTES)
+  return remaining < HEADER_BYTES ? offset + remaining : offset
 }
 
-/** The end of the file, or a record of which only the head or less had been written when the process died. */
-function isUnwritten(log: Bytes, at: number): boolean {
-  if (at + HEAD > log.length) return true
-  const length = (log[at + 4] ?? 0) + 256 * (log[at + 5] ?? 0)
-  return at + HEAD + length > log.length
+/** True at the end of the file, and for a record that a crash left incomplete. */
+function isUnwritten(log: Bytes, offset: number): boolean {
+  if (offset + HEADER_BYTES > log.length) return true
+  const length = (log[offset + 4] ?? 0) + 256 * (log[offset + 5] ?? 0)
+  return offset + HEADER_BYTES + length > log.length
 }
 
 const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
@@ -91,7 +95,7 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   return value
 })
 
-/** CRC-32C with LevelDB's mask, which keeps a sum over sums meaningful. */
+/** CRC-32C with LevelDB's mask. */
 export function maskedCrc32c(bytes: Bytes): number {
   let sum = 0xffffffff
   for (const byte of bytes) sum = (TABLE[(sum ^ byte) & 0xff] as number) ^ (sum >>> 8)

@@ -1,25 +1,25 @@
 /**
- * The store port in memory: what tests use, and what the simulator's disk is measured against. Nothing
- * outlives the object; `commit` lands in the order of the calls, each in a microtask of its own.
+ * An in-memory `Store`, for tests and as the reference for the simulator's disk. Commits complete
+ * asynchronously, in call order.
  */
 
 import { type Bytes, exactBytes } from '../../base/bytes.ts'
-import type { Done, KeyRange, Page, PageLimit, Store, StoreOp, StoreStats } from '../store.ts'
+import type { Callback, KeyRange, Page, PageLimit, Store, StoreOp, StoreStats } from '../store.ts'
 import { OrderedRows } from './ordered-rows.ts'
 
 export class MemoryStore implements Store {
   readonly #rows = new OrderedRows()
   readonly #later: (task: () => void) => void
 
-  /** `later` runs a task soon, in order; the default is a microtask. */
-  constructor(later: (task: () => void) => void = queueMicrotask) {
-    this.#later = later
+  /** `defer` must run its tasks in order. */
+  constructor(defer: (task: () => void) => void = queueMicrotask) {
+    this.#later = defer
   }
 
-  commit(ops: readonly StoreOp[], done: Done<void>): void {
-    const kept = ops.map(keepOp)
+  commit(ops: readonly StoreOp[], done: Callback<void>): void {
+    const copies = ops.map(copyOp)
     this.#later(() => {
-      this.#rows.apply(kept)
+      this.#rows.apply(copies)
       done(undefined)
     })
   }
@@ -28,7 +28,7 @@ export class MemoryStore implements Store {
     return this.#rows.get(key)
   }
 
-  getMany(keys: readonly Bytes[], done: Done<readonly (Bytes | undefined)[]>): void {
+  getMany(keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void {
     this.#later(() =>
       done(
         undefined,
@@ -37,11 +37,11 @@ export class MemoryStore implements Store {
     )
   }
 
-  scan(range: KeyRange, limit: PageLimit, done: Done<Page>): void {
+  scan(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
     this.#later(() => done(undefined, this.#rows.page(range, limit)))
   }
 
-  compact(_range: KeyRange, done: Done<void>): void {
+  compact(_range: KeyRange, done: Callback<void>): void {
     this.#later(() => done(undefined))
   }
 
@@ -50,8 +50,8 @@ export class MemoryStore implements Store {
   }
 }
 
-/** A row must not keep the buffer that its bytes are a slice of. */
-function keepOp(op: StoreOp): StoreOp {
+/** Copies slices, so that a row does not retain a larger buffer. */
+function copyOp(op: StoreOp): StoreOp {
   if (op.type === 'delete') return { type: 'delete', key: exactBytes(op.key) }
   return { type: 'put', key: exactBytes(op.key), value: exactBytes(op.value) }
 }

@@ -1,6 +1,6 @@
 /**
- * An ordered map of byte strings in memory: sorted chunks of bounded size, so that an insert moves a
- * few hundred references at most. Keys and values are kept as given; callers do not change them.
+ * A sorted in-memory map of byte arrays. It uses chunks of bounded size, so an insertion moves at
+ * most a few hundred references. Keys and values are not copied and must not be modified.
  */
 
 import { assert, must } from '../../base/assert.ts'
@@ -31,8 +31,8 @@ export class OrderedRows {
   }
 
   set(key: Bytes, value: Bytes): void {
-    const at = this.#chunkOf(key)
-    const chunk = must(this.#chunks[at], 'a chunk covers every key')
+    const chunkIndex = this.#chunkOf(key)
+    const chunk = must(this.#chunks[chunkIndex], 'a chunk covers every key')
     const i = lowerBound(chunk, key)
     const row = chunk[i]
     if (row !== undefined && compareBytes(row[0], key) === 0) {
@@ -42,22 +42,24 @@ export class OrderedRows {
     chunk.splice(i, 0, [key, value])
     this.#size++
     if (chunk.length > CHUNK_ROWS_MAX) {
-      this.#chunks.splice(at + 1, 0, chunk.splice(CHUNK_ROWS_MAX / 2))
+      this.#chunks.splice(chunkIndex + 1, 0, chunk.splice(CHUNK_ROWS_MAX / 2))
     }
   }
 
   delete(key: Bytes): void {
-    const at = this.#chunkOf(key)
-    const chunk = must(this.#chunks[at], 'a chunk covers every key')
+    const chunkIndex = this.#chunkOf(key)
+    const chunk = must(this.#chunks[chunkIndex], 'a chunk covers every key')
     const i = lowerBound(chunk, key)
     const row = chunk[i]
     if (row === undefined || compareBytes(row[0], key) !== 0) return
     chunk.splice(i, 1)
     this.#size--
-    if (chunk.length === 0 && this.#chunks.length > 1) this.#chunks.splice(at, 1)
+    if (chunk.length === 0 && this.#chunks.length > 1) this.#chunks.splice(chunkIndex, 1)
   }
 
-  /** One page of a range: at least one row if there is any, however large. */
+  /**
+   * Returns one page of a range. It has at least one row, however large, unless the range is empty.
+   */
   page(range: KeyRange, limit: PageLimit): Page {
     assert(limit.rows > 0 && limit.bytes > 0, 'a page holds at least one row')
     const rows: Row[] = []
@@ -74,12 +76,12 @@ export class OrderedRows {
   }
 
   *#forwards(range: KeyRange): Generator<Row> {
-    let at = this.#chunkOf(range.from)
-    let i = lowerBound(this.#chunks[at] ?? [], range.from)
-    for (; at < this.#chunks.length; at++, i = 0) {
-      const chunk = this.#chunks[at] ?? []
+    let chunkIndex = this.#chunkOf(range.from)
+    let i = lowerBound(this.#chunks[chunkIndex] ?? [], range.from)
+    for (; chunkIndex < this.#chunks.length; chunkIndex++, i = 0) {
+      const chunk = this.#chunks[chunkIndex] ?? []
       for (; i < chunk.length; i++) {
-        const row = must(chunk[i], 'within the chunk')
+        const row = must(chunk[i], 'the index is within the chunk')
         if (compareBytes(row[0], range.to) >= 0) return
         yield row
       }
@@ -87,19 +89,19 @@ export class OrderedRows {
   }
 
   *#backwards(range: KeyRange): Generator<Row> {
-    let at = this.#chunkOf(range.to)
-    let i = lowerBound(this.#chunks[at] ?? [], range.to) - 1
-    for (; at >= 0; at--, i = (this.#chunks[at]?.length ?? 0) - 1) {
-      const chunk = this.#chunks[at] ?? []
+    let chunkIndex = this.#chunkOf(range.to)
+    let i = lowerBound(this.#chunks[chunkIndex] ?? [], range.to) - 1
+    for (; chunkIndex >= 0; chunkIndex--, i = (this.#chunks[chunkIndex]?.length ?? 0) - 1) {
+      const chunk = this.#chunks[chunkIndex] ?? []
       for (; i >= 0; i--) {
-        const row = must(chunk[i], 'within the chunk')
+        const row = must(chunk[i], 'the index is within the chunk')
         if (compareBytes(row[0], range.from) < 0) return
         yield row
       }
     }
   }
 
-  /** The chunk in which this key is, or would be inserted. */
+  /** The chunk that contains `key`, or into which it would be inserted. */
   #chunkOf(key: Bytes): number {
     let low = 0
     let high = this.#chunks.length - 1

@@ -85,7 +85,7 @@ test('a leader change restarts the full TTL of every lease', async () => {
 
 test('a partitioned leader serves no keep-alive', async () => {
   const { cluster, leader } = await withLease(30)
-  for (const name of cluster.names) if (name !== leader) cluster.world.cut(leader, name)
+  for (const name of cluster.names) if (name !== leader) cluster.world.partition(leader, name)
   const answer = await cluster.answer(cluster.face(leader).keepAlive(7n))
   assert.ok(!answer.ok, inspect(answer))
 })

@@ -23,7 +23,7 @@ const VICTIMS: Readonly<Record<string, (victim: NodeName) => string>> = {
 
 const base = {
   node: nodeName('n1'),
-  founders: [nodeName('n1')],
+  initialMembers: [nodeName('n1')],
   groups: [CHAINFIRE],
   workers: 1,
   incarnation: 'n1',

@@ -18,7 +18,7 @@ import {
 } from '../../../src/actors/iam/rows.ts'
 import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
 import { nodeName } from '../../../src/base/ids.ts'
-import { signerOf } from '../../../src/base/crypto.ts'
+import { createSigner } from '../../../src/base/crypto.ts'
 import type { RequestOp } from '../../../src/core/chainfire/kv/types.ts'
 import type { Checkpoint } from '../../../src/core/iam/audit/checkpoint.ts'
 import { ANY_RECORD, type AuditFilter } from '../../../src/core/iam/audit/filter.ts'
@@ -98,7 +98,7 @@ class AuditCluster {
   /** Verifies the chain on disk against its local and published checkpoints. */
   async verify(node = N1): Promise<ChainVerdict> {
     const { store } = this.cluster.node(node)
-    const { publicKey } = signerOf(AUDITED.signingSeed)
+    const { publicKey } = createSigner(AUDITED.signingSeed)
     const published = await this.published(node)
     const check = new AuditCheck(
       { chain: `${node}/${node}-first`, publicKey },

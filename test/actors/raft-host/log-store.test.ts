@@ -38,7 +38,7 @@ test('entries are deleted once the applied state is durable', () => {
   const { written, deleted, sync } = startCompaction()
   sync()
   assert.deepEqual(deleted(), [keys.entry(1), keys.entry(5)])
-  assert.deepEqual(written.at(-1)?.key, keys.logStart())
+  assert.deepEqual(written.at(-1)?.key, keys.logBase())
 })
 
 test('a later compaction waits for its own sync', () => {

@@ -124,7 +124,7 @@ test('K1 a renewal forwarded to a leader that no longer answers goes to its succ
   await grant(cluster, leader)
   const renewed = cluster.face(others[0]).keepAlive(7n)
   // The request is lost in transit: the link is up when it is sent.
-  cluster.node(leader).arrive = () => {}
+  cluster.node(leader).deliver = () => {}
   await cluster.world.advance(10)
   cluster.crash(leader)
   const outcome = await cluster.answer(renewed)
@@ -197,10 +197,10 @@ for (const role of ['follower', 'learner']) {
       })
     }
     await cluster.world.advance(5000)
-    for (const name of [leader, third]) cluster.world.cut(alone, name)
+    for (const name of [leader, third]) cluster.world.partition(alone, name)
     await cluster.world.advance(4000)
     assert.equal((await cluster.status(alone)).leader, undefined)
-    for (const name of [leader, third]) cluster.world.cut(alone, name, false)
+    for (const name of [leader, third]) cluster.world.partition(alone, name, false)
     await cluster.world.advance(2000)
     assert.equal((await cluster.status(alone)).leader, leader)
   })

@@ -21,7 +21,7 @@ import {
 } from '../../../src/api/admin/dashboard/metrics.js'
 import { DASHBOARD } from '../../../src/api/admin/dashboard.ts'
 import { nodeName } from '../../../src/base/ids.ts'
-import { SILENT } from '../../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../../src/base/ports/log.ts'
 import { serve } from '../../../src/rpc/http/page.ts'
 import { Listener } from '../../../src/rpc/listener.ts'
 import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
@@ -33,7 +33,7 @@ const FILES = join(ROOT, 'src/api/admin/dashboard')
 describe('dashboard files', () => {
   let server: Listener
   before(async () => {
-    const pages = serve(DASHBOARD, SILENT)
+    const pages = serve(DASHBOARD, NOOP_LOG)
     server = await Listener.open({
       host: '127.0.0.1',
       port: 0,

@@ -7,8 +7,8 @@ import { HELP, type NodeFigures, readingsOf } from '../../../src/api/admin/figur
 import { MetricText } from '../../../src/api/admin/metric-text.ts'
 import { type AdminPagesParts, adminPages } from '../../../src/api/admin/pages.ts'
 import type { Chainfire, GroupStatus } from '../../../src/api/chainfire/router/chainfire.ts'
-import { MeterBook } from '../../../src/base/meter-book.ts'
-import { SILENT } from '../../../src/base/ports/log.ts'
+import { MetricsRegistry } from '../../../src/base/meter-book.ts'
+import { NOOP_LOG } from '../../../src/base/ports/log.ts'
 import { serve } from '../../../src/rpc/http/page.ts'
 import { Listener } from '../../../src/rpc/listener.ts'
 import { InlineCluster } from '../../support/inline-cluster.ts'
@@ -17,7 +17,7 @@ import { type RunningInline, runInline } from '../../support/running-inline.ts'
 
 const VERSIONS = { etcdserver: '3.6.5', etcdcluster: '3.6.0', storage: '3.6.0' }
 
-async function figures(chainfire: Chainfire, book: MeterBook): Promise<NodeFigures> {
+async function figures(chainfire: Chainfire, book: MetricsRegistry): Promise<NodeFigures> {
   const status: GroupStatus = await chainfire.status()
   return {
     node: 'n1',
@@ -41,13 +41,13 @@ async function figures(chainfire: Chainfire, book: MeterBook): Promise<NodeFigur
       },
     ],
     links: [{ name: 'n2', connected: true, sentBytes: 11, receivedBytes: 12, droppedFrames: 1 }],
-    meters: book.read(),
+    meters: book.snapshot(),
   }
 }
 
 function openPages(
   chainfire: Chainfire,
-  book: MeterBook,
+  book: MetricsRegistry,
   more: Partial<AdminPagesParts> = {},
 ): Promise<Listener> {
   const metrics = new MetricText(async () => readingsOf(await figures(chainfire, book)), HELP)
@@ -56,16 +56,16 @@ function openPages(
     versions: VERSIONS,
     meter: book,
     metrics: () => metrics.render(),
-    log: SILENT,
+    log: NOOP_LOG,
     reports: { '/status': async () => ({ node: 'n1', id: 7n }) },
     ...more,
   })
-  const pages = serve(table, SILENT)
+  const pages = serve(table, NOOP_LOG)
   return Listener.open({ host: '127.0.0.1', port: 0, reusePort: false, tls: undefined, pages })
 }
 
 describe('the pages of a healthy node', () => {
-  const book = new MeterBook()
+  const book = new MetricsRegistry()
   let node: RunningInline
   let server: Listener
   before(async () => {
@@ -84,7 +84,7 @@ describe('the pages of a healthy node', () => {
   it('/health says so with a string, and counts', async () => {
     assert.deepEqual(await get('/health'), [200, '{"health":"true","reason":""}'])
     assert.deepEqual(await get('/health?serializable=true'), [200, '{"health":"true","reason":""}'])
-    assert.ok(book.read().counters.some(([name, n]) => name.endsWith('health_success') && n >= 2))
+    assert.ok(book.snapshot().counters.some(([name, n]) => name.endsWith('health_success') && n >= 2))
   })
 
   it('only GET is allowed', async () => {
@@ -168,7 +168,7 @@ describe('the pages of a node without a leader', () => {
     for (const name of cluster.names) if (name !== last) cluster.crash(name)
     while ((await cluster.status(last)).leader !== undefined) await cluster.world.advance(100)
     const time = letTimePass(cluster)
-    const server = await openPages(cluster.face(last), new MeterBook())
+    const server = await openPages(cluster.face(last), new MetricsRegistry())
     context.after(async () => {
       await server.close(0)
       await time.stop()
@@ -205,7 +205,7 @@ describe('fault pages', () => {
       fillDisk: note('fill'),
     }
     const node = await runInline()
-    const server = await openPages(node.chainfire, new MeterBook(), { faults })
+    const server = await openPages(node.chainfire, new MetricsRegistry(), { faults })
     const post = async (path: string, wish: unknown): Promise<[number, string]> => {
       const response = await fetch(`http://127.0.0.1:${server.port}/debug/faults/${path}`, {
         method: 'POST',

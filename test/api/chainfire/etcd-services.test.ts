@@ -5,7 +5,7 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { status } from '@grpc/grpc-js'
 import { memberId } from '../../../src/api/chainfire/ids.ts'
 import type { Chainfire } from '../../../src/api/chainfire/router/chainfire.ts'
-import { MeterBook } from '../../../src/base/meter-book.ts'
+import { MetricsRegistry } from '../../../src/base/meter-book.ts'
 import { AuthDefinition } from '../../../src/rpc/proto/etcdserverpb/auth.ts'
 import { ClusterDefinition } from '../../../src/rpc/proto/etcdserverpb/cluster.ts'
 import type { PutRequest } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
@@ -213,7 +213,7 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
   })
 
   it('counts calls by kind and by what clients say of themselves', async (context: TestContext) => {
-    const meter = new MeterBook()
+    const meter = new MetricsRegistry()
     const counting = await openDoorOver(door.chainfire, { meter })
     const other = new GrpcCaller(`127.0.0.1:${counting.port}`)
     context.after(async () => {
@@ -227,7 +227,7 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
     await read({ 'client-api-version': '3.5' })
     for (let i = 0; i < 40; i++) await read({ 'client-api-version': `9.${i}` })
     await read({ 'client-api-version': '"} 1' })
-    const seen = meter.read().counters.filter(([name]) => name.includes('client_requests'))
+    const seen = meter.snapshot().counters.filter(([name]) => name.includes('client_requests'))
     const of = (version: string) =>
       seen.find(
         ([name]) =>

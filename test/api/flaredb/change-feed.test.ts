@@ -146,17 +146,17 @@ test('a transaction is resolved atomically, and a long one does not stall the fe
   const start = await world.stamp()
   const done = await world.commit(start, [mutationOf('a', '1'), mutationOf('z', '1')])
   assert.ok(done.type === 'committed')
-  await listener.resolvedTo(done.at)
+  await listener.resolvedTo(done.commitTs)
   assert.deepEqual(listener.shown.toSorted(), ['a=1', 'z=1'])
   assert.deepEqual(
     listener.changes.map(({ version }) => version),
-    [done.at, done.at],
+    [done.commitTs, done.commitTs],
   )
   const liveStart = await world.stamp()
   const locked = await world.cluster.write(
     {
       op: 'prewrite',
-      start: liveStart,
+      startTs: liveStart,
       primary: key('b'),
       primaryNamespace: namespaceId(1),
       ttlMs: 60_000,

@@ -48,7 +48,7 @@ test('a transaction over two regions is atomic', async () => {
   assert.deepEqual(await world.read(['a', 'z']), ['2', '2'])
   assert.deepEqual(await world.read(['a', 'z'], start), ['1', '1'])
   const late = await world.commit(other, [mutationOf('b', '3'), mutationOf('z', '3')])
-  assert.ok(late.type === 'aborted' && late.reason === 'conflict' && late.again, inspect(late))
+  assert.ok(late.type === 'aborted' && late.reason === 'conflict' && late.retryable, inspect(late))
   assert.deepEqual(await world.read(['b', 'z']), ['2'])
 })
 
@@ -59,7 +59,7 @@ test('readers bypass the locks of a dead client, and a writer resolves them once
     ({ key: key(name), action: 'put', value: key('dead') }) as const
   const prewrite = (name: string): RegionCommand => ({
     op: 'prewrite',
-    start,
+    startTs: start,
     primary: key('a'),
     primaryNamespace: namespaceId(1),
     ttlMs: 3000,
@@ -120,7 +120,7 @@ test('a future timestamp is rejected in every call, and writes continue', async 
   const future = timestamp((await world.stamp()) + 10n ** 12n)
   const flare = world.flare()
   const scan = { from: EMPTY, to: EMPTY, limit: 1, reverse: false, keysOnly: false, at: future }
-  const session = { session: future, sequence: 1, answeredBelow: 0 }
+  const session = { session: future, sequence: 1, ackedBelow: 0 }
   const calls: readonly Promise<Outcome<unknown>>[] = [
     flare.get('', [key('a')], future),
     flare.scan('', scan),

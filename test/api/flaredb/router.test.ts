@@ -173,7 +173,7 @@ test('a write whose reply is lost is undetermined, and is resent only with a ses
     first = false
     return 'request-lost'
   }
-  const session = { session: timestamp(7n), sequence: 1, answeredBelow: 1 }
+  const session = { session: timestamp(7n), sequence: 1, ackedBelow: 1 }
   value((done) => calls.write('', putOf('a'), session, done))
   assert.deepEqual(cluster.regionRequests(), ['write 1@n1', 'write 1@n2', 'write 1@n1'])
 })

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
-import { holdsKey } from '../../../src/core/flaredb/region/descriptor.ts'
+import { containsKey } from '../../../src/core/flaredb/region/descriptor.ts'
 import {
   namespaceId,
   type RegionCommand,
@@ -22,7 +22,7 @@ test('the safe point stops below a lock in any region, and advances once the loc
   await world.put('a', '1')
   await world.split('m')
   const { regions } = await world.value(world.flare().regions('', regionId(0), 10))
-  const region = regions.find(({ descriptor }) => holdsKey(descriptor, key('a')))?.descriptor.id
+  const region = regions.find(({ descriptor }) => containsKey(descriptor, key('a')))?.descriptor.id
   const passes = async (stamp: Timestamp): Promise<void> => {
     for (let i = 0; i < 8 && (await world.safePoint()) <= stamp; i++)
       await cluster.world.advance(10_000)
@@ -34,7 +34,7 @@ test('the safe point stops below a lock in any region, and advances once the loc
   const keys = [key('a')]
   const lock: RegionCommand = {
     op: 'prewrite',
-    start,
+    startTs: start,
     primary: key('a'),
     primaryNamespace: namespaceId(1),
     ttlMs: 4 * MINUTE,
@@ -44,6 +44,6 @@ test('the safe point stops below a lock in any region, and advances once the loc
   assert.equal((await cluster.write(lock, region)).op, 'prewritten')
   await cluster.world.advance(2 * MINUTE)
   assert.equal(await world.safePoint(), start - 1n)
-  await cluster.write({ op: 'rollback', start, keys }, region)
+  await cluster.write({ op: 'rollback', startTs: start, keys }, region)
   await passes(start)
 })

@@ -14,7 +14,7 @@ import {
   HOLDS_MAX,
   held,
 } from '../../../src/core/flaredb/placement/safe-point.ts'
-import { compose, LATEST, NEVER, physicalMs } from '../../../src/core/flaredb/region/timestamps.ts'
+import { composeTs, MAX_TS, NO_TS, physicalMs } from '../../../src/core/flaredb/region/timestamps.ts'
 import { type RegionCommand, regionId } from '../../../src/core/flaredb/region/types.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
 import { key } from '../../support/scripted-regions.ts'
@@ -55,7 +55,7 @@ test('timestamps from the future are rejected wherever a client can give one', a
   const flare = world.flare()
   await world.put('a', '1')
   await world.value(flare.createNamespace('cache', 'eventual'))
-  const at = compose(physicalMs(await world.stamp()) + 600_000, 0)
+  const at = composeTs(physicalMs(await world.stamp()) + 600_000, 0)
   const range = { from: EMPTY, to: EMPTY }
   const watched = new Promise((ended) => {
     const request = {
@@ -75,7 +75,7 @@ test('timestamps from the future are rejected wherever a client can give one', a
     flare.scan('', { ...range, at, limit: 1, reverse: false, keysOnly: false }),
     flare.checksum('', range, at),
     flare.commit(at, [mutationOf('a', '2')]),
-    flare.write('', putOf('a', '2'), { session: at, sequence: 1, answeredBelow: 0 }),
+    flare.write('', putOf('a', '2'), { session: at, sequence: 1, ackedBelow: 0 }),
     flare.rawBatch('cache', { ops, after: at, checkExisting: false }),
   ]
   for (const answer of await world.cluster.answer(Promise.all(answers), 60_000)) {
@@ -85,22 +85,22 @@ test('timestamps from the future are rejected wherever a client can give one', a
 })
 
 test('a hold that never advances delays the safe point by one hour at most', () => {
-  const holds = [{ service: 'stuck', at: compose(1000, 0), untilMs: Number.MAX_SAFE_INTEGER }]
+  const holds = [{ service: 'stuck', at: composeTs(1000, 0), untilMs: Number.MAX_SAFE_INTEGER }]
   const at = (nowMs: number) =>
-    advanced({ safePoint: NEVER, holds }, compose(nowMs, 0), { keepMs: 500, oldestLock: LATEST })
+    advanced({ safePoint: NO_TS, holds }, composeTs(nowMs, 0), { keepMs: 500, oldestLock: MAX_TS })
   assert.equal(physicalMs(at(HOLD_MS_MAX).safePoint), 1000)
   assert.equal(physicalMs(at(3 * HOLD_MS_MAX).safePoint), 2 * HOLD_MS_MAX - 500)
 })
 
 test('a hold counts however many others there are', () => {
-  let record: SafePointRecord | undefined = { safePoint: NEVER, holds: [] }
+  let record: SafePointRecord | undefined = { safePoint: NO_TS, holds: [] }
   for (let i = 0; i < HOLDS_MAX + 10; i++) {
     const isVictim = i === HOLDS_MAX + 5
-    const hold = { at: compose(isVictim ? 10 : 20, 0), untilMs: isVictim ? 900 : 100 }
+    const hold = { at: composeTs(isVictim ? 10 : 20, 0), untilMs: isVictim ? 900 : 100 }
     record = record && held(record, { service: `watch/${i}`, ...hold })
   }
   assert.equal(record?.holds.length, HOLDS_MAX + 1)
-  const { safePoint } = advanced(record, compose(500, 0), { keepMs: 0, oldestLock: LATEST })
+  const { safePoint } = advanced(record, composeTs(500, 0), { keepMs: 0, oldestLock: MAX_TS })
   assert.equal(physicalMs(safePoint), 10)
 })
 
@@ -114,7 +114,7 @@ test('a lock whose primary key was in a dropped namespace does not stop the safe
   const start = await world.stamp()
   const lock: RegionCommand = {
     op: 'prewrite',
-    start,
+    startTs: start,
     primary: key('p'),
     primaryNamespace: doomed.id,
     ttlMs: 3000,

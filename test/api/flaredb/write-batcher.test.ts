@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import {
-  type SessionMark,
+  type IdempotencyKey,
   timestamp,
   type WriteOp,
 } from '../../../src/core/flaredb/region/types.ts'
@@ -42,12 +42,12 @@ class Fixture {
   marked(...names: readonly string[]): void {
     for (const name of names) {
       this.#sequence++
-      const mark = { session: timestamp(1n), sequence: this.#sequence, answeredBelow: 0 }
+      const mark = { session: timestamp(1n), sequence: this.#sequence, ackedBelow: 0 }
       this.one(name, TIMEOUT_MS, mark)
     }
   }
 
-  one(name: string, timeoutMs: number, mark?: SessionMark): void {
+  one(name: string, timeoutMs: number, mark?: IdempotencyKey): void {
     const op: WriteOp = {
       key: key(name),
       action: 'put',

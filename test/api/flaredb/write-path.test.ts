@@ -8,7 +8,7 @@ import { regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
 import type { AsyncFlareRouter } from '../../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { type NodeName, nodeName, peerId } from '../../../src/base/ids.ts'
-import { KEY_BYTES_MAX } from '../../../src/core/flaredb/region/limits.ts'
+import { MAX_KEY_BYTES } from '../../../src/core/flaredb/region/limits.ts'
 import { regionId } from '../../../src/core/flaredb/region/types.ts'
 import { MAX_ENTRY_BYTES } from '../../../src/net/frame.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
@@ -96,7 +96,7 @@ test('P1 no mix of writes, splits, merges and mode changes makes an actor throw'
   )
 })
 
-const longKey = (name: string): string => name.padEnd(KEY_BYTES_MAX, '\0')
+const longKey = (name: string): string => name.padEnd(MAX_KEY_BYTES, '\0')
 
 test('P2 a transaction with a long primary key is locked in entries that fit in a frame', async () => {
   const world = new FlareWorld()

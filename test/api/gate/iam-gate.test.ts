@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import type { Asking } from '../../../src/api/gate/gate.ts'
 import { IamGate } from '../../../src/api/gate/iam-gate.ts'
 import type { RecordListener } from '../../../src/api/iam/state/change-poller.ts'
-import { UNMETERED } from '../../../src/base/ports/meter.ts'
+import { NOOP_METER } from '../../../src/base/ports/meter.ts'
 import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in.ts'
 import { Snapshot } from '../../../src/core/iam/snapshot.ts'
 import type { ResourceRef } from '../../../src/core/iam/types.ts'
@@ -37,7 +37,7 @@ it('a caller has so many calls a second, whatever others do; without a limit any
       policy: { snapshot, located, poller: { listen() {} } },
       authenticator: believing,
       audit: { recordAllowed: () => true, recordDenied() {} },
-      meter: UNMETERED,
+      meter: NOOP_METER,
       callsPerSecond,
     })
   const narrow = gateWith(1)
@@ -60,7 +60,7 @@ it('a stream that goes on is on record once, and once more when it may not any m
       recordAllowed: () => noted.push('allowed') > 0,
       recordDenied: () => void noted.push('denied'),
     },
-    meter: UNMETERED,
+    meter: NOOP_METER,
     callsPerSecond: 0,
   })
   const stream = {

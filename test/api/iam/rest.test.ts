@@ -9,7 +9,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises'
 import { auditLines } from '../../../src/api/iam/rest/audit-lines.ts'
 import { restPages } from '../../../src/api/iam/rest/pages.ts'
 import { ROUTES } from '../../../src/api/iam/rest/routes.ts'
-import { SILENT } from '../../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../../src/base/ports/log.ts'
 import { Code, Status } from '../../../src/rpc/grpc/status.ts'
 import { serve } from '../../../src/rpc/http/page.ts'
 import { type GuardedDoor, runGuarded } from '../../support/guarded-door.ts'
@@ -49,7 +49,7 @@ it('an export whose right ends in the middle breaks off, and is not taken for wh
       }),
     }),
   }
-  const server = createServer(serve(pages, SILENT))
+  const server = createServer(serve(pages, NOOP_LOG))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   context.after(() => {
     server.closeAllConnections()
@@ -79,7 +79,7 @@ it('an export that nobody reads any more ends, though nothing in it fits', async
       }),
     }),
   }
-  const server = createServer(serve(pages, SILENT))
+  const server = createServer(serve(pages, NOOP_LOG))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   context.after(() => {
     server.closeAllConnections()
@@ -112,7 +112,7 @@ describe('IAM over HTTP', { timeout: 120_000 }, () => {
       binding('root', user('root'), 'SystemAdmin'),
     )
     const { gate, services } = door
-    server.on('request', serve(restPages({ gate, services, maxRequestBytes: 10_000 }), SILENT))
+    server.on('request', serve(restPages({ gate, services, maxRequestBytes: 10_000 }), NOOP_LOG))
     await once(server.listen(0, '127.0.0.1'), 'listening')
     base = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v1/iam`
   })

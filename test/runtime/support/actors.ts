@@ -20,7 +20,6 @@ import {
 import type { InlineNode, InlineNodeOptions } from '../../../src/runtime/inline/inline-node.ts'
 import { InlineWorld } from '../../../src/runtime/inline/inline-world.ts'
 import type { ShardProgram } from '../../../src/runtime/shard.ts'
-import { BATCH_RING } from '../../../src/storage/batch-ring.ts'
 import { MemoryStore } from '../../../src/storage/memory/memory-store.ts'
 import type { Store } from '../../../src/storage/store.ts'
 
@@ -170,7 +169,7 @@ export function programOf(
   actors: readonly ActorDefinition[],
   options: Partial<ShardProgram> = {},
 ): ShardProgram {
-  return { actors, ports: [textPort], ring: BATCH_RING, local: 'freeze', ...options }
+  return { actors, ports: [textPort], local: 'freeze', ...options }
 }
 
 /** Starts one node whose actors all run on shard 0. */

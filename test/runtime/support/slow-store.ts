@@ -1,7 +1,7 @@
 /** A memory store whose commits and reads happen when the test says so. */
 
 import { MemoryStore } from '../../../src/storage/memory/memory-store.ts'
-import type { Done, StoreOp } from '../../../src/storage/store.ts'
+import type { Callback, StoreOp } from '../../../src/storage/store.ts'
 
 export class SlowStore extends MemoryStore {
   readonly #tasks: (() => void)[]
@@ -14,7 +14,7 @@ export class SlowStore extends MemoryStore {
     this.#tasks = tasks
   }
 
-  override commit(ops: readonly StoreOp[], done: Done<void>): void {
+  override commit(ops: readonly StoreOp[], done: Callback<void>): void {
     this.commits.push(ops)
     super.commit(ops, done)
   }

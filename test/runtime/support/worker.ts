@@ -1,9 +1,9 @@
 /** The entry point of worker threads in the thread tests. */
 
-import { SILENT } from '../../../src/base/ports/log.ts'
-import { UNMETERED } from '../../../src/base/ports/meter.ts'
+import { NOOP_LOG } from '../../../src/base/ports/log.ts'
+import { NOOP_METER } from '../../../src/base/ports/meter.ts'
 import { FRAMES } from '../../../src/net/frame.ts'
-import type { ShardParts, WorkerTask } from '../../../src/runtime/threads/parts.ts'
+import type { ShardDeps, WorkerTask } from '../../../src/runtime/threads/parts.ts'
 import { runWorkerShard } from '../../../src/runtime/threads/worker-shard.ts'
 import { openLevelStore } from '../../../src/storage/level/level-store.ts'
 import { defineCounter, echo, programOf, relay } from './actors.ts'
@@ -13,17 +13,17 @@ export interface ToyConfig {
   readonly counters: readonly string[]
 }
 
-export function toyParts(config: ToyConfig): ShardParts {
+export function toyParts(config: ToyConfig): ShardDeps {
   return {
     program: programOf([defineCounter(config.counters), relay, echo], { local: 'plain' }),
     frames: FRAMES,
-    log: SILENT,
-    meter: UNMETERED,
+    log: NOOP_LOG,
+    meter: NOOP_METER,
     openStore: async () => {
       const store = await openLevelStore({ directory: config.directory, sync: true })
       return { store, close: () => store.close() }
     },
-    services: {
+    controlHandlers: {
       hang: (ms) => {
         const end = performance.now() + (ms as number)
         while (performance.now() < end);

@@ -31,7 +31,7 @@ async function joinNode(network: LoopbackNetwork, name: NodeName): Promise<NodeS
       name: 'runShard',
     },
     config,
-    parts: toyParts(config),
+    deps: toyParts(config),
     faults: false,
     fatal: (reason) => assert.fail(reason),
   })

@@ -1,5 +1,6 @@
 /** Real worker threads over a real store: crashes, replacement, messages between threads, clean stops. */
 
+import { batchRingKey } from '../../../src/storage/keyspace.ts'
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -15,7 +16,6 @@ import { askAsync } from '../../../src/runtime/index.ts'
 import type { ShardInfo } from '../../../src/runtime/inspect.ts'
 import { shardOfKey } from '../../../src/runtime/placement.ts'
 import { NodeShards, type NodeShardsOptions } from '../../../src/runtime/threads/node-shards.ts'
-import { BATCH_RING } from '../../../src/storage/batch-ring.ts'
 import { openLevelStore } from '../../../src/storage/level/level-store.ts'
 import { add, counter, N1, relay } from '../support/actors.ts'
 import { toyParts } from '../support/worker.ts'
@@ -52,7 +52,7 @@ async function start(options: Partial<NodeShardsOptions> = {}): Promise<NodeShar
       name: 'runShard',
     },
     config,
-    parts: toyParts(config),
+    deps: toyParts(config),
     faults: true,
     restart: { delayMs: 1, maxDelayMs: 10, intensity: 3, periodMs: 60_000 },
     onEvent: (shard, event) => events.push({ shard, event }),
@@ -247,7 +247,7 @@ test('R-19 a worker hung in a turn is logged, and heard of again', async () => {
   }
   const config = { directory, counters: COUNTERS }
   const log = { debug: say, info: say, warn: say, error: say }
-  const node = await start({ watchdogMs: 400, parts: { ...toyParts(config), log } })
+  const node = await start({ watchdogMs: 400, deps: { ...toyParts(config), log } })
   await node.request(1, 'hang', 1200)
   while (!lines.includes('a shard answers again')) await new Promise((r) => setImmediate(r))
   assert.deepEqual(lines.slice(0, 2), ['a shard does not answer', 'a shard answers again'])
@@ -259,7 +259,7 @@ test('R-8 a worker whose ring has a gap ends the node with one line', async () =
   for (let i = 1; i <= 5; i++) assert.equal(await addTo(node, keyOn(1), 1), i)
   await node.stop()
   const store = await openLevelStore({ directory, sync: true })
-  const lost = [{ type: 'delete', key: BATCH_RING.key(1, 4) }] as const
+  const lost = [{ type: 'delete', key: batchRingKey(1, 4) }] as const
   const error = await new Promise((resolve) => store.commit(lost, resolve))
   assert.equal(error, undefined)
   await store.close()

@@ -19,7 +19,7 @@ import {
 } from '../../../runtime/index.ts'
 import { GroupKeys } from '../../../storage/keyspace.ts'
 import { baseOp } from '../../../storage/raftlog.ts'
-import type { TreeOptions, TreePorts } from '../../options.ts'
+import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
 import { escalateCorruption, recoverRaft } from '../../raft-host/log-store.ts'
 import { type KvFailure, refused } from '../schemas.ts'
 import { bootstrap } from './bootstrap.ts'
@@ -38,7 +38,7 @@ import {
 
 const MAX_QUEUED_REQUESTS = 1000
 
-export const defineGroup = (options: TreeOptions, ports: TreePorts) =>
+export const defineGroup = (options: NodeActorOptions, ports: NodeActorDeps) =>
   defineActor({
     ...groupActor,
     keys: options.groups,
@@ -55,8 +55,8 @@ interface QueuedRequest {
 class Group implements Actor<GroupProtocol> {
   handlers: Handlers<GroupProtocol> = this.#recoveryHandlers()
   readonly #context: Context<GroupProtocol>
-  readonly #options: TreeOptions
-  readonly #ports: TreePorts
+  readonly #options: NodeActorOptions
+  readonly #ports: NodeActorDeps
   readonly #group: GroupId
   readonly #keys: GroupKeys
   readonly #subscribers: Subscribers = new Map()
@@ -65,7 +65,7 @@ class Group implements Actor<GroupProtocol> {
   #directory: Directory | undefined
   #member: Member | undefined
 
-  constructor(context: Context<GroupProtocol>, options: TreeOptions, ports: TreePorts) {
+  constructor(context: Context<GroupProtocol>, options: NodeActorOptions, ports: NodeActorDeps) {
     this.#context = context
     this.#options = options
     this.#ports = ports

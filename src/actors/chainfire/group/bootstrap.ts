@@ -8,7 +8,7 @@
 
 import { type NodeName, type PeerId, peerId } from '../../../base/ids.ts'
 import type { Context } from '../../../runtime/index.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import { FOUNDER_INCARNATION, type Identity } from './directory.ts'
 import { groupActor } from './protocol.ts'
 
@@ -21,15 +21,15 @@ const PROBES_PER_WARNING = 50
 /** Calls `onDone` once, with the voters of the initial configuration: none for a joining node. */
 export function bootstrap(
   context: Context,
-  options: TreeOptions,
+  options: NodeActorOptions,
   onDone: (identity: Identity, voters: readonly PeerId[]) => void,
 ): void {
-  const members = options.founders.map((node, index) => ({
+  const members = options.initialMembers.map((node, index) => ({
     peer: peerId(index + 1),
     node,
     incarnation: FOUNDER_INCARNATION,
   }))
-  const others = options.founders.filter((node) => node !== options.node)
+  const others = options.initialMembers.filter((node) => node !== options.node)
   const founder = members.find(({ node }) => node === options.node)
   if (founder === undefined || options.rejoin) {
     join(context, options, others, (self) => onDone({ self, members, pins: [] }, []))
@@ -43,7 +43,7 @@ export function bootstrap(
 /** Asks the founders in turn. Each request advances the join by one step. */
 function join(
   context: Context,
-  { node, incarnation }: TreeOptions,
+  { node, incarnation }: NodeActorOptions,
   founders: readonly NodeName[],
   onJoined: (self: PeerId) => void,
 ): void {

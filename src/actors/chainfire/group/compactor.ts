@@ -4,6 +4,7 @@
  * their rows in key order. A row that also holds live versions is rewritten.
  */
 
+import { revisionKey } from '../rows/keys.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { RevisionId } from '../../../core/chainfire/mvcc/revision.ts'
 import type { Context, SenderOf, Timer } from '../../../runtime/index.ts'
@@ -114,7 +115,7 @@ export class Compactor {
     const rows = revisions.due(options.limits.scrubVersions)
     const partlyLive = rows
       .filter(({ dead }) => !dead)
-      .map(({ first }) => keys.revision(first.main, first.sub))
+      .map(({ first }) => revisionKey(keys, first.main, first.sub))
     if (partlyLive.length === 0) {
       this.#rewrite(rows, [])
       return
@@ -205,8 +206,8 @@ export class SpaceReclaimer {
 
   #reclaim(): void {
     if (!this.#isWorthwhile()) return
-    const from = this.#keys.revision(this.#firstRevision, 0)
-    this.#context.compact({ from, to: this.#keys.revision(this.#lastRevision + 1, 0) })
+    const from = revisionKey(this.#keys, this.#firstRevision, 0)
+    this.#context.compact({ from, to: revisionKey(this.#keys, this.#lastRevision + 1, 0) })
     this.#firstRevision = Number.POSITIVE_INFINITY
     this.#lastRevision = 0
     this.#deadVersions = 0

@@ -7,7 +7,7 @@ import { compareBytes } from '../../../base/bytes.ts'
 import type { HistoryRow, Pin } from '../../../core/chainfire/kv/machine.ts'
 import type { HistoryAnswer, WatchRange } from '../../../core/chainfire/watch/types.ts'
 import type { MessageOf, SenderOf } from '../../../runtime/index.ts'
-import { after, PAGE } from '../../../storage/pages.ts'
+import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../../storage/pages.ts'
 import type { KeyRange, Row } from '../../../storage/store.ts'
 import { ownVersion, readRevisions } from '../rows/revision-block.ts'
 import type { GroupHandlers, GroupProtocol } from './protocol.ts'
@@ -85,11 +85,11 @@ export class History {
   }
 
   #readPage(scan: HistoryScan, range: KeyRange): void {
-    this.#replica.context.scan(range, PAGE, ({ rows, more }) => {
+    this.#replica.context.scan(range, DEFAULT_PAGE_LIMIT, ({ rows, more }) => {
       if (!this.#scans.has(scan)) return
       const omitted = this.#addRows(scan, rows)
       if (omitted !== undefined) this.#finish(scan, omitted - 1)
-      else if (more) this.#readPage(scan, after(range, rows))
+      else if (more) this.#readPage(scan, rangeAfter(range, rows))
       else this.#finish(scan, scan.request.to)
     })
   }

@@ -227,7 +227,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
 
   rangesOf(): readonly KeyRange[] {
     const { keys } = this.#replica
-    return [keys.room('R'), keys.room('e'), keys.room('a')]
+    return [keys.section('R'), keys.section('e'), keys.section('a')]
   }
 
   prepareInstall(members: SnapshotHeader, proceed: () => void): void {
@@ -257,7 +257,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
 }
 
 export const installPlan = (keys: GroupKeys): InstallPlan => ({
-  clear: [keys.room('R'), keys.room('e')],
+  clear: [keys.section('R'), keys.section('e')],
   finalOps: [],
 })
 
@@ -270,7 +270,7 @@ export function loadStore(
   const record = context.read(keys.applied())
   const restore = new KvRestore(record ? readMeta(keys, record) : new KvMachine().meta())
   const revisions = new RevisionRows(keys)
-  scanRanges(context, [keys.room('e'), keys.room('R')], {
+  scanRanges(context, [keys.section('e'), keys.section('R')], {
     onRows(rows, rangeIndex) {
       for (const row of rows) {
         if (rangeIndex === 0) restore.lease(readLease(keys, row))

@@ -77,7 +77,7 @@ export class Membership {
     if (!host.isLeader) return
     const { configuration, followers } = host.raft.status()
     for (const { peer, node, incarnation } of directory.members()) {
-      const rejoined = incarnation !== FOUNDER_INCARNATION && options.founders.includes(node)
+      const rejoined = incarnation !== FOUNDER_INCARNATION && options.initialMembers.includes(node)
       const progress = followers.find((follower) => follower.peer === peer)
       if (rejoined && configuration.learners.includes(peer) && progress?.state === 'replicate') {
         this.#change([{ type: 'add-voter', peer }])

@@ -5,7 +5,7 @@ import type { KvMachine } from '../../../core/chainfire/kv/machine.ts'
 import { RAFT_DEFAULTS, type RaftMessage } from '../../../core/raft/types.ts'
 import { type ActorRef, type Context, type MessageOf, shardOfKey } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
-import type { GroupLimits, TreeOptions, TreePorts } from '../../options.ts'
+import type { GroupLimits, NodeActorOptions, NodeActorDeps } from '../../options.ts'
 import { type HostLimits, RaftHost } from '../../raft-host/host.ts'
 import type { RecoveredRaft } from '../../raft-host/log-store.ts'
 import type { Peers, Snapshots, StateMachine } from '../../raft-host/state-machine.ts'
@@ -28,8 +28,8 @@ export interface ReplicaOptions {
   readonly context: Context<GroupProtocol>
   readonly group: GroupId
   readonly keys: GroupKeys
-  readonly options: TreeOptions
-  readonly ports: TreePorts
+  readonly options: NodeActorOptions
+  readonly ports: NodeActorDeps
   readonly directory: Directory
   readonly recovered: RecoveredRaft
   readonly store: KvStore
@@ -48,7 +48,7 @@ export class Replica implements Peers<SnapshotHeader> {
   readonly group: GroupId
   readonly keys: GroupKeys
   readonly self: PeerId
-  readonly options: TreeOptions
+  readonly options: NodeActorOptions
   readonly directory: Directory
   readonly host: RaftHost<SnapshotHeader>
   readonly connectivity = new Connectivity()

@@ -6,11 +6,11 @@
 import { type Bytes, exactBytes } from '../../../base/bytes.ts'
 import { Fifo } from '../../../base/fifo.ts'
 import { NumberMap } from '../../../base/number-map.ts'
-import { PassingMap } from '../../../base/passing-map.ts'
+import { ChurnMap } from '../../../base/passing-map.ts'
 import type { KvWrite, ValueReader } from '../../../core/chainfire/kv/applied.ts'
 import type { KeyValue } from '../../../core/chainfire/kv/types.ts'
 import type { RevisionId } from '../../../core/chainfire/mvcc/revision.ts'
-import { keyName } from '../../../storage/key-name.ts'
+import { keyToString } from '../../../storage/key-name.ts'
 import { pairAmong, readRevisions } from '../rows/revision-block.ts'
 import type { Replica } from './replica.ts'
 
@@ -28,7 +28,7 @@ const MAX_FETCH_ROWS = 256
 export class Values {
   readonly #replica: Replica
   readonly #cache: ValueCache
-  readonly #lookups = new PassingMap<number, Lookup>()
+  readonly #lookups = new ChurnMap<number, Lookup>()
   #lastLookup = 0
 
   constructor(replica: Replica) {
@@ -105,7 +105,7 @@ export class Values {
     for (let index = 0; index < versions.length && rows.size < MAX_FETCH_ROWS; index++) {
       if (values[index] !== undefined) continue
       const key = this.#replica.revisions.keyOf(versions[index] as RevisionId)
-      const name = keyName(key)
+      const name = keyToString(key)
       const row = rows.get(name)
       if (row === undefined) rows.set(name, { key, indexes: [index] })
       else row.indexes.push(index)

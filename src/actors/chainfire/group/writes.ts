@@ -10,7 +10,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { PassingMap } from '../../../base/passing-map.ts'
+import { ChurnMap } from '../../../base/passing-map.ts'
 import type { Command, RequestOp } from '../../../core/chainfire/kv/types.ts'
 import type { ActorRef, Caller, ReplyOf, ResultOf } from '../../../runtime/index.ts'
 import { commandsOf, entryData, type Origin } from '../command.ts'
@@ -47,8 +47,8 @@ const FORWARD_WAIT_MS = 1000
 export class Writes {
   readonly #replica: Replica
   /** By sequence number, and therefore in order of deadline. */
-  readonly #pending = new PassingMap<number, PendingWrite>()
-  readonly #forwards = new PassingMap<number, Forward>()
+  readonly #pending = new ChurnMap<number, PendingWrite>()
+  readonly #forwards = new ChurnMap<number, Forward>()
   #unsent: PendingWrite[] = []
   /** A term whose first entry is applied, while writes of earlier terms have yet to be failed. */
   #newTerm: number | undefined

@@ -29,7 +29,7 @@ import {
   type ResultOf,
   type SenderOf,
 } from '../../../runtime/index.ts'
-import type { GroupLimits, TreeOptions } from '../../options.ts'
+import type { GroupLimits, NodeActorOptions } from '../../options.ts'
 import { encodeCommand } from '../command.ts'
 import { type GroupProtocol, groupActor } from '../group/protocol.ts'
 import type { RefusalReason, RevisionHeader } from '../schemas.ts'
@@ -60,7 +60,7 @@ interface ForwardedRequest {
 export function defineLeaseExpirer({
   groups,
   limits,
-}: TreeOptions): ActorDefinition<LeaseExpirerProtocol> {
+}: NodeActorOptions): ActorDefinition<LeaseExpirerProtocol> {
   return defineActor({
     ...leaseExpirerActor,
     keys: groups,

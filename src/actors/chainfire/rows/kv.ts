@@ -1,11 +1,4 @@
-/**
- * Chainfire's replicated state as rows: versions of keys (`revision-rows.ts`), leases, and the one row that says
- * how far the others go. From the machine's writes to store operations, and back.
- *
- * Promises: what is read back is what was written, or `CorruptRecord` says which row is damaged. Leaves
- * to others: which rows there must be (`core/kv`), when to write them, and syncing.
- */
-
+import { leaseKey } from './keys.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { getUint64, putUint64 } from '../../../base/bytes.ts'
 import type {
@@ -20,11 +13,11 @@ import { CorruptRecord, openRecord, sealRecord } from '../../../storage/record.t
 import type { Row, StoreOp } from '../../../storage/store.ts'
 import type { RevisionRows } from './revision-rows.ts'
 
-/** Followed by the owner, one byte per character. */
+/** The fixed part of a lease row. The owner follows, one byte per character. */
 const LEASE_BYTES = 24
 const META_BYTES = 48
 
-/** All that a slice of the log wrote, to land together. */
+/** Encodes the writes of consecutive commands. The operations must be committed atomically. */
 export function kvOps(
   keys: GroupKeys,
   revisions: RevisionRows,
@@ -39,13 +32,13 @@ export function kvOps(
   return [...revisions.append(versions), ...others]
 }
 
-/** Anything but a version. */
+/** Encodes a lease or the applied state. */
 export function kvOp(keys: GroupKeys, write: Exclude<KvWrite, VersionWrite>): StoreOp {
   switch (write.row) {
     case 'lease':
-      return putLease(keys.lease(write.lease.id), write.lease)
+      return putLease(leaseKey(keys, write.lease.id), write.lease)
     case 'lease-drop':
-      return { type: 'delete', key: keys.lease(write.id) }
+      return { type: 'delete', key: leaseKey(keys, write.id) }
     case 'meta':
       return putMeta(keys.applied(), write.meta)
   }
@@ -53,9 +46,9 @@ export function kvOp(keys: GroupKeys, write: Exclude<KvWrite, VersionWrite>): St
 
 export function readLease(keys: GroupKeys, row: Row): LeaseRecord {
   const payload = openRecord(row[0], row[1])
-  if (payload.length < LEASE_BYTES) throw new CorruptRecord('a lease of the wrong size')
+  if (payload.length < LEASE_BYTES) throw new CorruptRecord('the lease row is too short')
   return {
-    id: viewOf(row[0]).getBigInt64(keys.tailAt),
+    id: viewOf(row[0]).getBigInt64(keys.suffixOffset),
     ttl: getUint64(payload, 0),
     remaining: getUint64(payload, 8),
     granted: getUint64(payload, 16),
@@ -65,7 +58,7 @@ export function readLease(keys: GroupKeys, row: Row): LeaseRecord {
 
 export function readMeta(keys: GroupKeys, value: Bytes): KvMeta {
   const payload = openRecord(keys.applied(), value)
-  if (payload.length !== META_BYTES) throw new CorruptRecord('applied state of the wrong size')
+  if (payload.length !== META_BYTES) throw new CorruptRecord('the applied state has the wrong size')
   return {
     appliedIndex: getUint64(payload, 0),
     appliedTerm: getUint64(payload, 8),
@@ -85,7 +78,7 @@ function putLease(key: Bytes, lease: LeaseRecord): StoreOp {
   return { type: 'put', key, value: sealRecord(key, payload) }
 }
 
-/** Revisions that may be -1 (never) are kept one higher. */
+/** The compact revisions can be -1, so they are stored plus one. */
 function putMeta(key: Bytes, meta: KvMeta): StoreOp {
   const payload = new Uint8Array(META_BYTES)
   putUint64(payload, 0, meta.appliedIndex)

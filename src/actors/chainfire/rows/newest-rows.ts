@@ -1,5 +1,3 @@
-/** The newest versions of a group's keys, as its member's disk has them: for those who read the disk of a stopped node. */
-
 import { type Bytes, ownBytes } from '../../../base/bytes.ts'
 import type { GroupId } from '../../../base/ids.ts'
 import { GroupKeys } from '../../../storage/keyspace.ts'
@@ -8,21 +6,25 @@ import { readRevisions } from './revision-block.ts'
 
 const decoder = new TextDecoder()
 
+/**
+ * Collects the latest values of a group's keys from its rows, for tools that read a stopped node's
+ * disk.
+ */
 export class NewestRows {
   readonly #keys: GroupKeys
   readonly #prefixes: readonly string[]
   readonly #found = new Map<string, Bytes>()
   #revision = 0
 
-  /** Of keys that begin with one of these. */
+  /** Only keys with one of the `prefixes` are collected. */
   constructor(group: GroupId, prefixes: readonly string[]) {
     this.#keys = new GroupKeys(group)
     this.#prefixes = prefixes
   }
 
-  /** Where they lie: read it all, from its beginning. */
+  /** The range whose rows must be passed to `add`, in order. */
   get range(): KeyRange {
-    return this.#keys.room('R')
+    return this.#keys.section('R')
   }
 
   take(rows: readonly Row[]): void {
@@ -36,7 +38,7 @@ export class NewestRows {
     }
   }
 
-  /** Of the newest version that this disk has, of whatever key. */
+  /** The highest revision seen, of any key. */
   get revision(): number {
     return this.#revision
   }

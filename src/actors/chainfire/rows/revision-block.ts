@@ -1,11 +1,4 @@
-/**
- * Versions of Chainfire's keys that follow each other as one row of the revisions table, under the name of
- * the first. Leaves to others: which versions share a row (`revision-rows.ts`).
- *
- * Layout, for each: revision, counted from the row's (4) | sub (4) | create revision (8) | version (8) |
- * lease (8) | key, sized (4) | value, sized (4). Version 0 is a tombstone.
- */
-
+import { decodeRevisionKey, revisionKey } from './keys.ts'
 import { ByteReader } from '../../../base/byte-reader.ts'
 import { ByteWriter } from '../../../base/byte-writer.ts'
 import { type Bytes, ownBytes } from '../../../base/bytes.ts'
@@ -18,24 +11,24 @@ import type { GroupKeys } from '../../../storage/keyspace.ts'
 import {
   CorruptRecord,
   openRecord,
-  RECORD_HEAD_BYTES,
-  roomForRecord,
+  RECORD_HEADER_BYTES,
+  allocateRecord,
   sealInPlace,
 } from '../../../storage/record.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 
-/** Of a version without its key and value. */
+/** Size of a version without its key and value. */
 const HEAD_BYTES = 40
 const TOMBSTONE_HEAD = new Uint8Array(24)
 const NO_VALUE = 0
 
-/** What a version takes in a row. */
+/** Returns the encoded size of a version. */
 export const versionBytes = (write: VersionWrite): number =>
   write.row === 'put'
     ? HEAD_BYTES + write.kv.key.length + write.kv.value.length
     : HEAD_BYTES + write.key.length
 
-/** The row that lies under `first`, with versions from..to (exclusive) of a list, none of them before it. */
+/** Encodes `versions[from..to)` as the row with key `first`. No version may precede `first`. */
 export function revisionsOp(
   keys: GroupKeys,
   first: RevisionId,
@@ -45,36 +38,41 @@ export function revisionsOp(
 ): StoreOp {
   let bytes = 0
   for (let i = from; i < to; i++) bytes += versionBytes(versions[i] as VersionWrite)
-  const key = keys.revision(first.main, first.sub)
-  const record = roomForRecord(bytes)
-  const into = new ByteWriter(record, RECORD_HEAD_BYTES)
+  const key = revisionKey(keys, first.main, first.sub)
+  const record = allocateRecord(bytes)
+  const into = new ByteWriter(record, RECORD_HEADER_BYTES)
   for (let i = from; i < to; i++) writeVersion(into, versions[i] as VersionWrite, first.main)
   return { type: 'put', key, value: sealInPlace(key, into.end()) }
 }
 
-/** The versions of one row, with views into it. Throws `CorruptRecord`, also for one that is missing. */
+/**
+ * Decodes a row. Keys and values are views of `value`. Throws `CorruptRecord` if it is damaged or
+ * missing.
+ */
 export function readRevisions(keys: GroupKeys, key: Bytes, value: Bytes | undefined): HistoryRow[] {
-  const { main } = keys.revisionIn(key)
-  if (value === undefined) throw new CorruptRecord(`the versions from revision ${main} are missing`)
+  const { main } = decodeRevisionKey(keys, key)
+  if (value === undefined) throw new CorruptRecord(`the row of revision ${main} is missing`)
   const from = new ByteReader(openRecord(key, value))
   const versions: HistoryRow[] = []
   try {
-    while (from.left > 0) versions.push(readVersion(from, main))
+    while (from.remaining > 0) versions.push(readVersion(from, main))
   } catch (error) {
     if (!(error instanceof MalformedMessage)) throw error
-    throw new CorruptRecord(`the row of revision ${main} holds no versions`)
+    throw new CorruptRecord(`the row of revision ${main} is malformed`)
   }
   return versions
 }
 
-/** The pair of a version among those of its row. Throws `CorruptRecord`: index and disk disagree. */
+/**
+ * Returns a copy of one version of a row. Throws `CorruptRecord` if it is missing or a tombstone.
+ */
 export function pairAmong(versions: readonly HistoryRow[], { main, sub }: RevisionId): KeyValue {
   const version = versions.find(({ at }) => at.main === main && at.sub === sub)
   if (version?.kv === undefined) throw new CorruptRecord(`version ${main}.${sub} is missing`)
   return ownVersion(version).kv as KeyValue
 }
 
-/** For who keeps it, and not the whole row for its sake. */
+/** Copies a version, so that keeping it does not retain its whole row. */
 export function ownVersion({ at, key: viewed, kv }: HistoryRow): HistoryRow {
   const key = ownBytes(viewed)
   return { at, key, kv: kv && { ...kv, key, value: ownBytes(kv.value) } }

@@ -1,11 +1,4 @@
-/**
- * The revisions table of a group as rows: versions written together share one, since a row of its own for
- * each takes LevelDB three times as long.
- *
- * Promises: a version lies in the last row that begins at or before it. Those that no reader can reach any
- * more are counted, until their rows are cleared. Leaves to others: when to write, and when to clear.
- */
-
+import { decodeRevisionKey, revisionKey } from './keys.ts'
 import { assert } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { VersionWrite } from '../../../core/chainfire/kv/applied.ts'
@@ -15,45 +8,47 @@ import type { GroupKeys } from '../../../storage/keyspace.ts'
 import type { KeyRange, Row, StoreOp } from '../../../storage/store.ts'
 import { readRevisions, revisionsOp, versionBytes } from './revision-block.ts'
 
-/**
- * A row holds at most so many bytes, or one version. So rows cost little beside
- * their bytes, and whoever reads one version has not much more to read: 50 µs.
- */
+/** Maximum size of a row with several versions. Reading such a row takes about 50 µs. */
 const ROW_BYTES = 32 * 1024
-/** Rows that are read and written anew in one go: few versions may be many bytes. */
+/** Bounds the I/O of one compaction step: even a few versions can be large. */
 const MOST_REWRITTEN = 64
 
-/** A row in which versions died. */
+/** A row that contains dead versions. */
 export interface DueRow {
-  /** Under which it lies. */
+  /** The row's key. */
   readonly first: RevisionId
-  /** Nothing in it lives. */
+  /** Whether all its versions are dead. */
   readonly dead: boolean
 }
 
+/**
+ * The in-memory index of a group's revision rows. A version is in the last row that starts at or
+ * before it. The index counts each row's dead (compacted) versions until the row is deleted or
+ * rewritten.
+ */
 export class RevisionRows {
   readonly #keys: GroupKeys
-  /** The version under which each row lies, ascending. */
+  /** The key of each row, ascending. */
   #mains: number[] = []
   #subs: number[] = []
-  /** How many versions each row has, and how many of them are dead. */
+  /** The number of versions in each row, and how many of them are dead. */
   #held: number[] = []
   #dead: number[] = []
-  /** No row before this one has dead versions. */
+  /** No row before this index has dead versions. */
   #clean = 0
 
   constructor(keys: GroupKeys) {
     this.#keys = keys
   }
 
-  /** The versions of a row that is there already, behind all that were found. */
+  /** Indexes an existing row and returns its versions. Rows must be loaded in order. */
   found(row: Row): readonly HistoryRow[] {
     const versions = readRevisions(this.#keys, ...row)
-    this.#add(this.#keys.revisionIn(row[0]), versions.length)
+    this.#add(decodeRevisionKey(this.#keys, row[0]), versions.length)
     return versions
   }
 
-  /** New rows behind all others, with `versions` in their order. */
+  /** Packs `versions`, which must be ascending, into new rows. */
   append(versions: readonly VersionWrite[]): StoreOp[] {
     const ops: StoreOp[] = []
     for (let from = 0; from < versions.length; ) {
@@ -66,29 +61,32 @@ export class RevisionRows {
     return ops
   }
 
-  /** The key of the row in which a version lies. */
+  /** Returns the key of the row that contains a version. */
   keyOf(at: RevisionId): Bytes {
     const row = this.#rowAt(at)
     const { main, sub } = row < 0 ? at : this.#firstOf(row)
-    return this.#keys.revision(main, sub)
+    return revisionKey(this.#keys, main, sub)
   }
 
-  /** The rows of all versions between two revisions, both inclusive; the first may hold earlier ones, too. */
+  /**
+   * Returns the rows of revisions `from` to `to`, inclusive. The first row may also contain earlier
+   * versions.
+   */
   range(from: number, to: number): KeyRange {
-    return { from: this.keyOf({ main: from, sub: 0 }), to: this.#keys.revision(to + 1, 0) }
+    return { from: this.keyOf({ main: from, sub: 0 }), to: revisionKey(this.#keys, to + 1, 0) }
   }
 
-  /** Nobody can reach these any more. */
+  /** Records that compaction removed these versions from the key index. */
   died(versions: readonly RevisionId[]): void {
     for (const at of versions) {
       const row = this.#rowAt(at)
-      assert(row >= 0, 'every version lies in a row')
+      assert(row >= 0, 'every version is in a row')
       this.#dead[row] = (this.#dead[row] as number) + 1
       this.#clean = Math.min(this.#clean, row)
     }
   }
 
-  /** The first rows with dead versions, in order: at most as many as hold `versions`, and one at least if there is any. */
+  /** Returns the first rows with dead versions, until they contain at least `versions` versions. */
   due(versions: number): readonly DueRow[] {
     const due: DueRow[] = []
     let held = 0
@@ -104,7 +102,10 @@ export class RevisionRows {
     return due
   }
 
-  /** Drops rows in which nothing lives, and writes the others anew without their dead; `found` holds those others. */
+  /**
+   * Deletes the completely dead rows among `rows`, and rewrites the others without their dead
+   * versions. `values` are the stored values of those others.
+   */
   clear(
     due: readonly DueRow[],
     found: readonly (Bytes | undefined)[],
@@ -112,12 +113,12 @@ export class RevisionRows {
   ): StoreOp[] {
     let next = 0
     return due.map(({ first, dead }): StoreOp => {
-      const key = this.#keys.revision(first.main, first.sub)
+      const key = revisionKey(this.#keys, first.main, first.sub)
       const living = dead ? [] : readRevisions(this.#keys, key, found[next++]).filter(lives)
       const row = this.#rowAt(first)
       this.#held[row] = living.length
       this.#dead[row] = 0
-      // Those due are the first ones, in order.
+      // `compactable` returns the first such rows, in order.
       this.#clean = row + 1
       if (living.length === 0) return { type: 'delete', key }
       return revisionsOp(this.#keys, first, living.map(written))
@@ -126,7 +127,7 @@ export class RevisionRows {
 
   #add(first: RevisionId, versions: number): void {
     const last = this.#firstOf(this.#mains.length - 1)
-    assert(compareRevisions(last, first) < 0, 'rows follow each other')
+    assert(compareRevisions(last, first) < 0, 'rows must be added in order')
     this.#mains.push(first.main)
     this.#subs.push(first.sub)
     this.#held.push(versions)
@@ -146,7 +147,7 @@ export class RevisionRows {
     return { main: this.#mains[row] ?? 0, sub: this.#subs[row] ?? 0 }
   }
 
-  /** The last row that begins at or before a version; -1 when all begin behind it. */
+  /** Returns the index of the last row that starts at or before a version, or -1. */
   #rowAt({ main, sub }: RevisionId): number {
     let low = 0
     let high = this.#mains.length
@@ -161,7 +162,7 @@ export class RevisionRows {
   }
 }
 
-/** Where the row ends that begins with a version of a list. */
+/** Returns the exclusive end of the row that starts with `versions[from]`. */
 function endOfRow(versions: readonly VersionWrite[], from: number): number {
   let to = from
   let bytes = 0

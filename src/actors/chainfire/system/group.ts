@@ -5,7 +5,7 @@
 
 import { type GroupId, groupId, type NodeName } from '../../../base/ids.ts'
 import type { Context } from '../../../runtime/index.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import { groupActor, type LeadershipProtocol } from '../group/protocol.ts'
 
 /** The Chainfire group that stores FlareDB's and IAM's metadata. etcd clients cannot access it. */
@@ -28,9 +28,9 @@ export class LeaderLocator {
   readonly #isMember: boolean
   #preferred = 0
 
-  constructor({ node, founders, groups }: TreeOptions) {
+  constructor({ node, initialMembers, groups }: NodeActorOptions) {
     this.#self = node
-    this.#initialMembers = founders
+    this.#initialMembers = initialMembers
     this.#isMember = groups.includes(SYSTEM)
   }
 

@@ -13,7 +13,7 @@ import {
   type Handlers,
   type MessageOf,
 } from '../../../runtime/index.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import { groupActor } from '../group/protocol.ts'
 import { type WatchServerProtocol, watchServerActor } from '../watch-server/protocol.ts'
 import { type WatchHubProtocol, watchHubActor } from './protocol.ts'
@@ -22,7 +22,7 @@ import type { AppliedRevision } from './schemas.ts'
 export function defineWatchHub({
   groups,
   workers,
-}: TreeOptions): ActorDefinition<WatchHubProtocol> {
+}: NodeActorOptions): ActorDefinition<WatchHubProtocol> {
   return defineActor({
     ...watchHubActor,
     keys: groups,

@@ -18,7 +18,7 @@ import {
   type MessageOf,
   type Timer,
 } from '../../../runtime/index.ts'
-import type { GroupLimits, TreeOptions } from '../../options.ts'
+import type { GroupLimits, NodeActorOptions } from '../../options.ts'
 import { groupActor } from '../group/protocol.ts'
 import { watchHubActor } from '../watch-hub/protocol.ts'
 import {
@@ -58,7 +58,7 @@ interface Stream {
   readonly id: number
 }
 
-export function defineWatchServer({ limits }: TreeOptions): ActorDefinition<WatchServerProtocol> {
+export function defineWatchServer({ limits }: NodeActorOptions): ActorDefinition<WatchServerProtocol> {
   // The only state that survives a restart: each shard's clients, whose sessions must be reset.
   const clientsByShard = new Map<string, Map<string, Client>>()
   return defineActor({

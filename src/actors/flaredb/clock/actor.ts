@@ -13,7 +13,7 @@ import {
   type Handlers,
   type Timer,
 } from '../../../runtime/index.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import type { ClockOptions } from '../options.ts'
 import { type ClockProtocol, clockActor } from './protocol.ts'
 
@@ -31,7 +31,7 @@ export interface ClockInspection {
   readonly verified: boolean
 }
 
-export function defineClock(options: TreeOptions, clock: ClockOptions) {
+export function defineClock(options: NodeActorOptions, clock: ClockOptions) {
   return defineActor({
     ...clockActor,
     placement: 'each-shard',
@@ -76,10 +76,10 @@ class Clock implements Actor<ClockProtocol> {
     },
   }
 
-  constructor(context: Context, { node, founders }: TreeOptions, options: ClockOptions) {
+  constructor(context: Context, { node, initialMembers }: NodeActorOptions, options: ClockOptions) {
     this.#context = context
-    this.#initialMembers = founders
-    this.#sources = new Set([node, ...founders])
+    this.#initialMembers = initialMembers
+    this.#sources = new Set([node, ...initialMembers])
     this.#localDate = new StepFilter(options.stepAfterMs)
     this.#time = new ClusterTime(this.#sources.size, options.sampleLifeMs)
     this.#timer = context.createTimer(() => this.#poll())

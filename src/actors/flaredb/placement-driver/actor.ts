@@ -19,7 +19,7 @@ import {
 import { groupActor } from '../../chainfire/group/protocol.ts'
 import { LeaderLocator, SYSTEM, subscribeToLeadership } from '../../chainfire/system/group.ts'
 import { systemClient } from '../../chainfire/system/requests.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import type { FlareOptions } from '../options.ts'
 import { Leader } from './leader.ts'
 import { LeaderState, reject } from './leader-state.ts'
@@ -44,7 +44,7 @@ const MUTATIONS: ReadonlySet<string> = new Set<keyof DriverRequests>([
   'set-store-state',
 ])
 
-export function defineDriver(options: TreeOptions, flare: FlareOptions) {
+export function defineDriver(options: NodeActorOptions, flare: FlareOptions) {
   return defineActor({
     ...driverActor,
     keys: [SYSTEM],
@@ -55,7 +55,7 @@ export function defineDriver(options: TreeOptions, flare: FlareOptions) {
 
 class PlacementDriver implements Actor<DriverProtocol> {
   readonly #context: Context<DriverProtocol>
-  readonly #options: TreeOptions
+  readonly #options: NodeActorOptions
   readonly #flare: FlareOptions
   readonly #locator: LeaderLocator
   readonly #reloadTimer: Timer
@@ -74,7 +74,7 @@ class PlacementDriver implements Actor<DriverProtocol> {
     },
   }
 
-  constructor(context: Context<DriverProtocol>, options: TreeOptions, flare: FlareOptions) {
+  constructor(context: Context<DriverProtocol>, options: NodeActorOptions, flare: FlareOptions) {
     this.#context = context
     this.#options = options
     this.#flare = flare
@@ -163,7 +163,7 @@ class PlacementDriver implements Actor<DriverProtocol> {
       const onWriteFailed = () => this.#onWriteFailed()
       const state = new LeaderState(context, { term, cluster, limits, timeoutMs, onWriteFailed })
       context.mark('driver.took-over')
-      this.#leader = new Leader(state, timeoutMs, this.#options.founders.length)
+      this.#leader = new Leader(state, timeoutMs, this.#options.initialMembers.length)
     })
   }
 

@@ -10,7 +10,7 @@ import { beginMove, type MoveWish } from '../../../core/flaredb/placement/move.t
 import type { RegionSeen } from '../../../core/flaredb/placement/regions.ts'
 import { splitIds } from '../../../core/flaredb/placement/split-ids.ts'
 import type { RegionAction, RegionView, StoreView } from '../../../core/flaredb/placement/types.ts'
-import type { RegionId, RegionOrder, RegionPeer } from '../../../core/flaredb/region/types.ts'
+import type { RegionId, OperatorStep, RegionPeer } from '../../../core/flaredb/region/types.ts'
 import type { Handlers } from '../../../runtime/index.ts'
 import {
   type AnyCaller,
@@ -104,7 +104,7 @@ export class Admin {
       reject(caller, 'no-leader', `the leader of region ${descriptor.id} is not known yet`)
       return
     }
-    const send = (order: RegionOrder) =>
+    const send = (order: OperatorStep) =>
       this.#state.sendOrder(leader, descriptor, order, (error) => {
         if (error === undefined) caller.reply()
         else reject(caller, 'busy', error)

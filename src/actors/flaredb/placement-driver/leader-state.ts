@@ -7,11 +7,11 @@ import { sweep } from '../../../core/flaredb/placement/namespaces.ts'
 import type { Picture } from '../../../core/flaredb/placement/picture.ts'
 import { takeReport } from '../../../core/flaredb/placement/reports.ts'
 import { View } from '../../../core/flaredb/placement/view.ts'
-import { NEVER } from '../../../core/flaredb/region/timestamps.ts'
+import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   RegionDescriptor,
   RegionId,
-  RegionOrder,
+  OperatorStep,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type {
@@ -160,7 +160,7 @@ export class LeaderState {
   sendOrder(
     leader: NodeName,
     { id, epoch }: Pick<RegionDescriptor, 'id' | 'epoch'>,
-    order: RegionOrder,
+    order: OperatorStep,
     onResult: (error: string | undefined) => void,
   ): void {
     const to = regionActor.ref(leader, String(id))
@@ -179,7 +179,7 @@ export class LeaderState {
       known?.leader === leader &&
       known.term === term &&
       known.descriptor.epoch.version === descriptor.epoch.version
-    const oldestLock = current ? known.oldestLock : NEVER
+    const oldestLock = current ? known.oldestLock : NO_TS
     const report = { descriptor, term, bytes, keys, writes, reads, oldestLock }
     takeReport(this.cluster, leader, report, this.context.nowMs)
   }

@@ -11,7 +11,7 @@ import type { ModeChangeRecord, NamespaceRecord } from '../../../core/flaredb/pl
 import type {
   NamespaceId,
   RegionId,
-  RegionOrder,
+  OperatorStep,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import { regionActor } from '../region/protocol.ts'
@@ -135,7 +135,7 @@ export class ModeChanges {
     region: RegionId,
     { change, completed, blockers }: Phase,
     { descriptor, serving, mode }: LeaderStatus,
-  ): Extract<RegionOrder, { readonly order: 'mode' }> | undefined {
+  ): Extract<OperatorStep, { readonly order: 'mode' }> | undefined {
     if (descriptor.id !== region || !serving) return undefined
     const next = modeStep(change, mode)
     if (next.step === 'done') {

@@ -17,7 +17,7 @@ import { declareActor, nodeNameSchema as node, request } from '../../../runtime/
 import { leadershipProtocol } from '../../chainfire/group/protocol.ts'
 import { peer } from '../../raft-host/schemas.ts'
 import {
-  allowance,
+  quota,
   descriptor,
   epoch,
   key,
@@ -79,7 +79,7 @@ export const driverRequests = {
       /** Versions superseded at or below the GC safe point may be deleted; 0 if there is none. */
       safePoint: timestamp,
       /** One for each namespace that has a quota. */
-      allowances: list(allowance, MAX_NAMESPACES),
+      allowances: list(quota, MAX_NAMESPACES),
     }),
   ),
   /** Allocates region and peer ids for a split: `parts` - 1 sets, as the last part keeps its ids. */

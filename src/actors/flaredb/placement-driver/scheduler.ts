@@ -11,7 +11,7 @@ import { beginMove, hopeless } from '../../../core/flaredb/placement/move.ts'
 import type { RegionSeen } from '../../../core/flaredb/placement/regions.ts'
 import { nextStep } from '../../../core/flaredb/placement/step.ts'
 import type { View } from '../../../core/flaredb/placement/view.ts'
-import type { RegionId, RegionOrder } from '../../../core/flaredb/region/types.ts'
+import type { RegionId, OperatorStep } from '../../../core/flaredb/region/types.ts'
 import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'
 import type { Merges } from './merges.ts'
 
@@ -109,7 +109,7 @@ export class Scheduler {
   }
 
   /** Returns undefined if the move must wait or has ended. */
-  #nextOrder(region: RegionId, status: LeaderStatus): RegionOrder | undefined {
+  #nextOrder(region: RegionId, status: LeaderStatus): OperatorStep | undefined {
     const { cluster, context } = this.#state
     const move = cluster.moves.get(region)
     if (move === undefined) return undefined

@@ -4,7 +4,7 @@
  */
 
 import { must } from '../../../base/assert.ts'
-import { type RegionId, type RegionRefusal, regionId } from '../../../core/flaredb/region/types.ts'
+import { type RegionId, type RegionError, regionId } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
   type ActorDefinition,
@@ -16,10 +16,10 @@ import {
   handleRequests,
   ScopedContext,
 } from '../../../runtime/index.ts'
-import type { TreeOptions, TreePorts } from '../../options.ts'
+import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
 import { escalateCorruption, recoverRaft } from '../../raft-host/log-store.ts'
 import { regionGroup } from '../peer-bootstrap.ts'
-import { type RegionMark, readRegionMark, regionMarkKey } from '../rows/region-marks.ts'
+import { type PeerMarker, readPeerMarker, peerMarkerKey } from '../rows/region-marks.ts'
 import { destroyPeer, resumeDestroy } from './destroy.ts'
 import { rejectEventual } from './eventual/replica.ts'
 import { type DestroyReason, isDropped, Peer } from './peer.ts'
@@ -35,8 +35,8 @@ import { inspectRegion } from './status.ts'
 import { loadAppliedState, readMeta } from './storage.ts'
 
 export function defineRegion(
-  options: TreeOptions,
-  ports: TreePorts,
+  options: NodeActorOptions,
+  ports: NodeActorDeps,
 ): ActorDefinition<RegionProtocol> {
   return defineActor({
     ...regionActor,
@@ -46,7 +46,7 @@ export function defineRegion(
 }
 
 /** Rejects all requests and ignores all other messages. */
-function unavailable(error: RegionRefusal): Handlers<RegionProtocol> {
+function unavailable(error: RegionError): Handlers<RegionProtocol> {
   return {
     ...handleAll(regionProtocol, () => {}),
     ...handleRequests({ ...regionClientProtocol, ...regionAdminProtocol }, (_, caller) =>
@@ -71,14 +71,14 @@ class RegionActor implements Actor<RegionProtocol> {
   #peer: Peer | undefined
   #running = false
 
-  constructor(context: Context<RegionProtocol>, options: TreeOptions, ports: TreePorts) {
+  constructor(context: Context<RegionProtocol>, options: NodeActorOptions, ports: NodeActorDeps) {
     const region = regionId(Number(context.self.key))
     this.#context = context
     this.#id = region
     this.#peerContext = new ScopedContext(context, () => this.#afterInput())
-    const key = regionMarkKey(region)
-    const mark = readRegionMark([key, must(context.read(key), 'a region on disk has a mark')])
-    if (mark.living) this.#recover(mark, options, ports)
+    const key = peerMarkerKey(region)
+    const mark = readPeerMarker([key, must(context.read(key), 'a region on disk has a mark')])
+    if (mark.alive) this.#recover(mark, options, ports)
     else {
       const descriptor = readMeta(region, (row) => context.read(row))?.descriptor
       resumeDestroy(context, {
@@ -94,7 +94,7 @@ class RegionActor implements Actor<RegionProtocol> {
     return this.#peer === undefined ? {} : inspectRegion(this.#peer)
   }
 
-  #recover({ peer: self }: RegionMark, options: TreeOptions, ports: TreePorts): void {
+  #recover({ peer: self }: PeerMarker, options: NodeActorOptions, ports: NodeActorDeps): void {
     const context = this.#peerContext
     let campaign: 'campaign' | 'campaignInTurn' | undefined
     this.handlers = {

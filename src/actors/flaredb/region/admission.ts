@@ -2,15 +2,15 @@
 
 import type { EventualOp } from '../../../core/flaredb/eventual/types.ts'
 import type { Size } from '../../../core/flaredb/region/entry.ts'
-import { type Allowance, overQuota, puts } from '../../../core/flaredb/region/quota.ts'
-import type { RegionCommand, RegionRefusal } from '../../../core/flaredb/region/types.ts'
+import { type Quota, checkQuota, containsPut } from '../../../core/flaredb/region/quota.ts'
+import type { RegionCommand, RegionError } from '../../../core/flaredb/region/types.ts'
 import type { DiskAdmission } from '../../raft-host/admission.ts'
 
 const BUSY_RETRY_MS = 200
 
 export class Admission {
   /** Undefined if the namespace has no known quota. */
-  allowance: Allowance | undefined
+  allowance: Quota | undefined
   readonly #disk: DiskAdmission
 
   constructor(disk: DiskAdmission) {
@@ -18,25 +18,25 @@ export class Admission {
   }
 
   /** Commands that delete data or finish transactions are still admitted when space is low. */
-  checkCommand(command: RegionCommand, size: Size): RegionRefusal | undefined {
+  checkCommand(command: RegionCommand, size: Size): RegionError | undefined {
     const needsSpace = () =>
       command.op === 'write' ? hasPut(command.ops) : command.op === 'prewrite'
-    return this.#checkDisk(needsSpace) ?? this.#checkQuota(() => puts(command), size)
+    return this.#checkDisk(needsSpace) ?? this.#checkQuota(() => containsPut(command), size)
   }
 
-  checkEventual(ops: readonly EventualOp[], size: Size): RegionRefusal | undefined {
+  checkEventual(ops: readonly EventualOp[], size: Size): RegionError | undefined {
     const addsData = () => hasPut(ops)
     return this.#checkDisk(addsData) ?? this.#checkQuota(addsData, size)
   }
 
-  #checkDisk(needsSpace: () => boolean): RegionRefusal | undefined {
+  #checkDisk(needsSpace: () => boolean): RegionError | undefined {
     const reason = this.#disk.checkWrite(needsSpace)
     if (reason === 'overloaded') return { reason: 'busy', retryMs: BUSY_RETRY_MS }
     return reason && { reason }
   }
 
-  #checkQuota(addsData: () => boolean, size: Size): RegionRefusal | undefined {
-    return this.allowance && addsData() ? overQuota(this.allowance, size) : undefined
+  #checkQuota(addsData: () => boolean, size: Size): RegionError | undefined {
+    return this.allowance && addsData() ? checkQuota(this.allowance, size) : undefined
   }
 }
 

@@ -7,8 +7,8 @@
 import { must } from '../../../base/assert.ts'
 import type {
   AppliedEntry,
-  SealedState,
-  StructureChange,
+  MergeSourceState,
+  AdminResult,
 } from '../../../core/flaredb/region/applied.ts'
 import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import { decodeConfiguration } from '../../../core/raft/configuration.ts'
@@ -23,7 +23,7 @@ import { loadPeerState } from './storage.ts'
 export interface ApplyObserver {
   onEntryApplied(entry: Entry, outcome: AppliedEntry['outcome']): void
   /** Returns operations to write together with the entry. */
-  onStructureChange(change: StructureChange): readonly StoreOp[]
+  onStructureChange(change: AdminResult): readonly StoreOp[]
   onDigestEntry(index: number, at: Timestamp): void
 }
 
@@ -33,7 +33,7 @@ export class Applier {
   readonly #replica: Replica
   readonly #observer: ApplyObserver
   /** Loaded for the CommitMerge entry at which applying paused. */
-  #mergeSource: SealedState | undefined
+  #mergeSource: MergeSourceState | undefined
 
   constructor(replica: Replica, observer: ApplyObserver) {
     this.#replica = replica
@@ -65,7 +65,7 @@ export class Applier {
   /** Returns undefined if the entry must wait for its merge source. */
   #applyEntry(entry: Entry): AppliedEntry | undefined {
     const { state } = this.#replica
-    if (entry.kind === 'config') return state.configured(entry, decodeConfiguration(entry.data))
+    if (entry.kind === 'config') return state.applyConfChange(entry, decodeConfiguration(entry.data))
     if (entry.kind === 'noop') {
       state.skip(entry)
       return NO_EFFECT
@@ -73,7 +73,7 @@ export class Applier {
     const command = decodeRegionEntry(entry.data)
     const source = this.#mergeSource
     this.#mergeSource = undefined
-    if (command.type === 'commit-merge' && source === undefined && state.absorbs(command)) {
+    if (command.type === 'commit-merge' && source === undefined && state.canCommitMerge(command)) {
       this.#loadMergeSource(command.source)
       return undefined
     }

@@ -6,13 +6,13 @@
  * memory.
  */
 
+import type { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
 import { intersect } from '../../../core/flaredb/region/descriptor.ts'
-import type { CommandEvaluator } from '../../../core/flaredb/region/evaluation.ts'
-import { reachOf } from '../../../core/flaredb/region/feed/reach.ts'
-import { FeedRing } from '../../../core/flaredb/region/feed/ring.ts'
-import type { ChangesWish } from '../../../core/flaredb/region/feed/types.ts'
-import { FEED_HELD_MAX } from '../../../core/flaredb/region/limits.ts'
-import { later, NEVER } from '../../../core/flaredb/region/timestamps.ts'
+import { computeResolvedTs } from '../../../core/flaredb/region/feed/reach.ts'
+import { ChangeBuffer } from '../../../core/flaredb/region/feed/ring.ts'
+import type { ChangesRequest } from '../../../core/flaredb/region/feed/types.ts'
+import { MAX_FEED_POLLS } from '../../../core/flaredb/region/limits.ts'
+import { laterTs, NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type { RegionEpoch } from '../../../core/flaredb/region/types.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import type { Leadership } from './leadership.ts'
@@ -21,7 +21,7 @@ import type { ReadCaller, Reads } from './reads.ts'
 import type { Replica } from './replica.ts'
 
 interface Poll {
-  readonly wish: ChangesWish
+  readonly wish: ChangesRequest
   readonly epoch: RegionEpoch
   readonly caller: ReadCaller
   readonly deadlineMs: number
@@ -55,7 +55,7 @@ export class ChangeFeed {
       caller.rejectNow(error ?? { reason: 'not-ready' })
       return
     }
-    if (this.#polls.length >= FEED_HELD_MAX) {
+    if (this.#polls.length >= MAX_FEED_POLLS) {
       caller.rejectNow({ reason: 'busy', retryMs: BUSY_RETRY_MS })
       return
     }
@@ -63,7 +63,7 @@ export class ChangeFeed {
     this.#lastPollMs = nowMs
     const ring = this.#ensureRing()
     const poll = { wish, epoch, caller, deadlineMs: nowMs + Math.min(waitMs, MAX_WAIT_MS) }
-    if (waitMs === 0 || wish.rest !== undefined || this.#hasChanges(wish, ring, evaluator)) {
+    if (waitMs === 0 || wish.cursor !== undefined || this.#hasChanges(wish, ring, evaluator)) {
       this.#read(poll)
     } else this.#polls.push(poll)
     this.#wakeBy(this.#polls.length > 0 ? poll.deadlineMs : nowMs + RING_IDLE_MS)
@@ -99,11 +99,11 @@ export class ChangeFeed {
     else this.#replica.ring = undefined
   }
 
-  #ensureRing(): FeedRing {
+  #ensureRing(): ChangeBuffer {
     const { state, descriptor, ring } = this.#replica
     const { version } = descriptor.epoch
     if (ring?.version === version) return ring
-    this.#replica.ring = new FeedRing(state.highestCommit, version)
+    this.#replica.ring = new ChangeBuffer(state.maxCommitTs, version)
     return this.#replica.ring
   }
 
@@ -111,14 +111,14 @@ export class ChangeFeed {
    * Whether a read would make progress. A subscriber behind the ring costs a disk scan, so it waits
    * until one read can advance it into the ring.
    */
-  #hasChanges(wish: ChangesWish, ring: FeedRing, { tellable }: CommandEvaluator): boolean {
+  #hasChanges(wish: ChangesRequest, ring: ChangeBuffer, { maxIssuedCommitTs }: Evaluator): boolean {
     const { state, descriptor } = this.#replica
     const range = intersect(wish, descriptor)
     if (range === undefined) return true
     const lowest = wish.since < ring.floor ? ring.floor : ring.lowest(range, wish.since)
     if (lowest === undefined) return false
-    const limit = later(wish.at ?? NEVER, tellable)
-    return lowest <= limit && lowest <= reachOf(state.locks, range, limit, wish.passing).resolved
+    const limit = laterTs(wish.at ?? NO_TS, maxIssuedCommitTs)
+    return lowest <= limit && lowest <= computeResolvedTs(state.locks, range, limit, wish.bypassTxns).resolved
   }
 
   #release(isDue: (poll: Poll) => boolean): void {

@@ -6,26 +6,26 @@
  * or time runs out, a command that may be in the log fails as `undetermined`.
  */
 
+import type { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
+import { MAX_ENTRY_BYTES } from '../../../runtime/index.ts'
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import { NumberMap } from '../../../base/number-map.ts'
-import { PassingMap } from '../../../base/passing-map.ts'
+import { ChurnMap } from '../../../base/passing-map.ts'
 import type { AppliedEntry } from '../../../core/flaredb/region/applied.ts'
 import type { RegionEntry } from '../../../core/flaredb/region/entry.ts'
 import { keysOf } from '../../../core/flaredb/region/evaluate/task.ts'
 import {
-  type CommandEvaluator,
   type EvaluatorEffect,
-  needsStamp,
+  needsTimestamp,
 } from '../../../core/flaredb/region/evaluation.ts'
 import type {
   RegionCommand,
   RegionEpoch,
-  RegionRefusal,
-  RegionResult,
+  RegionError,
+  CommandResult,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
-import { MAX_ENTRY_BYTES } from '../../../net/frame.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import { readVersionRow } from '../rows/region.ts'
 import type { Admission } from './admission.ts'
@@ -36,7 +36,7 @@ import type { Replica } from './replica.ts'
 import { TimestampBatcher } from './timestamp-batcher.ts'
 
 /** Receives the outcome of a command. */
-export type CommandCaller = Pick<Caller<RegionResult, RegionWriteError>, 'replyNow' | 'rejectNow'>
+export type CommandCaller = Pick<Caller<CommandResult, RegionWriteError>, 'replyNow' | 'rejectNow'>
 
 interface PendingCommand {
   readonly caller: CommandCaller
@@ -56,8 +56,8 @@ interface TimestampRequest {
 }
 
 const PAGE_BYTES = 256 * 1024
-const BUSY: RegionRefusal = { reason: 'busy', retryMs: 50 }
-const AWAITING_SPLIT: RegionRefusal = { reason: 'busy', retryMs: 500 }
+const BUSY: RegionError = { reason: 'busy', retryMs: 50 }
+const AWAITING_SPLIT: RegionError = { reason: 'busy', retryMs: 500 }
 const UNDETERMINED: RegionWriteError = { reason: 'undetermined' }
 const IGNORE_OUTCOME: CommandCaller = { replyNow: () => {}, rejectNow: () => {} }
 
@@ -65,14 +65,14 @@ const IGNORE_OUTCOME: CommandCaller = { replyNow: () => {}, rejectNow: () => {} 
  * The status of a transaction whose primary key is now in an eventual region. Committed transactions
  * had no locks left anywhere before the mode changed, so any remaining lock can never commit.
  */
-const ROLLED_BACK: RegionResult = { op: 'txn-is', fate: 'rolled-back', commit: undefined, ttlMs: 0 }
+const ROLLED_BACK: CommandResult = { op: 'txn-is', status: 'rolled-back', commitTs: undefined, ttlMs: 0 }
 
 export class Commands {
   readonly #replica: Replica
   readonly #leadership: Leadership
   readonly #admission: Admission
   /** By ticket, in order of arrival and therefore of deadline. */
-  readonly #pending = new PassingMap<number, PendingCommand>()
+  readonly #pending = new ChurnMap<number, PendingCommand>()
   /** Unapplied proposals by log index. */
   readonly #proposals = new NumberMap<Proposal>()
   readonly #timestamps: TimestampBatcher<TimestampRequest>
@@ -139,11 +139,11 @@ export class Commands {
     const { context } = this.#replica
     const seconds = (context.stopwatchUs() - proposal.startUs) / 1e6
     context.meter.observe('plasma_region_commit_seconds', seconds)
-    if (proposal.term === term) this.#leadership.evaluator?.applied(proposal.ticket, outcome)
+    if (proposal.term === term) this.#leadership.evaluator?.onApplied(proposal.ticket, outcome)
   }
 
   /** Fails all pending commands after `Leadership.stop`, which returned `closed`. */
-  stop(closed: CommandEvaluator | undefined): void {
+  stop(closed: Evaluator | undefined): void {
     if (closed !== undefined) this.#drain(closed)
     const error = this.#leadership.checkServing() ?? { reason: 'not-ready' }
     for (const { ticket } of this.#timestamps.clear()) this.#reject(ticket, error)
@@ -158,7 +158,7 @@ export class Commands {
     }
   }
 
-  #check(epoch: RegionEpoch): RegionRefusal | undefined {
+  #check(epoch: RegionEpoch): RegionError | undefined {
     const error = this.#leadership.checkServing()
     if (error !== undefined) return error
     const { maxWaiting, maxApplyLag } = this.#replica.options.limits
@@ -167,7 +167,7 @@ export class Commands {
   }
 
   /** An oversized region may not grow further until it has split. */
-  #checkSize(command: RegionCommand): RegionRefusal | undefined {
+  #checkSize(command: RegionCommand): RegionError | undefined {
     const { state, flare, splittable } = this.#replica
     const oversized = splittable && state.size.bytes >= flare.region.maxBytes
     return oversized && addsVersions(command) ? AWAITING_SPLIT : undefined
@@ -183,7 +183,7 @@ export class Commands {
     const ticket = ++this.#lastTicket
     const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
     this.#pending.set(ticket, { caller, deadlineMs })
-    if (stamp === undefined && needsStamp(command)) {
+    if (stamp === undefined && needsTimestamp(command)) {
       this.#timestamps.add({ ticket, submit: { command, epoch } })
     } else {
       if (stamp !== undefined) this.#leadership.observeTimestamp(stamp)
@@ -202,7 +202,7 @@ export class Commands {
     const { evaluator } = this.#leadership
     this.#leadership.observeTimestamp(stamp)
     if (submit === undefined) {
-      evaluator?.stamped(ticket, stamp)
+      evaluator?.onTimestamp(ticket, stamp)
       return
     }
     const error = this.#leadership.checkServing() ?? this.#replica.checkEpoch(submit.epoch, 'data')
@@ -210,47 +210,47 @@ export class Commands {
     else evaluator?.submit(ticket, submit.command, stamp)
   }
 
-  #drain(evaluator: CommandEvaluator): void {
-    for (let effects = evaluator.take(); effects.length > 0; effects = evaluator.take()) {
+  #drain(evaluator: Evaluator): void {
+    for (let effects = evaluator.takeEffects(); effects.length > 0; effects = evaluator.takeEffects()) {
       for (const effect of effects) this.#perform(evaluator, effect)
     }
   }
 
-  #perform(evaluator: CommandEvaluator, effect: EvaluatorEffect): void {
-    const { ticket } = effect
+  #perform(evaluator: Evaluator, effect: EvaluatorEffect): void {
+    const { taskId } = effect
     switch (effect.type) {
       case 'read': {
         const { context, data } = this.#replica
         const limit = { rows: effect.span.rows, bytes: PAGE_BYTES }
         context.scan(data.versionSpan(effect.span), limit, ({ rows, more }) => {
           if (evaluator !== this.#leadership.evaluator) return
-          evaluator.found(effect.read, rows.map(readVersionRow), more)
+          evaluator.onRead(effect.readId, rows.map(readVersionRow), more)
           this.#replica.host.flushSoon()
         })
         return
       }
       case 'stamp':
-        this.#timestamps.add({ ticket, submit: undefined })
+        this.#timestamps.add({ ticket: taskId, submit: undefined })
         return
       case 'propose':
-        this.#propose(evaluator, ticket, effect.entry)
+        this.#propose(evaluator, taskId, effect.entry)
         return
       case 'answer':
-        this.#takeCaller(ticket)?.replyNow(effect.result)
+        this.#takeCaller(taskId)?.replyNow(effect.result)
         return
       case 'refuse':
-        this.#reject(ticket, effect.refusal)
+        this.#reject(taskId, effect.error)
         return
       case 'undetermined':
-        this.#takeCaller(ticket)?.rejectNow(UNDETERMINED)
+        this.#takeCaller(taskId)?.rejectNow(UNDETERMINED)
     }
   }
 
-  #propose(evaluator: CommandEvaluator, ticket: number, entry: RegionEntry): void {
+  #propose(evaluator: Evaluator, ticket: number, entry: RegionEntry): void {
     const data = encodeRegionEntry(entry)
     // An entry that does not fit in a frame could never be replicated, and would block all later ones.
     if (data.length > MAX_ENTRY_BYTES) {
-      evaluator.dropped(ticket, { reason: 'too-large' })
+      evaluator.onDropped(ticket, { reason: 'too-large' })
       return
     }
     const { raft, context } = this.#replica
@@ -259,16 +259,16 @@ export class Commands {
       const { index, term } = outcome
       this.#proposals.set(index, { ticket, term, startUs: context.stopwatchUs() })
     } else {
-      evaluator.dropped(ticket, outcome.reason === 'overloaded' ? BUSY : { reason: 'not-ready' })
+      evaluator.onDropped(ticket, outcome.reason === 'overloaded' ? BUSY : { reason: 'not-ready' })
     }
   }
 
-  #reject(ticket: number, error: RegionRefusal): void {
+  #reject(ticket: number, error: RegionError): void {
     this.#takeCaller(ticket)?.rejectNow(this.#withRoutingHints(error))
   }
 
   /** The evaluator has no information about the leader or about other regions. */
-  #withRoutingHints(error: RegionRefusal): RegionRefusal {
+  #withRoutingHints(error: RegionError): RegionError {
     if (error.reason === 'epoch') return this.#replica.staleEpochError()
     return error.reason === 'not-leader' ? (this.#leadership.checkServing() ?? error) : error
   }

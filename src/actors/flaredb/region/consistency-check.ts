@@ -7,7 +7,7 @@
  */
 
 import { Digest, type DigestSum } from '../../../core/flaredb/region/digest.ts'
-import type { RegionRefusal, Timestamp } from '../../../core/flaredb/region/types.ts'
+import type { RegionError, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import { CorruptRecord } from '../../../storage/record.ts'
 import type { KeyRange, Row } from '../../../storage/store.ts'
@@ -54,7 +54,7 @@ export class ConsistencyCheck {
   }
 
   /** Proposes a digest entry after all commands that are in flight. */
-  propose({ epoch }: RegionMessage<'compute-digest'>, caller: Caller<number, RegionRefusal>): void {
+  propose({ epoch }: RegionMessage<'compute-digest'>, caller: Caller<number, RegionError>): void {
     const { evaluator } = this.#leadership
     const error = this.#leadership.checkServing() ?? this.#replica.checkEpoch(epoch, 'data')
     if (error !== undefined || evaluator === undefined) {
@@ -63,7 +63,7 @@ export class ConsistencyCheck {
     }
     this.#commands.evaluate()
     const { from, to } = this.#replica.descriptor
-    const { at } = evaluator.beginRead({ op: 'checksum', from, to, at: undefined, passing: [] })
+    const { at } = evaluator.beginRead({ op: 'checksum', from, to, at: undefined, bypassTxns: [] })
     const outcome = this.#replica.propose({ type: 'digest', version: epoch.version, at })
     if (outcome.ok) caller.reply(outcome.index)
     else caller.rejectNow({ reason: 'not-ready' })

@@ -5,6 +5,7 @@
  * a restart can tell whether any are left. Finally the store stops the actor.
  */
 
+import { descriptorKey } from '../rows/group-keys.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
@@ -49,11 +50,11 @@ function clearPeer(context: Context, target: DestroyedPeer): void {
   const data = new NamespaceKeys(descriptor.namespace)
   const eventual = new EventualKeys(descriptor.namespace).range(descriptor)
   const dataRanges = merged ? [] : [data.versions(descriptor), data.locks(descriptor), eventual]
-  const ownRanges = (['l', 's', 'i', 'v'] as const).map((section) => keys.room(section))
+  const ownRanges = (['l', 's', 'i', 'v'] as const).map((section) => keys.section(section))
   scanRanges(context, [...dataRanges, ...ownRanges], {
     onRows: (rows) => deleteRows(context, rows),
     onEnd() {
-      const last = [keys.hardState(), keys.logStart(), keys.applied(), keys.descriptor()]
+      const last = [keys.hardState(), keys.logBase(), keys.applied(), descriptorKey(keys)]
       context.write(last.map((key) => ({ type: 'delete', key })))
       context.whenAllDurable(finish)
     },

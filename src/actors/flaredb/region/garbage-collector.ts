@@ -4,8 +4,8 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { NEVER } from '../../../core/flaredb/region/timestamps.ts'
-import type { RegionResult, Timestamp } from '../../../core/flaredb/region/types.ts'
+import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
+import type { CommandResult, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'
@@ -39,7 +39,7 @@ export class GarbageCollector {
   onSafePoint(safePoint: Timestamp): void {
     const { state, descriptor, isEventual } = this.#replica
     // Regions that were never written stay quiescent. There may be thousands.
-    if (isEventual || state.highestCommit === NEVER) return
+    if (isEventual || state.maxCommitTs === NO_TS) return
     if (this.#leadership.checkServing() !== undefined) return
     if (state.appliedIndex === this.#collectedIndex) return
     this.#pass ??= { safePoint, from: descriptor.from, inFlight: false }
@@ -71,7 +71,7 @@ export class GarbageCollector {
     this.#pass = undefined
   }
 
-  #onPage(pass: Pass, result: RegionResult): void {
+  #onPage(pass: Pass, result: CommandResult): void {
     pass.inFlight = false
     if (result.op !== 'collected') this.stop()
     else if (result.next !== undefined) pass.from = result.next

@@ -3,7 +3,7 @@
  * store forwards the report to the placement driver.
  */
 
-import { NEVER } from '../../../core/flaredb/region/timestamps.ts'
+import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type { Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Replica } from './replica.ts'
 
@@ -20,7 +20,7 @@ export class Heartbeat {
   #due = true
   #sentMs = 0
   #sentBytes = 0
-  #sentOldestLock: Timestamp | undefined = NEVER
+  #sentOldestLock: Timestamp | undefined = NO_TS
   #sentLagMs = 0
   #leaderSeenMs: number
   #orphan = false
@@ -94,7 +94,7 @@ export class Heartbeat {
   /** A new leader may have unapplied locks in its log, so it reports the oldest possible one. */
   get #oldestLock(): Timestamp | undefined {
     const { state, term } = this.#replica
-    return state.appliedTerm === term ? state.locks.oldest : NEVER
+    return state.appliedTerm === term ? state.locks.oldest : NO_TS
   }
 
   #send(): void {

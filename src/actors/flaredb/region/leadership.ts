@@ -7,15 +7,14 @@
  */
 
 import type { MergeEntry, SplitEntry } from '../../../core/flaredb/region/entry.ts'
-import type { CommandEvaluator } from '../../../core/flaredb/region/evaluation.ts'
 import { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
 import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
-import type { RegionRefusal, Timestamp } from '../../../core/flaredb/region/types.ts'
+import type { RegionError, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Replica } from './replica.ts'
 
 export class Leadership {
   readonly #replica: Replica
-  #evaluator: CommandEvaluator | undefined
+  #evaluator: Evaluator | undefined
   /** The pending max_ts request. Replies to earlier ones are ignored. */
   #sync: { readonly term: number } | undefined
   #oracleOffsetMs = 0
@@ -25,7 +24,7 @@ export class Leadership {
   }
 
   /** Defined while this peer serves. */
-  get evaluator(): CommandEvaluator | undefined {
+  get evaluator(): Evaluator | undefined {
     return this.#evaluator
   }
 
@@ -35,7 +34,7 @@ export class Leadership {
   }
 
   get maxTs(): Timestamp {
-    return this.#evaluator?.maxTs ?? this.#replica.state.highestCommit
+    return this.#evaluator?.maxTs ?? this.#replica.state.maxCommitTs
   }
 
   /** A lower bound of the oracle's time. TTLs expire by this clock. */
@@ -49,7 +48,7 @@ export class Leadership {
   }
 
   /** Returns the error for clients, or undefined if this peer serves. */
-  checkServing(): RegionRefusal | undefined {
+  checkServing(): RegionError | undefined {
     const { isLeader, self, host, leaderNode } = this.#replica
     if (!isLeader)
       return { reason: 'not-leader', leader: host.leader === self ? undefined : leaderNode }
@@ -78,7 +77,7 @@ export class Leadership {
     this.#evaluator?.freeze()
     const outcome = this.#replica.propose(entry)
     if (!outcome.ok) {
-      this.#evaluator?.thaw()
+      this.#evaluator?.unfreeze()
       return outcome.reason
     }
     this.#replica.adminIndex = outcome.index
@@ -88,11 +87,11 @@ export class Leadership {
   onApplied(index: number): void {
     if (this.#replica.adminIndex !== index) return
     this.#replica.adminIndex = undefined
-    this.#evaluator?.thaw()
+    this.#evaluator?.unfreeze()
   }
 
   /** Stops serving. Returns the closed evaluator, whose last effects are still to be performed. */
-  stop(): CommandEvaluator | undefined {
+  stop(): Evaluator | undefined {
     const evaluator = this.#evaluator
     this.#evaluator = undefined
     this.#sync = undefined

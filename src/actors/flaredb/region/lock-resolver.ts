@@ -8,12 +8,12 @@
 
 import { must } from '../../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
-import { holdsKey, keyAfter } from '../../../core/flaredb/region/descriptor.ts'
+import { containsKey, keyAfter } from '../../../core/flaredb/region/descriptor.ts'
 import type { LockRow } from '../../../core/flaredb/region/rows.ts'
-import { compose, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
+import { composeTs, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   RegionCommand,
-  RegionResult,
+  CommandResult,
   RoutedRegion,
 } from '../../../core/flaredb/region/types.ts'
 import type { Commands } from './commands.ts'
@@ -22,7 +22,7 @@ import { regionActor } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
 /** An expired transaction with some of the keys that it locks in this region. */
-interface ExpiredTxn extends Pick<LockRow, 'start' | 'primary' | 'primaryNamespace'> {
+interface ExpiredTxn extends Pick<LockRow, 'startTs' | 'primary' | 'primaryNamespace'> {
   readonly keys: readonly Bytes[]
 }
 
@@ -75,7 +75,7 @@ export class LockResolver {
       scanned += 1
       this.#cursor = keyAfter(lock.key)
       if (first === undefined && isExpired(lock, oracleMs)) first = lock
-      if (lock.start === first?.start) keys.push(lock.key)
+      if (lock.startTs === first?.startTs) keys.push(lock.key)
       return scanned < MAX_LOCKS_PER_SCAN && keys.length < MAX_KEYS_PER_COMMAND
     })
     if (reachedEnd) this.#cursor = EMPTY
@@ -97,15 +97,15 @@ export class LockResolver {
 
   /** A transaction that is alive, or whose status is unavailable, is retried by a later scan. */
   #checkStatus(txn: ExpiredTxn, region: RoutedRegion | undefined): void {
-    const { primary, start } = txn
-    if (region?.leader === undefined || !holdsKey(region.descriptor, primary)) {
+    const { primary, startTs } = txn
+    if (region?.leader === undefined || !containsKey(region.descriptor, primary)) {
       this.#current = undefined
       return
     }
     const { context } = this.#replica
     const { id, epoch } = region.descriptor
-    const now = compose(Math.floor(this.#leadership.oracleMs), 0)
-    const command: RegionCommand = { op: 'check-txn', primary, start, now, reader: undefined }
+    const now = composeTs(Math.floor(this.#leadership.oracleMs), 0)
+    const command: RegionCommand = { op: 'check-txn', primary, startTs, now, readerTs: undefined }
     const request = { kind: 'write', epoch, command, stamp: undefined } as const
     context.ask(regionActor.ref(region.leader, String(id)), request, ASK_OPTIONS, (result) => {
       if (txn !== this.#current) return
@@ -129,20 +129,20 @@ export class LockResolver {
       if (!result.ok) return
       const { namespaces } = result.value
       if (namespaces.some(({ namespace }) => namespace.id === txn.primaryNamespace)) return
-      this.#commands.submitInternal({ op: 'rollback', start: txn.start, keys: txn.keys })
+      this.#commands.submitInternal({ op: 'rollback', startTs: txn.startTs, keys: txn.keys })
     })
   }
 }
 
-const isExpired = ({ start, ttlMs }: LockRow, oracleMs: number): boolean =>
-  oracleMs > physicalMs(start) + Math.max(ttlMs, MIN_LOCK_AGE_MS)
+const isExpired = ({ startTs, ttlMs }: LockRow, oracleMs: number): boolean =>
+  oracleMs > physicalMs(startTs) + Math.max(ttlMs, MIN_LOCK_AGE_MS)
 
 function resolveCommand(
-  { start, keys }: ExpiredTxn,
-  status: RegionResult,
+  { startTs, keys }: ExpiredTxn,
+  status: CommandResult,
 ): RegionCommand | undefined {
-  if (status.op !== 'txn-is' || status.fate === 'alive') return undefined
-  if (status.fate === 'rolled-back') return { op: 'rollback', start, keys }
-  const commit = must(status.commit, 'a committed transaction has a commit timestamp')
-  return { op: 'commit', start, commit, keys }
+  if (status.op !== 'txn-is' || status.status === 'alive') return undefined
+  if (status.status === 'rolled-back') return { op: 'rollback', startTs, keys }
+  const commit = must(status.commitTs, 'a committed transaction has a commit timestamp')
+  return { op: 'commit', startTs, commitTs: commit, keys }
 }

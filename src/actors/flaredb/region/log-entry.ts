@@ -1,14 +1,14 @@
 /**
- * The bytes of a region's log entry. Made once, by the leader; log, links and every replica carry the same.
+ * The encoding of a region's log entries. The leader encodes an entry once, and the same bytes are
+ * stored and replicated.
  *
- *     version (1) | kind (1) | body
- *     data: epoch's version (8) | flags (1) | answers, safe point, freed, each if flagged | rows (4) | each row
- *     answers: how many (4) | each: session (8), sequence (8), answered below (8), version (8)
- *     a row: kind (1) | key, sized | version: commit (8), payload, sized | drop: commit (8) | lock: payload, sized |
- *            carried: version (8), expiry (8), value, sized
+ *     entry:   format version (1) | kind (1) | body
+ *     data:    epoch version (8) | flags (1) | if flagged: results, safe point, freed | count (4) | rows
+ *     results: count (4) | each: session (8) | sequence (8) | ackedBelow (8) | version (8)
+ *     row:     kind (1) | length, key | fields of that kind (see `writeRow`)
  *
- * What comes seldom is a msgpack tuple with a schema. Bytes that do not decode are a bug or a broken disk:
- * `MalformedMessage`, which the caller treats as fatal.
+ * Other entries are rare and use msgpack. Decoding throws `MalformedMessage`, which means a bug or
+ * disk corruption and is fatal.
  */
 
 import { ByteReader } from '../../../base/byte-reader.ts'
@@ -29,7 +29,7 @@ import { Slab } from '../../../base/slab.ts'
 import type {
   DataEntry,
   RegionEntry,
-  SessionAnswer,
+  SessionResult,
   Size,
 } from '../../../core/flaredb/region/entry.ts'
 import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
@@ -47,33 +47,33 @@ import { descriptor, epoch, key, regionPeer, splitIds, timestamp as stamp } from
 
 const VERSION = 1
 const DATA = 0
-const OTHER = 1
-const HEAD_BYTES = 2
-const PARTS = 256
+const ADMIN = 1
+const HEADER_BYTES = 2
+const MAX_SPLIT_PARTS = 256
 
-const ANSWERS = 0x01
-const SAFE_POINT = 0x02
-const FREED = 0x04
-const FLAGS_KNOWN = ANSWERS | SAFE_POINT | FREED
-const DATA_HEAD_BYTES = HEAD_BYTES + 8 + 1 + 4
-const ANSWER_BYTES = 32
+const HAS_RESULTS = 0x01
+const HAS_SAFE_POINT = 0x02
+const HAS_FREED = 0x04
+const KNOWN_FLAGS = HAS_RESULTS | HAS_SAFE_POINT | HAS_FREED
+const DATA_HEADER_BYTES = HEADER_BYTES + 8 + 1 + 4
+const RESULT_BYTES = 32
 const SAFE_POINT_BYTES = 8
 const FREED_BYTES = 16
 
 const ROWS = ['version', 'drop', 'lock', 'unlock', 'carried'] as const
-/** The least a row takes: kind and length of an empty key. */
+/** The kind and the key length. */
 const ROW_MIN_BYTES = 5
 
-type OtherEntry = Exclude<RegionEntry, DataEntry>
+type AdminEntry = Exclude<RegionEntry, DataEntry>
 
 const size: Schema<Size> = struct({ rows: count, bytes: count })
-const other: Schema<OtherEntry> = union('type', {
+const adminEntry: Schema<AdminEntry> = union('type', {
   split: struct({
     epoch,
     driverEpoch: count,
-    keys: list(key, PARTS),
-    children: list(splitIds, PARTS),
-    sizes: list(size, PARTS),
+    keys: list(key, MAX_SPLIT_PARTS),
+    children: list(splitIds, MAX_SPLIT_PARTS),
+    sizes: list(size, MAX_SPLIT_PARTS),
   }),
   announce: struct({ epoch, driverEpoch: count, peer: regionPeer }),
   driver: struct({ driverEpoch: count }),
@@ -93,94 +93,94 @@ const other: Schema<OtherEntry> = union('type', {
   }),
 })
 
-/** Entries live as long as the log's tail is in memory. */
+/** Entries share a lifetime: they are retained while in the log's in-memory tail. */
 const slab = new Slab()
 
 /** Throws `MalformedMessage` for an entry that replicas could not decode. */
 export function encodeRegionEntry(entry: RegionEntry): Bytes {
   if (entry.type === 'data') return encodeData(entry)
-  const bytes = pack(encodeChecked(other, entry), HEAD_BYTES)
+  const bytes = pack(encodeChecked(adminEntry, entry), HEADER_BYTES)
   bytes[0] = VERSION
-  bytes[1] = OTHER
+  bytes[1] = ADMIN
   return bytes
 }
 
-/** Keys and values are views of `bytes`, which must not change afterwards. */
+/** Keys and values alias `bytes`, which must not be modified afterwards. */
 export function decodeRegionEntry(bytes: Bytes): RegionEntry {
-  const from = new ByteReader(bytes)
-  const version = from.byte()
+  const reader = new ByteReader(bytes)
+  const version = reader.byte()
   if (version !== VERSION) throw new MalformedMessage('version', `${VERSION}, not ${version}`)
-  const kind = from.byte()
-  if (kind === DATA) return decodeData(from)
-  if (kind !== OTHER) throw new MalformedMessage('kind', 'one of this version')
-  return other.decode(unpack(bytes, HEAD_BYTES))
+  const kind = reader.byte()
+  if (kind === DATA) return decodeData(reader)
+  if (kind !== ADMIN) throw new MalformedMessage('kind', 'a known entry kind')
+  return adminEntry.decode(unpack(bytes, HEADER_BYTES))
 }
 
 function encodeData(entry: DataEntry): Bytes {
-  const { answers, safePoint, freed, writes } = entry
+  const { sessionResults, safePoint, freed, writes } = entry
   const hasFreed = freed.rows > 0 || freed.bytes > 0
-  let length = DATA_HEAD_BYTES
-  if (answers.length > 0) length += 4 + answers.length * ANSWER_BYTES
+  let length = DATA_HEADER_BYTES
+  if (sessionResults.length > 0) length += 4 + sessionResults.length * RESULT_BYTES
   if (safePoint !== undefined) length += SAFE_POINT_BYTES
   if (hasFreed) length += FREED_BYTES
   for (const write of writes) length += rowBytes(write)
 
-  const into = new ByteWriter(slab.take(length))
-  into.byte(VERSION)
-  into.byte(DATA)
-  into.count(entry.version)
-  into.byte(
-    (answers.length === 0 ? 0 : ANSWERS) |
-      (safePoint === undefined ? 0 : SAFE_POINT) |
-      (hasFreed ? FREED : 0),
+  const writer = new ByteWriter(slab.allocate(length))
+  writer.byte(VERSION)
+  writer.byte(DATA)
+  writer.count(entry.version)
+  writer.byte(
+    (sessionResults.length === 0 ? 0 : HAS_RESULTS) |
+      (safePoint === undefined ? 0 : HAS_SAFE_POINT) |
+      (hasFreed ? HAS_FREED : 0),
   )
-  if (answers.length > 0) {
-    into.uint32(answers.length)
-    for (const answer of answers) writeAnswer(into, answer)
+  if (sessionResults.length > 0) {
+    writer.uint32(sessionResults.length)
+    for (const result of sessionResults) writeResult(writer, result)
   }
-  if (safePoint !== undefined) into.uint64(safePoint)
+  if (safePoint !== undefined) writer.uint64(safePoint)
   if (hasFreed) {
-    into.count(freed.rows)
-    into.count(freed.bytes)
+    writer.count(freed.rows)
+    writer.count(freed.bytes)
   }
-  into.uint32(writes.length)
-  for (const write of writes) writeRow(into, write)
-  return into.end()
+  writer.uint32(writes.length)
+  for (const write of writes) writeRow(writer, write)
+  return writer.end()
 }
 
-function decodeData(from: ByteReader): DataEntry {
-  const version = from.count()
-  const flags = from.byte()
-  if ((flags & ~FLAGS_KNOWN) !== 0) throw new MalformedMessage('flags', 'known ones')
-  const answers = (flags & ANSWERS) === 0 ? [] : readAnswers(from)
-  const safePoint = (flags & SAFE_POINT) === 0 ? undefined : timestamp(from.uint64())
+function decodeData(reader: ByteReader): DataEntry {
+  const version = reader.count()
+  const flags = reader.byte()
+  if ((flags & ~KNOWN_FLAGS) !== 0) throw new MalformedMessage('flags', 'known flags')
+  const sessionResults = (flags & HAS_RESULTS) === 0 ? [] : readResults(reader)
+  const safePoint = (flags & HAS_SAFE_POINT) === 0 ? undefined : timestamp(reader.uint64())
   const freed =
-    (flags & FREED) === 0 ? { rows: 0, bytes: 0 } : { rows: from.count(), bytes: from.count() }
-  const rows = from.uint32()
-  if (rows * ROW_MIN_BYTES > from.left) throw new MalformedMessage('rows', 'as many as counted')
+    (flags & HAS_FREED) === 0 ? { rows: 0, bytes: 0 } : { rows: reader.count(), bytes: reader.count() }
+  const rows = reader.uint32()
+  if (rows * ROW_MIN_BYTES > reader.remaining) throw new MalformedMessage('rows', 'a list of the declared length')
   const writes: RegionWrite[] = []
-  for (let i = 0; i < rows; i++) writes.push(readRow(from))
-  from.end()
-  return { type: 'data', version, writes, freed, answers, safePoint }
+  for (let i = 0; i < rows; i++) writes.push(readRow(reader))
+  reader.end()
+  return { type: 'data', version, writes, freed, sessionResults, safePoint }
 }
 
-function writeAnswer(into: ByteWriter, { mark, version }: SessionAnswer): void {
-  into.uint64(mark.session)
-  into.count(mark.sequence)
-  into.count(mark.answeredBelow)
-  into.uint64(version)
+function writeResult(writer: ByteWriter, { idempotencyKey, version }: SessionResult): void {
+  writer.uint64(idempotencyKey.session)
+  writer.count(idempotencyKey.sequence)
+  writer.count(idempotencyKey.ackedBelow)
+  writer.uint64(version)
 }
 
-function readAnswers(from: ByteReader): SessionAnswer[] {
-  const count = from.uint32()
-  if (count * ANSWER_BYTES > from.left) throw new MalformedMessage('answers', 'as many as counted')
-  return Array.from({ length: count }, () => readAnswer(from))
+function readResults(reader: ByteReader): SessionResult[] {
+  const count = reader.uint32()
+  if (count * RESULT_BYTES > reader.remaining) throw new MalformedMessage('answers', 'a list of the declared length')
+  return Array.from({ length: count }, () => readResult(reader))
 }
 
-function readAnswer(from: ByteReader): SessionAnswer {
-  const session = timestamp(from.uint64())
-  const mark = { session, sequence: from.count(), answeredBelow: from.count() }
-  return { mark, version: timestamp(from.uint64()) }
+function readResult(reader: ByteReader): SessionResult {
+  const session = timestamp(reader.uint64())
+  const idempotencyKey = { session, sequence: reader.count(), ackedBelow: reader.count() }
+  return { idempotencyKey, version: timestamp(reader.uint64()) }
 }
 
 function rowBytes(write: RegionWrite): number {
@@ -198,53 +198,53 @@ function rowBytes(write: RegionWrite): number {
   }
 }
 
-function writeRow(into: ByteWriter, write: RegionWrite): void {
-  into.byte(ROWS.indexOf(write.row))
+function writeRow(writer: ByteWriter, write: RegionWrite): void {
+  writer.byte(ROWS.indexOf(write.row))
   switch (write.row) {
     case 'version':
-      into.sized(write.version.key)
-      into.uint64(write.version.commit)
-      into.uint32(versionPayloadBytes(write.version))
-      writeVersionPayload(into, write.version)
+      writer.sized(write.version.key)
+      writer.uint64(write.version.commitTs)
+      writer.uint32(versionPayloadBytes(write.version))
+      writeVersionPayload(writer, write.version)
       break
     case 'drop':
-      into.sized(write.key)
-      into.uint64(write.commit)
+      writer.sized(write.key)
+      writer.uint64(write.commitTs)
       break
     case 'lock':
-      into.sized(write.lock.key)
-      into.uint32(lockPayloadBytes(write.lock))
-      writeLockPayload(into, write.lock)
+      writer.sized(write.lock.key)
+      writer.uint32(lockPayloadBytes(write.lock))
+      writeLockPayload(writer, write.lock)
       break
     case 'unlock':
-      into.sized(write.key)
+      writer.sized(write.key)
       break
     case 'carried':
-      into.sized(write.carried.key)
-      into.uint64(write.carried.version)
-      into.count(write.carried.expiryMs)
-      into.sized(write.carried.value)
+      writer.sized(write.carried.key)
+      writer.uint64(write.carried.version)
+      writer.count(write.carried.expiryMs)
+      writer.sized(write.carried.value)
       break
   }
 }
 
-function readRow(from: ByteReader): RegionWrite {
-  const row = ROWS[from.byte()]
-  const key = from.sized()
+function readRow(reader: ByteReader): RegionWrite {
+  const row = ROWS[reader.byte()]
+  const key = reader.sized()
   switch (row) {
     case 'version': {
-      const commit = timestamp(from.uint64())
-      return { row, version: readVersion(from, key, commit, from.uint32()) }
+      const commitTs = timestamp(reader.uint64())
+      return { row, version: readVersion(reader, key, commitTs, reader.uint32()) }
     }
     case 'drop':
-      return { row, key, commit: timestamp(from.uint64()) }
+      return { row, key, commitTs: timestamp(reader.uint64()) }
     case 'lock':
-      return { row, lock: readLockPayload(key, from.sized()) }
+      return { row, lock: readLockPayload(key, reader.sized()) }
     case 'unlock':
       return { row, key }
     case 'carried': {
-      const version = timestamp(from.uint64())
-      return { row, carried: { key, version, expiryMs: from.count(), value: from.sized() } }
+      const version = timestamp(reader.uint64())
+      return { row, carried: { key, version, expiryMs: reader.count(), value: reader.sized() } }
     }
     default:
       throw new MalformedMessage('row', `one of ${ROWS.join(', ')}`)

@@ -9,7 +9,7 @@ import type { PeerId } from '../../../base/ids.ts'
 import { peerOf } from '../../../core/flaredb/region/descriptor.ts'
 import type {
   RegionDescriptor,
-  RegionOrder,
+  OperatorStep,
   RegionPeer,
 } from '../../../core/flaredb/region/types.ts'
 import { isMember } from '../../../core/raft/configuration.ts'
@@ -19,7 +19,7 @@ import { storeActor } from '../store/protocol.ts'
 import type { RegionMessage } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
-type Step<T extends RegionOrder['order']> = Extract<RegionOrder, { readonly order: T }>
+type Step<T extends OperatorStep['order']> = Extract<OperatorStep, { readonly order: T }>
 
 const CREATE_PEER_TIMEOUT_MS = 3000
 const CREATE_PEER_INTERVAL_TICKS = 5

@@ -10,9 +10,9 @@ import { sameEpoch } from '../../../core/flaredb/region/epoch.ts'
 import type { RegionDescriptor } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import { ownPeer } from '../peer-bootstrap.ts'
-import { regionMarkOp } from '../rows/region-marks.ts'
+import { peerMarkerOp } from '../rows/region-marks.ts'
 import type { Replica } from './replica.ts'
 import { readMeta } from './storage.ts'
 
@@ -29,9 +29,9 @@ export function readSealedSource(
 }
 
 /** The source's tombstone. It records that the source's data now belongs to the target. */
-export function sourceTombstoneOp(source: RegionDescriptor, options: TreeOptions): StoreOp {
+export function sourceTombstoneOp(source: RegionDescriptor, options: NodeActorOptions): StoreOp {
   const { peer } = must(ownPeer(source, options), 'source and target are on the same stores')
-  return regionMarkOp({ region: source.id, peer, living: false, absorbed: true })
+  return peerMarkerOp({ region: source.id, peer, alive: false, absorbed: true })
 }
 
 /** Once a merge is durable, has the store destroy the source peer. Retries until it is gone. */

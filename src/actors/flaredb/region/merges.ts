@@ -10,8 +10,8 @@
 import type { PeerId } from '../../../base/ids.ts'
 import type { MergeEntry } from '../../../core/flaredb/region/entry.ts'
 import { sameEpoch } from '../../../core/flaredb/region/epoch.ts'
-import { mergeProblem } from '../../../core/flaredb/region/merge.ts'
-import type { RegionEpoch, RegionId, RegionOrder } from '../../../core/flaredb/region/types.ts'
+import { validateMerge } from '../../../core/flaredb/region/merge.ts'
+import type { RegionEpoch, RegionId, OperatorStep } from '../../../core/flaredb/region/types.ts'
 import { isJoint } from '../../../core/raft/configuration.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import type { Commands } from './commands.ts'
@@ -19,7 +19,7 @@ import type { Leadership } from './leadership.ts'
 import type { RegionMessage, RegionStatus } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
-type MergeOrder = Extract<RegionOrder, { readonly order: MergeEntry['type'] }>
+type MergeOrder = Extract<OperatorStep, { readonly order: MergeEntry['type'] }>
 
 /** The most entries that a follower may lag when PrepareMerge is proposed. */
 const MAX_LOG_GAP = 20
@@ -72,12 +72,12 @@ export class Merges {
     switch (order.order) {
       case 'prepare-merge': {
         const { target } = order
-        const problem = mergeProblem(descriptor, target) ?? this.#checkFollowers()
+        const problem = validateMerge(descriptor, target) ?? this.#checkFollowers()
         return problem ?? this.#propose({ type: 'prepare-merge', ...header, target })
       }
       case 'commit-merge': {
         const { source } = order
-        const problem = mergeProblem(source, descriptor)
+        const problem = validateMerge(source, descriptor)
         return problem ?? this.#propose({ type: 'commit-merge', ...header, source })
       }
       default:

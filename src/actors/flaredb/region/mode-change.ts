@@ -6,15 +6,15 @@
 
 import type { PeerId } from '../../../base/ids.ts'
 import { versionOf } from '../../../core/flaredb/eventual/stamp.ts'
-import type { ModeStanding } from '../../../core/flaredb/region/mode.ts'
-import { NEVER } from '../../../core/flaredb/region/timestamps.ts'
-import type { RegionOrder, RegionPeer, Timestamp } from '../../../core/flaredb/region/types.ts'
+import type { ModeProgress } from '../../../core/flaredb/region/mode.ts'
+import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
+import type { OperatorStep, RegionPeer, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { EventualReplica } from './eventual/replica.ts'
 import type { Leadership } from './leadership.ts'
 import { RowCleaner, RowConverter } from './mode-conversion.ts'
 import type { Replica } from './replica.ts'
 
-type ModeOrder = Extract<RegionOrder, { readonly order: 'mode' }>
+type ModeOrder = Extract<OperatorStep, { readonly order: 'mode' }>
 
 const POLL_INTERVAL_MS = 500
 const POLL_TIMEOUT_MS = 1000
@@ -50,24 +50,24 @@ export class ModeChange {
     return this.#replica.isLeader && this.#replica.state.mode.sealed
   }
 
-  get standing(): ModeStanding {
-    const { mode, carriedAt } = this.#replica.state
+  get standing(): ModeProgress {
+    const { mode, conversionTs } = this.#replica.state
     const waits = this.waiting ? this.#blockers([]) : []
-    return { mode, carrying: carriedAt !== undefined, waits }
+    return { mode, carrying: conversionTs !== undefined, waits }
   }
 
   /** Returns the reason why the step cannot run now, or undefined if it is done or in progress. */
   order(order: ModeOrder, driverEpoch: number): string | undefined {
-    const { mode, carriedAt } = this.#replica.state
+    const { mode, conversionTs } = this.#replica.state
     if (this.#replica.adminPending) return 'a split or merge is in progress'
     if (order.step !== 'carry') {
       if (mode.epoch >= order.modeEpoch) return undefined
-      if (carriedAt !== undefined) return 'the rows are being converted'
-      return this.#propose(order, driverEpoch, NEVER)
+      if (conversionTs !== undefined) return 'the rows are being converted'
+      return this.#propose(order, driverEpoch, NO_TS)
     }
     if (mode.epoch !== order.modeEpoch || mode.mode === order.mode) return undefined
     if (!mode.sealed) return 'the region is not sealed'
-    if (carriedAt !== undefined) return undefined
+    if (conversionTs !== undefined) return undefined
     const blockers = this.#blockers(order.without)
     if (blockers.length > 0) return `waiting for ${blockers.join(', ')}`
     const request = ++this.#timestampRequest
@@ -86,7 +86,7 @@ export class ModeChange {
       return
     }
     this.converter.advance()
-    if (this.#replica.state.carriedAt === undefined) this.#pollPeers()
+    if (this.#replica.state.conversionTs === undefined) this.#pollPeers()
   }
 
   /** Call when the leader changes. */
@@ -146,8 +146,8 @@ export class ModeChange {
   }
 
   #mayConvert(order: ModeOrder, timestamp: Timestamp): boolean {
-    const { mode, carriedAt } = this.#replica.state
-    if (!mode.sealed || mode.epoch !== order.modeEpoch || carriedAt !== undefined) return false
+    const { mode, conversionTs } = this.#replica.state
+    if (!mode.sealed || mode.epoch !== order.modeEpoch || conversionTs !== undefined) return false
     // Versions must not decrease, so the oracle has to catch up with the hybrid logical clock first.
     const clock = this.#eventual()?.rows.clock.now
     if (clock !== undefined && timestamp <= versionOf(clock)) return false

@@ -1,10 +1,11 @@
 /** The data side of a mode change: converting rows to the new mode and deleting those of the old. */
 
+import { eventualStateKey } from '../rows/group-keys.ts'
 import type { ModeEntry } from '../../../core/flaredb/region/mode.ts'
-import { NewestShown, versionsOf } from '../../../core/flaredb/region/mode-rows.ts'
+import { EventualConverter, convertToVersions } from '../../../core/flaredb/region/mode-rows.ts'
 import { type RegionWrite, versionBytes } from '../../../core/flaredb/region/rows.ts'
 import type { Timestamp } from '../../../core/flaredb/region/types.ts'
-import { after, PAGE } from '../../../storage/pages.ts'
+import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../../storage/pages.ts'
 import type { KeyRange } from '../../../storage/store.ts'
 import { EventualKeys, readEventualRow } from '../rows/eventual.ts'
 import { readVersionRow } from '../rows/region.ts'
@@ -17,7 +18,7 @@ const ROW_OVERHEAD_BYTES = 32
 interface Conversion {
   readonly term: number
   readonly timestamp: Timestamp
-  readonly newest: NewestShown
+  readonly newest: EventualConverter
   readonly size: { rows: number; bytes: number }
   /** Undefined once the last page has been read. */
   unread: KeyRange | undefined
@@ -44,8 +45,8 @@ export class RowConverter {
   advance(): void {
     const { state, term } = this.#replica
     const conversion = this.#conversion
-    if (state.carriedAt === undefined || !state.mode.sealed) this.stop()
-    else if (conversion?.term !== term) this.#start(state.carriedAt)
+    if (state.conversionTs === undefined || !state.mode.sealed) this.stop()
+    else if (conversion?.term !== term) this.#start(state.conversionTs)
     else if (conversion.pending.length > 0) this.#proposePage(conversion)
     else if (conversion.unread === undefined) this.#proposeSwitch(conversion)
   }
@@ -66,7 +67,7 @@ export class RowConverter {
     this.#conversion = {
       term,
       timestamp,
-      newest: new NewestShown(),
+      newest: new EventualConverter(),
       size: { rows: 0, bytes: 0 },
       unread: isEventual ? eventualRange(this.#replica) : data.versions(descriptor),
       pending: [],
@@ -87,10 +88,10 @@ export class RowConverter {
     replica.context.scan(unread, CONVERSION_PAGE, ({ rows, more }) => {
       if (this.#conversion !== conversion) return
       const { wallMs } = replica.context
-      conversion.unread = more ? after(unread, rows) : undefined
+      conversion.unread = more ? rangeAfter(unread, rows) : undefined
       conversion.pending = replica.isEventual
-        ? versionsOf(rows.map(readEventualRow), conversion.timestamp, wallMs)
-        : conversion.newest.take(rows.map(readVersionRow), wallMs)
+        ? convertToVersions(rows.map(readEventualRow), conversion.timestamp, wallMs)
+        : conversion.newest.convert(rows.map(readVersionRow), wallMs)
       if (conversion.pending.length > 0) this.#proposePage(conversion)
       else this.#continue(conversion)
       replica.host.process()
@@ -104,7 +105,7 @@ export class RowConverter {
       version: this.#replica.descriptor.epoch.version,
       writes: pending,
       freed: { rows: 0, bytes: 0 },
-      answers: [],
+      sessionResults: [],
       safePoint: undefined,
     })
     if (!outcome.ok) return
@@ -152,7 +153,7 @@ export class RowCleaner {
     const { state, data, descriptor, isEventual } = this.#replica
     const { epoch, sealed } = state.mode
     // During a conversion, rows of the other mode are the new ones; the old ones were deleted before.
-    this.clean = (epoch === 1 && !sealed) || state.carriedAt !== undefined
+    this.clean = (epoch === 1 && !sealed) || state.conversionTs !== undefined
     if (this.clean) return
     const ranges = isEventual
       ? [data.versions(descriptor), data.locks(descriptor)]
@@ -169,14 +170,14 @@ export class RowCleaner {
     const { context, isEventual, keys } = this.#replica
     const [range] = ranges
     if (range !== undefined) {
-      context.scan(range, PAGE, ({ rows, more }) => {
+      context.scan(range, DEFAULT_PAGE_LIMIT, ({ rows, more }) => {
         if (run !== this.#run) return
         context.writeLazily(rows.map(([key]) => ({ type: 'delete', key })))
         this.#deleteRanges(more ? ranges : ranges.slice(1), run)
       })
       return
     }
-    if (!isEventual) context.writeLazily([{ type: 'delete', key: keys.eventual() }])
+    if (!isEventual) context.writeLazily([{ type: 'delete', key: eventualStateKey(keys) }])
     // The leader relies on `clean`, so a crash must not undo the deletions.
     context.whenAllDurable(() => {
       if (run === this.#run) this.clean = true

@@ -4,7 +4,7 @@
  */
 
 import { checkEpoch, type EpochUse } from '../../../core/flaredb/region/epoch.ts'
-import type { RegionOrder } from '../../../core/flaredb/region/types.ts'
+import type { OperatorStep } from '../../../core/flaredb/region/types.ts'
 import type { Leadership } from './leadership.ts'
 import type { Membership } from './membership.ts'
 import type { Merges } from './merges.ts'
@@ -22,7 +22,7 @@ export interface OperatorDeps {
   readonly modeChange: ModeChange
 }
 
-const EPOCH_USES: Readonly<Record<RegionOrder['order'], EpochUse>> = {
+const EPOCH_USES: Readonly<Record<OperatorStep['order'], EpochUse>> = {
   'add-learner': 'peers',
   switch: 'peers',
   remove: 'peers',
@@ -35,7 +35,7 @@ const EPOCH_USES: Readonly<Record<RegionOrder['order'], EpochUse>> = {
   mode: 'data',
 }
 
-const ALLOWED_IN_MODE_CHANGE = new Set<RegionOrder['order']>(['mode', 'transfer', 'rollback-merge'])
+const ALLOWED_IN_MODE_CHANGE = new Set<OperatorStep['order']>(['mode', 'transfer', 'rollback-merge'])
 
 /** Returns an error, or undefined if the step is done or in progress. */
 export function executeStep(deps: OperatorDeps, step: RegionMessage<'order'>): string | undefined {

@@ -3,7 +3,7 @@
  * messages, applied entries, ticks and leader changes on to them.
  */
 
-import type { AppliedEntry, StructureChange } from '../../../core/flaredb/region/applied.ts'
+import type { AppliedEntry, AdminResult } from '../../../core/flaredb/region/applied.ts'
 import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import { dispatch, type Handlers, handleAll, shardOfKey } from '../../../runtime/index.ts'
@@ -242,7 +242,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     this.#consistency.onDigestEntry(index, at, this.eventual)
   }
 
-  onStructureChange(change: StructureChange): readonly StoreOp[] {
+  onStructureChange(change: AdminResult): readonly StoreOp[] {
     const { context, host, options } = this.replica
     this.#heartbeat.markDue()
     switch (change.type) {
@@ -277,14 +277,14 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     }
   }
 
-  #onModeStep({ step, before }: Extract<StructureChange, { type: 'mode' }>): readonly StoreOp[] {
+  #onModeStep({ step, before }: Extract<AdminResult, { type: 'mode' }>): readonly StoreOp[] {
     this.replica.context.mark(`region.mode-${step}`)
     if (step === 'seal') this.splits.stop()
     if (step === 'carry') this.modeChange.cleaner.stop()
     if (step !== 'switch') return []
     this.#stopServing()
     this.modeChange.converter.stop()
-    return this.replica.isEventual ? convertedStateOps(this.replica, before.carriedAt) : []
+    return this.replica.isEventual ? convertedStateOps(this.replica, before.conversionTs) : []
   }
 
   // Snapshot callbacks

@@ -19,7 +19,7 @@ import {
   text,
   union,
 } from '../../../base/schema.ts'
-import type { RegionRefusal } from '../../../core/flaredb/region/types.ts'
+import type { RegionError } from '../../../core/flaredb/region/types.ts'
 import {
   declareActor,
   type MessageOf,
@@ -31,28 +31,28 @@ import { livenessProtocol } from '../../failure-detector/protocol.ts'
 import { raftEnvelope, snapshotProtocol } from '../../raft-host/protocol.ts'
 import { peer } from '../../raft-host/schemas.ts'
 import {
-  allowance,
-  changesWish,
+  quota,
+  changesRequest,
   descriptor,
   epoch,
   eventualStatus,
   incarnation,
   MAX_PEERS,
-  regionAnswer,
+  queryResult,
   regionCommand,
   regionMode,
-  regionOrder,
+  operatorStep,
   regionQuery,
-  regionRefusal,
-  regionResult,
+  regionError,
+  commandResult,
   timestamp,
 } from '../schemas.ts'
 import { eventualProtocol } from './eventual/protocol.ts'
 
 /** `undetermined`: the write is in a Raft log, and this peer cannot tell whether it will commit. */
-export type RegionWriteError = RegionRefusal | { readonly reason: 'undetermined' }
+export type RegionWriteError = RegionError | { readonly reason: 'undetermined' }
 
-const optionalRefusal = optional(regionRefusal)
+const optionalRefusal = optional(regionError)
 
 const writeError: Schema<RegionWriteError> = {
   encode: (error) => optionalRefusal.encode(error.reason === 'undetermined' ? undefined : error),
@@ -62,11 +62,11 @@ const writeError: Schema<RegionWriteError> = {
 /** Client requests to the leader of a strong region. */
 export const regionClientProtocol = {
   /** A linearizable read, or a snapshot read if the query has a timestamp. */
-  read: request({ epoch, query: regionQuery }, { reply: regionAnswer, error: regionRefusal }),
+  read: request({ epoch, query: regionQuery }, { reply: queryResult, error: regionError }),
   /** A long poll of the change feed: the reply is held until there are changes or `waitMs` pass. */
   changes: request(
-    { epoch, wish: changesWish, waitMs: count },
-    { reply: regionAnswer, error: regionRefusal },
+    { epoch, wish: changesRequest, waitMs: count },
+    { reply: queryResult, error: regionError },
   ),
   /**
    * `stamp` is a timestamp that the oracle issued after the command arrived. Without it, the region
@@ -74,7 +74,7 @@ export const regionClientProtocol = {
    */
   write: request(
     { epoch, command: regionCommand, stamp: optional(timestamp) },
-    { reply: regionResult, error: writeError },
+    { reply: commandResult, error: writeError },
   ),
 }
 
@@ -130,24 +130,24 @@ export type DigestResult = Infer<typeof digestResult>
 
 /** Administrative requests that share the region error. */
 export const regionAdminProtocol = {
-  status: request({}, { reply: regionStatus, error: regionRefusal, lane: 'system' }),
+  status: request({}, { reply: regionStatus, error: regionError, lane: 'system' }),
   /**
    * Starts a consistency check on the leader: every peer hashes its data at the same log entry.
    * The reply is the index of that entry.
    */
-  'compute-digest': request({ epoch }, { reply: count, error: regionRefusal }),
+  'compute-digest': request({ epoch }, { reply: count, error: regionError }),
   /** Returns this peer's result for the check at `index`, once it has one. */
-  'get-digest': request({ index: count }, { reply: digestResult, error: regionRefusal }),
+  'get-digest': request({ index: count }, { reply: digestResult, error: regionError }),
   /** During a mode change. `clean`: no data of the other mode is left on this peer's disk. */
   'get-mode': request(
     {},
-    { reply: struct({ mode: regionMode, clean: bool }), error: regionRefusal },
+    { reply: struct({ mode: regionMode, clean: bool }), error: regionError },
   ),
   /**
    * From the leader of a merge source to each of its peers. The reply confirms that `peer` has
    * durably applied PrepareMerge under `epoch`.
    */
-  'confirm-prepare-merge': request({ peer, epoch }, { reply: nothing, error: regionRefusal }),
+  'confirm-prepare-merge': request({ peer, epoch }, { reply: nothing, error: regionError }),
 }
 
 export const regionProtocol = {
@@ -162,7 +162,7 @@ export const regionProtocol = {
    * The reply means that the step is done or in progress. The error explains why it is not.
    */
   order: request(
-    { driverEpoch: count, epoch, order: regionOrder },
+    { driverEpoch: count, epoch, order: operatorStep },
     { reply: nothing, error: text(200) },
   ),
 
@@ -176,7 +176,7 @@ export const regionProtocol = {
   /** From the store to leaders: versions that were superseded at or before it may be collected. */
   'safe-point': message({ safePoint: timestamp }),
   /** From the store: the namespace's quota and usage, or undefined if the quota was lifted. */
-  quota: message({ allowance: optional(allowance) }),
+  quota: message({ allowance: optional(quota) }),
   /** The store has restarted and needs a region heartbeat. */
   report: message({}),
   /** The node is stopping. A leader transfers its leadership. */

@@ -8,16 +8,16 @@
 
 import { EMPTY } from '../../../base/bytes.ts'
 import { beginChanges } from '../../../core/flaredb/region/feed/reader.ts'
-import { type DataQuery, lockPage, locksSince } from '../../../core/flaredb/region/read/locks.ts'
-import type { PageReader, PageWish } from '../../../core/flaredb/region/read/page-reader.ts'
-import { type Begun, beginRead } from '../../../core/flaredb/region/read/readers.ts'
+import { type DataQuery, scanLocks, recheckLocks } from '../../../core/flaredb/region/read/locks.ts'
+import type { PageReader, PageRequest } from '../../../core/flaredb/region/read/page-reader.ts'
+import { type ReadStart, beginRead } from '../../../core/flaredb/region/read/readers.ts'
 import type { VersionRow } from '../../../core/flaredb/region/rows.ts'
-import { NEVER, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
+import { NO_TS, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
-  RegionAnswer,
+  QueryResult,
   RegionEpoch,
   RegionQuery,
-  RegionRefusal,
+  RegionError,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
@@ -28,7 +28,7 @@ import type { Leadership } from './leadership.ts'
 import type { RegionMessage } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
-export type ReadCaller = Caller<RegionAnswer, RegionRefusal>
+export type ReadCaller = Caller<QueryResult, RegionError>
 
 type VersionQuery = DataQuery | Extract<RegionQuery, { op: 'changes' }>
 
@@ -63,7 +63,7 @@ export class Reads {
   }
 
   /** Returns why this peer cannot serve a read under `epoch`. */
-  check(epoch: RegionEpoch): RegionRefusal | undefined {
+  check(epoch: RegionEpoch): RegionError | undefined {
     return (
       this.#replica.checkMode('strong', 'read') ??
       this.#leadership.checkServing() ??
@@ -116,7 +116,7 @@ export class Reads {
     const { state, descriptor, host, raft } = this.#replica
     const { query, caller } = request
     if (query.op === 'locks') {
-      caller.replyNow(lockPage(state.locks, query, descriptor))
+      caller.replyNow(scanLocks(state.locks, query, descriptor))
       return
     }
     // The commands that this read may have to wait for must be in the log.
@@ -136,14 +136,14 @@ export class Reads {
     else this.#startScan(scan)
   }
 
-  #openReader(query: VersionQuery, at: Timestamp): Begun {
+  #openReader(query: VersionQuery, at: Timestamp): ReadStart {
     const { state, descriptor, ring } = this.#replica
     const { locks, safePoint } = state
     const oldest = query.op === 'changes' ? query.since : query.at
     if (oldest !== undefined && oldest < safePoint) {
       return { type: 'answer', answer: { op: 'too-old', safePoint } }
     }
-    if (query.op === 'changes') return beginChanges(query, at, { descriptor, locks, ring })
+    if (query.op === 'changes') return beginChanges(query, at, { descriptor, locks, buffer: ring })
     const nowMs = query.at === undefined ? this.#leadership.oracleMs : physicalMs(at)
     return beginRead(query, descriptor, locks, { at, nowMs })
   }
@@ -152,7 +152,7 @@ export class Reads {
   #recheckLocks(scan: Scan): void {
     const { request, query, at } = scan
     const { state, descriptor } = this.#replica
-    const locks = query.op === 'changes' ? [] : locksSince(state.locks, query, at, descriptor)
+    const locks = query.op === 'changes' ? [] : recheckLocks(state.locks, query, at, descriptor)
     if (locks.length > 0) request.caller.replyNow({ op: 'locked', locks })
     else this.#startScan(scan)
   }
@@ -166,12 +166,12 @@ export class Reads {
   #continueScan(scan: Scan): void {
     const { reader } = scan
     while (!reader.done) {
-      const pages = reader.wants()
+      const pages = reader.nextReads()
       if (pages.length === 0) return
       for (const page of pages) {
         const rows = this.#pointRead(scan, page)
         if (rows === undefined) this.#readPage(scan, page)
-        else reader.found(page.read, rows, false)
+        else reader.onRead(page.readId, rows, false)
       }
     }
     this.#scans.delete(scan)
@@ -179,22 +179,22 @@ export class Reads {
   }
 
   /** If the evaluator has cached the key's visible version, reads that row without an iterator. */
-  #pointRead({ query, at }: Scan, { span }: PageWish): readonly VersionRow[] | undefined {
+  #pointRead({ query, at }: Scan, { span }: PageRequest): readonly VersionRow[] | undefined {
     if (query.op !== 'get') return undefined
     const { key } = span.from
-    const cached = this.#leadership.evaluator?.seenAt(key, at)
-    if (cached?.version === NEVER) return []
+    const cached = this.#leadership.evaluator?.cachedVersion(key, at)
+    if (cached?.version === NO_TS) return []
     const rowKey = cached && this.#replica.data.version(key, cached.version)
     const value = rowKey && this.#replica.context.read(rowKey)
     return rowKey && value && [readVersionRow([rowKey, value])]
   }
 
-  #readPage(scan: Scan, { read, span }: PageWish): void {
+  #readPage(scan: Scan, { readId, span }: PageRequest): void {
     const { context, data } = this.#replica
     const limit = { rows: span.rows, bytes: PAGE_BYTES }
     context.scan(data.versionSpan(span), limit, ({ rows, more }) => {
       if (!this.#scans.has(scan)) return
-      scan.reader.found(read, rows.map(readVersionRow), more)
+      scan.reader.onRead(readId, rows.map(readVersionRow), more)
       this.#continueScan(scan)
     })
   }
@@ -203,7 +203,7 @@ export class Reads {
   #finish({ request, query, at, reader }: Scan): void {
     const { safePoint } = this.#replica.state
     const oldest = query.op === 'changes' ? query.since : at
-    if (oldest >= safePoint) request.caller.replyNow(reader.answer())
+    if (oldest >= safePoint) request.caller.replyNow(reader.result())
     else if (query.op !== 'changes' && query.at === undefined) this.#fail(request)
     else request.caller.replyNow({ op: 'too-old', safePoint })
   }

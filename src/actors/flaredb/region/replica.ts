@@ -5,16 +5,16 @@ import type { NodeName, PeerId } from '../../../base/ids.ts'
 import { peerOf } from '../../../core/flaredb/region/descriptor.ts'
 import type { RegionEntry, Size } from '../../../core/flaredb/region/entry.ts'
 import { checkEpoch, type EpochUse } from '../../../core/flaredb/region/epoch.ts'
-import type { FeedRing } from '../../../core/flaredb/region/feed/ring.ts'
+import type { ChangeBuffer } from '../../../core/flaredb/region/feed/ring.ts'
 import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
-import { turnOf } from '../../../core/flaredb/region/turn.ts'
+import { pickByRegion } from '../../../core/flaredb/region/turn.ts'
 import type {
   NamespaceMode,
   RegionDescriptor,
   RegionEpoch,
   RegionId,
   RegionPeer,
-  RegionRefusal,
+  RegionError,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { RaftMachine } from '../../../core/raft/machine.ts'
@@ -22,7 +22,7 @@ import type { RaftMessage } from '../../../core/raft/types.ts'
 import type { ActorRef, Context } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import { type HostOptions, RaftHost } from '../../raft-host/host.ts'
 import type { Peers } from '../../raft-host/state-machine.ts'
 import type { FlareOptions } from '../options.ts'
@@ -45,7 +45,7 @@ export interface ReplicaOptions
     'self' | 'recovered' | 'diskStats' | 'machine' | 'snapshots'
   > {
   readonly context: Context<RegionProtocol>
-  readonly options: TreeOptions
+  readonly options: NodeActorOptions
   readonly state: RegionReplica
 }
 
@@ -61,7 +61,7 @@ export class Replica implements Peers<RegionDescriptor> {
   readonly context: Context<RegionProtocol>
   readonly id: RegionId
   readonly self: PeerId
-  readonly options: TreeOptions
+  readonly options: NodeActorOptions
   readonly flare: FlareOptions
   /** The keys of the peer's log and metadata. */
   readonly keys: GroupKeys
@@ -75,7 +75,7 @@ export class Replica implements Peers<RegionDescriptor> {
   /** The applied state. A snapshot replaces it. */
   state: RegionReplica
   /** Recent changes, on a leader that has change feed subscribers. */
-  ring: FeedRing | undefined
+  ring: ChangeBuffer | undefined
   eventualData: EventualData | undefined
   /** False if the last attempt found no split key. The region may then exceed its maximum size. */
   splittable = true
@@ -120,7 +120,7 @@ export class Replica implements Peers<RegionDescriptor> {
       },
       workers,
       logLevel: 'debug',
-      firstCandidate: (voters) => turnOf(id, voters),
+      firstCandidate: (voters) => pickByRegion(id, voters),
       fastFailover: true,
       peers: this,
     })
@@ -186,21 +186,21 @@ export class Replica implements Peers<RegionDescriptor> {
   // Request checks
 
   /** A request whose epoch is newer than this peer's is told to retry. */
-  checkEpoch(epoch: RegionEpoch, use: EpochUse): RegionRefusal | undefined {
+  checkEpoch(epoch: RegionEpoch, use: EpochUse): RegionError | undefined {
     const verdict = checkEpoch(this.descriptor.epoch, epoch, use)
     if (verdict === 'ok') return undefined
     return verdict === 'ahead' ? { reason: 'not-ready' } : this.staleEpochError()
   }
 
   /** Like TiKV's EpochNotMatch, it carries the regions that now cover the old range. */
-  staleEpochError(): RegionRefusal {
+  staleEpochError(): RegionError {
     const children = this.recentChildren.map((descriptor) => ({ descriptor, leader: undefined }))
     const self = { descriptor: this.descriptor, leader: this.leaderNode }
     return { reason: 'epoch', regions: [...children, self] }
   }
 
   /** A region serves one mode at a time. During a mode change it serves only reads. */
-  checkMode(requested: NamespaceMode, access: 'read' | 'write'): RegionRefusal | undefined {
+  checkMode(requested: NamespaceMode, access: 'read' | 'write'): RegionError | undefined {
     const { mode, sealed } = this.state.mode
     if (mode !== requested) {
       return { reason: requested === 'strong' ? 'eventual-namespace' : 'strong-namespace' }

@@ -9,7 +9,7 @@ import type { ReplicaMeta } from '../../../core/flaredb/region/applied.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { KeyRange, StoreOp } from '../../../storage/store.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import { readStaged } from '../../raft-host/snapshot-install.ts'
 import type { InstallPlan, OutgoingSnapshot, Snapshots } from '../../raft-host/state-machine.ts'
 import { regionGroup, regionKeys, stateOps } from '../peer-bootstrap.ts'
@@ -60,7 +60,7 @@ export class RegionSnapshots implements Snapshots<RegionDescriptor> {
 
   rangesOf(descriptor: RegionDescriptor): readonly KeyRange[] {
     const { keys } = this.#owner.replica
-    return [...dataRanges(descriptor), keys.room('a'), keys.room('d'), keys.room('s')]
+    return [...dataRanges(descriptor), keys.section('a'), keys.section('d'), keys.section('s')]
   }
 
   /** Eventual rows outside the new range are handed off first, unless the region is now strong. */
@@ -91,7 +91,7 @@ export class RegionSnapshots implements Snapshots<RegionDescriptor> {
  * Clears the peer's current range, which may be wider than the snapshot's. If the snapshot includes a
  * merge whose source peer is still here, it replaces that peer too.
  */
-export function planInstall(context: Context, region: RegionId, options: TreeOptions): InstallPlan {
+export function planInstall(context: Context, region: RegionId, options: NodeActorOptions): InstallPlan {
   const keys = regionKeys(region)
   const staged = readStagedMeta(context, region)
   const source = staged?.absorbed && readSealedSource(context, staged.absorbed)
@@ -102,10 +102,10 @@ export function planInstall(context: Context, region: RegionId, options: TreeOpt
     finalOps.push(sourceTombstoneOp(source.descriptor, options))
   }
   // During a change to eventual mode, this peer has missed the rows that were converted so far.
-  if (staged?.carriedAt !== undefined && staged.mode.mode === 'strong') {
+  if (staged?.conversionTs !== undefined && staged.mode.mode === 'strong') {
     finalOps.push(unsyncedStateOp(keys))
   }
-  return { clear: [...clear, keys.room('s')], finalOps }
+  return { clear: [...clear, keys.section('s')], finalOps }
 }
 
 function dataRanges(descriptor: RegionDescriptor): KeyRange[] {

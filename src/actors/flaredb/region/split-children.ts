@@ -7,12 +7,12 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import type { ChildStart } from '../../../core/flaredb/region/applied.ts'
+import type { ChildState } from '../../../core/flaredb/region/applied.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 import { childOps, ownPeer } from '../peer-bootstrap.ts'
-import { readRegionMark, regionMarkKey } from '../rows/region-marks.ts'
-import { readSplitNote, splitNoteOp } from '../rows/split-notes.ts'
+import { readPeerMarker, peerMarkerKey } from '../rows/region-marks.ts'
+import { readPendingChildren, pendingChildrenOp } from '../rows/split-notes.ts'
 import type { Replica } from './replica.ts'
 
 const ASK_TIMEOUT_MS = 3000
@@ -25,11 +25,11 @@ export class SplitChildren {
 
   constructor(replica: Replica) {
     this.#replica = replica
-    this.#setUnregistered(readSplitNote(replica.id, (key) => replica.context.read(key)))
+    this.#setUnregistered(readPendingChildren(replica.id, (key) => replica.context.read(key)))
   }
 
   /** Returns the operations to write together with the split. */
-  onSplit(starts: readonly ChildStart[]): readonly StoreOp[] {
+  onSplit(starts: readonly ChildState[]): readonly StoreOp[] {
     const replica = this.#replica
     const ops = starts.flatMap((start) => {
       const { descriptor } = start.state
@@ -39,7 +39,7 @@ export class SplitChildren {
     const children = starts.map(({ state }) => state.descriptor)
     replica.recentChildren = [...replica.recentChildren, ...children].slice(-MAX_RECENT_CHILDREN)
     this.#setUnregistered([...this.#unregistered, ...children])
-    return [...ops, splitNoteOp(replica.id, this.#unregistered)]
+    return [...ops, pendingChildrenOp(replica.id, this.#unregistered)]
   }
 
   /**
@@ -65,7 +65,7 @@ export class SplitChildren {
         this.#registering = false
         if (!result.ok) return
         this.#setUnregistered(this.#unregistered.filter((child) => !children.includes(child)))
-        context.writeLazily([splitNoteOp(parent.id, this.#unregistered)])
+        context.writeLazily([pendingChildrenOp(parent.id, this.#unregistered)])
       },
     )
   }
@@ -77,8 +77,8 @@ export class SplitChildren {
 
   /** This peer of the child, or a later one, was created here while the parent lagged. */
   #existed(child: RegionId, peer: PeerId): boolean {
-    const key = regionMarkKey(child)
+    const key = peerMarkerKey(child)
     const value = this.#replica.context.read(key)
-    return value !== undefined && readRegionMark([key, value]).peer >= peer
+    return value !== undefined && readPeerMarker([key, value]).peer >= peer
   }
 }

@@ -5,18 +5,18 @@
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
-import { holdsKey } from '../../../core/flaredb/region/descriptor.ts'
+import { containsKey } from '../../../core/flaredb/region/descriptor.ts'
 import type { Size, SplitEntry } from '../../../core/flaredb/region/entry.ts'
-import { splitProblem } from '../../../core/flaredb/region/split.ts'
-import { type Cuts, SplitSample } from '../../../core/flaredb/region/split-sample.ts'
-import type { RegionOrder, SplitIds } from '../../../core/flaredb/region/types.ts'
+import { validateSplit } from '../../../core/flaredb/region/split.ts'
+import { type SplitPoints, SplitSampler } from '../../../core/flaredb/region/split-sample.ts'
+import type { OperatorStep, SplitIds } from '../../../core/flaredb/region/types.ts'
 import { scanRanges } from '../../raft-host/io.ts'
 import { EventualKeys, eventualKeyOf } from '../rows/eventual.ts'
 import { versionOf } from '../rows/keyspace.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'
 
-type SplitOrder = Extract<RegionOrder, { readonly order: 'split' }>
+type SplitOrder = Extract<OperatorStep, { readonly order: 'split' }>
 
 interface Attempt {
   /** The split keys, or the number of parts. */
@@ -71,7 +71,7 @@ export class Splits {
     if (this.#replica.adminPending) return 'a split or merge is in progress'
     const { keys, children } = order
     if (keys.length > 0) {
-      const problem = splitProblem(this.#replica.descriptor, order)
+      const problem = validateSplit(this.#replica.descriptor, order)
       if (problem !== undefined) return problem
     } else if (children.length === 0) return 'a split needs ids for its new regions'
     const target = keys.length > 0 ? keys : children.length + 1
@@ -92,7 +92,7 @@ export class Splits {
 
   #isInterior(key: Bytes): boolean {
     const { descriptor } = this.#replica
-    return holdsKey(descriptor, key) && !equalBytes(descriptor.from, key)
+    return containsKey(descriptor, key) && !equalBytes(descriptor.from, key)
   }
 
   #start(attempt: Attempt): void {
@@ -101,7 +101,7 @@ export class Splits {
     const range = isEventual
       ? new EventualKeys(descriptor.namespace).range(descriptor)
       : data.versions(descriptor)
-    const sample = new SplitSample()
+    const sample = new SplitSampler()
     const size = { rows: 0, bytes: 0 }
     scanRanges(context, [range], {
       isCancelled: () => attempt !== this.#attempt,
@@ -117,7 +117,7 @@ export class Splits {
     })
   }
 
-  #onSampled(attempt: Attempt, sample: SplitSample, size: Size): void {
+  #onSampled(attempt: Attempt, sample: SplitSampler, size: Size): void {
     const { target, ids } = attempt
     const { eventualData } = this.#replica
     const bySize = typeof target === 'number'
@@ -129,14 +129,14 @@ export class Splits {
         return
       }
     }
-    const cuts = bySize ? sample.cuts(target) : { keys: target, sizes: sample.sizesAt(target) }
+    const cuts = bySize ? sample.splitPoints(target) : { keys: target, sizes: sample.sizesAt(target) }
     this.#replica.splittable = cuts.keys.length > 0
     if (cuts.keys.length === 0) this.#abort('there is no key to split at', UNSPLITTABLE_RETRY_MS)
     else if (ids === undefined) this.#requestIds(attempt, cuts)
     else this.#propose(attempt, cuts, ids.slice(0, cuts.keys.length))
   }
 
-  #requestIds(attempt: Attempt, cuts: Cuts): void {
+  #requestIds(attempt: Attempt, cuts: SplitPoints): void {
     const { context, driver, id, descriptor } = this.#replica
     context.ask(
       driver,
@@ -150,13 +150,13 @@ export class Splits {
     )
   }
 
-  #propose({ driverEpoch }: Attempt, { keys, sizes }: Cuts, children: readonly SplitIds[]): void {
+  #propose({ driverEpoch }: Attempt, { keys, sizes }: SplitPoints, children: readonly SplitIds[]): void {
     const { descriptor, adminPending } = this.#replica
     const { epoch } = descriptor
     const entry: SplitEntry = { type: 'split', epoch, driverEpoch, keys, children, sizes }
     const ready = this.#leadership.evaluator !== undefined && !adminPending
     const error =
-      splitProblem(descriptor, entry) ??
+      validateSplit(descriptor, entry) ??
       (ready ? this.#leadership.proposeAdmin(entry) : 'not-ready')
     if (error === undefined) this.#attempt = undefined
     else this.#abort(error)

@@ -1,10 +1,11 @@
 /** Reads a region peer's state from disk. */
 
+import { descriptorKey } from '../rows/group-keys.ts'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type {
   ReplicaMeta,
-  SealedState,
+  MergeSourceState,
   SessionRecord,
 } from '../../../core/flaredb/region/applied.ts'
 import { RegionReplica } from '../../../core/flaredb/region/replica.ts'
@@ -23,7 +24,7 @@ export function readMeta(
 ): ReplicaMeta | undefined {
   const keys = regionKeys(region)
   const applied = read(keys.applied())
-  const descriptor = read(keys.descriptor())
+  const descriptor = read(descriptorKey(keys))
   return applied && descriptor && readReplicaMeta(keys, applied, descriptor)
 }
 
@@ -38,13 +39,13 @@ export const requireMeta = (context: Context, region: RegionId): ReplicaMeta =>
 export function loadPeerState(
   context: Context,
   meta: ReplicaMeta,
-  onLoaded: (state: SealedState) => void,
+  onLoaded: (state: MergeSourceState) => void,
 ): void {
   const { descriptor } = meta
   const sessions: SessionRecord[] = []
   const locks: LockRow[] = []
   const ranges = [
-    regionKeys(descriptor.id).room('s'),
+    regionKeys(descriptor.id).section('s'),
     new NamespaceKeys(descriptor.namespace).locks(descriptor),
   ]
   scanRanges(context, ranges, {

@@ -1,5 +1,4 @@
-/** What one replica of an eventual region knows of its rows, beside them on disk. */
-
+import { eventualStateKey } from './group-keys.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
 import { bool, count, MalformedMessage, type Schema, struct } from '../../../base/schema.ts'
 import type { EventualState } from '../../../core/flaredb/eventual/state.ts'
@@ -7,7 +6,7 @@ import type { GroupKeys } from '../../../storage/keyspace.ts'
 import { CorruptRecord, openRecord, sealRecord } from '../../../storage/record.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 
-const schema: Schema<EventualState> = struct({
+const stateSchema: Schema<EventualState> = struct({
   boundMs: count,
   synced: bool,
   contactMs: count,
@@ -16,14 +15,14 @@ const schema: Schema<EventualState> = struct({
 })
 
 export function putEventualState(keys: GroupKeys, state: EventualState): StoreOp {
-  const key = keys.eventual()
-  return { type: 'put', key, value: sealRecord(key, pack(schema.encode(state))) }
+  const key = eventualStateKey(keys)
+  return { type: 'put', key, value: sealRecord(key, pack(stateSchema.encode(state))) }
 }
 
 export function readEventualState(keys: GroupKeys, record: Uint8Array): EventualState {
-  const key = keys.eventual()
+  const key = eventualStateKey(keys)
   try {
-    return schema.decode(unpack(openRecord(key, record)))
+    return stateSchema.decode(unpack(openRecord(key, record)))
   } catch (error) {
     if (!(error instanceof MalformedMessage)) throw error
     throw new CorruptRecord(`malformed state of an eventual region: ${error.message}`)

@@ -1,8 +1,9 @@
 /**
- * What an eventual region keeps on disk: one row for each key, the same bytes on every replica, checksum and all, so that
- * what travels is what lies here; and what one replica knows of its rows.
+ * The disk format of eventual regions: one row per key, and each replica's local state. A row has
+ * the same bytes on every replica, including its checksum, so it is replicated verbatim.
  *
- *     e | namespace (4) | key      ms (6) | counter (2) | writer (6) | flags (1) | expiry (8), if any | value
+ *     key:   'e' | namespace (4) | key
+ *     value: ms (6) | counter (2) | writer (6) | flags (1) | expiry (8, optional) | value
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -14,9 +15,9 @@ import {
   CorruptRecord,
   formatKey,
   openRecord,
-  RECORD_HEAD_BYTES,
+  RECORD_HEADER_BYTES,
   recordChecksum,
-  roomForRecord,
+  allocateRecord,
   sealInPlace,
 } from '../../../storage/record.ts'
 import type { KeyRange, Row } from '../../../storage/store.ts'
@@ -27,15 +28,15 @@ const STAMP_BYTES = 14
 const EXPIRY_BYTES = 8
 const TOMBSTONE = 0x01
 const HAS_EXPIRY = 0x02
-const FLAGS_KNOWN = TOMBSTONE | HAS_EXPIRY
+const KNOWN_FLAGS = TOMBSTONE | HAS_EXPIRY
 const TWO_32 = 0x1_0000_0000
 
-/** The keys of one namespace's rows. */
+/** Builds the storage keys of one namespace's eventual rows. */
 export class EventualKeys {
   readonly #prefix: Bytes
 
   constructor(namespace: NamespaceId) {
-    assert(namespace >= 0 && namespace <= 0xffff_ffff, 'a namespace has four bytes')
+    assert(namespace >= 0 && namespace <= 0xffff_ffff, 'a namespace id must fit in four bytes')
     this.#prefix = new Uint8Array(PREFIX_BYTES)
     this.#prefix[0] = EVENTUAL
     new DataView(this.#prefix.buffer).setUint32(1, namespace)
@@ -50,20 +51,19 @@ export class EventualKeys {
 
   range(range: Range): KeyRange {
     const end = prefixEnd(this.#prefix)
-    assert(end !== undefined, 'every namespace has an end')
+    assert(end !== undefined, 'the namespace prefix has a successor')
     return { from: this.row(range.from), to: range.to.length === 0 ? end : this.row(range.to) }
   }
 
-  /** Whether a row lies in a range of this namespace. */
-  holds({ from, to }: KeyRange, row: Bytes): boolean {
+  contains({ from, to }: KeyRange, row: Bytes): boolean {
     return compareBytes(row, from) >= 0 && compareBytes(row, to) < 0
   }
 }
 
-/** The key of a row: a view. */
+/** Returns the user key, which aliases the storage key. */
 export const eventualKeyOf = (row: Bytes): Bytes => row.subarray(PREFIX_BYTES)
 
-/** Every eventual row of any namespace here: for tests and tools. */
+/** The eventual rows of all namespaces, for tests and tools. */
 export const ALL_EVENTUAL: KeyRange = {
   from: Uint8Array.of(EVENTUAL),
   to: Uint8Array.of(EVENTUAL + 1),
@@ -72,71 +72,71 @@ export const ALL_EVENTUAL: KeyRange = {
 export function eventualRow(keys: EventualKeys, row: EventualRow): Row {
   const key = keys.row(row.key)
   const expires = row.expiryMs !== 0
-  const head = STAMP_BYTES + 1 + (expires ? EXPIRY_BYTES : 0)
-  const record = roomForRecord(head + row.value.length)
-  putStamp(record, RECORD_HEAD_BYTES, row.stamp)
-  const at = RECORD_HEAD_BYTES + STAMP_BYTES
-  record[at] = (row.kind === 'tombstone' ? TOMBSTONE : 0) | (expires ? HAS_EXPIRY : 0)
-  if (expires) putUint64(record, at + 1, row.expiryMs)
-  record.set(row.value, RECORD_HEAD_BYTES + head)
+  const headerBytes = STAMP_BYTES + 1 + (expires ? EXPIRY_BYTES : 0)
+  const record = allocateRecord(headerBytes + row.value.length)
+  putStamp(record, RECORD_HEADER_BYTES, row.stamp)
+  const offset = RECORD_HEADER_BYTES + STAMP_BYTES
+  record[offset] = (row.kind === 'tombstone' ? TOMBSTONE : 0) | (expires ? HAS_EXPIRY : 0)
+  if (expires) putUint64(record, offset + 1, row.expiryMs)
+  record.set(row.value, RECORD_HEADER_BYTES + headerBytes)
   return [key, sealInPlace(key, record)]
 }
 
-/** Key and value are views of the row. Throws `CorruptRecord`. */
+/** The key and value alias the row. Throws `CorruptRecord`. */
 export function readEventualRow([key, record]: Row): EventualRow {
   const payload = openRecord(key, record)
   const flags = payload[STAMP_BYTES]
-  if (flags === undefined || (flags & ~FLAGS_KNOWN) !== 0) throw malformed(key)
+  if (flags === undefined || (flags & ~KNOWN_FLAGS) !== 0) throw malformed(key)
   const expires = (flags & HAS_EXPIRY) !== 0
-  const head = STAMP_BYTES + 1 + (expires ? EXPIRY_BYTES : 0)
-  if (key.length < PREFIX_BYTES || payload.length < head) throw malformed(key)
+  const headerBytes = STAMP_BYTES + 1 + (expires ? EXPIRY_BYTES : 0)
+  if (key.length < PREFIX_BYTES || payload.length < headerBytes) throw malformed(key)
   return {
     key: eventualKeyOf(key),
     stamp: getStamp(payload, 0),
     kind: (flags & TOMBSTONE) === 0 ? 'put' : 'tombstone',
     expiryMs: expires ? getUint64(payload, STAMP_BYTES + 1) : 0,
-    value: payload.subarray(head),
+    value: payload.subarray(headerBytes),
   }
 }
 
-/** The stamp of a record that was checked already. */
-export const stampIn = (record: Bytes): Stamp => getStamp(record, RECORD_HEAD_BYTES)
+/** Reads the timestamp of a record whose checksum has been verified. */
+export const stampIn = (record: Bytes): Stamp => getStamp(record, RECORD_HEADER_BYTES)
 
-/** Two records of one key are the same if these are. */
+/** Records of the same key are considered equal if their checksums are. */
 export const checksumIn = recordChecksum
 
-function putStamp(into: Bytes, at: number, { ms, counter, writer }: Stamp): void {
-  putUint48(into, at, ms)
-  into[at + 6] = counter >>> 8
-  into[at + 7] = counter
-  putUint48(into, at + 8, writer)
+function putStamp(buffer: Bytes, offset: number, { ms, counter, writer }: Stamp): void {
+  putUint48(buffer, offset, ms)
+  buffer[offset + 6] = counter >>> 8
+  buffer[offset + 7] = counter
+  putUint48(buffer, offset + 8, writer)
 }
 
-function getStamp(from: Bytes, at: number): Stamp {
+function getStamp(from: Bytes, offset: number): Stamp {
   return {
-    ms: getUint48(from, at),
-    counter: ((from[at + 6] as number) << 8) | (from[at + 7] as number),
-    writer: getUint48(from, at + 8),
+    ms: getUint48(from, offset),
+    counter: ((from[offset + 6] as number) << 8) | (from[offset + 7] as number),
+    writer: getUint48(from, offset + 8),
   }
 }
 
-function putUint48(into: Bytes, at: number, value: number): void {
+function putUint48(buffer: Bytes, offset: number, value: number): void {
   const high = Math.floor(value / TWO_32)
   const low = value >>> 0
-  into[at] = high >>> 8
-  into[at + 1] = high
-  into[at + 2] = low >>> 24
-  into[at + 3] = low >>> 16
-  into[at + 4] = low >>> 8
-  into[at + 5] = low
+  buffer[offset] = high >>> 8
+  buffer[offset + 1] = high
+  buffer[offset + 2] = low >>> 24
+  buffer[offset + 3] = low >>> 16
+  buffer[offset + 4] = low >>> 8
+  buffer[offset + 5] = low
 }
 
-function getUint48(from: Bytes, at: number): number {
-  const high = ((from[at] as number) << 8) | (from[at + 1] as number)
-  const [a = 0, b = 0, c = 0, d = 0] = from.subarray(at + 2, at + 6)
+function getUint48(from: Bytes, offset: number): number {
+  const high = ((from[offset] as number) << 8) | (from[offset + 1] as number)
+  const [a = 0, b = 0, c = 0, d = 0] = from.subarray(offset + 2, offset + 6)
   return high * TWO_32 + (((a << 24) | (b << 16) | (c << 8) | d) >>> 0)
 }
 
-/** The checksum was right, so the row was written so: a bug, or another version of this program. */
+/** The checksum matched, so a bug or another format version wrote this row. */
 const malformed = (key: Bytes): CorruptRecord =>
   new CorruptRecord(`malformed record under ${formatKey(key)}`)

@@ -1,8 +1,9 @@
 /**
- * Where the data of one namespace lies. Rows do not name their region, so that a split moves none.
+ * The storage keys of a strong namespace's versions and locks. They contain no region id, so a
+ * split moves no data.
  *
- * A key is escaped, 0x00 as 0x00 0xff and its end as 0x00 0x01: escaped keys stand in the order of the keys, and what
- * follows one never counts for another. Timestamps are turned over: a key's newest version comes first.
+ * User keys are memcomparable: 0x00 is escaped as 0x00 0xff, and 0x00 0x01 terminates the key.
+ * Timestamps are inverted, so a key's newest version sorts first.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -10,7 +11,7 @@ import { type Bytes, prefixEnd } from '../../../base/bytes.ts'
 import { getInverted, putInverted } from '../../../base/uint64.ts'
 import type { Range } from '../../../core/flaredb/region/descriptor.ts'
 import type { Position, VersionSpan } from '../../../core/flaredb/region/rows.ts'
-import { LATEST } from '../../../core/flaredb/region/timestamps.ts'
+import { MAX_TS } from '../../../core/flaredb/region/timestamps.ts'
 import { type NamespaceId, type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
 import { CorruptRecord, formatKey } from '../../../storage/record.ts'
 import type { KeyRange } from '../../../storage/store.ts'
@@ -23,18 +24,17 @@ const TIMESTAMP_BYTES = 8
 const ESCAPED = 0xff
 const END = 0x01
 
-/** The data keys of one namespace. */
 export class NamespaceKeys {
   readonly namespace: NamespaceId
 
   constructor(namespace: NamespaceId) {
-    assert(namespace >= 0 && namespace <= 0xffff_ffff, 'a namespace has four bytes')
+    assert(namespace >= 0 && namespace <= 0xffff_ffff, 'a namespace id must fit in four bytes')
     this.namespace = namespace
   }
 
-  version(key: Bytes, commit: Timestamp): Bytes {
+  version(key: Bytes, commitTs: Timestamp): Bytes {
     const row = this.#row(VERSIONS, key, TIMESTAMP_BYTES)
-    putInverted(row, row.length - TIMESTAMP_BYTES, commit)
+    putInverted(row, row.length - TIMESTAMP_BYTES, commitTs)
     return row
   }
 
@@ -46,19 +46,17 @@ export class NamespaceKeys {
     return { from: this.#position(span.from), to: this.#upTo(span.to), reverse: span.reverse }
   }
 
-  /** All versions of a range of keys. */
   versions(range: Range): KeyRange {
     return {
-      from: this.#position({ key: range.from, at: LATEST }),
-      to: this.#upTo(range.to.length === 0 ? undefined : { key: range.to, at: LATEST }),
+      from: this.#position({ key: range.from, at: MAX_TS }),
+      to: this.#upTo(range.to.length === 0 ? undefined : { key: range.to, at: MAX_TS }),
     }
   }
 
-  /** All locks of a range of keys. */
   locks(range: Range): KeyRange {
     return {
       from: this.lock(range.from),
-      to: range.to.length === 0 ? this.#roomEnd(LOCKS) : this.lock(range.to),
+      to: range.to.length === 0 ? this.#columnEnd(LOCKS) : this.lock(range.to),
     }
   }
 
@@ -67,24 +65,24 @@ export class NamespaceKeys {
   }
 
   #upTo(to: Position | undefined): Bytes {
-    return to === undefined ? this.#roomEnd(VERSIONS) : this.#position(to)
+    return to === undefined ? this.#columnEnd(VERSIONS) : this.#position(to)
   }
 
-  #roomEnd(room: number): Bytes {
-    const end = prefixEnd(this.#prefixed(room, 0))
-    assert(end !== undefined, 'every room has an end')
+  #columnEnd(column: number): Bytes {
+    const end = prefixEnd(this.#prefixed(column, 0))
+    assert(end !== undefined, 'the column prefix has a successor')
     return end
   }
 
-  #row(room: number, key: Bytes, tail: number): Bytes {
-    const zeroes = zeroesIn(key)
-    const row = this.#prefixed(room, key.length + zeroes + 2 + tail)
+  #row(column: number, key: Bytes, tail: number): Bytes {
+    const zeroes = countZeroes(key)
+    const row = this.#prefixed(column, key.length + zeroes + 2 + tail)
     const end = escapeInto(row, PREFIX_BYTES, key, zeroes)
     row[end + 1] = END
     return row
   }
 
-  #prefixed(room: number, length: number): Bytes {
+  #prefixed(column: number, length: number): Bytes {
     const row = new Uint8Array(PREFIX_BYTES + length)
     const namespace = this.namespace
     row[0] = DATA
@@ -92,30 +90,30 @@ export class NamespaceKeys {
     row[2] = namespace >>> 16
     row[3] = namespace >>> 8
     row[4] = namespace
-    row[5] = room
+    row[5] = column
     return row
   }
 }
 
-/** The key and commit timestamp in what `version` made. */
+/** Decodes a key built by `NamespaceKeys.version`. */
 export function versionOf(row: Bytes): Position {
   const end = row.length - TIMESTAMP_BYTES
-  return { key: unescaped(row, end), at: timestamp(getInverted(row, end)) }
+  return { key: unescapeKey(row, end), at: timestamp(getInverted(row, end)) }
 }
 
-/** The key in what `lock` made. */
-export const lockedKeyOf = (row: Bytes): Bytes => unescaped(row, row.length)
+/** Decodes a key built by `NamespaceKeys.lock`. */
+export const lockedKeyOf = (row: Bytes): Bytes => unescapeKey(row, row.length)
 
-/** Everything that any namespace has here: for tests and tools. */
+/** The versions and locks of all namespaces, for tests and tools. */
 export const ALL_DATA: KeyRange = { from: Uint8Array.of(DATA), to: Uint8Array.of(DATA + 1) }
 
-function zeroesIn(key: Bytes): number {
+function countZeroes(key: Bytes): number {
   let zeroes = 0
   for (let i = 0; i < key.length; i++) if (key[i] === 0) zeroes++
   return zeroes
 }
 
-/** Where the escaped key ends; its terminator is not written. */
+/** Returns the end offset. Does not write the terminator. */
 function escapeInto(row: Bytes, at: number, key: Bytes, zeroes: number): number {
   if (zeroes === 0) {
     row.set(key, at)
@@ -128,8 +126,8 @@ function escapeInto(row: Bytes, at: number, key: Bytes, zeroes: number): number 
   return at
 }
 
-/** The key between the prefix and `end`. A view where nothing was escaped. */
-function unescaped(row: Bytes, end: number): Bytes {
+/** Decodes the user key between the prefix and `end`. It aliases `row` if nothing was escaped. */
+function unescapeKey(row: Bytes, end: number): Bytes {
   const to = end - 2
   if (to < PREFIX_BYTES || row[to] !== 0 || row[to + 1] !== END) throw malformed(row)
   const first = row.indexOf(0, PREFIX_BYTES)
@@ -145,4 +143,4 @@ function unescaped(row: Bytes, end: number): Bytes {
 }
 
 const malformed = (row: Bytes): CorruptRecord =>
-  new CorruptRecord(`a data row under a malformed key: ${formatKey(row)}`)
+  new CorruptRecord(`malformed data key: ${formatKey(row)}`)

@@ -1,14 +1,11 @@
-/**
- * Which regions have, or had, a peer on this node: one row each, which outlives the peer. A peer whose id is not
- * above the one on the row was here and is gone: it never comes back.
- */
+/** A store's node-local records of its regions: peer markers and pending split children. */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
 import {
   bool,
-  grown,
+  extensible,
   MalformedMessage,
   optional,
   type Schema,
@@ -21,41 +18,45 @@ import type { KeyRange, Row, StoreOp } from '../../../storage/store.ts'
 import { peer } from '../../raft-host/schemas.ts'
 import { region } from '../schemas.ts'
 
-export interface RegionMark {
+/**
+ * Records that a region has or had a peer on this node. It outlives the peer as a tombstone, so
+ * that a destroyed peer, or one with a lower id, is never created again.
+ */
+export interface PeerMarker {
   readonly region: RegionId
-  /** Highest id of a peer of this region that ever lived on this node. */
+  /** The highest peer id of this region that has existed on this node. */
   readonly peer: PeerId
-  /** False: a tombstone. */
-  readonly living: boolean
-  /** Of a tombstone: the region became part of a neighbour, whose its rows are now. */
+  /** False for a tombstone. */
+  readonly alive: boolean
+  /** For a tombstone: the region was merged, so its rows belong to the target. */
   readonly absorbed: boolean
 }
 
-const PREFIX = 'region/'
-/** Left out where it is not so. */
-type Written = Omit<RegionMark, 'absorbed'> & { readonly absorbed: boolean | undefined }
-const schema: Schema<Written> = grown(
-  struct({ region, peer, living: bool, absorbed: optional(bool) }),
+const MARKER_PREFIX = 'region/'
+/** `absorbed` may be omitted on disk. */
+type StoredMarker = Omit<PeerMarker, 'absorbed'> & { readonly absorbed: boolean | undefined }
+const markerSchema: Schema<StoredMarker> = extensible(
+  struct({ region, peer, alive: bool, absorbed: optional(bool) }),
 )
 
-export const regionMarkKey = (id: RegionId): Bytes => nodeKey(`${PREFIX}${id}`)
+export const peerMarkerKey = (id: RegionId): Bytes => nodeKey(`${MARKER_PREFIX}${id}`)
 
-export const regionMarks = (): KeyRange => nodeRange(PREFIX)
+export const peerMarkerRange = (): KeyRange => nodeRange(MARKER_PREFIX)
 
-export function regionMarkOp(mark: Omit<RegionMark, 'absorbed'> & Partial<RegionMark>): StoreOp {
-  const key = regionMarkKey(mark.region)
+export function peerMarkerOp(marker: Omit<PeerMarker, 'absorbed'> & Partial<PeerMarker>): StoreOp {
+  const key = peerMarkerKey(marker.region)
   return {
     type: 'put',
     key,
-    value: sealRecord(key, pack(schema.encode({ absorbed: undefined, ...mark }))),
+    value: sealRecord(key, pack(markerSchema.encode({ absorbed: undefined, ...marker }))),
   }
 }
 
-export function readRegionMark([key, value]: Row): RegionMark {
+export function readPeerMarker([key, value]: Row): PeerMarker {
   const payload = openRecord(key, value)
   try {
-    const mark = schema.decode(unpack(payload))
-    return { ...mark, absorbed: mark.absorbed ?? false }
+    const marker = markerSchema.decode(unpack(payload))
+    return { ...marker, absorbed: marker.absorbed ?? false }
   } catch (error) {
     if (!(error instanceof MalformedMessage)) throw error
     throw new CorruptRecord(`malformed record under ${formatKey(key)}: ${error.message}`)

@@ -1,17 +1,15 @@
 /**
- * A region's replicated state as rows: versions, locks, how far it is applied, its descriptor, its sessions. Pure
- * functions to store operations and back.
- *
- * Promises: what is read back is what was written, or `CorruptRecord` says which row is damaged. Leaves to
- * others: which rows there must be (`core/region`), when to write them, and syncing.
+ * Encodes a region's replicated state as storage operations, and decodes it: versions, locks, apply
+ * state, descriptor and sessions. Decoders throw `CorruptRecord` with the key of a damaged row.
  */
 
+import { sessionKey, descriptorKey } from './group-keys.ts'
 import { ByteWriter } from '../../../base/byte-writer.ts'
 import { type Bytes, getUint64, putUint64 } from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
 import {
   count,
-  grown,
+  extensible,
   list,
   MalformedMessage,
   optional,
@@ -30,7 +28,7 @@ import type {
   SessionRecord,
 } from '../../../core/flaredb/region/applied.ts'
 import type {
-  CarriedRow,
+  ConvertedRow,
   LockRow,
   RegionWrite,
   VersionRow,
@@ -41,8 +39,8 @@ import {
   CorruptRecord,
   formatKey,
   openRecord,
-  RECORD_HEAD_BYTES,
-  roomForRecord,
+  RECORD_HEADER_BYTES,
+  allocateRecord,
   sealInPlace,
   sealRecord,
 } from '../../../storage/record.ts'
@@ -59,96 +57,96 @@ import {
   writeVersionPayload,
 } from './values.ts'
 
-type Shape = Pick<
+type DescriptorState = Pick<
   ReplicaMeta,
-  'descriptor' | 'announced' | 'sealedFor' | 'absorbed' | 'mode' | 'carriedAt'
+  'descriptor' | 'announced' | 'sealedFor' | 'absorbed' | 'mode' | 'conversionTs'
 >
 
-/** Before there were modes all were strong. */
+/** A record without a mode is strong. */
 const orStrong = (schema: Schema<RegionMode>): Schema<RegionMode> => ({
   encode: schema.encode,
-  decode: (it) => (it === null ? STRONG : schema.decode(it)),
+  decode: (input) => (input === null ? STRONG : schema.decode(input)),
 })
 
-const ANNOUNCED = 64
-const ANSWERS = 1 << 12
+const MAX_ANNOUNCED = 64
+const MAX_SESSION_RESULTS = 1 << 12
 const APPLIED_BYTES = 64
 
-const shapeSchema: Schema<Shape> = grown(
+const descriptorStateSchema: Schema<DescriptorState> = extensible(
   struct({
     descriptor,
-    announced: list(regionPeer, ANNOUNCED),
+    announced: list(regionPeer, MAX_ANNOUNCED),
     sealedFor: optional(descriptor),
     absorbed: optional(descriptor),
     mode: orStrong(regionMode),
-    carriedAt: optional(stamp),
+    conversionTs: optional(stamp),
   }),
 )
 const sessionSchema: Schema<SessionRecord> = struct({
   session: stamp,
   usedAt: count,
-  answeredBelow: count,
-  answers: list(pair(count, stamp), ANSWERS),
+  ackedBelow: count,
+  results: list(pair(count, stamp), MAX_SESSION_RESULTS),
 })
 
-/** Versions and locks that an entry writes or drops. */
+/** Encodes one write of a log entry. */
 export function regionOp(keys: NamespaceKeys, write: RegionWrite): StoreOp {
   switch (write.row) {
     case 'version':
       return putVersion(keys, write.version)
     case 'drop':
-      return { type: 'delete', key: keys.version(write.key, write.commit) }
+      return { type: 'delete', key: keys.version(write.key, write.commitTs) }
     case 'lock':
       return putLock(keys, write.lock)
     case 'unlock':
       return { type: 'delete', key: keys.lock(write.key) }
     case 'carried':
-      return putCarried(keys, write.carried)
+      return putConverted(keys, write.carried)
   }
 }
 
-/** What a replica knows beside its data, as far as it changed. */
+/** Encodes the changed parts of a replica's state. */
 export function replicaOps(keys: GroupKeys, changes: ReplicaChanges): StoreOp[] {
   const ops = [putApplied(keys, changes.meta)]
-  if (changes.shape) ops.push(putShape(keys, changes.meta))
+  if (changes.descriptorChanged) ops.push(putDescriptorState(keys, changes.meta))
   for (const op of sessionOps(keys, changes.sessions)) ops.push(op)
   return ops
 }
 
-/** The value is a view of the row, and so may the key be. */
+/** The value aliases the row, and the key may too. */
 export function readVersionRow(row: Row): VersionRow {
   const { key, at } = versionOf(row[0])
   const payload = openRecord(row[0], row[1])
-  return checked(row[0], () => readVersionPayload(key, at, payload))
+  return decodeOrCorrupt(row[0], () => readVersionPayload(key, at, payload))
 }
 
-/** Its byte strings are views of the row: a lock that is kept long is copied by whoever keeps it. */
+/** The byte fields alias the row. Copy them to retain the lock. */
 export function readLockRow(row: Row): LockRow {
   const payload = openRecord(row[0], row[1])
-  return checked(row[0], () => readLockPayload(lockedKeyOf(row[0]), payload))
+  return decodeOrCorrupt(row[0], () => readLockPayload(lockedKeyOf(row[0]), payload))
 }
 
 export function readSession(row: Row): SessionRecord {
   const payload = openRecord(row[0], row[1])
-  return checked(row[0], () => sessionSchema.decode(unpack(payload)))
+  return decodeOrCorrupt(row[0], () => sessionSchema.decode(unpack(payload)))
 }
 
-/** From the two rows that `replicaOps` writes. */
-export function readReplicaMeta(keys: GroupKeys, applied: Bytes, shape: Bytes): ReplicaMeta {
-  return { ...readShape(keys, shape), ...readApplied(keys, applied) }
+/** Decodes the two rows that `replicaOps` writes. */
+export function readReplicaMeta(keys: GroupKeys, applied: Bytes, descriptorState: Bytes): ReplicaMeta {
+  return { ...readDescriptorState(keys, descriptorState), ...readApplied(keys, applied) }
 }
 
-function readShape(keys: GroupKeys, value: Bytes): Shape {
-  const key = keys.descriptor()
-  // What a descriptor says is kept long, and its keys alias what they are read from.
+function readDescriptorState(keys: GroupKeys, value: Bytes): DescriptorState {
+  const key = descriptorKey(keys)
+  // Copy, because the descriptor is long-lived and its keys alias the payload.
   const payload = openRecord(key, value).slice()
-  return checked(key, () => shapeSchema.decode(unpack(payload)))
+  return decodeOrCorrupt(key, () => descriptorStateSchema.decode(unpack(payload)))
 }
 
-export function readApplied(keys: GroupKeys, value: Bytes): Omit<ReplicaMeta, keyof Shape> {
+export function readApplied(keys: GroupKeys, value: Bytes): Omit<ReplicaMeta, keyof DescriptorState> {
   const payload = openRecord(keys.applied(), value)
   if (payload.length !== APPLIED_BYTES) {
-    throw new CorruptRecord("a region's applied state of the wrong size")
+    throw new CorruptRecord("a region's apply state has the wrong size")
   }
   return {
     appliedIndex: getUint64(payload, 0),
@@ -156,8 +154,8 @@ export function readApplied(keys: GroupKeys, value: Bytes): Omit<ReplicaMeta, ke
     size: { rows: getUint64(payload, 16), bytes: getUint64(payload, 24) },
     driverEpoch: getUint64(payload, 32),
     safePoint: timestamp(getBigUint64(payload, 40)),
-    highestCommit: timestamp(getBigUint64(payload, 48)),
-    forgottenSession: timestamp(getBigUint64(payload, 56)),
+    maxCommitTs: timestamp(getBigUint64(payload, 48)),
+    evictedSession: timestamp(getBigUint64(payload, 56)),
   }
 }
 
@@ -170,35 +168,35 @@ function putApplied(keys: GroupKeys, meta: ReplicaMeta): StoreOp {
   putUint64(payload, 24, meta.size.bytes)
   putUint64(payload, 32, meta.driverEpoch)
   putBigUint64(payload, 40, meta.safePoint)
-  putBigUint64(payload, 48, meta.highestCommit)
-  putBigUint64(payload, 56, meta.forgottenSession)
+  putBigUint64(payload, 48, meta.maxCommitTs)
+  putBigUint64(payload, 56, meta.evictedSession)
   return { type: 'put', key, value: sealRecord(key, payload) }
 }
 
-function putShape(keys: GroupKeys, meta: ReplicaMeta): StoreOp {
-  const key = keys.descriptor()
-  const payload = pack(shapeSchema.encode(meta))
+function putDescriptorState(keys: GroupKeys, meta: ReplicaMeta): StoreOp {
+  const key = descriptorKey(keys)
+  const payload = pack(descriptorStateSchema.encode(meta))
   return { type: 'put', key, value: sealRecord(key, payload) }
 }
 
-function sessionOps(keys: GroupKeys, { changed, forgotten }: SessionChanges): StoreOp[] {
+function sessionOps(keys: GroupKeys, { changed, evicted }: SessionChanges): StoreOp[] {
   const puts = changed.map((record): StoreOp => {
-    const key = keys.session(record.session)
+    const key = sessionKey(keys, record.session)
     return { type: 'put', key, value: sealRecord(key, pack(sessionSchema.encode(record))) }
   })
-  const deletes = forgotten.map((id): StoreOp => ({ type: 'delete', key: keys.session(id) }))
+  const deletes = evicted.map((id): StoreOp => ({ type: 'delete', key: sessionKey(keys, id) }))
   return [...puts, ...deletes]
 }
 
 function putVersion(keys: NamespaceKeys, version: VersionRow): StoreOp {
-  const key = keys.version(version.key, version.commit)
-  const record = roomForRecord(versionPayloadBytes(version))
-  writeVersionPayload(new ByteWriter(record, RECORD_HEAD_BYTES), version)
+  const key = keys.version(version.key, version.commitTs)
+  const record = allocateRecord(versionPayloadBytes(version))
+  writeVersionPayload(new ByteWriter(record, RECORD_HEADER_BYTES), version)
   return { type: 'put', key, value: sealInPlace(key, record) }
 }
 
-/** The same bytes on every replica. */
-function putCarried(keys: NamespaceKeys, { key, version, expiryMs, value }: CarriedRow): StoreOp {
+/** Produces the same bytes on every replica. */
+function putConverted(keys: NamespaceKeys, { key, version, expiryMs, value }: ConvertedRow): StoreOp {
   const row = { key, stamp: stampOf(version), kind: 'put', expiryMs, value } as const
   const [at, record] = eventualRow(new EventualKeys(keys.namespace), row)
   return { type: 'put', key: at, value: record }
@@ -206,13 +204,13 @@ function putCarried(keys: NamespaceKeys, { key, version, expiryMs, value }: Carr
 
 function putLock(keys: NamespaceKeys, lock: LockRow): StoreOp {
   const key = keys.lock(lock.key)
-  const record = roomForRecord(lockPayloadBytes(lock))
-  writeLockPayload(new ByteWriter(record, RECORD_HEAD_BYTES), lock)
+  const record = allocateRecord(lockPayloadBytes(lock))
+  writeLockPayload(new ByteWriter(record, RECORD_HEADER_BYTES), lock)
   return { type: 'put', key, value: sealInPlace(key, record) }
 }
 
-/** The checksum was right, so the row was written so: a bug, or another version of this program. */
-function checked<T>(key: Bytes, read: () => T): T {
+/** The checksum matched, so a bug or another format version wrote a malformed row. */
+function decodeOrCorrupt<T>(key: Bytes, read: () => T): T {
   try {
     return read()
   } catch (error) {

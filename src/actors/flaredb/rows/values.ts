@@ -1,9 +1,9 @@
 /**
- * The payloads of versions and locks, without what their keys say already: the same bytes in a log entry and in
- * a record on disk.
+ * The payloads of versions and locks, shared by log entries and disk records. Fields that are part
+ * of the storage key are omitted.
  *
- *     version: flags (1) | start (8), unless it is the commit | expiry (8), if any | value
- *     lock: action (1) | start (8) | min commit (8) | ttl (8) | primary's namespace (8) | primary, sized | value
+ *     version: flags (1) | startTs (8, unless equal to commitTs) | expiry (8, optional) | value
+ *     lock:    action (1) | startTs (8) | minCommitTs (8) | TTL (8) | primary namespace (8) | length, primary | value
  */
 
 import { ByteReader } from '../../../base/byte-reader.ts'
@@ -18,87 +18,87 @@ const KIND_MASK = 0x03
 const OVERLAPPED = 0x04
 const HAS_START = 0x08
 const HAS_EXPIRY = 0x10
-const DECISIVE = 0x20
-const FLAGS_KNOWN = KIND_MASK | OVERLAPPED | HAS_START | HAS_EXPIRY | DECISIVE
+const PRIMARY = 0x20
+const KNOWN_FLAGS = KIND_MASK | OVERLAPPED | HAS_START | HAS_EXPIRY | PRIMARY
 
 const ACTIONS = ['put', 'delete', 'lock'] as const satisfies readonly LockRow['action'][]
-const LOCK_HEAD_BYTES = 37
+const LOCK_HEADER_BYTES = 37
 
 export function versionPayloadBytes(version: VersionRow): number {
-  const start = version.start === version.commit ? 0 : 8
-  return 1 + start + (version.expiryMs === 0 ? 0 : 8) + version.value.length
+  const startTs = version.startTs === version.commitTs ? 0 : 8
+  return 1 + startTs + (version.expiryMs === 0 ? 0 : 8) + version.value.length
 }
 
-export function writeVersionPayload(into: ByteWriter, version: VersionRow): void {
-  const { kind, overlapped, decisive, start, commit, expiryMs, value } = version
-  const hasStart = start !== commit
-  into.byte(
+export function writeVersionPayload(writer: ByteWriter, version: VersionRow): void {
+  const { kind, overlapped, isPrimary, startTs, commitTs, expiryMs, value } = version
+  const hasStart = startTs !== commitTs
+  writer.byte(
     KINDS.indexOf(kind) |
       (overlapped ? OVERLAPPED : 0) |
-      (decisive ? DECISIVE : 0) |
+      (isPrimary ? PRIMARY : 0) |
       (hasStart ? HAS_START : 0) |
       (expiryMs === 0 ? 0 : HAS_EXPIRY),
   )
-  if (hasStart) into.uint64(start)
-  if (expiryMs !== 0) into.count(expiryMs)
-  into.bytes(value)
+  if (hasStart) writer.uint64(startTs)
+  if (expiryMs !== 0) writer.count(expiryMs)
+  writer.bytes(value)
 }
 
-/** The value is a view of `payload`. */
-export const readVersionPayload = (key: Bytes, commit: Timestamp, payload: Bytes): VersionRow =>
-  readVersion(new ByteReader(payload), key, commit, payload.length)
+/** The value aliases `payload`. */
+export const readVersionPayload = (key: Bytes, commitTs: Timestamp, payload: Bytes): VersionRow =>
+  readVersion(new ByteReader(payload), key, commitTs, payload.length)
 
-/** From the next `length` bytes, of which the value is a view. */
+/** Decodes the next `length` bytes, which the value aliases. */
 export function readVersion(
-  from: ByteReader,
+  reader: ByteReader,
   key: Bytes,
-  commit: Timestamp,
+  commitTs: Timestamp,
   length: number,
 ): VersionRow {
-  const end = from.left - length
-  const flags = from.byte()
-  if ((flags & ~FLAGS_KNOWN) !== 0) throw new MalformedMessage('version', 'of known flags')
-  const start = (flags & HAS_START) === 0 ? commit : timestamp(from.uint64())
-  const expiryMs = (flags & HAS_EXPIRY) === 0 ? 0 : from.count()
-  if (from.left < end) throw new MalformedMessage('version', 'as long as it says')
+  const end = reader.remaining - length
+  const flags = reader.byte()
+  if ((flags & ~KNOWN_FLAGS) !== 0) throw new MalformedMessage('version', 'a payload with known flags')
+  const startTs = (flags & HAS_START) === 0 ? commitTs : timestamp(reader.uint64())
+  const expiryMs = (flags & HAS_EXPIRY) === 0 ? 0 : reader.count()
+  if (reader.remaining < end) throw new MalformedMessage('version', 'a payload of the declared length')
   return {
     key,
-    commit,
-    start,
+    commitTs,
+    startTs,
     kind: KINDS[flags & KIND_MASK] as VersionKind,
     overlapped: (flags & OVERLAPPED) !== 0,
-    decisive: (flags & DECISIVE) !== 0,
+    isPrimary: (flags & PRIMARY) !== 0,
     expiryMs,
-    value: from.bytes(from.left - end),
+    value: reader.bytes(reader.remaining - end),
   }
 }
 
 export const lockPayloadBytes = (lock: LockRow): number =>
-  LOCK_HEAD_BYTES + lock.primary.length + lock.value.length
+  LOCK_HEADER_BYTES + lock.primary.length + lock.value.length
 
-export function writeLockPayload(into: ByteWriter, lock: LockRow): void {
-  into.byte(ACTIONS.indexOf(lock.action))
-  into.uint64(lock.start)
-  into.uint64(lock.minCommit)
-  into.count(lock.ttlMs)
-  into.count(lock.primaryNamespace)
-  into.sized(lock.primary)
-  into.bytes(lock.value)
+export function writeLockPayload(writer: ByteWriter, lock: LockRow): void {
+  writer.byte(ACTIONS.indexOf(lock.action))
+  writer.uint64(lock.startTs)
+  writer.uint64(lock.minCommitTs)
+  writer.count(lock.ttlMs)
+  writer.count(lock.primaryNamespace)
+  writer.sized(lock.primary)
+  writer.bytes(lock.value)
 }
 
-/** Primary and value are views of `payload`. */
+/** The primary key and value alias `payload`. */
 export function readLockPayload(key: Bytes, payload: Bytes): LockRow {
-  const from = new ByteReader(payload)
-  const action = ACTIONS[from.byte()]
-  if (action === undefined) throw new MalformedMessage('lock', 'of a known action')
+  const reader = new ByteReader(payload)
+  const action = ACTIONS[reader.byte()]
+  if (action === undefined) throw new MalformedMessage('lock', 'a payload with a known action')
   return {
     key,
     action,
-    start: timestamp(from.uint64()),
-    minCommit: timestamp(from.uint64()),
-    ttlMs: from.count(),
-    primaryNamespace: namespaceId(from.count()),
-    primary: from.sized(),
-    value: from.rest(),
+    startTs: timestamp(reader.uint64()),
+    minCommitTs: timestamp(reader.uint64()),
+    ttlMs: reader.count(),
+    primaryNamespace: namespaceId(reader.count()),
+    primary: reader.sized(),
+    value: reader.rest(),
   }
 }

@@ -20,7 +20,7 @@ import {
   shardOfKey,
 } from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
-import type { TreeOptions, TreePorts } from '../../options.ts'
+import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
 import type { FlareOptions } from '../options.ts'
 import { emptyPeerOps, founderOps, ownPeer } from '../peer-bootstrap.ts'
 import { regionActor } from '../region/protocol.ts'
@@ -34,7 +34,7 @@ const MAX_POSTPONED_REQUESTS = 1000
 
 type StoreCaller = Caller<void, string>
 
-export const defineStore = (options: TreeOptions, flare: FlareOptions, ports: TreePorts) =>
+export const defineStore = (options: NodeActorOptions, flare: FlareOptions, ports: NodeActorDeps) =>
   defineActor({
     ...storeActor,
     placement: 'main',
@@ -68,7 +68,7 @@ export const defineStore = (options: TreeOptions, flare: FlareOptions, ports: Tr
 class Store {
   readonly inventory: Inventory
   readonly #context: Context
-  readonly #options: TreeOptions
+  readonly #options: NodeActorOptions
   readonly #heartbeat: StoreHeartbeat
   /** The callers waiting for each peer whose initial state is not durable yet. */
   readonly #creating = new Map<RegionId, StoreCaller[]>()
@@ -128,7 +128,7 @@ class Store {
 
   constructor(
     context: Context,
-    options: TreeOptions,
+    options: NodeActorOptions,
     inventory: Inventory,
     heartbeat: StoreHeartbeat,
   ) {

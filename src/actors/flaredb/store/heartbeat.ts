@@ -4,11 +4,11 @@
  * reply carries the GC safe point and the quotas, which the store passes on to its peers.
  */
 
-import type { Allowance } from '../../../core/flaredb/region/quota.ts'
+import type { Quota } from '../../../core/flaredb/region/quota.ts'
 import type { RegionId, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, ReplyOf, Timer } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
-import type { TreeOptions, TreePorts } from '../../options.ts'
+import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
 import type { FlareOptions } from '../options.ts'
 import {
   type DriverProtocol,
@@ -38,9 +38,9 @@ const QUOTA_REFRESH_HEARTBEATS = 16
 export class StoreHeartbeat {
   readonly #context: Context
   readonly #inventory: Inventory
-  readonly #options: TreeOptions
+  readonly #options: NodeActorOptions
   readonly #flare: FlareOptions
-  readonly #ports: TreePorts
+  readonly #ports: NodeActorDeps
   readonly #timer: Timer
   readonly #earlyTimer: Timer
   readonly #led = new Set<RegionId>()
@@ -62,9 +62,9 @@ export class StoreHeartbeat {
   constructor(
     context: Context,
     inventory: Inventory,
-    options: TreeOptions,
+    options: NodeActorOptions,
     flare: FlareOptions,
-    ports: TreePorts,
+    ports: NodeActorDeps,
   ) {
     this.#context = context
     this.#inventory = inventory
@@ -212,7 +212,7 @@ export class StoreHeartbeat {
   }
 
   /** Followers get the quota too, because they may become leaders at any time. */
-  #distributeQuotas(quotas: readonly Allowance[]): void {
+  #distributeQuotas(quotas: readonly Quota[]): void {
     if (quotas.length === 0 && this.#sentQuotas.size === 0) return
     this.#quotaUpdates += 1
     const refresh = this.#quotaUpdates % QUOTA_REFRESH_HEARTBEATS === 0
@@ -239,5 +239,5 @@ export class StoreHeartbeat {
   }
 }
 
-const fingerprint = ({ name, bytes, keys }: Allowance): string =>
+const fingerprint = ({ name, bytes, keys }: Quota): string =>
   [name, bytes.max, bytes.used, keys.max, keys.used].join(' ')

@@ -4,15 +4,15 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import { overlaps, span } from '../../../core/flaredb/region/descriptor.ts'
-import { newerEpoch } from '../../../core/flaredb/region/epoch.ts'
+import { overlaps, boundingRange } from '../../../core/flaredb/region/descriptor.ts'
+import { isNewerEpoch } from '../../../core/flaredb/region/epoch.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { after, PAGE } from '../../../storage/pages.ts'
+import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../../storage/pages.ts'
 import type { KeyRange, StoreOp } from '../../../storage/store.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
 import { readReplicaMeta } from '../rows/region.ts'
-import { type RegionMark, readRegionMark, regionMarkOp, regionMarks } from '../rows/region-marks.ts'
+import { type PeerMarker, readPeerMarker, peerMarkerOp, peerMarkerRange } from '../rows/region-marks.ts'
 import type { StoreReport } from './protocol.ts'
 
 export interface LocalPeer {
@@ -41,8 +41,8 @@ export class Inventory {
   static load(context: Context, onLoaded: (inventory: Inventory) => void): void {
     const inventory = new Inventory()
     const loadPage = (range: KeyRange): void =>
-      context.scan(range, PAGE, ({ rows, more }) => {
-        const markers = rows.map(readRegionMark)
+      context.scan(range, DEFAULT_PAGE_LIMIT, ({ rows, more }) => {
+        const markers = rows.map(readPeerMarker)
         const keys = markers
           .map(({ region }) => regionKeys(region))
           .flatMap((group) => [group.applied(), group.descriptor()])
@@ -53,19 +53,19 @@ export class Inventory {
               applied && shape && readReplicaMeta(regionKeys(marker.region), applied, shape)
             inventory.#restore(marker, meta?.descriptor)
           }
-          if (more) loadPage(after(range, rows))
+          if (more) loadPage(rangeAfter(range, rows))
           else onLoaded(inventory)
         })
       })
-    loadPage(regionMarks())
+    loadPage(peerMarkerRange())
   }
 
   /** A destroyed peer deletes its descriptor last, so a marker without one is only a tombstone. */
-  #restore(marker: RegionMark, descriptor: RegionDescriptor | undefined): void {
-    const { region, peer, living, absorbed } = marker
+  #restore(marker: PeerMarker, descriptor: RegionDescriptor | undefined): void {
+    const { region, peer, alive, absorbed } = marker
     if (descriptor === undefined) this.#tombstones.set(region, peer)
     else
-      this.#peers.set(region, { peer, leaving: !living, absorbed, descriptor, report: undefined })
+      this.#peers.set(region, { peer, leaving: !alive, absorbed, descriptor, report: undefined })
   }
 
   /** All peers whose actors must run, including those that are still deleting their rows. */
@@ -113,7 +113,7 @@ export class Inventory {
       return []
     }
     local.leaving = true
-    return [regionMarkOp({ region, peer, living: false, absorbed: local.absorbed })]
+    return [peerMarkerOp({ region, peer, alive: false, absorbed: local.absorbed })]
   }
 
   /** Reserves the source's range for the target, which has already written the source's tombstone. */
@@ -124,14 +124,14 @@ export class Inventory {
     source.leaving = true
     source.absorbed = true
     if (target !== undefined) {
-      target.descriptor = { ...target.descriptor, ...span(target.descriptor, source.descriptor) }
+      target.descriptor = { ...target.descriptor, ...boundingRange(target.descriptor, source.descriptor) }
     }
   }
 
   /** Ignores a descriptor that is not newer than the known one. */
   updateDescriptor(descriptor: RegionDescriptor): void {
     const local = this.#peers.get(descriptor.id)
-    if (local && newerEpoch(descriptor.epoch, local.descriptor.epoch)) local.descriptor = descriptor
+    if (local && isNewerEpoch(descriptor.epoch, local.descriptor.epoch)) local.descriptor = descriptor
   }
 
   onReport(report: StoreReport): void {

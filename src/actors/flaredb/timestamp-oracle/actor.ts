@@ -26,7 +26,7 @@ import {
   SYSTEM,
   subscribeToLeadership,
 } from '../../chainfire/system/group.ts'
-import type { GroupLimits, TreeOptions } from '../../options.ts'
+import type { GroupLimits, NodeActorOptions } from '../../options.ts'
 import type { OracleOptions } from '../options.ts'
 import { type OracleProtocol, oracleActor } from './protocol.ts'
 import { TimestampWindow } from './window.ts'
@@ -42,7 +42,7 @@ interface Request {
   readonly deadlineMs: number
 }
 
-export function defineOracle(options: TreeOptions, oracle: OracleOptions) {
+export function defineOracle(options: NodeActorOptions, oracle: OracleOptions) {
   return defineActor({
     ...oracleActor,
     keys: [SYSTEM],
@@ -78,7 +78,7 @@ class TimestampOracle implements Actor<OracleProtocol> {
     'get-timestamps': ({ count }, caller) => this.#enqueue(count, caller),
   }
 
-  constructor(context: Context<OracleProtocol>, options: TreeOptions, oracle: OracleOptions) {
+  constructor(context: Context<OracleProtocol>, options: NodeActorOptions, oracle: OracleOptions) {
     this.#context = context
     this.#limits = options.limits
     this.#allocator = new Oracle(oracle.windowMs)

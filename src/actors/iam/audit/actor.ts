@@ -4,7 +4,7 @@
  * chain in the system group, which this actor countersigns.
  */
 
-import { signerOf } from '../../../base/crypto.ts'
+import { createSigner } from '../../../base/crypto.ts'
 import { type AuditRecord, PLAIN_RECORD } from '../../../core/iam/audit/record.ts'
 import {
   type Actor,
@@ -14,7 +14,7 @@ import {
   type Handlers,
   type SenderOf,
 } from '../../../runtime/index.ts'
-import type { TreeOptions, TreePorts } from '../../options.ts'
+import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
 import { AuditChain } from './chain.ts'
 import { Checkpointer } from './checkpoints.ts'
 import { Countersigner } from './countersigner.ts'
@@ -27,8 +27,8 @@ const MAX_PENDING_READS = 64
 const MIN_FREE_FRACTION = 1 / 2
 
 export function defineAudit(
-  options: TreeOptions,
-  ports: TreePorts,
+  options: NodeActorOptions,
+  ports: NodeActorDeps,
   audit: AuditOptions,
 ): ActorDefinition<AuditProtocol> {
   return defineActor({
@@ -62,9 +62,9 @@ class AuditLog implements Actor<AuditProtocol> {
     },
   }
 
-  constructor(context: Context, options: TreeOptions, ports: TreePorts, audit: AuditOptions) {
+  constructor(context: Context, options: NodeActorOptions, ports: NodeActorDeps, audit: AuditOptions) {
     const { node, incarnation, limits } = options
-    const signer = signerOf(audit.signingSeed)
+    const signer = createSigner(audit.signingSeed)
     const timer = context.createTimer(() => {
       this.#sign()
       if (audit.keepBytes > 0) this.#chain.trim(audit.keepBytes)

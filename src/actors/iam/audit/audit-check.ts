@@ -5,7 +5,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { equalBytes } from '../../../base/bytes.ts'
-import { sha256, isSigned } from '../../../base/crypto.ts'
+import { sha256, verifySignature } from '../../../base/crypto.ts'
 import { beginningOf, type Head } from '../../../core/iam/audit/chain.ts'
 import {
   type Checkpoint,
@@ -89,7 +89,7 @@ export class AuditCheck {
       checkpoint.kind === kind &&
       checkpoint.chain === chain &&
       equalBytes(checkpoint.publicKey, publicKey) &&
-      holdsSignature(checkpoint, isSigned)
+      holdsSignature(checkpoint, verifySignature)
     if (!right) this.#forged(checkpoint.seq, `a checkpoint of it was not signed by this node`)
     return right
   }

@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { sha256, isSigned } from '../../../base/crypto.ts'
+import { sha256, verifySignature } from '../../../base/crypto.ts'
 import { holdsSignature } from '../../../core/iam/audit/checkpoint.ts'
 import {
   type ChainVerdict,
@@ -54,4 +54,4 @@ export function checkChanges(rows: NewestRows, witnesses: readonly Witnessed[]):
 const isBy = (publicKey: Bytes, { checkpoint }: ChangesWord): boolean =>
   checkpoint.kind === 'reached' &&
   checkpoint.chain === 'admin' &&
-  holdsSignature({ ...checkpoint, publicKey }, isSigned)
+  holdsSignature({ ...checkpoint, publicKey }, verifySignature)

@@ -10,7 +10,7 @@ import type { Context } from '../../../runtime/index.ts'
 import { groupActor } from '../../chainfire/group/protocol.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import { putOf, writeOf, writeOutcomeOf } from '../../chainfire/system/requests.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import { checkpointOp } from './rows.ts'
 import { type ChainState, checkpointShape, nodeChainKey } from './schemas.ts'
 
@@ -30,14 +30,14 @@ export class Checkpointer {
   constructor(
     context: Context,
     signer: Signer,
-    { node, founders, limits }: TreeOptions,
+    { node, initialMembers, limits }: NodeActorOptions,
     onFailure: () => void,
   ) {
     this.#context = context
     this.#signer = signer
     this.#timeoutMs = limits.requestTimeoutMs
     this.#onFailure = onFailure
-    this.#members = founders.includes(node) ? [node] : founders
+    this.#members = initialMembers.includes(node) ? [node] : initialMembers
   }
 
   get signedSeq(): number {

@@ -13,7 +13,7 @@ import type { ActorRef, Context } from '../../../runtime/index.ts'
 import { type GroupProtocol, groupActor } from '../../chainfire/group/protocol.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import { type Found, rangeOf, viewOf, viewRowsOf } from '../../chainfire/system/requests.ts'
-import type { TreeOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import { ADMIN_BEGINNING, ADMIN_CHAIN, adminKey, HEAD_KEY, readHead } from '../rows.ts'
 import { CHANGES_WORD_KEY, changesWordOp, readChangesWord } from './rows.ts'
 
@@ -35,14 +35,14 @@ export class Countersigner {
   constructor(
     context: Context,
     signer: Signer,
-    { node, founders, limits }: TreeOptions,
+    { node, initialMembers, limits }: NodeActorOptions,
     onTampered: (seq: number) => void,
   ) {
     this.#context = context
     this.#signer = signer
     this.#timeoutMs = limits.requestTimeoutMs
     this.#onTampered = onTampered
-    this.#member = founders.includes(node) ? groupActor.ref(node, SYSTEM) : undefined
+    this.#member = initialMembers.includes(node) ? groupActor.ref(node, SYSTEM) : undefined
     const stored = context.read(CHANGES_WORD_KEY)
     this.#signed = stored === undefined ? ADMIN_BEGINNING : readChangesWord(stored).checkpoint
   }

@@ -1,11 +1,11 @@
 /** Audit records, checkpoints and heads of chains as they lie on disk: msgpack tuples behind a version byte. */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { type RecordShape, recordOf } from '../../../base/record-codec.ts'
+import { type RecordCodec, recordCodec } from '../../../base/record-codec.ts'
 import {
   bytes,
   count,
-  grown,
+  extensible,
   list,
   MalformedMessage,
   oneOf,
@@ -82,7 +82,7 @@ const resourceRef: Schema<ResourceRef> = {
   },
 }
 
-export const auditRecord: Schema<AuditRecord> = grown(
+export const auditRecord: Schema<AuditRecord> = extensible(
   struct<AuditRecord>({
     atMs: count,
     kind: oneOf('authn', 'authz', 'token', 'admin', 'audit'),
@@ -121,7 +121,7 @@ function cut(value: unknown): unknown {
   return result
 }
 
-const auditRecordShape: RecordShape<AuditRecord> = recordOf(auditRecord)
+const auditRecordShape: RecordCodec<AuditRecord> = recordCodec(auditRecord)
 
 /** What a node notes of its own chain with each record. */
 export interface ChainState extends Head {
@@ -129,7 +129,7 @@ export interface ChainState extends Head {
   /** Of its records, about. */
   readonly bytes: number
 }
-export const chainStateShape: RecordShape<ChainState> = recordOf(
+export const chainStateShape: RecordCodec<ChainState> = recordCodec(
   struct({ chain: words, seq: count, hash, bytes: count }),
 )
 
@@ -146,14 +146,14 @@ const checkpoint: Schema<Checkpoint> = struct({
   publicKey: hash,
   signature: bytes(64),
 })
-export const checkpointShape: RecordShape<Checkpoint> = recordOf(checkpoint)
+export const checkpointShape: RecordCodec<Checkpoint> = recordCodec(checkpoint)
 
 /** What a node signed of the chain of administrative changes, which was at this revision of group `system` then. */
 export interface ChangesWord {
   readonly checkpoint: Checkpoint
   readonly revision: number
 }
-export const changesWordShape: RecordShape<ChangesWord> = recordOf(
+export const changesWordShape: RecordCodec<ChangesWord> = recordCodec(
   struct({ checkpoint, revision: count }),
 )
 

@@ -7,14 +7,14 @@
  * in version order for each key. After a failure, the client can resume from the resolved timestamp.
  */
 
-import { cutPart, type Part, toldPart } from '../../../core/flaredb/region/feed/part.ts'
-import type { Change, ChangesTold, ChangesWish } from '../../../core/flaredb/region/feed/types.ts'
-import { later, NEVER } from '../../../core/flaredb/region/timestamps.ts'
+import { splitProgress, type FeedProgress, advanceProgress } from '../../../core/flaredb/region/feed/part.ts'
+import type { Change, ChangesPage, ChangesRequest } from '../../../core/flaredb/region/feed/types.ts'
+import { laterTs, NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import {
   type Lock,
   type NamespaceId,
   namespaceId,
-  type RegionAnswer,
+  type QueryResult,
   type RoutedRegion,
   type Timestamp,
 } from '../../../core/flaredb/region/types.ts'
@@ -58,7 +58,7 @@ export interface WatchHandle {
 }
 
 interface Cursor {
-  part: Part
+  part: FeedProgress
   /** Live transactions that will commit above `at`, so their locks do not block the next poll. */
   bypass: { readonly at: Timestamp; readonly starts: readonly Timestamp[] } | undefined
 }
@@ -72,13 +72,13 @@ export class ChangeFeed implements WatchHandle {
   /** Cursors that wait to be polled. */
   #idle: Cursor[] = []
   /** Replies that wait for the listener. */
-  #ready: { readonly cursor: Cursor; readonly reply: ChangesTold }[] = []
+  #ready: { readonly cursor: Cursor; readonly reply: ChangesPage }[] = []
   #pollsInFlight = 0
   #namespace = namespaceId(0)
   #listenerReady = true
   #pumping = false
   #closed = false
-  #resolved: Timestamp = NEVER
+  #resolved: Timestamp = NO_TS
   #lastResponseMs = 0
   #recent: { readonly timestamp: Timestamp; readonly requestedMs: number } | undefined
 
@@ -95,7 +95,7 @@ export class ChangeFeed implements WatchHandle {
     if (this.#closed) return
     const { from, to, holdMs } = this.#request
     this.#namespace = namespace
-    this.#addCursor({ from, to, since, rest: undefined })
+    this.#addCursor({ from, to, since, cursor: undefined })
     if (holdMs > 0) {
       // A timestamp is unique, so it serves as the id of the service safe point.
       this.#clients.timestamps.next(this.#createBackoff(), (id) => {
@@ -139,7 +139,7 @@ export class ChangeFeed implements WatchHandle {
     external.after(intervalMs, () => this.#renewSafePoint(service))
   }
 
-  #addCursor(part: Part): void {
+  #addCursor(part: FeedProgress): void {
     const cursor: Cursor = { part, bypass: undefined }
     this.#cursors.add(cursor)
     this.#idle.push(cursor)
@@ -182,11 +182,11 @@ export class ChangeFeed implements WatchHandle {
     for (const { part } of this.#cursors) {
       if (lowest === undefined || part.since < lowest) lowest = part.since
     }
-    return later(this.#resolved, lowest ?? this.#resolved)
+    return laterTs(this.#resolved, lowest ?? this.#resolved)
   }
 
-  #advanceCursor(cursor: Cursor, reply: ChangesTold): void {
-    cursor.part = toldPart(cursor.part, reply)
+  #advanceCursor(cursor: Cursor, reply: ChangesPage): void {
+    cursor.part = advanceProgress(cursor.part, reply)
     cursor.bypass = undefined
     this.#idle.push(cursor)
   }
@@ -208,7 +208,7 @@ export class ChangeFeed implements WatchHandle {
   #splitAtRegionEnd(cursor: Cursor, region: RoutedRegion): void {
     const boundary = nextBoundary(cursor.part, region, false)
     if (boundary === undefined) return
-    const [below, above] = cutPart(cursor.part, boundary)
+    const [below, above] = splitProgress(cursor.part, boundary)
     cursor.part = below
     this.#addCursor(above)
     this.#pump()
@@ -234,7 +234,7 @@ export class ChangeFeed implements WatchHandle {
     if (this.#closed) return
     const { keysOnly, previous, everyMs: waitMs } = this.#request
     const passing = cursor.bypass?.starts ?? []
-    const query: ChangesWish = { ...cursor.part, at, passing, keysOnly, previous }
+    const query: ChangesRequest = { ...cursor.part, at, bypassTxns: passing, keysOnly, previous }
     const request = {
       kind: 'changes',
       epoch: region.descriptor.epoch,
@@ -242,7 +242,7 @@ export class ChangeFeed implements WatchHandle {
       waitMs,
     } as const
     const retry = () => this.#poll(cursor, backoff)
-    const handle = handleResponse<RegionAnswer>(backoff, retry, this.fail, (reply) => {
+    const handle = handleResponse<QueryResult>(backoff, retry, this.fail, (reply) => {
       if (reply.op === 'too-old') this.fail(tooOld(reply.safePoint))
       else if (reply.op === 'changes') this.#onChanges(cursor, reply, at)
     })
@@ -256,8 +256,8 @@ export class ChangeFeed implements WatchHandle {
     )
   }
 
-  #onChanges(cursor: Cursor, reply: ChangesTold, at: Timestamp): void {
-    const stalled = reply.rest === undefined && reply.resolved <= cursor.part.since
+  #onChanges(cursor: Cursor, reply: ChangesPage, at: Timestamp): void {
+    const stalled = reply.cursor === undefined && reply.resolved <= cursor.part.since
     if (stalled && reply.locks.length > 0) {
       this.#resolveLocks(cursor, reply.locks, at)
       return

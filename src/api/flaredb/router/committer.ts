@@ -4,16 +4,16 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { holdsKey } from '../../../core/flaredb/region/descriptor.ts'
+import { containsKey } from '../../../core/flaredb/region/descriptor.ts'
 import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type { RoutedRegion, Timestamp } from '../../../core/flaredb/region/types.ts'
-import { TxnCommit } from '../../../core/flaredb/txn/commit.ts'
-import type { TxnAnswer, TxnAsk, TxnMutation, TxnOutcome } from '../../../core/flaredb/txn/types.ts'
+import { TxnCoordinator } from '../../../core/flaredb/txn/commit.ts'
+import type { TxnResponse, TxnEffect, TxnMutation, TxnOutcome } from '../../../core/flaredb/txn/types.ts'
 import type { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'
 import { andThen, type Failure, type OnFailure, runAll, success } from './outcome.ts'
 
-type Respond = (response: TxnAnswer) => void
+type Respond = (response: TxnResponse) => void
 
 interface CommitRequest {
   readonly start: Timestamp
@@ -23,19 +23,19 @@ interface CommitRequest {
   readonly done: (outcome: TxnOutcome) => void
 }
 
-const failed = ({ problem }: Failure): TxnAnswer => ({ type: 'failed', text: problem.text })
+const failed = ({ problem }: Failure): TxnResponse => ({ type: 'failed', text: problem.text })
 
 export class Committer {
   readonly #clients: Clients
   readonly #request: CommitRequest
-  readonly #machine: TxnCommit
+  readonly #machine: TxnCoordinator
   #finished = false
 
   constructor(clients: Clients, request: CommitRequest) {
     this.#clients = clients
     this.#request = request
     const { start, mutations } = request
-    this.#machine = new TxnCommit({ start, mutations, elapsedMs: this.#elapsedMs() })
+    this.#machine = new TxnCoordinator({ startTs: start, mutations, elapsedMs: this.#elapsedMs() })
   }
 
   run(): void {
@@ -44,20 +44,20 @@ export class Committer {
   }
 
   #advance(): void {
-    for (const step of this.#machine.take()) {
+    for (const step of this.#machine.takeEffects()) {
       if (step.type === 'end') {
         this.#finished = true
         this.#request.done(step.outcome)
         continue
       }
       this.#perform(step, (response) => {
-        this.#machine.answer(step.ask, response)
+        this.#machine.response(step.id, response)
         this.#advance()
       })
     }
   }
 
-  #perform(step: Exclude<TxnAsk, { readonly type: 'end' }>, respond: Respond): void {
+  #perform(step: Exclude<TxnEffect, { readonly type: 'end' }>, respond: Respond): void {
     const { external, timestamps, locks } = this.#clients
     const { backoff } = this.#request
     switch (step.type) {
@@ -69,7 +69,7 @@ export class Committer {
         return
       case 'stamp':
         timestamps.next(backoff, (now) =>
-          respond(now.ok ? { type: 'stamp', stamp: now.value } : failed(now)),
+          respond(now.ok ? { type: 'stamp', ts: now.value } : failed(now)),
         )
         return
       case 'clear':
@@ -104,7 +104,7 @@ export class Committer {
 
   /** @param resent An earlier attempt may have been applied. */
   #sendCommand(
-    step: Extract<TxnAsk, { readonly type: 'command' }>,
+    step: Extract<TxnEffect, { readonly type: 'command' }>,
     resent: boolean,
     respond: Respond,
   ): void {
@@ -115,7 +115,7 @@ export class Committer {
       respond(maybeApplied ? { type: 'unknown' } : failed(failure))
     const retry = () => this.#sendCommand(step, maybeApplied, respond)
     const send = (region: RoutedRegion): void => {
-      if (!keys.every((key) => holdsKey(region.descriptor, key))) {
+      if (!keys.every((key) => containsKey(region.descriptor, key))) {
         respond({ type: 'moved', lost: maybeApplied })
         return
       }

@@ -8,7 +8,7 @@ import type {
   Lock,
   NamespaceId,
   RegionCommand,
-  RegionResult,
+  CommandResult,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { Backoff } from './backoff.ts'
@@ -42,16 +42,16 @@ export class LockResolver {
 
   /** Returns the start timestamps of the transactions that are still alive. */
   resolve(locks: readonly Lock[], call: BlockedCall, done: Done<readonly Timestamp[]>): void {
-    const transactions = [...Map.groupBy(locks, ({ start }) => start).values()]
+    const transactions = [...Map.groupBy(locks, ({ startTs }) => startTs).values()]
     const alive: Timestamp[] = []
     const resolveOne = (txnLocks: readonly Lock[], now: Timestamp, finish: Done<void>): void => {
       const lock = txnLocks[0] as Lock
       this.#checkStatus(lock, now, call, (status) => {
         if (!status.ok) finish(status.problem.reason === 'not-found' ? PRIMARY_DROPPED : status)
-        else if (status.value.op !== 'txn-is' || status.value.fate === 'alive') {
-          alive.push(lock.start)
+        else if (status.value.op !== 'txn-is' || status.value.status === 'alive') {
+          alive.push(lock.startTs)
           finish(success(undefined))
-        } else this.#release(txnLocks, status.value.commit, call, finish)
+        } else this.#release(txnLocks, status.value.commitTs, call, finish)
       })
     }
     const resolveAll = (now: Timestamp): void =>
@@ -64,12 +64,12 @@ export class LockResolver {
     this.#timestamps.next(call.backoff, andThen(done, resolveAll))
   }
 
-  #checkStatus(lock: Lock, now: Timestamp, call: BlockedCall, done: Done<RegionResult>): void {
-    const { primary, primaryNamespace, start } = lock
+  #checkStatus(lock: Lock, now: Timestamp, call: BlockedCall, done: Done<CommandResult>): void {
+    const { primary, primaryNamespace, startTs } = lock
     const { reader, backoff } = call
-    const command: RegionCommand = { op: 'check-txn', primary, start, now, reader }
+    const command: RegionCommand = { op: 'check-txn', primary, startTs, now, readerTs: reader }
     const retry = () => this.#checkStatus(lock, now, call, done)
-    const onResponse = handleResponse<RegionResult>(backoff, retry, done, (status) =>
+    const onResponse = handleResponse<CommandResult>(backoff, retry, done, (status) =>
       done(success(status)),
     )
     this.#cache.locate({ namespace: primaryNamespace, key: primary }, backoff, (region) => {
@@ -85,13 +85,13 @@ export class LockResolver {
     { namespace, backoff }: BlockedCall,
     done: Done<void>,
   ): void {
-    const { start } = locks[0] as Lock
+    const { startTs } = locks[0] as Lock
     const releaseGroup = ({ region, items }: RegionGroup<Lock>, finish: Done<void>): void => {
       const keys = items.map(({ key }) => key)
       const command: RegionCommand =
         commit === undefined
-          ? { op: 'rollback', start, keys }
-          : { op: 'commit', start, commit, keys }
+          ? { op: 'rollback', startTs, keys }
+          : { op: 'commit', startTs, commitTs: commit, keys }
       // No retry here: the caller's own retry finds any lock that remains.
       this.#sender.write(region, command, { idempotent: true, backoff }, (response) =>
         finish(response.type === 'failed' ? response.failure : success(undefined)),

@@ -13,7 +13,7 @@ import type {
   NamespaceId,
   NamespaceMode,
   PackedRows,
-  RegionAnswer,
+  QueryResult,
   RoutedRegion,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
@@ -132,16 +132,16 @@ export class Reader {
     const getGroup = ({ region, items }: RegionGroup<IndexedKey>, finish: Done<void>): void => {
       const query = { op: 'get', keys: items.map(({ key }) => key) } as const
       const retry = (next: Snapshot) => this.#getKeys(next, items, rows, finish)
-      this.#query(region, query, snapshot, retry, finish, ({ rows: found, looked }) => {
+      this.#query(region, query, snapshot, retry, finish, ({ rows: found, processedKeys }) => {
         let position = 0
-        for (const { key, index } of items.slice(0, looked)) {
+        for (const { key, index } of items.slice(0, processedKeys)) {
           const row = found[position]
           if (row === undefined || compareBytes(row.key, key) !== 0) continue
           rows[index] = row
           position++
         }
-        if (looked >= items.length) finish(success(undefined))
-        else this.#getKeys(snapshot, items.slice(looked), rows, finish)
+        if (processedKeys >= items.length) finish(success(undefined))
+        else this.#getKeys(snapshot, items.slice(processedKeys), rows, finish)
       })
     }
     this.#clients.cache.groupByRegion(this.#namespace, keys, this.#backoff, (groups) => {
@@ -220,13 +220,13 @@ export class Reader {
     snapshot: Snapshot,
     retry: (snapshot: Snapshot) => void,
     fail: OnFailure,
-    next: (reply: Extract<RegionAnswer, { op: Query['op'] }>) => void,
+    next: (reply: Extract<QueryResult, { op: Query['op'] }>) => void,
   ): void {
     const backoff = this.#backoff
-    const onReply = (reply: RegionAnswer): void => {
+    const onReply = (reply: QueryResult): void => {
       if (reply.op === 'locked') this.#resolveLocks(reply.locks, snapshot, retry, fail)
       else if (reply.op === 'too-old') fail(tooOld(reply.safePoint))
-      else next(reply as Extract<RegionAnswer, { op: Query['op'] }>)
+      else next(reply as Extract<QueryResult, { op: Query['op'] }>)
     }
     const { epoch } = region.descriptor
     const anyReplica = this.#mode === 'eventual'
@@ -234,7 +234,7 @@ export class Reader {
       region,
       anyReplica
         ? { kind: 'eventual-read', epoch, query }
-        : { kind: 'read', epoch, query: { at: snapshot.at, passing: snapshot.passing, ...query } },
+        : { kind: 'read', epoch, query: { at: snapshot.at, bypassTxns: snapshot.passing, ...query } },
       { idempotent: true, anyReplica, backoff },
       handleResponse(backoff, () => retry(snapshot), fail, onReply),
     )

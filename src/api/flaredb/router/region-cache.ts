@@ -79,7 +79,7 @@ export class RegionCache {
 
   /** Drops a namespace and its routes, because it may have been recreated or changed its mode. */
   invalidateNamespace(id: NamespaceId): void {
-    this.routes.forgetNamespace(id)
+    this.routes.removeNamespace(id)
     for (const [name, { namespace }] of this.#namespaces) {
       if (namespace.id === id) this.#namespaces.delete(name)
     }
@@ -112,7 +112,7 @@ export class RegionCache {
   ): void {
     const groups = new Map<RoutedRegion, T[]>()
     for (const item of items) {
-      const region = this.routes.at(namespace, item.key)
+      const region = this.routes.find(namespace, item.key)
       if (region === undefined) {
         const restart = andThen(done, () => this.groupByRegion(namespace, items, backoff, done))
         this.locate({ namespace, key: item.key }, backoff, restart)
@@ -126,7 +126,7 @@ export class RegionCache {
   }
 
   #findCached({ namespace, key, below }: KeyPosition): RoutedRegion | undefined {
-    return below ? this.routes.below(namespace, key) : this.routes.at(namespace, key)
+    return below ? this.routes.findBefore(namespace, key) : this.routes.find(namespace, key)
   }
 
   /** `shared`: the call joined another caller's lookup, which may have been for another key. */
@@ -140,7 +140,7 @@ export class RegionCache {
     const load = (finish: Done<unknown>): void => {
       shared = false
       this.#driver.read(request, new Backoff(this.#external, LOOKUP_TIMEOUT_MS), (reply) => {
-        if (reply.ok) for (const region of reply.value.regions) this.routes.learn(region)
+        if (reply.ok) for (const region of reply.value.regions) this.routes.update(region)
         else if (reply.problem.reason === 'not-found') this.invalidateNamespace(namespace)
         finish(reply)
       })

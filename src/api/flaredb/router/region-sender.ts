@@ -14,7 +14,7 @@ import type { NodeName } from '../../../base/ids.ts'
 import type {
   RegionCommand,
   RegionPeer,
-  RegionResult,
+  CommandResult,
   RoutedRegion,
 } from '../../../core/flaredb/region/types.ts'
 import type { AskFailure, ExternalCaller, ReplyOf } from '../../../runtime/index.ts'
@@ -89,7 +89,7 @@ export class RegionSender {
     region: RoutedRegion,
     command: RegionCommand,
     options: SendOptions,
-    done: OnResponse<RegionResult>,
+    done: OnResponse<CommandResult>,
   ): void {
     const { epoch } = region.descriptor
     this.send(region, { kind: 'write', epoch, command, stamp: undefined }, options, done)
@@ -105,7 +105,7 @@ export class RegionSender {
     const { id } = region.descriptor
     const node = anyReplica ? this.#selectReplica(region, backoff) : selectLeader(region, backoff)
     if (node === undefined) {
-      this.#cache.routes.forget(id)
+      this.#cache.routes.remove(id)
       done(retryAfter(0, unavailable(region, 'it has no voters')))
       return
     }
@@ -171,18 +171,18 @@ export class RegionSender {
         if (!idempotent) return UNDETERMINED
         return retryAfter(0, unavailable(region, `${node} could not confirm the write`), true)
       case 'not-leader':
-        if (error.leader !== undefined && error.leader !== node) routes.leads(id, error.leader)
+        if (error.leader !== undefined && error.leader !== node) routes.setLeader(id, error.leader)
         else this.#invalidateLeader(region, backoff)
         return retryAfter(0, unavailable(region, 'it has no leader'))
       case 'epoch': {
-        const updated = error.regions.filter((current) => routes.learn(current))
+        const updated = error.regions.filter((current) => routes.update(current))
         if (updated.length === 0) this.#invalidateLeader(region, backoff)
         return retryAfter(0, unavailable(region, 'it is being split or moved'))
       }
       case 'not-here':
         // If one peer has moved, the others can name the leader. After a second miss, reload.
-        if (region.leader === undefined) routes.forget(id)
-        else routes.leads(id, undefined)
+        if (region.leader === undefined) routes.remove(id)
+        else routes.setLeader(id, undefined)
         backoff.shortenDelay()
         return retryAfter(0, unavailable(region, `it is not on ${node}`))
       case 'busy': {
@@ -224,8 +224,8 @@ export class RegionSender {
   }
 
   #invalidateLeader({ descriptor: { id } }: RoutedRegion, backoff: Backoff): void {
-    this.#cache.routes.leads(id, undefined)
-    if ((backoff.retries + 1) % RETRIES_PER_RELOAD === 0) this.#cache.routes.forget(id)
+    this.#cache.routes.setLeader(id, undefined)
+    if ((backoff.retries + 1) % RETRIES_PER_RELOAD === 0) this.#cache.routes.remove(id)
   }
 }
 

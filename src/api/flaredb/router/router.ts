@@ -14,7 +14,7 @@ import type {
   Namespace,
   NamespaceId,
   NamespaceMode,
-  SessionMark,
+  IdempotencyKey,
   Timestamp,
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
@@ -148,7 +148,7 @@ export class FlareRouter {
   write(
     namespace: string,
     op: WriteOp,
-    session: SessionMark | undefined,
+    session: IdempotencyKey | undefined,
     done: Done<WriteResult>,
   ): void {
     const unwrap = (parts: readonly BatchPart[]): void => {
@@ -162,7 +162,7 @@ export class FlareRouter {
   batch(
     namespace: string,
     ops: readonly WriteOp[],
-    session: SessionMark | undefined,
+    session: IdempotencyKey | undefined,
     done: Done<readonly BatchPart[]>,
   ): void {
     this.#prepare(namespace, 'strong', session?.session, done, (id, backoff) =>

@@ -10,9 +10,9 @@
 import { type KeyText, keyText } from '../../../core/chainfire/mvcc/key-text.ts'
 import type {
   RegionId,
-  RegionResult,
+  CommandResult,
   RoutedRegion,
-  SessionMark,
+  IdempotencyKey,
   Timestamp,
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
@@ -38,7 +38,7 @@ const MAX_GAP_MS = 10
 interface PendingWrite {
   /** Unconditional, and all in one region. */
   readonly ops: readonly WriteOp[]
-  readonly mark: SessionMark | undefined
+  readonly mark: IdempotencyKey | undefined
   readonly backoff: Backoff
   readonly onWritten: (version: Timestamp) => void
   /** Called before `fail` or `sendAlone` if the combined command may have been applied. */
@@ -160,12 +160,12 @@ export class WriteBatcher {
     else this.#scheduleStragglerCheck(round, pending.size)
   }
 
-  #sendBatch(batch: Batch, timestamp: Timestamp, done: OnResponse<RegionResult>): void {
+  #sendBatch(batch: Batch, timestamp: Timestamp, done: OnResponse<CommandResult>): void {
     const { external, sender } = this.#clients
     const { region, writes, deadlineMs } = batch
     const { epoch } = region.descriptor
     const marks = writes.flatMap(({ mark }) => mark ?? [])
-    const command = { op: 'write', ops: writes.flatMap(({ ops }) => ops), marks } as const
+    const command = { op: 'write', ops: writes.flatMap(({ ops }) => ops), idempotencyKeys: marks } as const
     const request = { kind: 'write', epoch, command, stamp: timestamp } as const
     const trace = new RequestTrace(true)
     const backoff = new Backoff(external, deadlineMs - external.nowMs(), trace)
@@ -201,7 +201,7 @@ export class WriteBatcher {
   }
 }
 
-function completeWrite(write: PendingWrite, response: RegionResponse<RegionResult>): void {
+function completeWrite(write: PendingWrite, response: RegionResponse<CommandResult>): void {
   if (response.type === 'retry') {
     if (response.maybeApplied) write.onMaybeApplied()
     write.backoff.retry(response.afterMs, response.failure, write.sendAlone, write.fail)

@@ -12,9 +12,9 @@ import type {
   Lock,
   NamespaceId,
   RegionCommand,
-  RegionResult,
+  CommandResult,
   RoutedRegion,
-  SessionMark,
+  IdempotencyKey,
   Timestamp,
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
@@ -144,7 +144,7 @@ export class Writer {
   /** Unconditional writes are first tried through `batcher`, together with those of other calls. */
   writeStrong(
     ops: readonly WriteOp[],
-    session: SessionMark | undefined,
+    session: IdempotencyKey | undefined,
     batcher: WriteBatcher,
     done: Done<readonly BatchPart[]>,
   ): void {
@@ -154,7 +154,7 @@ export class Writer {
     const sendAlone = (region: RoutedRegion, items: readonly Item<WriteOp>[]): void => {
       const retry = () => this.#dispatch(progress, items, sendAlone)
       const fail: OnFailure = (failure) => progress.fail(items, failure)
-      const onResponse = this.#handleResponse<RegionResult>(items, retry, fail, (result) => {
+      const onResponse = this.#handleResponse<CommandResult>(items, retry, fail, (result) => {
         if (result.op === 'locked') this.#resolveLocks(result.locks, retry, fail)
         else if (result.op === 'written') {
           progress.complete(items, { type: 'written', version: result.version })
@@ -163,7 +163,7 @@ export class Writer {
         } else fail(UNDETERMINED)
       })
       const marks = session === undefined ? [] : [session]
-      const command: RegionCommand = { op: 'write', ops: items.map(({ op }) => op), marks }
+      const command: RegionCommand = { op: 'write', ops: items.map(({ op }) => op), idempotencyKeys: marks }
       const options = { idempotent: session !== undefined, backoff }
       this.#clients.sender.write(region, command, options, onResponse)
     }
@@ -209,12 +209,12 @@ export class Writer {
     let keys = 0
     const deleteIn = (region: RoutedRegion): void => {
       const boundary = nextBoundary(range, region, false)
-      const onResponse = handleResponse<RegionResult>(backoff, locate, done, (result) => {
+      const onResponse = handleResponse<CommandResult>(backoff, locate, done, (result) => {
         if (result.op === 'locked') {
           this.#resolveLocks(result.locks, locate, done)
           return
         }
-        const deleted = result as Extract<RegionResult, { op: 'deleted' }>
+        const deleted = result as Extract<CommandResult, { op: 'deleted' }>
         const next = deleted.next ?? boundary
         keys += deleted.keys
         backoff.reset()

@@ -2,7 +2,7 @@
 
 import { FOLLOWED } from '../../../actors/iam/rows.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import { type RecordShape, recordOf } from '../../../base/record-codec.ts'
+import { type RecordCodec, recordCodec } from '../../../base/record-codec.ts'
 import { bytes, count, struct } from '../../../base/schema.ts'
 
 export const BOOTSTRAP_KEY = `${FOLLOWED.from}bootstrap/credential`
@@ -14,6 +14,6 @@ export interface BootstrapRecord {
   readonly expiresMs: number
 }
 
-export const bootstrapRecord: RecordShape<BootstrapRecord> = recordOf(
+export const bootstrapRecord: RecordCodec<BootstrapRecord> = recordCodec(
   struct({ hash: bytes(32), expiresMs: count }),
 )

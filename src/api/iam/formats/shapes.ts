@@ -3,7 +3,7 @@
  * one throws a `WrongField` with the field's path.
  */
 
-import { EXPIRY_MS_MAX } from '../../../core/flaredb/region/expiry.ts'
+import { MAX_EXPIRY_MS } from '../../../core/flaredb/region/expiry.ts'
 import type {
   Condition,
   Permission,
@@ -50,7 +50,7 @@ function seenFrom(field: string, error: unknown): unknown {
 
 /** Milliseconds since 1970. Later times would be rounded, or could not be shown as a date. */
 export function timeOf(field: string, ms: bigint): number {
-  if (ms <= EXPIRY_MS_MAX) return Number(ms)
+  if (ms <= MAX_EXPIRY_MS) return Number(ms)
   throw new WrongField(field, 'must be a time before the year 10000')
 }
 

@@ -1,9 +1,7 @@
-/** Counts an applied entry into the state hash: its place, what it answered, and every row it wrote. */
-
 import { unreachable } from '../../../base/assert.ts'
 import { keyBytes } from '../mvcc/key-text.ts'
 import type { EntryPosition, KvWrite } from './applied.ts'
-import type { RollingHash } from './rolling-hash.ts'
+import type { RollingHash } from '../../../base/rolling-hash.ts'
 import type { CommandResult, KeyValue } from './types.ts'
 
 export interface Hashed {
@@ -12,6 +10,9 @@ export interface Hashed {
   readonly writes: readonly KvWrite[]
 }
 
+/**
+ * Adds an applied command to the state hash: its log position, its error if any, and its writes.
+ */
 export function hashApplied(hash: RollingHash, at: EntryPosition, applied: Hashed): void {
   hash.number(at.index)
   hash.number(at.term)

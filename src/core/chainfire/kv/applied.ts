@@ -1,76 +1,71 @@
-/**
- * What applying one log entry gives: the answer, the rows to write, what watchers and the lease expirer
- * must hear. Rows are domain values: `storage/` turns them into bytes.
- */
-
 import type { Bytes } from '../../../base/bytes.ts'
 import type { RevisionId } from '../mvcc/revision.ts'
 import type { CommandResult, Event, KeyValue } from './types.ts'
 
-/** A version of a key, as the disk must have it from now on. */
+/** A new version of a key. */
 export type VersionWrite =
   | { readonly row: 'put'; readonly at: RevisionId; readonly kv: KeyValue }
-  /** It says: deleted here. */
   | { readonly row: 'tombstone'; readonly at: RevisionId; readonly key: Bytes }
 
-/** What must be on disk after this write. */
+/** A change to the stored state. src/actors/chainfire/rows.ts encodes it. */
 export type KvWrite =
   | VersionWrite
   | { readonly row: 'lease'; readonly lease: LeaseRecord }
   | { readonly row: 'lease-drop'; readonly id: bigint }
   | { readonly row: 'meta'; readonly meta: KvMeta }
 
-/** A lease as it is kept on disk and in snapshots; its keys follow from the versions. */
+/** A lease as stored on disk and in snapshots. Its keys are derived from the versions. */
 export interface LeaseRecord {
   readonly id: bigint
-  /** Index of the entry that granted it: once it is revoked, its id may be granted again. */
+  /** Index of the log entry that granted the lease. It distinguishes leases that reuse an ID. */
   readonly granted: number
-  /** Whole seconds, as granted. */
+  /** The granted TTL in seconds. */
   readonly ttl: number
-  /** Whole seconds left at the last checkpoint; 0 when there is none. */
+  /** Remaining seconds at the last checkpoint, or 0 without a checkpoint. */
   readonly remaining: number
-  /** Who owns it, as the API layer names owners; only compared here. Empty: the system. */
+  /** Opaque to the state machine, which only compares it. Empty for a system lease. */
   readonly owner: string
 }
 
-/** The one row that says how far the rest of the rows go. */
+/** The applied state. It is stored atomically with the rows that it describes. */
 export interface KvMeta {
   readonly appliedIndex: number
   readonly appliedTerm: number
   readonly revision: number
-  /** Reads below fail. -1: never compacted. */
+  /** Reads below this revision fail. -1 if the store was never compacted. */
   readonly compactRevision: number
-  /** Up to which compaction the superseded rows are gone; below `compactRevision` while a scrub runs. */
+  /** Revision of the last finished physical compaction, like etcd's `finishedCompactRev`. */
   readonly scrubbedRevision: number
-  /** The state hash: equal on all nodes at equal `appliedIndex`. */
+  /** The state hash. It is equal on all members at the same `appliedIndex`. */
   readonly hash: number
 }
 
-/** What the lease expirer must hear. */
+/** A lease change, for the lease expirer. */
 export type LeaseEvent =
   | { readonly type: 'granted'; readonly lease: LeaseRecord }
   | { readonly type: 'revoked'; readonly id: bigint }
   | { readonly type: 'checkpointed'; readonly id: bigint; readonly remaining: number }
 
+/** The outcome of applying one command. */
 export interface Applied {
   readonly result: CommandResult
-  /** The store's revision after this entry. */
+  /** The store's revision after the command. */
   readonly revision: number
-  /** All belong in one batch with the machine's `meta`, and before anything of a later entry. */
+  /** Must be stored atomically with the machine's `meta()`, and in log order. */
   readonly writes: readonly KvWrite[]
-  /** All of `revision`; empty when nothing changed. */
+  /** The events of `revision`. Empty if no key changed. */
   readonly events: readonly Event[]
   readonly leaseEvents: readonly LeaseEvent[]
 }
 
-/** Which log entry a command comes from. */
+/** The log entry that contains a command. */
 export interface EntryPosition {
   readonly index: number
-  /** The term in which the entry was appended, not the node's current one. */
+  /** The term in which the entry was appended, not the member's current term. */
   readonly term: number
 }
 
-/** Reads values while a command is applied. The version asked for is always there. */
+/** Reads values synchronously while a command is applied. The requested version always exists. */
 export interface ValueReader {
   get(at: RevisionId): KeyValue
 }

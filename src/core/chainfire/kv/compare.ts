@@ -1,8 +1,3 @@
-/**
- * The guards of a transaction, evaluated on the state before it. A missing key compares as all zeros,
- * but no comparison of its value ever holds; over a range every key must hold.
- */
-
 import { unreachable } from '../../../base/assert.ts'
 import { compareBytes } from '../../../base/bytes.ts'
 import type { Lessor } from '../lease/lessor.ts'
@@ -19,6 +14,10 @@ export interface CompareState {
   readonly read: ValueReader
 }
 
+/**
+ * Evaluates the compares of a transaction. A missing key compares as zero, except that value
+ * compares always fail on it. A compare over a range must hold for every key.
+ */
 export function allHold(compares: readonly Compare[], state: CompareState): boolean {
   return compares.every((compare) => holds(compare, state))
 }

@@ -1,8 +1,3 @@
-/**
- * What one command comes to on the state before it: an answer and changes, or a refusal and none. A
- * refusal is found before the first change is made.
- */
-
 import { unreachable } from '../../../base/assert.ts'
 import { mayRevoke, ownersMatch } from '../lease/guard.ts'
 import type { EntryPosition, KvWrite, LeaseEvent, LeaseRecord } from './applied.ts'
@@ -16,14 +11,15 @@ export interface DecideState extends TxnState, WritingState {
 
 export interface Decision {
   readonly result: CommandResult
-  /** Changes of keys, if any were made. */
+  /** Absent for commands that cannot change keys. */
   readonly writing?: Writing
-  /** Rows besides those of `writing`, to be written after them. */
+  /** Lease rows, written after those of `txn`. */
   readonly rows?: readonly KvWrite[]
   readonly leaseEvents?: readonly LeaseEvent[]
   readonly compactTo?: number
 }
 
+/** Executes a command on `state`. Every error is detected before the first change. */
 export function decide(command: Command, state: DecideState): Decision {
   switch (command.op) {
     case 'put': {
@@ -80,8 +76,8 @@ function grant(command: Command & { op: 'lease-grant' }, { lessor, at }: DecideS
 }
 
 /**
- * An expirer's revoke counts only in the term in which it was decided, later ones count time anew; and only
- * for the very lease whose time is over.
+ * A revoke for expiry is valid only in the term that proposed it, because a new leader extends all
+ * leases, and only for the grant that expired.
  */
 function revoke(command: Command & { op: 'lease-revoke' }, state: DecideState): Decision {
   const { id, term, granted, guard } = command

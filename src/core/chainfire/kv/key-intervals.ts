@@ -1,10 +1,10 @@
-/** A growing set of half-open text intervals that answers fast whether it contains a text. */
+/** A growing union of key spans with logarithmic lookup. */
 
 import { type KeySpan, spanContains, spanIsEmpty } from '../mvcc/key-span.ts'
 import type { KeyText } from '../mvcc/key-text.ts'
 
 export class KeyIntervals {
-  /** Sorted and disjoint once `#settled`. */
+  /** Sorted and disjoint while `#normalized` is true. */
   #spans: KeySpan[] = []
   #settled = true
 

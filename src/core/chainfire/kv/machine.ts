@@ -1,9 +1,12 @@
 /**
- * Chainfire's replicated machine: keys, versions, leases and compaction. Applying the same entries gives
- * the same state and the same answers on every node. It holds no values, writes nothing and knows no time.
+ * Chainfire's replicated state machine: the MVCC key index, leases and compaction. The same entries
+ * produce the same state and results on every member. Values are on disk: the machine reads them
+ * through a `ValueReader` and returns the writes to make.
  *
- * KV-I1: entries are applied in order, each once. KV-I2: a refused entry changes nothing but the position.
- * KV-I3: scrubbed <= compact <= revision, and the revision grows by one at most per command.
+ * - KV-I1: entries are applied in order, exactly once.
+ * - KV-I2: a rejected command changes no key, lease or revision.
+ * - KV-I3: finishedCompactRevision <= compactRevision <= revision, and a command increases the
+ *   revision by at most one.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -25,27 +28,26 @@ import type {
 import { hashApplied } from './applied-hash.ts'
 import { decide } from './decide.ts'
 import { RangeScan } from './range-scan.ts'
-import { RollingHash } from './rolling-hash.ts'
+import { RollingHash } from '../../../base/rolling-hash.ts'
 import type { SnapshotImage } from './snapshot.ts'
 import { chooseTxn, refuseTxn } from './txn-run.ts'
 import { TxnScan } from './txn-scan.ts'
 import type { Command, Event, KeyValue, KvError, RangeRequest, TxnRequest } from './types.ts'
 
-/** Holds the compaction floor: no version that a read at `revision` or above can see is scrubbed. */
+/** Keeps physical compaction from removing versions that are visible at `revision` or later. */
 export interface Pin {
   readonly revision: number
-  /** Further calls do nothing. */
+  /** Idempotent. */
   release(): void
 }
 
-/** A row of the revisions table as history readers meet it; no `kv`: a tombstone. */
+/** A stored version of a key. `kv` is undefined for a tombstone. */
 export interface HistoryRow {
   readonly at: RevisionId
   readonly key: Bytes
   readonly kv: KeyValue | undefined
 }
 
-/** What a machine starts from. */
 export interface KvState {
   readonly index: KeyIndex
   readonly lessor: Lessor
@@ -65,10 +67,10 @@ export class KvMachine {
   #compactRevision: number
   #scrubbedRevision: number
   #scrub: Scrub | undefined
-  /** Of snapshots that read the rows. */
+  /** Pins of the snapshots that are reading the rows. */
   readonly #images = new Set<Pin>()
 
-  /** Empty, or as `KvRestore` found it. */
+  /** `KvRestore` supplies the state of a store that is not empty. */
   constructor(state: KvState = emptyState()) {
     const { meta } = state
     this.#index = state.index
@@ -89,7 +91,7 @@ export class KvMachine {
     return this.#compactRevision
   }
 
-  /** Up to which revision superseded versions are dropped; -1: never. */
+  /** Revision of the last finished physical compaction, or -1. */
   get scrubbedRevision(): number {
     return this.#scrubbedRevision
   }
@@ -111,19 +113,20 @@ export class KvMachine {
   }
 
   /**
-   * Applies the next entry. Entries without a command (a new leader's, a configuration) go to `skip`.
+   * Applies the first command of the next entry. Use `skip` for an entry without a command.
    *
-   * With `respond` false the changes are the same, but the result has no previous values and no range contents.
-   * A response too large for memory then affects only the member that the client called, and not its restart.
+   * With `respond` false the changes are the same, but the result has no previous values and no
+   * range contents. A response too large for memory then affects only the member that the client
+   * called, and not its restart.
    */
   apply(at: EntryPosition, command: Command, read: ValueReader, respond = true): Applied {
     this.#advance(at)
     return this.applyMore(at, command, read, respond)
   }
 
-  /** Applies another command of the entry that was applied last. */
+  /** Applies a further command of the last applied entry, which is a batch. */
   applyMore(at: EntryPosition, command: Command, read: ValueReader, respond = true): Applied {
-    assert(at.index === this.#appliedIndex, 'KV-I1: a command of another entry')
+    assert(at.index === this.#appliedIndex, 'KV-I1: the command must belong to the last applied entry')
     const outcome = decide(command, {
       at,
       index: this.#index,
@@ -143,12 +146,12 @@ export class KvMachine {
     return { result, revision, writes, events, leaseEvents: leaseEvents ?? NOTHING }
   }
 
-  /** Counts an entry that changes nothing here. */
+  /** Advances past an entry without a command, such as a new leader's no-op. */
   skip(at: EntryPosition): void {
     this.#advance(at)
   }
 
-  /** To be written in the same batch as the last applied entry's writes; once per batch is enough. */
+  /** Must be stored atomically with the writes of the last applied entry. */
   meta(): KvMeta {
     return {
       appliedIndex: this.#appliedIndex,
@@ -160,12 +163,12 @@ export class KvMachine {
     }
   }
 
-  /** Equal on all nodes at equal `appliedIndex`. */
+  /** Equal on all members at the same `appliedIndex`. */
   stateHash(): number {
     return this.#hash.value
   }
 
-  /** Begins a read outside the log; it pins its revision until released. */
+  /** Starts a range read outside the log. The scan pins its revision until it is released. */
   beginRange(request: RangeRequest): RangeScan | KvError {
     if (request.revision > this.#revision) return 'future-revision'
     const revision = request.revision > 0 ? request.revision : this.#revision
@@ -173,7 +176,10 @@ export class KvMachine {
     return new RangeScan(this.#index, request, revision, this.#pins)
   }
 
-  /** Begins a transaction that only reads (`onlyReads`); it changes nothing and pins until released. */
+  /**
+   * Starts a transaction for which `isReadOnly` holds. The scan pins its revisions until it is
+   * released.
+   */
   beginView(request: TxnRequest, read: ValueReader): TxnScan | KvError {
     const state = {
       index: this.#index,
@@ -187,7 +193,10 @@ export class KvMachine {
     return error ?? new TxnScan(chosen, this.#index, this.#revision, this.#pins)
   }
 
-  /** The version of a key that a read at `revision` sees; undefined when there is none or it is compacted. */
+  /**
+   * Finds the version of `key` that is visible at `revision`, unless there is none or it is
+   * compacted.
+   */
   locate(key: Bytes, revision: number): RevisionId | undefined {
     if (revision < this.#compactRevision) return undefined
     const history = this.#index.get(keyText(key))
@@ -197,7 +206,7 @@ export class KvMachine {
   }
 
   pin(revision: number): Pin {
-    assert(revision >= this.#compactRevision, 'what is compacted can no longer be pinned')
+    assert(revision >= this.#compactRevision, 'a compacted revision cannot be pinned')
     this.#pins.add(revision)
     let held = true
     const release = () => {
@@ -207,12 +216,15 @@ export class KvMachine {
     return { revision, release }
   }
 
-  /** True while superseded versions wait to be dropped and no pin holds them. */
+  /** Whether a physical compaction is running, or is due and not blocked by a pin. */
   get scrubbing(): boolean {
     return this.#scrub !== undefined || this.#scrubbedRevision < this.#scrubFloor()
   }
 
-  /** Forgets at most so many versions, and names them. To be called again until they are `scrubbed`. */
+  /**
+   * First phase of physical compaction: removes up to `maxVersions` superseded versions from the
+   * index and returns them. Call it until `canDeleteRows`.
+   */
   scrubStep(maxVersions: number): readonly RevisionId[] {
     if (!this.scrubbing) return NOTHING
     this.#scrub ??= new Scrub(this.#index, this.#scrubFloor())
@@ -220,26 +232,27 @@ export class KvMachine {
   }
 
   /**
-   * All that this scrub forgets is named: it may go from disk, the oldest version first, so that no restart on the way
-   * finds a key without the tombstone that ended it. Not while a snapshot reads the same rows.
+   * Whether the second phase may run, which deletes the removed versions from disk. It must delete
+   * the oldest first, or a restart could find a version without the tombstone that follows it. For
+   * the same reason it pauses while a snapshot reads the rows.
    */
   get clearing(): boolean {
     return this.#scrub?.done === true && this.#images.size === 0
   }
 
-  /** What this scrub forgot has gone from disk. */
+  /** Call when the second phase has deleted all removed versions. */
   scrubbed(): void {
-    assert(this.#scrub?.done === true, 'a scrub has gone over all keys')
+    assert(this.#scrub?.done === true, 'the index must be compacted first')
     this.#scrubbedRevision = this.#scrub.floor
     this.#scrub = undefined
   }
 
-  /** Whether a version can still be read. */
+  /** Whether the index still contains a version. */
   holds({ at, key }: HistoryRow): boolean {
     return this.#index.get(keyText(key))?.has(at) ?? false
   }
 
-  /** What a snapshot of this very state holds; pins it until released. */
+  /** Captures the current state for a snapshot, and pins it until it is released. */
   image(): SnapshotImage {
     const pin = this.pin(this.#compactRevision)
     this.#images.add(pin)
@@ -254,7 +267,7 @@ export class KvMachine {
     return this.#lessor.get(id)
   }
 
-  /** In byte order. */
+  /** Returns the keys attached to a lease, sorted. */
   leaseKeys(id: bigint): readonly Bytes[] {
     return this.#lessor.keysOf(id).map(keyBytes)
   }
@@ -263,7 +276,7 @@ export class KvMachine {
     return this.#lessor.records()
   }
 
-  /** The events that rows of the revisions table stand for, in their order. */
+  /** Converts stored versions to watch events. */
   eventsOf(rows: readonly HistoryRow[]): readonly Event[] {
     return rows.map(({ at, key, kv }) => {
       const previousRevision =
@@ -273,17 +286,17 @@ export class KvMachine {
     })
   }
 
-  /** Throws when an invariant of this machine or of its parts is broken. Slow: looks at every key. */
+  /** Throws if an invariant is violated. Visits every key, so it is meant for tests. */
   audit(): void {
-    assert(this.#scrubbedRevision <= this.#compactRevision, 'KV-I3: scrubbed more than compacted')
-    assert(this.#compactRevision <= this.#revision, 'KV-I3: compacted beyond the revision')
+    assert(this.#scrubbedRevision <= this.#compactRevision, 'KV-I3: physical compaction is ahead of the compact revision')
+    assert(this.#compactRevision <= this.#revision, 'KV-I3: the compact revision is ahead of the revision')
     this.#index.audit(this.#revision)
     this.#lessor.audit()
   }
 
   #advance(at: EntryPosition): void {
-    assert(at.index === this.#appliedIndex + 1, 'KV-I1: an entry out of order')
-    assert(at.term >= this.#appliedTerm, 'KV-I1: terms never go back in a log')
+    assert(at.index === this.#appliedIndex + 1, 'KV-I1: entries must be applied in order')
+    assert(at.term >= this.#appliedTerm, 'KV-I1: terms must not decrease')
     this.#appliedIndex = at.index
     this.#appliedTerm = at.term
   }

@@ -1,4 +1,4 @@
-/** What the index alone knows of a version: all that filters and most sorts want. */
+/** The fields of a version that the index has. They suffice for all filters and most sorts. */
 
 import type { KeyText } from '../mvcc/key-text.ts'
 import type { RangeRequest } from './types.ts'
@@ -20,7 +20,7 @@ export function hasFilter(request: RangeRequest): boolean {
   )
 }
 
-/** Bounds are inclusive; 0 is no bound. */
+/** Bounds are inclusive, and 0 means unbounded. */
 export function passes(request: RangeRequest, main: number, create: number): boolean {
   return (
     (request.minModRevision === 0 || main >= request.minModRevision) &&

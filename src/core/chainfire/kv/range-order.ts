@@ -1,20 +1,16 @@
-/**
- * In which order a range answers, and what that needs. etcd's rules: by key upwards is how the index lies
- * and costs nothing; another target with order `none` means ascending; sorting comes before the limit.
- */
-
 import { compareBytes } from '../../../base/bytes.ts'
 import type { Metadata } from './metadata.ts'
 import type { KeyValue, RangeRequest, SortTarget } from './types.ts'
 
 export type RangeOrder =
-  /** As the index lies. */
+  /** Ascending by key, which needs no sorting. */
   | 'index'
-  /** By what the index knows. */
+  /** Sorted by fields in the index. */
   | 'metadata'
-  /** Only once all values are there. */
+  /** Sorted after all values have been fetched. */
   | 'value'
 
+/** As in etcd, sort order `none` means ascending, and the limit applies after sorting. */
 export function orderOf(request: RangeRequest): RangeOrder {
   if (request.sortTarget === 'value') return 'value'
   if (request.sortTarget === 'key' && request.sortOrder !== 'descend') return 'index'

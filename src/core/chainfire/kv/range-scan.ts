@@ -1,9 +1,3 @@
-/**
- * A read of a range in steps that never hold the thread: step until done, fetch the versions named by
- * `rows`, give them to `finish`. Holds a pin until `release`, which must be called once whatever happens.
- * The index may change between steps: what a pinned revision sees does not.
- */
-
 import { assert } from '../../../base/assert.ts'
 import { EMPTY } from '../../../base/bytes.ts'
 import type { KeyHistory } from '../mvcc/key-history.ts'
@@ -16,21 +10,24 @@ import { hasFilter, type Metadata, passes } from './metadata.ts'
 import { orderOf, type RangeOrder, sortByValue, sortMetadata } from './range-order.ts'
 import type { KeyValue, RangeRequest, RangeResponse } from './types.ts'
 
-/** A read in steps, whatever it answers in the end. */
+/**
+ * An incremental read. Call `step` until it is done, fetch the versions in `rows`, and pass them to
+ * `finish`. Always call `release`. The index may change between steps, but the pinned revision
+ * stays readable.
+ */
 export interface ReadScan<T> {
   readonly done: boolean
-  /** Looks at no more than `maxKeys` further keys; true when done. */
+  /** Visits up to `maxKeys` more keys. Returns `done`. */
   step(maxKeys: number): boolean
-  /** Which versions to fetch, in this order, once done. */
+  /** The versions to fetch. Available once the scan is done. */
   readonly rows: readonly RevisionId[]
-  /** `values[i]` belongs to `rows[i]`. */
+  /** `values[i]` is the value of `rows[i]`. */
   finish(values: readonly KeyValue[]): T
-  /** Gives the compaction floor free again. Further calls do nothing. */
+  /** Unpins the revision. Idempotent. */
   release(): void
 }
 
 export class RangeScan implements ReadScan<RangeResponse> {
-  /** The revision read at. */
   readonly revision: number
   readonly #request: RangeRequest
   readonly #index: KeyIndex
@@ -38,7 +35,7 @@ export class RangeScan implements ReadScan<RangeResponse> {
   readonly #span: KeySpan
   readonly #order: RangeOrder
   readonly #filtered: boolean
-  /** How many versions are wanted; sorting and value order want all. */
+  /** Unlimited if the result must be sorted. */
   readonly #wanted: number
   #next: KeyText
   #found: Metadata[] = []
@@ -48,7 +45,9 @@ export class RangeScan implements ReadScan<RangeResponse> {
   #done = false
   #released = false
 
-  /** Without `pins` only where no scrub can come between: inside a transaction. */
+  /**
+   * `pins` may be omitted if no compaction can run before the scan ends, as in a write transaction.
+   */
   constructor(index: KeyIndex, request: RangeRequest, revision: number, pins?: Pins) {
     this.revision = revision
     this.#request = request
@@ -85,12 +84,12 @@ export class RangeScan implements ReadScan<RangeResponse> {
   }
 
   get rows(): readonly RevisionId[] {
-    assert(this.#done, 'a range is stepped to its end before it is read')
+    assert(this.#done, 'the scan must be done before its rows are read')
     return this.#rows
   }
 
   finish(values: readonly KeyValue[]): RangeResponse {
-    assert(values.length === this.rows.length, 'a range needs every value it named')
+    assert(values.length === this.rows.length, 'every row needs a value')
     if (this.#request.countOnly) return { kvs: [], more: false, count: this.#count }
     const limit = this.#request.limit > 0 ? this.#request.limit : Number.MAX_SAFE_INTEGER
     let kvs = values

@@ -1,8 +1,3 @@
-/**
- * Rebuilds a machine from its rows, at start and when a snapshot was installed: leases first, then the
- * revisions table in order of revision. A scrub that was interrupted goes on afterwards.
- */
-
 import { assert } from '../../../base/assert.ts'
 import { Lessor } from '../lease/lessor.ts'
 import { KeyIndex } from '../mvcc/key-index.ts'
@@ -11,6 +6,10 @@ import { compareRevisions, type RevisionId } from '../mvcc/revision.ts'
 import type { KvMeta, LeaseRecord } from './applied.ts'
 import { type HistoryRow, KvMachine } from './machine.ts'
 
+/**
+ * Rebuilds a machine from its rows, at startup and after a snapshot is installed. An interrupted
+ * physical compaction resumes afterwards.
+ */
 export class KvRestore {
   readonly #meta: KvMeta
   readonly #index = new KeyIndex()
@@ -21,16 +20,16 @@ export class KvRestore {
     this.#meta = meta
   }
 
-  /** All leases, before the first version. */
+  /** All leases must be added before the first version. */
   lease(record: LeaseRecord): void {
-    assert(this.#last.main === 0, 'leases come before versions')
+    assert(this.#last.main === 0, 'leases must be restored before versions')
     this.#lessor.add(record)
   }
 
-  /** In order of `at`; every version of the table, none above `meta.revision`. */
+  /** Must be called for every stored version, in revision order. */
   version({ at, key: bytes, kv }: HistoryRow): void {
-    assert(compareRevisions(this.#last, at) < 0, 'versions come in order of revision')
-    assert(at.main <= this.#meta.revision, 'a version above the revision its store is at')
+    assert(compareRevisions(this.#last, at) < 0, 'versions must be restored in revision order')
+    assert(at.main <= this.#meta.revision, 'a stored version is newer than the applied state')
     this.#last = at
     const key = keyText(bytes)
     const history = this.#index.open(key)
@@ -40,7 +39,7 @@ export class KvRestore {
       this.#lessor.attach(key, 0n)
     } else {
       this.#index.push(history, main, sub, kv.createRevision, kv.version)
-      // A lease that is gone took its keys along: a tombstone of this key follows.
+      // If the lease was revoked, a tombstone for this key follows.
       this.#lessor.attach(key, this.#lessor.has(kv.lease) ? kv.lease : 0n)
     }
   }

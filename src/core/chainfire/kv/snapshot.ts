@@ -1,7 +1,6 @@
 /**
- * What a snapshot of the machine's present state holds, so that it can be spooled page by page while
- * writes go on: `meta`, `leases`, and every row of the revisions table with `main` at most `meta.revision`.
- * Rows above it are left out; rows gone meanwhile were superseded before. Holds a pin until `release`.
+ * A consistent state that can be sent page by page while writes continue. It consists of `meta`,
+ * `leases`, and all stored versions up to `meta.revision`, which stay pinned until `release`.
  */
 
 import type { KvMeta, LeaseRecord } from './applied.ts'

@@ -1,8 +1,3 @@
-/**
- * What a door refuses of a request before it costs anybody anything: limits first, then each operation's
- * own rules, then keys put twice. Pure; errors in etcd's order.
- */
-
 import { spanOf } from '../mvcc/key-span.ts'
 import { type KeyText, keyText } from '../mvcc/key-text.ts'
 import { KeyIntervals } from './key-intervals.ts'
@@ -15,7 +10,7 @@ export type RequestError =
   | 'too-many-operations'
   | 'duplicate-key'
 
-/** `maxOps` bounds each list here; nested transactions share what this level leaves of it. */
+/** `maxOps` bounds each list. Nested transactions get what the longest list leaves of it. */
 export function checkTxn(request: TxnRequest, maxOps: number): RequestError | undefined {
   const shape = checkShape(request, maxOps)
   if (shape !== undefined) return shape
@@ -55,7 +50,10 @@ interface Touched {
   readonly deletes: KeyIntervals
 }
 
-/** What a list of operations may put and delete; undefined when a key would be touched twice. */
+/**
+ * Collects the keys that `ops` may put or delete. Returns undefined if a put conflicts with another
+ * write.
+ */
 function touchedBy(ops: readonly RequestOp[]): Touched | undefined {
   const touched: Touched = { puts: new Set(), deletes: new KeyIntervals() }
   for (const { op, request } of ops) {
@@ -70,7 +68,7 @@ function touchedBy(ops: readonly RequestOp[]): Touched | undefined {
   return touched
 }
 
-/** A deletion without an upper bound collides with nothing: etcd has it so, and order decides. */
+/** As in etcd, a delete without an upper bound conflicts with nothing. */
 function addDelete(touched: Touched, request: DeleteRangeRequest): void {
   const span = spanOf(request.key, request.rangeEnd)
   if (span.to !== undefined) touched.deletes.add(span)
@@ -82,7 +80,7 @@ function addNested(touched: Touched, request: TxnRequest): boolean {
   if (success === undefined || failure === undefined) return false
   for (const key of success.puts) if (!addPut(touched, key)) return false
   for (const key of failure.puts) {
-    // Only one of the two branches runs: they may put the same key.
+    // Only one branch runs, so both may put the same key.
     if (success.puts.has(key)) continue
     if (!addPut(touched, key)) return false
   }

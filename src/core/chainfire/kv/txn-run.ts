@@ -1,8 +1,3 @@
-/**
- * A transaction in three steps: choose the branches of all levels on the state before it, check that the
- * chosen operations can be done, do them in order. An error leaves everything as it was.
- */
-
 import { unreachable } from '../../../base/assert.ts'
 import { type KeySpan, spanContains, spanOf } from '../mvcc/key-span.ts'
 import { keyText } from '../mvcc/key-text.ts'
@@ -18,7 +13,7 @@ import type {
 } from './types.ts'
 import type { Writing } from './writing.ts'
 
-/** A transaction whose branches are chosen. */
+/** The branches that a transaction and its nested transactions take, like etcd's `txnPath`. */
 export interface ChosenTxn {
   readonly succeeded: boolean
   readonly ops: readonly ChosenOp[]
@@ -35,6 +30,7 @@ export interface TxnState extends CompareState {
   readonly compactRevision: number
 }
 
+/** Evaluates the compares of all levels against the state before the transaction. */
 export function chooseTxn(request: TxnRequest, state: CompareState): ChosenTxn {
   const succeeded = allHold(request.compare, state)
   const branch = succeeded ? request.success : request.failure
@@ -45,9 +41,9 @@ export function chooseTxn(request: TxnRequest, state: CompareState): ChosenTxn {
 }
 
 /**
- * The first reason, in the order of the operations, why the chosen path cannot be done. `deleted` collects the
- * ranges that the operations checked so far will delete. Deletes are the only way in which one operation can
- * invalidate a precondition of a later one: leases and the compact revision do not change inside a transaction.
+ * Returns the error of the first operation on the path that would fail. `deleted` collects the
+ * ranges that earlier operations will delete. Only deletes can invalidate the precondition of a
+ * later operation: leases and the compact revision do not change inside a transaction.
  */
 export function refuseTxn(
   chosen: ChosenTxn,
@@ -94,14 +90,14 @@ function refuseOp(op: ChosenOp, state: TxnState, deleted: KeySpan[]): KvError | 
   }
 }
 
-/** Unlike a plain read, one inside a transaction takes a negative revision for a compacted one. */
+/** Inside a transaction, etcd treats a negative revision as compacted. A plain range does not. */
 function refuseRange(revision: number, state: TxnState): KvError | undefined {
   if (revision === 0) return undefined
   if (revision > state.revision) return 'future-revision'
   return revision < state.compactRevision ? 'compacted' : undefined
 }
 
-/** As etcd answers: a nested transaction's own header carries no revision. */
+/** As in etcd, the header of a nested transaction has no revision. */
 function runOp(op: ChosenOp, writing: Writing): ResponseOp {
   switch (op.op) {
     case 'range': {

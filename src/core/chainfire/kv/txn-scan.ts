@@ -1,6 +1,6 @@
 /**
- * A transaction that only reads, outside the log: its branch is chosen as apply chooses it, its ranges
- * are walked in steps, all on one state, which they pin until `release`.
+ * Read-only transactions, which bypass the Raft log. The branch is chosen as during apply, and its
+ * ranges are then scanned incrementally at one pinned revision.
  */
 
 import { must } from '../../../base/assert.ts'
@@ -11,13 +11,15 @@ import { RangeScan, type ReadScan } from './range-scan.ts'
 import type { ChosenTxn } from './txn-run.ts'
 import type { KeyValue, RequestOp, ResponseOp, TxnRequest, TxnResponse } from './types.ts'
 
-/** Nothing but ranges in either branch; a nested transaction makes it a write, as etcd has it. */
+/**
+ * Whether both branches contain only ranges. As in etcd, a nested transaction counts as a write.
+ */
 export function onlyReads(request: TxnRequest): boolean {
   const reads = ({ op }: RequestOp): boolean => op === 'range'
   return request.success.every(reads) && request.failure.every(reads)
 }
 
-/** A transaction that only reads and may be answered from whatever is applied here. */
+/** Whether a transaction is read-only and may be served from local, possibly stale, state. */
 export function isSerializable(request: TxnRequest): boolean {
   const local = (op: RequestOp): boolean => op.op === 'range' && op.request.serializable
   return request.success.every(local) && request.failure.every(local)
@@ -28,12 +30,12 @@ export class TxnScan implements ReadScan<TxnResponse> {
   readonly #revision: number
   readonly #scans: readonly RangeScan[]
 
-  /** `chosen` was not refused on the state of `revision`. */
+  /** `path` must have passed `checkTxnPath` at `revision`. */
   constructor(chosen: ChosenTxn, index: KeyIndex, revision: number, pins: Pins) {
     this.#succeeded = chosen.succeeded
     this.#revision = revision
     this.#scans = chosen.ops.map((op) => {
-      const { request } = must(op.op === 'range' ? op : undefined, 'nothing here but ranges')
+      const { request } = must(op.op === 'range' ? op : undefined, 'a read-only transaction contains only ranges')
       return new RangeScan(index, request, request.revision > 0 ? request.revision : revision, pins)
     })
   }
@@ -42,7 +44,7 @@ export class TxnScan implements ReadScan<TxnResponse> {
     return this.#scans.every((scan) => scan.done)
   }
 
-  /** All of them a little further, so that together they look at about `maxKeys`. */
+  /** Divides `maxKeys` among the ranges. */
   step(maxKeys: number): boolean {
     const share = Math.ceil(maxKeys / this.#scans.length)
     for (const scan of this.#scans) scan.step(share)

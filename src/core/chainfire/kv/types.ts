@@ -1,8 +1,9 @@
 /**
- * What Chainfire's replicated machine is asked and what it answers: etcd's KV and Lease shapes with
- * etcd's defaults spelled out, independent of protobuf. Revisions and counts are numbers (at most
- * 2^53 - 1), lease ids are bigints. Every field is always there; empty bytes stand for an absent
- * `rangeEnd`, and the one byte 0 for "no upper bound", as etcd has it.
+ * Commands, results and stored state of Chainfire's state machine. Requests and responses mirror
+ * etcd's KV and Lease messages without depending on protobuf.
+ *
+ * Revisions and counts are safe integers, and lease IDs are bigints. As in etcd, an empty
+ * `rangeEnd` selects a single key, and a single zero byte means no upper bound.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
@@ -13,7 +14,7 @@ export interface KeyValue {
   readonly createRevision: number
   readonly modRevision: number
   readonly version: number
-  /** 0n when no lease is attached. */
+  /** 0n if no lease is attached. */
   readonly lease: bigint
 }
 
@@ -23,9 +24,9 @@ export type SortOrder = 'none' | 'ascend' | 'descend'
 export interface RangeRequest {
   readonly key: Bytes
   readonly rangeEnd: Bytes
-  /** 0 or less: no limit. */
+  /** 0 or less means no limit. */
   readonly limit: number
-  /** 0 or less: the current revision. */
+  /** 0 or less means the current revision. */
   readonly revision: number
   readonly sortOrder: SortOrder
   readonly sortTarget: SortTarget
@@ -35,7 +36,7 @@ export interface RangeRequest {
   readonly maxModRevision: number
   readonly minCreateRevision: number
   readonly maxCreateRevision: number
-  /** Inside a transaction's plain reads only; elsewhere the door decides by it whether to confirm leadership. */
+  /** Serves the read from local state, without a read index. */
   readonly serializable: boolean
 }
 
@@ -109,21 +110,23 @@ export interface TxnResponse {
 }
 
 /**
- * The owner that a request was authorized for. If the lease has another owner when the command is applied, the command
- * fails with `lease-changed`. A lease that does not exist passes.
+ * The owner that a request was authorized for. If the lease has another owner when the command is
+ * applied, the command fails with `lease-changed`. A lease that does not exist passes.
  */
 export interface LeaseGuard {
   readonly id: bigint
   readonly owner: string
 }
 
-/** The same for a revoke. It also fails if a key outside `deletable` (sorted, disjoint) is attached. */
+/**
+ * Like `LeaseGuard`, but also fails if a key outside `deletable` (sorted, disjoint) is attached.
+ */
 export interface RevokeGuard {
   readonly owner: string
   readonly deletable: readonly { readonly key: Bytes; readonly rangeEnd: Bytes }[]
 }
 
-/** What goes through the log. */
+/** A command in the Raft log. */
 export type Command =
   | { readonly op: 'put'; readonly request: PutRequest }
   | { readonly op: 'delete-range'; readonly request: DeleteRangeRequest }
@@ -133,7 +136,7 @@ export type Command =
       readonly guards?: readonly LeaseGuard[] | undefined
     }
   | { readonly op: 'compact'; readonly revision: number }
-  /** `id` was drawn by the door; `ttl` in whole seconds, already raised to the minimum. */
+  /** The API server has already chosen `id` and raised `ttl` (seconds) to the minimum. */
   | {
       readonly op: 'lease-grant'
       readonly id: bigint
@@ -141,8 +144,9 @@ export type Command =
       readonly owner?: string | undefined
     }
   /**
-   * By a client: `term` and `granted` 0. By an expirer: its term, and which entry granted the lease whose
-   * time is over; refused at apply in any other term, or if the id was granted anew.
+   * A client's revoke has `term` and `granted` 0. The expirer sets them to its term and the index
+   * of the expired grant, and the command fails with `stale-revoke` if either differs at apply
+   * time.
    */
   | {
       readonly op: 'lease-revoke'
@@ -151,7 +155,7 @@ export type Command =
       readonly granted: number
       readonly guard?: RevokeGuard | undefined
     }
-  /** Remaining seconds of long leases, so that a new leader need not start them anew. */
+  /** Records the remaining TTLs of long leases, so that a new leader does not restart them. */
   | {
       readonly op: 'lease-checkpoint'
       readonly term: number
@@ -174,7 +178,7 @@ export type CommandResult =
   | { readonly op: 'lease-checkpoint' }
   | { readonly op: 'error'; readonly error: KvError }
 
-/** Expected refusals, decided the same on every node. `api/etcd/errors.ts` has etcd's code and text for each. */
+/** Deterministic command errors. src/api/chainfire/errors.ts maps them to etcd's statuses. */
 export type KvError =
   | 'compacted'
   | 'future-revision'
@@ -187,8 +191,8 @@ export type KvError =
 
 export interface Event {
   readonly type: 'put' | 'delete'
-  /** For a delete only `key` and `modRevision` mean anything; the rest is zero. */
+  /** For a delete, only `key` and `modRevision` are set. */
   readonly kv: KeyValue
-  /** The mod revision of the pair this one replaced; 0 when there was none. */
+  /** The mod revision of the replaced key-value pair, or 0 if there was none. */
   readonly previousRevision: number
 }

@@ -1,8 +1,3 @@
-/**
- * The changes of one log entry while they are made: all under one new revision, numbered by sub in the
- * order made. Reads through it see what it wrote. Nothing here refuses: that was decided before.
- */
-
 import { must } from '../../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import type { Lessor } from '../lease/lessor.ts'
@@ -28,7 +23,7 @@ export interface WritingState {
   readonly index: KeyIndex
   readonly lessor: Lessor
   readonly read: ValueReader
-  /** Before the entry. */
+  /** The revision before the command. */
   readonly revision: number
   /** False if no caller on this member waits for the response: values that only it would contain are not read. */
   readonly respond: boolean
@@ -36,8 +31,16 @@ export interface WritingState {
 
 const NOTHING: readonly never[] = []
 
+/**
+ * The key changes of one command, like etcd's `storeTxnWrite`. They share one new main revision and
+ * have consecutive sub revisions. Reads see earlier changes. The caller validates all operations
+ * first.
+ */
 export class Writing {
-  /** Made with their first element: most entries change one key, and an array that grows takes room for many. */
+  /**
+   * Allocated with their first element. Most commands change one key, and `push` on an empty array
+   * reserves space for many.
+   */
   #writes: KvWrite[] | undefined
   #events: Event[] | undefined
   readonly #index: KeyIndex
@@ -60,12 +63,12 @@ export class Writing {
     return this.#writes ?? NOTHING
   }
 
-  /** One for each write. */
+  /** One event per write. */
   get events(): readonly Event[] {
     return this.#events ?? NOTHING
   }
 
-  /** What a read here and now is at; unchanged until something changed. */
+  /** The revision for reads. It advances with the first change. */
   get revision(): number {
     return this.events.length === 0 ? this.#before : this.#main
   }
@@ -81,7 +84,7 @@ export class Writing {
     const at = { main: this.#main, sub: this.events.length }
     const kv: KeyValue = {
       key: request.key,
-      value: request.ignoreValue ? must(previous, 'checked before').value : request.value,
+      value: request.ignoreValue ? must(previous, 'ignoreValue requires an existing key').value : request.value,
       createRevision: create,
       modRevision: this.#main,
       version: history.version + 1,
@@ -101,10 +104,10 @@ export class Writing {
     return { deleted: doomed.length, prevKvs }
   }
 
-  /** Deletes keys that are known to be alive. */
+  /** The keys must exist. */
   deleteKeys(keys: readonly KeyText[]): void {
     for (const key of keys) {
-      this.#delete(key, must(this.#index.get(key), 'a key on a lease is known'))
+      this.#delete(key, must(this.#index.get(key), 'a key attached to a lease is in the index'))
     }
   }
 
@@ -158,9 +161,9 @@ export class Writing {
     }
   }
 
-  /** A value written by this very entry is not on disk yet. */
+  /** Values written by this command are not on disk yet. */
   #get(at: RevisionId): KeyValue {
     if (at.main !== this.#main) return this.#read.get(at)
-    return must(this.events[at.sub], 'a change of this entry').kv
+    return must(this.events[at.sub], 'the version was written by this command').kv
   }
 }

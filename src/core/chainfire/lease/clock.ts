@@ -1,11 +1,13 @@
 /**
- * The expirer's machine: it alone owns deadlines. It counts time (is primary) between `promote` and
- * `demote`; otherwise it only remembers what is granted. Inputs carry `nowMs`; what it wants done it returns.
+ * Lease expiry: the time-dependent half of etcd's lessor. The clock tracks deadlines only while it
+ * is primary, between `promote` and `demote`. Methods take the current time and return effects for
+ * the lease expirer to execute.
  *
- * LEASE-I4: no revoke is proposed before the time promised to the last keep-alive, the grant or the
- * promotion is over. LEASE-I5: a lease whose time is over is never renewed again: keep-alives wait for its
- * revoke. LEASE-I6: at most 16 revokes are out at a time. LEASE-I7: every lease of a primary is in the
- * heap, at its due time or before.
+ * - LEASE-I4: a revoke is not proposed before the deadline set by the last grant, renewal or
+ *   promotion.
+ * - LEASE-I5: an expired lease is never renewed. Its keep-alives wait for the revoke.
+ * - LEASE-I6: at most 16 revokes are in flight.
+ * - LEASE-I7: on a primary, every lease is in the heap at or before its due time.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -15,25 +17,28 @@ import { DueHeap } from './due-heap.ts'
 import { spreadDeadlines } from './spread.ts'
 
 export interface LeaseClockOptions {
-  /** Added to every deadline at promotion. */
+  /** Added to every deadline on promotion. */
   readonly electionTimeoutMs: number
 }
 
 export type LeaseEffect =
-  /** Propose a `lease-revoke`; tell `revokeFailed` if it was refused or its fate is unknown. */
+  /** Propose a `lease-revoke`. Call `revokeFailed` if it is rejected or its outcome is unknown. */
   | {
       readonly type: 'revoke'
       readonly id: bigint
       readonly term: number
       readonly granted: number
     }
-  /** Propose a `lease-checkpoint`; proposals must enter the log in the order given. */
+  /** Propose a `lease-checkpoint`. Proposals must enter the log in this order. */
   | {
       readonly type: 'checkpoint'
       readonly term: number
       readonly remaining: readonly LeaseRemaining[]
     }
-  /** Answers a keep-alive. `ttl` 0: there is no such lease; undefined: not primary any more. */
+  /**
+   * Reply to a keep-alive. `ttl` is 0 if the lease does not exist, and undefined if the clock is
+   * not primary.
+   */
   | { readonly type: 'renewed'; readonly ticket: number; readonly ttl: number | undefined }
 
 const REVOKES_PER_TICK = 500
@@ -43,22 +48,25 @@ const CHECKPOINT_EVERY_MS = 300_000
 const CHECKPOINT_TTL_ABOVE = 300
 const CHECKPOINTS_PER_ENTRY = 1000
 
-/** Shared by all leases that nobody waits for. */
+/** Shared, to avoid two arrays per lease. */
 const NOBODY: readonly number[] = []
 
 interface Entry {
   lease: LeaseRecord
-  /** When its time is over. */
+  /** When the lease expires. */
   deadline: number
-  /** When something is to be done: its deadline, or the next attempt to revoke it. */
+  /** The deadline or, once that has passed, the time of the next revoke attempt. */
   due: number
-  /** A revoke is out and counted. */
+  /** A revoke is in flight. */
   revoking: boolean
-  /** A checkpoint was proposed and has not been applied. */
+  /** A checkpoint was proposed and has not been cleared since. */
   checkpointing: boolean
   /** Keep-alives that wait for the revoke. */
   waiting: readonly number[]
-  /** Keep-alives that wait until the checkpoint is cleared, lest a new leader expire the lease early. */
+  /**
+   * Keep-alives that wait for the checkpoint to be cleared. Until then, a new leader could expire
+   * the lease early.
+   */
   clearing: readonly number[]
 }
 
@@ -75,7 +83,7 @@ export class LeaseClock {
     this.#electionTimeoutMs = options.electionTimeoutMs
   }
 
-  /** The term in which it counts time; undefined when it does not. */
+  /** The term in which the clock is primary, or undefined. */
   get term(): number | undefined {
     return this.#term
   }
@@ -84,7 +92,7 @@ export class LeaseClock {
     return this.#entries.size
   }
 
-  /** Replaces all it knows, as after a start or an installed snapshot. */
+  /** Replaces all leases, at startup or after a snapshot is installed. */
   load(leases: Iterable<LeaseRecord>, nowMs: number): readonly LeaseEffect[] {
     const effects = this.#dismissAll()
     this.#entries.clear()
@@ -121,7 +129,7 @@ export class LeaseClock {
     if (remaining !== 0) return []
     entry.checkpointing = false
     if (entry.due !== entry.deadline) {
-      // Its revoke was proposed meanwhile: LEASE-I5.
+      // LEASE-I5: a revoke was proposed in the meantime.
       entry.waiting = [...entry.waiting, ...entry.clearing]
       entry.clearing = NOBODY
       return []
@@ -132,9 +140,12 @@ export class LeaseClock {
     return cleared.map((ticket) => ({ type: 'renewed', ticket, ttl }))
   }
 
-  /** This node leads in `term` and has applied all earlier entries: every lease runs anew. */
+  /**
+   * Call when this member leads `term` and has applied all earlier entries. Restarts every lease's
+   * TTL.
+   */
   promote(term: number, nowMs: number): readonly LeaseEffect[] {
-    assert(this.#term === undefined || term > this.#term, 'terms only grow')
+    assert(this.#term === undefined || term > this.#term, 'terms must increase')
     const effects = this.#dismissAll()
     this.#term = term
     this.#startAll(nowMs)
@@ -148,7 +159,10 @@ export class LeaseClock {
     return this.#dismissAll()
   }
 
-  /** A keep-alive arrived in time: the lease does not expire while it waits for confirmation. */
+  /**
+   * Extends an unexpired lease, so that it cannot expire while its keep-alive waits for a read
+   * index.
+   */
   postpone(id: bigint, nowMs: number): void {
     const entry = this.#entries.get(id)
     if (entry === undefined || nowMs >= entry.deadline) return
@@ -156,7 +170,7 @@ export class LeaseClock {
     this.#extend(entry, Math.max(entry.deadline, nowMs + ttl * 1000))
   }
 
-  /** Only after this term was confirmed by read-index since the request came in. */
+  /** Renews a lease. A read index must have confirmed leadership since the request arrived. */
   keepAlive(id: bigint, ticket: number, nowMs: number): readonly LeaseEffect[] {
     if (this.#term === undefined) return [{ type: 'renewed', ticket, ttl: undefined }]
     const entry = this.#entries.get(id)
@@ -172,7 +186,9 @@ export class LeaseClock {
     return [{ type: 'checkpoint', term: this.#term, remaining: [{ id, granted, seconds: 0 }] }]
   }
 
-  /** Whole seconds, while primary; undefined when there is no such lease. */
+  /**
+   * Returns whole seconds, or undefined if the lease does not exist or the clock is not primary.
+   */
   timeToLive(
     id: bigint,
     nowMs: number,
@@ -183,24 +199,26 @@ export class LeaseClock {
     return { ttl: Math.max(0, left), grantedTtl: entry.lease.ttl }
   }
 
-  /** Undefined when there is no such lease. */
   ownerOf(id: bigint): string | undefined {
     return this.#entries.get(id)?.lease.owner
   }
 
-  /** By expiry while primary, else by id. */
+  /** Sorted by deadline on a primary, and otherwise by ID. */
   ids(): readonly bigint[] {
     const entries = [...this.#entries.values()]
     entries.sort(this.#term === undefined ? byId : (a, b) => a.deadline - b.deadline || byId(a, b))
     return entries.map((entry) => entry.lease.id)
   }
 
-  /** Whether `tick` may have something to propose. */
+  /** Whether `tick` may return effects. */
   hasDue(nowMs: number): boolean {
     return this.#due.hasDue(nowMs) || this.#checkpoints.hasDue(nowMs)
   }
 
-  /** At most every 500 ms. */
+  /**
+   * Proposes due revokes and checkpoints. Call it at most every 500 ms: the revoke rate limit is
+   * per call.
+   */
   tick(nowMs: number): readonly LeaseEffect[] {
     const effects: LeaseEffect[] = []
     if (this.#term === undefined) return effects
@@ -210,7 +228,7 @@ export class LeaseClock {
     return effects
   }
 
-  /** It is tried again after 3 s; until then others have its place. */
+  /** Schedules a retry and frees the in-flight slot for another revoke. */
   revokeFailed(id: bigint, nowMs: number): readonly LeaseEffect[] {
     const effects: LeaseEffect[] = []
     const entry = this.#entries.get(id)
@@ -222,11 +240,11 @@ export class LeaseClock {
     return effects
   }
 
-  /** Throws when an invariant above is broken. */
+  /** Throws if an invariant is violated. */
   audit(): void {
     this.#due.audit()
     this.#checkpoints.audit()
-    assert(this.#revokesOut <= REVOKES_OUT, 'LEASE-I6: too many revokes are out')
+    assert(this.#revokesOut <= REVOKES_OUT, 'LEASE-I6: too many revokes in flight')
     const heap = this.#due.recorded()
     let out = 0
     for (const entry of this.#entries.values()) {
@@ -234,11 +252,11 @@ export class LeaseClock {
       if (this.#term === undefined) continue
       assert(
         (heap.get(entry) ?? Number.POSITIVE_INFINITY) <= entry.due,
-        'LEASE-I7: a lease forgotten',
+        'LEASE-I7: a lease is missing from the heap or scheduled late',
       )
-      assert(entry.due >= entry.deadline, 'LEASE-I4: due before its time is over')
+      assert(entry.due >= entry.deadline, 'LEASE-I4: a lease is due before its deadline')
     }
-    assert(out === this.#revokesOut, 'LEASE-I6: revokes out are miscounted')
+    assert(out === this.#revokesOut, 'LEASE-I6: wrong count of revokes in flight')
   }
 
   #startAll(nowMs: number): void {
@@ -307,7 +325,7 @@ export class LeaseClock {
     entry.due = deadline
   }
 
-  /** All keep-alives under way are sent elsewhere, and no revoke is out any more. */
+  /** Fails all waiting keep-alives as not primary, and forgets the proposals in flight. */
   #dismissAll(): LeaseEffect[] {
     const effects: LeaseEffect[] = []
     for (const entry of this.#entries.values()) {

@@ -1,6 +1,6 @@
 /**
- * Things by the time they are due. One whose time moved later stays where it is and is put back when
- * it comes up: a renewal costs nothing here.
+ * A binary min-heap ordered by due time. There is no update operation: the caller reinserts a
+ * postponed item when it pops, so a lease renewal does not touch the heap.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -34,7 +34,7 @@ export class DueHeap<T> {
     return (this.#times[0] ?? Number.POSITIVE_INFINITY) <= now
   }
 
-  /** Takes the first whose recorded time has come; undefined when there is none. */
+  /** Removes and returns the earliest item if it is due. */
   pop(now: number): T | undefined {
     const first = this.#times[0]
     if (first === undefined || first > now) return undefined
@@ -45,12 +45,12 @@ export class DueHeap<T> {
     return item
   }
 
-  /** All of it with the recorded times, in no order. */
+  /** Returns every item with the time at which it was pushed. */
   recorded(): Map<T, number> {
     return new Map(this.#items.map((item, i) => [item, this.#times[i] as number]))
   }
 
-  /** Throws when a child is due before its parent. */
+  /** Throws if the heap order is violated. */
   audit(): void {
     for (let at = 1; at < this.#times.length; at++) {
       const parent = this.#times[(at - 1) >>> 1] as number

@@ -1,5 +1,3 @@
-/** Checks at apply time that a lease is still what its caller was authorized for. */
-
 import type { LeaseGuard, RevokeGuard } from '../kv/types.ts'
 import { spanContains, spanOf } from '../mvcc/key-span.ts'
 import type { KeyText } from '../mvcc/key-text.ts'
@@ -8,7 +6,9 @@ import type { Lessor } from './lessor.ts'
 export const ownersMatch = (guards: readonly LeaseGuard[], lessor: Lessor): boolean =>
   guards.every(({ id, owner }) => (lessor.get(id)?.owner ?? owner) === owner)
 
-/** `keys` are attached to the lease, in byte order. */
+/**
+ * Whether a lease still matches what its revoke was authorized for. `keys` are its keys, sorted.
+ */
 export function mayRevoke(guard: RevokeGuard, owner: string, keys: readonly KeyText[]): boolean {
   if (guard.owner !== owner) return false
   let next = 0

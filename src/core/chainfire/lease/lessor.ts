@@ -1,9 +1,9 @@
 /**
- * The replicated part of leases: which there are and which keys hang on them. It knows no time.
+ * The replicated half of etcd's lessor: the leases and their attached keys. Expiry is in clock.ts.
  *
- * LEASE-I1: a key hangs on at most one lease, and that lease exists.
- * LEASE-I2: the two directions of that relation agree.
- * LEASE-I3: what remains of a lease is never above what was granted.
+ * - LEASE-I1: a key is attached to at most one lease, and that lease exists.
+ * - LEASE-I2: the key-to-lease and lease-to-keys maps agree.
+ * - LEASE-I3: the remaining TTL never exceeds the granted TTL.
  */
 
 import { assert, must } from '../../../base/assert.ts'
@@ -12,7 +12,7 @@ import type { KeyText } from '../mvcc/key-text.ts'
 
 interface Lease {
   record: LeaseRecord
-  /** Its own from the first key on: an empty set takes more than all the rest, and there may be millions. */
+  /** `NO_KEYS` until a key is attached: an empty set is larger than the rest of a lease. */
   keys: ReadonlySet<KeyText>
 }
 
@@ -38,36 +38,36 @@ export class Lessor {
     for (const lease of this.#leases.values()) yield lease.record
   }
 
-  /** In byte order. */
+  /** Returns the attached keys, sorted. */
   keysOf(id: bigint): KeyText[] {
     const lease = this.#leases.get(id)
     return lease === undefined ? [] : [...lease.keys].sort()
   }
 
-  /** 0n when the key hangs on none. */
+  /** Returns 0n if the key has no lease. */
   leaseOf(key: KeyText): bigint {
     return this.#leaseOf.get(key) ?? 0n
   }
 
   add(record: LeaseRecord): void {
-    assert(!this.#leases.has(record.id), 'a lease is granted once')
+    assert(!this.#leases.has(record.id), 'the lease ID is already in use')
     this.#leases.set(record.id, { record, keys: NO_KEYS })
   }
 
-  /** All of its keys must have been detached. */
+  /** Its keys must be detached first. */
   remove(id: bigint): void {
-    const lease = must(this.#leases.get(id), 'only a known lease can be removed')
-    assert(lease.keys.size === 0, 'a lease goes after its keys')
+    const lease = must(this.#leases.get(id), 'the lease to remove exists')
+    assert(lease.keys.size === 0, "a lease's keys must be detached before it is removed")
     this.#leases.delete(id)
   }
 
   checkpoint(id: bigint, remaining: number): LeaseRecord {
-    const lease = must(this.#leases.get(id), 'only a known lease has a checkpoint')
+    const lease = must(this.#leases.get(id), 'the lease to checkpoint exists')
     lease.record = { ...lease.record, remaining: Math.min(remaining, lease.record.ttl) }
     return lease.record
   }
 
-  /** Hangs a key on a lease, or on none (0n), and takes it off the one before. */
+  /** Detaches a key from its current lease and attaches it to `id`, unless that is 0n. */
   attach(key: KeyText, id: bigint): void {
     if (id === 0n && this.#leaseOf.size === 0) return
     const before = this.#leaseOf.get(key)
@@ -81,21 +81,21 @@ export class Lessor {
     this.#leaseOf.set(key, id)
   }
 
-  /** Throws when an invariant above is broken. */
+  /** Throws if an invariant is violated. */
   audit(): void {
     let attached = 0
     for (const [id, lease] of this.#leases) {
-      assert(lease.record.id === id, 'LEASE-I1: a lease under a wrong id')
-      assert(lease.record.remaining <= lease.record.ttl, 'LEASE-I3: more remains than was granted')
-      for (const key of lease.keys) assert(this.#leaseOf.get(key) === id, 'LEASE-I2: one way only')
+      assert(lease.record.id === id, 'LEASE-I1: a lease is stored under the wrong ID')
+      assert(lease.record.remaining <= lease.record.ttl, 'LEASE-I3: the remaining TTL exceeds the granted TTL')
+      for (const key of lease.keys) assert(this.#leaseOf.get(key) === id, 'LEASE-I2: the maps disagree')
       attached += lease.keys.size
     }
-    assert(attached === this.#leaseOf.size, 'LEASE-I1: a key hangs on a lease that is gone')
+    assert(attached === this.#leaseOf.size, 'LEASE-I1: a key is attached to a missing lease')
   }
 }
 
 function ownKeys(lease: Lease | undefined): Set<KeyText> {
-  const known = must(lease, 'a key hangs only on a known lease')
+  const known = must(lease, 'a key is attached only to an existing lease')
   if (known.keys === NO_KEYS) known.keys = new Set()
   return known.keys as Set<KeyText>
 }

@@ -1,13 +1,13 @@
-/**
- * The time by which leases expire: monotonic time, less the periods in which the leader could not serve
- * renewals. A lease holder is not charged for a paused process, a stalled disk or an unreachable quorum.
- */
-
 /** Longest gap between two readings that counts in full. The expirer reads at least every 500 ms. */
 const GAP_MS = 750
 /** Longest wait for a leadership confirmation that counts in full. */
 const CONFIRM_MS = 500
 
+/**
+ * The time by which leases expire: monotonic time, minus the periods in which the leader could not
+ * serve renewals. A lease holder is not charged for a paused process, a stalled disk or an
+ * unreachable quorum.
+ */
 export class ServingTime {
   #servedMs = 0
   #lastMs: number | undefined

@@ -1,22 +1,23 @@
-/**
- * All versions of one key that are not dropped yet, oldest first, by slot number; values live elsewhere.
- * The newest version lies in fields of its own, for most keys have no other and most reads want no other.
- *
- * HISTORY-I1: (main, sub) ascends strictly from slot to slot.
- * HISTORY-I2: version 0 is a tombstone, create is then 0; else version counts from 1 at `create` upwards.
- */
-
 import { assert } from '../../../base/assert.ts'
 import type { RevisionId } from './revision.ts'
 
 const WIDTH = 4
 
+/**
+ * The uncompacted versions of one key, like etcd's `keyIndex`. Slots number them from the oldest,
+ * and a tombstone ends a generation. The newest version has its own fields, because most keys have
+ * no other.
+ *
+ * - HISTORY-I1: (main, sub) increases strictly from slot to slot.
+ * - HISTORY-I2: a tombstone has version 0 and create revision 0. Other versions count from 1 in
+ *   each generation.
+ */
 export class KeyHistory {
   #main = 0
   #sub = 0
   #create = 0
   #version = 0
-  /** Four numbers a version, as the fields above. */
+  /** `main`, `sub`, `create` and `version` of each older version. */
   #older: number[] | undefined
 
   /** False only before the first `push`. */
@@ -48,7 +49,7 @@ export class KeyHistory {
     return this.#older === undefined ? 1 : this.#older.length / WIDTH + 1
   }
 
-  /** Adds the newest version; `version` 0 for a tombstone. */
+  /** Appends a version. `version` is 0 for a tombstone. */
   push(main: number, sub: number, create: number, version: number): void {
     if (this.#main !== 0) {
       assert(main > this.#main || (main === this.#main && sub > this.#sub), 'HISTORY-I1')
@@ -64,7 +65,9 @@ export class KeyHistory {
     this.#version = version
   }
 
-  /** The slot a read at `revision` sees, tombstones included; -1 when the key was not known then. */
+  /**
+   * Returns the slot of the newest version at or below `revision`, which may be a tombstone, or -1.
+   */
   slotAt(revision: number): number {
     if (this.#main <= revision) return this.slots - 1
     const older = this.#older
@@ -101,14 +104,20 @@ export class KeyHistory {
     return slot >= 0 && this.mainAt(slot) === main && this.subAt(slot) === sub
   }
 
-  /** The mod revision of the pair that the version `at` replaced; 0 when none, or none known any more. */
+  /**
+   * Returns the mod revision of the value that a version replaced, or 0 if there was none or it is
+   * compacted.
+   */
   replacedBy(at: RevisionId): number {
     let slot = this.slotAt(at.main)
     while (slot >= 0 && this.mainAt(slot) === at.main && this.subAt(slot) >= at.sub) slot--
     return slot >= 0 && this.versionAt(slot) !== 0 ? this.mainAt(slot) : 0
   }
 
-  /** How many of the oldest versions no read at `floor` or above can see. A tombstone at `floor` stays. */
+  /**
+   * Counts the oldest versions that are invisible at `floor` and later. A tombstone at `floor` is
+   * kept for watchers.
+   */
   deadAt(floor: number): number {
     const slot = this.slotAt(floor)
     if (slot < 0) return 0
@@ -116,9 +125,9 @@ export class KeyHistory {
     return tombstone ? slot + 1 : slot
   }
 
-  /** Forgets the oldest versions, but never the last one: a key with none left is to be removed. */
+  /** Removes the `count` oldest versions. To remove all of them, remove the key from the index. */
   forget(count: number): void {
-    assert(count < this.slots, 'the newest version cannot be forgotten')
+    assert(count < this.slots, 'the newest version cannot be removed')
     if (count === 0 || this.#older === undefined) return
     if (count * WIDTH === this.#older.length) this.#older = undefined
     else this.#older.splice(0, count * WIDTH)

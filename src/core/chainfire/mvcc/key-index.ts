@@ -1,29 +1,28 @@
-/**
- * The key index: which versions of which keys there are, in memory. It leaves values to the disk.
- *
- * MVCC-I1: every key has at least one version, and HISTORY-I1, -I2 hold for each.
- * MVCC-I2: no version is above the store's revision.
- * MVCC-I3: `live` counts the keys whose newest version is no tombstone.
- * MVCC-I4: the map in order and the map by key hold the same.
- */
-
 import { assert } from '../../../base/assert.ts'
 import { OrderedMap } from '../../../base/ordered-map.ts'
 import { KeyHistory } from './key-history.ts'
 import type { KeyText } from './key-text.ts'
 
+/**
+ * The histories of all keys, in key order, like etcd's `treeIndex`.
+ *
+ * - MVCC-I1: every key has at least one version.
+ * - MVCC-I2: no version is newer than the store's revision.
+ * - MVCC-I3: `live` counts the keys whose newest version is not a tombstone.
+ * - MVCC-I4: the ordered map and the hash map have the same entries.
+ */
 export class KeyIndex {
   readonly #keys = new OrderedMap<KeyHistory>()
-  /** The same histories by key alone: a third of the time of a search in order, for 40 bytes a key. */
+  /** Makes point lookups three times as fast, for 40 bytes per key. */
   readonly #byKey = new Map<KeyText, KeyHistory>()
   #live = 0
 
-  /** Keys that have a value now. */
+  /** The number of keys that currently exist. */
   get live(): number {
     return this.#live
   }
 
-  /** All keys known, those with only a tombstone left included. */
+  /** The number of indexed keys, including deleted ones. */
   get size(): number {
     return this.#keys.size
   }
@@ -32,7 +31,7 @@ export class KeyIndex {
     return this.#byKey.get(key)
   }
 
-  /** The history of a key that is about to get a version. */
+  /** The caller must push a version if the history is new. */
   open(key: KeyText): KeyHistory {
     const known = this.#byKey.get(key)
     if (known !== undefined) return known
@@ -42,7 +41,7 @@ export class KeyIndex {
     return history
   }
 
-  /** Adds a version to a history that `open` or `get` gave; `version` 0 for a tombstone. */
+  /** Appends a version to a history of this index. `version` is 0 for a tombstone. */
   push(history: KeyHistory, main: number, sub: number, create: number, version: number): void {
     const before = history.alive
     history.push(main, sub, create, version)
@@ -50,7 +49,7 @@ export class KeyIndex {
   }
 
   remove(key: KeyText): void {
-    assert(this.#byKey.get(key)?.alive === false, 'only a key with nothing but a tombstone goes')
+    assert(this.#byKey.get(key)?.alive === false, 'only a deleted key can be removed from the index')
     this.#keys.delete(key)
     this.#byKey.delete(key)
   }
@@ -63,15 +62,15 @@ export class KeyIndex {
     return this.#keys.walk(from, to, visit)
   }
 
-  /** Throws when an invariant above is broken. */
+  /** Throws if an invariant is violated. */
   audit(revision: number): void {
     this.#keys.audit()
     let live = 0
     assert(this.#keys.size === this.#byKey.size, 'MVCC-I4: the two maps differ in size')
     this.#keys.walk('', undefined, (key, history) => {
       assert(this.#byKey.get(key) === history, 'MVCC-I4: the two maps differ')
-      assert(history.known && history.slots > 0, 'MVCC-I1: a key without a version')
-      assert(history.main <= revision, 'MVCC-I2: a version above the revision')
+      assert(history.known && history.slots > 0, 'MVCC-I1: a key has no version')
+      assert(history.main <= revision, "MVCC-I2: a version is newer than the store's revision")
       auditHistory(history)
       if (history.alive) live++
       return true

@@ -1,18 +1,17 @@
-/**
- * The keys an etcd request names by `key` and `rangeEnd`: an empty end means the one key, the end `\0`
- * all keys from `key` on, anything else the half-open range, which is empty when the end is not above.
- */
-
 import type { Bytes } from '../../../base/bytes.ts'
 import { type KeyText, keyText } from './key-text.ts'
 
 export interface KeySpan {
   readonly from: KeyText
-  /** Exclusive; undefined: no upper bound. */
+  /** Exclusive. Undefined means no upper bound. */
   readonly to: KeyText | undefined
   readonly single: boolean
 }
 
+/**
+ * Interprets etcd's `key` and `rangeEnd`. An empty end selects one key, `\0` selects all keys from
+ * `key` on, and any other end is exclusive.
+ */
 export function spanOf(key: Bytes, rangeEnd: Bytes): KeySpan {
   const from = keyText(key)
   if (rangeEnd.length === 0) return { from, to: successor(from), single: true }
@@ -28,7 +27,7 @@ export function spanContains(span: KeySpan, key: KeyText): boolean {
   return key >= span.from && (span.to === undefined || key < span.to)
 }
 
-/** The first text after this one. */
+/** Returns the smallest key greater than `text`. */
 export function successor(text: KeyText): KeyText {
   return `${text}\0`
 }

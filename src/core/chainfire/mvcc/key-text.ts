@@ -1,13 +1,12 @@
-/**
- * Keys as the index holds them: strings of one code unit per byte. They compare as their bytes do, hash
- * well, and take a third of the memory of a byte array.
- */
-
 import type { Bytes } from '../../../base/bytes.ts'
 
+/**
+ * A key as a string with one code unit per byte. It sorts like the bytes, works as a `Map` key, and
+ * takes a third of the memory of a byte array.
+ */
 export type KeyText = string
 
-/** Arguments one call may carry without trouble for the stack. */
+/** Bounds the arguments of one call, which are passed on the stack. */
 const CHUNK = 4096
 
 export function keyText(bytes: Bytes): KeyText {

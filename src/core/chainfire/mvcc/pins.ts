@@ -1,7 +1,9 @@
-/** Which revisions running reads still need: what a scrub must not go beyond. */
-
 import { assert } from '../../../base/assert.ts'
 
+/**
+ * Reference counts of the revisions that reads in progress need. Physical compaction stops at the
+ * lowest.
+ */
 export class Pins {
   readonly #counts = new Map<number, number>()
 
@@ -15,12 +17,12 @@ export class Pins {
 
   remove(revision: number): void {
     const count = this.#counts.get(revision)
-    assert(count !== undefined, 'a pin released that was not held')
+    assert(count !== undefined, 'the released revision is not pinned')
     if (count === 1) this.#counts.delete(revision)
     else this.#counts.set(revision, count - 1)
   }
 
-  /** The lowest revision pinned, or `otherwise` when that is lower or none is. */
+  /** Returns the minimum of `limit` and all pinned revisions. */
   floor(otherwise: number): number {
     let floor = otherwise
     for (const revision of this.#counts.keys()) if (revision < floor) floor = revision

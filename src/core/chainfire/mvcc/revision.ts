@@ -1,17 +1,16 @@
 /**
- * The name of one version of one key: `main` is the revision of the store (the first write of a store
- * makes 2), `sub` counts the changes within it from 0. Order is (main, sub), and so is the order on disk.
+ * Identifies one version of one key. `main` is the store's revision, and `sub` numbers the changes
+ * within it from 0. Versions are stored in (main, sub) order.
  */
-
 export interface RevisionId {
   readonly main: number
   readonly sub: number
 }
 
-/** The revision of a store in which nothing was written yet. */
+/** The revision of an empty store. The first write has revision 2. */
 export const FIRST_REVISION = 1
 
-/** The compact revision of a store that was never compacted, so that compacting at 0 works once. */
+/** The initial compact revision. As in etcd, compacting at 0 succeeds once. */
 export const NEVER_COMPACTED = -1
 
 export function compareRevisions(a: RevisionId, b: RevisionId): number {

@@ -1,16 +1,15 @@
-/**
- * Drops the versions that a compaction superseded, in small steps. A pass goes once over all keys with a
- * fixed floor; where it is is not kept across restarts: a pass begun anew finds less to do.
- */
-
 import type { KeyIndex } from './key-index.ts'
 import { successor } from './key-span.ts'
 import type { KeyText } from './key-text.ts'
 import type { RevisionId } from './revision.ts'
 
-/** So many keys may be looked at for each version that may be dropped in a step. */
+/** A step may visit this many keys for each version that it may remove. */
 const LOOKS_PER_ROW = 10
 
+/**
+ * One incremental pass over the index that removes the versions superseded at `floor`. Its position
+ * is not persisted: after a restart the pass starts over.
+ */
 export class Scrub {
   readonly floor: number
   readonly #index: KeyIndex
@@ -26,7 +25,7 @@ export class Scrub {
     return this.#done
   }
 
-  /** Names the versions dropped, at most `maxRows`. */
+  /** Removes up to `maxRows` versions and returns them. */
   step(maxRows: number): readonly RevisionId[] {
     const dropped: RevisionId[] = []
     const removed: KeyText[] = []

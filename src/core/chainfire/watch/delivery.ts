@@ -1,8 +1,3 @@
-/**
- * The way from matched events to responses in outboxes: previous values are asked for once per event
- * whoever wants them, large responses are cut, and what may leave is handed out as effects.
- */
-
 import type { Event, KeyValue } from '../kv/types.ts'
 import { fragments, type Header, NO_WATCHER, response } from './responses.ts'
 import type { OutboxEntry, WatchStream } from './stream.ts'
@@ -16,13 +11,17 @@ interface Part {
   readonly events: readonly WatchEvent[]
 }
 
-/** Responses that wait for the same answer. */
+/** Responses that wait for the same request for previous values. */
 interface Batch {
   readonly request: PreviousRequest
   readonly places: Map<Event, number>
   readonly parts: Part[]
 }
 
+/**
+ * Turns matched events into responses and collects the resulting effects. It fetches each previous
+ * value once for all watchers, and fragments large responses.
+ */
 export class Delivery {
   readonly #maxResponseBytes: number
   readonly #asked = new Map<number, Batch>()
@@ -35,13 +34,16 @@ export class Delivery {
     this.#maxResponseBytes = maxResponseBytes
   }
 
-  /** A response that carries no event; it takes its turn behind the events entered before. */
+  /** Queues a response without events behind the stream's earlier responses. */
   control(stream: WatchStream, whole: WatchResponse): void {
     stream.enter([whole])
     this.flush(stream)
   }
 
-  /** Events for one watcher, whose stream has room. Pairs replaced below `compactRevision` are gone. */
+  /**
+   * Sends events to a watcher whose stream has capacity. Previous values below `compactRevision`
+   * are omitted.
+   */
   events(watcher: Watcher, header: Header, events: readonly WatchEvent[], compactRevision: number) {
     watcher.active = true
     const { stream, request } = watcher
@@ -67,7 +69,7 @@ export class Delivery {
     this.#batch.parts.push(part)
   }
 
-  /** `values[i]` belongs to `pairs[i]` of the request. An answer that came before is ignored. */
+  /** `values[i]` is the value of the request's `pairs[i]`. A duplicate reply is ignored. */
   previous(ticket: number, values: readonly (KeyValue | undefined)[]): void {
     const batch = this.#asked.get(ticket)
     if (batch === undefined) return
@@ -96,12 +98,12 @@ export class Delivery {
     this.#effects.push(effect)
   }
 
-  /** Asks again for what was not answered. */
+  /** Repeats all unanswered requests for previous values. */
   retry(): void {
     for (const { request } of this.#asked.values()) this.ask({ type: 'previous', request })
   }
 
-  /** What has come together since the last call. */
+  /** Returns the effects collected since the last call. */
   take(): readonly WatchEffect[] {
     if (this.#batch !== undefined) {
       const { request } = this.#batch
@@ -114,7 +116,7 @@ export class Delivery {
     return effects
   }
 
-  /** Streams with one watcher each, all of one key, are told the very same. */
+  /** Reuses the last response object if it is equal, as it is when many streams watch one key. */
   #alike(header: Header, watchId: number, events: readonly WatchEvent[]): WatchResponse {
     const { header: before, watchId: id, events: told } = this.#last
     if (before !== header || id !== watchId || told !== events) {

@@ -1,5 +1,3 @@
-/** Which history is asked for on whose behalf, and whom events concern. */
-
 import { keyText } from '../mvcc/key-text.ts'
 import type { HistoryRequest, WatchEvent, WatchRange } from './types.ts'
 import type { Watcher } from './watcher.ts'
@@ -13,7 +11,9 @@ export interface HistoryRead {
   readonly watchers: readonly Watcher[]
 }
 
-/** One read for the first 512 of those that wait, as far as the set has heard: `to` is `revision`. */
+/**
+ * Builds one history read, up to `revision`, for the first `WATCHERS_PER_READ` unsynced watchers.
+ */
 export function readFor(ready: Iterable<Watcher>, ticket: number, revision: number): HistoryRead {
   const watchers: Watcher[] = []
   let from = revision
@@ -27,7 +27,7 @@ export function readFor(ready: Iterable<Watcher>, ticket: number, revision: numb
   return { request: { ticket, from, to: revision, maxRevisions, ranges }, watchers }
 }
 
-/** Who is still to be sent this event. */
+/** Returns the watchers that need `event`. */
 export function concernedBy(index: WatcherIndex, event: WatchEvent): readonly Watcher[] {
   const concerned: Watcher[] = []
   index.visit(keyText(event.kv.key), (watcher) => {
@@ -36,14 +36,14 @@ export function concernedBy(index: WatcherIndex, event: WatchEvent): readonly Wa
   return concerned
 }
 
-/** Which of the events are still to be sent to which watcher, in their order. */
+/** Groups events by the watchers that need them, in order, like etcd's `watcherBatch`. */
 export function owedBy(
   index: WatcherIndex,
   events: readonly WatchEvent[],
 ): ReadonlyMap<Watcher, readonly WatchEvent[]> {
   const owed = new Map<Watcher, WatchEvent[]>()
   for (const event of events) {
-    // Whoever is owed nothing else shares it: thousands may watch one key.
+    // Watchers with only this event share the array: thousands may watch one key.
     const alone = [event]
     for (const watcher of concernedBy(index, event)) {
       const known = owed.get(watcher)
@@ -55,7 +55,7 @@ export function owedBy(
   return owed
 }
 
-/** Each range once, however many watch it. */
+/** Returns the distinct ranges of `watchers`. */
 function rangesOf(watchers: readonly Watcher[]): readonly WatchRange[] {
   const ranges = new Map<string, WatchRange>()
   for (const { request } of watchers) {

@@ -1,8 +1,8 @@
 /**
- * The hub of one group: which shards listen, and what the last revision was. Every revision goes once to
- * each listening shard; who missed some finds out by the numbers and reads them from history.
+ * Fans out a group's revisions to the subscribed shards. A shard detects missed revisions by the
+ * gap in their numbers, and reads them from history.
  *
- * WATCH-I1: to each shard a status goes first, then revisions in ascending order.
+ * WATCH-I1: each shard receives a status first, then revisions in ascending order.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -35,7 +35,7 @@ export class WatchHub {
     return [...this.#shards]
   }
 
-  /** Again is as well as once: the answer tells a restarted door where the group is. */
+  /** Idempotent. The status gives a restarted watch server the current revision. */
   subscribe(shard: number): readonly HubEffect[] {
     this.#shards.add(shard)
     return [{ type: 'status', shard, status: this.#status }]
@@ -46,13 +46,13 @@ export class WatchHub {
   }
 
   applied(revision: number, term: number, events: readonly Event[]): readonly HubEffect[] {
-    assert(events.length > 0, 'a revision without an event')
-    assert(revision > this.#status.revision, 'WATCH-I1: a revision told twice')
+    assert(events.length > 0, 'a revision has at least one event')
+    assert(revision > this.#status.revision, 'WATCH-I1: revisions must increase')
     this.#status = { ...this.#status, revision, term }
     return this.shards.map((shard) => ({ type: 'revision', shard, revision, term, events }))
   }
 
-  /** After a compaction, a change of term, an installed snapshot, and now and then. */
+  /** Broadcasts the status: periodically, and after a compaction, a term change or a snapshot. */
   announce(status: WatchStatus): readonly HubEffect[] {
     this.#status = status
     return this.shards.map((shard) => ({ type: 'status', shard, status }))

@@ -1,10 +1,10 @@
 /**
- * Spans by position, so that those that contain a key are found in the time it takes to name them: a
- * search tree by start, each node knowing the highest end below it, balanced by priorities that are
- * drawn from a counter (the same on every run).
+ * An interval tree that finds the key spans containing a key. It is a treap whose priorities are
+ * hashed from a counter, so its shape is deterministic.
  *
- * RANGE-TREE-I1: in order by start, then end. I2: no child has a higher priority than its parent.
- * I3: `highest` is the highest end of the node and all below.
+ * - RANGE-TREE-I1: nodes are ordered by start, then by end.
+ * - RANGE-TREE-I2: no child has a higher priority than its parent.
+ * - RANGE-TREE-I3: `maxEnd` is the highest end in a node's subtree.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -25,7 +25,7 @@ export class RangeTree<T> {
   #drawn = 0
   #size = 0
 
-  /** Items, not spans. */
+  /** The number of items. Several can share a span. */
   get size(): number {
     return this.#size
   }
@@ -47,7 +47,7 @@ export class RangeTree<T> {
     visitNode(this.#root, key, take)
   }
 
-  /** Throws when an invariant above is broken. */
+  /** Throws if an invariant is violated. */
   audit(): void {
     auditNode(this.#root)
   }
@@ -95,7 +95,7 @@ function without<T>(at: Node<T> | undefined, span: KeySpan): Node<T> | undefined
   return settled(at)
 }
 
-/** Everything in `left` lies before everything in `right`. */
+/** Every span in `left` must sort before every span in `right`. */
 function joined<T>(left: Node<T> | undefined, right: Node<T> | undefined): Node<T> | undefined {
   if (left === undefined) return right
   if (right === undefined) return left
@@ -107,7 +107,7 @@ function joined<T>(left: Node<T> | undefined, right: Node<T> | undefined): Node<
   return settled(right)
 }
 
-/** Lifts the child of that side above its parent. */
+/** Rotates the child on `side` above its parent. */
 function rotated<T>(parent: Node<T>, side: 'left' | 'right'): Node<T> {
   const other = side === 'left' ? 'right' : 'left'
   const child = parent[side] as Node<T>
@@ -154,7 +154,7 @@ function auditNode<T>(node: Node<T> | undefined): void {
   assert(left === undefined || left.priority <= node.priority, 'RANGE-TREE-I2')
   assert(right === undefined || right.priority <= node.priority, 'RANGE-TREE-I2')
   assert(node.highest === highestOf(node), 'RANGE-TREE-I3')
-  assert(node.items.size > 0, 'an empty node stays')
+  assert(node.items.size > 0, 'empty nodes must be removed')
   auditNode(left)
   auditNode(right)
 }

@@ -1,15 +1,13 @@
-/** How responses are made: which fields say what, and how a large one is cut into fragments. */
-
 import type { WatchEvent, WatchResponse } from './types.ts'
 
 export const EMPTY_RANGE = 'mvcc: watcher range is empty'
 export const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream'
 export const START_COMPACTED = 'mvcc: required revision has been compacted'
 
-/** The id of no watcher: creations that failed, and progress of a whole stream. */
+/** The watch ID of failed creates and of progress responses for a whole stream. */
 export const NO_WATCHER = -1
 
-/** About what an event takes on the wire besides its bytes. */
+/** Approximate encoded size of an event without its key and value. */
 const EVENT_BYTES = 32
 
 const NO_EVENTS: readonly WatchEvent[] = []
@@ -35,7 +33,7 @@ export function response(
   }
 }
 
-/** The same response in pieces of about `maxBytes`, at least one event each; all but the last say so. */
+/** Splits a response into fragments of about `maxBytes`, with at least one event each. */
 export function fragments(whole: WatchResponse, maxBytes: number): readonly WatchResponse[] {
   const pieces: WatchEvent[][] = []
   let piece: WatchEvent[] = []

@@ -1,10 +1,12 @@
 /**
- * The watchers of all streams of one thread. The door tells it what clients ask and what the hub says;
- * it answers what to deliver to which stream, and what it must know from history.
+ * The watchers of all streams on one shard, like etcd's `watchableStore`. The watch server passes
+ * in client requests and the hub's messages, and executes the returned effects.
  *
- * WATCH-I4: a watcher is in exactly one place: the index (synced), the ready, or its stream's blocked.
- * WATCH-I5: who is not synced is owed a revision at or below the set's; who is synced is owed none.
- * So an event reaches each watcher once and in order, and only compaction makes one lose any.
+ * - WATCH-I4: a watcher is in exactly one of the synced group, the unsynced set and its stream's
+ *   victims.
+ * - WATCH-I5: an unsynced or victim watcher still needs a revision at or below the set's, and a
+ *   synced one does not. Each watcher therefore receives every event once and in order, unless it
+ *   is compacted.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -28,7 +30,7 @@ import { Watcher } from './watcher.ts'
 import { WatcherIndex } from './watcher-index.ts'
 
 export interface WatchSetOptions {
-  /** Responses of fragmenting watchers are cut at about this many bytes. */
+  /** Approximate fragment size, for watchers that enable fragmentation. */
   readonly maxResponseBytes: number
 }
 
@@ -40,7 +42,7 @@ export class WatchSet {
   readonly #index = new WatcherIndex()
   readonly #ready = new Set<Watcher>()
   readonly #tail = new Tail()
-  /** What clients asked before the hub first spoke. */
+  /** Client requests that arrived before the hub's first status. */
   #early: (() => void)[] = []
   #status: WatchStatus | undefined
   #read: HistoryRead | undefined
@@ -51,7 +53,7 @@ export class WatchSet {
     this.#delivery = new Delivery(options.maxResponseBytes)
   }
 
-  /** 0 before the hub first spoke. */
+  /** 0 until the hub's first status. */
   get revision(): number {
     return this.#status?.revision ?? 0
   }
@@ -62,14 +64,17 @@ export class WatchSet {
     return count
   }
 
-  /** Watchers that wait for history or for room. */
+  /** The number of unsynced and victim watchers. */
   get unsyncedCount(): number {
     return this.watcherCount - this.#index.size
   }
 
-  /** `window`: so many responses may be under way before `consumed`. A number is used once. */
+  /**
+   * `window` bounds the responses in flight until `consumed` is called. Stream IDs must not be
+   * reused.
+   */
   open(stream: number, window: number): void {
-    assert(!this.#streams.has(stream), 'a stream is opened once')
+    assert(!this.#streams.has(stream), 'the stream is already open')
     this.#streams.set(stream, new WatchStream(stream, window))
   }
 
@@ -94,7 +99,10 @@ export class WatchSet {
     })
   }
 
-  /** Answered only if no watcher of the stream is owed anything; else the client must ask again. */
+  /**
+   * Handles a progress request. As in etcd, it is ignored unless all watchers of the stream are
+   * synced.
+   */
   progress(stream: number): readonly WatchEffect[] {
     return this.#serving(stream, (known) => {
       const watchers = [...known.watchers.values()]
@@ -116,7 +124,10 @@ export class WatchSet {
     return this.#finish()
   }
 
-  /** Every progress interval: who asked for it hears where the store is, unless it just heard an event. */
+  /**
+   * Call once per progress interval. Notifies the `progressNotify` watchers that had no event in
+   * it.
+   */
   progressTick(): readonly WatchEffect[] {
     for (const stream of this.#streams.values()) {
       for (const watcher of stream.watchers.values()) {
@@ -130,7 +141,7 @@ export class WatchSet {
     return this.#finish()
   }
 
-  /** From the hub: first after subscribing, after a snapshot was installed, and whenever it likes. */
+  /** Handles a status from the hub. */
   status(status: WatchStatus): readonly WatchEffect[] {
     const before = this.#status
     if (before === undefined) {
@@ -140,7 +151,7 @@ export class WatchSet {
     }
     const ahead = status.revision > before.revision
     const compactRevision = Math.max(status.compactRevision, before.compactRevision)
-    // A hub behind this set began anew from disk: its revisions up to ours come again and are passed over.
+    // A hub that is behind has restarted from disk. The revisions that it repeats are ignored.
     const revision = Math.max(status.revision, before.revision)
     const owed = ahead ? this.#synced() : []
     if (ahead) this.#tail.clear()
@@ -150,7 +161,7 @@ export class WatchSet {
     return this.#finish()
   }
 
-  /** From the hub: all events of one revision. One that came before is passed over. */
+  /** Handles the events of one revision from the hub. Duplicates are ignored. */
   revisionApplied(
     revision: number,
     term: number,
@@ -169,7 +180,7 @@ export class WatchSet {
     return this.#finish()
   }
 
-  /** An answer to a question given up meanwhile is ignored. */
+  /** Handles the result of a history read. A stale result is ignored. */
   history(ticket: number, answer: HistoryAnswer): readonly WatchEffect[] {
     const read = this.#read
     if (read === undefined || read.request.ticket !== ticket) return []
@@ -179,17 +190,17 @@ export class WatchSet {
       return this.#finish()
     }
     this.#catchUp(read, answer.through, answer.events)
-    // Nothing new: the group is not as far as this set yet. Asking at once again would only spin.
+    // The group is still behind this set, so an immediate retry would spin.
     return answer.through < read.request.from ? this.#delivery.take() : this.#finish()
   }
 
-  /** `values[i]` belongs to `pairs[i]`; undefined when it was not there or is compacted. */
+  /** `values[i]` is the value of `pairs[i]`, or undefined if it did not exist or is compacted. */
   previous(ticket: number, values: readonly (KeyValue | undefined)[]): readonly WatchEffect[] {
     this.#delivery.previous(ticket, values)
     return this.#finish()
   }
 
-  /** Asks again for all that was asked and not answered: the group restarted or an ask failed. */
+  /** Repeats all unanswered requests, after the group restarted or a request failed. */
   retry(): readonly WatchEffect[] {
     this.#delivery.retry()
     if (this.#read !== undefined) {
@@ -198,7 +209,7 @@ export class WatchSet {
     return this.#finish()
   }
 
-  /** Throws when an invariant above, or of a part, is broken. Slow: looks at every watcher. */
+  /** Throws if an invariant is violated. Visits every watcher, so it is meant for tests. */
   audit(): void {
     this.#index.audit()
     let synced = 0
@@ -207,12 +218,12 @@ export class WatchSet {
       for (const watcher of stream.watchers.values()) {
         const { state } = watcher
         if (state === 'synced') synced++
-        assert(this.#ready.has(watcher) === (state === 'ready'), 'WATCH-I4: ready')
-        assert(stream.blocked.has(watcher) === (state === 'blocked'), 'WATCH-I4: blocked')
-        assert(state === 'synced' || watcher.next <= this.revision, 'WATCH-I5: owed nothing')
+        assert(this.#ready.has(watcher) === (state === 'unsynced'), 'WATCH-I4: unsynced')
+        assert(stream.blocked.has(watcher) === (state === 'victim'), 'WATCH-I4: victim')
+        assert(state === 'synced' || watcher.next <= this.revision, 'WATCH-I5: a watcher that has caught up must be synced')
       }
     }
-    assert(synced === this.#index.size, 'WATCH-I4: the index')
+    assert(synced === this.#index.size, 'WATCH-I4: synced')
   }
 
   #serving(stream: number, input: (known: WatchStream) => void): readonly WatchEffect[] {
@@ -265,7 +276,7 @@ export class WatchSet {
   }
 
   #catchUp(read: HistoryRead, through: number, events: readonly Event[]): void {
-    const waiting = read.watchers.filter((watcher) => watcher.state === 'ready')
+    const waiting = read.watchers.filter((watcher) => watcher.state === 'unsynced')
     const index = new WatcherIndex()
     for (const watcher of waiting) index.add(watcher)
     const shared = events.map((event): WatchEvent => ({ ...event, prevKv: undefined }))
@@ -284,7 +295,10 @@ export class WatchSet {
     this.#delivery.events(watcher, this.#header(), events, this.#status?.compactRevision ?? 0)
   }
 
-  /** Puts a watcher where it belongs by what it is owed, giving it what is at hand. */
+  /**
+   * Catches a watcher up from the recent revisions if possible, then files it as synced, unsynced
+   * or victim.
+   */
   #place(watcher: Watcher): void {
     this.#withdraw(watcher)
     const { stream } = watcher
@@ -303,15 +317,14 @@ export class WatchSet {
       watcher.state = 'synced'
       this.#index.add(watcher)
     } else if (stream.room) {
-      watcher.state = 'ready'
+      watcher.state = 'unsynced'
       this.#ready.add(watcher)
     } else {
-      watcher.state = 'blocked'
+      watcher.state = 'victim'
       stream.blocked.add(watcher)
     }
   }
 
-  /** All synced watchers: those that a gap leaves behind. */
   #synced(): readonly Watcher[] {
     const synced: Watcher[] = []
     for (const { watchers } of this.#streams.values()) {
@@ -346,20 +359,20 @@ export class WatchSet {
     this.#remove(watcher)
     const compactRevision = this.#status?.compactRevision ?? 0
     const fields = { canceled: true, compactRevision }
-    // etcd names no revision of its own here.
+    // etcd sends revision 0 in this header.
     const header = { ...this.#header(), revision: 0 }
     this.#delivery.control(watcher.stream, response(header, watcher.id, fields))
   }
 
   #remove(watcher: Watcher): void {
     this.#withdraw(watcher)
-    watcher.state = 'gone'
+    watcher.state = 'removed'
     watcher.stream.watchers.delete(watcher.id)
   }
 
   #withdraw(watcher: Watcher): void {
     if (watcher.state === 'synced') this.#index.delete(watcher)
-    else if (watcher.state === 'ready') this.#ready.delete(watcher)
+    else if (watcher.state === 'unsynced') this.#ready.delete(watcher)
     else watcher.stream.blocked.delete(watcher)
   }
 
@@ -367,7 +380,7 @@ export class WatchSet {
     return watcher.state === 'synced' && watcher.request.startRevision <= this.revision
   }
 
-  /** The same one for all that is told at a revision. */
+  /** Returns one shared object per revision and term, so that equal responses are encoded once. */
   #header(): Header {
     const { revision } = this
     const term = this.#status?.term ?? 0
@@ -377,7 +390,10 @@ export class WatchSet {
     return this.#lastHeader
   }
 
-  /** One read of history at a time. */
+  /**
+   * Starts a history read if one is needed and none is in flight, and returns the collected
+   * effects.
+   */
   #finish(): readonly WatchEffect[] {
     if (this.#read === undefined && this.#ready.size > 0) {
       const read = readFor(this.#ready, ++this.#lastTicket, this.revision)

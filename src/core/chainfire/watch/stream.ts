@@ -1,23 +1,23 @@
-/**
- * One stream's watchers and its outbox: what goes to the client, first in first out, at most `window`
- * responses under way. An entry may wait for values; those behind it wait too, for order is all.
- *
- * WATCH-I2: what is under way never exceeds the window. WATCH-I3: delivery is in the order of entry.
- */
-
 import { assert } from '../../../base/assert.ts'
 import type { WatchResponse } from './types.ts'
 import type { Watcher } from './watcher.ts'
 
-/** What a place in the outbox will deliver; undefined until it is known. */
+/** `responses` is undefined while the entry waits for previous values. */
 export interface OutboxEntry {
   responses: readonly WatchResponse[] | undefined
 }
 
+/**
+ * The watchers of one stream and its FIFO outbox. An entry that waits for previous values blocks
+ * those behind it.
+ *
+ * - WATCH-I2: the responses in flight never exceed the window.
+ * - WATCH-I3: responses are delivered in the order in which they were queued.
+ */
 export class WatchStream {
   readonly id: number
   readonly watchers = new Map<number, Watcher>()
-  /** Those that are owed something and wait for room here. */
+  /** Watchers that have fallen behind and wait for capacity on this stream. */
   readonly blocked = new Set<Watcher>()
   readonly #window: number
   #outbox: OutboxEntry[] = []
@@ -26,23 +26,23 @@ export class WatchStream {
   closed = false
 
   constructor(id: number, window: number) {
-    assert(window > 0, 'a stream needs room for one response')
+    assert(window > 0, 'the window must be positive')
     this.id = id
     this.#window = window
   }
 
-  /** True while another response of events may be entered. */
+  /** Whether another response with events may be queued. */
   get room(): boolean {
     return this.#outbox.length + this.#underWay < this.#window
   }
 
-  /** The lowest id counted from 0 that was neither picked nor is in use. */
+  /** Returns the next unused watch ID, counting from 0. */
   pickId(): number {
     while (this.watchers.has(this.#nextId)) this.#nextId++
     return this.#nextId++
   }
 
-  /** Whether a response may leave at once, past an empty outbox; it counts as under way then. */
+  /** Counts a response as in flight if it can bypass the outbox, and returns whether it can. */
   pass(): boolean {
     if (this.#outbox.length > 0 || this.#underWay >= this.#window) return false
     this.#underWay++
@@ -56,11 +56,11 @@ export class WatchStream {
   }
 
   consumed(responses: number): void {
-    assert(responses <= this.#underWay, 'more consumed than was under way')
+    assert(responses <= this.#underWay, 'more responses were consumed than were in flight')
     this.#underWay -= responses
   }
 
-  /** Takes what may be delivered now. */
+  /** Delivers queued responses while the window allows. */
   flush(deliver: (response: WatchResponse) => void): void {
     let taken = 0
     while (this.#underWay < this.#window) {
@@ -76,11 +76,11 @@ export class WatchStream {
     if (taken > 0) this.#outbox = this.#outbox.slice(taken)
   }
 
-  /** Throws when an invariant above is broken. */
+  /** Throws if an invariant is violated. */
   audit(): void {
-    assert(this.#underWay <= this.#window, 'WATCH-I2: more under way than the window allows')
+    assert(this.#underWay <= this.#window, 'WATCH-I2: the responses in flight exceed the window')
     const head = this.#outbox[0]
     const stuck = head?.responses !== undefined && this.#underWay < this.#window
-    assert(!stuck, 'WATCH-I3: a response that could leave was left lying')
+    assert(!stuck, 'WATCH-I3: a deliverable response is still queued')
   }
 }

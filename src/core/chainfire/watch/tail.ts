@@ -1,10 +1,8 @@
-/** The last revisions, so that who fell a little behind, or finished reading history, need not ask again. */
-
 import type { WatchEvent } from './types.ts'
 
 const MAX_REVISIONS = 256
 const MAX_BYTES = 1 << 20
-/** About what an event takes besides its bytes. */
+/** Approximate memory of an event without its key and value. */
 const EVENT_BYTES = 200
 
 interface TailRevision {
@@ -13,11 +11,12 @@ interface TailRevision {
   readonly bytes: number
 }
 
+/** Caches the latest revisions, so that a watcher that is slightly behind needs no history read. */
 export class Tail {
   #revisions: TailRevision[] = []
   #bytes = 0
 
-  /** The first revision from which on all are here; undefined when empty. */
+  /** The oldest cached revision. */
   get first(): number | undefined {
     return this.#revisions[0]?.revision
   }
@@ -27,7 +26,7 @@ export class Tail {
     this.#bytes = 0
   }
 
-  /** The revision after the last one pushed. */
+  /** Revisions must be consecutive. */
   push(revision: number, events: readonly WatchEvent[]): void {
     let bytes = 0
     for (const { kv } of events) bytes += EVENT_BYTES + kv.key.length + kv.value.length
@@ -38,7 +37,7 @@ export class Tail {
     }
   }
 
-  /** All events from revision `from` on, which must not be before `first`. */
+  /** Yields the events from revision `from` on. `from` must be at least `first`. */
   *since(from: number): Iterable<WatchEvent> {
     const first = this.first
     if (first === undefined) return

@@ -1,4 +1,6 @@
-/** What a watcher asks for and is told: etcd's shapes, independent of protobuf. */
+/**
+ * Watch requests, responses and effects. They mirror etcd's messages without depending on protobuf.
+ */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { Event, KeyValue } from '../kv/types.ts'
@@ -6,23 +8,22 @@ import type { Event, KeyValue } from '../kv/types.ts'
 export interface WatchCreate {
   readonly key: Bytes
   readonly rangeEnd: Bytes
-  /** 0: from the next revision on. */
+  /** 0 means the next revision. */
   readonly startRevision: number
   readonly progressNotify: boolean
   readonly noPut: boolean
   readonly noDelete: boolean
   readonly prevKv: boolean
-  /** 0: the stream picks one. */
+  /** 0 lets the stream assign an ID. */
   readonly watchId: number
   readonly fragment: boolean
 }
 
 export interface WatchEvent extends Event {
-  /** Filled when the watcher asked for it, the pair existed and is not compacted. */
+  /** Set if the watcher requested it and the previous value exists and is not compacted. */
   readonly prevKv: KeyValue | undefined
 }
 
-/** One response of a watch stream, in the order in which a client must see it. */
 export interface WatchResponse {
   readonly header: { readonly revision: number; readonly term: number }
   readonly watchId: number
@@ -34,7 +35,7 @@ export interface WatchResponse {
   readonly events: readonly WatchEvent[]
 }
 
-/** What a hub tells the doors it serves, in this order of being said. */
+/** The group's position, which the hub sends to the watch servers. */
 export interface WatchStatus {
   readonly revision: number
   readonly compactRevision: number
@@ -46,7 +47,9 @@ export interface WatchRange {
   readonly rangeEnd: Bytes
 }
 
-/** Asks the group for all events of `ranges` from revision `from` to at most `to`, whole revisions only. */
+/**
+ * Requests the events in `ranges` from revision `from` to at most `to`. A revision is never split.
+ */
 export interface HistoryRequest {
   readonly ticket: number
   readonly from: number
@@ -56,11 +59,11 @@ export interface HistoryRequest {
 }
 
 export type HistoryAnswer =
-  /** All events of the ranges from `from` to `through`, in order; `through` at least `from`. */
+  /** All matching events from the request's `from` to `through`, in order. */
   | { readonly type: 'events'; readonly through: number; readonly events: readonly Event[] }
   | { readonly type: 'compacted'; readonly compactRevision: number }
 
-/** Asks the group for a key as a read at `revision` sees it. */
+/** Requests the value of each key at the given revision. */
 export interface PreviousRequest {
   readonly ticket: number
   readonly pairs: readonly { readonly key: Bytes; readonly revision: number }[]

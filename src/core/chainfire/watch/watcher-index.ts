@@ -1,9 +1,8 @@
-/** Watchers by what they watch: an event finds those it concerns, not all there are. */
-
 import type { KeyText } from '../mvcc/key-text.ts'
 import { RangeTree } from './range-tree.ts'
 import type { Watcher } from './watcher.ts'
 
+/** Indexes watchers by key and by range. */
 export class WatcherIndex {
   readonly #keys = new Map<KeyText, Set<Watcher>>()
   readonly #ranges = new RangeTree<Watcher>()
@@ -25,7 +24,7 @@ export class WatcherIndex {
     this.#onKeys++
   }
 
-  /** Does nothing when it is not there. */
+  /** Does nothing if the watcher is not in the group. */
   delete(watcher: Watcher): void {
     const { span } = watcher
     if (!span.single) {
@@ -44,7 +43,6 @@ export class WatcherIndex {
     if (this.#ranges.size > 0) this.#ranges.visit(key, take)
   }
 
-  /** Throws when its tree is out of order. */
   audit(): void {
     this.#ranges.audit()
   }

@@ -1,5 +1,3 @@
-/** One watcher, and which events it wants. */
-
 import type { Event } from '../kv/types.ts'
 import { type KeySpan, spanContains, spanOf } from '../mvcc/key-span.ts'
 import { keyText } from '../mvcc/key-text.ts'
@@ -7,24 +5,24 @@ import type { WatchStream } from './stream.ts'
 import type { WatchCreate } from './types.ts'
 
 export type WatcherState =
-  /** In the index: everything up to the set's revision was put in its stream's outbox. */
+  /** All its events up to the set's revision have been queued. */
   | 'synced'
-  /** Owed something from history, with room for it in its stream's outbox. */
-  | 'ready'
-  /** Owed something, but its stream is full. */
-  | 'blocked'
-  /** Canceled or closed. */
-  | 'gone'
+  /** It is behind and waits for a history read. */
+  | 'unsynced'
+  /** It is behind and its stream is full. */
+  | 'victim'
+  /** It was canceled, or its stream was closed. */
+  | 'removed'
 
 export class Watcher {
   readonly id: number
   readonly stream: WatchStream
   readonly span: KeySpan
   readonly request: WatchCreate
-  state: WatcherState = 'gone'
-  /** No event below this one is owed. While synced: at least the start revision. */
+  state: WatcherState = 'removed'
+  /** The lowest revision that the watcher may still need, like etcd's `minRev`. */
   next: number
-  /** Something was sent since the last progress tick. */
+  /** Whether an event was sent since the last progress tick. */
   active = false
 
   constructor(id: number, stream: WatchStream, request: WatchCreate, next: number) {
@@ -35,7 +33,7 @@ export class Watcher {
     this.next = next
   }
 
-  /** Whether this event is still to be sent to it. */
+  /** Whether `event` matches and has not been sent yet. */
   owes(event: Event): boolean {
     const { kv, type } = event
     if (kv.modRevision < this.next || !spanContains(this.span, keyText(kv.key))) return false

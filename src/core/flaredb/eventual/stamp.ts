@@ -1,6 +1,6 @@
 /** The order of stamps, and what clients see of them. */
 
-import { compose } from '../region/timestamps.ts'
+import { composeTs } from '../region/timestamps.ts'
 import type { Timestamp } from '../region/types.ts'
 import type { Stamp } from './types.ts'
 
@@ -14,7 +14,7 @@ export const compareStamps = (a: Stamp, b: Stamp): number =>
 export const laterStamp = (a: Stamp, b: Stamp): Stamp => (compareStamps(a, b) >= 0 ? a : b)
 
 /** A row's version: its stamp without the writer. */
-export const versionOf = ({ ms, counter }: Stamp): Timestamp => compose(ms, counter)
+export const versionOf = ({ ms, counter }: Stamp): Timestamp => composeTs(ms, counter)
 
 const COUNTER_MASK = 0xffffn
 

@@ -5,7 +5,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { PeerId } from '../../../base/ids.ts'
-import type { NamespaceMode, RegionAnswer } from '../region/types.ts'
+import type { NamespaceMode, QueryResult } from '../region/types.ts'
 
 /**
  * When and by whom a row was written, in hybrid logical time: of two rows of a key the one with the higher stamp
@@ -70,7 +70,7 @@ export type EventualQuery =
 
 /** As a strong region answers the same; a row's version is its stamp's. */
 export type EventualAnswer = Extract<
-  RegionAnswer,
+  QueryResult,
   { readonly op: 'get' } | { readonly op: 'scan' } | { readonly op: 'checksum' }
 >
 

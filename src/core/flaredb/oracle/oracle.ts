@@ -9,7 +9,7 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import { compose, later, physicalMs } from '../region/timestamps.ts'
+import { composeTs, laterTs, physicalMs } from '../region/timestamps.ts'
 import { type Timestamp, timestamp } from '../region/types.ts'
 
 /** Of one request. */
@@ -39,7 +39,7 @@ export class Oracle {
   /** This term's window is on disk: it ends at `endMs`, the one found there ended at `foundMs`. */
   reign(term: number, foundMs: number, endMs: number): void {
     assert(endMs > foundMs, 'a window begins where the one before it ended')
-    this.#reign = { term, next: compose(foundMs, 0), endMs }
+    this.#reign = { term, next: composeTs(foundMs, 0), endMs }
   }
 
   /** Another leads, or the window's fate is unknown: all of it is forgotten. */
@@ -51,9 +51,9 @@ export class Oracle {
   take(count: number, wallMs: number): Timestamp | undefined {
     const reign = this.#reign
     assert(reign !== undefined && count > 0, 'who reigns gives timestamps')
-    const first = later(compose(wallMs, 0), reign.next)
+    const first = laterTs(composeTs(wallMs, 0), reign.next)
     const next = timestamp(first + BigInt(count))
-    if (next > compose(reign.endMs, 0)) return undefined
+    if (next > composeTs(reign.endMs, 0)) return undefined
     reign.next = next
     return first
   }

@@ -9,7 +9,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { EMPTY, equalBytes } from '../../../base/bytes.ts'
-import { LATEST, NEVER, physicalMs, sooner } from '../region/timestamps.ts'
+import { MAX_TS, NO_TS, physicalMs, earlierTs } from '../region/timestamps.ts'
 import type { NamespaceId, Timestamp } from '../region/types.ts'
 import type { RegionSeen } from './regions.ts'
 import type { Verdict } from './types.ts'
@@ -23,18 +23,18 @@ export interface LockFloor {
 }
 
 export function lockFloor(view: View): LockFloor {
-  let oldest = LATEST
+  let oldest = MAX_TS
   let silent = 0
   for (const { namespace } of view.picture.namespaces.values()) {
     if (namespace.mode !== 'strong') continue
     silent += gapsIn(namespace.id, view)
     for (const seen of view.picture.regions.of(namespace.id)) {
-      const lock = oldestLockOf(seen, view) ?? LATEST
-      if (lock === NEVER) silent += 1
-      oldest = sooner(oldest, lock)
+      const lock = oldestLockOf(seen, view) ?? MAX_TS
+      if (lock === NO_TS) silent += 1
+      oldest = earlierTs(oldest, lock)
     }
   }
-  return { oldest: silent === 0 ? oldest : NEVER, silent }
+  return { oldest: silent === 0 ? oldest : NO_TS, silent }
 }
 
 /** A region's word on it, in the words of a rule. */
@@ -42,7 +42,7 @@ export function explainLocks(seen: RegionSeen, view: View): Verdict {
   const word = (acts: boolean, reason: string): Verdict => ({ rule: 'safe-point', acts, reason })
   const lock = oldestLockOf(seen, view)
   if (lock === undefined) return word(false, 'it has no locks: it holds nothing back')
-  if (lock === NEVER) return word(true, `the safe point waits: ${whyUnknown(seen, view)}`)
+  if (lock === NO_TS) return word(true, `the safe point waits: ${whyUnknown(seen, view)}`)
   const since = new Date(physicalMs(lock)).toISOString()
   return word(true, `the safe point stays below its oldest lock, of a transaction begun ${since}`)
 }
@@ -50,7 +50,7 @@ export function explainLocks(seen: RegionSeen, view: View): Verdict {
 /** A leader that is not heard may have lost its lead; one that is, says so when it does. */
 function oldestLockOf(seen: RegionSeen, view: View): Timestamp | undefined {
   const { leader, oldestLock } = seen
-  return leader === undefined || view.contact(leader) !== 'live' ? NEVER : oldestLock
+  return leader === undefined || view.contact(leader) !== 'live' ? NO_TS : oldestLock
 }
 
 function whyUnknown({ leader }: RegionSeen, view: View): string {

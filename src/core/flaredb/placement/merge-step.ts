@@ -3,9 +3,9 @@
  * lead goes on where the last one was. What became of it the target's log has decided; a step only asks, or helps it decide.
  */
 
-import { newerEpoch } from '../region/epoch.ts'
-import { mergeProblem, peersElsewhere } from '../region/merge.ts'
-import type { RegionDescriptor, RegionEpoch, RegionOrder, RegionPeer } from '../region/types.ts'
+import { isNewerEpoch } from '../region/epoch.ts'
+import { validateMerge, peersOnOtherStores } from '../region/merge.ts'
+import type { RegionDescriptor, RegionEpoch, OperatorStep, RegionPeer } from '../region/types.ts'
 import type { MergeRecord } from './records.ts'
 
 /** How a region's leader sees it. */
@@ -35,7 +35,7 @@ export type MergeStep =
       readonly step: 'order'
       readonly of: 'source' | 'target'
       readonly epoch: RegionEpoch
-      readonly order: RegionOrder
+      readonly order: OperatorStep
     }
   /** Of the source: to where the target lies; undefined: nowhere more, or none less. */
   | {
@@ -59,7 +59,7 @@ export function nextMergeStep(record: MergeRecord, sides: MergeSides): MergeStep
     if (sides.unwanted) return { step: 'over', why: 'the mode of their namespace is changing' }
     return beforeSeal(source, target)
   }
-  if (newerEpoch(target.descriptor.epoch, sealedFor.epoch)) {
+  if (isNewerEpoch(target.descriptor.epoch, sealedFor.epoch)) {
     const { epoch } = source.descriptor
     return { step: 'order', of: 'source', epoch, order: { order: 'rollback-merge' } }
   }
@@ -74,10 +74,10 @@ export function nextMergeStep(record: MergeRecord, sides: MergeSides): MergeStep
 function beforeSeal(source: MergeSide, target: MergeSide): MergeStep {
   if (source.changing || target.changing) return wait('their replicas are being changed')
   if (!source.allLive || !target.allLive) return wait('not all replicas are live')
-  const [to] = peersElsewhere(target.descriptor, source.descriptor)
-  const [remove] = peersElsewhere(source.descriptor, target.descriptor)
+  const [to] = peersOnOtherStores(target.descriptor, source.descriptor)
+  const [remove] = peersOnOtherStores(source.descriptor, target.descriptor)
   if (to !== undefined || remove !== undefined) return { step: 'move', to, remove }
-  const problem = mergeProblem(source.descriptor, target.descriptor)
+  const problem = validateMerge(source.descriptor, target.descriptor)
   if (problem !== undefined) return { step: 'over', why: problem }
   const { epoch } = source.descriptor
   const order = { order: 'prepare-merge', target: target.descriptor } as const

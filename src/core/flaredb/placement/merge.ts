@@ -2,7 +2,7 @@
  * Merging small neighbours: which ones the rule wants, when two may be merged at all, and what is written down of it.
  */
 
-import { areNeighbours } from '../region/merge.ts'
+import { areAdjacent } from '../region/merge.ts'
 import type { RegionId } from '../region/types.ts'
 import type { Picture } from './picture.ts'
 import type { MergeRecord } from './records.ts'
@@ -52,7 +52,7 @@ export function mergeObstacle(
 ): string | undefined {
   const { id, namespace } = source.descriptor
   if (id === target.descriptor.id) return 'a region does not merge with itself'
-  if (!areNeighbours(source.descriptor, target.descriptor)) {
+  if (!areAdjacent(source.descriptor, target.descriptor)) {
     return `region ${id} and region ${target.descriptor.id} are no neighbours of one namespace`
   }
   const record = view.picture.namespaceOf(namespace)

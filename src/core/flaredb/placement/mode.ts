@@ -4,11 +4,11 @@
  */
 
 import { equalBytes } from '../../../base/bytes.ts'
-import type { ModeStanding } from '../region/mode.ts'
-import type { NamespaceMode, RegionDescriptor, RegionOrder } from '../region/types.ts'
+import type { ModeProgress } from '../region/mode.ts'
+import type { NamespaceMode, RegionDescriptor, OperatorStep } from '../region/types.ts'
 import type { ModeChangeRecord, NamespaceRecord } from './records.ts'
 
-type ModeOrder = Extract<RegionOrder, { readonly order: 'mode' }>
+type ModeOrder = Extract<OperatorStep, { readonly order: 'mode' }>
 
 export type ModeStep =
   | { readonly step: 'order'; readonly order: ModeOrder['step'] }
@@ -36,7 +36,7 @@ export function modeWanted(record: NamespaceRecord, to: NamespaceMode): Namespac
 /** What a region that stands so is to do. */
 export function modeStep(
   change: ModeChangeRecord,
-  { mode, carrying, waits }: ModeStanding,
+  { mode, carrying, waits }: ModeProgress,
 ): ModeStep {
   const { phase, epoch, to } = change
   if (mode.epoch < epoch) {

@@ -4,7 +4,7 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { NEVER } from '../region/timestamps.ts'
+import { NO_TS } from '../region/timestamps.ts'
 import type { NamespaceId, RegionDescriptor, RegionId } from '../region/types.ts'
 import type {
   Change,
@@ -27,7 +27,7 @@ export interface Heard {
 }
 
 const FIRST_IDS: IdsRecord = { next: 1, nextNamespace: 1 }
-const NO_SAFE_POINT: SafePointRecord = { safePoint: NEVER, holds: [] }
+const NO_SAFE_POINT: SafePointRecord = { safePoint: NO_TS, holds: [] }
 
 export class Picture {
   readonly regions = new Regions()
@@ -164,7 +164,7 @@ const UNHEARD = {
   keys: 0,
   writes: 0,
   reads: 0,
-  oldestLock: NEVER,
+  oldestLock: NO_TS,
   heardMs: undefined,
   shapedMs: undefined,
   busyMs: undefined,

@@ -5,7 +5,7 @@
 
 import type { NodeName } from '../../../base/ids.ts'
 import { sameEpoch } from '../region/epoch.ts'
-import { NEVER } from '../region/timestamps.ts'
+import { NO_TS } from '../region/timestamps.ts'
 import type { RegionId } from '../region/types.ts'
 import type { Picture } from './picture.ts'
 import type { RegionSeen } from './regions.ts'
@@ -43,7 +43,7 @@ export function takeReport(
 export function takeLeft(picture: Picture, from: NodeName, left: readonly RegionId[]): void {
   for (const id of left) {
     const seen = picture.regions.get(id)
-    if (seen?.leader === from) picture.regions.put({ ...seen, oldestLock: NEVER })
+    if (seen?.leader === from) picture.regions.put({ ...seen, oldestLock: NO_TS })
   }
 }
 

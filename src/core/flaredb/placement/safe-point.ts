@@ -4,7 +4,7 @@
  * goes back.
  */
 
-import { before, compose, later, NEVER, physicalMs, sooner } from '../region/timestamps.ts'
+import { previousTs, composeTs, laterTs, NO_TS, physicalMs, earlierTs } from '../region/timestamps.ts'
 import type { Timestamp } from '../region/types.ts'
 import type { HoldRecord, SafePointRecord } from './records.ts'
 
@@ -32,11 +32,11 @@ export function advanced(
 ): SafePointRecord {
   const nowMs = physicalMs(now)
   const holds = record.holds.filter(({ untilMs }) => untilMs > nowMs)
-  let aim = nowMs > keepMs ? compose(nowMs - keepMs, 0) : NEVER
-  const floor = compose(Math.max(0, nowMs - keepMs - HOLD_MS_MAX), 0)
-  for (const { at } of holds) aim = sooner(aim, later(at, floor))
-  if (oldestLock <= aim) aim = oldestLock === NEVER ? NEVER : before(oldestLock)
-  return { safePoint: later(record.safePoint, aim), holds }
+  let aim = nowMs > keepMs ? composeTs(nowMs - keepMs, 0) : NO_TS
+  const floor = composeTs(Math.max(0, nowMs - keepMs - HOLD_MS_MAX), 0)
+  for (const { at } of holds) aim = earlierTs(aim, laterTs(at, floor))
+  if (oldestLock <= aim) aim = oldestLock === NO_TS ? NO_TS : previousTs(oldestLock)
+  return { safePoint: laterTs(record.safePoint, aim), holds }
 }
 
 /** Undefined: too late. `untilMs` 0: it holds no more. */
@@ -49,7 +49,7 @@ export function held(record: SafePointRecord, hold: HoldRecord): SafePointRecord
   const { at, untilMs } = others.find(({ service }) => service === SHARED_HOLD) ?? hold
   const shared = {
     service: SHARED_HOLD,
-    at: sooner(at, hold.at),
+    at: earlierTs(at, hold.at),
     untilMs: Math.max(untilMs, hold.untilMs),
   }
   return { ...record, holds: [...own, shared] }

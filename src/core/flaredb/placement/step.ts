@@ -5,7 +5,7 @@
  */
 
 import type { NodeName, PeerId } from '../../../base/ids.ts'
-import type { RegionDescriptor, RegionOrder } from '../region/types.ts'
+import type { RegionDescriptor, OperatorStep } from '../region/types.ts'
 import type { MoveRecord } from './records.ts'
 
 /** How the region's leader sees it. */
@@ -19,7 +19,7 @@ export interface Standing {
 }
 
 export type Step =
-  | { readonly step: 'order'; readonly order: RegionOrder }
+  | { readonly step: 'order'; readonly order: OperatorStep }
   | { readonly step: 'wait'; readonly why: string }
   | { readonly step: 'done' }
 
@@ -59,4 +59,4 @@ function handLead(
   return { step: 'wait', why: 'no other voter has caught up to lead' }
 }
 
-const order = (it: RegionOrder): Step => ({ step: 'order', order: it })
+const order = (it: OperatorStep): Step => ({ step: 'order', order: it })

@@ -1,6 +1,6 @@
 /** What namespaces hold, as far as the leaders of their regions have reported, and what they may. */
 
-import type { Allowance } from '../region/quota.ts'
+import type { Quota } from '../region/quota.ts'
 import type { NamespaceId } from '../region/types.ts'
 import type { Picture } from './picture.ts'
 import type { NamespaceView } from './types.ts'
@@ -19,8 +19,8 @@ export function usageOf(picture: Picture, namespace: NamespaceId): Usage {
 }
 
 /** Of all namespaces that have a limit. */
-export function allowancesOf(picture: Picture): readonly Allowance[] {
-  const limited: Allowance[] = []
+export function allowancesOf(picture: Picture): readonly Quota[] {
+  const limited: Quota[] = []
   for (const { namespace, quota } of picture.namespaces.values()) {
     if (quota.bytes === 0 && quota.keys === 0) continue
     const used = usageOf(picture, namespace.id)

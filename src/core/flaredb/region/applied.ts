@@ -1,90 +1,92 @@
-/** What applying one entry gives: rows for the disk, and what it changes about regions and peers. */
+/** The replicated state of a region apart from its rows, and the result of applying a log entry. */
 
 import type { Configuration } from '../../raft/types.ts'
 import type { RegionMode } from '../eventual/types.ts'
 import type { Size } from './entry.ts'
-import type { ModeEntry, Moding } from './mode.ts'
+import type { ModeEntry, ModeState } from './mode.ts'
 import type { LockRow, RegionWrite } from './rows.ts'
 import type { RegionDescriptor, RegionPeer, Timestamp } from './types.ts'
 
 export interface AppliedEntry {
-  /** `epoch`, `driver`: it came too late and changed nothing; its asker is refused. The same on every replica. */
+  /**
+   * `epoch`, `driver`: the entry had a stale region epoch or driver epoch and changed nothing. The
+   * outcome is the same on every replica.
+   */
   readonly outcome: 'done' | 'epoch' | 'driver'
   readonly writes: readonly RegionWrite[]
-  readonly structure: StructureChange | undefined
+  readonly structure: AdminResult | undefined
 }
 
-export type StructureChange =
-  /** The region has its new descriptor already. The rows of each child belong into the same batch. */
-  | { readonly type: 'split'; readonly children: readonly ChildStart[] }
+export type AdminResult =
+  /** The parent already has its new descriptor. Write each child's state in the same batch. */
+  | { readonly type: 'split'; readonly children: readonly ChildState[] }
   | { readonly type: 'peers' }
-  /** From here on nothing of it changes; or it goes on after all. */
+  /** PrepareMerge sealed the region, or RollbackMerge reopened it. */
   | { readonly type: 'sealed' | 'unsealed' }
-  /** Its tombstone belongs into the same batch. */
+  /** Write the source's tombstone in the same batch. */
   | { readonly type: 'merged'; readonly source: RegionDescriptor }
   | { readonly type: 'merge-refused' }
-  /** Its mode is another one, or about to be. */
-  | { readonly type: 'mode'; readonly before: Moding; readonly step: ModeEntry['step'] }
+  /** A step of a mode change was applied. */
+  | { readonly type: 'mode'; readonly before: ModeState; readonly step: ModeEntry['step'] }
 
-/** All that a target must know of its source beside rows, as that was sealed. */
-export interface SealedState {
+/** The state of a sealed merge source, which its target takes over. */
+export interface MergeSourceState {
   readonly meta: ReplicaMeta
   readonly sessions: readonly SessionRecord[]
   readonly locks: readonly LockRow[]
 }
 
-/** What a child begins with; versions and locks are where they are. */
-export interface ChildStart {
+/** The initial state of a split child. Versions and locks stay where they are on disk. */
+export interface ChildState {
   readonly state: ReplicaMeta
-  /** All of the parent's: a write may come again to either side. */
+  /** All of the parent's sessions, because a retried write may reach any child. */
   readonly sessions: readonly SessionRecord[]
-  /** Of its log. */
   readonly configuration: Configuration
 }
 
-/** How far the rows go, and what the region is. */
+/** A replica's descriptor and apply state (TiKV's `RegionLocalState` and `RaftApplyState`). */
 export interface ReplicaMeta {
   readonly descriptor: RegionDescriptor
-  /** Peers to come, which the configuration does not name yet. */
+  /** Peers that are about to be added to the Raft configuration. */
   readonly announced: readonly RegionPeer[]
   readonly mode: RegionMode
-  /** On its way to the other one, with rows being written anew for it; undefined: not so far. */
-  readonly carriedAt: Timestamp | undefined
-  /** What it is to become part of: it is sealed until it has, or never will. */
+  /** Set while rows are being converted to the other mode: the timestamp of the conversion. */
+  readonly conversionTs: Timestamp | undefined
+  /** The merge target. The region is sealed until the merge commits or is rolled back. */
   readonly sealedFor: RegionDescriptor | undefined
-  /** Whom it took in last, as that was sealed. */
+  /** The most recently merged source, as it was sealed. */
   readonly absorbed: RegionDescriptor | undefined
   readonly appliedIndex: number
   readonly appliedTerm: number
   readonly size: Size
-  /** Of drivers whose orders came here. */
+  /** The highest placement driver epoch seen in an entry. */
   readonly driverEpoch: number
-  /** Versions superseded at or below may be gone. */
+  /** Versions superseded at or below this may have been garbage collected. */
   readonly safePoint: Timestamp
-  /** Highest timestamp of any version. */
-  readonly highestCommit: Timestamp
-  /** Highest session that was forgotten. */
-  readonly forgottenSession: Timestamp
+  /** The highest commit timestamp of any version. */
+  readonly maxCommitTs: Timestamp
+  /** The highest evicted session id. */
+  readonly evictedSession: Timestamp
 }
 
-/** What one client's marked writes came to. */
+/** The results of one client session's idempotent writes. */
 export interface SessionRecord {
   readonly session: Timestamp
-  /** Counts uses of sessions in this region: the longest unused goes first. */
+  /** The value of the region's use counter at the last use, for LRU eviction. */
   readonly usedAt: number
-  readonly answeredBelow: number
-  readonly answers: readonly (readonly [sequence: number, version: Timestamp])[]
+  readonly ackedBelow: number
+  readonly results: readonly (readonly [sequence: number, version: Timestamp])[]
 }
 
-/** Rows of sessions as they must be. */
+/** Session rows to write and to delete. */
 export interface SessionChanges {
   readonly changed: readonly SessionRecord[]
-  readonly forgotten: readonly Timestamp[]
+  readonly evicted: readonly Timestamp[]
 }
 
 export interface ReplicaChanges {
   readonly meta: ReplicaMeta
-  /** Descriptor, announcements, mode or merges are new too. */
-  readonly shape: boolean
+  /** Whether the descriptor, announced peers, mode or merge state changed. */
+  readonly descriptorChanged: boolean
   readonly sessions: SessionChanges
 }

@@ -1,10 +1,11 @@
 /**
- * The hash of one replica's rows as of one entry of the log, by which replicas are compared while writes go on.
+ * Hashes a replica's rows as of one log entry, so that replicas can be compared while writes
+ * continue.
  *
- * The entry names a timestamp that the leader had served as a read before: from the entry on no version at or below it
- * appears any more, but for those of transactions whose locks lie there, and whose keys are left out. Collection takes away only what the
- * newest put at or below the safe point hides. So what is counted here is the same whenever it is read, and the disk may be read page by
- * page at leisure. Records of rollbacks and locks come and go and are not counted; that each is whole is for the reader of the disk to see.
+ * The entry carries a timestamp at which the leader has served a read. After the entry, only
+ * transactions that already hold locks can commit at or below it, and their keys are skipped.
+ * Versions that GC may remove are skipped too, as are rollback and lock records. The digest is
+ * therefore the same whenever it is computed, and needs no storage snapshot.
  */
 
 import { type Bytes, EMPTY, equalBytes } from '../../../base/bytes.ts'
@@ -23,14 +24,14 @@ export interface DigestSum {
 export class Digest {
   readonly safePoint: Timestamp
   readonly #at: Timestamp
-  /** Transactions that may still commit at or below. */
+  /** Keys locked by transactions that may still commit at or below the timestamp. */
   readonly #locked: ReadonlySet<KeyText>
   readonly #hash = new RowHash()
   #rows = 0
   #bytes = 0
-  /** The key at hand, and whether the newest of it at or below the safe point was seen. */
+  /** The current key, and whether its newest version at or below the safe point has been seen. */
   #key: Bytes = EMPTY
-  #settled = false
+  #seenNewest = false
 
   constructor(
     at: Timestamp,
@@ -39,8 +40,8 @@ export class Digest {
     this.#at = at
     this.safePoint = safePoint
     const locked = new Set<KeyText>()
-    locks.walk(descriptor, ({ key, start }) => {
-      if (start <= at) locked.add(keyText(key))
+    locks.walk(descriptor, ({ key, startTs }) => {
+      if (startTs <= at) locked.add(keyText(key))
       return true
     })
     this.#locked = locked
@@ -50,25 +51,25 @@ export class Digest {
     return { rows: this.#rows, bytes: this.#bytes, hash: this.#hash.value }
   }
 
-  /** In the order of the disk: a key's newest version comes first. */
+  /** Rows must be added in disk order: by key, newest version first. */
   add(row: VersionRow): void {
     if (!equalBytes(row.key, this.#key)) {
       this.#key = row.key
-      this.#settled = false
+      this.#seenNewest = false
     }
-    if (row.commit > this.#at || (row.kind !== 'put' && row.kind !== 'delete')) return
+    if (row.commitTs > this.#at || (row.kind !== 'put' && row.kind !== 'delete')) return
     if (this.#locked.size > 0 && this.#locked.has(keyText(row.key))) return
-    if (row.commit <= this.safePoint) {
-      const newest = !this.#settled
-      this.#settled = true
-      // Deletes and what expires may be collected themselves.
+    if (row.commitTs <= this.safePoint) {
+      const newest = !this.#seenNewest
+      this.#seenNewest = true
+      // GC may also remove the newest version if it is a delete or can expire.
       if (!newest || row.kind === 'delete' || row.expiryMs > 0) return
     }
     this.#count(row)
   }
 
   #count(row: VersionRow): void {
-    const { key, value, commit: version } = row
+    const { key, value, commitTs: version } = row
     this.#rows += 1
     this.#bytes += versionBytes(row)
     if (row.kind === 'put') this.#hash.add({ key, value, version })

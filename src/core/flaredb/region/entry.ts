@@ -1,6 +1,6 @@
 /**
- * What a region's log says. Made once, by the leader; applying it asks nothing but whether its epoch is still
- * the region's.
+ * The entries of a region's Raft log. The leader evaluates a command once and replicates the
+ * resulting writes, so applying an entry only checks its epoch.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
@@ -10,7 +10,7 @@ import type {
   RegionDescriptor,
   RegionEpoch,
   RegionPeer,
-  SessionMark,
+  IdempotencyKey,
   SplitIds,
   Timestamp,
 } from './types.ts'
@@ -18,57 +18,65 @@ import type {
 export type RegionEntry =
   | DataEntry
   | SplitEntry
-  /** A peer that will be added to the configuration: who it is. Checks `confVer`. */
+  /**
+   * Records the store of a peer that is about to be added to the configuration. Checks `confVer`.
+   */
   | {
       readonly type: 'announce'
       readonly epoch: RegionEpoch
       readonly driverEpoch: number
       readonly peer: RegionPeer
     }
-  /** A driver of this epoch has given an order that is no entry of its own. */
+  /** Records a placement driver's epoch, for operator steps that have no entry of their own. */
   | { readonly type: 'driver'; readonly driverEpoch: number }
   | MergeEntry
   | ModeEntry
-  /** Each replica hashes what it has on disk, as of this entry. Checks `version`. */
+  /** Makes each replica hash its rows as of this entry. Checks `version`. */
   | { readonly type: 'digest'; readonly version: number; readonly at: Timestamp }
 
-/** Rows, and what they mean for the region as a whole. Checks `version`. */
+/** The writes of one command. Checks `version`. */
 export interface DataEntry {
   readonly type: 'data'
   readonly version: number
   readonly writes: readonly RegionWrite[]
-  /** What dropped versions took. */
+  /** The size of the versions that the entry drops. */
   readonly freed: Size
-  readonly answers: readonly SessionAnswer[]
-  /** Raises the region's safe point; undefined: leaves it. */
+  readonly sessionResults: readonly SessionResult[]
+  /** If set, raises the region's safe point. */
   readonly safePoint: Timestamp | undefined
 }
 
-/** About how much something takes: rows on disk and their bytes. */
+/** An approximate size on disk. */
 export interface Size {
   readonly rows: number
   readonly bytes: number
 }
 
-/** What a write that bears a mark came to: the only outcome that must be remembered. */
-export interface SessionAnswer {
-  readonly mark: SessionMark
+/** The result of a successful idempotent write. Failed writes need no record. */
+export interface SessionResult {
+  readonly idempotencyKey: IdempotencyKey
   readonly version: Timestamp
 }
 
-/** n keys cut a region into n + 1 parts; the last keeps the id, `children` names the others. Checks both numbers. */
+/**
+ * Splits a region at n keys into n + 1 regions. The last keeps the id, and `children` identifies
+ * the others. Checks both epoch numbers.
+ */
 export interface SplitEntry {
   readonly type: 'split'
   readonly epoch: RegionEpoch
-  /** 0: the region's own wish. */
+  /** 0 if the region initiated the split itself. */
   readonly driverEpoch: number
   readonly keys: readonly Bytes[]
   readonly children: readonly SplitIds[]
-  /** Of each child, as sampled. */
+  /** The estimated size of each child. */
   readonly sizes: readonly Size[]
 }
 
-/** Steps of a merge, the first and the last in the source's log, the others in the target's. Each checks both numbers. */
+/**
+ * The steps of a merge. Prepare and rollback are in the source's log, commit and refuse in the
+ * target's. Each checks both epoch numbers.
+ */
 export type MergeEntry =
   | {
       readonly type: 'prepare-merge'
@@ -87,6 +95,6 @@ export interface CommitMergeEntry {
   readonly type: 'commit-merge'
   readonly epoch: RegionEpoch
   readonly driverEpoch: number
-  /** As it was sealed. */
+  /** The source's descriptor after it was sealed. */
   readonly source: RegionDescriptor
 }

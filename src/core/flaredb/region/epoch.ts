@@ -1,18 +1,13 @@
-/**
- * Which part of an epoch a command must have right, and how a change moves it. The two numbers are compared
- * one by one: a region that was split and a region whose peers changed are stale in different ways.
- */
-
 import type { RegionEpoch } from './types.ts'
 
 /**
- * `data` reads and writes keys; `peers` changes the configuration; `split` cuts the range and names the peers
- * of its parts, and merges join two; `none` may come under any epoch (log compaction, transfer of leadership).
+ * Which epoch numbers a request must match: `version` for `data`, `confVer` for `peers`, both for
+ * `split` (and merges), and neither for `none` (log compaction, leader transfer).
  */
 export type EpochUse = 'data' | 'peers' | 'split' | 'none'
 
-/** `ahead`: the asker knows of a change that this replica has not applied yet. */
-export type EpochVerdict = 'ok' | 'stale' | 'ahead'
+/** `ahead`: the caller has seen a change that this replica has not applied yet. */
+export type EpochCheck = 'ok' | 'stale' | 'ahead'
 
 const CHECKS: Readonly<Record<EpochUse, { readonly version: boolean; readonly confVer: boolean }>> =
   {
@@ -22,36 +17,39 @@ const CHECKS: Readonly<Record<EpochUse, { readonly version: boolean; readonly co
     none: { version: false, confVer: false },
   }
 
-export function checkEpoch(current: RegionEpoch, asked: RegionEpoch, use: EpochUse): EpochVerdict {
+export function checkEpoch(current: RegionEpoch, requested: RegionEpoch, use: EpochUse): EpochCheck {
   const { version, confVer } = CHECKS[use]
   const stale =
-    (version && asked.version < current.version) || (confVer && asked.confVer < current.confVer)
+    (version && requested.version < current.version) || (confVer && requested.confVer < current.confVer)
   if (stale) return 'stale'
   const ahead =
-    (version && asked.version > current.version) || (confVer && asked.confVer > current.confVer)
+    (version && requested.version > current.version) || (confVer && requested.confVer > current.confVer)
   return ahead ? 'ahead' : 'ok'
 }
 
-/** Of every part alike, so that each of them beats what the parent was. */
+/** All resulting regions get this epoch, so each supersedes the parent. */
 export const epochAfterSplit = (epoch: RegionEpoch, newRegions: number): RegionEpoch => ({
   version: epoch.version + newRegions,
   confVer: epoch.confVer,
 })
 
-/** Of a source: nothing that was meant for it before holds any more, changes of its peers neither. */
+/**
+ * Raises both numbers, which invalidates pending writes and configuration changes of a merge
+ * source.
+ */
 export const epochAfterSeal = (epoch: RegionEpoch): RegionEpoch => ({
   version: epoch.version + 1,
   confVer: epoch.confVer + 1,
 })
 
-/** So that it beats both, wherever one of them is still believed in. */
+/** Supersedes the epochs of both regions in every cache. */
 export const epochAfterMerge = (target: RegionEpoch, source: RegionEpoch): RegionEpoch => ({
   version: Math.max(target.version, source.version) + 1,
   confVer: target.confVer,
 })
 
-/** Who was to be merged under the epoch before never is. */
-export const epochAfterRefusal = ({ version, confVer }: RegionEpoch): RegionEpoch => ({
+/** Ensures that a merge prepared under the previous epoch can never commit. */
+export const epochAfterMergeAbort = ({ version, confVer }: RegionEpoch): RegionEpoch => ({
   version: version + 1,
   confVer,
 })
@@ -59,11 +57,11 @@ export const epochAfterRefusal = ({ version, confVer }: RegionEpoch): RegionEpoc
 export const sameEpoch = (a: RegionEpoch, b: RegionEpoch): boolean =>
   a.version === b.version && a.confVer === b.confVer
 
-export const epochAfterPeers = (epoch: RegionEpoch): RegionEpoch => ({
+export const epochAfterConfChange = (epoch: RegionEpoch): RegionEpoch => ({
   version: epoch.version,
   confVer: epoch.confVer + 1,
 })
 
-/** Whether `a` was true later than `b` in any respect. */
-export const newerEpoch = (a: RegionEpoch, b: RegionEpoch): boolean =>
+/** Whether either number of `a` is higher than that of `b`. */
+export const isNewerEpoch = (a: RegionEpoch, b: RegionEpoch): boolean =>
   a.version > b.version || a.confVer > b.confVer

@@ -1,379 +1,411 @@
 /**
- * What a leader does with commands before the log: it puts those on the same key in a row, looks at locks and newest
- * versions, and makes of each an entry or an answer. It lives as long as one leader's term.
+ * Turns commands into log entries on a region's leader, like TiKV's transaction scheduler. An
+ * evaluator lives for one term. It guarantees that:
+ * - Commands on the same key are evaluated in order, each after the previous one is applied.
+ * - Nothing commits at or below a timestamp that was read, or twice at one timestamp on one key.
+ * - A write with an idempotency key takes effect at most once.
  *
- * Promises: commands on one key are evaluated one after another, each on a state in which the one before is
- * applied; nothing commits at or below a timestamp that was read at, or twice at one timestamp on one key; of two
- * arrivals of a marked write one is done. Leaves to others: epochs of requests, drawing timestamps, reading rows.
- *
- * Every version lies at most one above a timestamp that the oracle has given, so that all it gives afterwards see it.
+ * The region actor checks request epochs and carries out the effects: it allocates timestamps,
+ * reads rows and proposes entries.
  */
 
 import { must, unreachable } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import { PassingMap } from '../../../base/passing-map.ts'
+import { ChurnMap } from '../../../base/passing-map.ts'
 import { type KeyText, keyText } from '../../chainfire/mvcc/key-text.ts'
-import { holdsKey } from './descriptor.ts'
+import { containsKey } from './descriptor.ts'
 import type { DataEntry } from './entry.ts'
 import { CommitClock } from './evaluate/commit-clock.ts'
-import { evaluateCheckTxn, evaluateTxnAlive } from './evaluate/fate.ts'
+import { evaluateCheckTxnStatus, evaluateTxnHeartbeat } from './evaluate/fate.ts'
 import { evaluateCommit, evaluateRollback } from './evaluate/finish.ts'
-import { InFlight } from './evaluate/in-flight.ts'
-import { Knowledge } from './evaluate/knowledge.ts'
+import { InFlightCommits } from './evaluate/in-flight.ts'
+import { VersionLoader } from './evaluate/knowledge.ts'
 import { Latches } from './evaluate/latches.ts'
-import { collectObstacle, lookFor, type RangeCommand } from './evaluate/looks.ts'
-import { type LiveVersion, NewestVersions } from './evaluate/newest.ts'
+import { checkLocksBeforeGc, createRangeScan, type RangeCommand } from './evaluate/looks.ts'
+import { type LiveVersion, VersionCache } from './evaluate/newest.ts'
 import { evaluatePrewrite } from './evaluate/prewrite.ts'
 import { distinct, keysOf, newTask, type Task } from './evaluate/task.ts'
-import type { Proposal, Scene, Verdict } from './evaluate/verdict.ts'
+import type { Proposal, EvalContext, Decision } from './evaluate/verdict.ts'
 import { evaluateWrite } from './evaluate/write.ts'
-import type { CommandEvaluator, EvaluatorEffect } from './evaluation.ts'
-import type { ChangesWish } from './feed/types.ts'
-import { TASK_BYTES_MAX, TASKS_MAX, WAITERS_PER_KEY_MAX, WRITE_BYTES_MAX } from './limits.ts'
+import type { EvaluatorEffect } from './evaluation.ts'
+import type { ChangesRequest } from './feed/types.ts'
+import { MAX_TASK_BYTES, MAX_TASKS, MAX_WAITERS_PER_KEY, MAX_WRITE_BYTES } from './limits.ts'
 import type { RegionReplica } from './replica.ts'
 import type { VersionRow, VersionSpan } from './rows.ts'
-import { LATEST, later, NEVER, sooner } from './timestamps.ts'
-import type { RegionCommand, RegionQuery, RegionRefusal, RegionResult, Timestamp } from './types.ts'
+import { MAX_TS, laterTs, NO_TS, earlierTs } from './timestamps.ts'
+import type { RegionCommand, RegionQuery, RegionError, CommandResult, Timestamp } from './types.ts'
 
-interface Read {
+interface PendingRead {
   readonly task: Task
-  /** Undefined: a page of its look at a range. */
+  /** Undefined for a page of a range scan. */
   readonly key: KeyText | undefined
 }
 
-const BUSY: RegionRefusal = { reason: 'busy', retryMs: 50 }
-const NOT_READY: RegionRefusal = { reason: 'not-ready' }
-const EPOCH: RegionRefusal = { reason: 'epoch', regions: [] }
-/** A command that always came too late for its timestamp has met too many readers. */
-const STAMPS_MAX = 16
+const BUSY: RegionError = { reason: 'busy', retryMs: 50 }
+const NOT_READY: RegionError = { reason: 'not-ready' }
+const STALE_EPOCH: RegionError = { reason: 'epoch', regions: [] }
+/** A command is rejected as busy after readers have overtaken this many of its timestamps. */
+const MAX_TIMESTAMP_RETRIES = 16
 const NOTHING_FREED = { rows: 0, bytes: 0 }
 
-export class Evaluator implements CommandEvaluator {
+export class Evaluator {
   readonly #replica: RegionReplica
-  readonly #newest: NewestVersions
+  readonly #cache: VersionCache
   readonly #clock: CommitClock
   readonly #latches = new Latches<Task>()
-  readonly #inFlight = new InFlight()
-  /** First phases in the log. */
-  readonly #locking = new Set<number>()
-  readonly #tasks = new PassingMap<number, Task>()
-  readonly #reads = new PassingMap<number, Read>()
+  readonly #inFlight = new InFlightCommits()
+  /** Ids of the tasks whose prewrites are proposed but not applied. */
+  readonly #pendingPrewrites = new Set<number>()
+  readonly #tasks = new ChurnMap<number, Task>()
+  readonly #reads = new ChurnMap<number, PendingRead>()
   #effects: EvaluatorEffect[] = []
   #bytes = 0
   #read = 0
   #frozen = false
-  /** The replica's, or that of a collection which is on its way. */
+  /** The replica's safe point, or that of a GC command in progress. */
   #safePoint: Timestamp
 
-  /** `fresh`: drawn after this leader was elected, so that nothing of earlier ones lies above it. */
-  constructor(replica: RegionReplica, fresh: Timestamp) {
+  /**
+   * `initialTs` must be allocated after the election, so that it bounds all reads and commits of
+   * earlier leaders.
+   */
+  constructor(replica: RegionReplica, initialTs: Timestamp) {
     this.#replica = replica
-    this.#newest = new NewestVersions(fresh)
-    this.#clock = new CommitClock(fresh, this.#newest)
+    this.#cache = new VersionCache(initialTs)
+    this.#clock = new CommitClock(initialTs, this.#cache)
     this.#safePoint = replica.safePoint
   }
 
   get maxTs(): Timestamp {
-    return later(this.#clock.maxRead, this.#replica.highestCommit)
+    return laterTs(this.#clock.maxReadTs, this.#replica.maxCommitTs)
   }
 
   get tasks(): number {
     return this.#tasks.size
   }
 
-  submit(ticket: number, command: RegionCommand, stamp: Timestamp = NEVER): void {
-    this.#clock.issued(stamp)
-    const task = newTask(ticket, command, stamp, new Knowledge(this.#newest))
-    const refusal = this.#refusal(task)
-    if (refusal !== undefined) {
-      this.#effects.push({ type: 'refuse', ticket, refusal })
+  /**
+   * Accepts a command whose epoch has been checked. Task ids must be unique. If
+   * `needsTimestamp(command)`, the timestamp must have been allocated after the command arrived.
+   */
+  submit(taskId: number, command: RegionCommand, ts: Timestamp = NO_TS): void {
+    this.#clock.issued(ts)
+    const task = newTask(taskId, command, ts, new VersionLoader(this.#cache))
+    const error = this.#refusal(task)
+    if (error !== undefined) {
+      this.#effects.push({ type: 'refuse', taskId, error })
       return
     }
-    this.#tasks.set(ticket, task)
+    this.#tasks.set(taskId, task)
     this.#bytes += task.bytes
-    if (command.op === 'delete-range' || command.op === 'collect') this.#lookAround(task, command)
+    if (command.op === 'delete-range' || command.op === 'collect') this.#startScan(task, command)
     else if (this.#latches.acquire(task)) this.#evaluate(task)
   }
 
-  stamped(ticket: number, stamp: Timestamp): void {
-    this.#clock.issued(stamp)
-    const task = this.#tasks.get(ticket)
-    if (task === undefined || !task.stamping) return
-    task.stamping = false
-    task.stamp = stamp
-    task.stamps += 1
+  onTimestamp(taskId: number, ts: Timestamp): void {
+    this.#clock.issued(ts)
+    const task = this.#tasks.get(taskId)
+    if (task === undefined || !task.awaitingTimestamp) return
+    task.awaitingTimestamp = false
+    task.ts = ts
+    task.timestampCount += 1
     this.#evaluate(task)
   }
 
-  found(read: number, rows: readonly VersionRow[], more: boolean): void {
-    const waits = this.#reads.get(read)
-    if (waits === undefined) return
+  /** Delivers the page for a `read` effect. `more`: the span continues after the last row. */
+  onRead(read: number, rows: readonly VersionRow[], more: boolean): void {
+    const pending = this.#reads.get(read)
+    if (pending === undefined) return
     this.#reads.delete(read)
-    const { task, key } = waits
-    if (this.#tasks.get(task.ticket) !== task) return
-    task.reads -= 1
+    const { task, key } = pending
+    if (this.#tasks.get(task.taskId) !== task) return
+    task.pendingReads -= 1
     if (key === undefined) {
-      this.#looked(task, rows, more)
+      this.#onScanPage(task, rows, more)
       return
     }
-    task.knowledge.learn(key, rows, more)
-    if (task.reads === 0) this.#evaluate(task)
+    task.loader.add(key, rows, more)
+    if (task.pendingReads === 0) this.#evaluate(task)
   }
 
-  applied(ticket: number, outcome: 'done' | 'epoch' | 'driver'): void {
-    this.#inFlight.remove(ticket)
-    this.#locking.delete(ticket)
-    const task = this.#tasks.get(ticket)
+  /** Call in log order, after the entry has been applied to the replica. */
+  onApplied(taskId: number, outcome: 'done' | 'epoch' | 'driver'): void {
+    this.#inFlight.remove(taskId)
+    this.#pendingPrewrites.delete(taskId)
+    const task = this.#tasks.get(taskId)
     const proposal = task?.proposal
     if (task === undefined || proposal === undefined) return
     task.proposal = undefined
     if (outcome !== 'done') {
-      this.#refuse(task, EPOCH)
+      this.#reject(task, STALE_EPOCH)
       return
     }
-    this.#newest.applied(proposal.writes)
-    if (proposal.goOnAt === undefined) {
-      this.#answer(task, proposal.result)
+    this.#cache.onApplied(proposal.writes)
+    if (proposal.resumeIndex === undefined) {
+      this.#reply(task, proposal.result)
     } else {
-      task.from = proposal.goOnAt
+      task.resumeIndex = proposal.resumeIndex
       this.#evaluate(task)
     }
   }
 
-  dropped(ticket: number, refusal: RegionRefusal): void {
-    this.#inFlight.remove(ticket)
-    this.#locking.delete(ticket)
-    const task = this.#tasks.get(ticket)
-    if (task !== undefined) this.#refuse(task, refusal)
+  /** Call if Raft did not accept the proposal. */
+  onDropped(taskId: number, error: RegionError): void {
+    this.#inFlight.remove(taskId)
+    this.#pendingPrewrites.delete(taskId)
+    const task = this.#tasks.get(taskId)
+    if (task !== undefined) this.#reject(task, error)
   }
 
+  /** Rejects waiting and new commands until `unfreeze`, for example while a split is in the log. */
   freeze(): void {
     this.#frozen = true
-    // Refusing one lets others go on, who are refused there.
+    // Rejecting a task releases its latches, and `#evaluate` rejects the tasks that this unblocks.
     for (const task of this.#tasks.values()) {
-      if (task.proposal === undefined) this.#refuse(task, NOT_READY)
+      if (task.proposal === undefined) this.#reject(task, NOT_READY)
     }
   }
 
-  thaw(): void {
+  unfreeze(): void {
     this.#frozen = false
   }
 
+  /** Call when leadership ends. Every task is rejected or reported as undetermined. */
   close(): void {
     this.#frozen = true
-    for (const { ticket, proposal, from } of this.#tasks.values()) {
-      const refusal: RegionRefusal = { reason: 'not-leader', leader: undefined }
+    for (const { taskId, proposal, resumeIndex } of this.#tasks.values()) {
+      const error: RegionError = { reason: 'not-leader', leader: undefined }
       this.#effects.push(
-        proposal === undefined && from === 0
-          ? { type: 'refuse', ticket, refusal }
-          : { type: 'undetermined', ticket },
+        proposal === undefined && resumeIndex === 0
+          ? { type: 'refuse', taskId, error }
+          : { type: 'undetermined', taskId },
       )
     }
     this.#tasks.clear()
     this.#reads.clear()
   }
 
-  get tellable(): Timestamp {
-    return sooner(this.#replica.highestCommit, this.#clock.highestIssued)
+  /**
+   * The highest commit timestamp that the oracle is known to have issued. Future locks commit above
+   * it.
+   */
+  get maxIssuedCommitTs(): Timestamp {
+    return earlierTs(this.#replica.maxCommitTs, this.#clock.maxIssuedTs)
   }
 
+  /**
+   * Chooses a read's timestamp and raises max ts. Call after the read index is applied and all
+   * effects are taken. If `wait` is set, the read must wait for the pending entries and check locks
+   * again.
+   */
   beginRead(query: RegionQuery): { readonly at: Timestamp; readonly wait: boolean } {
-    if (query.op === 'locks') return { at: LATEST, wait: false }
-    const { at: asked } = query
-    if (asked !== undefined) this.#clock.issued(asked)
+    if (query.op === 'locks') return { at: MAX_TS, wait: false }
+    const { at: requested } = query
+    if (requested !== undefined) this.#clock.issued(requested)
     const at =
       query.op === 'changes'
-        ? this.#tellTo(query)
-        : (asked ?? later(this.#replica.highestCommit, this.#safePoint))
-    this.#clock.read(at)
+        ? this.#feedLimit(query)
+        : (requested ?? laterTs(this.#replica.maxCommitTs, this.#safePoint))
+    this.#clock.observeRead(at)
     const lowest = this.#inFlight.lowest()
-    // Who is locking already may be given this very timestamp, if nobody was.
-    const ahead = this.#locking.size > 0 && at > this.#clock.highestIssued
+    // A pending prewrite may get exactly this commit timestamp if the oracle has not issued it yet.
+    const ahead = this.#pendingPrewrites.size > 0 && at > this.#clock.maxIssuedTs
     return { at, wait: ahead || (lowest !== undefined && lowest <= at) }
   }
 
-  seenAt(key: Bytes, at: Timestamp): LiveVersion | undefined {
-    const state = this.#newest.get(keyText(key))
-    return state !== undefined && state.top <= at ? state.live : undefined
+  /**
+   * Returns the version of a key that is visible at `ts`, if it is cached. Version 0 means that the
+   * key is absent.
+   */
+  cachedVersion(key: Bytes, at: Timestamp): LiveVersion | undefined {
+    const state = this.#cache.get(keyText(key))
+    return state !== undefined && state.newestTs <= at ? state.live : undefined
   }
 
-  take(): readonly EvaluatorEffect[] {
+  /** Returns and clears the pending effects, in order. */
+  takeEffects(): readonly EvaluatorEffect[] {
     const effects = this.#effects
     this.#effects = []
     return effects
   }
 
-  /** Throws when an invariant of its parts is broken. */
+  /** Checks the invariants of the latches. */
   audit(): void {
     this.#latches.audit()
   }
 
-  /** Whom others have passed only up to what was asked for must not be passed further. */
-  #tellTo({ at, rest, passing }: ChangesWish): Timestamp {
-    if (rest !== undefined) return rest.until
-    return passing.length > 0 ? (at ?? NEVER) : later(at ?? NEVER, this.tellable)
+  /**
+   * Bypassed transactions were pushed only above the requested timestamp, so the feed cannot
+   * resolve beyond it.
+   */
+  #feedLimit({ at, cursor, bypassTxns }: ChangesRequest): Timestamp {
+    if (cursor !== undefined) return cursor.until
+    return bypassTxns.length > 0 ? (at ?? NO_TS) : laterTs(at ?? NO_TS, this.maxIssuedCommitTs)
   }
 
-  #refusal({ command, bytes, texts }: Task): RegionRefusal | undefined {
+  #refusal({ command, bytes, keyTexts }: Task): RegionError | undefined {
     if (this.#frozen) return NOT_READY
-    if (bytes > WRITE_BYTES_MAX) return { reason: 'too-large' }
+    if (bytes > MAX_WRITE_BYTES) return { reason: 'too-large' }
     const { descriptor } = this.#replica
-    if (!keysOf(command).every((key) => holdsKey(descriptor, key))) return EPOCH
+    if (!keysOf(command).every((key) => containsKey(descriptor, key))) return STALE_EPOCH
     const full =
-      this.#tasks.size >= TASKS_MAX ||
-      this.#bytes + bytes > TASK_BYTES_MAX ||
-      this.#latches.mostWaiting(texts) >= WAITERS_PER_KEY_MAX
+      this.#tasks.size >= MAX_TASKS ||
+      this.#bytes + bytes > MAX_TASK_BYTES ||
+      this.#latches.longestQueue(keyTexts) >= MAX_WAITERS_PER_KEY
     return full ? BUSY : undefined
   }
 
-  /** With all of its latches held. */
+  /** The task must hold all its latches. */
   #evaluate(task: Task): void {
-    if (this.#frozen) this.#refuse(task, NOT_READY)
-    else this.#follow(task, this.#verdict(task))
+    if (this.#frozen) this.#reject(task, NOT_READY)
+    else this.#execute(task, this.#verdict(task))
   }
 
-  #follow(task: Task, verdict: Verdict): void {
-    switch (verdict.type) {
+  #execute(task: Task, decision: Decision): void {
+    switch (decision.type) {
       case 'wait':
-        for (const { text, span } of task.knowledge.takeWishes()) this.#ask(task, text, span)
+        for (const { text, span } of task.loader.takeRequests()) this.#requestRead(task, text, span)
         break
       case 'stamp':
-        this.#restamp(task)
+        this.#renewTimestamp(task)
         break
       case 'answer':
-        this.#answer(task, verdict.result)
+        this.#reply(task, decision.result)
         break
       case 'refuse':
-        this.#refuse(task, verdict.refusal)
+        this.#reject(task, decision.error)
         break
       case 'propose':
-        this.#propose(task, verdict)
+        this.#propose(task, decision)
         break
       default:
-        unreachable(verdict)
+        unreachable(decision)
     }
   }
 
-  #verdict(task: Task): Verdict {
-    const { command, named } = task
-    const scene = this.#scene(task)
+  #verdict(task: Task): Decision {
+    const { command, commandKeys } = task
+    const context = this.#scene(task)
     switch (command.op) {
       case 'write':
-        return evaluateWrite(command, named, scene)
+        return evaluateWrite(command, commandKeys, context)
       case 'prewrite':
-        return evaluatePrewrite(command, named, scene)
+        return evaluatePrewrite(command, commandKeys, context)
       case 'commit':
-        return evaluateCommit(command, named, scene, task.from)
+        return evaluateCommit(command, commandKeys, context, task.resumeIndex)
       case 'rollback':
-        return evaluateRollback(command, named, scene)
+        return evaluateRollback(command, commandKeys, context)
       case 'check-txn':
-        return evaluateCheckTxn(command, must(named[0], 'its primary'), scene)
+        return evaluateCheckTxnStatus(command, must(commandKeys[0], 'the command has a primary key'), context)
       case 'txn-alive':
-        return evaluateTxnAlive(command, must(named[0], 'its primary'), scene)
+        return evaluateTxnHeartbeat(command, must(commandKeys[0], 'the command has a primary key'), context)
       case 'delete-range':
       case 'collect':
-        return must(task.look, 'a range was looked through').verdict(named, scene)
+        return must(task.scan, 'a range command is evaluated after its scan').decision(commandKeys, context)
     }
   }
 
-  #scene(task: Task): Scene {
+  #scene(task: Task): EvalContext {
     return {
       locks: this.#replica.locks,
       sessions: this.#replica.sessions,
-      knowledge: task.knowledge,
-      stamp: task.stamp,
+      loader: task.loader,
+      ts: task.ts,
       safePoint: this.#safePoint,
-      maxRead: this.#clock.maxRead,
-      commitAt: (texts, atLeast) => this.#clock.commitAt(task.stamp, texts, atLeast),
+      maxReadTs: this.#clock.maxReadTs,
+      chooseCommitTs: (keyTexts, atLeast) => this.#clock.chooseCommitTs(task.ts, keyTexts, atLeast),
     }
   }
 
-  #restamp(task: Task): void {
-    if (task.stamps >= STAMPS_MAX) {
-      this.#refuse(task, BUSY)
+  #renewTimestamp(task: Task): void {
+    if (task.timestampCount >= MAX_TIMESTAMP_RETRIES) {
+      this.#reject(task, BUSY)
       return
     }
-    task.stamping = true
-    this.#effects.push({ type: 'stamp', ticket: task.ticket })
+    task.awaitingTimestamp = true
+    this.#effects.push({ type: 'stamp', taskId: task.taskId })
   }
 
   #propose(task: Task, proposal: Proposal): void {
-    const { ticket } = task
-    const { writes, commit, answers = [], freed, safePoint } = proposal
+    const { taskId } = task
+    const { writes, commitTs, sessionResults = [], freed, safePoint } = proposal
     task.proposal = proposal
-    if (commit !== undefined) this.#inFlight.add(ticket, commit)
-    else if (task.command.op === 'prewrite') this.#locking.add(ticket)
+    if (commitTs !== undefined) this.#inFlight.add(taskId, commitTs)
+    else if (task.command.op === 'prewrite') this.#pendingPrewrites.add(taskId)
     const entry: DataEntry = {
       type: 'data',
       version: this.#replica.descriptor.epoch.version,
       writes,
       freed: freed ?? NOTHING_FREED,
-      answers,
+      sessionResults,
       safePoint,
     }
-    this.#effects.push({ type: 'propose', ticket, entry })
+    this.#effects.push({ type: 'propose', taskId, entry })
   }
 
-  #lookAround(task: Task, command: RangeCommand): void {
-    if (command.op === 'collect' && !this.#mayCollect(task, command.safePoint)) return
+  #startScan(task: Task, command: RangeCommand): void {
+    if (command.op === 'collect' && !this.#prepareGc(task, command.safePoint)) return
     const { descriptor, safePoint } = this.#replica
-    task.look = lookFor(command, descriptor, task.stamp, safePoint)
-    if (task.look === undefined) this.#refuse(task, EPOCH)
-    else this.#ask(task, undefined, task.look.span())
+    task.scan = createRangeScan(command, descriptor, task.ts, safePoint)
+    if (task.scan === undefined) this.#reject(task, STALE_EPOCH)
+    else this.#requestRead(task, undefined, task.scan.span())
   }
 
-  /** From here on nothing comes to be at or below the safe point. */
-  #mayCollect(task: Task, safePoint: Timestamp): boolean {
-    const obstacle = collectObstacle(safePoint, this.#replica)
-    if (obstacle !== undefined) {
-      this.#follow(task, obstacle)
+  /** Checks for old locks, then prevents new locks and commits at or below the safe point. */
+  #prepareGc(task: Task, safePoint: Timestamp): boolean {
+    const conflict = checkLocksBeforeGc(safePoint, this.#replica)
+    if (conflict !== undefined) {
+      this.#execute(task, conflict)
       return false
     }
-    this.#safePoint = later(this.#safePoint, safePoint)
-    this.#clock.read(safePoint)
+    this.#safePoint = laterTs(this.#safePoint, safePoint)
+    this.#clock.observeRead(safePoint)
     return true
   }
 
-  #looked(task: Task, rows: readonly VersionRow[], more: boolean): void {
-    const look = must(task.look, 'only a look at a range reads pages')
-    look.add(rows, more)
-    if (!look.done) {
-      this.#ask(task, undefined, look.span())
+  #onScanPage(task: Task, rows: readonly VersionRow[], more: boolean): void {
+    const scan = must(task.scan, 'only range commands scan')
+    scan.add(rows, more)
+    if (!scan.done) {
+      this.#requestRead(task, undefined, scan.span())
       return
     }
-    task.named = look.keys().map((key) => keyText(key))
-    task.texts = distinct(task.named)
+    task.commandKeys = scan.keys().map((key) => keyText(key))
+    task.keyTexts = distinct(task.commandKeys)
     if (this.#latches.acquire(task)) this.#evaluate(task)
   }
 
-  #ask(task: Task, key: KeyText | undefined, span: VersionSpan): void {
+  #requestRead(task: Task, key: KeyText | undefined, span: VersionSpan): void {
     this.#read += 1
     const read = this.#read
-    task.reads += 1
+    task.pendingReads += 1
     this.#reads.set(read, { task, key })
-    this.#effects.push({ type: 'read', ticket: task.ticket, read, span })
+    this.#effects.push({ type: 'read', taskId: task.taskId, readId: read, span })
   }
 
-  #answer(task: Task, result: RegionResult): void {
-    this.#effects.push({ type: 'answer', ticket: task.ticket, result })
-    this.#forget(task)
+  #reply(task: Task, result: CommandResult): void {
+    this.#effects.push({ type: 'answer', taskId: task.taskId, result })
+    this.#finish(task)
   }
 
-  /** Once a part of it is applied, no refusal would be true. */
-  #refuse(task: Task, refusal: RegionRefusal): void {
-    const { ticket, from } = task
+  /**
+   * A rejection means that nothing was written, so a partly applied command is undetermined
+   * instead.
+   */
+  #reject(task: Task, error: RegionError): void {
+    const { taskId, resumeIndex } = task
     this.#effects.push(
-      from === 0 ? { type: 'refuse', ticket, refusal } : { type: 'undetermined', ticket },
+      resumeIndex === 0 ? { type: 'refuse', taskId, error } : { type: 'undetermined', taskId },
     )
-    this.#forget(task)
+    this.#finish(task)
   }
 
-  /** The next on its keys go on. */
-  #forget(task: Task): void {
-    if (!this.#tasks.delete(task.ticket)) return
+  /** Removes the task and runs those that waited for its latches. */
+  #finish(task: Task): void {
+    if (!this.#tasks.delete(task.taskId)) return
     this.#bytes -= task.bytes
     for (const next of this.#latches.release(task)) {
-      if (this.#tasks.has(next.ticket)) this.#evaluate(next)
+      if (this.#tasks.has(next.taskId)) this.#evaluate(next)
     }
   }
 }

@@ -1,48 +1,45 @@
-/** Where a region stops taking more. */
+/** The fixed limits of a region, and namespace quotas. */
 
-/** Longer keys and values are refused at the doors. */
-export const KEY_BYTES_MAX = 8 * 1024
-export const VALUE_BYTES_MAX = 1024 * 1024
-/** Keys and values of one atomic write, or of one region's part of a transaction. */
-export const WRITE_BYTES_MAX = 1536 * 1024
+/** The API rejects longer keys and values. */
+export const MAX_KEY_BYTES = 8 * 1024
+export const MAX_VALUE_BYTES = 1024 * 1024
+/** Total key and value bytes of one atomic write or one prewrite. */
+export const MAX_WRITE_BYTES = 1536 * 1024
 
-/** Commands that wait for latches, rows or the log. */
-export const TASKS_MAX = 8192
-export const TASK_BYTES_MAX = 32 * 1024 * 1024
-/** Commands that wait for one key. */
-export const WAITERS_PER_KEY_MAX = 512
-/** What transactions may have locked: locks lie in memory, with their values. */
-export const LOCK_BYTES_MAX = 16 * 1024 * 1024
-/** Locks told in one answer. */
-export const LOCKS_TOLD_MAX = 128
+/** Commands waiting for latches, reads or the log. */
+export const MAX_TASKS = 8192
+export const MAX_TASK_BYTES = 32 * 1024 * 1024
+export const MAX_WAITERS_PER_KEY = 512
+/** Locks are held in memory together with their values. */
+export const MAX_LOCK_BYTES = 16 * 1024 * 1024
+export const MAX_LOCKS_PER_REPLY = 128
 /**
- * How long below the safe point it stays known that a transaction was committed: whoever holds locks of it, and
- * was cut off for less, still learns its fate.
+ * How long GC keeps a primary's commit record below the safe point, so that a region that was
+ * unreachable for less time can still resolve its secondary locks.
  */
-export const FATE_MS = 60 * 60 * 1000
-/** A transaction's primary may not last longer without a word of its client. */
-export const LOCK_TTL_MS_MAX = 60 * 60 * 1000
+export const COMMIT_RECORD_RETENTION_MS = 60 * 60 * 1000
+export const MAX_LOCK_TTL_MS = 60 * 60 * 1000
 
-/** What a page of an answer holds at most. */
-export const PAGE_ROWS_MAX = 10_240
-export const PAGE_BYTES_MAX = 1024 * 1024
-/** Versions read for one page, before it ends early at a key's border. */
-export const PAGE_VERSIONS_MAX = 65_536
+/** Limits of one page of results. */
+export const MAX_PAGE_ROWS = 10_240
+export const MAX_PAGE_BYTES = 1024 * 1024
+/** A page ends at the next key boundary after scanning this many versions. */
+export const MAX_PAGE_VERSIONS = 65_536
 
-/** Latest changes that a leader keeps while somebody listens, and what one answer to a listener holds. */
-export const RING_ROWS_MAX = 4096
-export const RING_BYTES_MAX = 2 * 1024 * 1024
-export const FEED_ROWS_MAX = 4096
-export const FEED_BYTES_MAX = 256 * 1024
-/** Questions of listeners that one region holds. */
-export const FEED_HELD_MAX = 256
+/** Limits of the change buffer and of one page of changes. */
+export const MAX_BUFFERED_CHANGES = 4096
+export const MAX_BUFFERED_CHANGE_BYTES = 2 * 1024 * 1024
+export const MAX_FEED_ROWS = 4096
+export const MAX_FEED_BYTES = 256 * 1024
+/** Change feed long polls that one region holds. */
+export const MAX_FEED_POLLS = 256
 
-/** Newest versions that a leader knows without reading. */
-export const NEWEST_KEPT = 2048
+/** Keys in the leader's version cache. */
+export const VERSION_CACHE_KEYS = 2048
 
-/** Sessions remembered, and answers of each. */
-export const SESSIONS_MAX = 1024
+/** Sessions per region, and results per session. */
+export const MAX_SESSIONS = 1024
 export const SESSION_WINDOW = 128
 
-/** Peers announced and not yet in the configuration. */
-export const ANNOUNCED_MAX = 8
+/** Peers that are announced but not yet in the configuration. */
+export const MAX_ANNOUNCED_PEERS = 8

@@ -1,8 +1,9 @@
 /**
- * All locks of a region, in memory with their values and in the order of their keys. Every replica has it: the
- * rows on disk are read into it at start.
+ * All locks of a region, with their values, sorted by key. Every replica keeps them in memory and
+ * loads them from disk at startup.
  *
- * LOCKS-I1: a lock lies under its own key, `bytes` is what all of them take, and transactions are counted right.
+ * LOCKS-I1: each lock is stored under its own key, and the byte and per-transaction counts match
+ * the locks.
  */
 
 import { assert } from '../../../base/assert.ts'
@@ -15,7 +16,7 @@ import type { Lock, Timestamp } from './types.ts'
 
 export class LockTable {
   readonly #locks = new OrderedMap<LockRow>()
-  /** How many each transaction has here, by its start. */
+  /** The number of locks by start timestamp. */
   readonly #starts = new Map<Timestamp, number>()
   #bytes = 0
 
@@ -23,16 +24,15 @@ export class LockTable {
     return this.#locks.size
   }
 
-  /** Keys and values. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** The start of the oldest; undefined: there is none. */
+  /** The lowest start timestamp of any lock. */
   get oldest(): Timestamp | undefined {
     let oldest: Timestamp | undefined
-    for (const start of this.#starts.keys()) {
-      if (oldest === undefined || start < oldest) oldest = start
+    for (const startTs of this.#starts.keys()) {
+      if (oldest === undefined || startTs < oldest) oldest = startTs
     }
     return oldest
   }
@@ -41,7 +41,7 @@ export class LockTable {
     return this.#locks.size === 0 ? undefined : this.#locks.get(key)
   }
 
-  /** Keeps a copy: what it is given may be a small part of a big buffer. */
+  /** Stores a copy, so as not to retain the buffer that the lock was decoded from. */
   put(lock: LockRow): void {
     const text = keyText(lock.key)
     this.#remove(text)
@@ -52,41 +52,41 @@ export class LockTable {
       value: lock.value.slice(),
     })
     this.#bytes += lockBytes(lock)
-    this.#count(lock.start, 1)
+    this.#count(lock.startTs, 1)
   }
 
   remove(key: Bytes): void {
     this.#remove(keyText(key))
   }
 
-  /** In key order, until `visit` says false; true when it came to the end. */
+  /** Visits locks in key order until `visit` returns false. Returns whether it reached the end. */
   walk(range: Range, visit: (lock: LockRow) => boolean): boolean {
     if (this.#locks.size === 0) return true
     const to = range.to.length === 0 ? undefined : keyText(range.to)
     return this.#locks.walk(keyText(range.from), to, (_, lock) => visit(lock))
   }
 
-  /** Takes out what lies in a range: it belongs to another region now. */
-  takeOut(range: Range): LockRow[] {
-    const taken: LockRow[] = []
-    this.walk(range, (lock) => taken.push(lock) > 0)
-    for (const lock of taken) this.remove(lock.key)
-    return taken
+  /** Removes and returns the locks in a range. */
+  removeRange(range: Range): LockRow[] {
+    const removed: LockRow[] = []
+    this.walk(range, (lock) => removed.push(lock) > 0)
+    for (const lock of removed) this.remove(lock.key)
+    return removed
   }
 
-  /** Throws when an invariant above is broken. */
+  /** Checks LOCKS-I1. */
   audit(): void {
     let bytes = 0
-    const starts = new Map<Timestamp, number>()
+    const countsByTxn = new Map<Timestamp, number>()
     this.#locks.walk('', undefined, (key, lock) => {
-      assert(key === keyText(lock.key), 'LOCKS-I1: a lock under another key')
+      assert(key === keyText(lock.key), 'LOCKS-I1: a lock must be stored under its own key')
       bytes += lockBytes(lock)
-      starts.set(lock.start, (starts.get(lock.start) ?? 0) + 1)
+      countsByTxn.set(lock.startTs, (countsByTxn.get(lock.startTs) ?? 0) + 1)
       return true
     })
-    assert(bytes === this.#bytes, 'LOCKS-I1: the bytes are wrong')
-    const same = [...starts].every(([start, count]) => this.#starts.get(start) === count)
-    assert(same && starts.size === this.#starts.size, 'LOCKS-I1: the starts are wrong')
+    assert(bytes === this.#bytes, 'LOCKS-I1: the byte count must match the locks')
+    const same = [...countsByTxn].every(([startTs, count]) => this.#starts.get(startTs) === count)
+    assert(same && countsByTxn.size === this.#starts.size, 'LOCKS-I1: the counts per transaction must match the locks')
   }
 
   #remove(text: KeyText): void {
@@ -94,24 +94,24 @@ export class LockTable {
     if (lock === undefined) return
     this.#locks.delete(text)
     this.#bytes -= lockBytes(lock)
-    this.#count(lock.start, -1)
+    this.#count(lock.startTs, -1)
   }
 
-  #count(start: Timestamp, more: 1 | -1): void {
-    const count = (this.#starts.get(start) ?? 0) + more
-    if (count === 0) this.#starts.delete(start)
-    else this.#starts.set(start, count)
+  #count(startTs: Timestamp, delta: 1 | -1): void {
+    const count = (this.#starts.get(startTs) ?? 0) + delta
+    if (count === 0) this.#starts.delete(startTs)
+    else this.#starts.set(startTs, count)
   }
 }
 
 export const lockBytes = (lock: LockRow): number =>
   lock.key.length + lock.primary.length + lock.value.length
 
-/** What others may know of a lock. */
-export const toldLock = ({ key, primary, primaryNamespace, start, ttlMs }: LockRow): Lock => ({
+/** Returns the fields of a lock that are reported to clients. */
+export const lockInfo = ({ key, primary, primaryNamespace, startTs, ttlMs }: LockRow): Lock => ({
   key,
   primary,
   primaryNamespace,
-  start,
+  startTs,
   ttlMs,
 })

@@ -1,44 +1,46 @@
 /**
- * Two neighbours become one: who may, and what comes of it. The source is sealed before, so that every replica of the
- * target finds the same beside it.
+ * The preconditions and result of merging two adjacent regions. The source is sealed first, so
+ * every replica of the target finds the same source state on its store.
  */
 
 import { equalBytes } from '../../../base/bytes.ts'
 import type { ReplicaMeta } from './applied.ts'
 import { epochAfterMerge } from './epoch.ts'
-import { later } from './timestamps.ts'
+import { laterTs } from './timestamps.ts'
 import type { RegionDescriptor, RegionPeer } from './types.ts'
 
-/** Why the source cannot become part of the target; undefined: it can. */
-export function mergeProblem(
+/** Returns why the regions cannot merge, or undefined if they can. */
+export function validateMerge(
   source: RegionDescriptor,
   target: RegionDescriptor,
 ): string | undefined {
-  if (source.id === target.id) return 'a region does not merge with itself'
-  if (source.namespace !== target.namespace) return 'they belong to two namespaces'
+  if (source.id === target.id) return 'a region cannot merge with itself'
+  if (source.namespace !== target.namespace) return 'the regions belong to different namespaces'
   if (!endsAt(source, target) && !endsAt(target, source)) {
-    return `region ${source.id} and region ${target.id} are no neighbours`
+    return `region ${source.id} and region ${target.id} are not adjacent`
   }
   const learner = [...source.peers, ...target.peers].find(({ role }) => role === 'learner')
   if (learner !== undefined) return `peer ${learner.peer} is a learner`
   if (sameStores(source, target)) return undefined
-  return `region ${source.id} and region ${target.id} lie on different stores`
+  return `region ${source.id} and region ${target.id} are on different stores`
 }
 
-/** Which of the one's stores, by name and data directory, the other does not lie on. */
-export const peersElsewhere = (
-  one: RegionDescriptor,
+/**
+ * Returns the peers of `region` on stores where `other` has none. Stores are compared by name and
+ * incarnation.
+ */
+export const peersOnOtherStores = (
+  region: RegionDescriptor,
   other: RegionDescriptor,
 ): readonly RegionPeer[] =>
-  one.peers.filter((peer) => !other.peers.some((it) => sameStore(it, peer)))
+  region.peers.filter((peer) => !other.peers.some((candidate) => sameStore(candidate, peer)))
 
 export const sameStores = (a: RegionDescriptor, b: RegionDescriptor): boolean =>
-  a.peers.length === b.peers.length && peersElsewhere(a, b).length === 0
+  a.peers.length === b.peers.length && peersOnOtherStores(a, b).length === 0
 
-export const areNeighbours = (a: RegionDescriptor, b: RegionDescriptor): boolean =>
+export const areAdjacent = (a: RegionDescriptor, b: RegionDescriptor): boolean =>
   a.namespace === b.namespace && (endsAt(a, b) || endsAt(b, a))
 
-/** What the target is afterwards. */
 export function mergedDescriptor(
   target: RegionDescriptor,
   source: RegionDescriptor,
@@ -49,7 +51,7 @@ export function mergedDescriptor(
     : { ...target, epoch, to: source.to }
 }
 
-/** What both know of themselves, taken together; sessions apart. */
+/** Combines the state of both regions. Sessions are merged separately. */
 export function mergedMeta(target: ReplicaMeta, source: ReplicaMeta): ReplicaMeta {
   return {
     ...target,
@@ -60,8 +62,8 @@ export function mergedMeta(target: ReplicaMeta, source: ReplicaMeta): ReplicaMet
       bytes: target.size.bytes + source.size.bytes,
     },
     driverEpoch: Math.max(target.driverEpoch, source.driverEpoch),
-    safePoint: later(target.safePoint, source.safePoint),
-    highestCommit: later(target.highestCommit, source.highestCommit),
+    safePoint: laterTs(target.safePoint, source.safePoint),
+    maxCommitTs: laterTs(target.maxCommitTs, source.maxCommitTs),
   }
 }
 

@@ -1,13 +1,11 @@
-/** What rows of one mode become in the other. */
-
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
 import { isShown } from '../eventual/rows.ts'
 import type { EventualRow } from '../eventual/types.ts'
-import { type CarriedRow, newVersion, type RegionWrite, type VersionRow } from './rows.ts'
+import { type ConvertedRow, newVersion, type RegionWrite, type VersionRow } from './rows.ts'
 import type { Timestamp } from './types.ts'
 
-/** What an eventual region shows becomes one version of each key; what is deleted has none. */
-export function versionsOf(
+/** Converts eventual rows to one version per key, skipping deleted and expired rows. */
+export function convertToVersions(
   rows: readonly EventualRow[],
   at: Timestamp,
   nowMs: number,
@@ -15,26 +13,29 @@ export function versionsOf(
   return rows
     .filter((row) => isShown(row, nowMs))
     .map(({ key, value, expiryMs }) => {
-      const version = newVersion({ key, commit: at, kind: 'put', value, expiryMs })
+      const version = newVersion({ key, commitTs: at, kind: 'put', value, expiryMs })
       return { row: 'version', version }
     })
 }
 
-/** Versions in their order, page by page: of each key the newest counts, if it is one that is seen. */
-export class NewestShown {
-  /** The key that is decided. */
+/**
+ * Converts versions to eventual rows, keeping each key's newest visible value. Pages must arrive in
+ * disk order.
+ */
+export class EventualConverter {
+  /** The last key that was converted or skipped. */
   #key: Bytes | undefined
 
-  take(rows: readonly VersionRow[], nowMs: number): RegionWrite[] {
-    const shown: RegionWrite[] = []
-    for (const { key, kind, value, expiryMs, commit } of rows) {
+  convert(rows: readonly VersionRow[], nowMs: number): RegionWrite[] {
+    const writes: RegionWrite[] = []
+    for (const { key, kind, value, expiryMs, commitTs } of rows) {
       if (kind !== 'put' && kind !== 'delete') continue
       if (this.#key !== undefined && equalBytes(this.#key, key)) continue
       this.#key = key.slice()
       if (kind === 'delete' || (expiryMs !== 0 && expiryMs <= nowMs)) continue
-      const carried: CarriedRow = { key, version: commit, expiryMs, value }
-      shown.push({ row: 'carried', carried })
+      const carried: ConvertedRow = { key, version: commitTs, expiryMs, value }
+      writes.push({ row: 'carried', carried })
     }
-    return shown
+    return writes
   }
 }

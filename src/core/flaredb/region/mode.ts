@@ -1,59 +1,60 @@
 /**
- * A region on its way from one mode to the other, as its log has it: sealed first, then carried, which writes its rows
- * anew as the other mode keeps them, then switched. Until it is carried it can be taken back.
+ * Changes a region between strong and eventual mode. The log first seals the region, then converts
+ * its rows to the other format (`carry`), then switches. The change can be cancelled until the
+ * conversion starts.
  */
 
 import type { RegionMode } from '../eventual/types.ts'
 import type { Size } from './entry.ts'
 import type { NamespaceMode, Timestamp } from './types.ts'
 
-/** Checks `version`. What came too late for its epoch of the mode changes nothing. */
+/** A step of a mode change. Checks `version` and the mode epoch. */
 export interface ModeEntry {
   readonly type: 'mode'
   readonly version: number
-  /** 0: the region's own, once it was ordered to carry. */
+  /** 0 for the steps that the region proposes itself during the conversion. */
   readonly driverEpoch: number
   readonly step: 'seal' | 'unseal' | 'carry' | 'switch'
-  /** Where it goes, or, of an `unseal`, stays. */
+  /** The target mode, or the current one for `unseal`. */
   readonly mode: NamespaceMode
   readonly modeEpoch: number
-  /** Of `carry`: versions of carried rows, where those have none of their own. */
+  /** For `carry`: the commit timestamp of rows that are converted to versions. */
   readonly at: Timestamp
-  /** Of `switch`: what was carried. */
+  /** For `switch`: the size of the converted rows. */
   readonly size: Size
 }
 
-export interface Moding {
+export interface ModeState {
   readonly mode: RegionMode
-  /** Rows are being carried; undefined: not yet. */
-  readonly carriedAt: Timestamp | undefined
+  /** Set once the conversion has started. */
+  readonly conversionTs: Timestamp | undefined
 }
 
-/** Undefined: the entry comes too late, or too early. */
-export function modeAfter({ mode, carriedAt }: Moding, entry: ModeEntry): Moding | undefined {
+/** Returns undefined if the entry does not apply in this state. */
+export function modeAfter({ mode, conversionTs }: ModeState, entry: ModeEntry): ModeState | undefined {
   const { step, modeEpoch, at } = entry
   const { epoch, sealed } = mode
   const current = sealed && epoch === modeEpoch && mode.mode !== entry.mode
   switch (step) {
     case 'seal':
       if (sealed || modeEpoch <= epoch || mode.mode === entry.mode) return undefined
-      return { mode: { mode: mode.mode, epoch: modeEpoch, sealed: true }, carriedAt: undefined }
+      return { mode: { mode: mode.mode, epoch: modeEpoch, sealed: true }, conversionTs: undefined }
     case 'unseal':
-      if (modeEpoch <= epoch || carriedAt !== undefined || mode.mode !== entry.mode)
+      if (modeEpoch <= epoch || conversionTs !== undefined || mode.mode !== entry.mode)
         return undefined
-      return { mode: { mode: mode.mode, epoch: modeEpoch, sealed: false }, carriedAt: undefined }
+      return { mode: { mode: mode.mode, epoch: modeEpoch, sealed: false }, conversionTs: undefined }
     case 'carry':
-      return current && carriedAt === undefined ? { mode, carriedAt: at } : undefined
+      return current && conversionTs === undefined ? { mode, conversionTs: at } : undefined
     case 'switch':
-      if (!current || carriedAt === undefined) return undefined
-      return { mode: { mode: entry.mode, epoch, sealed: false }, carriedAt: undefined }
+      if (!current || conversionTs === undefined) return undefined
+      return { mode: { mode: entry.mode, epoch, sealed: false }, conversionTs: undefined }
   }
 }
 
-/** How a region stands between two modes, as its leader knows. */
-export interface ModeStanding {
+/** The progress of a mode change, as reported by the leader. */
+export interface ModeProgress {
   readonly mode: RegionMode
   readonly carrying: boolean
-  /** Sealed, and what it waits for before its rows can be carried: stores by name, or what goes on in it. */
+  /** What the sealed region waits for before converting: store names or local activities. */
   readonly waits: readonly string[]
 }

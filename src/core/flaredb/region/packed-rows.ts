@@ -1,8 +1,8 @@
 /**
- * The rows of a page as the bytes in which clients get them: they are packed once, by the region that has read them,
- * and whoever hands them on never looks at one.
+ * Encodes a page of rows as the protobuf field `ScanResponse.rows`. The region encodes it once, and
+ * routers forward the bytes without decoding them.
  *
- *     each: 0x0a, sized | 0x0a, key, sized | 0x12, value, sized | 0x18, version | 0x20, expiry, if any      (field `rows` of `ScanResponse`)
+ *     row: 0x0a, length | 0x0a, length, key | 0x12, length, value | 0x18, version | 0x20, expiry (optional)
  */
 
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
@@ -27,25 +27,25 @@ export function packRows(rows: readonly FoundRow[]): PackedRows {
   if (rows.length === 0) return NO_ROWS
   let length = 0
   for (const row of rows) length += sized(rowBytes(row))
-  const into = new Uint8Array(length)
-  let at = 0
-  for (const row of rows) at = putRow(into, at, row)
-  return { count: rows.length, parts: [into] }
+  const buffer = new Uint8Array(length)
+  let offset = 0
+  for (const row of rows) offset = putRow(buffer, offset, row)
+  return { count: rows.length, parts: [buffer] }
 }
 
-/** Keys and values are views of the parts. */
+/** The returned keys and values alias the input. */
 export function unpackRows({ parts }: PackedRows): FoundRow[] {
   const rows: FoundRow[] = []
   for (const part of parts) {
     const reader = new VarintReader(part)
-    while (reader.left > 0) rows.push(readRow(reader))
+    while (reader.remaining > 0) rows.push(readRow(reader))
   }
   return rows
 }
 
 const sized = (length: number): number => 1 + varintBytes(length) + length
 
-/** An empty one is not written at all. */
+/** Empty fields are omitted. */
 const fieldBytes = ({ length }: Bytes): number => (length === 0 ? 0 : sized(length))
 
 const rowBytes = ({ key, value, version, expiryMs }: FoundRow): number =>
@@ -55,39 +55,39 @@ const rowBytes = ({ key, value, version, expiryMs }: FoundRow): number =>
   varint64Bytes(version) +
   (expiryMs === 0 ? 0 : 1 + varint64Bytes(BigInt(expiryMs)))
 
-function putRow(into: Bytes, start: number, row: FoundRow): number {
-  into[start] = ROW
-  let at = putVarint(into, start + 1, rowBytes(row))
-  at = putField(into, at, KEY, row.key)
-  at = putField(into, at, VALUE, row.value)
-  into[at] = VERSION
-  at = putVarint64(into, at + 1, row.version)
-  if (row.expiryMs === 0) return at
-  into[at] = EXPIRY
-  return putVarint64(into, at + 1, BigInt(row.expiryMs))
+function putRow(buffer: Bytes, startTs: number, row: FoundRow): number {
+  buffer[startTs] = ROW
+  let offset = putVarint(buffer, startTs + 1, rowBytes(row))
+  offset = putField(buffer, offset, KEY, row.key)
+  offset = putField(buffer, offset, VALUE, row.value)
+  buffer[offset] = VERSION
+  offset = putVarint64(buffer, offset + 1, row.version)
+  if (row.expiryMs === 0) return offset
+  buffer[offset] = EXPIRY
+  return putVarint64(buffer, offset + 1, BigInt(row.expiryMs))
 }
 
-function putField(into: Bytes, start: number, tag: number, bytes: Bytes): number {
-  if (bytes.length === 0) return start
-  into[start] = tag
-  const at = putVarint(into, start + 1, bytes.length)
-  into.set(bytes, at)
-  return at + bytes.length
+function putField(buffer: Bytes, startTs: number, tag: number, bytes: Bytes): number {
+  if (bytes.length === 0) return startTs
+  buffer[startTs] = tag
+  const offset = putVarint(buffer, startTs + 1, bytes.length)
+  buffer.set(bytes, offset)
+  return offset + bytes.length
 }
 
 function readRow(reader: VarintReader): FoundRow {
   reader.number()
-  const end = reader.number() + reader.at
+  const end = reader.number() + reader.offset
   let key = EMPTY
   let value = EMPTY
   let version = timestamp(0n)
   let expiryMs = 0
-  while (reader.at < end) {
+  while (reader.offset < end) {
     const tag = reader.number()
     if (tag === KEY) key = reader.bytes(reader.number())
     else if (tag === VALUE) value = reader.bytes(reader.number())
-    else if (tag === EXPIRY) expiryMs = Number(reader.big())
-    else version = timestamp(reader.big())
+    else if (tag === EXPIRY) expiryMs = Number(reader.bigint())
+    else version = timestamp(reader.bigint())
   }
   return { key, value, version, expiryMs }
 }

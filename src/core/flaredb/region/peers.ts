@@ -1,43 +1,42 @@
-/**
- * Who the peers of a region are, as its descriptor says: always those of the Raft configuration. What the
- * configuration does not know of a peer, its store and that store's incarnation, was announced before it was added.
- */
-
 import { must } from '../../../base/assert.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import type { Configuration } from '../../raft/types.ts'
-import { epochAfterPeers } from './epoch.ts'
-import { ANNOUNCED_MAX } from './limits.ts'
+import { epochAfterConfChange } from './epoch.ts'
+import { MAX_ANNOUNCED_PEERS } from './limits.ts'
 import type { RegionDescriptor, RegionPeer } from './types.ts'
 
+/**
+ * A descriptor's peers always mirror the Raft configuration. That holds only peer ids, so a peer's
+ * store and incarnation are announced in an earlier entry.
+ */
 export interface Membership {
   readonly descriptor: RegionDescriptor
   readonly announced: readonly RegionPeer[]
 }
 
-/** The latest few are kept: an announcement that no change followed is forgotten in time. */
+/** Keeps only the latest announcements, so that unused ones are eventually dropped. */
 export const announce = (
   announced: readonly RegionPeer[],
   peer: RegionPeer,
 ): readonly RegionPeer[] =>
-  [...announced.filter((it) => it.peer !== peer.peer), peer].slice(-ANNOUNCED_MAX)
+  [...announced.filter((other) => other.peer !== peer.peer), peer].slice(-MAX_ANNOUNCED_PEERS)
 
-/** What a configuration that was applied makes of descriptor and announcements. The same one again: nothing. */
-export function reconfigured(before: Membership, configuration: Configuration): Membership {
+/** Applies a Raft configuration. Returns `before` itself if the peers are unchanged. */
+export function applyConfiguration(before: Membership, configuration: Configuration): Membership {
   const { descriptor, announced } = before
   const known = [...descriptor.peers, ...announced]
   const peers = membersOf(configuration).map(({ peer, role }): RegionPeer => {
-    const found = known.find((it) => it.peer === peer)
-    return { ...must(found, `peer ${peer} was announced before it was added`), role }
+    const found = known.find((other) => other.peer === peer)
+    return { ...must(found, `peer ${peer} must be announced before it is added`), role }
   })
   if (samePeers(peers, descriptor.peers)) return before
   return {
-    descriptor: { ...descriptor, peers, epoch: epochAfterPeers(descriptor.epoch) },
-    announced: announced.filter((it) => !peers.some(({ peer }) => peer === it.peer)),
+    descriptor: { ...descriptor, peers, epoch: epochAfterConfChange(descriptor.epoch) },
+    announced: announced.filter((other) => !peers.some(({ peer }) => peer === other.peer)),
   }
 }
 
-/** The configuration that a region's peers make, when no change is under way. */
+/** Returns the non-joint configuration of these peers. */
 export const configurationOf = (peers: readonly RegionPeer[]): Configuration => ({
   voters: idsOf(peers, 'voter'),
   outgoing: [],
@@ -47,11 +46,11 @@ export const configurationOf = (peers: readonly RegionPeer[]): Configuration => 
 
 const idsOf = (peers: readonly RegionPeer[], role: RegionPeer['role']): PeerId[] =>
   peers
-    .filter((it) => it.role === role)
+    .filter((other) => other.role === role)
     .map(({ peer }) => peer)
     .sort((a, b) => a - b)
 
-/** In the order of their ids. Who votes in either half of a joint configuration is a voter. */
+/** Sorted by id. A voter in either half of a joint configuration counts as a voter. */
 function membersOf({
   voters,
   outgoing,

@@ -1,44 +1,43 @@
-/**
- * What a namespace may hold, as its regions know it: the limits, and what the driver last counted. A region
- * refuses what would grow it once either the whole namespace, or the region alone, holds that much. So several
- * regions together may go beyond by what they take until the driver's next word; one region alone by one write.
- */
-
 import type { Size } from './entry.ts'
-import type { NamespaceId, RegionCommand, RegionRefusal } from './types.ts'
+import type { NamespaceId, RegionCommand, RegionError } from './types.ts'
 
-/** Of one measure; `max` 0: no limit. */
-export interface Measure {
+/** A `max` of 0 means unlimited. */
+export interface QuotaUsage {
   readonly max: number
   readonly used: number
 }
 
-export interface Allowance {
+/**
+ * A namespace's limits, and its usage as last counted by the placement driver. A region rejects
+ * puts once the namespace or the region alone reaches a limit. A namespace can overshoot by what
+ * its regions accept before the next update, and a single region by one write.
+ */
+export interface Quota {
   readonly namespace: NamespaceId
   readonly name: string
-  readonly bytes: Measure
-  /** Counts versions: what was overwritten or deleted counts until it is collected. */
-  readonly keys: Measure
+  readonly bytes: QuotaUsage
+  /** Counts versions, so overwritten and deleted keys count until GC. */
+  readonly keys: QuotaUsage
 }
 
-/** Why a region of this size may not grow; undefined: it may. */
-export function overQuota(allowance: Allowance, size: Size): RegionRefusal | undefined {
-  const { name, bytes, keys } = allowance
-  if (isFull(bytes, size.bytes)) return refused(name, 'bytes', bytes)
-  return isFull(keys, size.rows) ? refused(name, 'keys', keys) : undefined
+/** Returns a quota error if a region of this size may not grow. */
+export function checkQuota(quota: Quota, size: Size): RegionError | undefined {
+  const { name, bytes, keys } = quota
+  if (isFull(bytes, size.bytes)) return quotaError(name, 'bytes', bytes)
+  return isFull(keys, size.rows) ? quotaError(name, 'keys', keys) : undefined
 }
 
-/** Whether a command puts something: deletes go on, and transactions end, however full it is. */
-export function puts(command: RegionCommand): boolean {
+/** Only puts are subject to quotas. Deletes, commits and rollbacks always proceed. */
+export function containsPut(command: RegionCommand): boolean {
   if (command.op === 'write') return command.ops.some(({ action }) => action === 'put')
   if (command.op !== 'prewrite') return false
   return command.mutations.some(({ action }) => action === 'put' || action === 'insert')
 }
 
-const isFull = ({ max, used }: Measure, own: number): boolean =>
-  max > 0 && Math.max(used, own) >= max
+const isFull = ({ max, used }: QuotaUsage, regionUsage: number): boolean =>
+  max > 0 && Math.max(used, regionUsage) >= max
 
-const refused = (namespace: string, limit: 'bytes' | 'keys', { max }: Measure): RegionRefusal => ({
+const quotaError = (namespace: string, limit: 'bytes' | 'keys', { max }: QuotaUsage): RegionError => ({
   reason: 'quota',
   namespace,
   limit,

@@ -1,56 +1,54 @@
 /**
- * One replica of one region: what its log has made of it. Applying an entry asks only whether its epoch still
- * holds; what it writes was decided by the leader that proposed it.
- *
- * Promises: replicas that applied the same entries are equal, and an entry that came too late changes nothing
- * but the applied index. Leaves to others: versions (they lie on disk and are never read here), when to write.
+ * The replicated state machine of a region. Applying an entry only checks its epoch, because the
+ * leader has already decided the writes. Replicas that applied the same entries are identical, and
+ * a stale entry changes only the applied index. Versions are on disk and are never read here.
  */
 
 import { assert, must } from '../../../base/assert.ts'
 import type { Configuration } from '../../raft/types.ts'
 import type {
   AppliedEntry,
-  ChildStart,
+  ChildState,
   ReplicaChanges,
   ReplicaMeta,
-  SealedState,
+  MergeSourceState,
   SessionRecord,
 } from './applied.ts'
 import type { CommitMergeEntry, DataEntry, RegionEntry, Size, SplitEntry } from './entry.ts'
-import { checkEpoch, epochAfterRefusal, epochAfterSeal, sameEpoch } from './epoch.ts'
+import { checkEpoch, epochAfterMergeAbort, epochAfterSeal, sameEpoch } from './epoch.ts'
 import { LockTable } from './lock-table.ts'
-import { mergedMeta, mergeProblem } from './merge.ts'
+import { mergedMeta, validateMerge } from './merge.ts'
 import { type ModeEntry, modeAfter } from './mode.ts'
-import { announce, configurationOf, reconfigured } from './peers.ts'
+import { announce, configurationOf, applyConfiguration } from './peers.ts'
 import { type LockRow, type RegionWrite, versionBytes } from './rows.ts'
-import { Sessions } from './sessions.ts'
-import { CHILD_BASE, sizeAfterSplit, splitDescriptors, splitProblem } from './split.ts'
-import { later } from './timestamps.ts'
+import { SessionTable } from './sessions.ts'
+import { INITIAL_LOG_INDEX, sizeAfterSplit, splitDescriptors, validateSplit } from './split.ts'
+import { laterTs } from './timestamps.ts'
 import type { RegionDescriptor, Timestamp } from './types.ts'
 
-export interface EntryAt {
+export interface EntryId {
   readonly index: number
   readonly term: number
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
-/** What a region that is on its way to another mode does not do. */
-const SHAPING = new Set<RegionEntry['type']>(['split', 'announce', 'prepare-merge'])
+/** Entries that are rejected during a mode change. */
+const BLOCKED_BY_MODE_CHANGE = new Set<RegionEntry['type']>(['split', 'announce', 'prepare-merge'])
 
-const NOTHING: AppliedEntry = { outcome: 'done', writes: [], structure: undefined }
-const TOO_LATE: AppliedEntry = { outcome: 'epoch', writes: [], structure: undefined }
-const OLD_DRIVER: AppliedEntry = { outcome: 'driver', writes: [], structure: undefined }
+const NO_CHANGE: AppliedEntry = { outcome: 'done', writes: [], structure: undefined }
+const STALE_EPOCH: AppliedEntry = { outcome: 'epoch', writes: [], structure: undefined }
+const STALE_DRIVER: AppliedEntry = { outcome: 'driver', writes: [], structure: undefined }
 
 export class RegionReplica {
   readonly locks = new LockTable()
-  readonly sessions: Sessions
+  readonly sessions: SessionTable
   readonly #meta: Mutable<ReplicaMeta>
-  #shapeChanged = false
+  #descriptorChanged = false
 
   constructor(meta: ReplicaMeta, sessions: readonly SessionRecord[], locks: Iterable<LockRow>) {
     this.#meta = { ...meta }
-    this.sessions = new Sessions(sessions, meta.forgottenSession)
+    this.sessions = new SessionTable(sessions, meta.evictedSession)
     for (const lock of locks) this.locks.put(lock)
   }
 
@@ -78,23 +76,23 @@ export class RegionReplica {
     return this.#meta.safePoint
   }
 
-  get highestCommit(): Timestamp {
-    return this.#meta.highestCommit
+  get maxCommitTs(): Timestamp {
+    return this.#meta.maxCommitTs
   }
 
   get mode(): ReplicaMeta['mode'] {
     return this.#meta.mode
   }
 
-  get carriedAt(): Timestamp | undefined {
-    return this.#meta.carriedAt
+  get conversionTs(): Timestamp | undefined {
+    return this.#meta.conversionTs
   }
 
   get announced(): ReplicaMeta['announced'] {
     return this.#meta.announced
   }
 
-  /** It is a source: nothing of it changes until its target took it in, or never will. */
+  /** The merge target, while this region is a sealed merge source. */
   get sealedFor(): RegionDescriptor | undefined {
     return this.#meta.sealedFor
   }
@@ -103,33 +101,33 @@ export class RegionReplica {
     return this.#meta.absorbed
   }
 
-  /** What must be on disk in one batch with the rows of all that was applied since the last time. */
+  /** Returns the state to write in the same batch as the rows applied since the last call. */
   takeChanges(): ReplicaChanges {
-    const shape = this.#shapeChanged
-    this.#shapeChanged = false
-    return { meta: this.meta(), shape, sessions: this.sessions.takeChanges() }
+    const descriptorChanged = this.#descriptorChanged
+    this.#descriptorChanged = false
+    return { meta: this.meta(), descriptorChanged, sessions: this.sessions.takeChanges() }
   }
 
   meta(): ReplicaMeta {
-    return { ...this.#meta, forgottenSession: this.sessions.forgotten }
+    return { ...this.#meta, evictedSession: this.sessions.evicted }
   }
 
-  /** An entry that says nothing to the region. */
-  skip(at: EntryAt): void {
-    this.#advance(at)
+  /** Advances past an entry that has no effect on the region. */
+  skip(entryId: EntryId): void {
+    this.#advance(entryId)
   }
 
-  /** Whether applying this takes a source in, whose state has then to be given with it. */
-  absorbs(entry: CommitMergeEntry): boolean {
+  /** Whether the entry passes its checks, in which case `apply` needs the source's state. */
+  canCommitMerge(entry: CommitMergeEntry): boolean {
     const { descriptor, driverEpoch, sealedFor, mode } = this.#meta
     if (sealedFor !== undefined || mode.sealed || !sameEpoch(descriptor.epoch, entry.epoch))
       return false
     if (entry.driverEpoch !== 0 && entry.driverEpoch < driverEpoch) return false
-    return mergeProblem(entry.source, descriptor) === undefined
+    return validateMerge(entry.source, descriptor) === undefined
   }
 
-  apply(at: EntryAt, entry: RegionEntry, source?: SealedState): AppliedEntry {
-    this.#advance(at)
+  apply(entryId: EntryId, entry: RegionEntry, source?: MergeSourceState): AppliedEntry {
+    this.#advance(entryId)
     const { driverEpoch } = this.#meta
     const applied = this.#apply(entry, source)
     // The driver's epoch is recorded before the entry's other checks; a rejected entry must leave no trace.
@@ -137,53 +135,53 @@ export class RegionReplica {
     return applied
   }
 
-  #apply(entry: RegionEntry, source: SealedState | undefined): AppliedEntry {
-    if (this.sealedFor !== undefined && entry.type !== 'rollback-merge') return TOO_LATE
-    if (this.mode.sealed && SHAPING.has(entry.type)) return TOO_LATE
+  #apply(entry: RegionEntry, source: MergeSourceState | undefined): AppliedEntry {
+    if (this.sealedFor !== undefined && entry.type !== 'rollback-merge') return STALE_EPOCH
+    if (this.mode.sealed && BLOCKED_BY_MODE_CHANGE.has(entry.type)) return STALE_EPOCH
     switch (entry.type) {
       case 'data':
-        return this.#data(entry)
+        return this.#applyData(entry)
       case 'split':
-        return this.#ordered(entry) ?? this.#split(entry)
+        return this.#checkDriverEpoch(entry) ?? this.#split(entry)
       case 'announce': {
-        const late = this.#ordered(entry)
-        if (late !== undefined) return late
-        if (!this.#current(entry.epoch, 'peers')) return TOO_LATE
+        const stale = this.#checkDriverEpoch(entry)
+        if (stale !== undefined) return stale
+        if (!this.#epochMatches(entry.epoch, 'peers')) return STALE_EPOCH
         this.#meta.announced = announce(this.announced, entry.peer)
-        this.#shapeChanged = true
-        return NOTHING
+        this.#descriptorChanged = true
+        return NO_CHANGE
       }
       case 'prepare-merge':
-        return this.#ordered(entry) ?? this.#seal(entry.epoch, entry.target)
+        return this.#checkDriverEpoch(entry) ?? this.#prepareMerge(entry.epoch, entry.target)
       case 'commit-merge':
-        return this.absorbs(entry) ? this.#absorb(entry, source) : TOO_LATE
+        return this.canCommitMerge(entry) ? this.#commitMerge(entry, source) : STALE_EPOCH
       case 'refuse-merge':
-        return this.#ordered(entry) ?? this.#refuseMerge(entry.epoch)
+        return this.#checkDriverEpoch(entry) ?? this.#refuseMerge(entry.epoch)
       case 'rollback-merge':
-        return this.#ordered(entry) ?? this.#unseal(entry.epoch)
+        return this.#checkDriverEpoch(entry) ?? this.#rollbackMerge(entry.epoch)
       case 'mode':
-        return this.#ordered(entry) ?? this.#turn(entry)
+        return this.#checkDriverEpoch(entry) ?? this.#applyModeStep(entry)
       case 'driver':
-        return this.#ordered(entry) ?? NOTHING
+        return this.#checkDriverEpoch(entry) ?? NO_CHANGE
       case 'digest':
-        return entry.version === this.descriptor.epoch.version ? NOTHING : TOO_LATE
+        return entry.version === this.descriptor.epoch.version ? NO_CHANGE : STALE_EPOCH
     }
   }
 
-  /** An entry of the log that changed the Raft configuration to this. */
-  configured(at: EntryAt, configuration: Configuration): AppliedEntry {
-    this.#advance(at)
-    const membership = reconfigured(this.#meta, configuration)
-    if (membership.descriptor === this.descriptor) return NOTHING
+  /** Applies a Raft configuration change. */
+  applyConfChange(entryId: EntryId, configuration: Configuration): AppliedEntry {
+    this.#advance(entryId)
+    const membership = applyConfiguration(this.#meta, configuration)
+    if (membership.descriptor === this.descriptor) return NO_CHANGE
     this.#meta.descriptor = membership.descriptor
     this.#meta.announced = membership.announced
-    this.#shapeChanged = true
+    this.#descriptorChanged = true
     return { outcome: 'done', writes: [], structure: { type: 'peers' } }
   }
 
-  #data(entry: DataEntry): AppliedEntry {
+  #applyData(entry: DataEntry): AppliedEntry {
     const meta = this.#meta
-    if (entry.version !== meta.descriptor.epoch.version) return TOO_LATE
+    if (entry.version !== meta.descriptor.epoch.version) return STALE_EPOCH
     let { rows, bytes } = meta.size
     for (const write of entry.writes) {
       this.#write(write)
@@ -195,16 +193,16 @@ export class RegionReplica {
       rows: Math.max(0, rows - entry.freed.rows),
       bytes: Math.max(0, bytes - entry.freed.bytes),
     }
-    if (entry.safePoint !== undefined) meta.safePoint = later(meta.safePoint, entry.safePoint)
-    for (const answer of entry.answers) this.sessions.remember(answer)
+    if (entry.safePoint !== undefined) meta.safePoint = laterTs(meta.safePoint, entry.safePoint)
+    for (const result of entry.sessionResults) this.sessions.add(result)
     return { outcome: 'done', writes: entry.writes, structure: undefined }
   }
 
-  /** What is known in memory of what the disk gets. */
+  /** Updates the in-memory state for one write. */
   #write(write: RegionWrite): void {
     switch (write.row) {
       case 'version':
-        this.#meta.highestCommit = later(this.#meta.highestCommit, write.version.commit)
+        this.#meta.maxCommitTs = laterTs(this.#meta.maxCommitTs, write.version.commitTs)
         break
       case 'lock':
         this.locks.put(write.lock)
@@ -218,53 +216,53 @@ export class RegionReplica {
     }
   }
 
-  #turn(entry: ModeEntry): AppliedEntry {
-    const before = { mode: this.mode, carriedAt: this.carriedAt }
+  #applyModeStep(entry: ModeEntry): AppliedEntry {
+    const before = { mode: this.mode, conversionTs: this.conversionTs }
     const after =
       entry.version === this.descriptor.epoch.version ? modeAfter(before, entry) : undefined
-    if (after === undefined) return TOO_LATE
-    this.#reshape(after)
-    if (entry.step === 'switch') this.#switched(entry.size, before.carriedAt)
+    if (after === undefined) return STALE_EPOCH
+    this.#updateMeta(after)
+    if (entry.step === 'switch') this.#finishModeSwitch(entry.size, before.conversionTs)
     const structure = { type: 'mode', before, step: entry.step } as const
     return { outcome: 'done', writes: [], structure }
   }
 
-  /** Of a strong region that was an eventual one, nothing is known from before. */
-  #switched(size: Size, carriedAt: Timestamp | undefined): void {
+  /** A region that becomes strong has no history before the conversion. */
+  #finishModeSwitch(size: Size, conversionTs: Timestamp | undefined): void {
     this.#meta.size = size
-    if (this.mode.mode === 'eventual' || carriedAt === undefined) return
-    this.#meta.safePoint = later(this.safePoint, carriedAt)
-    this.#meta.highestCommit = later(this.highestCommit, carriedAt)
+    if (this.mode.mode === 'eventual' || conversionTs === undefined) return
+    this.#meta.safePoint = laterTs(this.safePoint, conversionTs)
+    this.#meta.maxCommitTs = laterTs(this.maxCommitTs, conversionTs)
   }
 
   #split(entry: SplitEntry): AppliedEntry {
-    if (!this.#current(entry.epoch, 'split')) return TOO_LATE
-    if (splitProblem(this.descriptor, entry) !== undefined) return TOO_LATE
+    if (!this.#epochMatches(entry.epoch, 'split')) return STALE_EPOCH
+    if (validateSplit(this.descriptor, entry) !== undefined) return STALE_EPOCH
     const parts = splitDescriptors(this.descriptor, entry)
-    const children = parts.children.map((child, i) => this.#childStart(child, entry.sizes[i]))
-    for (const child of parts.children) this.locks.takeOut(child)
+    const children = parts.children.map((child, i) => this.#childState(child, entry.sizes[i]))
+    for (const child of parts.children) this.locks.removeRange(child)
     this.#meta.descriptor = parts.parent
-    this.#shapeChanged = true
+    this.#descriptorChanged = true
     this.#meta.size = sizeAfterSplit(this.size, entry.sizes)
     return { outcome: 'done', writes: [], structure: { type: 'split', children } }
   }
 
-  #seal(epoch: RegionDescriptor['epoch'], target: RegionDescriptor): AppliedEntry {
+  #prepareMerge(epoch: RegionDescriptor['epoch'], target: RegionDescriptor): AppliedEntry {
     const { descriptor } = this
-    if (!this.#current(epoch, 'split')) return TOO_LATE
-    if (mergeProblem(descriptor, target) !== undefined) return TOO_LATE
-    this.#reshape({
+    if (!this.#epochMatches(epoch, 'split')) return STALE_EPOCH
+    if (validateMerge(descriptor, target) !== undefined) return STALE_EPOCH
+    this.#updateMeta({
       descriptor: { ...descriptor, epoch: epochAfterSeal(descriptor.epoch) },
       sealedFor: target,
     })
     return { outcome: 'done', writes: [], structure: { type: 'sealed' } }
   }
 
-  #unseal(epoch: RegionDescriptor['epoch']): AppliedEntry {
+  #rollbackMerge(epoch: RegionDescriptor['epoch']): AppliedEntry {
     const { descriptor } = this
-    if (this.sealedFor === undefined || !this.#current(epoch, 'split')) return TOO_LATE
-    this.#reshape({
-      descriptor: { ...descriptor, epoch: epochAfterRefusal(descriptor.epoch) },
+    if (this.sealedFor === undefined || !this.#epochMatches(epoch, 'split')) return STALE_EPOCH
+    this.#updateMeta({
+      descriptor: { ...descriptor, epoch: epochAfterMergeAbort(descriptor.epoch) },
       sealedFor: undefined,
     })
     return { outcome: 'done', writes: [], structure: { type: 'unsealed' } }
@@ -272,62 +270,62 @@ export class RegionReplica {
 
   #refuseMerge(epoch: RegionDescriptor['epoch']): AppliedEntry {
     const { descriptor } = this
-    if (!this.#current(epoch, 'split')) return TOO_LATE
-    this.#reshape({ descriptor: { ...descriptor, epoch: epochAfterRefusal(descriptor.epoch) } })
+    if (!this.#epochMatches(epoch, 'split')) return STALE_EPOCH
+    this.#updateMeta({ descriptor: { ...descriptor, epoch: epochAfterMergeAbort(descriptor.epoch) } })
     return { outcome: 'done', writes: [], structure: { type: 'merge-refused' } }
   }
 
-  #absorb({ source, driverEpoch }: CommitMergeEntry, sealed: SealedState | undefined) {
-    const { meta, sessions, locks } = must(sealed, 'the state of a source is read before')
+  #commitMerge({ source, driverEpoch }: CommitMergeEntry, sealed: MergeSourceState | undefined) {
+    const { meta, sessions, locks } = must(sealed, 'the source state must be loaded before CommitMerge')
     const same = meta.descriptor.id === source.id && sameEpoch(meta.descriptor.epoch, source.epoch)
-    assert(same && meta.sealedFor !== undefined, `region ${source.id} lies here as it was sealed`)
-    // It may be taken back already, for it was sealed for this region as that was at another time.
-    if (!sameEpoch(meta.sealedFor.epoch, this.descriptor.epoch)) return TOO_LATE
-    if (meta.mode.mode !== this.mode.mode) return TOO_LATE
-    this.#ordered({ driverEpoch })
-    this.#reshape(mergedMeta(this.#meta, meta))
-    this.sessions.join(sessions, meta.forgottenSession)
+    assert(same && meta.sealedFor !== undefined, `the local replica of region ${source.id} must be sealed at the merge's epoch`)
+    // The source was sealed for another epoch of this region, so it may already be rolled back.
+    if (!sameEpoch(meta.sealedFor.epoch, this.descriptor.epoch)) return STALE_EPOCH
+    if (meta.mode.mode !== this.mode.mode) return STALE_EPOCH
+    this.#checkDriverEpoch({ driverEpoch })
+    this.#updateMeta(mergedMeta(this.#meta, meta))
+    this.sessions.merge(sessions, meta.evictedSession)
     for (const lock of locks) this.locks.put(lock)
     const structure = { type: 'merged', source } as const
     return { outcome: 'done', writes: [], structure } as const
   }
 
-  #reshape(changed: Partial<ReplicaMeta>): void {
+  #updateMeta(changed: Partial<ReplicaMeta>): void {
     Object.assign(this.#meta, changed)
-    this.#shapeChanged = true
+    this.#descriptorChanged = true
   }
 
-  #childStart(descriptor: RegionDescriptor, size: Size = { rows: 0, bytes: 0 }): ChildStart {
+  #childState(descriptor: RegionDescriptor, size: Size = { rows: 0, bytes: 0 }): ChildState {
     const state: ReplicaMeta = {
       ...this.meta(),
       descriptor,
       announced: [],
       absorbed: undefined,
-      appliedIndex: CHILD_BASE,
-      appliedTerm: CHILD_BASE,
+      appliedIndex: INITIAL_LOG_INDEX,
+      appliedTerm: INITIAL_LOG_INDEX,
       size,
     }
     const configuration = configurationOf(descriptor.peers)
     return { state, sessions: this.sessions.records(), configuration }
   }
 
-  /** Refuses what an old driver ordered, and remembers the newest. */
-  #ordered({ driverEpoch }: { readonly driverEpoch: number }): AppliedEntry | undefined {
+  /** Rejects entries from a deposed placement driver, and records the newest driver epoch. */
+  #checkDriverEpoch({ driverEpoch }: { readonly driverEpoch: number }): AppliedEntry | undefined {
     if (driverEpoch === 0) return undefined
-    if (driverEpoch < this.#meta.driverEpoch) return OLD_DRIVER
+    if (driverEpoch < this.#meta.driverEpoch) return STALE_DRIVER
     this.#meta.driverEpoch = driverEpoch
     return undefined
   }
 
-  #current(epoch: RegionDescriptor['epoch'], use: 'peers' | 'split'): boolean {
+  #epochMatches(epoch: RegionDescriptor['epoch'], use: 'peers' | 'split'): boolean {
     return checkEpoch(this.descriptor.epoch, epoch, use) === 'ok'
   }
 
-  #advance({ index, term }: EntryAt): void {
+  #advance({ index, term }: EntryId): void {
     const expected = this.#meta.appliedIndex + 1
     assert(
       index === expected,
-      `entries are applied in order: ${index} came where ${expected} was due`,
+      `entries must be applied in order: got ${index}, expected ${expected}`,
     )
     this.#meta.appliedIndex = index
     this.#meta.appliedTerm = term

@@ -1,96 +1,96 @@
 /**
- * What a region keeps of its data, as domain values: versions of keys and locks of transactions. How they lie
- * on disk is `storage/region-rows.ts`; in a log entry, `wire/region-entry.ts`.
+ * A region's MVCC data: versions (Percolator's write records, with the value inline) and locks.
+ * src/actors/flaredb/rows defines their encoding.
  */
 
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import type { NamespaceId, Timestamp } from './types.ts'
 
 /**
- * `lock`: a transaction made sure that nobody else wrote the key, and wrote nothing.
- * `rollback`: the transaction that started at `commit` never commits here, however late its words come.
+ * `lock`: a transaction locked the key without changing it. `rollback`: the transaction that
+ * started at `commitTs` can never commit on this key.
  */
 export type VersionKind = 'put' | 'delete' | 'lock' | 'rollback'
 
-/** One version; (key, commit) names it. */
+/** Identified by key and commit timestamp. */
 export interface VersionRow {
   readonly key: Bytes
-  readonly commit: Timestamp
-  /** Of the transaction that wrote it; `commit` itself for a write that was none. */
-  readonly start: Timestamp
+  readonly commitTs: Timestamp
+  /** Equal to `commitTs` for a non-transactional write. */
+  readonly startTs: Timestamp
   readonly kind: VersionKind
-  /** Another transaction started at this very timestamp and was rolled back. */
+  /** Also serves as the rollback record of a transaction that started at `commitTs`. */
   readonly overlapped: boolean
-  /** Of a transaction's primary: that it is committed, wherever else it wrote, is told by this row. */
-  readonly decisive: boolean
-  /** By the clock of the oracle; 0: it never goes. */
+  /** Written for a transaction's primary key, so it is the record of the commit. */
+  readonly isPrimary: boolean
+  /** Unix milliseconds on the oracle's clock, or 0 for never. */
   readonly expiryMs: number
-  /** Empty but for a put. */
+  /** Empty except for a put. */
   readonly value: Bytes
 }
 
-/** A key that a transaction will write, with what it will write. */
+/** A prewritten key with its pending value. */
 export interface LockRow {
   readonly key: Bytes
   readonly primary: Bytes
   readonly primaryNamespace: NamespaceId
-  readonly start: Timestamp
+  readonly startTs: Timestamp
   readonly ttlMs: number
-  /** Readers went by: the transaction must commit at this or later. Kept on the primary. */
-  readonly minCommit: Timestamp
+  /** The lowest allowed commit timestamp. Readers raise it on the primary. */
+  readonly minCommitTs: Timestamp
   readonly action: 'put' | 'delete' | 'lock'
   readonly value: Bytes
 }
 
-/** What a key of a strong region becomes in an eventual one: stamped as it was committed. */
-export interface CarriedRow {
+/** A strong region's value, converted for eventual mode. It keeps its commit timestamp. */
+export interface ConvertedRow {
   readonly key: Bytes
   readonly version: Timestamp
-  /** 0: it never goes. */
+  /** 0 for never. */
   readonly expiryMs: number
   readonly value: Bytes
 }
 
-/** One row as it must be after an entry was applied. A version is never changed but for `overlapped`. */
+/** One row change of a log entry. Apart from `overlapped` and GC, versions are immutable. */
 export type RegionWrite =
   | { readonly row: 'version'; readonly version: VersionRow }
-  | { readonly row: 'drop'; readonly key: Bytes; readonly commit: Timestamp }
+  | { readonly row: 'drop'; readonly key: Bytes; readonly commitTs: Timestamp }
   | { readonly row: 'lock'; readonly lock: LockRow }
   | { readonly row: 'unlock'; readonly key: Bytes }
-  | { readonly row: 'carried'; readonly carried: CarriedRow }
+  | { readonly row: 'carried'; readonly carried: ConvertedRow }
 
-/** A place between rows: before the version of `key` at `at`, or where it would lie; newest versions come first. */
+/** The position just before the version of `key` at `at`. A key's newest version sorts first. */
 export interface Position {
   readonly key: Bytes
   readonly at: Timestamp
 }
 
-/** Versions to read from disk, in their order or backwards. */
+/** A range of versions to read from disk. */
 export interface VersionSpan {
   readonly from: Position
-  /** Not included; undefined: to the namespace's end. */
+  /** Exclusive. Undefined means the end of the namespace. */
   readonly to: Position | undefined
   readonly reverse: boolean
-  /** Rows of one page that are worth while. */
+  /** The suggested page size. */
   readonly rows: number
 }
 
-/** Beside key and value, a version takes about this much on disk. */
+/** The approximate disk overhead of a version. */
 const VERSION_BYTES = 32
 
 export const versionBytes = (version: VersionRow): number =>
   VERSION_BYTES + version.key.length + version.value.length
 
-/** A version as it is first written, but for what is said of it. */
+/** Creates a version, with defaults for the omitted fields. */
 export const newVersion = (
-  said: Pick<VersionRow, 'key' | 'commit' | 'kind'> & Partial<VersionRow>,
+  fields: Pick<VersionRow, 'key' | 'commitTs' | 'kind'> & Partial<VersionRow>,
 ): VersionRow => ({
-  key: said.key,
-  commit: said.commit,
-  start: said.start ?? said.commit,
-  kind: said.kind,
+  key: fields.key,
+  commitTs: fields.commitTs,
+  startTs: fields.startTs ?? fields.commitTs,
+  kind: fields.kind,
   overlapped: false,
-  decisive: said.decisive ?? false,
-  expiryMs: said.expiryMs ?? 0,
-  value: said.value ?? EMPTY,
+  isPrimary: fields.isPrimary ?? false,
+  expiryMs: fields.expiryMs ?? 0,
+  value: fields.value ?? EMPTY,
 })

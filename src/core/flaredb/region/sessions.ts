@@ -1,43 +1,44 @@
 /**
- * What marked writes came to, so that one which comes a second time gets its first answer. Replicated: every
- * replica forgets the same at the same entry.
+ * Deduplicates retried writes by their idempotency key (Raft dissertation, section 6.3). The table
+ * is replicated, so all replicas evict the same results at the same entry.
  *
- * SESSIONS-I1: no answer is kept below its session's `answeredBelow`; at most `SESSION_WINDOW` are.
- * SESSIONS-I2: at most `SESSIONS_MAX` sessions, and none of them was forgotten.
+ * SESSIONS-I1: a session keeps at most `SESSION_WINDOW` results, and none below its `ackedBelow`.
+ *
+ * SESSIONS-I2: there are at most `MAX_SESSIONS` sessions.
  */
 
 import { assert } from '../../../base/assert.ts'
 import type { SessionChanges, SessionRecord } from './applied.ts'
-import type { SessionAnswer } from './entry.ts'
-import { SESSION_WINDOW, SESSIONS_MAX } from './limits.ts'
-import { later, NEVER } from './timestamps.ts'
-import type { SessionMark, Timestamp } from './types.ts'
+import type { SessionResult } from './entry.ts'
+import { SESSION_WINDOW, MAX_SESSIONS } from './limits.ts'
+import { laterTs, NO_TS } from './timestamps.ts'
+import type { IdempotencyKey, Timestamp } from './types.ts'
 
-/** `new`: never seen. `forgotten`: it may have been done. */
-export type SessionVerdict =
+/** `new`: the write was never applied. `evicted`: it may have been. */
+export type SessionLookup =
   | { readonly known: 'new' | 'forgotten' }
   | { readonly known: 'answered'; readonly version: Timestamp }
 
 interface Session {
   usedAt: number
-  answeredBelow: number
-  /** By sequence, in the order in which they were answered. */
-  readonly answers: Map<number, Timestamp>
+  ackedBelow: number
+  /** Commit timestamps by sequence number, in apply order. */
+  readonly results: Map<number, Timestamp>
 }
 
-export class Sessions {
-  /** The longest unused first. */
+export class SessionTable {
+  /** Least recently used first. */
   readonly #sessions = new Map<Timestamp, Session>()
   readonly #changed = new Set<Timestamp>()
-  readonly #gone = new Set<Timestamp>()
+  readonly #deleted = new Set<Timestamp>()
   #forgotten: Timestamp
   #uses = 0
 
-  constructor(records: readonly SessionRecord[] = [], forgotten = NEVER) {
-    this.#forgotten = forgotten
+  constructor(records: readonly SessionRecord[] = [], evicted = NO_TS) {
+    this.#forgotten = evicted
     const byUse = [...records].sort((a, b) => a.usedAt - b.usedAt)
-    for (const { session, usedAt, answeredBelow, answers } of byUse) {
-      this.#sessions.set(session, { usedAt, answeredBelow, answers: new Map(answers) })
+    for (const { session, usedAt, ackedBelow, results } of byUse) {
+      this.#sessions.set(session, { usedAt, ackedBelow, results: new Map(results) })
       this.#uses = usedAt
     }
   }
@@ -46,107 +47,107 @@ export class Sessions {
     return this.#sessions.size
   }
 
-  /** Highest session that was forgotten: an unknown one at or below may have been here before. */
-  get forgotten(): Timestamp {
+  /** The highest evicted session id. An unknown session at or below it may have been evicted. */
+  get evicted(): Timestamp {
     return this.#forgotten
   }
 
-  look(mark: SessionMark): SessionVerdict {
-    const session = this.#sessions.get(mark.session)
+  lookup(idempotencyKey: IdempotencyKey): SessionLookup {
+    const session = this.#sessions.get(idempotencyKey.session)
     if (session === undefined) {
-      return { known: mark.session <= this.#forgotten ? 'forgotten' : 'new' }
+      return { known: idempotencyKey.session <= this.#forgotten ? 'forgotten' : 'new' }
     }
-    const version = session.answers.get(mark.sequence)
+    const version = session.results.get(idempotencyKey.sequence)
     if (version !== undefined) return { known: 'answered', version }
-    return { known: mark.sequence < session.answeredBelow ? 'forgotten' : 'new' }
+    return { known: idempotencyKey.sequence < session.ackedBelow ? 'forgotten' : 'new' }
   }
 
-  remember({ mark, version }: SessionAnswer): void {
-    const session = this.#sessions.get(mark.session) ?? {
+  add({ idempotencyKey, version }: SessionResult): void {
+    const session = this.#sessions.get(idempotencyKey.session) ?? {
       usedAt: 0,
-      answeredBelow: 0,
-      answers: new Map<number, Timestamp>(),
+      ackedBelow: 0,
+      results: new Map<number, Timestamp>(),
     }
-    this.#sessions.delete(mark.session)
-    this.#sessions.set(mark.session, session)
+    this.#sessions.delete(idempotencyKey.session)
+    this.#sessions.set(idempotencyKey.session, session)
     session.usedAt = ++this.#uses
-    session.answers.set(mark.sequence, version)
-    this.#raise(session, mark.answeredBelow)
-    this.#changed.add(mark.session)
-    if (this.#sessions.size > SESSIONS_MAX) this.#forgetOldest()
+    session.results.set(idempotencyKey.sequence, version)
+    this.#acknowledge(session, idempotencyKey.ackedBelow)
+    this.#changed.add(idempotencyKey.session)
+    if (this.#sessions.size > MAX_SESSIONS) this.#evictOldest()
   }
 
   /**
-   * What another region answered, too. A session that both know: the answers of both, above what either forgot of it.
-   * One that only one of them knows, and that the other may have forgotten, is forgotten.
+   * Merges in another region's sessions. A session in both keeps the results of both, above the
+   * higher `ackedBelow`. A session in only one is evicted if the other may have evicted it.
    */
-  join(records: readonly SessionRecord[], forgotten: Timestamp): void {
-    const theirs = new Set(records.map(({ session }) => session))
+  merge(records: readonly SessionRecord[], evicted: Timestamp): void {
+    const otherIds = new Set(records.map(({ session }) => session))
     for (const session of [...this.#sessions.keys()]) {
-      if (session <= forgotten && !theirs.has(session)) this.#forget(session)
+      if (session <= evicted && !otherIds.has(session)) this.#evict(session)
     }
     for (const record of records) {
       const known = this.#sessions.get(record.session)
-      if (known !== undefined || record.session > this.#forgotten) this.#joinOne(record, known)
+      if (known !== undefined || record.session > this.#forgotten) this.#mergeSession(record, known)
     }
-    this.#forgotten = later(this.#forgotten, forgotten)
+    this.#forgotten = laterTs(this.#forgotten, evicted)
     this.#sort()
-    while (this.#sessions.size > SESSIONS_MAX) this.#forgetOldest()
+    while (this.#sessions.size > MAX_SESSIONS) this.#evictOldest()
   }
 
   records(): SessionRecord[] {
     return [...this.#sessions].map(([session, state]) => record(session, state))
   }
 
-  /** What changed since the last time, for the disk. */
+  /** Returns and clears the changes to persist. */
   takeChanges(): SessionChanges {
     const changed = [...this.#changed].map((id) => record(id, this.#sessions.get(id) as Session))
-    const forgotten = [...this.#gone]
+    const evicted = [...this.#deleted]
     this.#changed.clear()
-    this.#gone.clear()
-    return { changed, forgotten }
+    this.#deleted.clear()
+    return { changed, evicted }
   }
 
-  /** Throws when an invariant above is broken. */
+  /** Checks SESSIONS-I1 and SESSIONS-I2. */
   audit(): void {
-    assert(this.#sessions.size <= SESSIONS_MAX, 'SESSIONS-I2: too many sessions')
-    for (const { answers, answeredBelow } of this.#sessions.values()) {
-      assert(answers.size <= SESSION_WINDOW, 'SESSIONS-I1: too many answers')
-      for (const sequence of answers.keys()) {
-        assert(sequence >= answeredBelow, 'SESSIONS-I1: an answer that nobody needs')
+    assert(this.#sessions.size <= MAX_SESSIONS, 'SESSIONS-I2: too many sessions')
+    for (const { results, ackedBelow } of this.#sessions.values()) {
+      assert(results.size <= SESSION_WINDOW, 'SESSIONS-I1: too many results')
+      for (const sequence of results.keys()) {
+        assert(sequence >= ackedBelow, 'SESSIONS-I1: an acknowledged result was kept')
       }
     }
   }
 
-  #joinOne({ session, ...other }: SessionRecord, known: Session | undefined): void {
-    const joined: Session = {
+  #mergeSession({ session, ...other }: SessionRecord, known: Session | undefined): void {
+    const merged: Session = {
       usedAt: Math.max(known?.usedAt ?? 0, other.usedAt),
-      answeredBelow: known?.answeredBelow ?? 0,
-      answers: new Map([...(known?.answers ?? []), ...other.answers]),
+      ackedBelow: known?.ackedBelow ?? 0,
+      results: new Map([...(known?.results ?? []), ...other.results]),
     }
-    this.#raise(joined, other.answeredBelow)
-    while (joined.answers.size > SESSION_WINDOW) this.#dropLowest(joined)
-    this.#sessions.set(session, joined)
+    this.#acknowledge(merged, other.ackedBelow)
+    while (merged.results.size > SESSION_WINDOW) this.#dropLowest(merged)
+    this.#sessions.set(session, merged)
     this.#changed.add(session)
   }
 
-  /** Drops answers that the client has, and, beyond the window, the lowest: they count as answered. */
-  #raise(session: Session, answeredBelow: number): void {
-    const { answers } = session
-    if (answeredBelow > session.answeredBelow) session.answeredBelow = answeredBelow
-    for (const sequence of answers.keys()) {
-      if (sequence < session.answeredBelow) answers.delete(sequence)
+  /** Drops acknowledged results. If the window overflows, the lowest counts as acknowledged too. */
+  #acknowledge(session: Session, ackedBelow: number): void {
+    const { results } = session
+    if (ackedBelow > session.ackedBelow) session.ackedBelow = ackedBelow
+    for (const sequence of results.keys()) {
+      if (sequence < session.ackedBelow) results.delete(sequence)
     }
-    if (answers.size > SESSION_WINDOW) this.#dropLowest(session)
+    if (results.size > SESSION_WINDOW) this.#dropLowest(session)
   }
 
   #dropLowest(session: Session): void {
-    const lowest = Math.min(...session.answers.keys())
-    session.answers.delete(lowest)
-    session.answeredBelow = lowest + 1
+    const lowest = Math.min(...session.results.keys())
+    session.results.delete(lowest)
+    session.ackedBelow = lowest + 1
   }
 
-  /** The longest unused first, as a new life would find them: those of the same use by their ids. */
+  /** Restores LRU order as a restart would, breaking ties by session id. */
   #sort(): void {
     const byUse = [...this.#sessions].sort(
       ([a, one], [b, other]) => one.usedAt - other.usedAt || (a < b ? -1 : 1),
@@ -158,22 +159,22 @@ export class Sessions {
     }
   }
 
-  #forgetOldest(): void {
+  #evictOldest(): void {
     const [oldest] = this.#sessions.keys()
-    if (oldest !== undefined) this.#forget(oldest)
+    if (oldest !== undefined) this.#evict(oldest)
   }
 
-  #forget(session: Timestamp): void {
+  #evict(session: Timestamp): void {
     this.#sessions.delete(session)
-    this.#forgotten = later(this.#forgotten, session)
+    this.#forgotten = laterTs(this.#forgotten, session)
     this.#changed.delete(session)
-    this.#gone.add(session)
+    this.#deleted.add(session)
   }
 }
 
 const record = (session: Timestamp, state: Session): SessionRecord => ({
   session,
   usedAt: state.usedAt,
-  answeredBelow: state.answeredBelow,
-  answers: [...state.answers],
+  ackedBelow: state.ackedBelow,
+  results: [...state.results],
 })

@@ -1,55 +1,53 @@
-/**
- * Where to cut a region: a sample of its keys, taken every so many bytes as its rows go by, and the keys at which the
- * bytes fall into equal parts. A cut never separates the versions of a key, and never comes at the first key.
- */
-
 import { type Bytes, compareBytes, equalBytes } from '../../../base/bytes.ts'
 import type { Size } from './entry.ts'
 
-export interface Cuts {
+export interface SplitPoints {
   readonly keys: readonly Bytes[]
-  /** Of each part but the last. */
+  /** The size of each part except the last. */
   readonly sizes: readonly Size[]
 }
 
-/** A key, and what lies before its first row. */
+/** A key and the total size of the rows before it. */
 interface Sample {
   readonly key: Bytes
   readonly before: Size
 }
 
-const SAMPLES_MAX = 1024
+const MAX_SAMPLES = 1024
 const FIRST_STEP_BYTES = 1024
-const NOTHING: Size = { rows: 0, bytes: 0 }
+const ZERO_SIZE: Size = { rows: 0, bytes: 0 }
 
-export class SplitSample {
+/**
+ * Samples a region's keys at regular byte intervals to find split keys that give equal parts. Never
+ * proposes the first key.
+ */
+export class SplitSampler {
   #samples: Sample[] = []
-  /** A sample is taken each time so many bytes went by; doubled when there are too many. */
+  /** The sampling interval in bytes. It doubles when there are too many samples. */
   #step = FIRST_STEP_BYTES
   #key: Bytes | undefined
   #rows = 0
   #bytes = 0
 
-  /** Of all that was added. */
   get size(): Size {
     return { rows: this.#rows, bytes: this.#bytes }
   }
 
-  /** One row; in the order of their keys. */
+  /** Rows must be added in key order. */
   add(key: Bytes, bytes: number): void {
     if (this.#key === undefined) {
       this.#key = key
     } else if (!equalBytes(this.#key, key)) {
       this.#key = key
       const last = this.#samples.at(-1)?.before.bytes ?? 0
-      if (this.#bytes - last >= this.#step) this.#take(key)
+      if (this.#bytes - last >= this.#step) this.#addSample(key)
     }
     this.#rows += 1
     this.#bytes += bytes
   }
 
-  /** As even as the samples allow; fewer parts, or one, where there are too few keys. */
-  cuts(parts: number): Cuts {
+  /** Returns fewer parts than requested if there are too few samples. */
+  splitPoints(parts: number): SplitPoints {
     const chosen: Sample[] = []
     for (let part = 1; part < parts; part++) {
       const sample = this.#nearest((this.#bytes * part) / parts)
@@ -58,23 +56,23 @@ export class SplitSample {
     return { keys: chosen.map(({ key }) => key), sizes: sizesOf(chosen) }
   }
 
-  /** What lies between given keys, as far as the samples say. */
+  /** Estimates the sizes of the parts for the given split keys. */
   sizesAt(keys: readonly Bytes[]): readonly Size[] {
     return sizesOf(keys.map((key) => ({ key, before: this.#before(key) })))
   }
 
-  #take(key: Bytes): void {
+  #addSample(key: Bytes): void {
     this.#samples.push({ key: key.slice(), before: this.size })
-    if (this.#samples.length < SAMPLES_MAX) return
-    this.#samples = this.#samples.filter((_, at) => at % 2 === 1)
+    if (this.#samples.length < MAX_SAMPLES) return
+    this.#samples = this.#samples.filter((_, index) => index % 2 === 1)
     this.#step *= 2
   }
 
   #nearest(bytes: number): Sample | undefined {
-    const off = ({ before }: Sample): number => Math.abs(before.bytes - bytes)
+    const distance = ({ before }: Sample): number => Math.abs(before.bytes - bytes)
     let best: Sample | undefined
     for (const sample of this.#samples) {
-      if (best === undefined || off(sample) < off(best)) best = sample
+      if (best === undefined || distance(sample) < distance(best)) best = sample
     }
     return best
   }
@@ -85,9 +83,9 @@ export class SplitSample {
   }
 }
 
-function sizesOf(cuts: readonly Sample[]): readonly Size[] {
-  return cuts.map(({ before }, at) => {
-    const start = cuts[at - 1]?.before ?? NOTHING
-    return { rows: before.rows - start.rows, bytes: before.bytes - start.bytes }
+function sizesOf(splitPoints: readonly Sample[]): readonly Size[] {
+  return splitPoints.map(({ before }, index) => {
+    const startTs = splitPoints[index - 1]?.before ?? ZERO_SIZE
+    return { rows: before.rows - startTs.rows, bytes: before.bytes - startTs.bytes }
   })
 }

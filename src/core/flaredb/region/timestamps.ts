@@ -1,25 +1,25 @@
-/** Timestamps of the oracle: 48 bits of milliseconds, 16 of counter, in one bigint. */
+/** Oracle timestamps (48 bits of Unix milliseconds and a 16-bit logical counter) and key expiry. */
 
 import { type Timestamp, timestamp } from './types.ts'
 
 export const COUNTER_BITS = 16n
 export const COUNTERS = 1 << 16
 
-/** Before everything; as a version: there is none. */
-export const NEVER: Timestamp = timestamp(0n)
-/** After everything; as a position among versions: before the newest. */
-export const LATEST: Timestamp = timestamp(2n ** 64n - 1n)
+/** Below every timestamp. As a version, it means that the key is absent. */
+export const NO_TS: Timestamp = timestamp(0n)
+/** Above every timestamp. As a position, it precedes a key's newest version. */
+export const MAX_TS: Timestamp = timestamp(2n ** 64n - 1n)
 
-export const compose = (physicalMs: number, counter: number): Timestamp =>
+export const composeTs = (physicalMs: number, counter: number): Timestamp =>
   timestamp((BigInt(physicalMs) << COUNTER_BITS) | BigInt(counter))
 
-/** Milliseconds since 1970, by the clock of the oracle. */
-export const physicalMs = (at: Timestamp): number => Number(at >> COUNTER_BITS)
+/** Returns the physical part in Unix milliseconds. */
+export const physicalMs = (ts: Timestamp): number => Number(ts >> COUNTER_BITS)
 
-export const after = (at: Timestamp): Timestamp => timestamp(at + 1n)
+export const nextTs = (ts: Timestamp): Timestamp => timestamp(ts + 1n)
 
-export const before = (at: Timestamp): Timestamp => timestamp(at - 1n)
+export const previousTs = (ts: Timestamp): Timestamp => timestamp(ts - 1n)
 
-export const later = (a: Timestamp, b: Timestamp): Timestamp => (a > b ? a : b)
+export const laterTs = (a: Timestamp, b: Timestamp): Timestamp => (a > b ? a : b)
 
-export const sooner = (a: Timestamp, b: Timestamp): Timestamp => (a < b ? a : b)
+export const earlierTs = (a: Timestamp, b: Timestamp): Timestamp => (a < b ? a : b)

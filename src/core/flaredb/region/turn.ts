@@ -1,9 +1,10 @@
-/** Whose turn it is among some, for one region: the same wherever it is asked, and fair over many regions. */
-
 import type { RegionId } from './types.ts'
 
-/** Less than `count`; 0 where that is none. Mixed well: which shard a region is on must not decide it. */
-export function turnOf(region: RegionId, count: number): number {
+/**
+ * Deterministically picks an index below `count` (0 if `count` is 0), evenly across regions. The
+ * hash is independent of the one that assigns shards.
+ */
+export function pickByRegion(region: RegionId, count: number): number {
   let mixed = Math.imul(region ^ (region >>> 15), 0x2c1b3c6d)
   mixed = Math.imul(mixed ^ (mixed >>> 12), 0x297a2d39)
   mixed ^= mixed >>> 15

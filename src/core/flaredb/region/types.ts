@@ -1,21 +1,21 @@
 /**
- * FlareDB's vocabulary: regions, what they are asked, what they answer. Plain data, the same in the core, in
- * messages and in clients. docs/flare.md explains how it all fits together.
+ * FlareDB's domain types: regions, queries, commands, results and region errors. They are plain
+ * data, shared by the core, actor messages and routers.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName, PeerId } from '../../../base/ids.ts'
-import type { ChangesTold, ChangesWish } from './feed/types.ts'
+import type { ChangesPage, ChangesRequest } from './feed/types.ts'
 
 declare const brand: unique symbol
 
-/** Never used twice in a cluster. */
+/** Never reused within a cluster. */
 export type RegionId = number & { readonly [brand]: 'RegionId' }
-/** Never used twice in a cluster; part of every data key. */
+/** Never reused within a cluster. Part of every data key. */
 export type NamespaceId = number & { readonly [brand]: 'NamespaceId' }
 /**
- * 48 bits of milliseconds since 1970, then 16 bits of counter. Always a bigint: it does not fit a Number.
- * A strong key's version is the timestamp at which it was committed.
+ * 48 bits of Unix milliseconds followed by a 16-bit logical counter. A strong key's version is its
+ * commit timestamp.
  */
 export type Timestamp = bigint & { readonly [brand]: 'Timestamp' }
 
@@ -23,13 +23,19 @@ export const regionId = (id: number): RegionId => id as RegionId
 export const namespaceId = (id: number): NamespaceId => id as NamespaceId
 export const timestamp = (value: bigint): Timestamp => value as Timestamp
 
-/** `version` orders changes of the range, `confVer` changes of the peers. Compared one by one, never together. */
+/**
+ * `version` counts range changes and `confVer` counts membership changes. They are compared
+ * separately.
+ */
 export interface RegionEpoch {
   readonly version: number
   readonly confVer: number
 }
 
-/** One replica. The incarnation is that of the store's data directory: an emptied disk is another store. */
+/**
+ * One replica. `incarnation` identifies the store's data directory, so a wiped disk is a different
+ * store.
+ */
 export interface RegionPeer {
   readonly peer: PeerId
   readonly store: NodeName
@@ -37,7 +43,7 @@ export interface RegionPeer {
   readonly role: 'voter' | 'learner'
 }
 
-/** Keys are those of the namespace; `from` is included, `to` is not; empty: open on that side. */
+/** Covers the namespace's keys in [from, to). An empty bound is unbounded. */
 export interface RegionDescriptor {
   readonly id: RegionId
   readonly namespace: NamespaceId
@@ -47,7 +53,6 @@ export interface RegionDescriptor {
   readonly peers: readonly RegionPeer[]
 }
 
-/** What a router knows of a region. */
 export interface RoutedRegion {
   readonly descriptor: RegionDescriptor
   readonly leader: NodeName | undefined
@@ -59,65 +64,65 @@ export interface Namespace {
   readonly id: NamespaceId
   readonly name: string
   readonly mode: NamespaceMode
-  /** Grows with each change of the mode. */
+  /** Increases with each mode change. */
   readonly modeEpoch: number
-  /** On its way to this mode: some of its regions may be there already. */
+  /** The target of a mode change in progress. Some regions may have switched already. */
   readonly to: NamespaceMode | undefined
 }
 
-// ------------------------------------------------------------------------------------------- reads
+// Queries
 
 export interface FoundRow {
   readonly key: Bytes
   readonly value: Bytes
   readonly version: Timestamp
-  /** Milliseconds since 1970; 0: never. */
+  /** Unix milliseconds, or 0 for never. */
   readonly expiryMs: number
 }
 
-/** Many rows as bytes: `packed-rows.ts`. */
+/** Rows encoded by `packRows`. */
 export interface PackedRows {
   readonly count: number
   readonly parts: readonly Bytes[]
 }
 
 /**
- * `at` undefined: the newest, linearizable. Otherwise the snapshot at that timestamp, which comes from the
- * oracle; the region remembers it, so that nothing is ever committed at or below it any more.
+ * Without `at`, a query is a linearizable read of the latest values. Otherwise it reads the
+ * snapshot at that oracle timestamp and raises the region's max ts.
  *
- * `passing`: starts of living transactions that `check-txn` with this reader has made to commit above `at`; their
- * locks do not stand in the way. Empty when `at` is undefined.
+ * `bypassTxns` lists the start timestamps of live transactions that `check-txn` has pushed above
+ * `at`. Their locks do not block the read. It is empty without `at`.
  */
 export type RegionQuery =
   | {
       readonly op: 'get'
       readonly keys: readonly Bytes[]
       readonly at: Timestamp | undefined
-      readonly passing: readonly Timestamp[]
+      readonly bypassTxns: readonly Timestamp[]
     }
   | {
       readonly op: 'scan'
       readonly from: Bytes
-      /** Empty: to the region's end. */
+      /** Empty means the end of the region. */
       readonly to: Bytes
-      /** Rows; at least one. The page may be shorter: see `next`. */
+      /** The maximum number of rows, at least 1. The page may be shorter; see `next`. */
       readonly limit: number
       readonly reverse: boolean
       readonly keysOnly: boolean
       readonly at: Timestamp | undefined
-      readonly passing: readonly Timestamp[]
+      readonly bypassTxns: readonly Timestamp[]
     }
-  /** Rows, bytes and an order-independent hash of what is visible. */
+  /** Counts and hashes the visible rows. */
   | {
       readonly op: 'checksum'
       readonly from: Bytes
       readonly to: Bytes
       readonly at: Timestamp | undefined
-      readonly passing: readonly Timestamp[]
+      readonly bypassTxns: readonly Timestamp[]
     }
-  /** What was committed in the range lately. Held, it is what a change feed is made of. */
-  | ({ readonly op: 'changes' } & ChangesWish)
-  /** Locks of transactions that started at or before this. */
+  /** Reads committed changes. A change feed long-polls this query. */
+  | ({ readonly op: 'changes' } & ChangesRequest)
+  /** Lists the locks with a start timestamp at or below `before`. */
   | {
       readonly op: 'locks'
       readonly from: Bytes
@@ -126,18 +131,18 @@ export type RegionQuery =
       readonly limit: number
     }
 
-export type RegionAnswer =
-  /** In the order asked for; missing keys are absent. */
+export type QueryResult =
+  /** Rows are in request order. Missing keys are omitted. */
   | {
       readonly op: 'get'
       readonly rows: readonly FoundRow[]
-      /** So many of the keys were looked up, the first ones; the rest would have made the answer too big. */
-      readonly looked: number
+      /** How many leading keys were looked up before the result reached its size limit. */
+      readonly processedKeys: number
     }
   | {
       readonly op: 'scan'
       readonly rows: PackedRows
-      /** Where to go on within this region; undefined when the asked range is done here. */
+      /** The resume key, or undefined if this region's part of the range is complete. */
       readonly next: Bytes | undefined
     }
   | {
@@ -147,67 +152,73 @@ export type RegionAnswer =
       readonly hash: bigint
       readonly next: Bytes | undefined
     }
-  | ({ readonly op: 'changes' } & ChangesTold)
+  | ({ readonly op: 'changes' } & ChangesPage)
   | {
       readonly op: 'locks'
       readonly locks: readonly Lock[]
       readonly next: Bytes | undefined
     }
-  /** A transaction that may have committed before stands in the way: find out its fate, resolve, ask again. */
+  /** The caller must resolve these locks and retry. */
   | { readonly op: 'locked'; readonly locks: readonly Lock[] }
-  /** Below the safe point versions are gone: that snapshot can no longer be read. */
+  /** The snapshot is below the GC safe point. */
   | { readonly op: 'too-old'; readonly safePoint: Timestamp }
 
 export interface Lock {
   readonly key: Bytes
   readonly primary: Bytes
-  /** Where the primary lies; transactions span strong namespaces. */
+  /** A transaction may span several strong namespaces. */
   readonly primaryNamespace: NamespaceId
-  readonly start: Timestamp
-  /** By the clock of the oracle: dead once the physical part of a fresh timestamp is past start + this. */
+  readonly startTs: Timestamp
+  /** The lock expires this long after the physical time of `startTs`, on the oracle's clock. */
   readonly ttlMs: number
 }
 
-// ------------------------------------------------------------------------------------------ writes
+// Commands
 
 export interface WriteOp {
   readonly key: Bytes
   readonly action: 'put' | 'delete'
   /** Empty for a delete. */
   readonly value: Bytes
-  /** Of a put: gone this long after its commit; 0: never. */
+  /** A put expires this long after its commit; 0 for never. */
   readonly ttlMs: number
-  /** Instead of a TTL: milliseconds since 1970. */
+  /** An absolute alternative to `ttlMs`, in Unix milliseconds. */
   readonly expiryMs?: number | undefined
-  /** Done only if the key's version is this; 0: only if there is none. Undefined: in any case. */
+  /**
+   * The version that the key must have, or 0 if it must be absent. Undefined for an unconditional
+   * write.
+   */
   readonly expect: Timestamp | undefined
 }
 
 export interface Mutation {
   readonly key: Bytes
-  /** `lock` only makes sure that nobody else writes the key. `insert` is a put of what must not be there. */
+  /**
+   * `lock` only guards against concurrent writes. `insert` is a put that requires the key to be
+   * absent.
+   */
   readonly action: 'put' | 'insert' | 'delete' | 'lock'
   readonly value: Bytes
 }
 
-/** Makes a retried write happen once: kept in the region's replicated state. */
-export interface SessionMark {
-  /** A timestamp of the oracle, drawn once by the client. */
+/** Makes a retried write take effect at most once. */
+export interface IdempotencyKey {
+  /** An oracle timestamp that the client allocates once. */
   readonly session: Timestamp
   readonly sequence: number
-  /** All sequences below have been answered: they need not be remembered. */
-  readonly answeredBelow: number
+  /** The client has the results of all lower sequence numbers, so the region may drop them. */
+  readonly ackedBelow: number
 }
 
 export type RegionCommand =
-  /** Atomic: all expectations hold or nothing is written. A one-phase transaction with one commit timestamp. */
+  /** An atomic batch with one commit timestamp. Writes nothing unless all expectations hold. */
   | {
       readonly op: 'write'
       readonly ops: readonly WriteOp[]
-      /** Of those whose writes these are, if they are to happen once: of all of them, or of none. */
-      readonly marks: readonly SessionMark[]
+      /** One for each request in the batch, or empty if the requests are not idempotent. */
+      readonly idempotencyKeys: readonly IdempotencyKey[]
     }
-  /** Tombstones for what is visible now in the range, so many keys at a time. */
+  /** Deletes up to `limit` visible keys of the range. */
   | {
       readonly op: 'delete-range'
       readonly from: Bytes
@@ -216,39 +227,42 @@ export type RegionCommand =
     }
   | {
       readonly op: 'prewrite'
-      readonly start: Timestamp
+      readonly startTs: Timestamp
       readonly primary: Bytes
       readonly primaryNamespace: NamespaceId
       readonly ttlMs: number
       readonly mutations: readonly Mutation[]
-      /** This region holds all of the transaction: commit at once, above every timestamp already read at. */
+      /** The command contains the entire transaction, so the region commits it at once (1PC). */
       readonly onePhase: boolean
     }
   | {
       readonly op: 'commit'
-      readonly start: Timestamp
-      readonly commit: Timestamp
+      readonly startTs: Timestamp
+      readonly commitTs: Timestamp
       readonly keys: readonly Bytes[]
     }
-  | { readonly op: 'rollback'; readonly start: Timestamp; readonly keys: readonly Bytes[] }
-  /** The fate of a transaction by its primary; one that is dead at `now`, or was never heard of, is rolled back. */
+  | { readonly op: 'rollback'; readonly startTs: Timestamp; readonly keys: readonly Bytes[] }
+  /**
+   * CheckTxnStatus on the primary key. Rolls back a transaction that is unknown or has expired at
+   * `now`.
+   */
   | {
       readonly op: 'check-txn'
       readonly primary: Bytes
-      readonly start: Timestamp
-      /** Fresh from the oracle. */
+      readonly startTs: Timestamp
+      /** A fresh oracle timestamp. */
       readonly now: Timestamp
-      /** A reader at this timestamp wants to go on: a living transaction must commit above it. Undefined: nobody reads. */
-      readonly reader: Timestamp | undefined
+      /** A blocked reader's timestamp. A live transaction is pushed to commit above it. */
+      readonly readerTs: Timestamp | undefined
     }
-  /** The client lives: its transaction's primary lock lasts this long from its start. */
+  /** Extends the primary lock's TTL, which counts from `startTs`. */
   | {
       readonly op: 'txn-alive'
       readonly primary: Bytes
-      readonly start: Timestamp
+      readonly startTs: Timestamp
       readonly ttlMs: number
     }
-  /** Drops versions superseded at or below the safe point, so many rows at a time. */
+  /** GC: drops about `limit` versions that are superseded at or below the safe point. */
   | {
       readonly op: 'collect'
       readonly safePoint: Timestamp
@@ -256,53 +270,61 @@ export type RegionCommand =
       readonly limit: number
     }
 
-export type RegionResult =
+export type CommandResult =
   | { readonly op: 'written'; readonly version: Timestamp }
-  /** An expectation failed, nothing was written: the versions found (0: none, or nothing expected), in the order of `ops`. */
+  /**
+   * An expectation failed and nothing was written. Holds each op's current version, or 0 if the key
+   * is absent or the op is unconditional.
+   */
   | { readonly op: 'mismatch'; readonly versions: readonly Timestamp[] }
   | { readonly op: 'deleted'; readonly keys: number; readonly next: Bytes | undefined }
-  /** `committed` is set when one phase was enough. Otherwise no commit may come below `minCommit`: readers were here. */
+  /**
+   * `committed` is the commit timestamp if the transaction has committed. Otherwise it must commit
+   * at or above `minCommitTs`.
+   */
   | {
       readonly op: 'prewritten'
       readonly committed: Timestamp | undefined
-      readonly minCommit: Timestamp
+      readonly minCommitTs: Timestamp
     }
   | { readonly op: 'committed' }
   | { readonly op: 'rolled-back' }
   | { readonly op: 'collected'; readonly rows: number; readonly next: Bytes | undefined }
   | {
       readonly op: 'txn-is'
-      readonly fate: 'alive' | 'committed' | 'rolled-back'
-      readonly commit: Timestamp | undefined
+      readonly status: 'alive' | 'committed' | 'rolled-back'
+      readonly commitTs: Timestamp | undefined
       readonly ttlMs: number
     }
   | { readonly op: 'locked'; readonly locks: readonly Lock[] }
-  /**
-   * Somebody committed this key after the transaction started, or it was rolled back by others, or, when it was to
-   * be rolled back, is committed already.
-   */
+  /** The command conflicts with another write, or with the transaction's own commit or rollback. */
   | {
       readonly op: 'conflict'
       readonly key: Bytes
       readonly reason: 'newer-version' | 'rolled-back' | 'exists' | 'commit-too-low' | 'committed'
       readonly version: Timestamp
     }
-  /** The answer to a marked write is no longer known: it may have happened. Of writes of several marks: some of them may have. */
+  /**
+   * The write may have been applied: its result was evicted, or part of its batch is a duplicate.
+   */
   | { readonly op: 'undetermined' }
 
-// --------------------------------------------------------------------------------------- refusals
+// Region errors
 
-/** Certainly not done. The router mends its routes and asks again. */
-export type RegionRefusal =
+/** The request had no effect. For most reasons, the router refreshes its routes and retries. */
+export type RegionError =
   | { readonly reason: 'not-leader'; readonly leader: NodeName | undefined }
-  /** Asked under an old epoch, or for keys that lie elsewhere: who has them now, as far as this peer knows. */
+  /**
+   * The epoch is stale or a key is out of range. `regions` are the current owners, as far as this
+   * peer can tell.
+   */
   | { readonly reason: 'epoch'; readonly regions: readonly RoutedRegion[] }
   | { readonly reason: 'not-here' }
   | { readonly reason: 'busy'; readonly retryMs: number }
-  /** A split, merge or snapshot is under way, or a new leader is not ready yet. */
+  /** A split, merge or snapshot is in progress, or a new leader is not ready. */
   | { readonly reason: 'not-ready' }
   | { readonly reason: 'no-space' }
-  /** Its namespace holds what it may: only deletes go on. */
+  /** The namespace is at its quota and rejects puts. */
   | {
       readonly reason: 'quota'
       readonly namespace: string
@@ -310,59 +332,62 @@ export type RegionRefusal =
       readonly max: number
     }
   | { readonly reason: 'eventual-namespace' }
-  /** More than one log entry may hold. */
+  /** The command does not fit in one log entry. */
   | { readonly reason: 'too-large' }
-  /** Asked as one that is eventual. */
+  /** An eventual request reached a strong namespace. */
   | { readonly reason: 'strong-namespace' }
-  /** It is on its way to another mode: ask again. */
+  /** A mode change is in progress. */
   | { readonly reason: 'mode-changes' }
-  /** What the client says to have read bears a version further ahead of this store's clock than any store may be. */
+  /** The client's version is ahead of this store's clock by more than the allowed skew. */
   | { readonly reason: 'future-version' }
 
-// ------------------------------------------------------------------------------------------ orders
+// Operator steps
 
-/** What the driver wants of a region's leader. */
-export type RegionOrder =
+/** A step of an operator, sent by the placement driver to a region's leader. */
+export type OperatorStep =
   | {
       readonly order: 'add-learner'
       readonly peer: PeerId
       readonly store: NodeName
       readonly incarnation: string
     }
-  /** Promotes and demotes in one joint step. */
+  /** Promotes and demotes in one joint consensus change. */
   | {
       readonly order: 'switch'
       readonly promote: readonly PeerId[]
       readonly demote: readonly PeerId[]
     }
-  /** Of a learner. */
+  /** Removes a learner. */
   | { readonly order: 'remove'; readonly peer: PeerId }
   | { readonly order: 'transfer'; readonly to: PeerId }
-  /** One step on the way to another mode, see `mode.ts`. */
+  /** A step of a mode change; see mode.ts. */
   | {
       readonly order: 'mode'
       readonly step: 'seal' | 'unseal' | 'carry'
       readonly mode: NamespaceMode
       readonly modeEpoch: number
-      /** Of `carry`: whose stores are gone for good, and are not waited for. */
+      /** For `carry`: peers on permanently lost stores, which the conversion does not wait for. */
       readonly without: readonly PeerId[]
     }
-  /** Keys empty: the region chooses by its samples. New ids are given for each part but the last, which keeps its id. */
+  /** Without keys, the region chooses them by sampling. The last part keeps the region's id. */
   | {
       readonly order: 'split'
       readonly keys: readonly Bytes[]
       readonly children: readonly SplitIds[]
     }
-  /** Of the source: to be sealed, and to become part of the target if that is still what is said here. */
+  /** Seals the source for a merge into the target at this epoch. */
   | { readonly order: 'prepare-merge'; readonly target: RegionDescriptor }
-  /** Of the target: to take in a source that is sealed so, on every store. */
+  /** Makes the target absorb a source that is sealed on every store. */
   | { readonly order: 'commit-merge'; readonly source: RegionDescriptor }
-  /** Of the target: never to take in who was sealed for it as it is now. */
+  /** Raises the target's epoch, so that a prepared merge can never commit. */
   | { readonly order: 'refuse-merge' }
-  /** Of the source: to serve again, since its target never takes it in. */
+  /** Unseals the source once the merge can no longer commit. */
   | { readonly order: 'rollback-merge' }
 
-/** One new region: its id, and a new peer id for each peer of the parent, in the parent's order. */
+/**
+ * The ids of a split child: one for the region, and one per peer in the order of the parent's
+ * peers.
+ */
 export interface SplitIds {
   readonly region: RegionId
   readonly peers: readonly PeerId[]

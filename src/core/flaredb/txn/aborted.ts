@@ -1,8 +1,6 @@
-/** Why a transaction does not commit, from what it was told. */
-
 import type { Bytes } from '../../../base/bytes.ts'
-import type { RegionResult } from '../region/types.ts'
-import type { TxnAnswer, TxnOutcome } from './types.ts'
+import type { CommandResult } from '../region/types.ts'
+import type { TxnResponse, TxnOutcome } from './types.ts'
 
 export type Aborted = Extract<TxnOutcome, { type: 'aborted' }>
 
@@ -10,22 +8,22 @@ export const aborted = (
   reason: Aborted['reason'],
   key: Bytes | undefined,
   text: string,
-  again: boolean,
-): Aborted => ({ type: 'aborted', reason, key, text, again })
+  retryable: boolean,
+): Aborted => ({ type: 'aborted', reason, key, text, retryable })
 
-export const unanswered = (answer: TxnAnswer): Aborted =>
-  aborted('failed', undefined, answer.type === 'failed' ? answer.text : 'no answer in time', true)
+export const abortOnFailure = (response: TxnResponse): Aborted =>
+  aborted('failed', undefined, response.type === 'failed' ? response.text : 'the request timed out', true)
 
-export function conflicting({ reason, key }: Extract<RegionResult, { op: 'conflict' }>): Aborted {
+export function abortOnConflict({ reason, key }: Extract<CommandResult, { op: 'conflict' }>): Aborted {
   switch (reason) {
     case 'exists':
-      return aborted('exists', key, 'the key to be inserted exists', false)
+      return aborted('exists', key, 'the key to insert already exists', false)
     case 'newer-version':
-      return aborted('conflict', key, 'another transaction has written the key since', true)
+      return aborted('conflict', key, 'another transaction wrote the key after this one started', true)
     case 'rolled-back':
-      return aborted('rolled-back', key, 'it took too long, and others have rolled it back', true)
+      return aborted('rolled-back', key, "the transaction's locks expired and it was rolled back", true)
     case 'commit-too-low':
     case 'committed':
-      return aborted('failed', key, 'its region and it disagree about what it did', false)
+      return aborted('failed', key, "the region's record of the transaction is inconsistent", false)
   }
 }

@@ -1,53 +1,57 @@
-/** Questions that wait for their answers, by number. */
+/**
+ * Helpers of the transaction coordinator: its pending requests, the batching of mutations, and
+ * abort outcomes.
+ */
 
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NamespaceId, RegionCommand } from '../region/types.ts'
 import { type Batch, batchesOf } from './batches.ts'
-import type { TxnAnswer, TxnAsk, TxnMutation, TxnOutcome } from './types.ts'
+import type { TxnResponse, TxnEffect, TxnMutation, TxnOutcome } from './types.ts'
 
-type Numbered = Exclude<TxnAsk, { type: 'end' }>
-/** A question as its asker words it. */
-type Question = Numbered extends infer Ask
-  ? Ask extends Numbered
-    ? Omit<Ask, 'ask'>
+type RequestEffect = Exclude<TxnEffect, { type: 'end' }>
+/** A request before it is assigned an id. */
+type NewRequest = RequestEffect extends infer Effect
+  ? Effect extends RequestEffect
+    ? Omit<Effect, 'id'>
     : never
   : never
 
-export class Asking {
-  #asks: TxnAsk[] = []
-  readonly #waiting = new Map<number, (answer: TxnAnswer) => void>()
+/** Queues effects for the caller and dispatches each response to its callback. */
+export class PendingRequests {
+  #asks: TxnEffect[] = []
+  readonly #callbacks = new Map<number, (response: TxnResponse) => void>()
   readonly #primaryBytes: number
-  #number = 0
+  #lastId = 0
 
   constructor(primaryBytes: number) {
     this.#primaryBytes = primaryBytes
   }
 
-  ask(question: Question, then: (answer: TxnAnswer) => void): void {
-    this.#number += 1
-    this.#waiting.set(this.#number, then)
-    this.#asks.push({ ...question, ask: this.#number } as Numbered)
+  send(request: NewRequest, onResponse: (response: TxnResponse) => void): void {
+    this.#lastId += 1
+    this.#callbacks.set(this.#lastId, onResponse)
+    this.#asks.push({ ...request, id: this.#lastId } as RequestEffect)
   }
 
   command(
     namespace: NamespaceId,
     keys: readonly Bytes[],
     command: RegionCommand,
-    then: (answer: TxnAnswer) => void,
+    onResponse: (response: TxnResponse) => void,
   ): void {
-    this.ask({ type: 'command', namespace, keys, command }, then)
+    this.send({ type: 'command', namespace, keys, command }, onResponse)
   }
 
-  /** Into batches that each lie in one region; or why nobody can say. */
+  /** Groups mutations into batches that each belong to one region. */
   group(
     mutations: readonly TxnMutation[],
-    then: (batches: readonly Batch[]) => void,
-    otherwise: (answer: TxnAnswer) => void,
+    onResponse: (batches: readonly Batch[]) => void,
+    onFailure: (response: TxnResponse) => void,
   ): void {
-    this.ask({ type: 'group', mutations }, (answer) => {
-      if (answer.type === 'grouped') then(batchesOf(answer.parts, this.#primaryBytes))
-      else otherwise(answer)
+    this.send({ type: 'group', mutations }, (response) => {
+      if (response.type === 'grouped') onResponse(batchesOf(response.parts, this.#primaryBytes))
+      else onFailure(response)
     })
   }
 
@@ -55,15 +59,15 @@ export class Asking {
     this.#asks.push({ type: 'end', outcome })
   }
 
-  answer(ask: number, answer: TxnAnswer): void {
-    const then = must(this.#waiting.get(ask), `question ${ask} waits for an answer`)
-    this.#waiting.delete(ask)
-    then(answer)
+  response(send: number, response: TxnResponse): void {
+    const onResponse = must(this.#callbacks.get(send), `request ${send} must be pending`)
+    this.#callbacks.delete(send)
+    onResponse(response)
   }
 
-  take(): readonly TxnAsk[] {
-    const asks = this.#asks
+  takeEffects(): readonly TxnEffect[] {
+    const effects = this.#asks
     this.#asks = []
-    return asks
+    return effects
   }
 }

@@ -1,137 +1,142 @@
 /**
- * Committing a transaction: lock all of its keys, draw the commit timestamp, commit the primary, which decides it all,
- * then the rest. Where one region holds all of it, one phase does.
+ * The coordinator of Percolator's two-phase commit: prewrite all keys, allocate the commit
+ * timestamp, commit the primary, then commit the secondaries. A transaction that fits in one batch
+ * commits in one phase.
  *
- * Promises: `end` comes once; committed and aborted are certain, and the one case that cannot be is called
- * undetermined. What an aborted one may have locked is taken back before it is told, as far as anybody answers.
- * Leaves to others: everything that takes time; locks that stayed, which whoever meets them resolves.
+ * It emits exactly one `end` effect. Before reporting an abort it tries to roll back its locks. Any
+ * that remain are resolved by the requests that meet them.
  */
 
 import { must } from '../../../base/assert.ts'
-import type { RegionResult, Timestamp } from '../region/types.ts'
-import { type Aborted, aborted, conflicting, unanswered } from './aborted.ts'
-import { Asking } from './asking.ts'
-import { type Batch, holds, keysFrom } from './batches.ts'
-import { Locking } from './locking.ts'
-import { COMMIT_TRIES_MAX } from './patience.ts'
-import { takeBack } from './take-back.ts'
-import type { TxnAnswer, TxnAsk, TxnMutation, TxnOutcome, TxnSpec } from './types.ts'
+import type { CommandResult, Timestamp } from '../region/types.ts'
+import { type Aborted, aborted, abortOnConflict, abortOnFailure } from './aborted.ts'
+import { PendingRequests } from './asking.ts'
+import { type Batch, batchContains, primaryFirst } from './batches.ts'
+import { Prewriter } from './locking.ts'
+import { MAX_COMMIT_ATTEMPTS } from './patience.ts'
+import { rollBack } from './take-back.ts'
+import type { TxnResponse, TxnEffect, TxnMutation, TxnOutcome, TxnSpec } from './types.ts'
 
-/** Of the primary's commit. */
-interface Sending {
-  readonly commit: Timestamp
-  /** So many timestamps were too low before. */
-  readonly tries: number
-  /** A sending of it was not answered: no later refusal makes it certain that nothing was done. */
+/** An attempt to commit the primary. */
+interface CommitAttempt {
+  readonly commitTs: Timestamp
+  /** How many earlier commit timestamps were too low. */
+  readonly attempts: number
+  /**
+   * An earlier send got no response, so a later rejection does not prove that the commit failed.
+   */
   readonly lost: boolean
 }
 
-export class TxnCommit {
+export class TxnCoordinator {
   readonly #start: Timestamp
   readonly #primary: TxnMutation
-  readonly #asking: Asking
-  readonly #locking: Locking
-  /** What is locked, once all of it is. */
+  readonly #asking: PendingRequests
+  readonly #prewriter: Prewriter
+  /** All batches, once the prewrite phase is complete. */
   #locked: readonly Batch[] = []
   /** Unanswered commits in namespaces other than the primary's. */
-  #awaited = 0
+  #pendingForeign = 0
   #ended = false
 
   constructor(spec: TxnSpec) {
-    this.#start = spec.start
-    this.#primary = must(spec.mutations[0], 'a transaction writes something')
-    this.#asking = new Asking(this.#primary.key.length)
-    this.#locking = new Locking(spec, this.#asking, {
+    this.#start = spec.startTs
+    this.#primary = must(spec.mutations[0], 'a transaction has at least one mutation')
+    this.#asking = new PendingRequests(this.#primary.key.length)
+    this.#prewriter = new Prewriter(spec, this.#asking, {
       locked: () => {
-        this.#locked = [...this.#locking.held]
-        this.#drawCommit(0)
+        this.#locked = [...this.#prewriter.maybeLocked]
+        this.#allocateCommitTs(0)
       },
-      committed: (at) => this.#end({ type: 'committed', at }),
-      failed: (why) => this.#abort(why),
-      unanswered: () => this.#end({ type: 'undetermined' }),
+      committed: (at) => this.#end({ type: 'committed', commitTs: at }),
+      failed: (abort) => this.#abort(abort),
+      undetermined: () => this.#end({ type: 'undetermined' }),
     })
   }
 
-  /** How long its locks last unless `keepAlive` is called: at half of it. */
+  /** The TTL of the locks. Call `keepAlive` at half this interval. */
   get ttlMs(): number {
-    return this.#locking.ttlMs
+    return this.#prewriter.ttlMs
   }
 
-  take(): readonly TxnAsk[] {
-    return this.#asking.take()
+  takeEffects(): readonly TxnEffect[] {
+    return this.#asking.takeEffects()
   }
 
-  answer(ask: number, answer: TxnAnswer): void {
-    this.#asking.answer(ask, answer)
+  response(ask: number, response: TxnResponse): void {
+    this.#asking.response(ask, response)
   }
 
-  /** It is still at work, so long after its start by the clock of the oracle. */
+  /** Extends the primary lock. `sinceStartMs` is the time since `startTs` on the oracle's clock. */
   keepAlive(sinceStartMs: number): void {
-    if (!this.#locking.primaryLocked || this.#ended) return
+    if (!this.#prewriter.primaryLocked || this.#ended) return
     const { namespace, key: primary } = this.#primary
     const ttlMs = sinceStartMs + this.ttlMs
-    const command = { op: 'txn-alive', primary, start: this.#start, ttlMs } as const
+    const command = { op: 'txn-alive', primary, startTs: this.#start, ttlMs } as const
     this.#asking.command(namespace, [primary], command, () => {})
   }
 
-  #drawCommit(tries: number): void {
-    if (tries >= COMMIT_TRIES_MAX) {
-      this.#abort(aborted('failed', this.#primary.key, 'readers always came before it', true))
+  #allocateCommitTs(attempts: number): void {
+    if (attempts >= MAX_COMMIT_ATTEMPTS) {
+      this.#abort(aborted('failed', this.#primary.key, 'readers kept pushing the commit timestamp', true))
       return
     }
-    this.#asking.ask({ type: 'stamp' }, (answer) => {
-      if (answer.type !== 'stamp') this.#abort(unanswered(answer))
-      else if (answer.stamp < this.#locking.minCommit) this.#drawCommit(tries + 1)
-      else this.#commitPrimary({ commit: answer.stamp, tries, lost: false })
+    this.#asking.send({ type: 'stamp' }, (response) => {
+      if (response.type !== 'stamp') this.#abort(abortOnFailure(response))
+      else if (response.ts < this.#prewriter.minCommitTs) this.#allocateCommitTs(attempts + 1)
+      else this.#commitPrimary({ commitTs: response.ts, attempts, lost: false })
     })
   }
 
-  /** From the moment this is sent, only its answer tells. */
-  #commitPrimary(sending: Sending): void {
-    const { commit } = sending
+  /** The commit point. Once this is sent, only its response can determine the outcome. */
+  #commitPrimary(attempt: CommitAttempt): void {
+    const { commitTs } = attempt
     const batch = must(
-      this.#locked.find((it) => holds(it, this.#primary)),
+      this.#locked.find((other) => batchContains(other, this.#primary)),
       'the primary is locked',
     )
-    const keys = keysFrom(batch, this.#primary.key)
-    const command = { op: 'commit', start: this.#start, commit, keys } as const
-    this.#asking.command(batch.namespace, keys, command, (answer) => {
-      if (answer.type === 'result') this.#answered(batch, answer.result, sending)
-      else if (answer.type === 'moved') {
-        this.#primaryTorn(batch, { ...sending, lost: sending.lost || answer.lost })
-      } else this.#unsaid(answer, sending)
+    const keys = primaryFirst(batch, this.#primary.key)
+    const command = { op: 'commit', startTs: this.#start, commitTs, keys } as const
+    this.#asking.command(batch.namespace, keys, command, (response) => {
+      if (response.type === 'result') this.#onPrimaryResult(batch, response.result, attempt)
+      else if (response.type === 'moved') {
+        this.#regroupPrimary(batch, { ...attempt, lost: attempt.lost || response.lost })
+      } else this.#onPrimaryFailure(response, attempt)
     })
   }
 
-  #answered(batch: Batch, result: RegionResult, { commit, tries }: Sending): void {
+  #onPrimaryResult(batch: Batch, result: CommandResult, { commitTs, attempts }: CommitAttempt): void {
     if (result.op === 'committed') {
-      const rest = this.#locked.filter((it) => it !== batch)
-      if (!rest.some((it) => this.#isForeign(it))) this.#end({ type: 'committed', at: commit })
-      for (const each of rest) this.#commitRest(each, commit)
+      const rest = this.#locked.filter((other) => other !== batch)
+      if (!rest.some((other) => this.#isForeign(other))) this.#end({ type: 'committed', commitTs })
+      for (const secondary of rest) this.#commitSecondaries(secondary, commitTs)
     } else if (result.op !== 'conflict') {
       this.#end({ type: 'undetermined' })
     } else if (result.reason === 'commit-too-low') {
-      this.#drawCommit(tries + 1)
+      this.#allocateCommitTs(attempts + 1)
     } else {
-      this.#abort(conflicting(result))
+      this.#abort(abortOnConflict(result))
     }
   }
 
-  /** Its region was split. An earlier arrival of the commit may have come before that. */
-  #primaryTorn(batch: Batch, sending: Sending): void {
+  /**
+   * Regroups the primary's batch after a split. An earlier send may have committed before the
+   * split.
+   */
+  #regroupPrimary(batch: Batch, attempt: CommitAttempt): void {
     this.#asking.group(
       batch.mutations,
       (parts) => {
-        this.#locked = [...this.#locked.filter((it) => it !== batch), ...parts]
-        this.#commitPrimary(sending)
+        this.#locked = [...this.#locked.filter((other) => other !== batch), ...parts]
+        this.#commitPrimary(attempt)
       },
-      (answer) => this.#unsaid(answer, sending),
+      (response) => this.#onPrimaryFailure(response, attempt),
     )
   }
 
-  /** Certainly not done this time; that says nothing of an earlier one. */
-  #unsaid(answer: TxnAnswer, { lost }: Sending): void {
-    if (answer.type === 'failed' && !lost) this.#abort(unanswered(answer))
+  /** Aborts only if no send of the commit can have been applied. */
+  #onPrimaryFailure(response: TxnResponse, { lost }: CommitAttempt): void {
+    if (response.type === 'failed' && !lost) this.#abort(abortOnFailure(response))
     else this.#end({ type: 'undetermined' })
   }
 
@@ -139,22 +144,22 @@ export class TxnCommit {
    * A reader that meets a remaining lock finds its primary committed. But the primary's namespace can be dropped, so the
    * commit is acknowledged only once the keys of other namespaces no longer depend on it.
    */
-  #commitRest(batch: Batch, commit: Timestamp): void {
+  #commitSecondaries(batch: Batch, commitTs: Timestamp): void {
     const { namespace, keys, mutations } = batch
-    const command = { op: 'commit', start: this.#start, commit, keys } as const
-    if (this.#isForeign(batch)) this.#awaited++
+    const command = { op: 'commit', startTs: this.#start, commitTs, keys } as const
+    if (this.#isForeign(batch)) this.#pendingForeign++
     const finish = (ok: boolean): void => {
       if (!this.#isForeign(batch)) return
       if (!ok) this.#end({ type: 'undetermined' })
-      else if (--this.#awaited === 0) this.#end({ type: 'committed', at: commit })
+      else if (--this.#pendingForeign === 0) this.#end({ type: 'committed', commitTs })
     }
-    const again = (parts: readonly Batch[]): void => {
-      for (const part of parts) this.#commitRest(part, commit)
+    const retry = (parts: readonly Batch[]): void => {
+      for (const part of parts) this.#commitSecondaries(part, commitTs)
       finish(true)
     }
-    this.#asking.command(namespace, keys, command, (answer) => {
-      if (answer.type === 'moved') this.#asking.group(mutations, again, () => finish(false))
-      else finish(answer.type === 'result' && answer.result.op === 'committed')
+    this.#asking.command(namespace, keys, command, (response) => {
+      if (response.type === 'moved') this.#asking.group(mutations, retry, () => finish(false))
+      else finish(response.type === 'result' && response.result.op === 'committed')
     })
   }
 
@@ -162,12 +167,12 @@ export class TxnCommit {
     return namespace !== this.#primary.namespace
   }
 
-  /** Sure once what may be locked is taken back; or where nothing can have committed it in one phase. */
-  #abort(why: Aborted): void {
-    const { held, maybeCommitted } = this.#locking
-    takeBack(this.#start, held, this.#asking, ({ committed, rolledBack }) => {
-      if (committed !== undefined) this.#end({ type: 'committed', at: committed })
-      else if (rolledBack || !maybeCommitted) this.#end(why)
+  /** An abort is certain if a rollback succeeded or no one-phase commit can have been applied. */
+  #abort(abort: Aborted): void {
+    const { maybeLocked, maybeCommitted } = this.#prewriter
+    rollBack(this.#start, maybeLocked, this.#asking, ({ committed, rolledBack }) => {
+      if (committed !== undefined) this.#end({ type: 'committed', commitTs: committed })
+      else if (rolledBack || !maybeCommitted) this.#end(abort)
       else this.#end({ type: 'undetermined' })
     })
   }

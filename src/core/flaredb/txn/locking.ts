@@ -1,171 +1,171 @@
 /**
- * The first phase: the primary's batch is locked before any other, so that whoever meets a lock finds its primary.
- * A batch that a split tears apart is grouped anew.
+ * The prewrite phase of a transaction. The primary's batch is locked first, so every secondary lock
+ * has a primary to check. Batches are regrouped after a region split.
  */
 
 import { must } from '../../../base/assert.ts'
-import { later, NEVER } from '../region/timestamps.ts'
-import type { Lock, RegionResult, Timestamp } from '../region/types.ts'
-import { type Aborted, aborted, conflicting, unanswered } from './aborted.ts'
-import type { Asking } from './asking.ts'
-import { type Batch, holds, mutationBytes, mutationsOf } from './batches.ts'
-import { LOCK_TRIES_MAX, lockPauseMs, lockTtlMs } from './patience.ts'
-import type { TxnAnswer, TxnMutation, TxnSpec } from './types.ts'
+import { laterTs, NO_TS } from '../region/timestamps.ts'
+import type { Lock, CommandResult, Timestamp } from '../region/types.ts'
+import { type Aborted, aborted, abortOnConflict, abortOnFailure } from './aborted.ts'
+import type { PendingRequests } from './asking.ts'
+import { type Batch, batchContains, mutationBytes, mutationsOf } from './batches.ts'
+import { MAX_LOCK_ATTEMPTS, lockBackoffMs, lockTtlMs } from './patience.ts'
+import type { TxnResponse, TxnMutation, TxnSpec } from './types.ts'
 
-type Result = Extract<TxnAnswer, { readonly type: 'result' }>
+type Result = Extract<TxnResponse, { readonly type: 'result' }>
 
-/** How it ends: in one of these ways, once. */
-export interface LockingEnd {
-  /** All of it is locked. */
+/** Exactly one of these is called. */
+export interface PrewriteCallbacks {
+  /** All keys are locked. */
   locked(): void
-  /** It is committed: in one phase, now or by an earlier arrival of the same words. */
+  /** The transaction committed in one phase, by this or an earlier send. */
   committed(at: Timestamp): void
-  /** `maybeCommitted` says how sure that is. */
-  failed(why: Aborted): void
-  /** It was sent to be committed in one phase, and patience is at an end. */
-  unanswered(): void
+  /** The abort is not yet certain if `maybeCommitted` is set. */
+  failed(abort: Aborted): void
+  /** A one-phase commit timed out. */
+  undetermined(): void
 }
 
-export class Locking {
-  readonly #asking: Asking
-  readonly #end: LockingEnd
+export class Prewriter {
+  readonly #asking: PendingRequests
+  readonly #end: PrewriteCallbacks
   readonly #spec: TxnSpec
   readonly #primary: TxnMutation
   readonly ttlMs: number
   #queue: Batch[] = []
-  /** Sent, and not known to be refused: there may be locks, or there will be when a lost sending arrives. */
-  readonly held = new Set<Batch>()
-  #locking = 0
+  /** Batches that may hold locks, now or when a delayed request arrives. */
+  readonly maybeLocked = new Set<Batch>()
+  #inFlight = 0
   primaryLocked = false
-  /** Where it is locked, readers below have passed. */
-  minCommit = NEVER
-  /** A sending that was to commit it in one phase is lost, and nobody has said since what came of that, or will. */
+  /** The highest `minCommitTs` of the prewritten batches. */
+  minCommitTs = NO_TS
+  /** A one-phase request got no response, and no later result has settled its outcome. */
   maybeCommitted = false
-  #over = false
+  #finished = false
 
-  constructor(spec: TxnSpec, asking: Asking, end: LockingEnd) {
+  constructor(spec: TxnSpec, requests: PendingRequests, callbacks: PrewriteCallbacks) {
     this.#spec = spec
-    this.#asking = asking
-    this.#end = end
-    this.#primary = must(spec.mutations[0], 'a transaction writes something')
-    this.ttlMs = lockTtlMs(spec.mutations.reduce((sum, it) => sum + mutationBytes(it), 0))
+    this.#asking = requests
+    this.#end = callbacks
+    this.#primary = must(spec.mutations[0], 'a transaction has at least one mutation')
+    this.ttlMs = lockTtlMs(spec.mutations.reduce((sum, mutation) => sum + mutationBytes(mutation), 0))
     this.#enqueue(spec.mutations)
   }
 
   #enqueue(mutations: readonly TxnMutation[]): void {
-    this.#locking += 1
+    this.#inFlight += 1
     this.#asking.group(
       mutations,
       (batches) => {
-        this.#locking -= 1
+        this.#inFlight -= 1
         this.#queue.push(...batches)
         this.#advance()
       },
-      (answer) => this.#fail(unanswered(answer)),
+      (response) => this.#fail(abortOnFailure(response)),
     )
   }
 
   #advance(): void {
-    if (this.#over) return
+    if (this.#finished) return
     if (this.primaryLocked) {
-      for (const batch of this.#queue.splice(0)) this.#lock(batch, 0)
-      if (this.#locking === 0) this.#finish(() => this.#end.locked())
-    } else if (this.#locking === 0) {
-      const first = this.#queue.find((batch) => holds(batch, this.#primary))
+      for (const batch of this.#queue.splice(0)) this.#prewrite(batch, 0)
+      if (this.#inFlight === 0) this.#finish(() => this.#end.locked())
+    } else if (this.#inFlight === 0) {
+      const first = this.#queue.find((batch) => batchContains(batch, this.#primary))
       this.#queue = this.#queue.filter((batch) => batch !== first)
-      this.#lock(must(first, 'some batch holds the primary'), 0)
+      this.#prewrite(must(first, 'one batch contains the primary'), 0)
     }
   }
 
-  #lock(batch: Batch, tries: number): void {
-    const { start, elapsedMs } = this.#spec
+  #prewrite(batch: Batch, attempts: number): void {
+    const { startTs, elapsedMs } = this.#spec
     const { key: primary, namespace: primaryNamespace } = this.#primary
     const mutations = mutationsOf(batch)
     const onePhase = mutations.length === this.#spec.mutations.length
     const ttlMs = elapsedMs + this.ttlMs
-    this.#locking += 1
-    this.held.add(batch)
+    this.#inFlight += 1
+    this.maybeLocked.add(batch)
     this.#asking.command(
       batch.namespace,
       batch.keys,
-      { op: 'prewrite', start, primary, primaryNamespace, ttlMs, mutations, onePhase },
-      (answer) => {
-        this.#locking -= 1
-        if (this.#over) return
-        if ('lost' in answer) this.maybeCommitted ||= onePhase && answer.lost
-        if (answer.type === 'result') this.#result(batch, answer, tries)
-        else if (answer.type === 'moved') this.#torn(batch)
-        else if (answer.type === 'unknown' && onePhase) this.#finish(() => this.#end.unanswered())
-        else this.#fail(unanswered(answer))
+      { op: 'prewrite', startTs, primary, primaryNamespace, ttlMs, mutations, onePhase },
+      (response) => {
+        this.#inFlight -= 1
+        if (this.#finished) return
+        if ('lost' in response) this.maybeCommitted ||= onePhase && response.lost
+        if (response.type === 'result') this.#result(batch, response, attempts)
+        else if (response.type === 'moved') this.#regroup(batch)
+        else if (response.type === 'unknown' && onePhase) this.#finish(() => this.#end.undetermined())
+        else this.#fail(abortOnFailure(response))
       },
     )
   }
 
-  #result(batch: Batch, { result, lost }: Result, tries: number): void {
-    if (isFinal(result)) this.maybeCommitted = false
-    if (result.op === 'prewritten') {
-      this.minCommit = later(this.minCommit, result.minCommit)
-      this.#prewritten(batch, result.committed)
+  #result(batch: Batch, { result: onResult, lost }: Result, attempts: number): void {
+    if (isFinal(onResult)) this.maybeCommitted = false
+    if (onResult.op === 'prewritten') {
+      this.minCommitTs = laterTs(this.minCommitTs, onResult.minCommitTs)
+      this.#onPrewritten(batch, onResult.committed)
       return
     }
-    if (!lost && !this.maybeCommitted) this.held.delete(batch)
-    if (result.op === 'locked') this.#waitFor(batch, result.locks, tries)
-    else if (result.op === 'conflict') this.#fail(conflicting(result))
-    else if (result.op === 'undetermined') {
-      this.#fail(aborted('failed', undefined, 'its start lies below the safe point', true))
-    } else this.#fail(aborted('failed', undefined, `a first phase came to ${result.op}`, false))
+    if (!lost && !this.maybeCommitted) this.maybeLocked.delete(batch)
+    if (onResult.op === 'locked') this.#resolveLocks(batch, onResult.locks, attempts)
+    else if (onResult.op === 'conflict') this.#fail(abortOnConflict(onResult))
+    else if (onResult.op === 'undetermined') {
+      this.#fail(aborted('failed', undefined, 'the start timestamp is below the GC safe point', true))
+    } else this.#fail(aborted('failed', undefined, `unexpected prewrite result: ${onResult.op}`, false))
   }
 
-  #prewritten(batch: Batch, committed: Timestamp | undefined): void {
+  #onPrewritten(batch: Batch, committed: Timestamp | undefined): void {
     if (committed !== undefined) {
       this.#finish(() => this.#end.committed(committed))
       return
     }
-    this.primaryLocked ||= holds(batch, this.#primary)
+    this.primaryLocked ||= batchContains(batch, this.#primary)
     this.#advance()
   }
 
-  #torn(batch: Batch): void {
-    this.held.delete(batch)
+  #regroup(batch: Batch): void {
+    this.maybeLocked.delete(batch)
     this.#enqueue(batch.mutations)
   }
 
-  #waitFor(batch: Batch, locks: readonly Lock[], tries: number): void {
-    if (tries >= LOCK_TRIES_MAX) {
-      this.#fail(aborted('locked', locks[0]?.key, 'another transaction holds the key', true))
+  #resolveLocks(batch: Batch, locks: readonly Lock[], attempts: number): void {
+    if (attempts >= MAX_LOCK_ATTEMPTS) {
+      this.#fail(aborted('locked', locks[0]?.key, 'the key is locked by another transaction', true))
       return
     }
-    this.#locking += 1
-    const again = (): void => {
-      this.#locking -= 1
-      if (!this.#over) this.#lock(batch, tries + 1)
+    this.#inFlight += 1
+    const retry = (): void => {
+      this.#inFlight -= 1
+      if (!this.#finished) this.#prewrite(batch, attempts + 1)
     }
     const { namespace } = batch
-    this.#asking.ask({ type: 'clear', namespace, locks }, (answer) => {
-      if (answer.type !== 'cleared') this.#fail(unanswered(answer))
-      else if (answer.wait) this.#pause(lockPauseMs(tries), again)
-      else again()
+    this.#asking.send({ type: 'clear', namespace, locks }, (response) => {
+      if (response.type !== 'cleared') this.#fail(abortOnFailure(response))
+      else if (response.wait) this.#pause(lockBackoffMs(attempts), retry)
+      else retry()
     })
   }
 
-  #pause(ms: number, then: () => void): void {
-    this.#asking.ask({ type: 'pause', ms }, (answer: TxnAnswer) => {
-      if (answer.type === 'paused') then()
-      else this.#fail(unanswered(answer))
+  #pause(ms: number, resume: () => void): void {
+    this.#asking.send({ type: 'pause', ms }, (response: TxnResponse) => {
+      if (response.type === 'paused') resume()
+      else this.#fail(abortOnFailure(response))
     })
   }
 
-  #fail(why: Aborted): void {
-    this.#finish(() => this.#end.failed(why))
+  #fail(abort: Aborted): void {
+    this.#finish(() => this.#end.failed(abort))
   }
 
-  #finish(tell: () => void): void {
-    if (this.#over) return
-    this.#over = true
-    tell()
+  #finish(notify: () => void): void {
+    if (this.#finished) return
+    this.#finished = true
+    notify()
   }
 }
 
-/** It says what came of all sendings before, and that none that is still under way can commit any more. */
-const isFinal = (result: RegionResult): boolean =>
+/** Whether the result also settles all earlier sends, including those still in flight. */
+const isFinal = (result: CommandResult): boolean =>
   result.op === 'prewritten' || (result.op === 'conflict' && result.reason !== 'exists')

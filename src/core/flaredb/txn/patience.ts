@@ -1,25 +1,23 @@
-/** How long things last: locks without a word of their client, pauses before something is tried again. */
-
-const TTL_MIN_MS = 3000
-const TTL_MAX_MS = 20_000
+const MIN_TTL_MS = 3000
+const MAX_TTL_MS = 20_000
 const TTL_PER_ROOT_MIB_MS = 6000
 const MIB = 1024 * 1024
 
-/** Of the locks of a transaction that writes so many bytes: more of them take longer to commit. */
+/** The lock TTL grows with the square root of the transaction's size, as in TiDB. */
 export const lockTtlMs = (bytes: number): number =>
   Math.round(
-    Math.min(TTL_MAX_MS, Math.max(TTL_MIN_MS, TTL_PER_ROOT_MIB_MS * Math.sqrt(bytes / MIB))),
+    Math.min(MAX_TTL_MS, Math.max(MIN_TTL_MS, TTL_PER_ROOT_MIB_MS * Math.sqrt(bytes / MIB))),
   )
 
-const LOCK_PAUSE_MS = 10
-const LOCK_PAUSE_MAX_MS = 400
+const LOCK_BACKOFF_MS = 10
+const MAX_LOCK_BACKOFF_MS = 400
 
-/** Before a lock that lives is looked at again, the n-th time. */
-export const lockPauseMs = (tries: number): number =>
-  Math.min(LOCK_PAUSE_MAX_MS, LOCK_PAUSE_MS * 2 ** tries)
+/** Exponential backoff before checking a live lock again. */
+export const lockBackoffMs = (attempts: number): number =>
+  Math.min(MAX_LOCK_BACKOFF_MS, LOCK_BACKOFF_MS * 2 ** attempts)
 
-/** How often. About three seconds in all; then one of two that wait for each other must give way. */
-export const LOCK_TRIES_MAX = 12
+/** About three seconds in total. Giving up breaks deadlocks between transactions. */
+export const MAX_LOCK_ATTEMPTS = 12
 
-/** How often a commit timestamp is drawn, when readers have pushed the transaction above the one before. */
-export const COMMIT_TRIES_MAX = 12
+/** Limits retries when readers push the transaction above its commit timestamp. */
+export const MAX_COMMIT_ATTEMPTS = 12

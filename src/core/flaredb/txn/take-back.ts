@@ -1,51 +1,50 @@
-/**
- * Takes back what a transaction may have locked, which also leaves word that it never commits. Where it was sent to be
- * committed in one phase, and nobody said what came of that, the answers say it.
- */
-
 import type { Timestamp } from '../region/types.ts'
-import type { Asking } from './asking.ts'
+import type { PendingRequests } from './asking.ts'
 import type { Batch } from './batches.ts'
-import type { TxnAnswer } from './types.ts'
+import type { TxnResponse } from './types.ts'
 
-/** Neither: nobody answered, or there was nothing to take back. */
-export interface TakenBack {
-  /** It was committed in one phase, at this. */
+/** Neither field is set if no region responded or there was nothing to roll back. */
+export interface RollbackResult {
+  /** The commit timestamp, if the transaction had committed in one phase. */
   readonly committed: Timestamp | undefined
-  /** A part of it can never be committed any more, and so no whole. */
+  /** At least one batch is rolled back, so the transaction can never commit. */
   readonly rolledBack: boolean
 }
 
-export function takeBack(
-  start: Timestamp,
+/**
+ * Rolls back the batches that may hold locks. The responses also reveal the outcome of an
+ * unanswered one-phase commit.
+ */
+export function rollBack(
+  startTs: Timestamp,
   batches: Iterable<Batch>,
-  asking: Asking,
-  done: (told: TakenBack) => void,
+  requests: PendingRequests,
+  done: (outcome: RollbackResult) => void,
 ): void {
-  let told: TakenBack = { committed: undefined, rolledBack: false }
-  let open = 1
-  const one = (answer?: TxnAnswer): void => {
-    if (answer !== undefined) told = heard(told, answer)
-    if (--open === 0) done(told)
+  let outcome: RollbackResult = { committed: undefined, rolledBack: false }
+  let pending = 1
+  const finishOne = (response?: TxnResponse): void => {
+    if (response !== undefined) outcome = addResponse(outcome, response)
+    if (--pending === 0) done(outcome)
   }
   const send = ({ namespace, keys, mutations }: Batch): void => {
-    open += 1
-    asking.command(namespace, keys, { op: 'rollback', start, keys }, (answer) => {
-      if (answer.type === 'moved') asking.group(mutations, all, one)
-      else one(answer)
+    pending += 1
+    requests.command(namespace, keys, { op: 'rollback', startTs, keys }, (response) => {
+      if (response.type === 'moved') requests.group(mutations, sendAll, finishOne)
+      else finishOne(response)
     })
   }
-  const all = (parts: Iterable<Batch>): void => {
+  const sendAll = (parts: Iterable<Batch>): void => {
     for (const part of parts) send(part)
-    one()
+    finishOne()
   }
-  all(batches)
+  sendAll(batches)
 }
 
-function heard(told: TakenBack, answer: TxnAnswer): TakenBack {
-  if (answer.type !== 'result') return told
-  const { result } = answer
-  if (result.op === 'rolled-back') return { ...told, rolledBack: true }
+function addResponse(outcome: RollbackResult, response: TxnResponse): RollbackResult {
+  if (response.type !== 'result') return outcome
+  const { result } = response
+  if (result.op === 'rolled-back') return { ...outcome, rolledBack: true }
   const committed = result.op === 'conflict' && result.reason === 'committed'
-  return committed ? { ...told, committed: result.version } : told
+  return committed ? { ...outcome, committed: result.version } : outcome
 }

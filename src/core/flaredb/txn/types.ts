@@ -1,10 +1,10 @@
 /**
- * What committing a transaction asks of the world and what it is told. Whoever drives it finds regions, sends, repeats
- * what was refused or lost as long as its patience lasts, and waits; the machine decides what the answers mean.
+ * The effects and responses of the transaction coordinator. Its caller locates regions, sends and
+ * retries requests until a deadline, and runs timers. The coordinator interprets the responses.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { Lock, NamespaceId, RegionCommand, RegionResult, Timestamp } from '../region/types.ts'
+import type { Lock, NamespaceId, RegionCommand, CommandResult, Timestamp } from '../region/types.ts'
 
 export interface TxnMutation {
   readonly namespace: NamespaceId
@@ -14,66 +14,68 @@ export interface TxnMutation {
 }
 
 export interface TxnSpec {
-  /** Its snapshot: what it read, it read at this. */
-  readonly start: Timestamp
-  /** Since then, by the clock of the oracle, about: locks last from the start on. */
+  /** The timestamp of the transaction's snapshot. */
+  readonly startTs: Timestamp
+  /** The approximate time since `startTs`, from which lock TTLs count. */
   readonly elapsedMs: number
-  /** Each key of a namespace once; at least one. The first is the primary. */
+  /** At least one, with no duplicate keys. The first is the primary. */
   readonly mutations: readonly TxnMutation[]
 }
 
-/** All but `end` are answered once each, with their number. */
-export type TxnAsk =
-  /** Which of these lie in one region, as far as is known. */
-  | { readonly type: 'group'; readonly ask: number; readonly mutations: readonly TxnMutation[] }
-  /** To the one region that holds `keys`. May come twice: sent again until there is an answer. */
+/** Every effect except `end` gets exactly one response with its id. */
+export type TxnEffect =
+  /** Group the mutations by region. */
+  | { readonly type: 'group'; readonly id: number; readonly mutations: readonly TxnMutation[] }
+  /** Send the command to the region that contains `keys`. It is safe to retry. */
   | {
       readonly type: 'command'
-      readonly ask: number
+      readonly id: number
       readonly namespace: NamespaceId
       readonly keys: readonly Bytes[]
       readonly command: RegionCommand
     }
-  | { readonly type: 'stamp'; readonly ask: number }
-  /** Find out whose these are, and end those that are over. */
+  | { readonly type: 'stamp'; readonly id: number }
+  /**
+   * Check the status of the locks' transactions, and resolve those that have finished or expired.
+   */
   | {
       readonly type: 'clear'
-      readonly ask: number
+      readonly id: number
       readonly namespace: NamespaceId
       readonly locks: readonly Lock[]
     }
-  | { readonly type: 'pause'; readonly ask: number; readonly ms: number }
-  /** Whoever waits can be told. There may be more to ask, which changes nothing about it. */
+  | { readonly type: 'pause'; readonly id: number; readonly ms: number }
+  /** The final outcome. Further effects may follow, but do not change it. */
   | { readonly type: 'end'; readonly outcome: TxnOutcome }
 
-export type TxnAnswer =
+export type TxnResponse =
   | { readonly type: 'grouped'; readonly parts: readonly (readonly TxnMutation[])[] }
-  /** `lost`: an earlier sending was not answered. It may have been done, and may still arrive. */
-  | { readonly type: 'result'; readonly result: RegionResult; readonly lost: boolean }
+  /** `lost`: an earlier send got no response. It may have been applied, or may still arrive. */
+  | { readonly type: 'result'; readonly result: CommandResult; readonly lost: boolean }
   /**
-   * Its keys lie in several regions now, and whoever hears it from now on refuses it for that. `lost`: an earlier
-   * sending was not answered, and may have been done before.
+   * The keys now span several regions, so the command can no longer be applied. `lost`: an earlier
+   * send may have been applied before that.
    */
   | { readonly type: 'moved'; readonly lost: boolean }
-  | { readonly type: 'stamp'; readonly stamp: Timestamp }
-  /** `wait`: one of them lives. */
+  | { readonly type: 'stamp'; readonly ts: Timestamp }
+  /** `wait`: one of the transactions is still alive. */
   | { readonly type: 'cleared'; readonly wait: boolean }
   | { readonly type: 'paused' }
-  /** Certainly not done, however often it was sent, and patience is at an end. */
+  /** Retries are exhausted, and no send was applied. */
   | { readonly type: 'failed'; readonly text: string }
-  /** It may have been done, and patience is at an end. */
+  /** Retries are exhausted, and a send may have been applied. */
   | { readonly type: 'unknown' }
 
 export type TxnOutcome =
-  | { readonly type: 'committed'; readonly at: Timestamp }
-  /** Nothing of it is there, nor will be. `again`: the same from a new start may succeed. */
+  | { readonly type: 'committed'; readonly commitTs: Timestamp }
+  /** The transaction has no effect. `retryable`: it may succeed with a new start timestamp. */
   | {
       readonly type: 'aborted'
       readonly reason: 'conflict' | 'exists' | 'locked' | 'rolled-back' | 'failed'
-      /** On which key. */
+      /** The key that caused the abort. */
       readonly key: Bytes | undefined
       readonly text: string
-      readonly again: boolean
+      readonly retryable: boolean
     }
-  /** Its primary's commit, or its one phase, was sent and never answered. */
+  /** The primary's commit or the one-phase commit got no response. */
   | { readonly type: 'undetermined' }

@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { IsSigned, Signer } from '../../../base/ports/signer.ts'
+import type { VerifySignature, Signer } from '../../../base/ports/signer.ts'
 import { keyBytes } from '../../chainfire/mvcc/key-text.ts'
 import type { Head } from './chain.ts'
 
@@ -26,7 +26,7 @@ export function signCheckpoint(
   return { ...unsigned, publicKey, signature: sign(statement(unsigned)) }
 }
 
-export const holdsSignature = (checkpoint: Checkpoint, isSigned: IsSigned): boolean =>
+export const holdsSignature = (checkpoint: Checkpoint, isSigned: VerifySignature): boolean =>
   isSigned(checkpoint.publicKey, statement(checkpoint), checkpoint.signature)
 
 /** Text, so that any tool can check it. */

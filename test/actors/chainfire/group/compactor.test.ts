@@ -1,5 +1,6 @@
 /** When the disk space of scrubbed versions is reclaimed. */
 
+import { revisionKey } from '../../../../src/actors/chainfire/rows/keys.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SpaceReclaimer } from '../../../../src/actors/chainfire/group/compactor.ts'
@@ -24,6 +25,6 @@ test('space is reclaimed once many versions are dead and enough was written', ()
   }
   reclaimer.countApplied(5000)
   assert.deepEqual(scrub(10, 20), [], 'only 10 dead versions for 100 live keys')
-  assert.deepEqual(scrub(30, 50), [{ from: keys.revision(10, 0), to: keys.revision(50, 0) }])
+  assert.deepEqual(scrub(30, 50), [{ from: revisionKey(keys, 10, 0), to: revisionKey(keys, 50, 0) }])
   assert.deepEqual(scrub(50, 90), [], 'nothing was written since the last time')
 })

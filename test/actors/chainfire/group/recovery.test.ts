@@ -8,7 +8,7 @@ import {
   groupActor,
 } from '../../../../src/actors/chainfire/group/protocol.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
-import { SILENT } from '../../../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../../../src/base/ports/log.ts'
 import { CHAINFIRE, InlineCluster } from '../../../support/inline-cluster.ts'
 import { read, write } from './helpers.ts'
 
@@ -174,7 +174,7 @@ for (const [writes, source] of [
 ] as const) {
   test(`a follower whose disk was rolled back under the same leader catches up from ${source}`, async () => {
     const warnings: string[] = []
-    const log = { ...SILENT, warn: (_: object, message: string) => warnings.push(message) }
+    const log = { ...NOOP_LOG, warn: (_: object, message: string) => warnings.push(message) }
     const cluster = new InlineCluster({ nodes: 3, limits: LIMITS, log })
     const leader = await cluster.leader()
     const follower = cluster.names.find((name) => name !== leader) as NodeName

@@ -1,3 +1,4 @@
+import { revisionKey } from '../../../../src/actors/chainfire/rows/keys.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
@@ -22,7 +23,7 @@ async function stored(writes: readonly Exclude<KvWrite, VersionWrite>[]): Promis
 }
 
 const leases = async (store: Store): Promise<readonly Row[]> =>
-  (await scan(store, keys.room('e'))).rows
+  (await scan(store, keys.section('e'))).rows
 
 describe("Chainfire's rows on disk", () => {
   it('drops what is dropped', async () => {
@@ -51,7 +52,7 @@ describe("Chainfire's rows on disk", () => {
     const ops = kvOps(keys, new RevisionRows(keys), writes)
     assert.deepEqual(
       ops.map(({ key }) => key),
-      [keys.revision(2, 0), keys.applied()],
+      [revisionKey(keys, 2, 0), keys.applied()],
     )
   })
 

@@ -1,3 +1,4 @@
+import { revisionKey } from '../../../../src/actors/chainfire/rows/keys.ts'
 import assert from 'node:assert/strict'
 import { describe, it, test } from 'node:test'
 import fc from 'fast-check'
@@ -47,7 +48,7 @@ class Table {
 
   /** What lies there, row by row. */
   async content(): Promise<string[][]> {
-    const { rows } = await scan(this.store, keys.room('R'))
+    const { rows } = await scan(this.store, keys.section('R'))
     return rows.map((row) => readRevisions(keys, ...row).map(({ at }) => nameOf(at)))
   }
 
@@ -61,7 +62,7 @@ class Table {
     const due = this.rows.due(versions)
     const found = due
       .filter(({ dead }) => !dead)
-      .map(({ first }) => this.store.get(keys.revision(first.main, first.sub)))
+      .map(({ first }) => this.store.get(revisionKey(keys, first.main, first.sub)))
     await commit(
       this.store,
       this.rows.clear(due, found, ({ at }) => living.has(nameOf(at))),
@@ -71,7 +72,7 @@ class Table {
 
   async restarted(): Promise<HistoryRow[]> {
     this.rows = new RevisionRows(keys)
-    const { rows } = await scan(this.store, keys.room('R'))
+    const { rows } = await scan(this.store, keys.section('R'))
     return rows.flatMap((row) => this.rows.found(row))
   }
 }
@@ -122,7 +123,7 @@ describe('the revisions table', () => {
     await table.append(deleted(7))
     assert.throws(() => table.find({ main: 7, sub: 0 }), CorruptRecord)
     assert.throws(() => table.find({ main: 9, sub: 0 }), /version 9\.0 is missing/)
-    await commit(table.store, [{ type: 'delete', key: keys.revision(7, 0) }])
+    await commit(table.store, [{ type: 'delete', key: revisionKey(keys, 7, 0) }])
     assert.throws(() => table.find({ main: 7, sub: 0 }), /versions from revision 7 are missing/)
   })
 })

@@ -56,7 +56,7 @@ test('a namespace is not acknowledged before it is durable on a majority', async
   cluster.onCommit = (node, ops) => {
     const matches = ops.some((op) => op.type === 'put' && Buffer.from(op.value).includes('lost'))
     if (!matches || node !== leader) return true
-    for (const other of cluster.names) if (other !== leader) cluster.world.cut(leader, other)
+    for (const other of cluster.names) if (other !== leader) cluster.world.partition(leader, other)
     return true
   }
   const create = { kind: 'create-namespace', name: 'lost', mode: 'strong' } as const

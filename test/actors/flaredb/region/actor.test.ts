@@ -22,7 +22,7 @@ import {
 const isQuiescent = (cluster: RegionCluster): boolean =>
   cluster.names.every((name) => cluster.peer(name)?.status.quiescent === true)
 
-const write = (...ops: ReturnType<typeof put>[]) => ({ op: 'write', ops, marks: [] }) as const
+const write = (...ops: ReturnType<typeof put>[]) => ({ op: 'write', ops, idempotencyKeys: [] }) as const
 
 test('a bootstrapped region serves writes and reads, and its peers agree', async () => {
   const cluster = new RegionCluster({ nodes: 3 })

@@ -19,7 +19,7 @@ async function filled(): Promise<RegionCluster> {
   await cluster.found()
   for (let i = 0; i < KEYS; i += 500) {
     const ops = Array.from({ length: 500 }, (_, j) => putOf(`k${String(i + j).padStart(5, '0')}`))
-    await cluster.write({ op: 'write', ops, marks: [] })
+    await cluster.write({ op: 'write', ops, idempotencyKeys: [] })
   }
   return cluster
 }
@@ -94,13 +94,13 @@ test('peers agree while writes and committed, aborted and pending transactions c
     if (written.op === 'written') version = written.version
     const start = timestamp(version)
     const mutations = [{ key, action: 'put', value: bytes('later') } as const]
-    const primary = { start, primary: key, primaryNamespace: NAMESPACE, ttlMs: 60_000 }
+    const primary = { startTs: start, primary: key, primaryNamespace: NAMESPACE, ttlMs: 60_000 }
     await cluster.write({ op: 'prewrite', ...primary, mutations, onePhase: false })
     const index = await startCheck(cluster)
     const results = Promise.all(cluster.names.map((name) => digestOn(cluster, name, index)))
     const commit = timestamp(version + 1n)
-    if (i % 3 === 0) await cluster.write({ op: 'commit', start, commit, keys: [key] })
-    if (i % 3 === 1) await cluster.write({ op: 'rollback', start, keys: [key] })
+    if (i % 3 === 0) await cluster.write({ op: 'commit', startTs: start, commitTs: commit, keys: [key] })
+    if (i % 3 === 1) await cluster.write({ op: 'rollback', startTs: start, keys: [key] })
     for (let j = 0; j < 5; j++) await cluster.put(`k0${j}111`, `${i}`)
     const [first, ...others] = await cluster.answer(results)
     assert.equal(first?.found, 'whole')

@@ -23,7 +23,7 @@ async function abandonTxn(cluster: RegionCluster, region: RegionDescriptor): Pro
   const shared = { primary: bytes('a'), primaryNamespace: region.namespace, ttlMs: 3000 }
   const mutations = [put('a'), put('b')]
   const done = await cluster.write(
-    { op: 'prewrite', start, ...shared, mutations, onePhase: false },
+    { op: 'prewrite', startTs: start, ...shared, mutations, onePhase: false },
     region.id,
   )
   assert.ok(done.op === 'prewritten' && done.committed === undefined)
@@ -40,7 +40,7 @@ test('a lock whose primary is committed is committed', async () => {
   const { cluster, region } = await createRegion()
   const start = await abandonTxn(cluster, region)
   const commit = await cluster.timestamp()
-  await cluster.write({ op: 'commit', start, commit, keys: [bytes('a')] }, region.id)
+  await cluster.write({ op: 'commit', startTs: start, commitTs: commit, keys: [bytes('a')] }, region.id)
   await cluster.world.advance(2000)
   assert.equal(isUnlocked(cluster, region), false, 'a recent lock is left to its client')
   await cluster.until(() => isUnlocked(cluster, region), 'the lock is resolved')
@@ -60,11 +60,11 @@ test('an uncommitted transaction is rolled back, and the region quiesces', async
 test('a transaction whose client extends its TTL keeps its locks', async () => {
   const { cluster, region } = await createRegion()
   const start = await abandonTxn(cluster, region)
-  const alive = { op: 'txn-alive', primary: bytes('a'), start, ttlMs: 60_000 } as const
+  const alive = { op: 'txn-alive', primary: bytes('a'), startTs: start, ttlMs: 60_000 } as const
   await cluster.write(alive, region.id)
   await cluster.world.advance(30_000)
   assert.equal(isUnlocked(cluster, region), false)
   const commit = await cluster.timestamp()
-  await cluster.write({ op: 'commit', start, commit, keys: [bytes('a'), bytes('b')] }, region.id)
+  await cluster.write({ op: 'commit', startTs: start, commitTs: commit, keys: [bytes('a'), bytes('b')] }, region.id)
   assert.deepEqual(await cluster.keys(region.id), ['a', 'b'])
 })

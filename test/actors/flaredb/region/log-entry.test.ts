@@ -19,11 +19,11 @@ const count = fc.nat()
 
 const version: fc.Arbitrary<VersionRow> = record({
   key: bytes,
-  commit: stamp,
-  start: stamp,
+  commitTs: stamp,
+  startTs: stamp,
   kind: fc.constantFrom('put', 'delete', 'lock', 'rollback'),
   overlapped: fc.boolean(),
-  decisive: fc.boolean(),
+  isPrimary: fc.boolean(),
   expiryMs: fc.oneof(fc.constant(0), fc.nat()),
   value: bytes,
 })
@@ -32,17 +32,17 @@ const lock: fc.Arbitrary<LockRow> = record({
   key: bytes,
   primary: bytes,
   primaryNamespace: fc.nat().map(namespaceId),
-  start: stamp,
+  startTs: stamp,
   ttlMs: count,
-  minCommit: stamp,
+  minCommitTs: stamp,
   action: fc.constantFrom('put', 'delete', 'lock'),
   value: bytes,
 })
 
 const write: fc.Arbitrary<RegionWrite> = fc.oneof(
   version.map((it): RegionWrite => ({ row: 'version', version: it })),
-  version.map((it): RegionWrite => ({ row: 'version', version: { ...it, start: it.commit } })),
-  record({ row: fc.constant('drop' as const), key: bytes, commit: stamp }),
+  version.map((it): RegionWrite => ({ row: 'version', version: { ...it, startTs: it.commitTs } })),
+  record({ row: fc.constant('drop' as const), key: bytes, commitTs: stamp }),
   lock.map((it): RegionWrite => ({ row: 'lock', lock: it })),
   record({ row: fc.constant('unlock' as const), key: bytes }),
   record({
@@ -51,7 +51,7 @@ const write: fc.Arbitrary<RegionWrite> = fc.oneof(
   }),
 )
 
-const mark = record({ session: stamp, sequence: count, answeredBelow: count })
+const mark = record({ session: stamp, sequence: count, ackedBelow: count })
 const epoch = record({ version: count, confVer: count })
 
 const entry: fc.Arbitrary<RegionEntry> = fc.oneof(
@@ -62,7 +62,7 @@ const entry: fc.Arbitrary<RegionEntry> = fc.oneof(
       version: count,
       writes: fc.array(write, { maxLength: 8 }),
       freed: record({ rows: count, bytes: count }),
-      answers: fc.array(record({ mark, version: stamp }), { maxLength: 3 }),
+      sessionResults: fc.array(record({ idempotencyKey: mark, version: stamp }), { maxLength: 3 }),
       safePoint: fc.option(stamp, { nil: undefined }),
     }),
   },
@@ -113,14 +113,14 @@ describe("A region's log entry", () => {
 
   it('of one put takes little more than key and value', () => {
     const [key, value] = [new Uint8Array(20), new Uint8Array(256)]
-    const put = { key, commit: timestamp(9n), start: timestamp(9n), kind: 'put' as const }
-    const row = { ...put, overlapped: false, decisive: false, expiryMs: 0, value }
+    const put = { key, commitTs: timestamp(9n), startTs: timestamp(9n), kind: 'put' as const }
+    const row = { ...put, overlapped: false, isPrimary: false, expiryMs: 0, value }
     const data = encodeRegionEntry({
       type: 'data',
       version: 1,
       writes: [{ row: 'version', version: row }],
       freed: { rows: 0, bytes: 0 },
-      answers: [],
+      sessionResults: [],
       safePoint: undefined,
     })
     assert.ok(data.length <= 20 + 256 + 40, `${data.length} bytes`)

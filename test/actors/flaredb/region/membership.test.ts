@@ -165,7 +165,7 @@ test('a leader sends no snapshot to a learner before it has applied its addition
   const others = cluster.names.filter((name) => name !== leader && name !== n4)
   const hasApplied = (name: NodeName) => cluster.peer(name)?.status.descriptor.peers.length === 4
   cluster.onCommit = (name) => {
-    if (name === n4) cluster.world.cut(leader, n4)
+    if (name === n4) cluster.world.partition(leader, n4)
     if (name === leader && hasApplied(leader)) for (const other of others) cluster.crash(other)
     return true
   }
@@ -187,7 +187,7 @@ test('a leader sends no snapshot to a learner before it has applied its addition
   assert.equal(cluster.marks.get('raft.snapshot-installed'), undefined)
   cluster.onCommit = undefined
   for (const name of cluster.names) if (cluster.node(name).ended) cluster.start(name)
-  cluster.world.cut(leader, n4, false)
+  cluster.world.partition(leader, n4, false)
   await addLearner(cluster)
 })
 
@@ -231,7 +231,7 @@ test('an interrupted snapshot transfer resumes where it stopped', async () => {
   const leader = await cluster.serving()
   let batches = 0
   cluster.onCommit = (name) => {
-    if (name === n4 && ++batches === 8) cluster.world.cut(leader, n4)
+    if (name === n4 && ++batches === 8) cluster.world.partition(leader, n4)
     return true
   }
   await cluster.order(add)
@@ -239,7 +239,7 @@ test('an interrupted snapshot transfer resumes where it stopped', async () => {
   await cluster.world.advance(60_000)
   assert.equal(cluster.marks.get('raft.snapshot-installed'), undefined)
   await cluster.put('meanwhile', 'written')
-  cluster.world.cut(leader, n4, false)
+  cluster.world.partition(leader, n4, false)
   await addLearner(cluster)
   assert.equal(cluster.marks.get('region.snapshot-resumed'), 1)
   assert.equal(cluster.marks.get('raft.snapshot-installed'), 1)

@@ -85,7 +85,7 @@ test('a sealed source rejects reads and writes as retryable, and rejects operato
   const cluster = await MergeCluster.two()
   await cluster.seal(LEFT, FIRST)
   const leader = await cluster.leading(LEFT)
-  const write = { op: 'write', ops: [put('a', '2')], marks: [] } as const
+  const write = { op: 'write', ops: [put('a', '2')], idempotencyKeys: [] } as const
   assert.equal(refusalOf(await cluster.tryWrite(leader, write, LEFT))?.reason, 'not-ready')
   assert.equal(refusalOf(await cluster.tryRead(leader, scanAll, LEFT))?.reason, 'not-ready')
   const transfer = { order: 'transfer', to: cluster.descriptorOf(LEFT, leader).peers[0]?.peer }
@@ -108,8 +108,8 @@ test('a source serves again after a rollback if the epoch of its target has chan
 
 test('the target deduplicates retried writes that the source applied', async () => {
   const cluster = await MergeCluster.two()
-  const mark = { session: timestamp(1n), sequence: 1, answeredBelow: 1 }
-  const write = { op: 'write', ops: [put('b', 'once')], marks: [mark] } as const
+  const mark = { session: timestamp(1n), sequence: 1, ackedBelow: 1 }
+  const write = { op: 'write', ops: [put('b', 'once')], idempotencyKeys: [mark] } as const
   const first = await cluster.write(write, LEFT)
   await cluster.merge()
   await cluster.put('b', 'later')
@@ -123,7 +123,7 @@ test('locks of the source block readers of the target', async () => {
   const locked = await cluster.write(
     {
       op: 'prewrite',
-      start: timestamp(version),
+      startTs: timestamp(version),
       primary: bytes('a'),
       primaryNamespace: 1 as never,
       ttlMs: 60_000,
@@ -134,7 +134,7 @@ test('locks of the source block readers of the target', async () => {
   )
   assert.equal(locked.op, 'prewritten')
   await cluster.merge()
-  const answer = await cluster.read({ op: 'get', keys: [bytes('a')], at: undefined, passing: [] })
+  const answer = await cluster.read({ op: 'get', keys: [bytes('a')], at: undefined, bypassTxns: [] })
   assert.equal(answer.op, 'locked')
   await assertPeersAgree(cluster)
 })

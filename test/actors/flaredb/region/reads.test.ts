@@ -10,7 +10,7 @@ import { type PendingRead, ReadIndexQueue } from '../../../../src/actors/raft-ho
 import type { Bytes } from '../../../../src/base/bytes.ts'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
 import { physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
-import type { RegionAnswer, RegionQuery } from '../../../../src/core/flaredb/region/types.ts'
+import type { QueryResult, RegionQuery } from '../../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Page } from '../../../../src/storage/store.ts'
 import {
   commit,
@@ -26,7 +26,7 @@ import { RegionBed, textOf } from '../../../core/flaredb/region/region-bed.ts'
 /** The read path of a fake leader. The test confirms read indexes and applies entries. */
 class Bench {
   readonly bed = new RegionBed()
-  readonly answers: RegionAnswer[] = []
+  readonly answers: QueryResult[] = []
   /** Evaluated commands that are not in the log yet. */
   unflushed = 0
   /** The number of background scans. */
@@ -76,7 +76,7 @@ class Bench {
   ask(query: RegionQuery): void {
     const { epoch } = this.bed.replica.descriptor
     const caller = {
-      replyNow: (answer: RegionAnswer) => this.answers.push(answer),
+      replyNow: (answer: QueryResult) => this.answers.push(answer),
       rejectNow: assert.fail,
     }
     this.#reads.onRead({ kind: 'read', epoch, query }, caller as unknown as ReadCaller)
@@ -179,7 +179,7 @@ test('a read waits until its read index is applied', () => {
   const bench = new Bench()
   const { bed } = bench
   bed.submit(write([put('a', '1')]))
-  bench.ask({ op: 'get', keys: [put('a', '').key], at: undefined, passing: [] })
+  bench.ask({ op: 'get', keys: [put('a', '').key], at: undefined, bypassTxns: [] })
   bench.confirm(bed.replica.appliedIndex + 1)
   assert.deepEqual(bench.answers, [])
   bench.applyNext()

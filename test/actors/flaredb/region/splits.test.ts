@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
 import { type NodeName, peerId } from '../../../../src/base/ids.ts'
-import { type Log, SILENT } from '../../../../src/base/ports/log.ts'
+import { type Log, NOOP_LOG } from '../../../../src/base/ports/log.ts'
 import { regionId } from '../../../../src/core/flaredb/region/types.ts'
 import { shardOfKey } from '../../../../src/runtime/index.ts'
 import {
@@ -104,7 +104,7 @@ test('a request with the epoch before the split returns both regions', async () 
       [FIRST, 'm', ''],
     ],
   )
-  const outside = { op: 'write', ops: [put('a', '2')], marks: [] } as const
+  const outside = { op: 'write', ops: [put('a', '2')], idempotencyKeys: [] } as const
   assert.equal(refusalOf(await cluster.tryWrite(leader, outside))?.reason, 'epoch')
 })
 
@@ -219,12 +219,12 @@ test('a region that stays hot splits at the median of its load', async () => {
 
 test('an oversized region keeps trying to split although it rejects writes', async () => {
   const logged: string[] = []
-  const log: Log = { ...SILENT, info: (_, message) => logged.push(message) }
+  const log: Log = { ...NOOP_LOG, info: (_, message) => logged.push(message) }
   // Without a placement driver, the region gets no ids.
   const cluster = new RegionCluster({ nodes: 3, region: { splitBytes: 4096, maxBytes: 4096 }, log })
   await cluster.found()
   for (const key of ['a', 'b', 'c']) await cluster.put(key, 'v'.repeat(2000))
-  const command = { op: 'write', ops: [put('d', '1')], marks: [] } as const
+  const command = { op: 'write', ops: [put('d', '1')], idempotencyKeys: [] } as const
   const full = await cluster.tryWrite(await cluster.serving(), command)
   assert.equal(refusalOf(full)?.reason, 'busy')
   await cluster.world.advance(30_000)

@@ -9,7 +9,7 @@ import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
 import { Splits } from '../../../../src/actors/flaredb/region/splits.ts'
 import { must } from '../../../../src/base/assert.ts'
 import { nodeName } from '../../../../src/base/ids.ts'
-import { compose } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { composeTs } from '../../../../src/core/flaredb/region/timestamps.ts'
 import { type RegionCommand, regionId } from '../../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Page } from '../../../../src/storage/store.ts'
 import { mutation, prewrite, put, write } from '../../../core/flaredb/region/commands.ts'
@@ -64,10 +64,10 @@ test('a leader does not take its max_ts from an earlier request', () => {
   leadership.stop()
   leadership.advance()
   const current = lastRequest()
-  stale.reply(compose(1000, 0))
+  stale.reply(composeTs(1000, 0))
   assert.equal(leadership.evaluator, undefined)
-  current.reply(compose(2000, 0))
-  assert.equal(leadership.maxTs, compose(2000, 0))
+  current.reply(composeTs(2000, 0))
+  assert.equal(leadership.maxTs, composeTs(2000, 0))
 })
 
 test('the status of one transaction does not resolve the locks of another', () => {
@@ -92,7 +92,7 @@ test('the status of one transaction does not resolve the locks of another', () =
   }
   const stale = checkStatus(1000)
   resolver.stop()
-  bed.result({ op: 'rollback', start: first, keys: [bytesOf('a')] })
+  bed.result({ op: 'rollback', startTs: first, keys: [bytesOf('a')] })
   const current = checkStatus(3000)
   stale.reply({ op: 'txn-is', fate: 'rolled-back', commit: undefined, ttlMs: 0 })
   assert.deepEqual(submitted, [])

@@ -68,9 +68,9 @@ test('rows lie in the order of their keys, within the range of their region and 
       const [from = EMPTY, to = EMPTY] = [a, b].sort(compareBytes)
       assert.equal(Math.sign(compareBytes(keys.row(a), keys.row(b))), Math.sign(compareBytes(a, b)))
       const inside = compareBytes(key, from) >= 0 && (to.length === 0 || compareBytes(key, to) < 0)
-      assert.equal(keys.holds(keys.range({ from, to }), keys.row(key)), inside)
+      assert.equal(keys.contains(keys.range({ from, to }), keys.row(key)), inside)
       const other = new EventualKeys(namespaceId(8))
-      assert.ok(!keys.holds(keys.range({ from: EMPTY, to: EMPTY }), other.row(key)))
+      assert.ok(!keys.contains(keys.range({ from: EMPTY, to: EMPTY }), other.row(key)))
     }),
   )
 })

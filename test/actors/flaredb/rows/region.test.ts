@@ -15,15 +15,15 @@ import {
   replicaOps,
 } from '../../../../src/actors/flaredb/rows/region.ts'
 import {
-  readRegionMark,
-  regionMarkOp,
-  regionMarks,
+  readPeerMarker,
+  peerMarkerOp,
+  peerMarkerRange,
 } from '../../../../src/actors/flaredb/rows/region-marks.ts'
 import { compareBytes, EMPTY } from '../../../../src/base/bytes.ts'
 import { groupId, nodeName, peerId } from '../../../../src/base/ids.ts'
 import type { ReplicaMeta, SessionRecord } from '../../../../src/core/flaredb/region/applied.ts'
 import type { LockRow, RegionWrite, VersionRow } from '../../../../src/core/flaredb/region/rows.ts'
-import { LATEST } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { MAX_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import {
   namespaceId,
   type RegionDescriptor,
@@ -43,15 +43,15 @@ const group = new GroupKeys(groupId('region-9'))
 const key = fc
   .array(fc.oneof(fc.constantFrom(0, 1, 0xff), fc.nat(255)), { maxLength: 8 })
   .map((bytes) => Uint8Array.from(bytes))
-const stamp = fc.bigInt({ min: 0n, max: LATEST }).map(timestamp)
+const stamp = fc.bigInt({ min: 0n, max: MAX_TS }).map(timestamp)
 
 const row = (change: Partial<VersionRow>): VersionRow => ({
   key: Uint8Array.of(0, 1, 255),
-  commit: timestamp(2n ** 63n + 5n),
-  start: timestamp(77n),
+  commitTs: timestamp(2n ** 63n + 5n),
+  startTs: timestamp(77n),
   kind: 'put',
   overlapped: true,
-  decisive: true,
+  isPrimary: true,
   expiryMs: 12_345,
   value: Uint8Array.of(9, 8),
   ...change,
@@ -61,9 +61,9 @@ const lock: LockRow = {
   key: Uint8Array.of(0),
   primary: Uint8Array.of(1, 0, 2),
   primaryNamespace: namespaceId(4),
-  start: timestamp(3n),
+  startTs: timestamp(3n),
   ttlMs: 3000,
-  minCommit: timestamp(4n),
+  minCommitTs: timestamp(4n),
   action: 'delete',
   value: EMPTY,
 }
@@ -110,7 +110,7 @@ describe('Where the data of a namespace lies', () => {
   it('is never another namespace', () => {
     const other = new NamespaceKeys(namespaceId(0x01ff01))
     const { from, to } = namespace.versions({ from: EMPTY, to: EMPTY })
-    for (const at of [timestamp(0n), LATEST]) {
+    for (const at of [timestamp(0n), MAX_TS]) {
       const foreign = other.version(EMPTY, at)
       assert.ok(compareBytes(foreign, from) < 0 || compareBytes(foreign, to) >= 0)
     }
@@ -126,15 +126,15 @@ describe("A region's rows on disk", () => {
   const everything = { from: EMPTY, to: EMPTY }
 
   it('are read back as versions and locks, and gone when dropped', async () => {
-    const rows = [row({}), row({ kind: 'rollback', commit: timestamp(9n), start: timestamp(9n) })]
+    const rows = [row({}), row({ kind: 'rollback', commitTs: timestamp(9n), startTs: timestamp(9n) })]
     const writes: RegionWrite[] = rows.map((version) => ({ row: 'version', version }))
     const store = await stored([...writes, { row: 'lock', lock }])
     const found = await scan(store, namespace.versions(everything))
     assert.deepEqual(found.rows.map(readVersionRow), rows)
     const locks = await scan(store, namespace.locks(everything))
     assert.deepEqual(locks.rows.map(readLockRow), [lock])
-    const { commit: at } = rows[0] as VersionRow
-    const drop: RegionWrite = { row: 'drop', key: row({}).key, commit: at }
+    const { commitTs: at } = rows[0] as VersionRow
+    const drop: RegionWrite = { row: 'drop', key: row({}).key, commitTs: at }
     await commit(store, [regionOp(namespace, drop)])
     await commit(store, [regionOp(namespace, { row: 'unlock', key: lock.key })])
     assert.equal((await scan(store, namespace.versions(everything))).rows.length, 1)
@@ -174,7 +174,7 @@ describe("A region's rows on disk", () => {
         peers: [{ peer: peerId(4), store: nodeName('n1'), incarnation: 'ab', role: 'voter' }],
       },
       mode: { mode: 'eventual', epoch: 4, sealed: true },
-      carriedAt: timestamp(77n),
+      conversionTs: timestamp(77n),
       announced: [{ peer: peerId(5), store: nodeName('n2'), incarnation: 'cd', role: 'learner' }],
       sealedFor: neighbour,
       absorbed: neighbour,
@@ -183,39 +183,39 @@ describe("A region's rows on disk", () => {
       size: { rows: 5, bytes: 600 },
       driverEpoch: 2,
       safePoint: timestamp(8n),
-      highestCommit: timestamp(LATEST - 1n),
-      forgottenSession: timestamp(1n),
+      maxCommitTs: timestamp(MAX_TS - 1n),
+      evictedSession: timestamp(1n),
     }
     const session: SessionRecord = {
       session: timestamp(2n ** 63n + 1n),
       usedAt: 4,
-      answeredBelow: 2,
-      answers: [[3, timestamp(LATEST)]],
+      ackedBelow: 2,
+      results: [[3, timestamp(MAX_TS)]],
     }
     const store = new MemoryStore()
-    const sessions = { changed: [session], forgotten: [] }
-    await commit(store, replicaOps(group, { meta, shape: true, sessions }))
+    const sessions = { changed: [session], evicted: [] }
+    await commit(store, replicaOps(group, { meta, descriptorChanged: true, sessions }))
     const later = { ...meta, appliedIndex: 18 }
-    const gone = { changed: [], forgotten: [timestamp(5n)] }
-    await commit(store, replicaOps(group, { meta: later, shape: false, sessions: gone }))
+    const gone = { changed: [], evicted: [timestamp(5n)] }
+    await commit(store, replicaOps(group, { meta: later, descriptorChanged: false, sessions: gone }))
     const [applied, shape] = [store.get(group.applied()), store.get(group.descriptor())]
     assert.ok(applied && shape)
     assert.deepEqual(readReplicaMeta(group, applied, shape), later)
-    const rows = await scan(store, group.room('s'))
+    const rows = await scan(store, group.section('s'))
     assert.deepEqual(rows.rows.map(readSession), [session])
     assert.throws(() => readReplicaMeta(group, shape, applied), CorruptRecord)
   })
 
   it('say which regions have, or had, a peer here', async () => {
     const marks = [
-      { region: regionId(9), peer: peerId(4), living: true, absorbed: false },
+      { region: regionId(9), peer: peerId(4), alive: true, absorbed: false },
       { region: regionId(10), peer: peerId(2), living: false, absorbed: false },
       { region: regionId(11), peer: peerId(3), living: false, absorbed: true },
     ]
     const store = new MemoryStore()
-    await commit(store, marks.map(regionMarkOp))
-    const { rows } = await scan(store, regionMarks())
-    const found = rows.map(readRegionMark).sort((a, b) => a.region - b.region)
+    await commit(store, marks.map(peerMarkerOp))
+    const { rows } = await scan(store, peerMarkerRange())
+    const found = rows.map(readPeerMarker).sort((a, b) => a.region - b.region)
     assert.deepEqual(found, marks)
   })
 })

@@ -80,7 +80,7 @@ test('a partitioned leader allocates no timestamps, and its successor continues 
   const cluster = startCluster()
   const leader = await cluster.leader(20_000, SYSTEM)
   const before = await getTimestamps(cluster, leader, 1)
-  for (const node of cluster.names) if (node !== leader) cluster.world.cut(leader, node)
+  for (const node of cluster.names) if (node !== leader) cluster.world.partition(leader, node)
   const result = await request(cluster, leader, 1, 6000)
   assert.ok(!result.ok, inspect(result))
   const after = await getTimestamps(cluster, nodeOtherThan(cluster, leader), 1)

@@ -11,7 +11,7 @@ import { encodeEpoch, windowRecord } from '../../../../src/actors/flaredb/system
 import { oracleActor } from '../../../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { TimestampWindow } from '../../../../src/actors/flaredb/timestamp-oracle/window.ts'
 import { nodeName } from '../../../../src/base/ids.ts'
-import { UNMETERED } from '../../../../src/base/ports/meter.ts'
+import { NOOP_METER } from '../../../../src/base/ports/meter.ts'
 import type { KeyValue } from '../../../../src/core/chainfire/kv/types.ts'
 import { Oracle } from '../../../../src/core/flaredb/oracle/oracle.ts'
 import type { Context, MessageOf, ResultOf } from '../../../../src/runtime/index.ts'
@@ -40,7 +40,7 @@ class Fixture {
   readonly context = {
     self: oracleActor.ref(nodeName('n1'), SYSTEM),
     wallMs: NOW_MS,
-    meter: UNMETERED,
+    meter: NOOP_METER,
     sendNow: () => {},
     createTimer: (fire: () => void) => Object.assign(this.timer, { fire }),
     ask: (_to: unknown, request: Request, _options: unknown, onResult: (result: Result) => void) =>

@@ -20,7 +20,7 @@ import {
 } from '../../../../src/api/iam/formats/tokens/signing-key.ts'
 import { hasTwinKeys } from '../../../../src/api/iam/formats/tokens/twin-keys.ts'
 import type { AccessClaims } from '../../../../src/core/iam/token/claims.ts'
-import { REAL_BYTES } from '../../../../src/runtime/threads/real-clock.ts'
+import { secureRandomBytes } from '../../../../src/runtime/threads/real-clock.ts'
 
 const NOW = 1_800_000_000
 const claims: AccessClaims = {
@@ -35,11 +35,11 @@ const claims: AccessClaims = {
 const here = { issuer: 'https://here', audience: 'https://here', nowMs: NOW * 1000 }
 
 describe('an access token', () => {
-  const root = newRootKey(REAL_BYTES)
+  const root = newRootKey(secureRandomBytes)
   let pair: KeyPair
   let signer: SigningKey
   before(async () => {
-    pair = await newKeyPair(root, REAL_BYTES)
+    pair = await newKeyPair(root, secureRandomBytes)
     signer = (await openKeyPair(pair, root)) as SigningKey
   })
   const lookup = async (kid: string) => (kid === pair.kid ? publicKeyOf(pair.publicX) : undefined)
@@ -74,7 +74,7 @@ describe('an access token', () => {
   })
 
   it('security 2: brings no key and no address along; its key name is a name', async () => {
-    const evil = await newKeyPair(root, REAL_BYTES)
+    const evil = await newKeyPair(root, secureRandomBytes)
     const { key } = (await openKeyPair(evil, root)) as SigningKey
     assert.equal(await faultOf(await signAccess(claims, { ...signer, key })), 'forged')
     assert.equal(
@@ -116,7 +116,7 @@ describe('an access token', () => {
   })
 
   it('security 5: is signed by a key that only the root key opens', async () => {
-    assert.equal(await openKeyPair(pair, newRootKey(REAL_BYTES)), undefined)
+    assert.equal(await openKeyPair(pair, newRootKey(secureRandomBytes)), undefined)
     assert.equal(await openKeyPair({ ...pair, kid: 'other' }, root), undefined)
   })
 

@@ -15,17 +15,17 @@ import {
   secretName,
   unseal,
 } from '../../../../src/api/iam/formats/tokens/root-key.ts'
-import { REAL_BYTES } from '../../../../src/runtime/threads/real-clock.ts'
+import { secureRandomBytes } from '../../../../src/runtime/threads/real-clock.ts'
 
 const SESSION = 'ab'.repeat(16)
 
 describe('security 25, 29: an API key', () => {
-  const made = newApiKey(REAL_BYTES)
+  const made = newApiKey(secureRandomBytes)
   it('is known by the hash of its secret, which says nothing of it', () => {
     const parts = apiKeyParts(made.text)
     assert.deepEqual(parts, { id: made.id, hash: made.hash })
     assert.ok(isSameHash(made.hash, made.hash))
-    assert.ok(!isSameHash(made.hash, newApiKey(REAL_BYTES).hash))
+    assert.ok(!isSameHash(made.hash, newApiKey(secureRandomBytes).hash))
   })
   it('that does not exist is compared all the same, and never right', () => {
     assert.ok(!isSameHash(made.hash, undefined))
@@ -40,13 +40,13 @@ describe('security 25, 29: an API key', () => {
 })
 
 describe('a refresh token', () => {
-  const root = newRootKey(REAL_BYTES)
+  const root = newRootKey(secureRandomBytes)
   const token = { session: SESSION, generation: 7 }
   it('is the same whenever it is written, and read by the same root key alone', () => {
     const text = writeRefresh(token, root)
     assert.equal(writeRefresh(token, root), text)
     assert.deepEqual(readRefresh(text, root), token)
-    assert.equal(readRefresh(text, newRootKey(REAL_BYTES)), undefined)
+    assert.equal(readRefresh(text, newRootKey(secureRandomBytes)), undefined)
   })
   it('of another generation or session cannot be made from it', () => {
     const text = writeRefresh(token, root)
@@ -57,9 +57,9 @@ describe('a refresh token', () => {
 })
 
 describe('security 5: the root key', () => {
-  const root = newRootKey(REAL_BYTES)
+  const root = newRootKey(secureRandomBytes)
   it('opens under the secret that sealed it, for what it was sealed', () => {
-    const sealed = seal(root, keyOfSecret('current'), 'root', REAL_BYTES)
+    const sealed = seal(root, keyOfSecret('current'), 'root', secureRandomBytes)
     assert.deepEqual(unseal(sealed, keyOfSecret('current'), 'root'), root)
     assert.equal(unseal(sealed, keyOfSecret('next'), 'root'), undefined)
     assert.equal(unseal(sealed, keyOfSecret('current'), 'other'), undefined)

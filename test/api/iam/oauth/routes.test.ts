@@ -8,7 +8,7 @@ import { exportJWK, generateKeyPair } from 'jose'
 import * as oauth from 'oauth4webapi'
 import * as openid from 'openid-client'
 import { oauthRoutes } from '../../../../src/api/iam/oauth/routes.ts'
-import { SILENT } from '../../../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../../../src/base/ports/log.ts'
 import { serve } from '../../../../src/rpc/http/page.ts'
 import { CLIENT, OidcIssuer } from '../../../support/oidc-issuer.ts'
 import { CI, must, NOTE, type TokenNode, TokenWorld } from '../../../support/token-world.ts'
@@ -29,7 +29,7 @@ describe('the routes of OAuth', { timeout: 600_000 }, () => {
     world.issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
     world.clock.wall = Date.now()
     node = world.node(0)
-    server.on('request', serve(oauthRoutes(node), SILENT))
+    server.on('request', serve(oauthRoutes(node), NOOP_LOG))
     secret = await newKey('')
   })
   after(async () => {
@@ -197,7 +197,7 @@ describe('the routes of OAuth', { timeout: 600_000 }, () => {
   it('a node that was cut off says so, instead of calling a good client or token bad', async () => {
     const { policy } = world
     world.policy = { ...policy, isKnown: false }
-    const cutOff = createServer(serve(oauthRoutes(world.node(1)), SILENT))
+    const cutOff = createServer(serve(oauthRoutes(world.node(1)), NOOP_LOG))
     world.policy = policy
     await new Promise<void>((done) => cutOff.listen(0, '127.0.0.1', done))
     try {

@@ -1,7 +1,7 @@
 /** A machine with its rows in a plain map, as a node would have them on disk. */
 
 import assert from 'node:assert/strict'
-import { rangeOf } from '../../../../sim/workloads/requests.ts'
+import { rangeOf } from '../../../../sim/chainfire/workload/requests.ts'
 import type { Bytes } from '../../../../src/base/bytes.ts'
 import type { Applied, KvWrite, LeaseRecord } from '../../../../src/core/chainfire/kv/applied.ts'
 import { type HistoryRow, KvMachine } from '../../../../src/core/chainfire/kv/machine.ts'

@@ -13,7 +13,7 @@ import {
 } from '../../../../src/core/flaredb/eventual/comparison.ts'
 import { BLOCK_BYTES_MAX, OUTBOX_BYTES_MAX } from '../../../../src/core/flaredb/eventual/limits.ts'
 import { Outbox } from '../../../../src/core/flaredb/eventual/outbox.ts'
-import { holdsKey, type Range } from '../../../../src/core/flaredb/region/descriptor.ts'
+import { containsKey, type Range } from '../../../../src/core/flaredb/region/descriptor.ts'
 import { bytes, text } from '../../../support/requests.ts'
 
 interface Held {
@@ -35,7 +35,7 @@ class Side {
 
   page(range: Range, limit: number) {
     const all = [...this.rows.values()]
-      .filter(({ key }) => holdsKey(range, bytes(key)))
+      .filter(({ key }) => containsKey(range, bytes(key)))
       .sort((a, b) => compareBytes(bytes(a.key), bytes(b.key)))
       .map(
         (row): ReadRow<Held> => ({
@@ -125,7 +125,7 @@ describe('a comparison', () => {
         const before = asker.listing
         compare(asker, other, range, limits, true)
         assert.deepEqual(asker.listing, before)
-        const inside = (row: Held) => holdsKey(range, bytes(row.key))
+        const inside = (row: Held) => containsKey(range, bytes(row.key))
         const expected = new Side([...theirs, ...mine.filter(inside)])
         assert.deepEqual(other.listing, expected.listing)
       }),

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { MAX_STAMPS, Oracle } from '../../../../src/core/flaredb/oracle/oracle.ts'
-import { COUNTERS, compose, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { COUNTERS, composeTs, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
 
 const WINDOW = 300
 const START = 1_700_000_000_000
@@ -132,10 +132,10 @@ function reigning(wallMs: number): Oracle {
 
 test('a clock that goes on gives its milliseconds; one that stands still gives 65536 of each, and then the next', () => {
   const oracle = reigning(START)
-  assert.equal(oracle.take(1, START), compose(START, 0))
-  assert.equal(oracle.take(COUNTERS - 1, START), compose(START, 1))
-  assert.equal(oracle.take(1, START), compose(START + 1, 0))
-  assert.equal(oracle.take(1, START + 20), compose(START + 20, 0))
+  assert.equal(oracle.take(1, START), composeTs(START, 0))
+  assert.equal(oracle.take(COUNTERS - 1, START), composeTs(START, 1))
+  assert.equal(oracle.take(1, START), composeTs(START + 1, 0))
+  assert.equal(oracle.take(1, START + 20), composeTs(START + 20, 0))
 })
 
 test('T4 a clock that falls back by an hour stops nothing and takes nothing back', () => {
@@ -154,13 +154,13 @@ test('the window is extended at half use, and at its edge nothing is given', () 
   assert.equal(oracle.extension(START + WINDOW / 2), START + WINDOW / 2 + WINDOW)
   assert.equal(oracle.take(1, START + WINDOW), undefined)
   oracle.extended(START + 2 * WINDOW)
-  assert.equal(oracle.take(1, START + WINDOW), compose(START + WINDOW, 0))
+  assert.equal(oracle.take(1, START + WINDOW), composeTs(START + WINDOW, 0))
 })
 
 test('a leader begins where the window it found ended, even if its clock is behind', () => {
   const oracle = new Oracle(WINDOW)
   oracle.reign(2, START + 5000, oracle.endFor(START, START + 5000))
-  assert.equal(oracle.take(1, START), compose(START + 5000, 0))
+  assert.equal(oracle.take(1, START), composeTs(START + 5000, 0))
 })
 
 test('pd#8836: one that led before and leads again quickly has kept nothing in memory', () => {
@@ -170,7 +170,7 @@ test('pd#8836: one that led before and leads again quickly has kept nothing in m
   assert.equal(oracle.term, undefined)
   assert.throws(() => oracle.take(1, START))
   oracle.reign(3, START + 50_000, START + 50_000 + WINDOW)
-  assert.equal(oracle.take(1, START), compose(START + 50_000, 0))
+  assert.equal(oracle.take(1, START), composeTs(START + 50_000, 0))
 })
 
 test('the largest request fits into every window', () => {

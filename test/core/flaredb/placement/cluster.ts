@@ -22,7 +22,7 @@ import {
   namespaceId,
   type RegionDescriptor,
   type RegionId,
-  type RegionOrder,
+  type OperatorStep,
   type RegionPeer,
   regionId,
   type Timestamp,
@@ -158,7 +158,7 @@ export class ModelCluster {
     if (next.step === 'order') this.obey(region, next.order)
   }
 
-  obey(region: ModelRegion, order: RegionOrder): void {
+  obey(region: ModelRegion, order: OperatorStep): void {
     const { descriptor } = region
     switch (order.order) {
       case 'add-learner': {

@@ -6,12 +6,12 @@ import { EMPTY } from '../../../../src/base/bytes.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
 import { explainLocks, lockFloor } from '../../../../src/core/flaredb/placement/lock-floor.ts'
 import { takeLeft } from '../../../../src/core/flaredb/placement/reports.ts'
-import { compose, LATEST, NEVER } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { composeTs, MAX_TS, NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { RegionId } from '../../../../src/core/flaredb/region/types.ts'
 import { ModelCluster, type ModelRegion } from './cluster.ts'
 
-const OLD = compose(1000, 0)
-const YOUNG = compose(2000, 0)
+const OLD = composeTs(1000, 0)
+const YOUNG = composeTs(2000, 0)
 
 class Locked {
   readonly cluster = new ModelCluster()
@@ -49,7 +49,7 @@ class Locked {
 describe('The floor of the safe point', () => {
   it('is the oldest lock of all regions', () => {
     const locked = new Locked()
-    assert.deepEqual(locked.floor(), [LATEST, 0])
+    assert.deepEqual(locked.floor(), [MAX_TS, 0])
     locked.region(0).oldestLock = YOUNG
     locked.region(1).oldestLock = OLD
     assert.deepEqual(locked.floor(), [OLD, 0])
@@ -61,19 +61,19 @@ describe('The floor of the safe point', () => {
 
   it('is not known while a leader has not looked, or its store is silent, until another leads', () => {
     const locked = new Locked()
-    locked.region(0).oldestLock = NEVER
-    assert.deepEqual(locked.floor(), [NEVER, 1])
+    locked.region(0).oldestLock = NO_TS
+    assert.deepEqual(locked.floor(), [NO_TS, 1])
     delete locked.region(0).oldestLock
-    assert.deepEqual(locked.floor(), [LATEST, 0])
+    assert.deepEqual(locked.floor(), [MAX_TS, 0])
     const [n1, n2] = locked.names as [NodeName, NodeName]
     const { cluster } = locked
     const store = cluster.stores.get(n1)
     if (store) store.alive = false
     cluster.nowMs += cluster.limits.silentMs
-    assert.deepEqual(locked.floor(), [NEVER, 1])
+    assert.deepEqual(locked.floor(), [NO_TS, 1])
     assert.equal(locked.why(0), 'the safe point waits: store n1, which led it, is silent')
     Object.assign(locked.region(0), { leader: n2, term: 2 })
-    assert.deepEqual(locked.floor(), [LATEST, 0])
+    assert.deepEqual(locked.floor(), [MAX_TS, 0])
   })
 
   it('is not known of a region that its leader has left, until somebody leads it', () => {
@@ -83,12 +83,12 @@ describe('The floor of the safe point', () => {
     takeLeft(cluster.picture, n2, [ids[0]])
     assert.deepEqual(
       locked.floorAsHeard(),
-      [LATEST, 0],
+      [MAX_TS, 0],
       'who does not lead it has nothing to leave',
     )
     takeLeft(cluster.picture, n1, [ids[0]])
-    assert.deepEqual(locked.floorAsHeard(), [NEVER, 1])
-    assert.deepEqual(locked.floor(), [LATEST, 0])
+    assert.deepEqual(locked.floorAsHeard(), [NO_TS, 1])
+    assert.deepEqual(locked.floor(), [MAX_TS, 0])
   })
 
   it('is not known while the children of a split have not been heard of', () => {
@@ -97,6 +97,6 @@ describe('The floor of the safe point', () => {
     const { from, epoch } = parent.descriptor
     const cut = Uint8Array.of(...from, 7)
     parent.descriptor = { ...parent.descriptor, from: cut, epoch: { ...epoch, version: 2 } }
-    assert.deepEqual(locked.floor(), [NEVER, 1])
+    assert.deepEqual(locked.floor(), [NO_TS, 1])
   })
 })

@@ -17,7 +17,7 @@ import type { Change, StoreRecord } from '../../../../src/core/flaredb/placement
 import { advanced, held } from '../../../../src/core/flaredb/placement/safe-point.ts'
 import { pickStores } from '../../../../src/core/flaredb/placement/spread.ts'
 import { contactOf, takeBeat } from '../../../../src/core/flaredb/placement/stores.ts'
-import { compose, LATEST, NEVER } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { composeTs, MAX_TS, NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { Timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { LIMITS, LOAD, ModelCluster } from './cluster.ts'
 
@@ -140,34 +140,34 @@ test('names of namespaces', () => {
   }
 })
 
-const AT_ONCE = { keepMs: 0, oldestLock: LATEST }
+const AT_ONCE = { keepMs: 0, oldestLock: MAX_TS }
 
 test('the safe point trails the clock, waits for whoever holds it, and never goes back', () => {
   const now = 1_000_000
-  const none = { safePoint: compose(0, 0), holds: [] }
-  const first = advanced(none, compose(now, 5), { keepMs: 600_000, oldestLock: LATEST })
-  assert.equal(first.safePoint, compose(400_000, 0))
-  const hold = { service: 'backup', at: compose(450_000, 0), untilMs: now + 60_000 }
+  const none = { safePoint: composeTs(0, 0), holds: [] }
+  const first = advanced(none, composeTs(now, 5), { keepMs: 600_000, oldestLock: MAX_TS })
+  assert.equal(first.safePoint, composeTs(400_000, 0))
+  const hold = { service: 'backup', at: composeTs(450_000, 0), untilMs: now + 60_000 }
   const kept = held(first, hold)
   assert.ok(kept)
-  const waiting = advanced(kept, compose(now + 59_000, 0), AT_ONCE)
+  const waiting = advanced(kept, composeTs(now + 59_000, 0), AT_ONCE)
   assert.equal(waiting.safePoint, hold.at)
-  const over = advanced(waiting, compose(now + 60_000, 0), AT_ONCE)
-  assert.equal(over.safePoint, compose(now + 60_000, 0))
+  const over = advanced(waiting, composeTs(now + 60_000, 0), AT_ONCE)
+  assert.equal(over.safePoint, composeTs(now + 60_000, 0))
   assert.deepEqual(over.holds, [])
-  assert.equal(advanced(over, compose(now, 0), AT_ONCE).safePoint, over.safePoint, 'it went back')
+  assert.equal(advanced(over, composeTs(now, 0), AT_ONCE).safePoint, over.safePoint, 'it went back')
   assert.equal(held(over, hold), undefined, 'too late')
   const released = held(kept, { ...hold, untilMs: 0 })
   assert.deepEqual(released?.holds, [])
 })
 
 test('the safe point stays below the oldest lock, and where it is while nobody can tell', () => {
-  const before = { safePoint: compose(100, 0), holds: [] }
+  const before = { safePoint: composeTs(100, 0), holds: [] }
   const to = (oldestLock: Timestamp) =>
-    advanced(before, compose(1000, 0), { keepMs: 0, oldestLock }).safePoint
-  assert.equal(to(compose(2000, 0)), compose(1000, 0))
-  assert.equal(to(compose(500, 1)), compose(500, 0))
-  assert.equal(to(compose(1000, 0)), compose(999, 65_535))
-  assert.equal(to(compose(50, 0)), before.safePoint, 'it went back')
-  assert.equal(to(NEVER), before.safePoint)
+    advanced(before, composeTs(1000, 0), { keepMs: 0, oldestLock }).safePoint
+  assert.equal(to(composeTs(2000, 0)), composeTs(1000, 0))
+  assert.equal(to(composeTs(500, 1)), composeTs(500, 0))
+  assert.equal(to(composeTs(1000, 0)), composeTs(999, 65_535))
+  assert.equal(to(composeTs(50, 0)), before.safePoint, 'it went back')
+  assert.equal(to(NO_TS), before.safePoint)
 })

@@ -8,7 +8,7 @@ import { nodeName, peerId } from '../../../../src/base/ids.ts'
 import { takeReport } from '../../../../src/core/flaredb/placement/reports.ts'
 import type { RegionReport } from '../../../../src/core/flaredb/placement/types.ts'
 import { overlaps } from '../../../../src/core/flaredb/region/descriptor.ts'
-import { newerEpoch } from '../../../../src/core/flaredb/region/epoch.ts'
+import { isNewerEpoch } from '../../../../src/core/flaredb/region/epoch.ts'
 import {
   namespaceId,
   type RegionDescriptor,
@@ -77,7 +77,7 @@ test('whatever is reported when, what is known never goes back nor overlaps; tol
           const before = picture.regions.get(told.id)?.descriptor.epoch
           takeReport(picture, nodeName('n1'), report(told), 0)
           const after = picture.regions.get(told.id)?.descriptor.epoch
-          if (before && after) assert.ok(!newerEpoch(before, after), 'it went back')
+          if (before && after) assert.ok(!isNewerEpoch(before, after), 'it went back')
           tilesNothingTwice(cluster)
           neverOlder(cluster, seen)
         }

@@ -28,7 +28,7 @@ const stamp = fc
 const mark = fc.record({
   session: stamp,
   sequence: fc.constantFrom(0, 1, 2, MAX),
-  answeredBelow: fc.constantFrom(0, 0, 2, MAX),
+  ackedBelow: fc.constantFrom(0, 0, 2, MAX),
 })
 
 const eachKey = <T>(rest: fc.Arbitrary<T>) =>
@@ -49,12 +49,12 @@ export const regionCommand: fc.Arbitrary<RegionCommand> = fc.oneof(
         expect: fc.oneof({ weight: 4, arbitrary: fc.constant(undefined) }, stamp),
       }),
     ),
-    marks: fc.array(mark, { maxLength: 2 }),
+    idempotencyKeys: fc.array(mark, { maxLength: 2 }),
   }),
   fc.record({ op: fc.constant('delete-range'), from: bound, to: bound, limit }),
   fc.record({
     op: fc.constant('prewrite'),
-    start: stamp,
+    startTs: stamp,
     primary: key,
     primaryNamespace: fc.constant(namespaceId(3)),
     ttlMs: fc.constantFrom(0, 3000, MAX),
@@ -63,15 +63,15 @@ export const regionCommand: fc.Arbitrary<RegionCommand> = fc.oneof(
     ),
     onePhase: fc.boolean(),
   }),
-  fc.record({ op: fc.constant('commit'), start: stamp, commit: stamp, keys }),
-  fc.record({ op: fc.constant('rollback'), start: stamp, keys }),
+  fc.record({ op: fc.constant('commit'), startTs: stamp, commitTs: stamp, keys }),
+  fc.record({ op: fc.constant('rollback'), startTs: stamp, keys }),
   fc.record({
     op: fc.constant('check-txn'),
     primary: key,
-    start: stamp,
+    startTs: stamp,
     now: stamp,
-    reader: fc.option(stamp, { nil: undefined }),
+    readerTs: fc.option(stamp, { nil: undefined }),
   }),
-  fc.record({ op: fc.constant('txn-alive'), primary: key, start: stamp, ttlMs }),
+  fc.record({ op: fc.constant('txn-alive'), primary: key, startTs: stamp, ttlMs }),
   fc.record({ op: fc.constant('collect'), safePoint: stamp, from: bound, limit }),
 )

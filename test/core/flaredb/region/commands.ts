@@ -6,7 +6,7 @@ import {
   namespaceId,
   type RegionCommand,
   type RegionQuery,
-  type SessionMark,
+  type IdempotencyKey,
   type Timestamp,
   type WriteOp,
 } from '../../../../src/core/flaredb/region/types.ts'
@@ -28,10 +28,10 @@ export const del = (key: string, change: Partial<WriteOp> = {}): WriteOp => ({
   action: 'delete',
 })
 
-export const write = (ops: readonly WriteOp[], session?: SessionMark): Command<'write'> => ({
+export const write = (ops: readonly WriteOp[], session?: IdempotencyKey): Command<'write'> => ({
   op: 'write',
   ops,
-  marks: session === undefined ? [] : [session],
+  idempotencyKeys: session === undefined ? [] : [session],
 })
 
 export const mutation = (key: string, value: string | undefined): Mutation => ({
@@ -47,7 +47,7 @@ export const prewrite = (
   change: Partial<Command<'prewrite'>> = {},
 ): Command<'prewrite'> => ({
   op: 'prewrite',
-  start,
+  startTs: start,
   primary: bytesOf(primary),
   primaryNamespace: namespaceId(3),
   ttlMs: 3000,
@@ -60,11 +60,11 @@ export const commit = (
   start: Timestamp,
   at: Timestamp,
   keys: readonly string[],
-): Command<'commit'> => ({ op: 'commit', start, commit: at, keys: keys.map(bytesOf) })
+): Command<'commit'> => ({ op: 'commit', startTs: start, commitTs: at, keys: keys.map(bytesOf) })
 
 export const rollback = (start: Timestamp, keys: readonly string[]): Command<'rollback'> => ({
   op: 'rollback',
-  start,
+  startTs: start,
   keys: keys.map(bytesOf),
 })
 
@@ -73,7 +73,7 @@ export const checkTxn = (
   start: Timestamp,
   now: Timestamp,
   reader?: Timestamp,
-): Command<'check-txn'> => ({ op: 'check-txn', primary: bytesOf(primary), start, now, reader })
+): Command<'check-txn'> => ({ op: 'check-txn', primary: bytesOf(primary), startTs: start, now, readerTs: reader })
 
 export const scan = (
   at: Timestamp | undefined,
@@ -86,7 +86,7 @@ export const scan = (
   reverse: false,
   keysOnly: false,
   at,
-  passing: [],
+  bypassTxns: [],
   ...change,
 })
 
@@ -97,5 +97,5 @@ export const get = (
   op: 'get',
   keys: keys.map(bytesOf),
   at,
-  passing: [],
+  bypassTxns: [],
 })

@@ -4,32 +4,32 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { EMPTY } from '../../../../src/base/bytes.ts'
-import { FeedRing } from '../../../../src/core/flaredb/region/feed/ring.ts'
+import { ChangeBuffer } from '../../../../src/core/flaredb/region/feed/ring.ts'
 import type {
   Change,
-  ChangesTold,
-  ChangesWish,
+  ChangesPage,
+  ChangesRequest,
 } from '../../../../src/core/flaredb/region/feed/types.ts'
-import { FEED_BYTES_MAX, RING_ROWS_MAX } from '../../../../src/core/flaredb/region/limits.ts'
+import { MAX_FEED_BYTES, MAX_BUFFERED_CHANGES } from '../../../../src/core/flaredb/region/limits.ts'
 import { type Timestamp, timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { commit, del, mutation, prewrite, put, rollback, write } from './commands.ts'
 import { bytesOf, RegionBed, textOf } from './region-bed.ts'
 
 const NEVER = timestamp(0n)
 
-const wishOf = (change: Partial<ChangesWish> = {}): ChangesWish => ({
+const wishOf = (change: Partial<ChangesRequest> = {}): ChangesRequest => ({
   from: EMPTY,
   to: EMPTY,
   since: NEVER,
   at: undefined,
-  passing: [],
+  bypassTxns: [],
   keysOnly: false,
   previous: false,
-  rest: undefined,
+  cursor: undefined,
   ...change,
 })
 
-function ask(bed: RegionBed, change: Partial<ChangesWish> = {}): ChangesTold {
+function ask(bed: RegionBed, change: Partial<ChangesRequest> = {}): ChangesPage {
   const answer = bed.read({ op: 'changes', ...wishOf(change) })
   assert.ok(answer.op === 'changes')
   return answer
@@ -39,7 +39,7 @@ const shown = ({ key, action, value }: Change): string =>
   action === 'put' ? `${textOf(key)}=${textOf(value)}` : `${textOf(key)} gone`
 
 const listened = (bed: RegionBed): RegionBed => {
-  bed.ring = new FeedRing(bed.replica.highestCommit, 1)
+  bed.ring = new ChangeBuffer(bed.replica.maxCommitTs, 1)
   return bed
 }
 
@@ -47,7 +47,7 @@ const listened = (bed: RegionBed): RegionBed => {
 class Listener {
   readonly got: Change[] = []
   since: Timestamp
-  rest: ChangesTold['rest']
+  rest: ChangesPage['cursor']
   readonly #bed: RegionBed
   readonly #previous: boolean
 
@@ -57,16 +57,16 @@ class Listener {
     this.#previous = previous
   }
 
-  ask(at?: Timestamp): ChangesTold {
+  ask(at?: Timestamp): ChangesPage {
     const { since, rest } = this
-    const told = ask(this.#bed, { since, rest, at, previous: this.#previous })
+    const told = ask(this.#bed, { since, cursor: rest, at, previous: this.#previous })
     for (const change of told.changes) {
       assert.ok(change.version > this.since, 'at or below what was resolved')
       assert.ok(change.version <= told.resolved, 'above what is resolved')
     }
     this.got.push(...told.changes)
-    this.rest = told.rest
-    if (told.rest !== undefined) this.since = told.rest.since
+    this.rest = told.cursor
+    if (told.cursor !== undefined) this.since = told.cursor.since
     else if (told.resolved > this.since) this.since = told.resolved
     return told
   }
@@ -90,7 +90,7 @@ describe('a listener of one region', () => {
       assert.deepEqual(inOrder.map(shown).sort(), ['a gone', 'a=1', 'b=2'])
       const [first] = inOrder
       assert.equal(first?.expiryMs, Number((first?.version ?? 0n) >> 16n) + 5000)
-      assert.equal(told.rest, undefined)
+      assert.equal(told.cursor, undefined)
       assert.deepEqual(ask(bed, { since: told.resolved }).changes, [])
     })
 
@@ -108,7 +108,7 @@ describe('a listener of one region', () => {
     it(`takes a commit of more than fits in parts, each key once, from ${from}`, () => {
       const bed = ring ? listened(new RegionBed()) : new RegionBed()
       const listener = new Listener(bed, bed.oracle.draw(), true)
-      const value = 'x'.repeat(FEED_BYTES_MAX / 8)
+      const value = 'x'.repeat(MAX_FEED_BYTES / 8)
       const keys = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, '0')}`)
       bed.result(write([put('a', 'before')]))
       bed.result(write(keys.map((key) => put(key, value))))
@@ -131,7 +131,7 @@ describe('a listener of one region', () => {
   it('may end a page within one key', () => {
     const bed = new RegionBed()
     const listener = new Listener(bed, bed.oracle.draw())
-    const value = (i: number) => `${i} `.padEnd(FEED_BYTES_MAX / 4, 'x')
+    const value = (i: number) => `${i} `.padEnd(MAX_FEED_BYTES / 4, 'x')
     for (let i = 0; i < 12; i++) bed.result(write([put('k', value(i))]))
     while (listener.got.length < 12) listener.ask()
     assert.deepEqual(
@@ -163,10 +163,10 @@ describe('a listener of one region', () => {
     assert.equal(blocked.resolved, start)
     assert.deepEqual(blocked.changes, [])
     assert.deepEqual(
-      blocked.locks.map((lock) => lock.start),
+      blocked.locks.map((lock) => lock.startTs),
       [start],
     )
-    const passed = ask(bed, { at, passing: [start] })
+    const passed = ask(bed, { at, bypassTxns: [start] })
     assert.equal(passed.resolved, at)
     assert.deepEqual(passed.changes.map(shown), ['a=1'])
     const elsewhere = ask(bed, { at, to: bytesOf('b') })
@@ -185,7 +185,7 @@ describe('a listener of one region', () => {
   it('goes on from disk when the ring has lost what it wants', () => {
     const bed = listened(new RegionBed())
     const listener = new Listener(bed, bed.oracle.draw())
-    const rounds = RING_ROWS_MAX / 512 + 1
+    const rounds = MAX_BUFFERED_CHANGES / 512 + 1
     for (let round = 0; round < rounds; round++) {
       bed.result(write(Array.from({ length: 512 }, (_, i) => put(`k${i}`, `${round}`))))
     }
@@ -257,7 +257,7 @@ describe('a listener of one region', () => {
         const truth = bed.disk
           .versions()
           .filter(({ kind }) => kind === 'put' || kind === 'delete')
-          .map((row) => `${textOf(row.key)} ${row.commit} ${textOf(row.value)}`)
+          .map((row) => `${textOf(row.key)} ${row.commitTs} ${textOf(row.value)}`)
         const told = listener.got.map(
           (row) => `${textOf(row.key)} ${row.version} ${textOf(row.value)}`,
         )

@@ -7,19 +7,19 @@
 import assert from 'node:assert/strict'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
-import { later, NEVER } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { laterTs, NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type {
   FoundRow,
   Lock,
-  RegionAnswer,
+  QueryResult,
   RegionCommand,
   Timestamp,
 } from '../../../../src/core/flaredb/region/types.ts'
 import { namespaceId, regionId } from '../../../../src/core/flaredb/region/types.ts'
-import { TxnCommit } from '../../../../src/core/flaredb/txn/commit.ts'
+import { TxnCoordinator } from '../../../../src/core/flaredb/txn/commit.ts'
 import type {
-  TxnAnswer,
-  TxnAsk,
+  TxnResponse,
+  TxnEffect,
   TxnMutation,
   TxnOutcome,
 } from '../../../../src/core/flaredb/txn/types.ts'
@@ -174,7 +174,7 @@ export class World {
 
   *#newest(key: string): Generator<void, Timestamp, void> {
     const answer = yield* this.#read(this.bedOf(key), get(undefined, key))
-    return answer.op === 'get' ? (answer.rows[0]?.version ?? NEVER) : NEVER
+    return answer.op === 'get' ? (answer.rows[0]?.version ?? NO_TS) : NO_TS
   }
 
   *#look(): Generator<void, void, void> {
@@ -187,7 +187,7 @@ export class World {
     const passing: Timestamp[] = []
     const rows: FoundRow[] = []
     for (let i = 0; i < 12; i++) {
-      const answer = yield* this.#read(bed, scan(at, { from, to, reverse, passing }))
+      const answer = yield* this.#read(bed, scan(at, { from, to, reverse, bypassTxns: passing }))
       if (answer.op === 'locked') {
         passing.push(...(yield* this.#resolve(answer.locks, at)))
       } else if (answer.op === 'scan') {
@@ -206,7 +206,7 @@ export class World {
   *#read(
     bed: RegionBed,
     query: Parameters<RegionBed['read']>[0],
-  ): Generator<void, RegionAnswer, void> {
+  ): Generator<void, QueryResult, void> {
     yield
     return bed.read(query)
   }
@@ -239,7 +239,7 @@ export class World {
     const primary = keys[this.below(keys.length)] as string
     const beds = [this.left, this.right].filter((bed) => keys.some((k) => this.bedOf(k) === bed))
     const onePhase = beds.length === 1 && this.below(2) === 0
-    let minCommit = NEVER
+    let minCommit = NO_TS
     for (const bed of beds) {
       const mine = keys.filter((key) => this.bedOf(key) === bed)
       const mutations = mine.map((key) =>
@@ -256,7 +256,7 @@ export class World {
         if (!onePhase) yield* this.#ask(bed, rollback(start, mine))
         return
       }
-      minCommit = later(minCommit, result.minCommit)
+      minCommit = laterTs(minCommit, result.minCommitTs)
       if (onePhase && result.committed !== undefined) {
         txn.known = 'committed'
         txn.committed = result.committed
@@ -288,10 +288,10 @@ export class World {
       namespace: namespaceId(3),
       ...mutation(key, this.below(4) === 0 ? undefined : `${start}:${key}`),
     }))
-    const machine = new TxnCommit({ start, elapsedMs: 0, mutations })
+    const machine = new TxnCoordinator({ startTs: start, elapsedMs: 0, mutations })
     const open: Generator<void, void, void>[] = []
     for (;;) {
-      for (const ask of machine.take()) {
+      for (const ask of machine.takeEffects()) {
         if (ask.type === 'end') this.#ended(txn, ask.outcome)
         else open.push(this.#answer(machine, ask))
       }
@@ -308,28 +308,28 @@ export class World {
     this.ends[outcome.type] += 1
     if (outcome.type === 'committed') {
       txn.known = 'committed'
-      txn.committed = outcome.at
+      txn.committed = outcome.commitTs
     } else if (outcome.type === 'aborted') {
       txn.known = 'rolled-back'
     }
   }
 
-  *#answer(machine: TxnCommit, ask: Exclude<TxnAsk, { type: 'end' }>): Generator<void, void, void> {
+  *#answer(machine: TxnCoordinator, ask: Exclude<TxnEffect, { type: 'end' }>): Generator<void, void, void> {
     yield
-    if (this.below(200) === 0) machine.answer(ask.ask, { type: 'failed', text: 'no patience' })
-    else if (ask.type === 'command') machine.answer(ask.ask, yield* this.#sent(ask))
+    if (this.below(200) === 0) machine.response(ask.id, { type: 'failed', text: 'no patience' })
+    else if (ask.type === 'command') machine.response(ask.id, yield* this.#sent(ask))
     else if (ask.type === 'stamp') {
-      machine.answer(ask.ask, { type: 'stamp', stamp: this.oracle.draw() })
-    } else if (ask.type === 'pause') machine.answer(ask.ask, { type: 'paused' })
+      machine.response(ask.id, { type: 'stamp', ts: this.oracle.draw() })
+    } else if (ask.type === 'pause') machine.response(ask.id, { type: 'paused' })
     else if (ask.type === 'group') {
-      machine.answer(ask.ask, { type: 'grouped', parts: this.#grouped(ask.mutations) })
+      machine.response(ask.id, { type: 'grouped', parts: this.#grouped(ask.mutations) })
     } else {
       yield* this.#resolve(ask.locks, undefined)
-      machine.answer(ask.ask, { type: 'cleared', wait: this.below(2) === 0 })
+      machine.response(ask.id, { type: 'cleared', wait: this.below(2) === 0 })
     }
   }
 
-  *#sent(ask: Extract<TxnAsk, { type: 'command' }>): Generator<void, TxnAnswer, void> {
+  *#sent(ask: Extract<TxnEffect, { type: 'command' }>): Generator<void, TxnResponse, void> {
     let lost = false
     const patience = 1 + this.below(4)
     for (let tries = 0; tries < patience; tries++) {
@@ -363,15 +363,15 @@ export class World {
     const pushed: Timestamp[] = []
     for (const lock of locks) {
       const primary = textOf(lock.primary)
-      const check = checkTxn(primary, lock.start, this.oracle.draw(), reader)
+      const check = checkTxn(primary, lock.startTs, this.oracle.draw(), reader)
       const outcome = yield* this.#ask(this.bedOf(primary), check)
       if (outcome.type !== 'result' || outcome.result.op !== 'txn-is') continue
       const key = textOf(lock.key)
-      const { fate, commit: at } = outcome.result
-      if (fate === 'alive' && reader !== undefined) pushed.push(lock.start)
-      if (fate === 'rolled-back') yield* this.#ask(this.bedOf(key), rollback(lock.start, [key]))
-      if (fate === 'committed' && at !== undefined) {
-        yield* this.#ask(this.bedOf(key), commit(lock.start, at, [key]))
+      const { status, commitTs: at } = outcome.result
+      if (status === 'alive' && reader !== undefined) pushed.push(lock.startTs)
+      if (status === 'rolled-back') yield* this.#ask(this.bedOf(key), rollback(lock.startTs, [key]))
+      if (status === 'committed' && at !== undefined) {
+        yield* this.#ask(this.bedOf(key), commit(lock.startTs, at, [key]))
       }
     }
     return pushed

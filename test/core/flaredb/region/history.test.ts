@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { inspect } from 'node:util'
 import fc from 'fast-check'
 import type { VersionRow } from '../../../../src/core/flaredb/region/rows.ts'
-import { NEVER } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { Timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { type Txn, World } from './history-world.ts'
 import { textOf } from './region-bed.ts'
@@ -16,10 +16,10 @@ function visible(
 ): string[] {
   return keys.flatMap((key) => {
     const newest = versions
-      .filter((row) => textOf(row.key) === key && row.commit <= at)
+      .filter((row) => textOf(row.key) === key && row.commitTs <= at)
       .filter(({ kind }) => kind === 'put' || kind === 'delete')
-      .sort((a, b) => Number(b.commit - a.commit))[0]
-    return newest?.kind === 'put' ? [`${key}=${textOf(newest.value)}@${newest.commit}`] : []
+      .sort((a, b) => Number(b.commitTs - a.commitTs))[0]
+    return newest?.kind === 'put' ? [`${key}=${textOf(newest.value)}@${newest.commitTs}`] : []
   })
 }
 
@@ -32,18 +32,18 @@ function checkReads(world: World, versions: readonly VersionRow[]): void {
 
 function checkWrites(world: World, versions: readonly VersionRow[]): void {
   for (const { key, value, version, expected } of world.acked) {
-    const row = versions.find((it) => textOf(it.key) === key && it.commit === version)
+    const row = versions.find((it) => textOf(it.key) === key && it.commitTs === version)
     assert.equal(row && textOf(row.value), value, `${key}@${version} was acknowledged`)
     if (expected === undefined) continue
     const [before] = visible(versions, [key], (version - 1n) as Timestamp)
-    const found = before === undefined ? NEVER : BigInt(before.slice(before.indexOf('@') + 1))
+    const found = before === undefined ? NO_TS : BigInt(before.slice(before.indexOf('@') + 1))
     assert.equal(found, expected, `${key}@${version} came straight after what it expected`)
   }
 }
 
 function checkTxns(world: World, versions: readonly VersionRow[]): void {
   const written = (txn: Txn): VersionRow[] =>
-    versions.filter((row) => row.start === txn.start && row.commit !== txn.start)
+    versions.filter((row) => row.startTs === txn.start && row.commitTs !== txn.start)
   const ended: { txn: Txn; at: Timestamp }[] = []
   for (const txn of world.txns) {
     const rows = written(txn)
@@ -52,9 +52,9 @@ function checkTxns(world: World, versions: readonly VersionRow[]): void {
     if (txn.known === 'committed') assert.deepEqual(keys, [...txn.keys].sort(), 'all of it')
     if (rows[0] === undefined) continue
     assert.deepEqual(keys, [...txn.keys].sort(), `${txn.start} is there in full or not at all`)
-    const at = rows[0].commit
+    const at = rows[0].commitTs
     assert.ok(
-      rows.every((row) => row.commit === at),
+      rows.every((row) => row.commitTs === at),
       'at one timestamp',
     )
     if (txn.committed !== undefined) assert.equal(at, txn.committed)
@@ -65,13 +65,13 @@ function checkTxns(world: World, versions: readonly VersionRow[]): void {
       assert.equal(value, found, `${txn.start} read its snapshot of ${key}`)
     }
     for (const row of versions) {
-      if (row.start === txn.start || row.kind === 'rollback') continue
-      const between = row.commit > txn.start && row.commit < at
+      if (row.startTs === txn.start || row.kind === 'rollback') continue
+      const between = row.commitTs > txn.start && row.commitTs < at
       const clash = between && txn.keys.includes(textOf(row.key))
       assert.equal(
         clash,
         false,
-        `${txn.start}..${at} overwrote ${textOf(row.key)}@${row.commit} unseen`,
+        `${txn.start}..${at} overwrote ${textOf(row.key)}@${row.commitTs} unseen`,
       )
     }
   }

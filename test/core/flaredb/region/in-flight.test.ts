@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { InFlight } from '../../../../src/core/flaredb/region/evaluate/in-flight.ts'
+import { InFlightCommits } from '../../../../src/core/flaredb/region/evaluate/in-flight.ts'
 import { Latches } from '../../../../src/core/flaredb/region/evaluate/latches.ts'
 import { timestamp } from '../../../../src/core/flaredb/region/types.ts'
 
@@ -14,7 +14,7 @@ describe('What is in flight', () => {
     )
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-        const inFlight = new InFlight()
+        const inFlight = new InFlightCommits()
         const naive: [ticket: number, commit: number][] = []
         for (const [ticket, it] of steps.entries()) {
           if (it.type === 'add') {
@@ -70,7 +70,7 @@ describe('Latches', () => {
         }
         while (holding.size > 0) release([...holding][0] as never)
         assert.equal(waiting.size, 0)
-        assert.equal(latches.mostWaiting(['a', 'b', 'c', 'd']), 0)
+        assert.equal(latches.longestQueue(['a', 'b', 'c', 'd']), 0)
       }),
       { numRuns: 300 },
     )

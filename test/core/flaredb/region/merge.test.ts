@@ -5,11 +5,11 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { nodeName, peerId } from '../../../../src/base/ids.ts'
-import type { SealedState } from '../../../../src/core/flaredb/region/applied.ts'
+import type { MergeSourceState } from '../../../../src/core/flaredb/region/applied.ts'
 import type { RegionEntry } from '../../../../src/core/flaredb/region/entry.ts'
-import { mergeProblem } from '../../../../src/core/flaredb/region/merge.ts'
+import { validateMerge } from '../../../../src/core/flaredb/region/merge.ts'
 import { RegionReplica } from '../../../../src/core/flaredb/region/replica.ts'
-import { Sessions } from '../../../../src/core/flaredb/region/sessions.ts'
+import { SessionTable } from '../../../../src/core/flaredb/region/sessions.ts'
 import {
   type RegionDescriptor,
   regionId,
@@ -45,14 +45,14 @@ class Log {
     this.replica = new RegionReplica(metaOf(descriptor), [], [])
   }
 
-  apply(entry: RegionEntry, source?: SealedState) {
+  apply(entry: RegionEntry, source?: MergeSourceState) {
     this.#index += 1
     return this.replica.apply({ index: this.#index, term: 6 }, entry, source)
   }
 
   /** What lies on its disk. */
-  get sealed(): SealedState {
-    const locks: SealedState['locks'][number][] = []
+  get sealed(): MergeSourceState {
+    const locks: MergeSourceState['locks'][number][] = []
     this.replica.locks.walk({ from: EMPTY, to: EMPTY }, (lock) => locks.push(lock) > 0)
     return { meta: this.replica.meta(), sessions: this.replica.sessions.records(), locks }
   }
@@ -95,7 +95,7 @@ describe('A sealed source', () => {
         version: 5,
         writes: [],
         freed: { rows: 0, bytes: 0 },
-        answers: [],
+        sessionResults: [],
         safePoint: timestamp(7n),
       },
     ]
@@ -157,33 +157,33 @@ describe('A target', () => {
       [{ id: RIGHT.id }, /itself/],
     ]
     for (const [change, why] of table) {
-      assert.match(`${mergeProblem({ ...LEFT, ...change }, RIGHT)}`, why)
+      assert.match(`${validateMerge({ ...LEFT, ...change }, RIGHT)}`, why)
     }
-    assert.equal(mergeProblem(LEFT, RIGHT), undefined)
+    assert.equal(validateMerge(LEFT, RIGHT), undefined)
   })
 })
 
 const markOf = (session: number, sequence: number) => ({
   session: timestamp(BigInt(session)),
   sequence,
-  answeredBelow: 0,
+  ackedBelow: 0,
 })
 
 describe('Sessions of two regions', () => {
   for (const forgetful of ['the target', 'the source']) {
     it(`are forgotten where ${forgetful} forgot some answer, whatever the other knows`, () => {
-      const [full, other] = [new Sessions(), new Sessions()]
+      const [full, other] = [new SessionTable(), new SessionTable()]
       const version = timestamp(1n)
       for (let session = 1; session <= 1100; session++) {
-        full.remember({ mark: markOf(session, 2), version })
+        full.add({ idempotencyKey: markOf(session, 2), version })
       }
       // Used so often that it is not the first to go.
-      for (let i = 0; i < 2000; i++) other.remember({ mark: markOf(5, 1), version })
+      for (let i = 0; i < 2000; i++) other.add({ idempotencyKey: markOf(5, 1), version })
       const [target, source] = forgetful === 'the target' ? [full, other] : [other, full]
-      target.join(source.records(), source.forgotten)
-      assert.equal(target.look(markOf(5, 2)).known, 'forgotten')
-      assert.equal(target.look(markOf(1100, 2)).known, 'answered')
-      assert.equal(target.look(markOf(1101, 1)).known, 'new')
+      target.merge(source.records(), source.evicted)
+      assert.equal(target.lookup(markOf(5, 2)).known, 'forgotten')
+      assert.equal(target.lookup(markOf(1100, 2)).known, 'answered')
+      assert.equal(target.lookup(markOf(1101, 1)).known, 'new')
     })
   }
 
@@ -200,28 +200,28 @@ describe('Sessions of two regions', () => {
   it('never call a write new that either has answered', () => {
     fc.assert(
       fc.property(marks, (drawn) => {
-        const [one, other] = [new Sessions(), new Sessions()]
+        const [one, other] = [new SessionTable(), new SessionTable()]
         for (const { here, session, sequence, answeredBelow } of drawn) {
           const mark = {
             session: timestamp(session),
             sequence: sequence + answeredBelow,
-            answeredBelow,
+            ackedBelow: answeredBelow,
           }
           const region = here ? one : other
-          if (region.look(mark).known !== 'new') continue
-          region.remember({ mark, version: timestamp(BigInt(sequence)) })
+          if (region.lookup(mark).known !== 'new') continue
+          region.add({ idempotencyKey: mark, version: timestamp(BigInt(sequence)) })
         }
-        one.join(other.records(), other.forgotten)
+        one.merge(other.records(), other.evicted)
         one.audit()
         for (const { session, sequence, answeredBelow } of drawn) {
           const mark = {
             session: timestamp(session),
             sequence: sequence + answeredBelow,
-            answeredBelow,
+            ackedBelow: answeredBelow,
           }
-          assert.notEqual(one.look(mark).known, 'new')
+          assert.notEqual(one.lookup(mark).known, 'new')
         }
-        const again = new Sessions(one.records(), one.forgotten)
+        const again = new SessionTable(one.records(), one.evicted)
         assert.deepEqual(again.records(), one.records(), 'as a new life finds them')
       }),
       { numRuns: 60 },

@@ -5,13 +5,13 @@ import { EMPTY } from '../../../../src/base/bytes.ts'
 import type { Range } from '../../../../src/core/flaredb/region/descriptor.ts'
 import { LockTable } from '../../../../src/core/flaredb/region/lock-table.ts'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
-import { CollectScan } from '../../../../src/core/flaredb/region/read/collect-scan.ts'
+import { GcScan } from '../../../../src/core/flaredb/region/read/collect-scan.ts'
 import type { DataQuery } from '../../../../src/core/flaredb/region/read/locks.ts'
-import { beginRead, type Moment } from '../../../../src/core/flaredb/region/read/readers.ts'
+import { beginRead, type ReadPoint } from '../../../../src/core/flaredb/region/read/readers.ts'
 import type { VersionKind, VersionRow } from '../../../../src/core/flaredb/region/rows.ts'
 import {
   type FoundRow,
-  type RegionAnswer,
+  type QueryResult,
   type Timestamp,
   timestamp,
 } from '../../../../src/core/flaredb/region/types.ts'
@@ -38,11 +38,11 @@ function rowOf(key: string, at: number, kind: VersionKind, livesMs: number): Ver
   const commit = timestamp(BigInt(at) * MS)
   return {
     key: bytesOf(key),
-    commit,
-    start: commit,
+    commitTs: commit,
+    startTs: commit,
     kind,
     overlapped: false,
-    decisive: false,
+    isPrimary: false,
     expiryMs: kind === 'put' && livesMs > 0 ? at + livesMs : 0,
     value: kind === 'put' ? bytesOf(`${key}@${at}`) : EMPTY,
   }
@@ -52,11 +52,11 @@ function diskOf(rows: readonly VersionRow[]): Disk {
   const disk = new Disk()
   const writes = rows.map((version) => ({ row: 'version' as const, version }))
   const freed = { rows: 0, bytes: 0 }
-  disk.write({ type: 'data', version: 1, writes, freed, answers: [], safePoint: undefined })
+  disk.write({ type: 'data', version: 1, writes, freed, sessionResults: [], safePoint: undefined })
   return disk
 }
 
-function readerOf(query: DataQuery, range: Range, moment: Moment, locks = new LockTable()) {
+function readerOf(query: DataQuery, range: Range, moment: ReadPoint, locks = new LockTable()) {
   const begun = beginRead(query, range, locks, moment)
   assert.ok(begun.type === 'reader')
   return begun.reader
@@ -69,16 +69,16 @@ function answerOf(
   at: Timestamp,
   pageRows: number,
   range = EVERYTHING,
-): RegionAnswer {
+): QueryResult {
   const reader = readerOf(query, range, { at, nowMs: Number(at / MS) })
   for (let pages = 0; !reader.done; pages++) {
     assert.ok(pages < 1000, 'it comes to an end')
-    for (const { read, span } of reader.wants()) {
+    for (const { readId, span } of reader.nextReads()) {
       const { rows, more } = disk.page({ ...span, rows: Math.min(span.rows, pageRows) })
-      reader.found(read, rows, more)
+      reader.onRead(readId, rows, more)
     }
   }
-  return reader.answer()
+  return reader.result()
 }
 
 /** The naive way: of each key the newest put or delete at or below, if it shows something. */
@@ -86,9 +86,9 @@ function expected(rows: readonly VersionRow[], at: Timestamp): string[] {
   const found: string[] = []
   for (const key of [...new Set(rows.map((row) => textOf(row.key)))].sort()) {
     const newest = rows
-      .filter((row) => textOf(row.key) === key && row.commit <= at)
+      .filter((row) => textOf(row.key) === key && row.commitTs <= at)
       .filter(({ kind }) => kind === 'put' || kind === 'delete')
-      .sort((a, b) => Number(b.commit - a.commit))[0]
+      .sort((a, b) => Number(b.commitTs - a.commitTs))[0]
     const alive = newest && (newest.expiryMs === 0 || newest.expiryMs > Number(at / MS))
     if (newest?.kind === 'put' && alive) found.push(textOf(newest.value))
   }
@@ -155,10 +155,10 @@ describe('Readers of a region', () => {
     for (let calls = 0; keys.length > 0; calls++) {
       assert.ok(calls < 10)
       const answer = answerOf(disk, get(at, ...keys), at, 3)
-      assert.ok(answer.op === 'get' && answer.rows.length === answer.looked)
-      assert.ok(answer.looked < 50, `${answer.looked} of 100 kB each`)
-      found += answer.looked
-      keys = keys.slice(answer.looked)
+      assert.ok(answer.op === 'get' && answer.rows.length === answer.processedKeys)
+      assert.ok(answer.processedKeys < 50, `${answer.processedKeys} of 100 kB each`)
+      found += answer.processedKeys
+      keys = keys.slice(answer.processedKeys)
     }
     assert.equal(found, rows.length)
   })
@@ -184,10 +184,10 @@ describe('Readers of a region', () => {
     const reader = readerOf(scan(at), EVERYTHING, { at, nowMs: 2 })
     let read = 0
     while (!reader.done) {
-      for (const wish of reader.wants()) {
+      for (const wish of reader.nextReads()) {
         const page = disk.page({ ...wish.span, rows: 8 })
         read += page.rows.length
-        reader.found(wish.read, page.rows, page.more)
+        reader.onRead(wish.readId, page.rows, page.more)
       }
     }
     assert.ok(read < 30, `${read} versions read`)
@@ -195,8 +195,8 @@ describe('Readers of a region', () => {
 
   it('sum a range up alike in any order, and differently when anything differs', () => {
     const at = timestamp(20n * MS)
-    const query = { op: 'checksum', ...EVERYTHING, at, passing: [] } as const
-    const sum = (rows: readonly VersionRow[]): RegionAnswer => answerOf(diskOf(rows), query, at, 3)
+    const query = { op: 'checksum', ...EVERYTHING, at, bypassTxns: [] } as const
+    const sum = (rows: readonly VersionRow[]): QueryResult => answerOf(diskOf(rows), query, at, 3)
     fc.assert(
       fc.property(versions, (rows) => {
         const answer = sum(rows)
@@ -227,7 +227,7 @@ describe('Collecting versions', () => {
         let from: Uint8Array | undefined = EMPTY
         for (let calls = 0; from !== undefined; calls++) {
           assert.ok(calls < 100, 'it comes to an end')
-          const collect: CollectScan = new CollectScan({ from, to: EMPTY }, safePoint, limit)
+          const collect: GcScan = new GcScan({ from, to: EMPTY }, safePoint, limit)
           const disk = diskOf(left)
           while (!collect.done) {
             const found = disk.page({ ...collect.span(), rows: page })
@@ -242,10 +242,10 @@ describe('Collecting versions', () => {
           from = collect.next
         }
         for (const row of left) {
-          if (row.commit > safePoint) continue
+          if (row.commitTs > safePoint) continue
           const others = left.filter((it) => textOf(it.key) === textOf(row.key) && it !== row)
           assert.ok(
-            others.every(({ commit }) => commit > safePoint),
+            others.every(({ commitTs }) => commitTs > safePoint),
             'one of each key at most',
           )
           assert.equal(row.kind, 'put')
@@ -256,4 +256,4 @@ describe('Collecting versions', () => {
   })
 })
 
-const nameOf = (row: VersionRow): string => `${textOf(row.key)}@${row.commit}`
+const nameOf = (row: VersionRow): string => `${textOf(row.key)}@${row.commitTs}`

@@ -15,33 +15,33 @@ import { nodeName, peerId } from '../../../../src/base/ids.ts'
 import { STRONG } from '../../../../src/core/flaredb/eventual/mode.ts'
 import type { ReplicaMeta } from '../../../../src/core/flaredb/region/applied.ts'
 import type { RegionEntry } from '../../../../src/core/flaredb/region/entry.ts'
-import { type EvaluatorEffect, needsStamp } from '../../../../src/core/flaredb/region/evaluation.ts'
+import { type EvaluatorEffect, needsTimestamp } from '../../../../src/core/flaredb/region/evaluation.ts'
 import { Evaluator } from '../../../../src/core/flaredb/region/evaluator.ts'
 import { beginChanges } from '../../../../src/core/flaredb/region/feed/reader.ts'
-import type { FeedRing } from '../../../../src/core/flaredb/region/feed/ring.ts'
-import type { ChangesWish } from '../../../../src/core/flaredb/region/feed/types.ts'
-import { lockPage } from '../../../../src/core/flaredb/region/read/locks.ts'
+import type { ChangeBuffer } from '../../../../src/core/flaredb/region/feed/ring.ts'
+import type { ChangesRequest } from '../../../../src/core/flaredb/region/feed/types.ts'
+import { scanLocks } from '../../../../src/core/flaredb/region/read/locks.ts'
 import type { PageReader } from '../../../../src/core/flaredb/region/read/page-reader.ts'
 import { beginRead } from '../../../../src/core/flaredb/region/read/readers.ts'
 import { RegionReplica } from '../../../../src/core/flaredb/region/replica.ts'
 import type { VersionRow, VersionSpan } from '../../../../src/core/flaredb/region/rows.ts'
-import { NEVER, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { NO_TS, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
 import {
   namespaceId,
-  type RegionAnswer,
+  type QueryResult,
   type RegionCommand,
   type RegionDescriptor,
   type RegionQuery,
-  type RegionRefusal,
-  type RegionResult,
+  type RegionError,
+  type CommandResult,
   regionId,
   type Timestamp,
 } from '../../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Row } from '../../../../src/storage/store.ts'
 
 export type Outcome =
-  | { readonly type: 'result'; readonly result: RegionResult }
-  | { readonly type: 'refused'; readonly refusal: RegionRefusal }
+  | { readonly type: 'result'; readonly result: CommandResult }
+  | { readonly type: 'refused'; readonly refusal: RegionError }
   | { readonly type: 'undetermined' }
 
 interface Proposal {
@@ -71,14 +71,14 @@ export const metaOf = (descriptor: RegionDescriptor): ReplicaMeta => ({
   mode: STRONG,
   sealedFor: undefined,
   absorbed: undefined,
-  carriedAt: undefined,
+  conversionTs: undefined,
   appliedIndex: 5,
   appliedTerm: 5,
   size: { rows: 0, bytes: 0 },
   driverEpoch: 0,
-  safePoint: NEVER,
-  highestCommit: NEVER,
-  forgottenSession: NEVER,
+  safePoint: NO_TS,
+  maxCommitTs: NO_TS,
+  evictedSession: NO_TS,
 })
 
 /** Rows of all regions of a namespace, in the order of the disk. */
@@ -146,7 +146,7 @@ export class RegionBed {
   readonly reads: Extract<EvaluatorEffect, { type: 'read' }>[] = []
   readonly stamps: number[] = []
   /** Of its latest changes, where somebody listens. */
-  ring: FeedRing | undefined
+  ring: ChangeBuffer | undefined
   /** Counted, to see which commands needed none. */
   readsMade = 0
   #ticket = 0
@@ -173,7 +173,7 @@ export class RegionBed {
     return outcome
   }
 
-  result(command: RegionCommand): RegionResult {
+  result(command: RegionCommand): CommandResult {
     const outcome = this.run(command)
     assert.equal(outcome.type, 'result', JSON.stringify(outcome, bigints))
     return (outcome as Extract<Outcome, { type: 'result' }>).result
@@ -181,7 +181,7 @@ export class RegionBed {
 
   submit(command: RegionCommand, stamp = this.oracle.draw()): number {
     this.#ticket += 1
-    this.evaluator.submit(this.#ticket, command, needsStamp(command) ? stamp : undefined)
+    this.evaluator.submit(this.#ticket, command, needsTimestamp(command) ? stamp : undefined)
     this.#gather()
     return this.#ticket
   }
@@ -207,7 +207,7 @@ export class RegionBed {
     if (proposal === undefined) return
     const entry = decodeRegionEntry(proposal.data)
     const outcome = this.apply(entry)
-    this.evaluator.applied(proposal.ticket, outcome)
+    this.evaluator.onApplied(proposal.ticket, outcome)
     this.#gather()
   }
 
@@ -215,7 +215,7 @@ export class RegionBed {
   dropNext(): void {
     const proposal = this.proposals.shift()
     if (proposal === undefined) return
-    this.evaluator.dropped(proposal.ticket, { reason: 'not-ready' })
+    this.evaluator.onDropped(proposal.ticket, { reason: 'not-ready' })
     this.#gather()
   }
 
@@ -244,12 +244,12 @@ export class RegionBed {
     this.evaluator = new Evaluator(this.replica, this.oracle.draw())
   }
 
-  read(query: RegionQuery): RegionAnswer {
+  read(query: RegionQuery): QueryResult {
     const { at, wait } = this.evaluator.beginRead(query)
     if (query.op === 'changes') return this.#changes(query, at, wait)
     while (wait && this.proposals.length > 0) this.applyNext()
     const { descriptor, locks } = this.replica
-    if (query.op === 'locks') return lockPage(locks, query, descriptor)
+    if (query.op === 'locks') return scanLocks(locks, query, descriptor)
     const nowMs = physicalMs(query.at ?? this.oracle.draw())
     const begun = beginRead(query, descriptor, locks, { at, nowMs })
     if (begun.type === 'answer') return begun.answer
@@ -257,21 +257,21 @@ export class RegionBed {
   }
 
   /** Locks are looked at when it begins; then it waits for what is in the log. */
-  #changes(wish: ChangesWish, at: Timestamp, wait: boolean): RegionAnswer {
+  #changes(wish: ChangesRequest, at: Timestamp, wait: boolean): QueryResult {
     const { descriptor, locks } = this.replica
-    const begun = beginChanges(wish, at, { descriptor, locks, ring: this.ring })
+    const begun = beginChanges(wish, at, { descriptor, locks, buffer: this.ring })
     while (wait && this.proposals.length > 0) this.applyNext()
     return begun.type === 'answer' ? begun.answer : this.#readAll(begun.reader)
   }
 
-  #readAll(reader: PageReader): RegionAnswer {
+  #readAll(reader: PageReader): QueryResult {
     while (!reader.done) {
-      for (const { read, span } of reader.wants()) {
+      for (const { readId, span } of reader.nextReads()) {
         const { rows, more } = this.disk.page(span)
-        reader.found(read, rows, more)
+        reader.onRead(readId, rows, more)
       }
     }
-    return reader.answer()
+    return reader.result()
   }
 
   #page(at: number): void {
@@ -279,41 +279,41 @@ export class RegionBed {
     assert.ok(effect)
     this.readsMade += 1
     const { rows, more } = this.disk.page(effect.span)
-    this.evaluator.found(effect.read, rows, more)
+    this.evaluator.onRead(effect.readId, rows, more)
     this.#gather()
   }
 
   #stamp(): void {
-    this.evaluator.stamped(this.stamps.shift() as number, this.oracle.draw())
+    this.evaluator.onTimestamp(this.stamps.shift() as number, this.oracle.draw())
     this.#gather()
   }
 
   #gather(): void {
-    for (const effect of this.evaluator.take()) {
+    for (const effect of this.evaluator.takeEffects()) {
       const ends =
         effect.type === 'answer' || effect.type === 'refuse' || effect.type === 'undetermined'
-      if (ends) this.told.set(effect.ticket, (this.told.get(effect.ticket) ?? 0) + 1)
+      if (ends) this.told.set(effect.taskId, (this.told.get(effect.taskId) ?? 0) + 1)
       switch (effect.type) {
         case 'read':
           this.reads.push(effect)
           break
         case 'stamp':
-          this.stamps.push(effect.ticket)
+          this.stamps.push(effect.taskId)
           break
         case 'propose':
           this.proposals.push({
-            ticket: effect.ticket,
+            ticket: effect.taskId,
             data: encodeRegionEntry(effect.entry),
           })
           break
         case 'answer':
-          this.outcomes.set(effect.ticket, { type: 'result', result: effect.result })
+          this.outcomes.set(effect.taskId, { type: 'result', result: effect.result })
           break
         case 'refuse':
-          this.outcomes.set(effect.ticket, { type: 'refused', refusal: effect.refusal })
+          this.outcomes.set(effect.taskId, { type: 'refused', refusal: effect.error })
           break
         case 'undetermined':
-          this.outcomes.set(effect.ticket, { type: 'undetermined' })
+          this.outcomes.set(effect.taskId, { type: 'undetermined' })
       }
     }
   }

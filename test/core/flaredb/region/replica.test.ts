@@ -6,7 +6,7 @@ import type { RegionEntry, SplitEntry } from '../../../../src/core/flaredb/regio
 import { checkEpoch, type EpochUse } from '../../../../src/core/flaredb/region/epoch.ts'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
 import { RegionReplica } from '../../../../src/core/flaredb/region/replica.ts'
-import { splitProblem } from '../../../../src/core/flaredb/region/split.ts'
+import { validateSplit } from '../../../../src/core/flaredb/region/split.ts'
 import {
   type FoundRow,
   type RegionPeer,
@@ -138,22 +138,22 @@ describe('A replica', () => {
       [configuration({ voters: [1, 13].map(peerId) }), '1v 13v'],
     ]
     for (const [i, [next, peers]] of steps.entries()) {
-      assert.deepEqual(replica.configured(at(), next).structure, { type: 'peers' })
+      assert.deepEqual(replica.applyConfChange(at(), next).structure, { type: 'peers' })
       const told = replica.descriptor.peers.map(({ peer, role }) => `${peer}${role[0]}`)
       assert.equal(told.join(' '), peers)
       assert.equal(replica.descriptor.epoch.confVer, i + 2)
     }
     const last = (steps.at(-1) as (typeof steps)[0])[0]
-    assert.equal(replica.configured(at(), last).structure, undefined, 'the same again is no change')
+    assert.equal(replica.applyConfChange(at(), last).structure, undefined, 'the same again is no change')
     assert.deepEqual(replica.descriptor.peers[1], peerAt(13))
     assert.equal(replica.announced.length, 0)
     const stranger = configuration({ voters: [1, 99].map(peerId) })
-    assert.throws(() => replica.configured(at(), stranger), /peer 99 was announced/)
+    assert.throws(() => replica.applyConfChange(at(), stranger), /peer 99 was announced/)
   })
 
   it('goes on from what it wrote down', () => {
     const bed = new RegionBed()
-    const mark = { session: timestamp(5n), sequence: 1, answeredBelow: 0 }
+    const mark = { session: timestamp(5n), sequence: 1, ackedBelow: 0 }
     const first = bed.result(write([put('a', '1')], mark))
     bed.result(prewrite(bed.oracle.draw(), 'b', [mutation('b', '1')]))
     const { meta, sessions } = bed.replica.takeChanges()
@@ -178,7 +178,7 @@ describe('A split', () => {
     const disk = new Disk()
     const parent = new RegionBed(descriptorOf(), disk, oracle)
     for (const key of ['a', 'f', 'g', 'k', 'p', 'q', 'z']) parent.result(write([put(key, key)]))
-    const mark = { session: timestamp(5n), sequence: 1, answeredBelow: 0 }
+    const mark = { session: timestamp(5n), sequence: 1, ackedBelow: 0 }
     const marked = parent.result(write([put('h', 'once')], mark))
     parent.result(prewrite(oracle.draw(), 'b', [mutation('b', '1'), mutation('y', '1')]))
     const sizeBefore = parent.replica.size
@@ -247,7 +247,7 @@ describe('A split', () => {
       ],
     ]
     for (const [change, expected] of problems) {
-      const problem = splitProblem(parent, splitOf(change))
+      const problem = validateSplit(parent, splitOf(change))
       if (expected === undefined) assert.equal(problem, undefined)
       else assert.match(problem ?? 'no problem', expected)
     }

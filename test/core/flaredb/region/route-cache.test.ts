@@ -25,60 +25,60 @@ function region(id: number, from: string, to: string, version: number, confVer =
   }
 }
 
-const idAt = (cache: RouteCache, text: string) => cache.at(NS, key(text))?.descriptor.id
-const idBelow = (cache: RouteCache, text: string) => cache.below(NS, key(text))?.descriptor.id
+const idAt = (cache: RouteCache, text: string) => cache.find(NS, key(text))?.descriptor.id
+const idBelow = (cache: RouteCache, text: string) => cache.findBefore(NS, key(text))?.descriptor.id
 
 test('finds the region of a key, and the one right below a key', () => {
   const cache = new RouteCache(10)
   for (const one of [region(1, '', 'g', 2), region(2, 'g', 'p', 2), region(3, 'p', '', 2)]) {
-    assert.equal(cache.learn(one), true)
+    assert.equal(cache.update(one), true)
   }
   assert.deepEqual([idAt(cache, ''), idAt(cache, 'g'), idAt(cache, 'z')], [1, 2, 3])
   assert.deepEqual([idBelow(cache, 'g'), idBelow(cache, 'h'), idBelow(cache, '')], [1, 2, 3])
-  cache.forget(regionId(2))
+  cache.remove(regionId(2))
   assert.deepEqual([idAt(cache, 'h'), idBelow(cache, 'p')], [undefined, undefined])
   assert.deepEqual([idAt(cache, 'a'), idBelow(cache, 'g')], [1, 1])
-  assert.equal(cache.at(namespaceId(2), key('a')), undefined)
-  cache.forgetNamespace(NS)
+  assert.equal(cache.find(namespaceId(2), key('a')), undefined)
+  cache.removeNamespace(NS)
   assert.equal(cache.size, 0)
 })
 
 test('a split’s parts put its old range aside; the old range never comes back', () => {
   const cache = new RouteCache(10)
-  cache.learn(region(1, '', '', 1))
-  cache.learn(region(2, '', 'm', 2))
+  cache.update(region(1, '', '', 1))
+  cache.update(region(2, '', 'm', 2))
   assert.deepEqual([idAt(cache, 'a'), idAt(cache, 'x')], [2, undefined])
-  assert.equal(cache.learn(region(1, '', '', 1)), false)
-  cache.learn(region(1, 'm', '', 2))
+  assert.equal(cache.update(region(1, '', '', 1)), false)
+  cache.update(region(1, 'm', '', 2))
   assert.deepEqual([idAt(cache, 'a'), idAt(cache, 'x')], [2, 1])
   assert.equal(cache.size, 2)
 })
 
 test('each number of an epoch is compared by itself', () => {
   const cache = new RouteCache(10)
-  cache.learn(region(1, '', '', 3, 5))
-  assert.equal(cache.learn(region(1, '', '', 4, 4)), false)
-  assert.equal(cache.learn(region(1, '', '', 2, 6)), false)
-  assert.equal(cache.learn(region(1, '', '', 3, 6)), true)
+  cache.update(region(1, '', '', 3, 5))
+  assert.equal(cache.update(region(1, '', '', 4, 4)), false)
+  assert.equal(cache.update(region(1, '', '', 2, 6)), false)
+  assert.equal(cache.update(region(1, '', '', 3, 6)), true)
 })
 
 test('a leader is learned, doubted, and kept where news do not name one', () => {
   const cache = new RouteCache(10)
-  cache.learn(region(1, '', '', 1))
-  cache.leads(regionId(1), n2)
-  cache.learn({ ...region(1, '', '', 1, 2), leader: undefined })
+  cache.update(region(1, '', '', 1))
+  cache.setLeader(regionId(1), n2)
+  cache.update({ ...region(1, '', '', 1, 2), leader: undefined })
   assert.equal(cache.get(regionId(1))?.leader, n2)
-  cache.leads(regionId(1), undefined)
-  assert.equal(cache.at(NS, key('a'))?.leader, undefined)
-  cache.leads(regionId(7), n1)
+  cache.setLeader(regionId(1), undefined)
+  assert.equal(cache.find(NS, key('a'))?.leader, undefined)
+  cache.setLeader(regionId(7), n1)
 })
 
 test('what was learned longest ago is forgotten first', () => {
   const cache = new RouteCache(2)
-  cache.learn(region(1, '', 'b', 1))
-  cache.learn(region(2, 'b', 'c', 1))
-  cache.learn(region(1, '', 'b', 1, 2))
-  cache.learn(region(3, 'c', '', 1))
+  cache.update(region(1, '', 'b', 1))
+  cache.update(region(2, 'b', 'c', 1))
+  cache.update(region(1, '', 'b', 1, 2))
+  cache.update(region(3, 'c', '', 1))
   assert.deepEqual([idAt(cache, 'a'), idAt(cache, 'b'), idAt(cache, 'c')], [1, undefined, 3])
 })
 
@@ -89,12 +89,12 @@ test('in whatever order the news of splits come, the newest known wins and nothi
     fc.property(cuts, orders, (at, order) => {
       const history = splits(at)
       const cache = new RouteCache(100)
-      for (const pick of order) cache.learn(history[pick % history.length] as RoutedRegion)
+      for (const pick of order) cache.update(history[pick % history.length] as RoutedRegion)
       assertDisjoint(cache, history)
       const newest = new Map(history.map((one) => [one.descriptor.id, one]))
-      for (const one of newest.values()) cache.learn(one)
+      for (const one of newest.values()) cache.update(one)
       for (const { descriptor } of newest.values()) {
-        assert.equal(cache.at(NS, descriptor.from)?.descriptor, descriptor)
+        assert.equal(cache.find(NS, descriptor.from)?.descriptor, descriptor)
       }
     }),
   )

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { compareBytes, putUint64 } from '../../../../src/base/bytes.ts'
-import { SplitSample } from '../../../../src/core/flaredb/region/split-sample.ts'
+import { SplitSampler } from '../../../../src/core/flaredb/region/split-sample.ts'
 
 const keyOf = (at: number): Uint8Array => {
   const key = new Uint8Array(8)
@@ -21,11 +21,11 @@ describe('A sample of what a region holds', () => {
     )
     fc.assert(
       fc.property(rowsOfKeys, fc.integer({ min: 2, max: 6 }), (keys, parts) => {
-        const sample = new SplitSample()
+        const sample = new SplitSampler()
         for (const [at, { versions, bytes }] of keys.entries()) {
           for (let i = 0; i < versions; i++) sample.add(keyOf(at), bytes)
         }
-        const cuts = sample.cuts(parts)
+        const cuts = sample.splitPoints(parts)
         let previous = keyOf(0)
         for (const key of cuts.keys) {
           assert.ok(compareBytes(key, previous) > 0, 'keys ascend from behind the first')
@@ -44,15 +44,15 @@ describe('A sample of what a region holds', () => {
   })
 
   it('finds nowhere to cut one key with many versions', () => {
-    const sample = new SplitSample()
+    const sample = new SplitSampler()
     for (let i = 0; i < 10_000; i++) sample.add(keyOf(5), 1000)
-    assert.deepEqual(sample.cuts(4), { keys: [], sizes: [] })
+    assert.deepEqual(sample.splitPoints(4), { keys: [], sizes: [] })
   })
 
   it('stays small over a long range', () => {
-    const sample = new SplitSample()
+    const sample = new SplitSampler()
     for (let i = 0; i < 200_000; i++) sample.add(keyOf(i), 5000)
-    const { keys } = sample.cuts(2)
+    const { keys } = sample.splitPoints(2)
     const middle = keys[0]
     assert.ok(middle !== undefined)
     assert.ok(compareBytes(middle, keyOf(99_000)) > 0 && compareBytes(middle, keyOf(101_000)) < 0)

@@ -11,7 +11,7 @@ import { readReplicaMeta, replicaOps } from '../../../../src/actors/flaredb/rows
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { groupId, nodeName, peerId } from '../../../../src/base/ids.ts'
 import { MalformedMessage } from '../../../../src/base/schema.ts'
-import type { SealedState } from '../../../../src/core/flaredb/region/applied.ts'
+import type { MergeSourceState } from '../../../../src/core/flaredb/region/applied.ts'
 import type { RegionEntry } from '../../../../src/core/flaredb/region/entry.ts'
 import { RegionReplica } from '../../../../src/core/flaredb/region/replica.ts'
 import {
@@ -112,7 +112,7 @@ const make = fc.oneof<fc.Arbitrary<Planned['make']>[]>(
 
 const planned: fc.Arbitrary<Planned> = fc.record({ age: fc.constantFrom(0, 0, 1, 4), make })
 
-function sealedSource(entry: RegionEntry, target: RegionDescriptor): SealedState | undefined {
+function sealedSource(entry: RegionEntry, target: RegionDescriptor): MergeSourceState | undefined {
   if (entry.type !== 'commit-merge') return undefined
   return { meta: { ...metaOf(entry.source), sealedFor: target }, sessions: [], locks: [] }
 }
@@ -153,7 +153,7 @@ test('P1 no entry throws, whatever was applied since it was proposed, and a reje
 })
 
 function assertStorable(replica: RegionReplica): void {
-  const ops = replicaOps(KEYS, { ...replica.takeChanges(), shape: true })
+  const ops = replicaOps(KEYS, { ...replica.takeChanges(), descriptorChanged: true })
   const [applied, shape] = ops.flatMap((op) => (op.type === 'put' ? [op.value] : []))
   assert.ok(applied && shape)
   assert.deepEqual(readReplicaMeta(KEYS, applied, shape), replica.meta())

@@ -59,7 +59,7 @@ describe('The first phase of a transaction', () => {
     const start = bed.oracle.draw()
     const other = locked(bed, 'a')
     const result = bed.result(prewrite(start, 'b', [mutation('b', '1'), mutation('a', '1')]))
-    assert.ok(result.op === 'locked' && result.locks[0]?.start === other)
+    assert.ok(result.op === 'locked' && result.locks[0]?.startTs === other)
     const at = bed.oracle.draw()
     bed.result(commit(other, at, ['a']))
     const late = bed.result(prewrite(start, 'b', [mutation('b', '1'), mutation('a', '1')]))
@@ -100,9 +100,9 @@ describe('The first phase of a transaction', () => {
     const at = bed.oracle.draw()
     assert.equal(seen.at, at, 'a version one above all that was given, and then that is given')
     const first = bed.result(prewrite(start, 'b', [mutation('b', '1')]))
-    assert.ok(first.op === 'prewritten' && first.minCommit === at + 1n)
+    assert.ok(first.op === 'prewritten' && first.minCommitTs === at + 1n)
     const again = bed.result(prewrite(start, 'b', [mutation('b', '1'), mutation('c', '1')]))
-    assert.ok(again.op === 'prewritten' && again.minCommit === at + 1n)
+    assert.ok(again.op === 'prewritten' && again.minCommitTs === at + 1n)
     const low = bed.result(commit(start, at, ['b']))
     assert.ok(low.op === 'conflict' && low.reason === 'commit-too-low')
     assert.deepEqual(bed.result(commit(start, bed.oracle.draw(), ['b', 'c'])), { op: 'committed' })
@@ -241,11 +241,11 @@ describe('The second phase', () => {
     const check = checkTxn('a', start, bed.oracle.draw(), reader)
     assert.deepEqual(bed.result(check), {
       op: 'txn-is',
-      fate: 'alive',
-      commit: undefined,
+      status: 'alive',
+      commitTs: undefined,
       ttlMs: 3000,
     })
-    const answer = bed.read({ ...scan(reader), passing: [start] })
+    const answer = bed.read({ ...scan(reader), bypassTxns: [start] })
     assert.ok(answer.op === 'scan' && answer.rows.count === 0)
     const low = bed.result(commit(start, early, ['a']))
     assert.ok(low.op === 'conflict' && low.reason === 'commit-too-low')
@@ -259,7 +259,7 @@ describe('The fate of a transaction', () => {
   it('is death by the clock of the oracle, unless its client said that it lives', () => {
     const bed = new RegionBed()
     const start = locked(bed, 'a')
-    const alive = { op: 'txn-alive', primary: bytesOf('a'), start, ttlMs: 10_000 } as const
+    const alive = { op: 'txn-alive', primary: bytesOf('a'), startTs: start, ttlMs: 10_000 } as const
     bed.oracle.pass(2_900)
     assert.ok(fateOf(bed, start) === 'alive')
     assert.ok(bed.result(alive).op === 'txn-is')
@@ -269,7 +269,7 @@ describe('The fate of a transaction', () => {
     assert.ok(fateOf(bed, start) === 'rolled-back')
     assert.equal(bed.replica.locks.size, 0)
     const result = bed.result(alive)
-    assert.ok(result.op === 'txn-is' && result.fate === 'rolled-back')
+    assert.ok(result.op === 'txn-is' && result.status === 'rolled-back')
   })
 
   it('is sealed for one that was never heard of: its first phase comes too late', () => {
@@ -287,7 +287,7 @@ describe('The fate of a transaction', () => {
     const start = locked(bed, 'a', 'b')
     bed.oracle.pass(60_000)
     const result = bed.result(checkTxn('b', start, bed.oracle.draw()))
-    assert.ok(result.op === 'txn-is' && result.fate === 'alive')
+    assert.ok(result.op === 'txn-is' && result.status === 'alive')
     assert.equal(bed.replica.locks.size, 2)
   })
 
@@ -298,7 +298,7 @@ describe('The fate of a transaction', () => {
     bed.result(commit(start, at, ['a']))
     bed.depose(0)
     const result = bed.result(checkTxn('a', start, bed.oracle.draw()))
-    assert.deepEqual(result, { op: 'txn-is', fate: 'committed', commit: at, ttlMs: 0 })
+    assert.deepEqual(result, { op: 'txn-is', status: 'committed', commitTs: at, ttlMs: 0 })
   })
 })
 
@@ -317,7 +317,7 @@ describe('Locks and readers', () => {
       get(undefined, 'b'),
     ]) {
       const answer = bed.read(query)
-      assert.ok(answer.op === 'locked' && answer.locks[0]?.start === start)
+      assert.ok(answer.op === 'locked' && answer.locks[0]?.startTs === start)
     }
     for (const query of [scan(before), get(reader, 'a'), scan(undefined, { to: bytesOf('b') })]) {
       const answer = bed.read(query)
@@ -347,7 +347,7 @@ describe('Locks and readers', () => {
     assert.deepEqual(page({ reverse: true, to: bytesOf('e\0') }), ['locked', undefined])
     assert.deepEqual(page({ reverse: true, to: bytesOf('e') }), ['dc', 'b\0'])
     assert.deepEqual(page({ reverse: true, to: bytesOf('b') }), ['a', undefined])
-    const rest = { from: bytesOf('b\0'), to: EMPTY, at: undefined, passing: [] }
+    const rest = { from: bytesOf('b\0'), to: EMPTY, at: undefined, bypassTxns: [] }
     const answer = bed.read({ op: 'checksum', ...rest })
     assert.ok(answer.op === 'checksum' && answer.rows === 2)
     assert.deepEqual(answer.next, bytesOf('e'))
@@ -360,13 +360,13 @@ describe('Locks and readers', () => {
     const first = bed.read({ ...query, limit: 2 })
     assert.ok(first.op === 'locks' && first.next !== undefined)
     assert.deepEqual(
-      first.locks.map(({ start }) => start),
+      first.locks.map(({ startTs }) => startTs),
       starts.slice(0, 2),
     )
     const second = bed.read({ ...query, from: first.next, limit: 5 })
     assert.ok(second.op === 'locks' && second.next === undefined)
     assert.deepEqual(
-      second.locks.map(({ start }) => start),
+      second.locks.map(({ startTs }) => startTs),
       [starts[2]],
     )
   })
@@ -375,5 +375,5 @@ describe('Locks and readers', () => {
 function fateOf(bed: RegionBed, start: Timestamp): string {
   const result = bed.result(checkTxn('a', start, bed.oracle.draw()))
   assert.ok(result.op === 'txn-is')
-  return result.fate
+  return result.status
 }

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
-import { NEVER, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { NO_TS, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
 import {
-  type RegionAnswer,
+  type QueryResult,
   type Timestamp,
   timestamp,
 } from '../../../../src/core/flaredb/region/types.ts'
 import { del, get, mutation, prewrite, put, scan, write } from './commands.ts'
 import { RegionBed, textOf } from './region-bed.ts'
 
-const pairs = (answer: RegionAnswer): string[] => {
+const pairs = (answer: QueryResult): string[] => {
   assert.ok(answer.op === 'scan' || answer.op === 'get', answer.op)
   const rows = answer.op === 'scan' ? unpackRows(answer.rows) : answer.rows
   return rows.map(({ key, value }) => `${textOf(key)}=${textOf(value)}`)
@@ -44,21 +44,21 @@ describe('Plain writes', () => {
     written(bed, put('k3', 'w', { expect: version }))
     assert.equal(bed.readsMade, 0, 'what it wrote itself a leader knows')
     bed.depose(0)
-    written(bed, put('fresh', 'v', { expect: NEVER }))
+    written(bed, put('fresh', 'v', { expect: NO_TS }))
     assert.equal(bed.readsMade, 1)
   })
 
   it('are all done or not at all, by the versions they expect', () => {
     const bed = new RegionBed()
     const version = written(bed, put('a', '1'))
-    const refused = bed.result(write([put('b', '1'), put('a', '2', { expect: NEVER })]))
-    assert.deepEqual(refused, { op: 'mismatch', versions: [NEVER, version] })
+    const refused = bed.result(write([put('b', '1'), put('a', '2', { expect: NO_TS })]))
+    assert.deepEqual(refused, { op: 'mismatch', versions: [NO_TS, version] })
     assert.deepEqual(pairs(bed.read(scan(undefined))), ['a=1'])
-    written(bed, put('b', '1', { expect: NEVER }), put('a', '2', { expect: version }))
+    written(bed, put('b', '1', { expect: NO_TS }), put('a', '2', { expect: version }))
     assert.deepEqual(pairs(bed.read(scan(undefined))), ['a=2', 'b=1'])
     const gone = written(bed, del('a'))
     assert.equal(bed.result(write([put('a', '3', { expect: gone })])).op, 'mismatch')
-    written(bed, put('a', '3', { expect: NEVER }))
+    written(bed, put('a', '3', { expect: NO_TS }))
   })
 
   it('go when their time is over, by the clock of the oracle', () => {
@@ -66,14 +66,14 @@ describe('Plain writes', () => {
     const version = written(bed, put('a', '1', { ttlMs: 5 }))
     const expiry = physicalMs(version) + 5
     let now = bed.oracle.draw()
-    assert.equal(bed.result(write([put('a', '2', { expect: NEVER })])).op, 'mismatch')
+    assert.equal(bed.result(write([put('a', '2', { expect: NO_TS })])).op, 'mismatch')
     while (physicalMs(now) < expiry) {
       assert.deepEqual(pairs(bed.read(scan(now))), ['a=1'])
       now = bed.oracle.draw()
     }
     assert.deepEqual(pairs(bed.read(scan(now))), [])
     assert.deepEqual(pairs(bed.read(scan(undefined))), [])
-    written(bed, put('a', '2', { expect: NEVER }))
+    written(bed, put('a', '2', { expect: NO_TS }))
   })
 
   it('wait for each other on one key, and pass each other on different ones', () => {
@@ -137,7 +137,7 @@ describe('Plain writes', () => {
     const result = bed.result(write([put('b', '2'), put('a', '2')]))
     assert.ok(result.op === 'locked')
     assert.deepEqual(
-      result.locks.map(({ key, start: by }) => [textOf(key), by]),
+      result.locks.map(({ key, startTs: by }) => [textOf(key), by]),
       [['a', start]],
     )
   })
@@ -157,22 +157,22 @@ describe('Marked writes', () => {
   const mark = (sequence: number, answeredBelow = 0) => ({
     session: timestamp(77n),
     sequence,
-    answeredBelow,
+    ackedBelow: answeredBelow,
   })
 
   it('happen once, however often they come', () => {
     const bed = new RegionBed()
-    const first = bed.result(write([put('a', '1', { expect: NEVER })], mark(1)))
+    const first = bed.result(write([put('a', '1', { expect: NO_TS })], mark(1)))
     assert.equal(first.op, 'written')
-    assert.deepEqual(bed.result(write([put('a', '1', { expect: NEVER })], mark(1))), first)
+    assert.deepEqual(bed.result(write([put('a', '1', { expect: NO_TS })], mark(1))), first)
     bed.depose(0)
-    assert.deepEqual(bed.result(write([put('a', '1', { expect: NEVER })], mark(1))), first)
+    assert.deepEqual(bed.result(write([put('a', '1', { expect: NO_TS })], mark(1))), first)
   })
 
   it('of which one is known are not done together: each has to ask for itself', () => {
     const bed = new RegionBed()
     bed.result(write([put('a', '1')], mark(1)))
-    const both = { ...write([put('a', '1'), put('b', '1')]), marks: [mark(1), mark(2)] }
+    const both = { ...write([put('a', '1'), put('b', '1')]), idempotencyKeys: [mark(1), mark(2)] }
     assert.deepEqual(bed.result(both), { op: 'undetermined' })
     assert.equal(bed.disk.versions().length, 1)
   })
@@ -205,8 +205,8 @@ describe('Marked writes', () => {
     bed.replica.sessions.audit()
     assert.equal(bed.replica.sessions.size, 1024)
     assert.deepEqual(bed.result(write([put('a', 'x')], mark(199))), { op: 'undetermined' })
-    const { forgotten } = bed.replica.takeChanges().sessions
-    assert.ok(forgotten.includes(timestamp(77n)))
+    const { evicted } = bed.replica.takeChanges().sessions
+    assert.ok(evicted.includes(timestamp(77n)))
   })
 })
 
@@ -231,7 +231,7 @@ describe('A leader that is one no more', () => {
     assert.deepEqual(bed.outcomes.get(waiting), notReady)
     assert.deepEqual(bed.run(write([put('b', '1')])), notReady)
     assert.equal(bed.proposals.length, 0)
-    bed.evaluator.thaw()
+    bed.evaluator.unfreeze()
     assert.equal(bed.result(write([put('c', '1')])).op, 'written')
     assert.deepEqual(pairs(bed.read(scan(undefined))), ['a=1', 'c=1'])
   })
@@ -243,7 +243,7 @@ describe('A leader that is one no more', () => {
     for (let i = 0; i < 10; i++) bed.submit(big)
     bed.freeze()
     assert.deepEqual(new Set(bed.told.values()), new Set([1]))
-    bed.evaluator.thaw()
+    bed.evaluator.unfreeze()
     const refused = (ticket: number) => bed.outcomes.get(ticket)?.type === 'refused'
     const taken = Array.from({ length: 40 }, () => bed.submit(big)).filter((it) => !refused(it))
     assert.equal(taken.length, 31, '32 MiB with their keys')

@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { NEVER } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import {
   type Lock,
   namespaceId,
-  type RegionResult,
+  type CommandResult,
   type Timestamp,
   timestamp,
 } from '../../../../src/core/flaredb/region/types.ts'
-import { TxnCommit } from '../../../../src/core/flaredb/txn/commit.ts'
-import { lockPauseMs, lockTtlMs } from '../../../../src/core/flaredb/txn/patience.ts'
+import { TxnCoordinator } from '../../../../src/core/flaredb/txn/commit.ts'
+import { lockBackoffMs, lockTtlMs } from '../../../../src/core/flaredb/txn/patience.ts'
 import type {
-  TxnAnswer,
-  TxnAsk,
+  TxnResponse,
+  TxnEffect,
   TxnMutation,
   TxnOutcome,
 } from '../../../../src/core/flaredb/txn/types.ts'
@@ -21,8 +21,8 @@ import { bytesOf, textOf } from '../region/region-bed.ts'
 const START = timestamp(100n)
 const STAMP = timestamp(200n)
 
-type Asked = Exclude<TxnAsk, { type: 'end' }>
-type Reply = (ask: Asked) => TxnAnswer | undefined
+type Asked = Exclude<TxnEffect, { type: 'end' }>
+type Reply = (ask: Asked) => TxnResponse | undefined
 
 const mutationOf = (key: string, bytes = 1): TxnMutation => ({
   namespace: namespaceId(key < 'm' ? 1 : 2),
@@ -31,11 +31,11 @@ const mutationOf = (key: string, bytes = 1): TxnMutation => ({
   value: new Uint8Array(bytes),
 })
 
-const result = (it: RegionResult, lost = false): TxnAnswer => ({ type: 'result', result: it, lost })
-const MOVED_LOST: TxnAnswer = { type: 'moved', lost: true }
-const FAILED: TxnAnswer = { type: 'failed', text: 'no route' }
-const prewritten = (change: { committed?: Timestamp; minCommit?: Timestamp }): TxnAnswer =>
-  result({ op: 'prewritten', committed: undefined, minCommit: NEVER, ...change })
+const result = (it: CommandResult, lost = false): TxnResponse => ({ type: 'result', result: it, lost })
+const MOVED_LOST: TxnResponse = { type: 'moved', lost: true }
+const FAILED: TxnResponse = { type: 'failed', text: 'no route' }
+const prewritten = (change: { committed?: Timestamp; minCommitTs?: Timestamp }): TxnResponse =>
+  result({ op: 'prewritten', committed: undefined, minCommitTs: NO_TS, ...change })
 const PREWRITTEN = prewritten({})
 
 /** A world in which all goes well: one region for each namespace. */
@@ -46,7 +46,7 @@ const well: Reply = (ask) => {
       return { type: 'grouped', parts: parts.filter(({ length }) => length > 0) }
     }
     case 'stamp':
-      return { type: 'stamp', stamp: STAMP }
+      return { type: 'stamp', ts: STAMP }
     case 'clear':
       return { type: 'cleared', wait: true }
     case 'pause':
@@ -63,14 +63,14 @@ const well: Reply = (ask) => {
 
 /** What was asked, in a few words, and how it ended. */
 function commit(keys: readonly string[], reply: Reply): { asked: string[]; outcome: TxnOutcome } {
-  const machine = new TxnCommit({
-    start: START,
+  const machine = new TxnCoordinator({
+    startTs: START,
     elapsedMs: 0,
     mutations: keys.map((key) => mutationOf(key)),
   })
   const asked: string[] = []
   const outcomes: TxnOutcome[] = []
-  for (let asks = machine.take(); asks.length > 0; asks = machine.take()) {
+  for (let asks = machine.takeEffects(); asks.length > 0; asks = machine.takeEffects()) {
     for (const ask of asks) {
       if (ask.type === 'end') {
         outcomes.push(ask.outcome)
@@ -79,7 +79,7 @@ function commit(keys: readonly string[], reply: Reply): { asked: string[]; outco
       asked.push(wordsOf(ask))
       const answer = reply(ask) ?? well(ask)
       assert.ok(answer)
-      machine.answer(ask.ask, answer)
+      machine.response(ask.id, answer)
     }
   }
   assert.equal(outcomes.length, 1, 'it ends once')
@@ -93,7 +93,7 @@ function wordsOf(ask: Asked): string {
 }
 
 /** To commands of this kind, this often. */
-function to(op: string, answers: readonly TxnAnswer[]): Reply {
+function to(op: string, answers: readonly TxnResponse[]): Reply {
   const left = [...answers]
   return (ask) => (ask.type === 'command' && ask.command.op === op ? left.shift() : undefined)
 }
@@ -102,7 +102,7 @@ const lockOf = (key: string): Lock => ({
   key: bytesOf(key),
   primary: bytesOf(key),
   primaryNamespace: namespaceId(1),
-  start: timestamp(50n),
+  startTs: timestamp(50n),
   ttlMs: 3000,
 })
 
@@ -110,7 +110,7 @@ describe('Committing a transaction', () => {
   it('takes one phase in one region', () => {
     const { asked, outcome } = commit(['a', 'b'], () => undefined)
     assert.deepEqual(asked, ['group', 'one-phase ab'])
-    assert.deepEqual(outcome, { type: 'committed', at: STAMP })
+    assert.deepEqual(outcome, { type: 'committed', commitTs: STAMP })
   })
 
   it('locks the primary first, and commits it first', () => {
@@ -123,7 +123,7 @@ describe('Committing a transaction', () => {
       'commit xy',
       'commit ab',
     ])
-    assert.deepEqual(outcome, { type: 'committed', at: STAMP })
+    assert.deepEqual(outcome, { type: 'committed', commitTs: STAMP })
   })
 
   it('puts the primary first among the keys of its commit', () => {
@@ -136,7 +136,7 @@ describe('Committing a transaction', () => {
   })
 
   it('takes back what it locked before it says that it was aborted', () => {
-    const conflict: RegionResult = {
+    const conflict: CommandResult = {
       op: 'conflict',
       key: bytesOf('a'),
       reason: 'newer-version',
@@ -144,7 +144,7 @@ describe('Committing a transaction', () => {
     }
     const { asked, outcome } = commit(['x', 'a'], to('prewrite', [PREWRITTEN, result(conflict)]))
     assert.deepEqual(asked, ['group', 'prewrite x', 'prewrite a', 'rollback x'])
-    assert.ok(outcome.type === 'aborted' && outcome.reason === 'conflict' && outcome.again)
+    assert.ok(outcome.type === 'aborted' && outcome.reason === 'conflict' && outcome.retryable)
     assert.deepEqual(outcome.key, bytesOf('a'))
   })
 
@@ -162,7 +162,7 @@ describe('Committing a transaction', () => {
 
   it('is acknowledged only when no other namespace depends on the primary', () => {
     const DONE = result({ op: 'committed' })
-    const rest = (...answers: readonly TxnAnswer[]) =>
+    const rest = (...answers: readonly TxnResponse[]) =>
       commit(['x', 'a'], to('commit', [DONE, ...answers])).outcome.type
     assert.equal(rest(MOVED_LOST), 'committed')
     assert.equal(rest({ type: 'unknown' }), 'undetermined')
@@ -185,17 +185,17 @@ describe('Committing a transaction', () => {
     const torn = (lost: boolean) =>
       commit(['a', 'b'], (ask) => {
         if (ask.type === 'command') return { type: 'moved', lost }
-        return ask.type === 'group' && ask.ask > 1 ? FAILED : undefined
+        return ask.type === 'group' && ask.id > 1 ? FAILED : undefined
       })
     assert.deepEqual(torn(true).outcome, { type: 'undetermined' })
     assert.equal(torn(false).outcome.type, 'aborted')
   })
 
   it('is undetermined when a lost commit of the primary is torn by a split, whatever the parts refuse', () => {
-    const torn = (first: TxnAnswer, ...then: readonly TxnAnswer[]) =>
+    const torn = (first: TxnResponse, ...then: readonly TxnResponse[]) =>
       commit(['x', 'y', 'a'], to('commit', [first, ...then]))
     assert.deepEqual(torn(MOVED_LOST, FAILED).outcome, { type: 'undetermined' })
-    const again: TxnAnswer = { type: 'moved', lost: false }
+    const again: TxnResponse = { type: 'moved', lost: false }
     assert.deepEqual(torn(MOVED_LOST, again, FAILED).outcome, { type: 'undetermined' })
     assert.equal(torn({ type: 'moved', lost: false }, FAILED).outcome.type, 'aborted')
     assert.equal(torn(MOVED_LOST).outcome.type, 'committed')
@@ -203,7 +203,7 @@ describe('Committing a transaction', () => {
 
   it('asks for the fate of a lost one phase by taking it back when a lock of another stays in the way', () => {
     const locked = result({ op: 'locked', locks: [lockOf('a')] }, true)
-    const always = (rollback: TxnAnswer): Reply => {
+    const always = (rollback: TxnResponse): Reply => {
       return (ask) => {
         if (ask.type !== 'command') return undefined
         return ask.command.op === 'prewrite' ? locked : rollback
@@ -212,14 +212,14 @@ describe('Committing a transaction', () => {
     const gone = commit(['a'], always(result({ op: 'rolled-back' })))
     assert.equal(gone.asked.at(-1), 'rollback a')
     assert.ok(gone.outcome.type === 'aborted' && gone.outcome.reason === 'locked')
-    const committed: RegionResult = {
+    const committed: CommandResult = {
       op: 'conflict',
       key: bytesOf('a'),
       reason: 'committed',
       version: timestamp(170n),
     }
     const done = commit(['a'], always(result(committed)))
-    assert.deepEqual(done.outcome, { type: 'committed', at: timestamp(170n) })
+    assert.deepEqual(done.outcome, { type: 'committed', commitTs: timestamp(170n) })
     for (const silence of [{ type: 'unknown' }, FAILED] as const) {
       assert.deepEqual(commit(['a'], always(silence)).outcome, { type: 'undetermined' })
     }
@@ -235,25 +235,25 @@ describe('Committing a transaction', () => {
   it('is committed when a first arrival of its words turns out to have been', () => {
     const earlier = prewritten({ committed: timestamp(170n) })
     const { asked, outcome } = commit(['x', 'a'], to('prewrite', [earlier]))
-    assert.deepEqual(outcome, { type: 'committed', at: timestamp(170n) })
+    assert.deepEqual(outcome, { type: 'committed', commitTs: timestamp(170n) })
     assert.deepEqual(asked, ['group', 'prewrite x'])
   })
 
   it('draws until it is above the readers who passed before any of its locks', () => {
     let stamps = 0
     const { asked, outcome } = commit(['x', 'a'], (ask) => {
-      if (ask.type === 'stamp') return { type: 'stamp', stamp: timestamp(200n + BigInt(stamps++)) }
+      if (ask.type === 'stamp') return { type: 'stamp', ts: timestamp(200n + BigInt(stamps++)) }
       const first = ask.type === 'command' && ask.command.op === 'prewrite'
       return first && ask.keys.length === 1 && ask.namespace === namespaceId(1)
-        ? prewritten({ minCommit: timestamp(202n) })
+        ? prewritten({ minCommitTs: timestamp(202n) })
         : undefined
     })
     assert.deepEqual(asked.slice(3), ['stamp', 'stamp', 'stamp', 'commit x', 'commit a'])
-    assert.deepEqual(outcome, { type: 'committed', at: timestamp(202n) })
+    assert.deepEqual(outcome, { type: 'committed', commitTs: timestamp(202n) })
   })
 
   it('draws another timestamp when readers have pushed it up', () => {
-    const low: RegionResult = {
+    const low: CommandResult = {
       op: 'conflict',
       key: bytesOf('x'),
       reason: 'commit-too-low',
@@ -278,7 +278,7 @@ describe('Committing a transaction', () => {
     assert.equal(twice.outcome.type, 'committed')
     const always: Reply = (ask) => (ask.type === 'command' ? locked : undefined)
     const { outcome } = commit(['a'], always)
-    assert.ok(outcome.type === 'aborted' && outcome.reason === 'locked' && outcome.again)
+    assert.ok(outcome.type === 'aborted' && outcome.reason === 'locked' && outcome.retryable)
   })
 
   it('locks the parts of a region that was split meanwhile', () => {
@@ -312,11 +312,11 @@ describe('Committing a transaction', () => {
 
   it('goes in batches that fit a log entry', () => {
     const mutations = ['a', 'b', 'c'].map((key) => mutationOf(key, 600_000))
-    const machine = new TxnCommit({ start: START, elapsedMs: 0, mutations })
-    const [group] = machine.take()
+    const machine = new TxnCoordinator({ startTs: START, elapsedMs: 0, mutations })
+    const [group] = machine.takeEffects()
     assert.ok(group?.type === 'group')
-    machine.answer(group.ask, { type: 'grouped', parts: [mutations] })
-    const [first, ...others] = machine.take()
+    machine.response(group.id, { type: 'grouped', parts: [mutations] })
+    const [first, ...others] = machine.takeEffects()
     assert.ok(first?.type === 'command' && others.length === 0)
     assert.ok(first.command.op === 'prewrite' && !first.command.onePhase)
     assert.deepEqual(first.keys.map(textOf), ['a'])
@@ -324,11 +324,11 @@ describe('Committing a transaction', () => {
 
   it('says that it lives while its primary is locked, and not before or after', () => {
     const mutations = ['a', 'x'].map((key) => mutationOf(key))
-    const machine = new TxnCommit({ start: START, elapsedMs: 0, mutations })
+    const machine = new TxnCoordinator({ startTs: START, elapsedMs: 0, mutations })
     const answerNext = (): Asked => {
-      const [ask] = machine.take()
+      const [ask] = machine.takeEffects()
       assert.ok(ask && ask.type !== 'end')
-      machine.answer(ask.ask, well(ask) as TxnAnswer)
+      machine.response(ask.id, well(ask) as TxnResponse)
       return ask
     }
     machine.keepAlive(1500)
@@ -336,7 +336,7 @@ describe('Committing a transaction', () => {
     answerNext()
     machine.keepAlive(1500)
     const alive = machine
-      .take()
+      .takeEffects()
       .find((ask) => ask.type === 'command' && ask.command.op === 'txn-alive')
     assert.ok(alive?.type === 'command' && alive.command.op === 'txn-alive')
     assert.equal(alive.command.ttlMs, 1500 + machine.ttlMs)
@@ -348,6 +348,6 @@ describe('How long locks last and readers wait', () => {
     assert.equal(lockTtlMs(0), 3000)
     assert.equal(lockTtlMs(4 * 1024 * 1024), 12_000)
     assert.equal(lockTtlMs(2 ** 30), 20_000)
-    assert.ok(lockPauseMs(0) < lockPauseMs(3) && lockPauseMs(30) < 1000)
+    assert.ok(lockBackoffMs(0) < lockBackoffMs(3) && lockBackoffMs(30) < 1000)
   })
 })

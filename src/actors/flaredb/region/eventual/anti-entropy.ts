@@ -13,8 +13,8 @@ import {
 } from '../../../../core/flaredb/eventual/limits.ts'
 import { deadSince, isBuried } from '../../../../core/flaredb/eventual/rows.ts'
 import type { ReplicaWord, Stamp } from '../../../../core/flaredb/eventual/types.ts'
-import { holdsRange, type Range } from '../../../../core/flaredb/region/descriptor.ts'
-import type { RegionRefusal } from '../../../../core/flaredb/region/types.ts'
+import { containsRange, type Range } from '../../../../core/flaredb/region/descriptor.ts'
+import type { RegionError } from '../../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, SenderOf, Timer } from '../../../../runtime/index.ts'
 import type { Row } from '../../../../storage/store.ts'
 import { readEventualRow } from '../../rows/eventual.ts'
@@ -33,7 +33,7 @@ const MIN_TIMER_MS = 5
 const MAX_CONCURRENT_REQUESTS = 16
 /** The time of the last repair is persisted at most this often per tombstone retention period. */
 const REPAIR_TIME_WRITES = 64
-const NOT_READY: RegionRefusal = { reason: 'not-ready' }
+const NOT_READY: RegionError = { reason: 'not-ready' }
 
 interface OutboundRepair {
   readonly peer: TrackedPeer
@@ -173,9 +173,9 @@ export class AntiEntropy {
     this.schedule()
   }
 
-  #checkRange(range: Range): RegionRefusal | undefined {
+  #checkRange(range: Range): RegionError | undefined {
     if (!this.#replica.writable) return NOT_READY
-    return holdsRange(this.#replica.descriptor, range) ? undefined : { reason: 'not-here' }
+    return containsRange(this.#replica.descriptor, range) ? undefined : { reason: 'not-here' }
   }
 
   #initiate(peer: TrackedPeer): void {

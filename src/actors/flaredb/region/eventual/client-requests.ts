@@ -15,19 +15,19 @@ import type {
   EventualRow,
   Stamp,
 } from '../../../../core/flaredb/eventual/types.ts'
-import { holdsKey, intersect, keyAfter } from '../../../../core/flaredb/region/descriptor.ts'
+import { containsKey, intersect, keyAfter } from '../../../../core/flaredb/region/descriptor.ts'
 import { expiryOf } from '../../../../core/flaredb/region/expiry.ts'
 import {
-  PAGE_BYTES_MAX,
-  PAGE_ROWS_MAX,
-  WRITE_BYTES_MAX,
+  MAX_PAGE_BYTES,
+  MAX_PAGE_ROWS,
+  MAX_WRITE_BYTES,
 } from '../../../../core/flaredb/region/limits.ts'
 import { packRows } from '../../../../core/flaredb/region/packed-rows.ts'
 import { RowHash } from '../../../../core/flaredb/region/read/row-hash.ts'
-import type { FoundRow, RegionEpoch, RegionRefusal } from '../../../../core/flaredb/region/types.ts'
+import type { FoundRow, RegionEpoch, RegionError } from '../../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, SenderOf } from '../../../../runtime/index.ts'
-import { keyName } from '../../../../storage/key-name.ts'
-import { after, PAGE } from '../../../../storage/pages.ts'
+import { keyToString } from '../../../../storage/key-name.ts'
+import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../../../storage/pages.ts'
 import type { KeyRange } from '../../../../storage/store.ts'
 import { DateVerification } from '../../clock/verification.ts'
 import { eventualKeyOf, readEventualRow } from '../../rows/eventual.ts'
@@ -102,7 +102,7 @@ export class ClientRequests {
     else this.#checksum(query, onAnswer)
   }
 
-  #checkReadable(epoch: RegionEpoch): RegionRefusal | undefined {
+  #checkReadable(epoch: RegionEpoch): RegionError | undefined {
     const replica = this.#replica
     if (!replica.writable || !this.#rows.synced) return { reason: 'not-ready' }
     // Stamps and expiry depend on cluster time.
@@ -110,20 +110,20 @@ export class ClientRequests {
     return replica.checkMode('eventual', 'read') ?? replica.checkEpoch(epoch, 'data')
   }
 
-  #checkReadCapacity(): RegionRefusal | undefined {
+  #checkReadCapacity(): RegionError | undefined {
     const full = this.#pendingReads >= this.#replica.options.limits.maxWaiting
     return full ? { reason: 'busy', retryMs: BUSY_RETRY_MS } : undefined
   }
 
-  #checkWritable(epoch: RegionEpoch): RegionRefusal | undefined {
+  #checkWritable(epoch: RegionEpoch): RegionError | undefined {
     return this.#checkReadable(epoch) ?? this.#replica.checkMode('eventual', 'write')
   }
 
-  #checkOps({ ops, after }: WriteRequest): RegionRefusal | undefined {
+  #checkOps({ ops, after }: WriteRequest): RegionError | undefined {
     const bytes = ops.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
-    if (ops.length > OPS_MAX || bytes > WRITE_BYTES_MAX) return { reason: 'too-large' }
+    if (ops.length > OPS_MAX || bytes > MAX_WRITE_BYTES) return { reason: 'too-large' }
     const { descriptor } = this.#replica
-    if (!ops.every(({ key }) => holdsKey(descriptor, key))) return this.#replica.staleEpochError()
+    if (!ops.every(({ key }) => containsKey(descriptor, key))) return this.#replica.staleEpochError()
     if (after !== undefined && ahead(stampOf(after).ms, this.#context.wallMs)) {
       this.#context.mark('eventual.future-version')
       return { reason: 'future-version' }
@@ -166,27 +166,27 @@ export class ClientRequests {
       let bytes = 0
       let looked = 0
       for (const key of keys) {
-        if (bytes >= PAGE_BYTES_MAX) break
+        if (bytes >= MAX_PAGE_BYTES) break
         const row = this.#liveRow(key, values[looked])
         looked += 1
         if (row === undefined) continue
         rows.push(foundRowOf(row))
         bytes += row.key.length + row.value.length
       }
-      onAnswer({ op: 'get', rows, looked })
+      onAnswer({ op: 'get', rows, processedKeys: looked })
     })
   }
 
   #scan(query: Query<'scan'>, onAnswer: OnAnswer): void {
-    const limit = Math.min(query.limit, PAGE_ROWS_MAX)
+    const limit = Math.min(query.limit, MAX_PAGE_ROWS)
     const rows: FoundRow[] = []
     let bytes = 0
     this.#iterate(query, {
-      pageRows: () => Math.min(PAGE.rows, query.limit - rows.length + EXTRA_SCAN_ROWS),
+      pageRows: () => Math.min(DEFAULT_PAGE_LIMIT.rows, query.limit - rows.length + EXTRA_SCAN_ROWS),
       visit: (row) => {
         rows.push(query.keysOnly ? { ...row, value: EMPTY } : row)
         bytes += row.key.length + (query.keysOnly ? 0 : row.value.length)
-        return rows.length < limit && bytes < PAGE_BYTES_MAX
+        return rows.length < limit && bytes < MAX_PAGE_BYTES
       },
       onEnd: (lastKey) => {
         const next = lastKey && this.#resumeKey(query, lastKey)
@@ -207,7 +207,7 @@ export class ClientRequests {
     let rows = 0
     let bytes = 0
     this.#iterate(query, {
-      pageRows: () => PAGE.rows,
+      pageRows: () => DEFAULT_PAGE_LIMIT.rows,
       visit: (row) => {
         hash.add(row)
         rows += 1
@@ -225,7 +225,7 @@ export class ClientRequests {
   #iterate(query: Query<'scan' | 'checksum'>, visitor: RowVisitor): void {
     const reverse = query.op === 'scan' && query.reverse
     const readPage = (range: KeyRange, page: number): void =>
-      this.#context.scan(range, { ...PAGE, rows: visitor.pageRows() }, ({ rows, more }) => {
+      this.#context.scan(range, { ...DEFAULT_PAGE_LIMIT, rows: visitor.pageRows() }, ({ rows, more }) => {
         for (const [key, value] of rows) {
           const row = this.#liveRow(key, value)
           if (row === undefined || visitor.visit(foundRowOf(row))) continue
@@ -235,7 +235,7 @@ export class ClientRequests {
         const last = rows.at(-1)
         if (!more || last === undefined) visitor.onEnd(undefined)
         else if (page >= MAX_PAGES_PER_SCAN) visitor.onEnd(eventualKeyOf(last[0]))
-        else readPage(reverse ? { ...range, to: last[0] } : after(range, rows), page + 1)
+        else readPage(reverse ? { ...range, to: last[0] } : rangeAfter(range, rows), page + 1)
       })
     const range = intersect(query, this.#replica.descriptor)
     if (range === undefined) visitor.onEnd(undefined)
@@ -268,6 +268,6 @@ function rowOf(op: EventualOp, stamp: Stamp): EventualRow {
 /** All operations of a batch share one stamp, so each key may be written only once. */
 function lastPerKey(ops: readonly EventualOp[]): readonly EventualOp[] {
   if (ops.length === 1) return ops
-  const last = new Map(ops.map((op) => [keyName(op.key), op]))
+  const last = new Map(ops.map((op) => [keyToString(op.key), op]))
   return last.size === ops.length ? ops : [...last.values()]
 }

@@ -9,7 +9,7 @@ import { intersect, type Range } from '../../../../core/flaredb/region/descripto
 import type { RegionDescriptor } from '../../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../../runtime/index.ts'
 import { ScopedContext } from '../../../../runtime/index.ts'
-import { PAGE } from '../../../../storage/pages.ts'
+import { DEFAULT_PAGE_LIMIT } from '../../../../storage/pages.ts'
 import { SYSTEM } from '../../../chainfire/system/group.ts'
 import { driverActor } from '../../placement-driver/protocol.ts'
 import { regionActor } from '../protocol.ts'
@@ -96,7 +96,7 @@ export class Handoff {
   }
 
   #deleteRows(range: Range): void {
-    this.#context.scan(this.#rows.keys.range(range), PAGE, ({ rows, more }) => {
+    this.#context.scan(this.#rows.keys.range(range), DEFAULT_PAGE_LIMIT, ({ rows, more }) => {
       this.#context.write(rows.map(([key]) => ({ type: 'delete', key })))
       if (more) this.#deleteRows(range)
       else this.#continueAfter(range)

@@ -27,9 +27,9 @@ import type {
 import { message, request } from '../../../../runtime/index.ts'
 import {
   epoch,
-  regionRefusal as error,
+  regionError as error,
   key,
-  regionAnswer,
+  queryResult,
   regionMode,
   timestamp,
 } from '../../schemas.ts'
@@ -97,7 +97,7 @@ export const eventualProtocol = {
   /** To any synced replica: reads its local rows. */
   'eventual-read': request(
     { epoch, query },
-    { reply: regionAnswer as Schema<EventualAnswer>, error },
+    { reply: queryResult as Schema<EventualAnswer>, error },
   ),
   /**
    * Rows that the receiver may lack. It replies once they, or newer versions, are durable. `handoff`

@@ -4,14 +4,15 @@
  * and anti-entropy repairs lost pushes. The Raft log still decides the range, peers and mode.
  */
 
+import { eventualStateKey } from '../../rows/group-keys.ts'
 import type { Bytes } from '../../../../base/bytes.ts'
 import type { NodeName } from '../../../../base/ids.ts'
 import { mayHandOver } from '../../../../core/flaredb/eventual/horizon.ts'
 import { type EventualState, GUEST } from '../../../../core/flaredb/eventual/state.ts'
 import type { EventualStatus } from '../../../../core/flaredb/eventual/types.ts'
-import type { ChildStart } from '../../../../core/flaredb/region/applied.ts'
+import type { ChildState } from '../../../../core/flaredb/region/applied.ts'
 import type { Range } from '../../../../core/flaredb/region/descriptor.ts'
-import type { RegionId, RegionRefusal } from '../../../../core/flaredb/region/types.ts'
+import type { RegionId, RegionError } from '../../../../core/flaredb/region/types.ts'
 import type { Caller, Context, Handlers, Task } from '../../../../runtime/index.ts'
 import { ScopedContext } from '../../../../runtime/index.ts'
 import type { Row, StoreOp } from '../../../../storage/store.ts'
@@ -106,7 +107,7 @@ export class EventualReplica {
   }
 
   /** Returns the state rows of parent and children. Anti-entropy replaces the queued pushes. */
-  onSplit(children: readonly ChildStart[]): readonly StoreOp[] {
+  onSplit(children: readonly ChildState[]): readonly StoreOp[] {
     this.#peers.markAllBehind()
     const parent = this.rows.state
     const ops: StoreOp[] = []
@@ -226,7 +227,7 @@ export class EventualReplica {
     }
   }
 
-  #onPush(block: Bytes, handoff: boolean, caller: Caller<void, RegionRefusal>): void {
+  #onPush(block: Bytes, handoff: boolean, caller: Caller<void, RegionError>): void {
     if (!this.#replica.writable) {
       caller.reject({ reason: 'not-ready' })
       return
@@ -239,8 +240,8 @@ export class EventualReplica {
 }
 
 /** The handlers of a peer that has no `EventualReplica`. They reject every request. */
-export function rejectEventual(error: RegionRefusal): Handlers<EventualProtocol> {
-  const reject = (_: unknown, caller: Caller<never, RegionRefusal>): void => caller.rejectNow(error)
+export function rejectEventual(error: RegionError): Handlers<EventualProtocol> {
+  const reject = (_: unknown, caller: Caller<never, RegionError>): void => caller.rejectNow(error)
   return {
     'eventual-write': reject,
     'eventual-read': reject,
@@ -254,6 +255,6 @@ export function rejectEventual(error: RegionRefusal): Handlers<EventualProtocol>
 
 function readState(context: Context, region: RegionId): EventualState | undefined {
   const keys = regionKeys(region)
-  const record = context.read(keys.eventual())
+  const record = context.read(eventualStateKey(keys))
   return record && readEventualState(keys, record)
 }

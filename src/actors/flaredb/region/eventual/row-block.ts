@@ -30,6 +30,6 @@ export function packRows(rows: readonly Row[]): Bytes {
 export function unpackRows(block: Bytes): readonly Row[] {
   const reader = new ByteReader(block)
   const rows: Row[] = []
-  while (reader.left > 0) rows.push([reader.sized(), reader.sized()])
+  while (reader.remaining > 0) rows.push([reader.sized(), reader.sized()])
   return rows
 }

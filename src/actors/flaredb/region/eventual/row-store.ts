@@ -4,6 +4,7 @@
  * consistent with what is written to disk.
  */
 
+import { eventualStateKey } from '../../rows/group-keys.ts'
 import { must } from '../../../../base/assert.ts'
 import type { Bytes } from '../../../../base/bytes.ts'
 import { MalformedMessage } from '../../../../base/schema.ts'
@@ -19,9 +20,9 @@ import type { EventualRow, ReplicaWord, Stamp } from '../../../../core/flaredb/e
 import type { DigestSum } from '../../../../core/flaredb/region/digest.ts'
 import type { Size } from '../../../../core/flaredb/region/entry.ts'
 import { physicalMs } from '../../../../core/flaredb/region/timestamps.ts'
-import type { RegionRefusal, Timestamp } from '../../../../core/flaredb/region/types.ts'
+import type { RegionError, Timestamp } from '../../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../../runtime/index.ts'
-import { keyName } from '../../../../storage/key-name.ts'
+import { keyToString } from '../../../../storage/key-name.ts'
 import type { GroupKeys } from '../../../../storage/keyspace.ts'
 import { CorruptRecord } from '../../../../storage/record.ts'
 import type { Row, StoreOp } from '../../../../storage/store.ts'
@@ -126,7 +127,7 @@ export class RowStore {
     const ops: StoreOp[] = []
     for (const row of rows) {
       const stored = eventualRow(this.keys, row)
-      const name = keyName(stored[0])
+      const name = keyToString(stored[0])
       this.#put({ stored, row, name }, this.recent.get(name) !== undefined, ops)
       const peers = this.outbox.add(stored, rowBytes(stored), this.#context.nowMs)
       for (const peer of peers) overflowed.add(peer)
@@ -142,7 +143,7 @@ export class RowStore {
    * A block with a damaged or foreign row is rejected entirely. Rows stamped in the future are
    * skipped and cause an error, so that the sender offers them again later.
    */
-  merge(block: Bytes, onDone: (error?: RegionRefusal) => void): void {
+  merge(block: Bytes, onDone: (error?: RegionError) => void): void {
     const context = this.#context
     const received = this.#decode(block)
     if (received === undefined) {
@@ -164,7 +165,7 @@ export class RowStore {
     const ops: StoreOp[] = []
     let bytes = 0
     for (const [stored, stamp] of rows) {
-      const latest = this.recent.get(keyName(stored[0]))
+      const latest = this.recent.get(keyToString(stored[0]))
       if (latest !== undefined && compareStamps(latest, stamp) !== 0) continue
       ops.push({ type: 'delete', key: stored[0] })
       bytes += diskBytesOf(stored)
@@ -198,8 +199,8 @@ export class RowStore {
     const rows: DecodedRow[] = []
     try {
       for (const stored of unpackRows(block)) {
-        if (!this.keys.holds(range, stored[0])) return undefined
-        rows.push({ stored, row: readEventualRow(stored), name: keyName(stored[0]) })
+        if (!this.keys.contains(range, stored[0])) return undefined
+        rows.push({ stored, row: readEventualRow(stored), name: keyToString(stored[0]) })
       }
     } catch (error) {
       if (!(error instanceof CorruptRecord || error instanceof MalformedMessage)) throw error
@@ -209,7 +210,7 @@ export class RowStore {
     return rows
   }
 
-  #mergeRows(rows: readonly DecodedRow[], onDone: (error?: RegionRefusal) => void): void {
+  #mergeRows(rows: readonly DecodedRow[], onDone: (error?: RegionError) => void): void {
     const ops: StoreOp[] = []
     const undecided = rows.filter((row) => !this.#mergeByCache(row, ops))
     if (ops.length > 0) this.#commit(ops)
@@ -289,7 +290,7 @@ export function convertedStateOps(
   { context, keys, state }: Replica,
   convertedAt: Timestamp | undefined,
 ): readonly StoreOp[] {
-  if (context.read(keys.eventual()) !== undefined) return []
+  if (context.read(eventualStateKey(keys)) !== undefined) return []
   const boundMs = physicalMs(must(convertedAt, 'rows are converted before a mode switch')) + 1
   return [putEventualState(keys, { ...founded(context.wallMs), boundMs, size: state.size })]
 }

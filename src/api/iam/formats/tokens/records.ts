@@ -2,7 +2,7 @@
 
 import { FOLLOWED, KEPT } from '../../../../actors/iam/rows.ts'
 import type { Bytes } from '../../../../base/bytes.ts'
-import { type RecordShape, recordOf } from '../../../../base/record-codec.ts'
+import { type RecordCodec, recordCodec } from '../../../../base/record-codec.ts'
 import {
   bytes,
   count,
@@ -28,8 +28,8 @@ type RecordOf<Of extends TokenChange['of']> = NonNullable<
   Extract<TokenChange, { readonly of: Of }>['now']
 >
 
-const SHAPES: { readonly [Of in TokenChange['of']]: RecordShape<RecordOf<Of>> } = {
-  keyring: recordOf(
+const SHAPES: { readonly [Of in TokenChange['of']]: RecordCodec<RecordOf<Of>> } = {
+  keyring: recordCodec(
     struct({
       roots: list(struct({ secret: name, sealed: bytes(256) }), 16),
       keys: list(
@@ -38,7 +38,7 @@ const SHAPES: { readonly [Of in TokenChange['of']]: RecordShape<RecordOf<Of>> } 
       ),
     }),
   ),
-  credential: recordOf(
+  credential: recordCodec(
     struct({
       kind: oneOf('api-key', 'key-pair'),
       principal,
@@ -50,7 +50,7 @@ const SHAPES: { readonly [Of in TokenChange['of']]: RecordShape<RecordOf<Of>> } 
       expiresMs: count,
     }),
   ),
-  issuer: recordOf(
+  issuer: recordCodec(
     struct({
       issuer: name,
       audience: name,
@@ -59,8 +59,8 @@ const SHAPES: { readonly [Of in TokenChange['of']]: RecordShape<RecordOf<Of>> } 
       origins: list(name, 16),
     }),
   ),
-  revoked: recordOf(struct({ untilMs: count })),
-  cut: recordOf(struct({ untilMs: count })),
+  revoked: recordCodec(struct({ untilMs: count })),
+  cut: recordCodec(struct({ untilMs: count })),
 }
 
 export interface TokenRow {
@@ -75,7 +75,7 @@ export const keyOfToken = (of: TokenChange['of'], id: string): string =>
   `${FOLLOWED.from}${of}/${id}`
 
 export function tokenRow({ of, id, now }: TokenChange): TokenRow {
-  const shape = SHAPES[of] as RecordShape<unknown>
+  const shape = SHAPES[of] as RecordCodec<unknown>
   return { key: keyOfToken(of, id), value: now === undefined ? undefined : shape.encode(now) }
 }
 
@@ -93,7 +93,7 @@ export const SESSIONS = { from: `${KEPT.from}session/`, to: `${KEPT.from}session
 
 export const sessionKey = (id: string): string => SESSIONS.from + id
 
-export const sessionRecord: RecordShape<Session> = recordOf(
+export const sessionRecord: RecordCodec<Session> = recordCodec(
   struct({
     principal,
     client: name,

@@ -3,7 +3,7 @@
 import { type CryptoKey, calculateJwkThumbprint, importJWK, type JWK } from 'jose'
 import type { Bytes } from '../../../../base/bytes.ts'
 import type { RandomBytes } from '../../../../base/ports/random.ts'
-import { signerOf } from '../../../../base/crypto.ts'
+import { createSigner } from '../../../../base/crypto.ts'
 import { ALGORITHM } from './access-token.ts'
 import type { SigningKey, VerifyingKey } from './jwt.ts'
 import { keyFor, seal, unseal } from './root-key.ts'
@@ -40,7 +40,7 @@ export interface OwnKey {
 /** The private half of Ed25519 is 32 bytes of any kind; the public one follows from them. */
 export async function newOwnKey(draw: RandomBytes): Promise<OwnKey> {
   const secret = draw(32)
-  const x = Buffer.from(signerOf(secret).publicKey).toString('base64url')
+  const x = Buffer.from(createSigner(secret).publicKey).toString('base64url')
   return { kid: await thumbprint(x), x, d: Buffer.from(secret).toString('base64url') }
 }
 

@@ -1,53 +1,51 @@
-/**
- * At which timestamps a leader may commit what it is left to choose: above all that was read, above all that the keys
- * have, and at most one above what the oracle is known to have given, so that all it gives later sees it.
- */
-
 import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
-import { after, later } from '../timestamps.ts'
+import { nextTs, laterTs } from '../timestamps.ts'
 import type { Timestamp } from '../types.ts'
-import type { NewestVersions } from './newest.ts'
+import type { VersionCache } from './newest.ts'
 
+/**
+ * Chooses commit timestamps for one-phase writes. A commit timestamp is above max ts and above
+ * every version of the written keys. It is at most one above a timestamp that the oracle has
+ * issued, so reads at all later timestamps see the write.
+ */
 export class CommitClock {
-  readonly #newest: NewestVersions
+  readonly #newest: VersionCache
   #maxRead: Timestamp
   #issued: Timestamp
 
-  /** `fresh`: drawn after the leader was elected. */
-  constructor(fresh: Timestamp, newest: NewestVersions) {
-    this.#newest = newest
-    this.#maxRead = fresh
-    this.#issued = fresh
+  /** `initialTs` must have been allocated after the leader was elected. */
+  constructor(initialTs: Timestamp, cache: VersionCache) {
+    this.#newest = cache
+    this.#maxRead = initialTs
+    this.#issued = initialTs
   }
 
-  /** Nothing is committed at or below any more. */
-  get maxRead(): Timestamp {
+  /** The highest read timestamp (TiKV's max ts). New commits must be above it. */
+  get maxReadTs(): Timestamp {
     return this.#maxRead
   }
 
-  /** That the oracle is known to have given. */
-  get highestIssued(): Timestamp {
+  /** The highest timestamp that the oracle is known to have issued. */
+  get maxIssuedTs(): Timestamp {
     return this.#issued
   }
 
-  /** The oracle has given it. */
-  issued(stamp: Timestamp): void {
-    this.#issued = later(this.#issued, stamp)
+  issued(ts: Timestamp): void {
+    this.#issued = laterTs(this.#issued, ts)
   }
 
-  /** Somebody reads at it. */
-  read(at: Timestamp): void {
-    this.#maxRead = later(this.#maxRead, at)
+  observeRead(readTs: Timestamp): void {
+    this.#maxRead = laterTs(this.#maxRead, readTs)
   }
 
-  /** Undefined: the command's own timestamp is too old by now. */
-  commitAt(stamp: Timestamp, texts: readonly KeyText[], atLeast: Timestamp): Timestamp | undefined {
-    let commit = later(stamp, atLeast)
-    if (commit <= this.#maxRead) commit = after(this.#maxRead)
-    for (const text of texts) {
+  /** Returns undefined if the command needs a newer timestamp from the oracle. */
+  chooseCommitTs(ts: Timestamp, keyTexts: readonly KeyText[], atLeast: Timestamp): Timestamp | undefined {
+    let commitTs = laterTs(ts, atLeast)
+    if (commitTs <= this.#maxRead) commitTs = nextTs(this.#maxRead)
+    for (const text of keyTexts) {
       const bound = this.#newest.bound(text)
-      if (commit <= bound) commit = after(bound)
+      if (commitTs <= bound) commitTs = nextTs(bound)
     }
-    return commit > after(this.#issued) ? undefined : commit
+    return commitTs > nextTs(this.#issued) ? undefined : commitTs
   }
 }

@@ -1,74 +1,77 @@
-/** What has become of a transaction, asked of its primary key: whoever asks also ends one that is dead. */
-
 import { equalBytes } from '../../../../base/bytes.ts'
 import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
-import { LOCK_TTL_MS_MAX } from '../limits.ts'
+import { MAX_LOCK_TTL_MS } from '../limits.ts'
 import type { LockRow, RegionWrite } from '../rows.ts'
-import { after, physicalMs } from '../timestamps.ts'
-import type { RegionCommand, RegionResult, Timestamp } from '../types.ts'
-import { fateIn, ownLock, rollbackOf } from './finish.ts'
-import { answer, type Scene, type Verdict, WAIT } from './verdict.ts'
+import { nextTs, physicalMs } from '../timestamps.ts'
+import type { RegionCommand, CommandResult, Timestamp } from '../types.ts'
+import { findOutcome, ownLock, rollbackKey } from './finish.ts'
+import { reply, type EvalContext, type Decision, NEEDS_READ } from './verdict.ts'
 
-type CheckTxn = Extract<RegionCommand, { op: 'check-txn' }>
-type TxnAlive = Extract<RegionCommand, { op: 'txn-alive' }>
+type CheckTxnStatus = Extract<RegionCommand, { op: 'check-txn' }>
+type TxnHeartbeat = Extract<RegionCommand, { op: 'txn-alive' }>
 
-const ROLLED_BACK: RegionResult = { op: 'txn-is', fate: 'rolled-back', commit: undefined, ttlMs: 0 }
+const ROLLED_BACK: CommandResult = { op: 'txn-is', status: 'rolled-back', commitTs: undefined, ttlMs: 0 }
 
-export function evaluateCheckTxn(command: CheckTxn, text: KeyText, scene: Scene): Verdict {
-  const { primary, start, now, reader } = command
-  const lock = ownLock(text, start, scene)
-  if (lock !== undefined && !(isDead(lock, now) && isPrimary(lock))) return push(lock, reader)
+/**
+ * CheckTxnStatus: reports a transaction's status from its primary key, and rolls it back if its
+ * lock has expired or is missing.
+ */
+export function evaluateCheckTxnStatus(command: CheckTxnStatus, text: KeyText, context: EvalContext): Decision {
+  const { primary, startTs, now, readerTs } = command
+  const lock = ownLock(text, startTs, context)
+  if (lock !== undefined && !(isExpired(lock, now) && isPrimary(lock))) return pushMinCommitTs(lock, readerTs)
   if (lock === undefined) {
-    const known = knownFate(command, text, scene)
-    if (known !== undefined) return known
+    const finished = finishedStatus(command, text, context)
+    if (finished !== undefined) return finished
   }
-  const undone = rollbackOf(primary, text, start, scene)
-  if (scene.knowledge.lacks) return WAIT
-  const writes = 'writes' in undone ? undone.writes : []
-  if (writes.length === 0) return answer(ROLLED_BACK)
+  const rollback = rollbackKey(primary, text, startTs, context)
+  if (context.loader.needsRead) return NEEDS_READ
+  const writes = 'writes' in rollback ? rollback.writes : []
+  if (writes.length === 0) return reply(ROLLED_BACK)
   return { type: 'propose', writes, result: ROLLED_BACK }
 }
 
-export function evaluateTxnAlive(command: TxnAlive, text: KeyText, scene: Scene): Verdict {
-  const lock = ownLock(text, command.start, scene)
-  if (lock === undefined) return knownFate(command, text, scene) ?? answer(ROLLED_BACK)
-  const ttlMs = Math.min(command.ttlMs, LOCK_TTL_MS_MAX)
-  return ttlMs <= lock.ttlMs ? answer(alive(lock)) : rewrite({ ...lock, ttlMs })
+/** TxnHeartBeat: extends the TTL of the primary lock. */
+export function evaluateTxnHeartbeat(command: TxnHeartbeat, text: KeyText, context: EvalContext): Decision {
+  const lock = ownLock(text, command.startTs, context)
+  if (lock === undefined) return finishedStatus(command, text, context) ?? reply(ROLLED_BACK)
+  const ttlMs = Math.min(command.ttlMs, MAX_LOCK_TTL_MS)
+  return ttlMs <= lock.ttlMs ? reply(aliveStatus(lock)) : rewriteLock({ ...lock, ttlMs })
 }
 
-function knownFate(
-  { primary, start }: Pick<CheckTxn, 'primary' | 'start'>,
+function finishedStatus(
+  { primary, startTs }: Pick<CheckTxnStatus, 'primary' | 'startTs'>,
   text: KeyText,
-  scene: Scene,
-): Verdict | undefined {
-  const fate = fateIn(primary, text, start, scene)
-  if (scene.knowledge.lacks) return WAIT
-  if (fate === undefined) return undefined
-  if (fate === 'rolled-back') return answer(ROLLED_BACK)
-  return answer({ op: 'txn-is', fate: 'committed', commit: fate.commit, ttlMs: 0 })
+  context: EvalContext,
+): Decision | undefined {
+  const status = findOutcome(primary, text, startTs, context)
+  if (context.loader.needsRead) return NEEDS_READ
+  if (status === undefined) return undefined
+  if (status === 'rolled-back') return reply(ROLLED_BACK)
+  return reply({ op: 'txn-is', status: 'committed', commitTs: status.commitTs, ttlMs: 0 })
 }
 
-/** A reader goes by: the living transaction must commit above it. */
-function push(lock: LockRow, reader: Timestamp | undefined): Verdict {
-  if (reader === undefined || lock.minCommit > reader) return answer(alive(lock))
-  return rewrite({ ...lock, minCommit: after(reader) })
+/** Forces a live transaction to commit above the reader, which can then bypass its locks. */
+function pushMinCommitTs(lock: LockRow, reader: Timestamp | undefined): Decision {
+  if (reader === undefined || lock.minCommitTs > reader) return reply(aliveStatus(lock))
+  return rewriteLock({ ...lock, minCommitTs: nextTs(reader) })
 }
 
-function rewrite(lock: LockRow): Verdict {
+function rewriteLock(lock: LockRow): Decision {
   const writes: RegionWrite[] = [{ row: 'lock', lock }]
-  return { type: 'propose', writes, result: alive(lock) }
+  return { type: 'propose', writes, result: aliveStatus(lock) }
 }
 
-const alive = ({ ttlMs }: LockRow): RegionResult => ({
+const aliveStatus = ({ ttlMs }: LockRow): CommandResult => ({
   op: 'txn-is',
-  fate: 'alive',
-  commit: undefined,
+  status: 'alive',
+  commitTs: undefined,
   ttlMs,
 })
 
-/** By the clock of the oracle alone. */
-const isDead = ({ start, ttlMs }: LockRow, now: Timestamp): boolean =>
-  physicalMs(now) > physicalMs(start) + ttlMs
+/** Uses only the oracle's clock. */
+const isExpired = ({ startTs, ttlMs }: LockRow, now: Timestamp): boolean =>
+  physicalMs(now) > physicalMs(startTs) + ttlMs
 
-/** A secondary says nothing about its transaction: only who holds the primary may end it. */
+/** Only the primary lock decides a transaction, so an expired secondary is not rolled back. */
 const isPrimary = ({ key, primary }: LockRow): boolean => equalBytes(key, primary)

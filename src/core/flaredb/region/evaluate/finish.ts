@@ -1,139 +1,144 @@
-/** The second phase: locks become versions, or go and leave word that the transaction never commits. */
-
 import { type Bytes, equalBytes } from '../../../../base/bytes.ts'
 import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
-import { WRITE_BYTES_MAX } from '../limits.ts'
+import { MAX_WRITE_BYTES } from '../limits.ts'
 import { lockBytes } from '../lock-table.ts'
 import { type LockRow, newVersion, type RegionWrite, type VersionRow } from '../rows.ts'
-import type { RegionCommand, RegionResult, Timestamp } from '../types.ts'
-import { isOwn, marksRollback } from './prewrite.ts'
-import { answer, type Scene, type Verdict, WAIT } from './verdict.ts'
+import type { RegionCommand, CommandResult, Timestamp } from '../types.ts'
+import { isWrittenBy, isRollbackOf } from './prewrite.ts'
+import { reply, type EvalContext, type Decision, NEEDS_READ } from './verdict.ts'
 
 type Commit = Extract<RegionCommand, { op: 'commit' }>
 type Rollback = Extract<RegionCommand, { op: 'rollback' }>
 
-/** From the key at `from` of its list on; all before were done by entries before. */
+/**
+ * Turns locks into versions, starting at `keys[from]`. Earlier entries committed the keys before
+ * that.
+ */
 export function evaluateCommit(
-  { start, commit, keys }: Commit,
-  texts: readonly KeyText[],
-  scene: Scene,
+  { startTs, commitTs, keys }: Commit,
+  keyTexts: readonly KeyText[],
+  context: EvalContext,
   from: number,
-): Verdict {
-  const result: RegionResult = { op: 'committed' }
+): Decision {
+  const result: CommandResult = { op: 'committed' }
   const writes: RegionWrite[] = []
-  let obstacle: RegionResult | undefined
+  let conflict: CommandResult | undefined
   let bytes = 0
-  let at = from
-  for (; at < keys.length && bytes < WRITE_BYTES_MAX; at++) {
-    const key = keys[at] as Bytes
-    const lock = ownLock(texts[at] as KeyText, start, scene)
+  let index = from
+  for (; index < keys.length && bytes < MAX_WRITE_BYTES; index++) {
+    const key = keys[index] as Bytes
+    const lock = ownLock(keyTexts[index] as KeyText, startTs, context)
     if (lock !== undefined) {
-      obstacle ??= commitProblem(lock, commit)
-      writes.push(committedRow(lock, commit), { row: 'unlock', key })
+      conflict ??= checkCommitTs(lock, commitTs)
+      writes.push(committedRow(lock, commitTs), { row: 'unlock', key })
       bytes += lockBytes(lock)
     } else {
-      obstacle ??= missingLock(key, texts[at] as KeyText, start, scene)
+      conflict ??= checkMissingLock(key, keyTexts[index] as KeyText, startTs, context)
     }
   }
-  if (scene.knowledge.lacks) return WAIT
-  if (obstacle !== undefined) return answer(obstacle)
-  if (at < keys.length) return { type: 'propose', writes, result, goOnAt: at }
-  return writes.length === 0 ? answer(result) : { type: 'propose', writes, result }
+  if (context.loader.needsRead) return NEEDS_READ
+  if (conflict !== undefined) return reply(conflict)
+  if (index < keys.length) return { type: 'propose', writes, result, resumeIndex: index }
+  return writes.length === 0 ? reply(result) : { type: 'propose', writes, result }
 }
 
 export function evaluateRollback(
-  { start, keys }: Rollback,
-  texts: readonly KeyText[],
-  scene: Scene,
-): Verdict {
+  { startTs, keys }: Rollback,
+  keyTexts: readonly KeyText[],
+  context: EvalContext,
+): Decision {
   const writes: RegionWrite[] = []
-  let obstacle: RegionResult | undefined
-  for (const [at, key] of keys.entries()) {
-    const undone = rollbackOf(key, texts[at] as KeyText, start, scene)
-    if ('commit' in undone) obstacle ??= committedAlready(key, undone.commit)
-    else writes.push(...undone.writes)
+  let conflict: CommandResult | undefined
+  for (const [index, key] of keys.entries()) {
+    const rollback = rollbackKey(key, keyTexts[index] as KeyText, startTs, context)
+    if ('commitTs' in rollback) conflict ??= alreadyCommitted(key, rollback.commitTs)
+    else writes.push(...rollback.writes)
   }
-  if (scene.knowledge.lacks) return WAIT
-  if (obstacle !== undefined) return answer(obstacle)
-  const result: RegionResult = { op: 'rolled-back' }
-  return writes.length === 0 ? answer(result) : { type: 'propose', writes, result }
+  if (context.loader.needsRead) return NEEDS_READ
+  if (conflict !== undefined) return reply(conflict)
+  const result: CommandResult = { op: 'rolled-back' }
+  return writes.length === 0 ? reply(result) : { type: 'propose', writes, result }
 }
 
-export function ownLock(text: KeyText, start: Timestamp, { locks }: Scene): LockRow | undefined {
+export function ownLock(text: KeyText, startTs: Timestamp, { locks }: EvalContext): LockRow | undefined {
   const lock = locks.get(text)
-  return lock?.start === start ? lock : undefined
-}
-
-/** What the versions of a key say of a transaction that has no lock there; undefined: nothing, or not known yet. */
-export function fateIn(
-  key: Bytes,
-  text: KeyText,
-  start: Timestamp,
-  scene: Scene,
-): { readonly commit: Timestamp } | 'rolled-back' | undefined {
-  const rows = scene.knowledge.since(key, text, start)
-  if (rows === undefined) return undefined
-  const own = rows.find((row) => isOwn(row, start))
-  if (own !== undefined) return { commit: own.commit }
-  return rows.some((row) => marksRollback(row, start)) ? 'rolled-back' : undefined
+  return lock?.startTs === startTs ? lock : undefined
 }
 
 /**
- * What it takes that a transaction never commits on a key: its lock goes, and a record stays, which refuses its
- * first phase if that comes late. Below the safe point that is refused anyway.
+ * Looks up the outcome of a transaction that has no lock on the key. Returns undefined if there is
+ * no record, or if the versions are not loaded yet.
  */
-export function rollbackOf(
+export function findOutcome(
   key: Bytes,
   text: KeyText,
-  start: Timestamp,
-  scene: Scene,
-): { readonly writes: readonly RegionWrite[] } | { readonly commit: Timestamp } {
-  const locked = ownLock(text, start, scene) !== undefined
-  const rows = scene.knowledge.since(key, text, start)
+  startTs: Timestamp,
+  context: EvalContext,
+): { readonly commitTs: Timestamp } | 'rolled-back' | undefined {
+  const rows = context.loader.since(key, text, startTs)
+  if (rows === undefined) return undefined
+  const own = rows.find((row) => isWrittenBy(row, startTs))
+  if (own !== undefined) return { commitTs: own.commitTs }
+  return rows.some((row) => isRollbackOf(row, startTs)) ? 'rolled-back' : undefined
+}
+
+/**
+ * Returns the writes that roll a transaction back on one key, or its commit timestamp if it has
+ * committed. The rollback record rejects a delayed prewrite. It is unnecessary at or below the safe
+ * point, where all prewrites are rejected.
+ */
+export function rollbackKey(
+  key: Bytes,
+  text: KeyText,
+  startTs: Timestamp,
+  context: EvalContext,
+): { readonly writes: readonly RegionWrite[] } | { readonly commitTs: Timestamp } {
+  const locked = ownLock(text, startTs, context) !== undefined
+  const rows = context.loader.since(key, text, startTs)
   if (rows === undefined) return { writes: [] }
-  const fate = locked ? undefined : fateIn(key, text, start, scene)
-  if (fate !== undefined) return fate === 'rolled-back' ? { writes: [] } : fate
+  const status = locked ? undefined : findOutcome(key, text, startTs, context)
+  if (status !== undefined) return status === 'rolled-back' ? { writes: [] } : status
   const writes: RegionWrite[] = locked ? [{ row: 'unlock', key }] : []
-  if (start > scene.safePoint) writes.push(rollbackRow(key, start, rows))
+  if (startTs > context.safePoint) writes.push(rollbackRow(key, startTs, rows))
   return { writes }
 }
 
-/** Where another version bears the same timestamp, it says so beside what it says. */
-function rollbackRow(key: Bytes, start: Timestamp, rows: readonly VersionRow[]): RegionWrite {
-  const same = rows.find(({ commit }) => commit === start)
+/** If a version already has this timestamp, flags it instead (TiKV's overlapped rollback). */
+function rollbackRow(key: Bytes, startTs: Timestamp, rows: readonly VersionRow[]): RegionWrite {
+  const same = rows.find(({ commitTs }) => commitTs === startTs)
   const version: VersionRow =
     same === undefined
-      ? newVersion({ key, commit: start, kind: 'rollback' })
+      ? newVersion({ key, commitTs: startTs, kind: 'rollback' })
       : { ...same, overlapped: true }
   return { row: 'version', version }
 }
 
-function committedRow(lock: LockRow, commit: Timestamp): RegionWrite {
-  const { key, start, action: kind, value } = lock
-  const decisive = equalBytes(key, lock.primary)
-  return { row: 'version', version: newVersion({ key, commit, start, kind, value, decisive }) }
+function committedRow(lock: LockRow, commitTs: Timestamp): RegionWrite {
+  const { key, startTs, action: kind, value } = lock
+  const isPrimary = equalBytes(key, lock.primary)
+  return { row: 'version', version: newVersion({ key, commitTs, startTs, kind, value, isPrimary }) }
 }
 
-function commitProblem({ key, minCommit }: LockRow, commit: Timestamp): RegionResult | undefined {
-  if (commit >= minCommit) return undefined
-  return { op: 'conflict', key, reason: 'commit-too-low', version: minCommit }
+function checkCommitTs({ key, minCommitTs }: LockRow, commitTs: Timestamp): CommandResult | undefined {
+  if (commitTs >= minCommitTs) return undefined
+  return { op: 'conflict', key, reason: 'commit-too-low', version: minCommitTs }
 }
 
-/** A lock that is not there: it was committed, which is well, or it was rolled back. */
-function missingLock(
+/** A missing lock is a conflict unless the key is already committed. */
+function checkMissingLock(
   key: Bytes,
   text: KeyText,
-  start: Timestamp,
-  scene: Scene,
-): RegionResult | undefined {
-  const fate = fateIn(key, text, start, scene)
-  if (fate !== undefined && fate !== 'rolled-back') return undefined
-  return { op: 'conflict', key, reason: 'rolled-back', version: start }
+  startTs: Timestamp,
+  context: EvalContext,
+): CommandResult | undefined {
+  const status = findOutcome(key, text, startTs, context)
+  if (status !== undefined && status !== 'rolled-back') return undefined
+  return { op: 'conflict', key, reason: 'rolled-back', version: startTs }
 }
 
-const committedAlready = (key: Bytes, commit: Timestamp): RegionResult => ({
+const alreadyCommitted = (key: Bytes, commitTs: Timestamp): CommandResult => ({
   op: 'conflict',
   key,
   reason: 'committed',
-  version: commit,
+  version: commitTs,
 })

@@ -1,42 +1,42 @@
-/**
- * Timestamps of what is proposed and not applied yet. A reader at or above one of them must wait for it: it will be
- * visible to that reader once it is applied.
- *
- * IN-FLIGHT-I1: `#minima` are in flight, ascend, and the first is the lowest of all.
- */
-
-import { PassingMap } from '../../../../base/passing-map.ts'
+import { ChurnMap } from '../../../../base/passing-map.ts'
 import type { Timestamp } from '../types.ts'
 
-export class InFlight {
-  /** In the order of the log. */
-  readonly #commits = new PassingMap<number, Timestamp>()
-  /** Those below which nothing came later. */
+/**
+ * The commit timestamps of entries that are proposed but not applied. A read at or above one of
+ * them must wait for that entry.
+ *
+ * IN-FLIGHT-I1: `#minima` is an ascending subsequence of `#commits` that starts with the lowest
+ * timestamp.
+ */
+export class InFlightCommits {
+  /** By task id, in log order. */
+  readonly #commits = new ChurnMap<number, Timestamp>()
+  /** A monotonic queue: the entries that no later entry undercuts. */
   #minima: (readonly [ticket: number, commit: Timestamp])[] = []
 
-  add(ticket: number, commit: Timestamp): void {
-    this.#commits.set(ticket, commit)
-    this.#push(ticket, commit)
+  add(taskId: number, commitTs: Timestamp): void {
+    this.#commits.set(taskId, commitTs)
+    this.#push(taskId, commitTs)
   }
 
-  /** Applied in the order of the log, or not taken by the log. */
-  remove(ticket: number): void {
+  /** Call when the entry is applied or dropped. */
+  remove(taskId: number): void {
     const [first] = this.#commits.keys()
-    if (!this.#commits.delete(ticket)) return
-    if (first === ticket) {
-      if (this.#minima[0]?.[0] === ticket) this.#minima.shift()
+    if (!this.#commits.delete(taskId)) return
+    if (first === taskId) {
+      if (this.#minima[0]?.[0] === taskId) this.#minima.shift()
       return
     }
     this.#minima = []
-    for (const [other, commit] of this.#commits) this.#push(other, commit)
+    for (const [other, commitTs] of this.#commits) this.#push(other, commitTs)
   }
 
   lowest(): Timestamp | undefined {
     return this.#minima[0]?.[1]
   }
 
-  #push(ticket: number, commit: Timestamp): void {
-    while ((this.#minima.at(-1)?.[1] ?? commit) > commit) this.#minima.pop()
-    this.#minima.push([ticket, commit])
+  #push(taskId: number, commitTs: Timestamp): void {
+    while ((this.#minima.at(-1)?.[1] ?? commitTs) > commitTs) this.#minima.pop()
+    this.#minima.push([taskId, commitTs])
   }
 }

@@ -1,94 +1,97 @@
-/**
- * What evaluating one command knows of its keys' versions, and which it lacks. Asked for what is not known, it
- * notes the wish; once the rows have come, the command is evaluated anew. Under its latches they cannot change.
- */
-
 import type { Bytes } from '../../../../base/bytes.ts'
 import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
 import { keyAfter } from '../descriptor.ts'
 import type { VersionRow, VersionSpan } from '../rows.ts'
-import { LATEST, NEVER } from '../timestamps.ts'
+import { MAX_TS, NO_TS } from '../timestamps.ts'
 import { type Timestamp, timestamp } from '../types.ts'
-import type { LiveVersion, NewestVersions } from './newest.ts'
+import type { LiveVersion, VersionCache } from './newest.ts'
 
-export interface Wish {
+export interface VersionRequest {
   readonly text: KeyText
   readonly span: VersionSpan
 }
 
-interface History {
+interface LoadedVersions {
   readonly rows: VersionRow[]
-  /** All versions from the newest to this are in `rows`. */
-  reached: Timestamp
+  /** `rows` holds all versions at or above this timestamp. */
+  oldestTs: Timestamp
 }
 
-/** Versions of one page. */
 const PAGE_ROWS = 16
-const UNREAD: History = { rows: [], reached: LATEST }
+const UNREAD: LoadedVersions = { rows: [], oldestTs: MAX_TS }
 
-export class Knowledge {
-  readonly #newest: NewestVersions
-  /** Few commands need any. */
-  #histories: Map<KeyText, History> | undefined
-  #wishes: Wish[] = []
+/**
+ * The versions that one command has loaded. Looking up a version that is not loaded records a read
+ * request, and the command is evaluated again when the rows arrive. The command's latches keep the
+ * versions from changing.
+ */
+export class VersionLoader {
+  readonly #newest: VersionCache
+  /** Allocated lazily, because most commands read nothing. */
+  #loadedByKey: Map<KeyText, LoadedVersions> | undefined
+  #wishes: VersionRequest[] = []
 
-  constructor(newest: NewestVersions) {
-    this.#newest = newest
+  constructor(cache: VersionCache) {
+    this.#newest = cache
   }
 
-  /** Whether something was asked for that is not known. */
-  get lacks(): boolean {
+  /** Whether a lookup needed rows that are not loaded. */
+  get needsRead(): boolean {
     return this.#wishes.length > 0
   }
 
-  takeWishes(): readonly Wish[] {
-    const wishes = this.#wishes
+  takeRequests(): readonly VersionRequest[] {
+    const requests = this.#wishes
     this.#wishes = []
-    return wishes
+    return requests
   }
 
-  /** No version or rollback of the key lies above. Always known. */
+  /** An upper bound on the timestamps of the key's versions and rollbacks. Needs no read. */
   bound(text: KeyText): Timestamp {
     return this.#newest.bound(text)
   }
 
-  /** The value that a reader of the newest would see, expired or not; undefined: not known yet. */
+  /**
+   * Returns the newest value's version, even if it has expired, or undefined if it is not loaded.
+   */
   live(key: Bytes, text: KeyText): LiveVersion | undefined {
-    const known = this.#newest.get(text)?.live
-    if (known !== undefined) return known
-    const history = this.#histories?.get(text) ?? UNREAD
-    const settled = history.reached === NEVER || history.rows.some(isData)
-    if (settled) return this.#newest.learn(text, history.rows).live
-    this.#wish(key, text, history)
+    const cached = this.#newest.get(text)?.live
+    if (cached !== undefined) return cached
+    const loaded = this.#loadedByKey?.get(text) ?? UNREAD
+    const complete = loaded.oldestTs === NO_TS || loaded.rows.some(isPutOrDelete)
+    if (complete) return this.#newest.fill(text, loaded.rows).live
+    this.#wish(key, text, loaded)
     return undefined
   }
 
-  /** All versions at or above a timestamp, newest first; undefined: not known yet. */
-  since(key: Bytes, text: KeyText, start: Timestamp): readonly VersionRow[] | undefined {
-    if (this.bound(text) < start) return []
-    const history = this.#histories?.get(text) ?? UNREAD
-    if (history.reached <= start) return history.rows.filter(({ commit }) => commit >= start)
-    this.#wish(key, text, history)
+  /**
+   * Returns the versions at or above `startTs`, newest first, or undefined if they are not loaded.
+   */
+  since(key: Bytes, text: KeyText, startTs: Timestamp): readonly VersionRow[] | undefined {
+    if (this.bound(text) < startTs) return []
+    const loaded = this.#loadedByKey?.get(text) ?? UNREAD
+    if (loaded.oldestTs <= startTs) return loaded.rows.filter(({ commitTs }) => commitTs >= startTs)
+    this.#wish(key, text, loaded)
     return undefined
   }
 
-  learn(key: KeyText, rows: readonly VersionRow[], more: boolean): void {
-    this.#histories ??= new Map()
-    let history = this.#histories.get(key)
-    if (history === undefined) {
-      history = { rows: [], reached: LATEST }
-      this.#histories.set(key, history)
+  add(key: KeyText, rows: readonly VersionRow[], more: boolean): void {
+    this.#loadedByKey ??= new Map()
+    let loaded = this.#loadedByKey.get(key)
+    if (loaded === undefined) {
+      loaded = { rows: [], oldestTs: MAX_TS }
+      this.#loadedByKey.set(key, loaded)
     }
-    for (const row of rows) history.rows.push(row)
-    history.reached = more ? (rows.at(-1)?.commit ?? history.reached) : NEVER
+    for (const row of rows) loaded.rows.push(row)
+    loaded.oldestTs = more ? (rows.at(-1)?.commitTs ?? loaded.oldestTs) : NO_TS
   }
 
-  #wish(key: Bytes, text: KeyText, { reached }: History): void {
-    if (this.#wishes.some((wish) => wish.text === text)) return
-    const at = reached === LATEST ? LATEST : timestamp(reached - 1n)
-    const to = { key: keyAfter(key), at: LATEST }
+  #wish(key: Bytes, text: KeyText, { oldestTs }: LoadedVersions): void {
+    if (this.#wishes.some((request) => request.text === text)) return
+    const at = oldestTs === MAX_TS ? MAX_TS : timestamp(oldestTs - 1n)
+    const to = { key: keyAfter(key), at: MAX_TS }
     this.#wishes.push({ text, span: { from: { key, at }, to, reverse: false, rows: PAGE_ROWS } })
   }
 }
 
-const isData = ({ kind }: VersionRow): boolean => kind === 'put' || kind === 'delete'
+const isPutOrDelete = ({ kind }: VersionRow): boolean => kind === 'put' || kind === 'delete'

@@ -1,36 +1,41 @@
 /**
- * Commands that touch the same key pass one after another, in the order in which they came. All latches of a
- * command are queued for at once, so that no two can wait for each other.
- *
- * LATCHES-I1: whoever waits for a key is behind its holder; `blocked` counts the keys for which it waits.
+ * Concurrency control on a region's leader: latches order commands on the same key, and max ts and
+ * the in-flight set order commits against reads. The counterparts in TiKV are the scheduler's
+ * latches and the concurrency manager.
  */
 
 import { assert } from '../../../../base/assert.ts'
-import { PassingMap } from '../../../../base/passing-map.ts'
+import { ChurnMap } from '../../../../base/passing-map.ts'
 import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
 
-export interface Latched {
-  /** Each once. */
-  readonly texts: readonly KeyText[]
-  /** In how many queues it is not first. Kept by the latches. */
+export interface LatchOwner {
+  /** Without duplicates. */
+  readonly keyTexts: readonly KeyText[]
+  /** The number of latches that the task waits for. Maintained by `Latches`. */
   blocked: number
 }
 
-export class Latches<T extends Latched> {
-  readonly #holders = new PassingMap<KeyText, T>()
-  /** Behind the holder of a key; few keys have any. */
-  readonly #waiting = new PassingMap<KeyText, T[]>()
+/**
+ * Per-key FIFO latches. A task queues for all its keys at once, so tasks cannot deadlock.
+ *
+ * LATCHES-I1: every key with waiters has a holder, and `blocked` counts the keys that a task waits
+ * for.
+ */
+export class Latches<T extends LatchOwner> {
+  readonly #holders = new ChurnMap<KeyText, T>()
+  /** Only contended keys have an entry. */
+  readonly #waiting = new ChurnMap<KeyText, T[]>()
 
-  /** How many wait for the busiest of these keys. */
-  mostWaiting(texts: readonly KeyText[]): number {
+  /** Returns the length of the longest queue among these keys. */
+  longestQueue(keyTexts: readonly KeyText[]): number {
     if (this.#waiting.size === 0) return 0
-    return texts.reduce((most, text) => Math.max(most, this.#waiting.get(text)?.length ?? 0), 0)
+    return keyTexts.reduce((most, text) => Math.max(most, this.#waiting.get(text)?.length ?? 0), 0)
   }
 
-  /** Whether all are held at once; otherwise some `release` gives it back. */
+  /** Returns whether the task got all its latches. If not, a later `release` returns it. */
   acquire(task: T): boolean {
     task.blocked = 0
-    for (const text of task.texts) {
+    for (const text of task.keyTexts) {
       if (!this.#holders.has(text)) {
         this.#holders.set(text, task)
         continue
@@ -43,10 +48,12 @@ export class Latches<T extends Latched> {
     return task.blocked === 0
   }
 
-  /** Of one that holds them all, or only waits. Gives those that now hold all of theirs, in order. */
+  /**
+   * Releases a task's latches or cancels its wait. Returns the tasks that now hold all of theirs.
+   */
   release(task: T): readonly T[] {
     const ready: T[] = []
-    for (const text of task.texts) {
+    for (const text of task.keyTexts) {
       const waiting = this.#waiting.size === 0 ? undefined : this.#waiting.get(text)
       if (this.#holders.get(text) === task) {
         const next = waiting?.shift()
@@ -61,16 +68,16 @@ export class Latches<T extends Latched> {
     return ready
   }
 
-  /** Throws when an invariant above is broken. */
+  /** Checks LATCHES-I1. */
   audit(): void {
     const blocked = new Map<T, number>()
     for (const holder of this.#holders.values()) blocked.set(holder, 0)
     for (const [text, waiting] of this.#waiting) {
-      assert(waiting.length > 0 && this.#holders.has(text), 'LATCHES-I1: behind nobody')
+      assert(waiting.length > 0 && this.#holders.has(text), 'LATCHES-I1: a queue must have waiters and a holder')
       for (const task of waiting) blocked.set(task, (blocked.get(task) ?? 0) + 1)
     }
     for (const [task, count] of blocked) {
-      assert(task.blocked === count, 'LATCHES-I1: a wrong count')
+      assert(task.blocked === count, 'LATCHES-I1: blocked must equal the number of awaited keys')
     }
   }
 }

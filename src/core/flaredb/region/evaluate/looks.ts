@@ -1,15 +1,15 @@
 /**
- * Commands on ranges look first, page by page and without latches, and then write what they found: deletes of what
- * was visible, drops of what nobody can read.
+ * Evaluates DeleteRange and GC. Both first scan their range without latches, and then write
+ * tombstones for the visible keys or drop the obsolete versions.
  */
 
 import { type Bytes, EMPTY } from '../../../../base/bytes.ts'
 import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
 import { intersect, type Range } from '../descriptor.ts'
-import { LOCKS_TOLD_MAX, PAGE_ROWS_MAX } from '../limits.ts'
-import { toldLock } from '../lock-table.ts'
-import { CollectScan } from '../read/collect-scan.ts'
-import { VisibleScan } from '../read/visible-scan.ts'
+import { MAX_LOCKS_PER_REPLY, MAX_PAGE_ROWS } from '../limits.ts'
+import { lockInfo } from '../lock-table.ts'
+import { GcScan } from '../read/collect-scan.ts'
+import { MvccScan } from '../read/visible-scan.ts'
 import {
   type LockRow,
   newVersion,
@@ -17,57 +17,63 @@ import {
   type VersionRow,
   type VersionSpan,
 } from '../rows.ts'
-import { LATEST, NEVER, physicalMs } from '../timestamps.ts'
+import { MAX_TS, NO_TS, physicalMs } from '../timestamps.ts'
 import type { Lock, RegionCommand, Timestamp } from '../types.ts'
-import { answer, type Scene, STAMP, type Verdict } from './verdict.ts'
+import { reply, type EvalContext, NEEDS_TIMESTAMP, type Decision } from './verdict.ts'
 
 export type RangeCommand = Extract<RegionCommand, { op: 'delete-range' | 'collect' }>
 
-export interface Look {
+export interface RangeScan {
   readonly done: boolean
   span(): VersionSpan
   add(rows: readonly VersionRow[], more: boolean): void
-  /** Keys to be latched before the verdict. */
+  /** The keys to latch before evaluation. */
   keys(): readonly Bytes[]
-  verdict(texts: readonly KeyText[], scene: Scene): Verdict
+  decision(keyTexts: readonly KeyText[], context: EvalContext): Decision
 }
 
-/** `region`: its range; undefined: nothing of what is asked lies there. */
-export function lookFor(
+/** Returns undefined if the command's range does not overlap the region. */
+export function createRangeScan(
   command: RangeCommand,
   region: Range,
-  stamp: Timestamp,
-  knownSafePoint: Timestamp,
-): Look | undefined {
-  const asked = command.op === 'collect' ? { from: command.from, to: EMPTY } : command
-  const range = intersect(asked, region)
+  ts: Timestamp,
+  appliedSafePoint: Timestamp,
+): RangeScan | undefined {
+  const requested = command.op === 'collect' ? { from: command.from, to: EMPTY } : command
+  const range = intersect(requested, region)
   if (range === undefined) return undefined
-  const limit = Math.min(command.limit, PAGE_ROWS_MAX)
-  if (command.op === 'delete-range') return new DeleteLook(range, limit, stamp)
+  const limit = Math.min(command.limit, MAX_PAGE_ROWS)
+  if (command.op === 'delete-range') return new DeleteRangeScan(range, limit, ts)
   const { safePoint } = command
-  return new CollectLook(new CollectScan(range, safePoint, limit), safePoint, knownSafePoint)
+  return new GcRangeScan(new GcScan(range, safePoint, limit), safePoint, appliedSafePoint)
 }
 
-/** Transactions that started below the safe point must be resolved first: their fate lies in what would go. */
-export function collectObstacle(
+/**
+ * Locks from at or below the safe point must be resolved before GC, which could remove the records
+ * of their outcome.
+ */
+export function checkLocksBeforeGc(
   safePoint: Timestamp,
-  scene: Pick<Scene, 'locks'>,
-): Verdict | undefined {
+  context: Pick<EvalContext, 'locks'>,
+): Decision | undefined {
   const everywhere = { from: EMPTY, to: EMPTY }
-  const locks = locksIn(everywhere, scene, ({ start }) => start <= safePoint)
-  return locks.length === 0 ? undefined : answer({ op: 'locked', locks })
+  const locks = locksIn(everywhere, context, ({ startTs }) => startTs <= safePoint)
+  return locks.length === 0 ? undefined : reply({ op: 'locked', locks })
 }
 
-/** What comes between look and verdict is deleted too: it came before. */
-class DeleteLook implements Look {
+/**
+ * A value written between the scan and the evaluation is deleted too: it is ordered before the
+ * delete.
+ */
+class DeleteRangeScan implements RangeScan {
   readonly #range: Range
-  readonly #scan: VisibleScan
+  readonly #scan: MvccScan
   #keys: readonly Bytes[] = []
 
-  constructor(range: Range, limit: number, stamp: Timestamp) {
+  constructor(range: Range, limit: number, ts: Timestamp) {
     this.#range = range
-    const moment = { at: LATEST, nowMs: physicalMs(stamp) }
-    this.#scan = new VisibleScan({ ...range, ...moment, limit, reverse: false, keysOnly: true })
+    const readPoint = { at: MAX_TS, nowMs: physicalMs(ts) }
+    this.#scan = new MvccScan({ ...range, ...readPoint, limit, reverse: false, keysOnly: true })
   }
 
   get done(): boolean {
@@ -87,29 +93,29 @@ class DeleteLook implements Look {
     return this.#keys
   }
 
-  verdict(texts: readonly KeyText[], scene: Scene): Verdict {
+  decision(keyTexts: readonly KeyText[], context: EvalContext): Decision {
     const { next } = this.#scan
-    const looked = { from: this.#range.from, to: next ?? this.#range.to }
-    const locks = locksIn(looked, scene, () => true)
-    if (locks.length > 0) return answer({ op: 'locked', locks })
+    const scanned = { from: this.#range.from, to: next ?? this.#range.to }
+    const locks = locksIn(scanned, context, () => true)
+    if (locks.length > 0) return reply({ op: 'locked', locks })
     const keys = this.#keys.length
-    if (keys === 0) return answer({ op: 'deleted', keys, next })
-    const commit = scene.commitAt(texts, NEVER)
-    if (commit === undefined) return STAMP
-    const writes = this.#keys.map((key): RegionWrite => tombstone(key, commit))
-    return { type: 'propose', writes, result: { op: 'deleted', keys, next }, commit }
+    if (keys === 0) return reply({ op: 'deleted', keys, next })
+    const commitTs = context.chooseCommitTs(keyTexts, NO_TS)
+    if (commitTs === undefined) return NEEDS_TIMESTAMP
+    const writes = this.#keys.map((key): RegionWrite => tombstone(key, commitTs))
+    return { type: 'propose', writes, result: { op: 'deleted', keys, next }, commitTs }
   }
 }
 
-class CollectLook implements Look {
-  readonly #scan: CollectScan
+class GcRangeScan implements RangeScan {
+  readonly #scan: GcScan
   readonly #safePoint: Timestamp
   readonly #knownSafePoint: Timestamp
 
-  constructor(scan: CollectScan, safePoint: Timestamp, knownSafePoint: Timestamp) {
+  constructor(scan: GcScan, safePoint: Timestamp, appliedSafePoint: Timestamp) {
     this.#scan = scan
     this.#safePoint = safePoint
-    this.#knownSafePoint = knownSafePoint
+    this.#knownSafePoint = appliedSafePoint
   }
 
   get done(): boolean {
@@ -124,39 +130,39 @@ class CollectLook implements Look {
     this.#scan.add(rows, more)
   }
 
-  /** Nothing is written below the safe point by anybody else: no latches. */
+  /** Needs no latches, because no other command writes below the safe point. */
   keys(): readonly Bytes[] {
     return []
   }
 
-  verdict(): Verdict {
-    const { drops, shrunk, freed, next } = this.#scan
+  decision(): Decision {
+    const { drops, stripped, freed, next } = this.#scan
     const result = { op: 'collected', rows: freed.rows, next } as const
-    if (freed.rows === 0 && this.#safePoint <= this.#knownSafePoint) return answer(result)
-    const writes = drops.map(({ key, commit }): RegionWrite => ({ row: 'drop', key, commit }))
-    for (const row of shrunk) writes.push({ row: 'version', version: fateOnly(row) })
+    if (freed.rows === 0 && this.#safePoint <= this.#knownSafePoint) return reply(result)
+    const writes = drops.map(({ key, commitTs }): RegionWrite => ({ row: 'drop', key, commitTs }))
+    for (const row of stripped) writes.push({ row: 'version', version: commitRecordOnly(row) })
     return { type: 'propose', writes, result, freed, safePoint: this.#safePoint }
   }
 }
 
 function locksIn(
   range: Range,
-  { locks }: Pick<Scene, 'locks'>,
-  stands: (lock: LockRow) => boolean,
+  { locks }: Pick<EvalContext, 'locks'>,
+  matches: (lock: LockRow) => boolean,
 ): Lock[] {
   const found: Lock[] = []
   locks.walk(range, (lock) => {
-    if (stands(lock)) found.push(toldLock(lock))
-    return found.length < LOCKS_TOLD_MAX
+    if (matches(lock)) found.push(lockInfo(lock))
+    return found.length < MAX_LOCKS_PER_REPLY
   })
   return found
 }
 
-const tombstone = (key: Bytes, commit: Timestamp): RegionWrite => ({
+const tombstone = (key: Bytes, commitTs: Timestamp): RegionWrite => ({
   row: 'version',
-  version: newVersion({ key, commit, kind: 'delete' }),
+  version: newVersion({ key, commitTs, kind: 'delete' }),
 })
 
-/** Nobody reads it any more, but it still says that its transaction is committed. */
-const fateOnly = ({ key, commit, start }: VersionRow): VersionRow =>
-  newVersion({ key, commit, start, kind: 'lock', decisive: true })
+/** Strips the value from a primary's version but keeps the record of the commit. */
+const commitRecordOnly = ({ key, commitTs, startTs }: VersionRow): VersionRow =>
+  newVersion({ key, commitTs, startTs, kind: 'lock', isPrimary: true })

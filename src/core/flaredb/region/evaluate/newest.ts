@@ -1,41 +1,49 @@
 /**
- * What a leader knows of the newest versions of keys without reading them, for some of them exactly, for all of
- * them by a bound: a key that is not kept has no version above `floor`. A write at a fresh timestamp needs no more.
- *
- * NEWEST-I1: no version or rollback of a kept key lies above its `top` and `rollback`.
- * NEWEST-I2: none of a key that is not kept lies above `floor`.
+ * The inputs and outputs of command evaluation. Evaluation is a pure function from a command and an
+ * `EvalContext` to a `Decision`. Versions come from the leader's cache, or are loaded on demand.
  */
 
 import { type KeyText, keyText } from '../../../chainfire/mvcc/key-text.ts'
-import { NEWEST_KEPT } from '../limits.ts'
+import { VERSION_CACHE_KEYS } from '../limits.ts'
 import type { RegionWrite, VersionRow } from '../rows.ts'
-import { later, NEVER } from '../timestamps.ts'
+import { laterTs, NO_TS } from '../timestamps.ts'
 import type { Timestamp } from '../types.ts'
 
 export interface KeyState {
-  /** No put, delete or lock-only version lies above. */
-  readonly top: Timestamp
-  /** No rollback lies above. */
-  readonly rollback: Timestamp
-  /** Undefined: it takes a look at the rows. */
+  /** An upper bound on the key's put, delete and lock records. */
+  readonly newestTs: Timestamp
+  /** An upper bound on the key's rollback records. */
+  readonly rollbackTs: Timestamp
+  /** Undefined if it must be read from disk. */
   readonly live: LiveVersion | undefined
 }
 
-/** The newest put, unless a delete is newer: then `version` is 0. */
+/** The newest put. `version` is 0 if the key is deleted or was never written. */
 export interface LiveVersion {
   readonly version: Timestamp
   readonly expiryMs: number
 }
 
-const GONE: LiveVersion = { version: NEVER, expiryMs: 0 }
+const ABSENT: LiveVersion = { version: NO_TS, expiryMs: 0 }
 
-export class NewestVersions {
-  /** Those touched last, and those touched before, which go all at once: nothing is taken out of a map one by one. */
+/**
+ * Caches the newest version of recently used keys and an upper bound for all other keys, so an
+ * unconditional write at a fresh timestamp needs no read.
+ *
+ * NEWEST-I1: a cached key has no version above its `newestTs` and no rollback above its
+ * `rollbackTs`.
+ *
+ * NEWEST-I2: an uncached key has neither above `#floor`.
+ */
+export class VersionCache {
+  /**
+   * Two generations approximate LRU. The old one is evicted at once, which avoids per-key deletes.
+   */
   #young = new Map<KeyText, KeyState>()
   #old: ReadonlyMap<KeyText, KeyState> = new Map()
   #floor: Timestamp
 
-  /** `floor`: drawn when all that is on disk was there already. */
+  /** `floor` must be at or above every version on disk. */
   constructor(floor: Timestamp) {
     this.#floor = floor
   }
@@ -44,21 +52,23 @@ export class NewestVersions {
     return this.#young.get(key) ?? this.#old.get(key)
   }
 
-  /** Nothing of this key lies above. */
   bound(key: KeyText): Timestamp {
     const state = this.get(key)
-    return state === undefined ? this.#floor : later(state.top, state.rollback)
+    return state === undefined ? this.#floor : laterTs(state.newestTs, state.rollbackTs)
   }
 
-  /** What the rows of a key say, from its newest to its newest put or delete, or to its end. */
-  learn(key: KeyText, rows: readonly VersionRow[]): KeyState {
+  /**
+   * Caches a key's state. `rows` runs from the newest version to at least the newest put or delete,
+   * if there is one.
+   */
+  fill(key: KeyText, rows: readonly VersionRow[]): KeyState {
     const state = stateOf(rows)
-    this.#keep(key, state)
+    this.#insert(key, state)
     return state
   }
 
-  /** An entry that this leader proposed was applied. */
-  applied(writes: readonly RegionWrite[]): void {
+  /** Call for each applied entry that this leader proposed. */
+  onApplied(writes: readonly RegionWrite[]): void {
     for (const write of writes) {
       if (write.row === 'version') this.#version(write.version)
     }
@@ -67,18 +77,18 @@ export class NewestVersions {
   #version(version: VersionRow): void {
     const text = keyText(version.key)
     const before = this.get(text) ?? {
-      top: this.#floor,
-      rollback: this.#floor,
+      newestTs: this.#floor,
+      rollbackTs: this.#floor,
       live: undefined,
     }
-    this.#keep(text, stateAfter(before, version))
+    this.#insert(text, stateAfter(before, version))
   }
 
-  #keep(key: KeyText, state: KeyState): void {
+  #insert(key: KeyText, state: KeyState): void {
     this.#young.set(key, state)
-    if (this.#young.size < NEWEST_KEPT / 2) return
-    for (const { top, rollback } of this.#old.values()) {
-      this.#floor = later(this.#floor, later(top, rollback))
+    if (this.#young.size < VERSION_CACHE_KEYS / 2) return
+    for (const { newestTs, rollbackTs } of this.#old.values()) {
+      this.#floor = laterTs(this.#floor, laterTs(newestTs, rollbackTs))
     }
     this.#old = this.#young
     this.#young = new Map()
@@ -87,30 +97,30 @@ export class NewestVersions {
 
 function stateAfter(
   before: KeyState,
-  { kind, commit, overlapped, expiryMs }: VersionRow,
+  { kind, commitTs, overlapped, expiryMs }: VersionRow,
 ): KeyState {
   if (kind === 'rollback' || overlapped)
-    return { ...before, rollback: later(before.rollback, commit) }
-  const top = later(before.top, commit)
-  if (kind === 'lock') return { ...before, top }
-  const live = kind === 'put' ? { version: commit, expiryMs } : GONE
-  return { top, rollback: before.rollback, live }
+    return { ...before, rollbackTs: laterTs(before.rollbackTs, commitTs) }
+  const newestTs = laterTs(before.newestTs, commitTs)
+  if (kind === 'lock') return { ...before, newestTs }
+  const live = kind === 'put' ? { version: commitTs, expiryMs } : ABSENT
+  return { newestTs, rollbackTs: before.rollbackTs, live }
 }
 
 function stateOf(rows: readonly VersionRow[]): KeyState {
-  let top = NEVER
-  let rollback = NEVER
-  for (const { kind, commit, overlapped, expiryMs } of rows) {
-    if (kind === 'rollback' || overlapped) rollback = later(rollback, commit)
-    if (kind !== 'rollback') top = later(top, commit)
-    if (kind === 'put') return bounded({ top, rollback, live: { version: commit, expiryMs } })
-    if (kind === 'delete') return bounded({ top, rollback, live: GONE })
+  let newestTs = NO_TS
+  let rollbackTs = NO_TS
+  for (const { kind, commitTs, overlapped, expiryMs } of rows) {
+    if (kind === 'rollback' || overlapped) rollbackTs = laterTs(rollbackTs, commitTs)
+    if (kind !== 'rollback') newestTs = laterTs(newestTs, commitTs)
+    if (kind === 'put') return boundRollbacks({ newestTs, rollbackTs, live: { version: commitTs, expiryMs } })
+    if (kind === 'delete') return boundRollbacks({ newestTs, rollbackTs, live: ABSENT })
   }
-  return { top, rollback, live: GONE }
+  return { newestTs, rollbackTs, live: ABSENT }
 }
 
-/** Rollbacks below the newest put or delete were not read: none of them lies above that. */
-const bounded = (state: KeyState): KeyState => ({
+/** Rollbacks below the newest put or delete were not read, so that version is their bound. */
+const boundRollbacks = (state: KeyState): KeyState => ({
   ...state,
-  rollback: later(state.rollback, state.top),
+  rollbackTs: laterTs(state.rollbackTs, state.newestTs),
 })

@@ -1,178 +1,187 @@
 /**
- * The first phase of a transaction: locks all of its keys of this region, or, where that is all of the
- * transaction, commits it at once. What was done before is not done again: any phase may come twice, or late.
+ * Evaluates the commands of Percolator transactions (Peng and Dabek, OSDI 2010) with TiKV's
+ * extensions: prewrite, one-phase commit, commit, rollback, CheckTxnStatus and heartbeat. Every
+ * command is idempotent and safe if it arrives late.
  */
 
 import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
-import { LOCK_BYTES_MAX, LOCK_TTL_MS_MAX, LOCKS_TOLD_MAX } from '../limits.ts'
-import { toldLock } from '../lock-table.ts'
+import { MAX_LOCK_BYTES, MAX_LOCK_TTL_MS, MAX_LOCKS_PER_REPLY } from '../limits.ts'
+import { lockInfo } from '../lock-table.ts'
 import { newVersion, type RegionWrite, type VersionRow } from '../rows.ts'
-import { after, later, NEVER, physicalMs } from '../timestamps.ts'
-import type { Lock, Mutation, RegionCommand, RegionResult, Timestamp } from '../types.ts'
-import { answer, type Scene, STAMP, type Verdict, WAIT } from './verdict.ts'
+import { nextTs, laterTs, NO_TS, physicalMs } from '../timestamps.ts'
+import type { Lock, Mutation, RegionCommand, CommandResult, Timestamp } from '../types.ts'
+import { reply, type EvalContext, NEEDS_TIMESTAMP, type Decision, NEEDS_READ } from './verdict.ts'
 
 type Prewrite = Extract<RegionCommand, { op: 'prewrite' }>
 
-interface Looked {
-  readonly unlocked: readonly Unlocked[]
+interface LockCheck {
+  readonly unlocked: readonly UnlockedMutation[]
   readonly foreign: readonly Lock[]
-  /** Of what is locked already, or of its start. */
-  readonly minCommit: Timestamp
+  /** The highest among the transaction's existing locks, and at least `startTs + 1`. */
+  readonly minCommitTs: Timestamp
 }
 
-interface Unlocked {
+interface UnlockedMutation {
   readonly mutation: Mutation
   readonly text: KeyText
 }
 
 export function evaluatePrewrite(
   command: Prewrite,
-  texts: readonly KeyText[],
-  scene: Scene,
-): Verdict {
-  const { start, mutations, onePhase } = command
+  keyTexts: readonly KeyText[],
+  context: EvalContext,
+): Decision {
+  const { startTs, mutations, onePhase } = command
   const [first] = mutations
-  if (first === undefined) return answer(prewritten(NEVER))
-  if (start <= scene.safePoint) return answer(tooLate(command, first))
+  if (first === undefined) return reply(prewritten(NO_TS))
+  if (startTs <= context.safePoint) return reply(belowSafePoint(command, first))
 
-  const { unlocked, foreign, minCommit } = lookAtLocks(command, texts, scene)
-  if (foreign.length > 0) return answer({ op: 'locked', locks: foreign })
-  if (unlocked.length === 0) return answer(prewritten(minCommit))
-  const obstacle = firstObstacle(unlocked, start, scene)
-  if (scene.knowledge.lacks) return WAIT
-  if (obstacle !== undefined) return answer(obstacle)
+  const { unlocked, foreign, minCommitTs } = checkLocks(command, keyTexts, context)
+  if (foreign.length > 0) return reply({ op: 'locked', locks: foreign })
+  if (unlocked.length === 0) return reply(prewritten(minCommitTs))
+  const conflict = findConflict(unlocked, startTs, context)
+  if (context.loader.needsRead) return NEEDS_READ
+  if (conflict !== undefined) return reply(conflict)
 
-  // Keys of its own that are locked: it was begun in two phases, and so it ends.
-  const whole = onePhase && unlocked.length === mutations.length
-  if (whole) return commitNow(unlocked, texts, start, scene)
-  return lockAll(unlocked, command, later(minCommit, after(scene.maxRead)), scene)
+  // If the transaction already holds locks, it started in two phases and must finish that way.
+  const canCommit = onePhase && unlocked.length === mutations.length
+  if (canCommit) return commitOnePhase(unlocked, keyTexts, startTs, context)
+  return lockAll(unlocked, command, laterTs(minCommitTs, nextTs(context.maxReadTs)), context)
 }
 
-function lookAtLocks(
-  { start, mutations }: Prewrite,
-  texts: readonly KeyText[],
-  { locks }: Scene,
-): Looked {
-  const unlocked: Unlocked[] = []
+function checkLocks(
+  { startTs, mutations }: Prewrite,
+  keyTexts: readonly KeyText[],
+  { locks }: EvalContext,
+): LockCheck {
+  const unlocked: UnlockedMutation[] = []
   const foreign: Lock[] = []
-  let minCommit = after(start)
-  for (const [at, mutation] of mutations.entries()) {
-    const text = texts[at] as KeyText
+  let minCommitTs = nextTs(startTs)
+  for (const [index, mutation] of mutations.entries()) {
+    const text = keyTexts[index] as KeyText
     const lock = locks.get(text)
     if (lock === undefined) unlocked.push({ mutation, text })
-    else if (lock.start === start) minCommit = later(minCommit, lock.minCommit)
-    else if (foreign.length < LOCKS_TOLD_MAX) foreign.push(toldLock(lock))
+    else if (lock.startTs === startTs) minCommitTs = laterTs(minCommitTs, lock.minCommitTs)
+    else if (foreign.length < MAX_LOCKS_PER_REPLY) foreign.push(lockInfo(lock))
   }
-  return { unlocked, foreign, minCommit }
+  return { unlocked, foreign, minCommitTs }
 }
 
-/** Why the transaction cannot go on, or what became of it already. */
-function firstObstacle(
-  unlocked: readonly Unlocked[],
-  start: Timestamp,
-  scene: Scene,
-): RegionResult | undefined {
-  let obstacle: RegionResult | undefined
+/** Returns the first conflict, or the transaction's commit if it has already committed. */
+function findConflict(
+  unlocked: readonly UnlockedMutation[],
+  startTs: Timestamp,
+  context: EvalContext,
+): CommandResult | undefined {
+  let conflict: CommandResult | undefined
   for (const { mutation, text } of unlocked) {
-    const rows = scene.knowledge.since(mutation.key, text, start)
-    const found = rows && (history(mutation, start, rows) ?? existing(mutation, text, start, scene))
-    // That it is committed, on whatever key, outweighs what others wrote since.
+    const rows = context.loader.since(mutation.key, text, startTs)
+    const found = rows && (checkHistory(mutation, startTs, rows) ?? checkNotExists(mutation, text, startTs, context))
+    // A commit record on any key takes precedence over conflicts with later writes.
     if (found?.op === 'prewritten') return found
-    obstacle ??= found
+    conflict ??= found
   }
-  return obstacle
+  return conflict
 }
 
-/** What the versions at or above its start say of a transaction. */
-function history(
+/**
+ * Checks the versions at or above `startTs` for the transaction's own outcome or a write conflict.
+ */
+function checkHistory(
   { key }: Mutation,
-  start: Timestamp,
+  startTs: Timestamp,
   rows: readonly VersionRow[],
-): RegionResult | undefined {
-  const own = rows.find((row) => isOwn(row, start))
-  if (own !== undefined) return prewritten(own.commit, own.commit)
-  if (rows.some((row) => marksRollback(row, start))) return rolledBack({ key }, start)
-  const newer = rows.find((row) => row.commit > start && row.kind !== 'rollback')
-  return newer && { op: 'conflict', key, reason: 'newer-version', version: newer.commit }
+): CommandResult | undefined {
+  const own = rows.find((row) => isWrittenBy(row, startTs))
+  if (own !== undefined) return prewritten(own.commitTs, own.commitTs)
+  if (rows.some((row) => isRollbackOf(row, startTs))) return rolledBack({ key }, startTs)
+  const newer = rows.find((row) => row.commitTs > startTs && row.kind !== 'rollback')
+  return newer && { op: 'conflict', key, reason: 'newer-version', version: newer.commitTs }
 }
 
-function existing(
+function checkNotExists(
   { key, action }: Mutation,
   text: KeyText,
-  start: Timestamp,
-  { knowledge }: Scene,
-): RegionResult | undefined {
+  startTs: Timestamp,
+  { loader }: EvalContext,
+): CommandResult | undefined {
   if (action !== 'insert') return undefined
-  const live = knowledge.live(key, text)
-  if (live === undefined || live.version === NEVER) return undefined
-  if (live.expiryMs > 0 && live.expiryMs <= physicalMs(start)) return undefined
+  const live = loader.live(key, text)
+  if (live === undefined || live.version === NO_TS) return undefined
+  if (live.expiryMs > 0 && live.expiryMs <= physicalMs(startTs)) return undefined
   return { op: 'conflict', key, reason: 'exists', version: live.version }
 }
 
-function commitNow(
-  unlocked: readonly Unlocked[],
-  texts: readonly KeyText[],
-  start: Timestamp,
-  scene: Scene,
-): Verdict {
-  const commit = scene.commitAt(texts, after(start))
-  if (commit === undefined) return STAMP
+function commitOnePhase(
+  unlocked: readonly UnlockedMutation[],
+  keyTexts: readonly KeyText[],
+  startTs: Timestamp,
+  context: EvalContext,
+): Decision {
+  const commitTs = context.chooseCommitTs(keyTexts, nextTs(startTs))
+  if (commitTs === undefined) return NEEDS_TIMESTAMP
   const writes = unlocked.map(({ mutation }): RegionWrite => {
     const { key, value } = mutation
     const kind = writtenAs(mutation)
-    return { row: 'version', version: newVersion({ key, commit, start, kind, value }) }
+    return { row: 'version', version: newVersion({ key, commitTs, startTs, kind, value }) }
   })
-  return { type: 'propose', writes, result: prewritten(commit, commit), commit }
+  return { type: 'propose', writes, result: prewritten(commitTs, commitTs), commitTs }
 }
 
 function lockAll(
-  unlocked: readonly Unlocked[],
-  { start, primary, primaryNamespace, ttlMs }: Prewrite,
-  minCommit: Timestamp,
-  { locks }: Scene,
-): Verdict {
-  if (locks.bytes >= LOCK_BYTES_MAX) {
-    return { type: 'refuse', refusal: { reason: 'busy', retryMs: LOCKS_FULL_RETRY_MS } }
+  unlocked: readonly UnlockedMutation[],
+  { startTs, primary, primaryNamespace, ttlMs }: Prewrite,
+  minCommitTs: Timestamp,
+  { locks }: EvalContext,
+): Decision {
+  if (locks.bytes >= MAX_LOCK_BYTES) {
+    return { type: 'refuse', error: { reason: 'busy', retryMs: LOCKS_FULL_RETRY_MS } }
   }
   const shared = {
     primary,
     primaryNamespace,
-    start,
-    ttlMs: Math.min(ttlMs, LOCK_TTL_MS_MAX),
-    minCommit,
+    startTs,
+    ttlMs: Math.min(ttlMs, MAX_LOCK_TTL_MS),
+    minCommitTs,
   }
   const writes = unlocked.map(({ mutation }): RegionWrite => {
     const { key, value } = mutation
     return { row: 'lock', lock: { ...shared, key, value, action: writtenAs(mutation) } }
   })
-  return { type: 'propose', writes, result: prewritten(minCommit) }
+  return { type: 'propose', writes, result: prewritten(minCommitTs) }
 }
 
 const LOCKS_FULL_RETRY_MS = 500
 
-const prewritten = (minCommit: Timestamp, committed?: Timestamp): RegionResult => ({
+const prewritten = (minCommitTs: Timestamp, committed?: Timestamp): CommandResult => ({
   op: 'prewritten',
   committed,
-  minCommit,
+  minCommitTs,
 })
 
 const writtenAs = ({ action }: Mutation): 'put' | 'delete' | 'lock' =>
   action === 'insert' ? 'put' : action
 
-export const marksRollback = (row: VersionRow, start: Timestamp): boolean =>
-  row.commit === start && (row.kind === 'rollback' || row.overlapped)
+export const isRollbackOf = (row: VersionRow, startTs: Timestamp): boolean =>
+  row.commitTs === startTs && (row.kind === 'rollback' || row.overlapped)
 
-/** Written by the transaction that started then. A plain write may bear that very timestamp, but as its commit. */
-export const isOwn = (row: VersionRow, start: Timestamp): boolean =>
-  row.start === start && row.commit !== start
+/**
+ * Whether the transaction wrote this version. A plain write may have the same `startTs`, but then
+ * it equals its `commitTs`.
+ */
+export const isWrittenBy = (row: VersionRow, startTs: Timestamp): boolean =>
+  row.startTs === startTs && row.commitTs !== startTs
 
-/** What it left may be gone. In one phase it may have been committed; otherwise that takes a word more. */
-const tooLate = ({ onePhase, start }: Prewrite, first: Mutation): RegionResult =>
-  onePhase ? { op: 'undetermined' } : rolledBack(first, start)
+/**
+ * GC may have removed the transaction's records. An earlier one-phase attempt may have committed,
+ * whereas a prewrite alone cannot have.
+ */
+const belowSafePoint = ({ onePhase, startTs }: Prewrite, first: Mutation): CommandResult =>
+  onePhase ? { op: 'undetermined' } : rolledBack(first, startTs)
 
-const rolledBack = ({ key }: Pick<Mutation, 'key'>, start: Timestamp): RegionResult => ({
+const rolledBack = ({ key }: Pick<Mutation, 'key'>, startTs: Timestamp): CommandResult => ({
   op: 'conflict',
   key,
   reason: 'rolled-back',
-  version: start,
+  version: startTs,
 })

@@ -1,68 +1,65 @@
-/** One command on its way through a leader: what it touches, what it has learnt, how far it is. */
-
 import type { Bytes } from '../../../../base/bytes.ts'
 import { type KeyText, keyText } from '../../../chainfire/mvcc/key-text.ts'
 import type { RegionCommand, Timestamp } from '../types.ts'
-import type { Knowledge } from './knowledge.ts'
-import type { Latched } from './latches.ts'
-import type { Look } from './looks.ts'
+import type { VersionLoader } from './knowledge.ts'
+import type { LatchOwner } from './latches.ts'
+import type { RangeScan } from './looks.ts'
 import type { Proposal } from './verdict.ts'
 
-export interface Task extends Latched {
-  readonly ticket: number
+/** The state of one command in the evaluator. */
+export interface Task extends LatchOwner {
+  readonly taskId: number
   readonly command: RegionCommand
   readonly bytes: number
-  readonly knowledge: Knowledge
-  /** Of each key that the command names, in its order: for the look into locks and versions. */
-  named: readonly KeyText[]
-  /** The same, each once: for the latches. */
-  texts: readonly KeyText[]
+  readonly loader: VersionLoader
+  /** The command's keys, in its order and with duplicates. */
+  commandKeys: readonly KeyText[]
+  /** The distinct keys, for latching. */
+  keyTexts: readonly KeyText[]
   blocked: number
-  stamp: Timestamp
-  /** How many timestamps it has had. */
-  stamps: number
-  /** Pages it waits for. */
-  reads: number
-  /** Waits for a timestamp. */
-  stamping: boolean
-  /** In the log. */
+  ts: Timestamp
+  /** The number of timestamps used so far. */
+  timestampCount: number
+  pendingReads: number
+  awaitingTimestamp: boolean
+  /** Set while the task's entry is proposed but not applied. */
   proposal: Proposal | undefined
-  /** From which of its keys on it goes on. */
-  from: number
-  /** Of a command on a range. */
-  look: Look | undefined
+  /** The index of the next key, for a commit that spans several entries. */
+  resumeIndex: number
+  /** Set for range commands. */
+  scan: RangeScan | undefined
 }
 
 export function newTask(
-  ticket: number,
+  taskId: number,
   command: RegionCommand,
-  stamp: Timestamp,
-  knowledge: Knowledge,
+  ts: Timestamp,
+  loader: VersionLoader,
 ): Task {
   const keys = keysOf(command)
-  const named = keys.map((key) => keyText(key))
+  const commandKeys = keys.map((key) => keyText(key))
   return {
-    ticket,
+    taskId,
     command,
     bytes: bytesOf(command, keys),
-    knowledge,
-    named,
-    texts: distinct(named),
+    loader,
+    commandKeys,
+    keyTexts: distinct(commandKeys),
     blocked: 0,
-    stamp,
-    stamps: 1,
-    reads: 0,
-    stamping: false,
+    ts,
+    timestampCount: 1,
+    pendingReads: 0,
+    awaitingTimestamp: false,
     proposal: undefined,
-    from: 0,
-    look: undefined,
+    resumeIndex: 0,
+    scan: undefined,
   }
 }
 
-export const distinct = (texts: readonly KeyText[]): readonly KeyText[] =>
-  texts.length < 2 ? texts : [...new Set(texts)]
+export const distinct = (keyTexts: readonly KeyText[]): readonly KeyText[] =>
+  keyTexts.length < 2 ? keyTexts : [...new Set(keyTexts)]
 
-/** The keys that a command names; of a range, none. */
+/** Returns no keys for range commands. */
 export function keysOf(command: RegionCommand): readonly Bytes[] {
   switch (command.op) {
     case 'write':

@@ -1,49 +1,50 @@
-/** What evaluating a command came to, and what it may look at. Evaluation is a pure function of both. */
-
 import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
-import type { SessionAnswer, Size } from '../entry.ts'
+import type { SessionResult, Size } from '../entry.ts'
 import type { LockTable } from '../lock-table.ts'
 import type { RegionWrite } from '../rows.ts'
-import type { Sessions } from '../sessions.ts'
-import type { RegionRefusal, RegionResult, Timestamp } from '../types.ts'
-import type { Knowledge } from './knowledge.ts'
+import type { SessionTable } from '../sessions.ts'
+import type { RegionError, CommandResult, Timestamp } from '../types.ts'
+import type { VersionLoader } from './knowledge.ts'
 
-export interface Scene {
+export interface EvalContext {
   readonly locks: LockTable
-  readonly sessions: Sessions
-  readonly knowledge: Knowledge
-  /** The command's own, drawn after it came in; NEVER for one that needs none. */
-  readonly stamp: Timestamp
-  /** Transactions that started at or below are over: nothing of theirs may come to be any more. */
+  readonly sessions: SessionTable
+  readonly loader: VersionLoader
+  /** Allocated after the command arrived. `NO_TS` if the command needs none. */
+  readonly ts: Timestamp
+  /** Transactions that started at or below this can no longer lock or commit. */
   readonly safePoint: Timestamp
-  /** Whoever locks now must commit above: readers who found no lock have passed. */
-  readonly maxRead: Timestamp
-  /** The lowest timestamp at which these keys can be written; undefined: `stamp` is too old by now. */
-  commitAt(texts: readonly KeyText[], atLeast: Timestamp): Timestamp | undefined
+  /** New locks must commit above this, because earlier reads did not see them. */
+  readonly maxReadTs: Timestamp
+  /**
+   * Returns the lowest valid commit timestamp for these keys, or undefined if a newer timestamp is
+   * needed.
+   */
+  chooseCommitTs(keyTexts: readonly KeyText[], atLeast: Timestamp): Timestamp | undefined
 }
 
-export type Verdict =
-  /** The knowledge lacks something. */
+export type Decision =
+  /** Evaluate again after loading the missing versions. */
   | { readonly type: 'wait' }
   | { readonly type: 'stamp' }
-  | { readonly type: 'answer'; readonly result: RegionResult }
-  | { readonly type: 'refuse'; readonly refusal: RegionRefusal }
+  | { readonly type: 'answer'; readonly result: CommandResult }
+  | { readonly type: 'refuse'; readonly error: RegionError }
   | Proposal
 
 export interface Proposal {
   readonly type: 'propose'
   readonly writes: readonly RegionWrite[]
-  /** Once it is applied. */
-  readonly result: RegionResult
-  /** Versions of a timestamp that this region chose: readers above must wait for them. */
-  readonly commit?: Timestamp
-  readonly answers?: readonly SessionAnswer[]
+  /** The reply to send once the entry is applied. */
+  readonly result: CommandResult
+  /** Set if the region chose the commit timestamp. Reads at or above it must wait for the entry. */
+  readonly commitTs?: Timestamp
+  readonly sessionResults?: readonly SessionResult[]
   readonly freed?: Size
   readonly safePoint?: Timestamp
-  /** It was too much for one entry: once applied, the command goes on from this key of its list. */
-  readonly goOnAt?: number
+  /** Set if the command does not fit in one entry: it resumes at this key index. */
+  readonly resumeIndex?: number
 }
 
-export const WAIT: Verdict = { type: 'wait' }
-export const STAMP: Verdict = { type: 'stamp' }
-export const answer = (result: RegionResult): Verdict => ({ type: 'answer', result })
+export const NEEDS_READ: Decision = { type: 'wait' }
+export const NEEDS_TIMESTAMP: Decision = { type: 'stamp' }
+export const reply = (result: CommandResult): Decision => ({ type: 'answer', result })

@@ -1,83 +1,85 @@
-/** Plain writes: a put, a compare-and-swap, an atomic batch. A transaction of one phase at one timestamp. */
+/**
+ * Evaluates non-transactional writes: puts, deletes, compare-and-swap and atomic batches. Each
+ * commits in one phase.
+ */
 
 import type { Bytes } from '../../../../base/bytes.ts'
 import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
 import { expiryOf } from '../expiry.ts'
-import { toldLock } from '../lock-table.ts'
+import { lockInfo } from '../lock-table.ts'
 import { newVersion, type RegionWrite } from '../rows.ts'
-import { NEVER, physicalMs } from '../timestamps.ts'
+import { NO_TS, physicalMs } from '../timestamps.ts'
 import type { Lock, RegionCommand, Timestamp, WriteOp } from '../types.ts'
-import { answer, type Scene, STAMP, type Verdict, WAIT } from './verdict.ts'
+import { reply, type EvalContext, NEEDS_TIMESTAMP, type Decision, NEEDS_READ } from './verdict.ts'
 
 type Write = Extract<RegionCommand, { op: 'write' }>
 
-/** `texts`: of each of the ops. */
+/** `keyTexts[i]` is the key of `ops[i]`. */
 export function evaluateWrite(
-  { ops, marks }: Write,
-  texts: readonly KeyText[],
-  scene: Scene,
-): Verdict {
-  const known = marks.map((mark) => scene.sessions.look(mark)).find(({ known }) => known !== 'new')
+  { ops, idempotencyKeys }: Write,
+  keyTexts: readonly KeyText[],
+  context: EvalContext,
+): Decision {
+  const known = idempotencyKeys.map((idempotencyKey) => context.sessions.lookup(idempotencyKey)).find(({ known }) => known !== 'new')
   if (known !== undefined) {
-    const told = marks.length === 1 && known.known === 'answered'
-    return answer(told ? { op: 'written', version: known.version } : { op: 'undetermined' })
+    const isDuplicate = idempotencyKeys.length === 1 && known.known === 'answered'
+    return reply(isDuplicate ? { op: 'written', version: known.version } : { op: 'undetermined' })
   }
-  if (ops.length === 0) return answer({ op: 'written', version: scene.stamp })
-  const locks = locksOf(texts, scene)
-  if (locks.length > 0) return answer({ op: 'locked', locks })
-  const unexpected = mismatch(ops, texts, scene)
-  if (scene.knowledge.lacks) return WAIT
-  if (unexpected !== undefined) return answer({ op: 'mismatch', versions: unexpected })
-  const commit = scene.commitAt(texts, NEVER)
-  if (commit === undefined) return STAMP
+  if (ops.length === 0) return reply({ op: 'written', version: context.ts })
+  const locks = findLocks(keyTexts, context)
+  if (locks.length > 0) return reply({ op: 'locked', locks })
+  const unexpected = checkExpectations(ops, keyTexts, context)
+  if (context.loader.needsRead) return NEEDS_READ
+  if (unexpected !== undefined) return reply({ op: 'mismatch', versions: unexpected })
+  const commitTs = context.chooseCommitTs(keyTexts, NO_TS)
+  if (commitTs === undefined) return NEEDS_TIMESTAMP
   return {
     type: 'propose',
-    writes: ops.map((op) => writeRow(op, commit)),
-    result: { op: 'written', version: commit },
-    commit,
-    answers: marks.map((mark) => ({ mark, version: commit })),
+    writes: ops.map((op) => writeRow(op, commitTs)),
+    result: { op: 'written', version: commitTs },
+    commitTs,
+    sessionResults: idempotencyKeys.map((idempotencyKey) => ({ idempotencyKey, version: commitTs })),
   }
 }
 
-/** All of these keys that are locked, whoever locked them. */
-export function locksOf(texts: readonly KeyText[], { locks }: Scene): Lock[] {
+export function findLocks(keyTexts: readonly KeyText[], { locks }: EvalContext): Lock[] {
   if (locks.size === 0) return []
   const found: Lock[] = []
-  for (const text of texts) {
+  for (const text of keyTexts) {
     const lock = locks.get(text)
-    if (lock !== undefined) found.push(toldLock(lock))
+    if (lock !== undefined) found.push(lockInfo(lock))
   }
   return found
 }
 
-/** The versions found, if they are not those expected; of an op that expects nothing, 0. */
-function mismatch(
+/** Returns the current versions if an expectation fails, with 0 for unconditional ops. */
+function checkExpectations(
   ops: readonly WriteOp[],
-  texts: readonly KeyText[],
-  scene: Scene,
+  keyTexts: readonly KeyText[],
+  context: EvalContext,
 ): readonly Timestamp[] | undefined {
   if (!ops.some(({ expect }) => expect !== undefined)) return undefined
   let differs = false
-  const versions = ops.map(() => NEVER)
-  for (const [at, { key, expect }] of ops.entries()) {
+  const versions = ops.map(() => NO_TS)
+  for (const [index, { key, expect }] of ops.entries()) {
     if (expect === undefined) continue
-    const found = versionFound(key, texts[at] as KeyText, scene)
-    versions[at] = found
+    const found = currentVersion(key, keyTexts[index] as KeyText, context)
+    versions[index] = found
     differs ||= found !== expect
   }
   return differs ? versions : undefined
 }
 
-/** By the command's own timestamp, what has expired is not there. */
-function versionFound(key: Bytes, text: KeyText, { knowledge, stamp }: Scene): Timestamp {
-  const live = knowledge.live(key, text)
-  if (live === undefined) return NEVER
-  const expired = live.expiryMs > 0 && live.expiryMs <= physicalMs(stamp)
-  return expired ? NEVER : live.version
+/** A value that has expired at the command's timestamp counts as absent. */
+function currentVersion(key: Bytes, text: KeyText, { loader, ts }: EvalContext): Timestamp {
+  const live = loader.live(key, text)
+  if (live === undefined) return NO_TS
+  const expired = live.expiryMs > 0 && live.expiryMs <= physicalMs(ts)
+  return expired ? NO_TS : live.version
 }
 
-function writeRow(op: WriteOp, commit: Timestamp): RegionWrite {
+function writeRow(op: WriteOp, commitTs: Timestamp): RegionWrite {
   const { key, action, value } = op
-  const expiryMs = action === 'put' ? expiryOf(op, physicalMs(commit)) : 0
-  return { row: 'version', version: newVersion({ key, commit, kind: action, expiryMs, value }) }
+  const expiryMs = action === 'put' ? expiryOf(op, physicalMs(commitTs)) : 0
+  return { row: 'version', version: newVersion({ key, commitTs, kind: action, expiryMs, value }) }
 }

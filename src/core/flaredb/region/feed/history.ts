@@ -1,32 +1,31 @@
-/**
- * The changes of a range as they lie on disk, read backwards: the last key first, of each key the oldest first. So a
- * page may end anywhere, and no key's versions need to be held together.
- */
-
 import type { Range } from '../descriptor.ts'
-import { FEED_BYTES_MAX, FEED_ROWS_MAX, PAGE_VERSIONS_MAX } from '../limits.ts'
+import { MAX_FEED_BYTES, MAX_FEED_ROWS, MAX_PAGE_VERSIONS } from '../limits.ts'
 import type { Position, VersionRow, VersionSpan } from '../rows.ts'
-import { LATEST } from '../timestamps.ts'
+import { MAX_TS } from '../timestamps.ts'
 import type { Timestamp } from '../types.ts'
 import { isChange } from './ring.ts'
 
 const SPAN_ROWS = 1024
 
-export class History {
+/**
+ * Scans changes from disk in reverse: last key first, and each key's oldest version first. A page
+ * can therefore end anywhere without reordering a key's changes.
+ */
+export class ChangeScan {
   readonly #rows: VersionRow[] = []
   readonly #from: Position
   readonly #since: Timestamp
   readonly #until: Timestamp
   #to: Position | undefined
   #bytes = 0
-  #seen = 0
+  #scanned = 0
   #done = false
   #end: Position | undefined
 
-  /** `before`: what lies there, and behind, was told. */
+  /** Resumes before the position `before`, if given. */
   constructor(range: Range, since: Timestamp, until: Timestamp, before: Position | undefined) {
-    this.#from = { key: range.from, at: LATEST }
-    this.#to = before ?? (range.to.length === 0 ? undefined : { key: range.to, at: LATEST })
+    this.#from = { key: range.from, at: MAX_TS }
+    this.#to = before ?? (range.to.length === 0 ? undefined : { key: range.to, at: MAX_TS })
     this.#since = since
     this.#until = until
   }
@@ -35,7 +34,7 @@ export class History {
     return this.#done
   }
 
-  get told() {
+  get result() {
     return { rows: this.#rows, since: this.#since, until: this.#until, end: this.#end }
   }
 
@@ -45,10 +44,10 @@ export class History {
 
   add(rows: readonly VersionRow[], more: boolean): void {
     for (const row of rows) {
-      this.#seen++
-      this.#to = { key: row.key, at: row.commit }
-      if (this.#counts(row)) this.#take(row)
-      if (this.#full()) {
+      this.#scanned++
+      this.#to = { key: row.key, at: row.commitTs }
+      if (this.#matches(row)) this.#collect(row)
+      if (this.#isFull()) {
         this.#done = true
         this.#end = this.#to
         return
@@ -57,18 +56,18 @@ export class History {
     this.#done = !more
   }
 
-  #counts(row: VersionRow): boolean {
-    return row.commit > this.#since && row.commit <= this.#until && isChange(row)
+  #matches(row: VersionRow): boolean {
+    return row.commitTs > this.#since && row.commitTs <= this.#until && isChange(row)
   }
 
-  #take(row: VersionRow): void {
+  #collect(row: VersionRow): void {
     this.#rows.push(row)
     this.#bytes += row.key.length + row.value.length
   }
 
-  #full(): boolean {
+  #isFull(): boolean {
     const { length } = this.#rows
-    if (length >= FEED_ROWS_MAX || this.#bytes >= FEED_BYTES_MAX) return true
-    return this.#seen >= PAGE_VERSIONS_MAX
+    if (length >= MAX_FEED_ROWS || this.#bytes >= MAX_FEED_BYTES) return true
+    return this.#scanned >= MAX_PAGE_VERSIONS
   }
 }

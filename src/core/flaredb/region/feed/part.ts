@@ -1,31 +1,33 @@
-/** A part of a range that is listened to: what one region is asked for, and how far that is told. */
-
 import { type Bytes, compareBytes } from '../../../../base/bytes.ts'
 import type { Range } from '../descriptor.ts'
-import { later } from '../timestamps.ts'
+import { laterTs } from '../timestamps.ts'
 import type { Timestamp } from '../types.ts'
-import type { ChangesRest, ChangesTold } from './types.ts'
+import type { ChangesCursor, ChangesPage } from './types.ts'
 
-export interface Part extends Range {
-  /** All changes at or below are told. */
+/** A subscriber's progress in the part of its range that one region serves. */
+export interface FeedProgress extends Range {
+  /** All changes at or below this have been delivered. */
   readonly since: Timestamp
-  /** Of a page that left something over: what lies behind is told, too. */
-  readonly rest: ChangesRest | undefined
+  /** Set after a partial page. Changes beyond the cursor have been delivered too. */
+  readonly cursor: ChangesCursor | undefined
 }
 
-/** Another region begins at `key`, which lies within. A page that was half told was read from the end. */
-export function cutPart(part: Part, key: Bytes): readonly [below: Part, above: Part] {
-  const { since, rest } = part
-  const below = { ...part, to: key }
-  const above = { ...part, from: key }
-  if (rest === undefined) return [below, above]
-  const begun = compareBytes(rest.key, key) < 0
-  return begun
-    ? [below, { ...above, since: rest.until, rest: undefined }]
-    : [{ ...below, since: later(since, rest.since), rest: undefined }, above]
+/**
+ * Splits the progress at a new region boundary. A partial page has covered the keys above its
+ * cursor.
+ */
+export function splitProgress(progress: FeedProgress, key: Bytes): readonly [below: FeedProgress, above: FeedProgress] {
+  const { since, cursor } = progress
+  const below = { ...progress, to: key }
+  const above = { ...progress, from: key }
+  if (cursor === undefined) return [below, above]
+  const cursorIsBelow = compareBytes(cursor.key, key) < 0
+  return cursorIsBelow
+    ? [below, { ...above, since: cursor.until, cursor: undefined }]
+    : [{ ...below, since: laterTs(since, cursor.since), cursor: undefined }, above]
 }
 
-export function toldPart(part: Part, { resolved, rest }: ChangesTold): Part {
-  if (rest === undefined) return { ...part, since: later(part.since, resolved), rest }
-  return { ...part, since: later(part.since, rest.since), rest }
+export function advanceProgress(progress: FeedProgress, { resolved, cursor }: ChangesPage): FeedProgress {
+  if (cursor === undefined) return { ...progress, since: laterTs(progress.since, resolved), cursor }
+  return { ...progress, since: laterTs(progress.since, cursor.since), cursor }
 }

@@ -1,35 +1,34 @@
-/** How far a region can tell for certain: below all that its locks may still commit. */
-
 import type { Range } from '../descriptor.ts'
-import { LOCKS_TOLD_MAX } from '../limits.ts'
-import { type LockTable, toldLock } from '../lock-table.ts'
+import { MAX_LOCKS_PER_REPLY } from '../limits.ts'
+import { type LockTable, lockInfo } from '../lock-table.ts'
 import type { LockRow } from '../rows.ts'
 import { type Lock, type Timestamp, timestamp } from '../types.ts'
 
-export interface Reach {
+export interface ResolvedTs {
   readonly resolved: Timestamp
-  /** What keeps it below the limit: some of it. */
+  /** Some of the locks that keep it below the limit. */
   readonly locks: readonly Lock[]
 }
 
 /**
- * At or below `limit`. Of a lock that comes later the transaction draws its commit later, and so above: the limit was
- * given by the oracle before. Locks of `passing` are known to commit above it.
+ * Computes the resolved ts: at most `limit`, and below the lowest possible commit of any lock. The
+ * oracle has already issued `limit`, so future locks commit above it, as do the transactions in
+ * `bypassTxns`.
  */
-export function reachOf(
+export function computeResolvedTs(
   locks: LockTable,
   range: Range,
   limit: Timestamp,
-  passing: readonly Timestamp[] = [],
-): Reach {
+  bypassTxns: readonly Timestamp[] = [],
+): ResolvedTs {
   if (locks.size === 0) return { resolved: limit, locks: [] }
-  const passed = new Set(passing)
+  const bypassed = new Set(bypassTxns)
   const found: Lock[] = []
   let resolved = limit
   locks.walk(range, (lock: LockRow) => {
-    if (lock.minCommit > limit || passed.has(lock.start)) return true
-    if (lock.minCommit <= resolved) resolved = timestamp(lock.minCommit - 1n)
-    if (found.length < LOCKS_TOLD_MAX) found.push(toldLock(lock))
+    if (lock.minCommitTs > limit || bypassed.has(lock.startTs)) return true
+    if (lock.minCommitTs <= resolved) resolved = timestamp(lock.minCommitTs - 1n)
+    if (found.length < MAX_LOCKS_PER_REPLY) found.push(lockInfo(lock))
     return true
   })
   return { resolved, locks: found }

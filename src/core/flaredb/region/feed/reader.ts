@@ -1,181 +1,187 @@
-/** Answers a listener: from the ring where it goes back so far, else from disk; with what keys were before, if asked for. */
+/**
+ * Change data capture (CDC) for one region: computes the resolved ts and reads pages of changes,
+ * from the change buffer if it reaches back far enough and otherwise from disk.
+ */
 
 import { intersect, keyAfter, type Range } from '../descriptor.ts'
-import { FEED_BYTES_MAX } from '../limits.ts'
+import { MAX_FEED_BYTES } from '../limits.ts'
 import type { LockTable } from '../lock-table.ts'
-import type { PageReader, PageWish } from '../read/page-reader.ts'
-import type { Begun } from '../read/readers.ts'
-import { VisibleScan } from '../read/visible-scan.ts'
+import type { PageReader, PageRequest } from '../read/page-reader.ts'
+import type { ReadStart } from '../read/readers.ts'
+import { MvccScan } from '../read/visible-scan.ts'
 import type { VersionRow } from '../rows.ts'
 import { physicalMs } from '../timestamps.ts'
 import {
   type FoundRow,
-  type RegionAnswer,
+  type QueryResult,
   type RegionDescriptor,
   type Timestamp,
   timestamp,
 } from '../types.ts'
-import { History } from './history.ts'
-import { changeOf, fitting, type Gathered, type Obstacles, told } from './page.ts'
-import { reachOf } from './reach.ts'
-import type { FeedRing } from './ring.ts'
-import type { ChangesWish } from './types.ts'
+import { ChangeScan } from './history.ts'
+import { changeOf, countFitting, type CollectedChanges, type BlockingLocks, buildPage } from './page.ts'
+import { computeResolvedTs } from './reach.ts'
+import type { ChangeBuffer } from './ring.ts'
+import type { ChangesRequest } from './types.ts'
 
-export interface FeedScene {
+export interface FeedContext {
   readonly descriptor: RegionDescriptor
   readonly locks: LockTable
-  readonly ring: FeedRing | undefined
+  readonly buffer: ChangeBuffer | undefined
 }
 
-/** Changes that are looked up side by side. */
-const LOOKUPS = 32
-/** The number of a read of the history; those of lookups are positions. */
-const HISTORY = -1
+/** Concurrent lookups of previous values. */
+const MAX_CONCURRENT_LOOKUPS = 32
+/** The read id of the disk scan. Lookups use the index of their change. */
+const SCAN_READ_ID = -1
 
 /**
- * `at`: nothing is committed at or below any more but what locks may still become, and what is in the log already and
- * will be applied when the reader is first asked whether it is done.
+ * Starts a read of changes up to `ts`. Only existing locks and pending log entries may still commit
+ * at or below it. The caller must apply those entries before it first checks `done`.
  */
-export function beginChanges(wish: ChangesWish, at: Timestamp, scene: FeedScene): Begun {
-  const range = intersect(wish, scene.descriptor)
-  const { since, rest } = wish
-  const reach = range && !rest ? reachOf(scene.locks, range, at, wish.passing) : undefined
-  const until = rest?.until ?? reach?.resolved ?? at
-  const obstacles = reach?.locks ?? []
+export function beginChanges(request: ChangesRequest, at: Timestamp, context: FeedContext): ReadStart {
+  const range = intersect(request, context.descriptor)
+  const { since, cursor } = request
+  const resolution = range && !cursor ? computeResolvedTs(context.locks, range, at, request.bypassTxns) : undefined
+  const until = cursor?.until ?? resolution?.resolved ?? at
+  const blockingLocks = resolution?.locks ?? []
   if (range === undefined || until <= since) {
-    const answer = { changes: [], resolved: until, rest: undefined, locks: obstacles }
+    const answer = { changes: [], resolved: until, cursor: undefined, locks: blockingLocks }
     return { type: 'answer', answer: { op: 'changes', ...answer } }
   }
-  const recent = () => fromRing(wish, range, until, scene)
-  const history = new History(range, since, until, rest)
-  return { type: 'reader', reader: new ChangesReader(wish, recent, history, obstacles) }
+  const readRecent = () => readBuffer(request, range, until, context)
+  const diskScan = new ChangeScan(range, since, until, cursor)
+  return { type: 'reader', reader: new ChangesReader(request, readRecent, diskScan, blockingLocks) }
 }
 
-/** Undefined: it does not go back so far. Of a page before, only the rest of one commit has the ring's order. */
-function fromRing(
-  { since, rest }: ChangesWish,
+/**
+ * Returns undefined if the buffer cannot serve the request. A cursor matches the buffer's order
+ * only within a single commit.
+ */
+function readBuffer(
+  { since, cursor }: ChangesRequest,
   range: Range,
   until: Timestamp,
-  { ring, descriptor }: FeedScene,
-): Gathered | undefined {
-  if (ring === undefined || ring.version !== descriptor.epoch.version) return undefined
-  if (since < ring.floor || (rest !== undefined && until - since > 1n)) return undefined
-  const rows = ring.within({ from: range.from, to: rest?.key ?? range.to }, since, until)
+  { buffer, descriptor }: FeedContext,
+): CollectedChanges | undefined {
+  if (buffer === undefined || buffer.version !== descriptor.epoch.version) return undefined
+  if (since < buffer.floor || (cursor !== undefined && until - since > 1n)) return undefined
+  const rows = buffer.within({ from: range.from, to: cursor?.key ?? range.to }, since, until)
   return { rows, since, until, order: 'commits', end: undefined }
 }
 
 class ChangesReader implements PageReader {
-  readonly #wish: ChangesWish
-  readonly #recent: () => Gathered | undefined
-  readonly #history: History
-  readonly #obstacles: Obstacles
-  #begunOn: 'nothing' | 'ring' | 'history' = 'nothing'
-  #gathered: Gathered | undefined
-  /** The first so many of what was gathered fit the answer, if nothing is looked up. */
-  #fitting = 0
-  readonly #lookups = new Map<number, VisibleScan>()
+  readonly #wish: ChangesRequest
+  readonly #recent: () => CollectedChanges | undefined
+  readonly #history: ChangeScan
+  readonly #obstacles: BlockingLocks
+  #source: 'nothing' | 'ring' | 'history' = 'nothing'
+  #gathered: CollectedChanges | undefined
+  /** How many collected rows fit in the page, not counting previous values. */
+  #fittingCount = 0
+  readonly #lookups = new Map<number, MvccScan>()
   readonly #previous: (FoundRow | undefined)[] = []
-  readonly #wanted: number[] = []
-  #begun = 0
+  readonly #pendingReads: number[] = []
+  #started = 0
   #bytes = 0
-  #asked = false
+  #readInFlight = false
 
   constructor(
-    wish: ChangesWish,
-    recent: () => Gathered | undefined,
-    history: History,
-    obstacles: Obstacles,
+    request: ChangesRequest,
+    readRecent: () => CollectedChanges | undefined,
+    diskScan: ChangeScan,
+    blockingLocks: BlockingLocks,
   ) {
-    this.#wish = wish
-    this.#recent = recent
-    this.#history = history
-    this.#obstacles = obstacles
+    this.#wish = request
+    this.#recent = readRecent
+    this.#history = diskScan
+    this.#obstacles = blockingLocks
   }
 
   get done(): boolean {
-    if (this.#begunOn === 'nothing') this.#beginOn()
+    if (this.#source === 'nothing') this.#chooseSource()
     if (this.#gathered === undefined) return false
-    return !this.#wish.previous || (this.#lookups.size === 0 && !this.#goesOn())
+    return !this.#wish.previous || (this.#lookups.size === 0 && !this.#hasMoreLookups())
   }
 
-  wants(): readonly PageWish[] {
-    if (this.#gathered === undefined) return this.#readOn()
-    while (this.#goesOn() && this.#lookups.size < LOOKUPS) this.#lookUp()
-    return this.#wanted.splice(0).map((read) => ({
-      read,
-      span: (this.#lookups.get(read) as VisibleScan).span(),
+  nextReads(): readonly PageRequest[] {
+    if (this.#gathered === undefined) return this.#nextScanRead()
+    while (this.#hasMoreLookups() && this.#lookups.size < MAX_CONCURRENT_LOOKUPS) this.#startLookup()
+    return this.#pendingReads.splice(0).map((read) => ({
+      readId: read,
+      span: (this.#lookups.get(read) as MvccScan).span(),
     }))
   }
 
-  found(read: number, rows: readonly VersionRow[], more: boolean): void {
-    if (read === HISTORY) this.#foundHistory(rows, more)
-    else this.#foundPrevious(read, rows, more)
+  onRead(read: number, rows: readonly VersionRow[], more: boolean): void {
+    if (read === SCAN_READ_ID) this.#onScanPage(rows, more)
+    else this.#onLookupPage(read, rows, more)
   }
 
-  answer(): RegionAnswer {
-    const gathered = this.#gathered as Gathered
+  result(): QueryResult {
+    const collected = this.#gathered as CollectedChanges
     const { keysOnly, previous } = this.#wish
-    const count = previous ? this.#begun : this.#fitting
-    const changes = gathered.rows
+    const count = previous ? this.#started : this.#fittingCount
+    const changes = collected.rows
       .slice(0, count)
       .map((row, at) => changeOf(row, keysOnly, this.#previous[at]))
-    return { op: 'changes', ...told(gathered, changes, this.#obstacles) }
+    return { op: 'changes', ...buildPage(collected, changes, this.#obstacles) }
   }
 
-  #beginOn(): void {
-    const recent = this.#recent()
-    this.#begunOn = recent === undefined ? 'history' : 'ring'
-    if (recent !== undefined) this.#gather(recent)
+  #chooseSource(): void {
+    const readRecent = this.#recent()
+    this.#source = readRecent === undefined ? 'history' : 'ring'
+    if (readRecent !== undefined) this.#setCollected(readRecent)
   }
 
-  #readOn(): readonly PageWish[] {
-    if (this.#asked) return []
-    this.#asked = true
-    return [{ read: HISTORY, span: this.#history.span() }]
+  #nextScanRead(): readonly PageRequest[] {
+    if (this.#readInFlight) return []
+    this.#readInFlight = true
+    return [{ readId: SCAN_READ_ID, span: this.#history.span() }]
   }
 
-  #foundHistory(rows: readonly VersionRow[], more: boolean): void {
-    const history = this.#history
-    this.#asked = false
-    history.add(rows, more)
-    if (history.done) this.#gather({ ...history.told, order: 'backwards' })
+  #onScanPage(rows: readonly VersionRow[], more: boolean): void {
+    const diskScan = this.#history
+    this.#readInFlight = false
+    diskScan.add(rows, more)
+    if (diskScan.done) this.#setCollected({ ...diskScan.result, order: 'backwards' })
   }
 
-  #gather(gathered: Gathered): void {
-    this.#gathered = gathered
-    this.#fitting = fitting(gathered.rows, this.#wish.keysOnly)
+  #setCollected(collected: CollectedChanges): void {
+    this.#gathered = collected
+    this.#fittingCount = countFitting(collected.rows, this.#wish.keysOnly)
   }
 
-  #goesOn(): boolean {
+  #hasMoreLookups(): boolean {
     const { previous } = this.#wish
-    return previous && this.#begun < this.#fitting && this.#bytes < FEED_BYTES_MAX
+    return previous && this.#started < this.#fittingCount && this.#bytes < MAX_FEED_BYTES
   }
 
-  /** As a read right before the change would have found it. */
-  #lookUp(): void {
-    const row = this.#gathered?.rows[this.#begun] as VersionRow
+  /** Looks up the value that a read just before the change would have returned. */
+  #startLookup(): void {
+    const row = this.#gathered?.rows[this.#started] as VersionRow
     const { keysOnly } = this.#wish
-    const scan = new VisibleScan({
+    const scan = new MvccScan({
       from: row.key,
       to: keyAfter(row.key),
-      at: timestamp(row.commit - 1n),
-      nowMs: physicalMs(row.commit),
+      at: timestamp(row.commitTs - 1n),
+      nowMs: physicalMs(row.commitTs),
       reverse: false,
       keysOnly,
       limit: 1,
     })
-    this.#lookups.set(this.#begun, scan)
-    this.#wanted.push(this.#begun)
+    this.#lookups.set(this.#started, scan)
+    this.#pendingReads.push(this.#started)
     this.#bytes += row.key.length + row.value.length
-    this.#begun += 1
+    this.#started += 1
   }
 
-  #foundPrevious(read: number, rows: readonly VersionRow[], more: boolean): void {
+  #onLookupPage(read: number, rows: readonly VersionRow[], more: boolean): void {
     const scan = this.#lookups.get(read)
     if (scan === undefined) return
     scan.add(rows, more)
     if (!scan.done) {
-      this.#wanted.push(read)
+      this.#pendingReads.push(read)
       return
     }
     this.#lookups.delete(read)

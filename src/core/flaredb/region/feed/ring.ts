@@ -1,32 +1,32 @@
 /**
- * The latest changes of a region, in memory while somebody listens to it.
+ * A region's most recent changes, kept in memory while it has change feed subscribers.
  *
- * RING-I1: every put and delete above the floor that was applied since it was made is here, in the order of commits;
- * of one commit the last key first, as in a page that is read backwards.
+ * RING-I1: the buffer holds every put and delete above the floor, by ascending commit timestamp and
+ * then by descending key, like a reverse scan.
  */
 
 import { assert } from '../../../../base/assert.ts'
 import { compareBytes } from '../../../../base/bytes.ts'
-import { holdsKey, type Range } from '../descriptor.ts'
-import { RING_BYTES_MAX, RING_ROWS_MAX } from '../limits.ts'
+import { containsKey, type Range } from '../descriptor.ts'
+import { MAX_BUFFERED_CHANGE_BYTES, MAX_BUFFERED_CHANGES } from '../limits.ts'
 import { type RegionWrite, type VersionRow, versionBytes } from '../rows.ts'
-import { later } from '../timestamps.ts'
+import { laterTs } from '../timestamps.ts'
 import type { Timestamp } from '../types.ts'
 
-export class FeedRing {
-  /** Of the region's epoch: another range needs another ring. */
+export class ChangeBuffer {
+  /** The region's epoch version. The buffer is invalid for any other key range. */
   version: number
   #floor: Timestamp
   readonly #rows: VersionRow[] = []
   #bytes = 0
 
-  /** `floor`: at least the highest commit that is applied already. */
+  /** `floor` must be at least the highest applied commit timestamp. */
   constructor(floor: Timestamp, version: number) {
     this.#floor = floor
     this.version = version
   }
 
-  /** Changes at or below may be missing. */
+  /** Changes at or below this may be missing. */
   get floor(): Timestamp {
     return this.#floor
   }
@@ -35,17 +35,17 @@ export class FeedRing {
     return this.#rows.length
   }
 
-  /** What an entry wrote. Gives the changes among it. */
+  /** Adds the changes among an entry's writes, and returns them. */
   add(writes: readonly RegionWrite[]): readonly VersionRow[] {
     const added: VersionRow[] = []
     for (const write of writes) {
       if (write.row !== 'version') continue
       const { version } = write
-      // One that is only marked by a rollback at its timestamp was told before.
+      // An overlapped rollback rewrites a version that was already added.
       if (!isChange(version) || version.overlapped) continue
-      // Copies: what it is given is part of a big buffer.
+      // Copy, so as not to retain the entry's buffer.
       const row = { ...version, key: version.key.slice(), value: version.value.slice() }
-      this.#rows.splice(this.#above(row), 0, row)
+      this.#rows.splice(this.#insertionIndex(row), 0, row)
       this.#bytes += versionBytes(row)
       added.push(row)
     }
@@ -53,53 +53,53 @@ export class FeedRing {
     return added
   }
 
-  /** Above `since` and at or below `until`; `since` is not below the floor. */
+  /** Returns the changes in (since, until]. `since` must not be below the floor. */
   within(range: Range, since: Timestamp, until: Timestamp): VersionRow[] {
     const found: VersionRow[] = []
-    for (let at = this.#firstAbove(since); at < this.#rows.length; at++) {
-      const row = this.#rows[at] as VersionRow
-      if (row.commit > until) break
-      if (holdsKey(range, row.key)) found.push(row)
+    for (let index = this.#firstAbove(since); index < this.#rows.length; index++) {
+      const row = this.#rows[index] as VersionRow
+      if (row.commitTs > until) break
+      if (containsKey(range, row.key)) found.push(row)
     }
     return found
   }
 
-  /** The first commit above `since` in a range. */
+  /** Returns the lowest commit timestamp above `since` in the range. */
   lowest(range: Range, since: Timestamp): Timestamp | undefined {
-    for (let at = this.#firstAbove(since); at < this.#rows.length; at++) {
-      const row = this.#rows[at] as VersionRow
-      if (holdsKey(range, row.key)) return row.commit
+    for (let index = this.#firstAbove(since); index < this.#rows.length; index++) {
+      const row = this.#rows[index] as VersionRow
+      if (containsKey(range, row.key)) return row.commitTs
     }
     return undefined
   }
 
-  /** Throws when the invariant above is broken. */
+  /** Checks RING-I1. */
   audit(): void {
     let bytes = 0
-    for (const [at, row] of this.#rows.entries()) {
-      const before = this.#rows[at - 1]
-      assert(before === undefined || inOrder(before, row) < 0, 'RING-I1: out of order')
+    for (const [index, row] of this.#rows.entries()) {
+      const previous = this.#rows[index - 1]
+      assert(previous === undefined || compareChanges(previous, row) < 0, 'RING-I1: rows must be sorted')
       bytes += versionBytes(row)
     }
-    assert(bytes === this.#bytes, 'RING-I1: the bytes are wrong')
+    assert(bytes === this.#bytes, 'RING-I1: the byte count must match the rows')
   }
 
   #trim(): void {
-    let gone = 0
+    let evicted = 0
     for (const row of this.#rows) {
-      if (this.#rows.length - gone <= RING_ROWS_MAX && this.#bytes <= RING_BYTES_MAX) break
+      if (this.#rows.length - evicted <= MAX_BUFFERED_CHANGES && this.#bytes <= MAX_BUFFERED_CHANGE_BYTES) break
       this.#bytes -= versionBytes(row)
-      this.#floor = later(this.#floor, row.commit)
-      gone++
+      this.#floor = laterTs(this.#floor, row.commitTs)
+      evicted++
     }
-    if (gone > 0) this.#rows.splice(0, gone)
+    if (evicted > 0) this.#rows.splice(0, evicted)
   }
 
-  /** Mostly at the end. */
-  #above(row: VersionRow): number {
-    let at = this.#rows.length
-    while (at > 0 && inOrder(this.#rows[at - 1] as VersionRow, row) > 0) at--
-    return at
+  /** Searches from the end, where most rows belong. */
+  #insertionIndex(row: VersionRow): number {
+    let index = this.#rows.length
+    while (index > 0 && compareChanges(this.#rows[index - 1] as VersionRow, row) > 0) index--
+    return index
   }
 
   #firstAbove(since: Timestamp): number {
@@ -107,17 +107,16 @@ export class FeedRing {
     let high = this.#rows.length
     while (low < high) {
       const middle = (low + high) >> 1
-      if ((this.#rows[middle] as VersionRow).commit > since) high = middle
+      if ((this.#rows[middle] as VersionRow).commitTs > since) high = middle
       else low = middle + 1
     }
     return low
   }
 }
 
-/** Rollbacks, and locks that wrote nothing, change nothing. */
 export const isChange = ({ kind }: VersionRow): boolean => kind === 'put' || kind === 'delete'
 
-function inOrder(a: VersionRow, b: VersionRow): number {
-  if (a.commit !== b.commit) return a.commit < b.commit ? -1 : 1
+function compareChanges(a: VersionRow, b: VersionRow): number {
+  if (a.commitTs !== b.commitTs) return a.commitTs < b.commitTs ? -1 : 1
   return compareBytes(b.key, a.key)
 }

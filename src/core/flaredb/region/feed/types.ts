@@ -1,51 +1,58 @@
-/** What a listener asks a region for, and is told. Plain data; docs/flare.md says what it promises. */
-
 import type { Bytes } from '../../../../base/bytes.ts'
 import type { FoundRow, Lock, Timestamp } from '../types.ts'
 
-/** A put or delete that was committed. */
+/** A committed put or delete, as delivered by a change feed. */
 export interface Change {
   readonly key: Bytes
   readonly action: 'put' | 'delete'
-  /** Empty for a delete, and where only keys were asked for. */
+  /** Empty for a delete, or with `keysOnly`. */
   readonly value: Bytes
   readonly version: Timestamp
-  /** By the clock of the oracle; 0: never. No change tells of that moment. */
+  /** Unix milliseconds on the oracle's clock, or 0 for never. Expiry itself produces no change. */
   readonly expiryMs: number
-  /** What a read right before it would have shown, where that was asked for. */
+  /** The value just before the change, if requested. */
   readonly previous: FoundRow | undefined
 }
 
-/** What a page left over: from this key's versions above `at` on, towards the first key. */
-export interface ChangesRest {
+/**
+ * Where a partial page of changes continues: with this key's versions above `at`, then towards
+ * lower keys.
+ */
+export interface ChangesCursor {
   readonly since: Timestamp
   readonly until: Timestamp
   readonly key: Bytes
   readonly at: Timestamp
 }
 
-export interface ChangesWish {
+export interface ChangesRequest {
   readonly from: Bytes
-  /** Empty: to the region's end. */
+  /** Empty means the end of the region. */
   readonly to: Bytes
-  /** All changes at or below are known. */
+  /** The subscriber has all changes at or below this. */
   readonly since: Timestamp
-  /** Of the oracle: so far at least the region shall look. Undefined: as far as it is committed. */
+  /**
+   * An oracle timestamp that the region should try to resolve. By default it resolves up to its
+   * latest commit.
+   */
   readonly at: Timestamp | undefined
-  /** Starts of living transactions that `check-txn` with `at` as reader has made to commit above it. */
-  readonly passing: readonly Timestamp[]
+  /** Start timestamps of live transactions that `check-txn` has pushed above `at`. */
+  readonly bypassTxns: readonly Timestamp[]
   readonly keysOnly: boolean
   readonly previous: boolean
-  /** Of a page before; then `since` and `at` are its. */
-  readonly rest: ChangesRest | undefined
+  /** Continues a partial page, whose timestamps then apply. */
+  readonly cursor: ChangesCursor | undefined
 }
 
-export interface ChangesTold {
-  /** Each key's in the order of their commits. */
+export interface ChangesPage {
+  /** Each key's changes are in commit order. */
   readonly changes: readonly Change[]
-  /** Nothing at or below comes any more, once `rest` is told too. May lie below `since`. */
+  /**
+   * The resolved ts: once the cursor is exhausted, no more changes arrive at or below it. May be
+   * below `since`.
+   */
   readonly resolved: Timestamp
-  readonly rest: ChangesRest | undefined
-  /** What keeps it from being higher: some of it. */
+  readonly cursor: ChangesCursor | undefined
+  /** Some of the locks that hold back the resolved ts. */
   readonly locks: readonly Lock[]
 }

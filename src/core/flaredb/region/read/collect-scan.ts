@@ -1,48 +1,49 @@
 /**
- * Which versions nobody can read any more once all readers are above the safe point: of each key all below the
- * newest put or delete at or below it, and that one too where it shows nothing. A delete goes together with all that
- * it hides, never before. What tells of a committed transaction leaves a small row behind, for some time.
+ * Finds the versions that GC can drop. For each key, these are all versions older than the newest
+ * put or delete at or below the safe point, and that one too if it is a delete or has expired. A
+ * delete is never dropped before the versions it hides. A primary's commit record is kept without
+ * its value for `COMMIT_RECORD_RETENTION_MS`.
  */
 
 import { type Bytes, equalBytes } from '../../../../base/bytes.ts'
 import { keyAfter, type Range } from '../descriptor.ts'
 import type { Size } from '../entry.ts'
-import { FATE_MS, PAGE_VERSIONS_MAX } from '../limits.ts'
+import { COMMIT_RECORD_RETENTION_MS, MAX_PAGE_VERSIONS } from '../limits.ts'
 import { type Position, type VersionRow, type VersionSpan, versionBytes } from '../rows.ts'
-import { compose, LATEST, physicalMs } from '../timestamps.ts'
+import { composeTs, MAX_TS, physicalMs } from '../timestamps.ts'
 import { type Timestamp, timestamp } from '../types.ts'
 import { isVisible } from './visible-scan.ts'
 
 const SPAN_ROWS = 1024
 /** Key bytes after which a scan ends; up to twice as many inside one key. They must fit in one log entry. */
-const KEY_BYTES = 512 * 1024
+const MAX_SCAN_KEY_BYTES = 512 * 1024
 
-export class CollectScan {
+export class GcScan {
   readonly #safePoint: Timestamp
   readonly #limit: number
   readonly #to: Position | undefined
   readonly #drops: VersionRow[] = []
   readonly #shrunk: VersionRow[] = []
-  /** Fates of transactions committed at or below need not be known any more. */
-  readonly #fatesFrom: Timestamp
+  /** Commit records at or below this are no longer retained. */
+  readonly #retentionTs: Timestamp
   #from: Position
   #key: Bytes | undefined
-  /** The newest put or delete at or below the safe point was met. */
-  #settled = false
-  /** That one, if it shows nothing: to be dropped when all below it was. */
-  #hidden: VersionRow | undefined
+  /** Whether the key's newest put or delete at or below the safe point has been seen. */
+  #seenNewest = false
+  /** That version, if it is a delete or has expired. It is dropped after all older versions. */
+  #pendingDelete: VersionRow | undefined
   #versions = 0
   #keyBytes = 0
   #done = false
-  /** Where to go on; undefined: the range is done. */
+  /** The key to resume at, or undefined if the range is complete. */
   next: Bytes | undefined
 
   constructor(range: Range, safePoint: Timestamp, limit: number) {
     this.#safePoint = safePoint
-    this.#fatesFrom = compose(Math.max(0, physicalMs(safePoint) - FATE_MS), 0)
+    this.#retentionTs = composeTs(Math.max(0, physicalMs(safePoint) - COMMIT_RECORD_RETENTION_MS), 0)
     this.#limit = Math.max(1, limit)
-    this.#from = { key: range.from, at: LATEST }
-    this.#to = range.to.length === 0 ? undefined : { key: range.to, at: LATEST }
+    this.#from = { key: range.from, at: MAX_TS }
+    this.#to = range.to.length === 0 ? undefined : { key: range.to, at: MAX_TS }
   }
 
   get done(): boolean {
@@ -53,8 +54,8 @@ export class CollectScan {
     return this.#drops
   }
 
-  /** As they were; what is left of them is what they tell of their transactions. */
-  get shrunk(): readonly VersionRow[] {
+  /** Primary versions to replace with a bare commit record. */
+  get stripped(): readonly VersionRow[] {
     return this.#shrunk
   }
 
@@ -62,7 +63,7 @@ export class CollectScan {
     let bytes = 0
     for (const row of this.#drops) bytes += versionBytes(row)
     for (const row of this.#shrunk) bytes += versionBytes(row)
-    return { rows: this.#gone, bytes }
+    return { rows: this.#removedCount, bytes }
   }
 
   span(): VersionSpan {
@@ -77,60 +78,59 @@ export class CollectScan {
     }
     const last = rows.at(-1)
     if (!more || last === undefined) {
-      this.#closeKey()
+      this.#finishKey()
       this.#done = true
       return
     }
-    this.#from = { key: last.key, at: timestamp(last.commit - 1n) }
+    this.#from = { key: last.key, at: timestamp(last.commitTs - 1n) }
   }
 
   #row(row: VersionRow): void {
     if (this.#key === undefined || !equalBytes(this.#key, row.key)) {
-      this.#closeKey()
-      const full = this.#fill >= 1 || this.#versions >= PAGE_VERSIONS_MAX
+      this.#finishKey()
+      const full = this.#fill >= 1 || this.#versions >= MAX_PAGE_VERSIONS
       if (full && this.#key !== undefined) {
         this.#end(keyAfter(this.#key))
         return
       }
       this.#key = row.key
     }
-    if (row.commit <= this.#safePoint) this.#old(row)
-    // In the middle of a key: it is begun anew, with less of it left.
+    if (row.commitTs <= this.#safePoint) this.#visitOld(row)
+    // Stop inside the key. The next scan restarts it with fewer versions left.
     if (this.#fill >= 2) this.#end(row.key)
   }
 
-  #old(row: VersionRow): void {
-    const superseded = this.#settled || row.kind === 'rollback' || row.kind === 'lock'
+  #visitOld(row: VersionRow): void {
+    const superseded = this.#seenNewest || row.kind === 'rollback' || row.kind === 'lock'
     if (superseded) {
       this.#drop(row)
       return
     }
-    this.#settled = true
-    if (!isVisible(row, physicalMs(this.#safePoint))) this.#hidden = row
+    this.#seenNewest = true
+    if (!isVisible(row, physicalMs(this.#safePoint))) this.#pendingDelete = row
   }
 
-  get #gone(): number {
+  get #removedCount(): number {
     return this.#drops.length + this.#shrunk.length
   }
 
   /** 1 when the limit on rows or on key bytes is reached. */
   get #fill(): number {
-    return Math.max(this.#gone / this.#limit, this.#keyBytes / KEY_BYTES)
+    return Math.max(this.#removedCount / this.#limit, this.#keyBytes / MAX_SCAN_KEY_BYTES)
   }
 
   #drop(row: VersionRow): void {
-    const tells = row.decisive && row.commit > this.#fatesFrom
-    if (tells && row.kind === 'lock') return
-    if (tells) this.#shrunk.push(row)
+    const retain = row.isPrimary && row.commitTs > this.#retentionTs
+    if (retain && row.kind === 'lock') return
+    if (retain) this.#shrunk.push(row)
     else this.#drops.push(row)
     this.#keyBytes += row.key.length
   }
 
-  /** All of a key was seen. */
-  #closeKey(): void {
-    if (this.#hidden !== undefined) this.#drop(this.#hidden)
-    this.#hidden = undefined
-    this.#settled = false
+  #finishKey(): void {
+    if (this.#pendingDelete !== undefined) this.#drop(this.#pendingDelete)
+    this.#pendingDelete = undefined
+    this.#seenNewest = false
   }
 
   #end(next: Bytes): void {

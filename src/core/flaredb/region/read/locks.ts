@@ -1,91 +1,90 @@
-/** What locks mean for readers: which stand in the way of a query, and a page of them for whoever resolves them. */
-
 import { type Bytes, compareBytes } from '../../../../base/bytes.ts'
 import { keyText } from '../../../chainfire/mvcc/key-text.ts'
 import { intersect, keyAfter, type Range } from '../descriptor.ts'
-import { LOCKS_TOLD_MAX } from '../limits.ts'
-import { type LockTable, toldLock } from '../lock-table.ts'
+import { MAX_LOCKS_PER_REPLY } from '../limits.ts'
+import { type LockTable, lockInfo } from '../lock-table.ts'
 import type { LockRow } from '../rows.ts'
-import type { Lock, RegionAnswer, RegionQuery, Timestamp } from '../types.ts'
+import type { Lock, QueryResult, RegionQuery, Timestamp } from '../types.ts'
 
 type LocksQuery = Extract<RegionQuery, { op: 'locks' }>
 export type DataQuery = Exclude<RegionQuery, { op: 'locks' } | { op: 'changes' }>
 export type RangeQuery = Exclude<DataQuery, { op: 'get' }>
 
-/** As much of a range as can be read now. */
-export interface Way {
-  /** Undefined: not even its first key. */
-  readonly clear: Range | undefined
-  /** Where it is blocked, for the caller's next page; undefined: nowhere. */
+/** The part of a range that can be read without meeting a blocking lock. */
+export interface ReadableRange {
+  /** Undefined if the first key is blocked. */
+  readonly readable: Range | undefined
+  /** Where the caller's next page starts, or undefined if nothing blocks. */
   readonly next: Bytes | undefined
-  /** What blocks it there, and behind. */
+  /** The blocking locks, from `next` on. */
   readonly locks: readonly Lock[]
 }
 
 /**
- * Locks of transactions that may have committed at or below what a query sees block it; the newest is blocked by
- * all. Asked as the read takes its timestamp: who locks later commits later.
+ * Returns the locks that block a get: those that may commit at or below its timestamp, or all for a
+ * read of the latest values. Check when the read takes its timestamp; later locks commit above it.
  */
 export function locksOnKeys(locks: LockTable, query: Extract<DataQuery, { op: 'get' }>): Lock[] {
   if (locks.size === 0) return []
-  const blocks = blocker(query)
+  const blocks = blockingPredicate(query)
   const found: Lock[] = []
   for (const key of query.keys) {
     const lock = locks.get(keyText(key))
-    if (lock !== undefined && blocks(lock)) found.push(toldLock(lock))
-    if (found.length >= LOCKS_TOLD_MAX) break
+    if (lock !== undefined && blocks(lock)) found.push(lockInfo(lock))
+    if (found.length >= MAX_LOCKS_PER_REPLY) break
   }
   return found
 }
 
-/** A page ends before the first lock in its way, so that locks far ahead hold nobody up. */
-export function wayThrough(locks: LockTable, query: RangeQuery, range: Range): Way {
+/** Ends a page before the first blocking lock, so that distant locks do not delay the read. */
+export function readableRange(locks: LockTable, query: RangeQuery, range: Range): ReadableRange {
   const found: Lock[] = []
   if (locks.size > 0) {
-    const blocks = blocker(query)
+    const blocks = blockingPredicate(query)
     const reverse = isReverse(query)
     locks.walk(range, (lock) => {
-      if (blocks(lock)) found.push(toldLock(lock))
-      if (reverse && found.length > LOCKS_TOLD_MAX) found.shift()
-      return reverse || found.length < LOCKS_TOLD_MAX
+      if (blocks(lock)) found.push(lockInfo(lock))
+      if (reverse && found.length > MAX_LOCKS_PER_REPLY) found.shift()
+      return reverse || found.length < MAX_LOCKS_PER_REPLY
     })
   }
   const nearest = isReverse(query) ? found.at(-1) : found[0]
-  if (nearest === undefined) return { clear: range, next: undefined, locks: [] }
+  if (nearest === undefined) return { readable: range, next: undefined, locks: [] }
   const next = isReverse(query) ? keyAfter(nearest.key) : nearest.key
-  const rest = isReverse(query) ? { from: next, to: range.to } : { from: range.from, to: next }
-  return { clear: isEmpty(rest) ? undefined : rest, next, locks: found }
+  const remaining = isReverse(query) ? { from: next, to: range.to } : { from: range.from, to: next }
+  return { readable: isEmpty(remaining) ? undefined : remaining, next, locks: found }
 }
 
 /**
- * What a read waited for may have locked. By then it is known how low those may commit, also to one of the newest.
+ * Checks locks again after a read has waited for pending entries, now at the read's actual
+ * timestamp.
  */
-export function locksSince(locks: LockTable, query: DataQuery, at: Timestamp, region: Range) {
-  const late = { ...query, at }
-  if (late.op === 'get') return locksOnKeys(locks, late)
-  const range = intersect(late, region)
-  return range === undefined ? [] : wayThrough(locks, late, range).locks
+export function recheckLocks(locks: LockTable, query: DataQuery, at: Timestamp, region: Range) {
+  const pinned = { ...query, at }
+  if (pinned.op === 'get') return locksOnKeys(locks, pinned)
+  const range = intersect(pinned, region)
+  return range === undefined ? [] : readableRange(locks, pinned, range).locks
 }
 
 export const isReverse = (query: RangeQuery): boolean => query.op === 'scan' && query.reverse
 
 const isEmpty = ({ from, to }: Range): boolean => to.length > 0 && compareBytes(from, to) >= 0
 
-/** Locks of transactions that started at or before a timestamp, in key order. */
-export function lockPage(locks: LockTable, query: LocksQuery, range: Range): RegionAnswer {
-  const limit = Math.min(Math.max(1, query.limit), LOCKS_TOLD_MAX)
+/** ScanLock: lists the locks with a start timestamp at or below `query.before`, in key order. */
+export function scanLocks(locks: LockTable, query: LocksQuery, range: Range): QueryResult {
+  const limit = Math.min(Math.max(1, query.limit), MAX_LOCKS_PER_REPLY)
   const found: Lock[] = []
   const to = query.to.length === 0 ? range.to : query.to
-  const whole = locks.walk({ from: query.from, to }, (lock) => {
-    if (lock.start <= query.before) found.push(toldLock(lock))
+  const complete = locks.walk({ from: query.from, to }, (lock) => {
+    if (lock.startTs <= query.before) found.push(lockInfo(lock))
     return found.length < limit
   })
   const last = found.at(-1)
-  return { op: 'locks', locks: found, next: whole || !last ? undefined : keyAfter(last.key) }
+  return { op: 'locks', locks: found, next: complete || !last ? undefined : keyAfter(last.key) }
 }
 
-function blocker({ at, passing }: Pick<DataQuery, 'at' | 'passing'>): (lock: LockRow) => boolean {
+function blockingPredicate({ at, bypassTxns }: Pick<DataQuery, 'at' | 'bypassTxns'>): (lock: LockRow) => boolean {
   if (at === undefined) return () => true
-  const pushed = new Set<Timestamp>(passing)
-  return ({ start, minCommit }) => minCommit <= at && !pushed.has(start)
+  const pushed = new Set<Timestamp>(bypassTxns)
+  return ({ startTs, minCommitTs }) => minCommitTs <= at && !pushed.has(startTs)
 }

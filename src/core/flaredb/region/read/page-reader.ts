@@ -1,22 +1,21 @@
-/**
- * Reading a region's versions page by page: a reader says which rows it wants, is given them, and has its answer
- * when it wants no more. It knows neither disk nor epoch: whoever drives it checks both between pages.
- */
-
 import type { VersionRow, VersionSpan } from '../rows.ts'
-import type { RegionAnswer } from '../types.ts'
+import type { QueryResult } from '../types.ts'
 
-export interface PageWish {
-  readonly read: number
+export interface PageRequest {
+  readonly readId: number
   readonly span: VersionSpan
 }
 
+/**
+ * A state machine that requests pages of versions until it has a result. The caller performs the
+ * reads and checks the region's epoch between them.
+ */
 export interface PageReader {
-  /** What to read now, each with a number of its own: once after it was made, and after each `found`. */
-  wants(): readonly PageWish[]
-  /** One page, in the span's order; `more`: the span goes on behind the last row. */
-  found(read: number, rows: readonly VersionRow[], more: boolean): void
+  /** Returns the reads to start. Call initially and after each `onRead`. */
+  nextReads(): readonly PageRequest[]
+  /** Delivers a page in the span's order. `more`: the span continues after the last row. */
+  onRead(readId: number, rows: readonly VersionRow[], more: boolean): void
   readonly done: boolean
-  /** Once it is done. */
-  answer(): RegionAnswer
+  /** Valid once `done` is true. */
+  result(): QueryResult
 }

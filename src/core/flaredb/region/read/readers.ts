@@ -1,79 +1,80 @@
-/** One reader for each kind of query: what each makes of the visible rows. */
+/**
+ * Executes a region's queries: checks for blocking locks, then reads the visible versions page by
+ * page.
+ */
 
 import { type Bytes, EMPTY } from '../../../../base/bytes.ts'
 import { intersect, keyAfter, type Range } from '../descriptor.ts'
-import { PAGE_BYTES_MAX, PAGE_ROWS_MAX } from '../limits.ts'
+import { MAX_PAGE_BYTES, MAX_PAGE_ROWS } from '../limits.ts'
 import type { LockTable } from '../lock-table.ts'
 import { NO_ROWS, packRows } from '../packed-rows.ts'
 import type { VersionRow } from '../rows.ts'
-import type { FoundRow, RegionAnswer, Timestamp } from '../types.ts'
-import { type DataQuery, locksOnKeys, type RangeQuery, wayThrough } from './locks.ts'
-import type { PageReader, PageWish } from './page-reader.ts'
+import type { FoundRow, QueryResult, Timestamp } from '../types.ts'
+import { type DataQuery, locksOnKeys, type RangeQuery, readableRange } from './locks.ts'
+import type { PageReader, PageRequest } from './page-reader.ts'
 import { RowHash } from './row-hash.ts'
-import { VisibleScan } from './visible-scan.ts'
+import { MvccScan } from './visible-scan.ts'
 
-/** At which moment a query looks. */
-export interface Moment {
+/** The snapshot timestamp of a read, and the time at which it evaluates expiry. */
+export interface ReadPoint {
   readonly at: Timestamp
   readonly nowMs: number
 }
 
-/** Keys that are looked up side by side. */
-const GETS_AT_ONCE = 32
+const MAX_CONCURRENT_GETS = 32
 
-/** What a query begins with: rows to read, or an answer already. */
-export type Begun =
+export type ReadStart =
   | { readonly type: 'reader'; readonly reader: PageReader }
-  | { readonly type: 'answer'; readonly answer: RegionAnswer }
+  | { readonly type: 'answer'; readonly answer: QueryResult }
 
-/** `region`: its range; what lies outside is not looked at. Locks need no reading: `lockPage`. */
+/** Starts a query, limited to the region's range. */
 export function beginRead(
   query: DataQuery,
   region: Range,
   locks: LockTable,
-  moment: Moment,
-): Begun {
+  readPoint: ReadPoint,
+): ReadStart {
   if (query.op === 'get') {
     const blocking = locksOnKeys(locks, query)
-    if (blocking.length > 0) return answered({ op: 'locked', locks: blocking })
-    return { type: 'reader', reader: new GetReader(query.keys, moment) }
+    if (blocking.length > 0) return immediate({ op: 'locked', locks: blocking })
+    return { type: 'reader', reader: new GetReader(query.keys, readPoint) }
   }
   const range = intersect(query, region)
-  if (range === undefined) return answered(nothing(query))
-  const way = wayThrough(locks, query, range)
-  if (way.clear === undefined) return answered({ op: 'locked', locks: way.locks })
-  return { type: 'reader', reader: rangeReader(query, way.clear, way.next, moment) }
+  if (range === undefined) return immediate(emptyResult(query))
+  const unblocked = readableRange(locks, query, range)
+  if (unblocked.readable === undefined) return immediate({ op: 'locked', locks: unblocked.locks })
+  return { type: 'reader', reader: rangeReader(query, unblocked.readable, unblocked.next, readPoint) }
 }
 
 function rangeReader(
   query: RangeQuery,
   range: Range,
   next: Bytes | undefined,
-  moment: Moment,
+  readPoint: ReadPoint,
 ): PageReader {
   if (query.op === 'scan') {
     const { limit, reverse, keysOnly } = query
-    return new ScanReader(new VisibleScan({ ...range, ...moment, limit, reverse, keysOnly }), next)
+    return new ScanReader(new MvccScan({ ...range, ...readPoint, limit, reverse, keysOnly }), next)
   }
-  const all = { limit: PAGE_ROWS_MAX, reverse: false, keysOnly: false }
-  return new ChecksumReader(new VisibleScan({ ...range, ...moment, ...all }), next)
+  const all = { limit: MAX_PAGE_ROWS, reverse: false, keysOnly: false }
+  return new ChecksumReader(new MvccScan({ ...range, ...readPoint, ...all }), next)
 }
 
-const answered = (answer: RegionAnswer): Begun => ({ type: 'answer', answer })
+const immediate = (answer: QueryResult): ReadStart => ({ type: 'answer', answer })
 
-const nothing = ({ op }: RangeQuery): RegionAnswer =>
+const emptyResult = ({ op }: RangeQuery): QueryResult =>
   op === 'scan'
     ? { op, rows: NO_ROWS, next: undefined }
     : { op, rows: 0, bytes: 0, hash: 0n, next: undefined }
 
-/** The first page is wanted at once, each further one after the page before it. */
-abstract class SingleReader implements PageReader {
-  protected readonly scan: VisibleScan
+/** Reads one range with one page in flight at a time. */
+abstract class RangeReader implements PageReader {
+  protected readonly scan: MvccScan
   readonly #end: Bytes | undefined
-  #asked = false
+  #readInFlight = false
 
-  /** `end`: where the caller goes on when all of the range was read. */
-  constructor(scan: VisibleScan, end: Bytes | undefined) {
+  /** `end` is the resume key to report if the scan reaches the end of its range. */
+  constructor(scan: MvccScan, end: Bytes | undefined) {
     this.scan = scan
     this.#end = end
   }
@@ -86,35 +87,35 @@ abstract class SingleReader implements PageReader {
     return this.scan.done
   }
 
-  wants(): readonly PageWish[] {
-    if (this.#asked || this.done) return []
-    this.#asked = true
-    return [{ read: 0, span: this.scan.span() }]
+  nextReads(): readonly PageRequest[] {
+    if (this.#readInFlight || this.done) return []
+    this.#readInFlight = true
+    return [{ readId: 0, span: this.scan.span() }]
   }
 
-  found(_read: number, rows: readonly VersionRow[], more: boolean): void {
-    this.#asked = false
+  onRead(_readId: number, rows: readonly VersionRow[], more: boolean): void {
+    this.#readInFlight = false
     this.scan.add(rows, more)
-    this.gather()
+    this.consumeRows()
   }
 
-  protected gather(): void {}
+  protected consumeRows(): void {}
 
-  abstract answer(): RegionAnswer
+  abstract result(): QueryResult
 }
 
-class ScanReader extends SingleReader {
-  override answer(): RegionAnswer {
+class ScanReader extends RangeReader {
+  override result(): QueryResult {
     return { op: 'scan', rows: packRows(this.scan.take()), next: this.next }
   }
 }
 
-class ChecksumReader extends SingleReader {
+class ChecksumReader extends RangeReader {
   readonly #hash = new RowHash()
   #rows = 0
   #bytes = 0
 
-  protected override gather(): void {
+  protected override consumeRows(): void {
     for (const row of this.scan.take()) {
       this.#hash.add(row)
       this.#rows += 1
@@ -122,69 +123,69 @@ class ChecksumReader extends SingleReader {
     }
   }
 
-  override answer(): RegionAnswer {
+  override result(): QueryResult {
     const { next } = this
     return { op: 'checksum', rows: this.#rows, bytes: this.#bytes, hash: this.#hash.value, next }
   }
 }
 
-/** Looks up many keys, some at a time, until it has as much as fits an answer. */
+/** Looks up keys concurrently until the result reaches the page size. */
 class GetReader implements PageReader {
   readonly #keys: readonly Bytes[]
-  readonly #moment: Moment
+  readonly #moment: ReadPoint
   readonly #found: (FoundRow | undefined)[]
-  readonly #scans = new Map<number, VisibleScan>()
-  readonly #wanted: number[] = []
-  #begun = 0
+  readonly #scans = new Map<number, MvccScan>()
+  readonly #pendingReads: number[] = []
+  #started = 0
   #bytes = 0
 
-  constructor(keys: readonly Bytes[], moment: Moment) {
+  constructor(keys: readonly Bytes[], readPoint: ReadPoint) {
     this.#keys = keys
-    this.#moment = moment
+    this.#moment = readPoint
     this.#found = new Array(keys.length)
   }
 
   get done(): boolean {
-    return this.#scans.size === 0 && !this.#goesOn()
+    return this.#scans.size === 0 && !this.#hasMoreKeys()
   }
 
-  wants(): readonly PageWish[] {
-    while (this.#goesOn() && this.#scans.size < GETS_AT_ONCE) this.#begin()
-    return this.#wanted.splice(0).map((read) => ({
-      read,
-      span: (this.#scans.get(read) as VisibleScan).span(),
+  nextReads(): readonly PageRequest[] {
+    while (this.#hasMoreKeys() && this.#scans.size < MAX_CONCURRENT_GETS) this.#startLookup()
+    return this.#pendingReads.splice(0).map((readId) => ({
+      readId,
+      span: (this.#scans.get(readId) as MvccScan).span(),
     }))
   }
 
-  found(read: number, rows: readonly VersionRow[], more: boolean): void {
-    const scan = this.#scans.get(read)
+  onRead(readId: number, rows: readonly VersionRow[], more: boolean): void {
+    const scan = this.#scans.get(readId)
     if (scan === undefined) return
     scan.add(rows, more)
     if (!scan.done) {
-      this.#wanted.push(read)
+      this.#pendingReads.push(readId)
       return
     }
-    this.#scans.delete(read)
+    this.#scans.delete(readId)
     const [row] = scan.take()
-    this.#found[read] = row
+    this.#found[readId] = row
     this.#bytes += row === undefined ? 0 : row.key.length + row.value.length
   }
 
-  answer(): RegionAnswer {
+  result(): QueryResult {
     const rows = this.#found.filter((row) => row !== undefined)
-    return { op: 'get', rows, looked: this.#begun }
+    return { op: 'get', rows, processedKeys: this.#started }
   }
 
-  #goesOn(): boolean {
-    return this.#begun < this.#keys.length && this.#bytes < PAGE_BYTES_MAX
+  #hasMoreKeys(): boolean {
+    return this.#started < this.#keys.length && this.#bytes < MAX_PAGE_BYTES
   }
 
-  #begin(): void {
-    const key = this.#keys[this.#begun] ?? EMPTY
+  #startLookup(): void {
+    const key = this.#keys[this.#started] ?? EMPTY
     const range = { from: key, to: keyAfter(key) }
-    const only = { limit: 1, reverse: false, keysOnly: false }
-    this.#scans.set(this.#begun, new VisibleScan({ ...range, ...this.#moment, ...only }))
-    this.#wanted.push(this.#begun)
-    this.#begun += 1
+    const single = { limit: 1, reverse: false, keysOnly: false }
+    this.#scans.set(this.#started, new MvccScan({ ...range, ...this.#moment, ...single }))
+    this.#pendingReads.push(this.#started)
+    this.#started += 1
   }
 }

@@ -1,10 +1,9 @@
-/** A hash of rows that does not depend on their order: 64 bits, the sum of each row's own. No defence against anybody. */
-
 import type { Bytes } from '../../../../base/bytes.ts'
 import type { FoundRow } from '../types.ts'
 
 const TWO_32 = 0x1_0000_0000
 
+/** An order-independent, non-cryptographic 64-bit hash: the sum of the hashes of the rows. */
 export class RowHash {
   #low = 0
   #high = 0
@@ -13,7 +12,6 @@ export class RowHash {
     return (BigInt(this.#high) << 32n) | BigInt(this.#low)
   }
 
-  /** Key, value and version. */
   add({ key, value, version }: Omit<FoundRow, 'expiryMs'>): void {
     const versionLow = Number(BigInt.asUintN(32, version))
     const versionHigh = Number(version >> 32n)
@@ -25,7 +23,7 @@ export class RowHash {
   }
 }
 
-/** Its length is part of it: key and value cannot lend each other bytes. */
+/** Includes the length, so that moving bytes between key and value changes the hash. */
 function mix(seed: number, bytes: Bytes): number {
   let hash = Math.imul(seed ^ bytes.length, 0xc2b2ae35)
   for (let i = 0; i < bytes.length; i++) {

@@ -1,58 +1,61 @@
 /**
- * Which versions of a range are visible at a timestamp, forward or backward: of each key the newest put or delete
- * at or below it. Rows are passed in pages as they lie on disk, a key's newest version first, or the other way
- * round; what cannot be visible is leapt over from page to page.
+ * A forward or reverse MVCC scan: returns each key's newest put at or below a timestamp, unless it
+ * is deleted or expired. It consumes pages of versions and seeks past irrelevant ones between
+ * pages.
  */
 
 import { type Bytes, EMPTY, equalBytes } from '../../../../base/bytes.ts'
 import { keyAfter, type Range } from '../descriptor.ts'
-import { PAGE_BYTES_MAX, PAGE_ROWS_MAX, PAGE_VERSIONS_MAX } from '../limits.ts'
+import { MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_PAGE_VERSIONS } from '../limits.ts'
 import type { Position, VersionRow, VersionSpan } from '../rows.ts'
-import { LATEST } from '../timestamps.ts'
+import { MAX_TS } from '../timestamps.ts'
 import { type FoundRow, type Timestamp, timestamp } from '../types.ts'
 
-export interface VisibleWish extends Range {
+export interface ScanOptions extends Range {
   readonly at: Timestamp
-  /** By the clock of the oracle: what expires at or before this is gone. */
+  /** Values that expire at or before this time on the oracle's clock are skipped. */
   readonly nowMs: number
   readonly reverse: boolean
   readonly keysOnly: boolean
-  /** Rows, at most. */
+  /** The maximum number of rows. */
   readonly limit: number
 }
 
-/** Versions of one page. At first some more than the rows that are wanted, since keys may have several; then as many as they had. */
-const VERSIONS_OF_A_ROW = 17 / 16
+/** The initial estimate for sizing reads. Later reads use the observed ratio. */
+const VERSIONS_PER_ROW = 17 / 16
 const SPARE_VERSIONS = 3
-const SPAN_ROWS_MAX = 1024
+const MAX_SPAN_ROWS = 1024
 
-export class VisibleScan {
-  readonly #wish: VisibleWish
+export class MvccScan {
+  readonly #wish: ScanOptions
   #from: Position
   #to: Position | undefined
-  /** The key of the last row, and whether it is known what is visible of it. */
+  /** The key of the last row, and whether its visible version has been found. */
   #key: Bytes | undefined
   #decided = false
-  /** Backwards: the newest version so far of a key whose newer ones are to come. */
+  /** In a reverse scan, the newest eligible version of the current key so far. */
   #candidate: VersionRow | undefined
   #rows: FoundRow[] = []
   #bytes = 0
   #versions = 0
   #done = false
-  /** Where the next page of the caller begins, or, backwards, ends; undefined: the range is done. */
+  /**
+   * The start of the caller's next page (its end, in reverse), or undefined if the range is
+   * complete.
+   */
   next: Bytes | undefined
 
-  constructor(wish: VisibleWish) {
-    this.#wish = { ...wish, limit: Math.min(Math.max(1, wish.limit), PAGE_ROWS_MAX) }
-    this.#from = { key: wish.from, at: LATEST }
-    this.#to = wish.to.length === 0 ? undefined : { key: wish.to, at: LATEST }
+  constructor(request: ScanOptions) {
+    this.#wish = { ...request, limit: Math.min(Math.max(1, request.limit), MAX_PAGE_ROWS) }
+    this.#from = { key: request.from, at: MAX_TS }
+    this.#to = request.to.length === 0 ? undefined : { key: request.to, at: MAX_TS }
   }
 
   get done(): boolean {
     return this.#done
   }
 
-  /** What was found since the last time. */
+  /** Returns and clears the rows found so far. */
   take(): readonly FoundRow[] {
     const rows = this.#rows
     this.#rows = []
@@ -61,10 +64,10 @@ export class VisibleScan {
 
   span(): VersionSpan {
     const found = this.#rows.length
-    const each =
-      found === 0 ? VERSIONS_OF_A_ROW : Math.max(VERSIONS_OF_A_ROW, this.#versions / found)
-    const wanted = Math.floor((this.#wish.limit - found) * each) + SPARE_VERSIONS
-    const rows = Math.min(SPAN_ROWS_MAX, wanted)
+    const versionsPerRow =
+      found === 0 ? VERSIONS_PER_ROW : Math.max(VERSIONS_PER_ROW, this.#versions / found)
+    const wanted = Math.floor((this.#wish.limit - found) * versionsPerRow) + SPARE_VERSIONS
+    const rows = Math.min(MAX_SPAN_ROWS, wanted)
     return { from: this.#from, to: this.#to, reverse: this.#wish.reverse, rows }
   }
 
@@ -80,7 +83,7 @@ export class VisibleScan {
       this.#flush()
       this.#done = true
     } else if (rows.length > 0) {
-      this.#goOn(rows.at(-1) as VersionRow)
+      this.#seek(rows.at(-1) as VersionRow)
     }
   }
 
@@ -89,10 +92,10 @@ export class VisibleScan {
       this.#key = row.key
       this.#decided = false
     }
-    if (this.#decided || !this.#counts(row)) return
+    if (this.#decided || !this.#isEligible(row)) return
     this.#decided = true
     this.#emit(row)
-    if (this.#full()) this.#end(keyAfter(row.key))
+    if (this.#isFull()) this.#end(keyAfter(row.key))
   }
 
   #backward(row: VersionRow): void {
@@ -101,47 +104,46 @@ export class VisibleScan {
       if (this.#done) return
       this.#key = row.key
     }
-    if (this.#counts(row)) this.#candidate = row
+    if (this.#isEligible(row)) this.#candidate = row
   }
 
-  /** Backwards, all of a key has been seen. */
+  /** Emits the candidate once a reverse scan has seen all versions of its key. */
   #flush(): void {
     const row = this.#candidate
     if (row === undefined) return
     this.#candidate = undefined
     this.#emit(row)
-    if (this.#full()) this.#end(row.key)
+    if (this.#isFull()) this.#end(row.key)
   }
 
-  #goOn(last: VersionRow): void {
-    if (this.#wish.reverse) this.#goOnBackward(last)
-    else this.#goOnForward(last)
+  #seek(last: VersionRow): void {
+    if (this.#wish.reverse) this.#seekBackward(last)
+    else this.#seekForward(last)
   }
 
-  #goOnForward({ key, commit }: VersionRow): void {
+  #seekForward({ key, commitTs }: VersionRow): void {
     const { at } = this.#wish
-    if (this.#decided) this.#from = { key: keyAfter(key), at: LATEST }
-    else this.#from = { key, at: at < commit ? at : timestamp(commit - 1n) }
-    if (this.#tired() && this.#decided) this.#end(this.#from.key)
+    if (this.#decided) this.#from = { key: keyAfter(key), at: MAX_TS }
+    else this.#from = { key, at: at < commitTs ? at : timestamp(commitTs - 1n) }
+    if (this.#scannedTooMany() && this.#decided) this.#end(this.#from.key)
   }
 
-  #goOnBackward({ key, commit }: VersionRow): void {
-    const seen = commit > this.#wish.at
-    if (seen) this.#flush()
+  #seekBackward({ key, commitTs }: VersionRow): void {
+    const keyComplete = commitTs > this.#wish.at
+    if (keyComplete) this.#flush()
     if (this.#done) return
-    this.#to = { key, at: seen ? LATEST : commit }
-    if (this.#tired() && seen) this.#end(key)
+    this.#to = { key, at: keyComplete ? MAX_TS : commitTs }
+    if (this.#scannedTooMany() && keyComplete) this.#end(key)
   }
 
-  /** A put or delete that is not above the timestamp. */
-  #counts(row: VersionRow): boolean {
-    return row.commit <= this.#wish.at && (row.kind === 'put' || row.kind === 'delete')
+  #isEligible(row: VersionRow): boolean {
+    return row.commitTs <= this.#wish.at && (row.kind === 'put' || row.kind === 'delete')
   }
 
   #emit(row: VersionRow): void {
     if (!isVisible(row, this.#wish.nowMs)) return
     const value = this.#wish.keysOnly ? EMPTY : row.value
-    this.#rows.push({ key: row.key, value, version: row.commit, expiryMs: row.expiryMs })
+    this.#rows.push({ key: row.key, value, version: row.commitTs, expiryMs: row.expiryMs })
     this.#bytes += row.key.length + value.length
   }
 
@@ -149,12 +151,12 @@ export class VisibleScan {
     return this.#key !== undefined && equalBytes(this.#key, row.key)
   }
 
-  #full(): boolean {
-    return this.#rows.length >= this.#wish.limit || this.#bytes >= PAGE_BYTES_MAX
+  #isFull(): boolean {
+    return this.#rows.length >= this.#wish.limit || this.#bytes >= MAX_PAGE_BYTES
   }
 
-  #tired(): boolean {
-    return this.#versions >= PAGE_VERSIONS_MAX
+  #scannedTooMany(): boolean {
+    return this.#versions >= MAX_PAGE_VERSIONS
   }
 
   #end(next: Bytes): void {
@@ -163,6 +165,5 @@ export class VisibleScan {
   }
 }
 
-/** Whether the newest put or delete of a key shows a value. */
 export const isVisible = (row: VersionRow, nowMs: number): boolean =>
   row.kind === 'put' && (row.expiryMs === 0 || row.expiryMs > nowMs)

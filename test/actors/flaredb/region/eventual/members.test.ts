@@ -7,7 +7,7 @@ import {
   driverProtocol,
 } from '../../../../../src/actors/flaredb/placement-driver/protocol.ts'
 import { type NodeName, nodeName, peerId } from '../../../../../src/base/ids.ts'
-import type { RegionOrder } from '../../../../../src/core/flaredb/region/types.ts'
+import type { OperatorStep } from '../../../../../src/core/flaredb/region/types.ts'
 import { type ActorDefinition, defineActor, handleAll } from '../../../../../src/runtime/index.ts'
 import { EVENTUAL, EventualCluster } from '../../../../support/eventual-cluster.ts'
 import { refusalOf } from '../../../../support/region-cluster.ts'
@@ -51,14 +51,14 @@ test('a new replica serves and counts as caught up only after it has received al
   const cluster = await startWithThreeReplicas()
   const [n1] = cluster.names as [NodeName]
   const add = { order: 'add-learner', peer: NEW_PEER, store: n4, incarnation: 'n4-first' } as const
-  for (const name of cluster.names.slice(0, 3)) cluster.world.cut(name, n4)
+  for (const name of cluster.names.slice(0, 3)) cluster.world.partition(name, n4)
   assert.equal(await cluster.order(add), undefined)
   const leader = await cluster.serving()
   const progress = () =>
     cluster.peer(leader)?.status.followers.find(({ peer }) => peer === NEW_PEER)?.state
   await cluster.world.advance(1000)
   assert.notEqual(progress(), 'replicate')
-  for (const name of cluster.names.slice(0, 3)) cluster.world.cut(name, n4, false)
+  for (const name of cluster.names.slice(0, 3)) cluster.world.partition(name, n4, false)
   await cluster.until(
     () => cluster.peer(n4)?.status.eventual !== undefined,
     'n4 is in eventual mode',
@@ -78,7 +78,7 @@ test('a replica that is removed during a partition hands off its writes before i
   const cluster = await startWithThreeReplicas()
   const [n1, n2, n3] = cluster.names as [NodeName, NodeName, NodeName]
   await addReplica(cluster)
-  for (const other of [n2, n3, n4]) cluster.world.cut(n1, other)
+  for (const other of [n2, n3, n4]) cluster.world.partition(n1, other)
   await cluster.writeAt(n1, [
     ['only n1', 'acknowledged'],
     ['key 1005', undefined],
@@ -87,7 +87,7 @@ test('a replica that is removed during a partition hands off its writes before i
     () => [n2, n3, n4].some((name) => cluster.peer(name)?.status.serving),
     'another node leads',
   )
-  const order = async (step: RegionOrder) => {
+  const order = async (step: OperatorStep) => {
     const leader = [n2, n3, n4].find((name) => cluster.peer(name)?.status.serving) as NodeName
     const epoch = cluster.epochAt(leader)
     await cluster.askReplica(leader, { kind: 'order', driverEpoch: 1, epoch, order: step })
@@ -95,7 +95,7 @@ test('a replica that is removed during a partition hands off its writes before i
   }
   await order({ order: 'switch', promote: [NEW_PEER], demote: [peerId(10)] })
   await order({ order: 'remove', peer: peerId(10) })
-  for (const other of [n2, n3, n4]) cluster.world.cut(n1, other, false)
+  for (const other of [n2, n3, n4]) cluster.world.partition(n1, other, false)
   await cluster.until(
     () => (cluster.marks.get('eventual.handed-over') ?? 0) > 0,
     'the handoff completes',

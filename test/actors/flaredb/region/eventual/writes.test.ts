@@ -119,7 +119,7 @@ test('expired and deleted rows are hidden from gets and scans', async () => {
 test('an eventual region rejects strong requests and stale epochs', async () => {
   const cluster = await EventualCluster.with()
   const [n1] = cluster.names as Three
-  const command = { op: 'write', ops: [put('k', 'v')], marks: [] } as const
+  const command = { op: 'write', ops: [put('k', 'v')], idempotencyKeys: [] } as const
   assert.equal(refusalOf(await cluster.tryWrite(n1, command))?.reason, 'eventual-namespace')
   assert.equal(refusalOf(await cluster.tryRead(n1, scanAll))?.reason, 'eventual-namespace')
   const stale = await cluster.tryWriteAt(n1, [['k', 'v']], { version: 0 })

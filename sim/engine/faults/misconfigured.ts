@@ -1,0 +1,101 @@
+/**
+ * A process that an operator started with the wrong config or data directory. It runs the production handshake
+ * against every node that it can reach, until it exits. A link with it is a violation, so it needs no actors.
+ */
+
+import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
+import type { NodeProfile } from '../../../src/core/membership/identity.ts'
+import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
+import type { SimNode } from '../world/node.ts'
+import { emptyFiles, startAdmission } from '../world/node-identity.ts'
+import type { World } from '../world/world.ts'
+import type { Mistake } from './schedule.ts'
+
+const HANDSHAKE_EVERY_US = 500_000
+
+/** Whether the process runs on another machine, beside the real node, instead of in its place. */
+export const runsBeside = (mistake: Mistake): boolean => mistake.startsWith('copied-')
+
+export class MisconfiguredProcess {
+  readonly #world: World
+  readonly #node: SimNode
+  readonly #mistake: Mistake
+  readonly #admission: PeerAdmission
+  /** The real node's last start when the mistake was made. */
+  readonly #realStart: string | undefined
+  #stopped = false
+
+  constructor(world: World, node: SimNode, mistake: Mistake) {
+    this.#world = world
+    this.#node = node
+    this.#mistake = mistake
+    this.#realStart = node.files.starts.at(-1)
+    const start = `${mistake}-${world.kernel.nowUs}`
+    const own = structuredClone(node.files)
+    const empty = emptyFiles(start)
+    const { members, settings } = node.setup.config
+    const made = {
+      'copied-config': { files: empty },
+      'copied-directory': { files: own },
+      'old-directory': { files: { ...own, starts: own.starts.slice(0, -1) } },
+      'foreign-directory': { files: { ...empty, cluster: { id: 'foreign', incarnations: [] } } },
+      'edited-members': { files: empty, members: [...members, 'extra'] },
+      'other-settings': { files: own, settings: [['access', 'other'] as const] },
+    }
+    const { files, ...config } = made[mistake]
+    this.#admission = startAdmission(files, {
+      name: node.name,
+      start,
+      address: runsBeside(mistake) ? 'elsewhere' : node.name,
+      config: { members, settings, ...config },
+      rejoin: false,
+    })
+    this.#handshakes()
+  }
+
+  stop(): void {
+    this.#stopped = true
+  }
+
+  #handshakes(): void {
+    const { kernel, fabric, nodes } = this.#world
+    const { name } = this.#node
+    for (const peer of nodes) {
+      if (this.#stopped) return
+      const reachable = peer === this.#node || !fabric.blocked(name, peer.name)
+      // A wiped node cannot know which of two clusters is its own.
+      const initialized = peer.files.cluster !== undefined
+      if (reachable && initialized && peer.up && !peer.paused) this.#handshake(peer)
+    }
+    kernel.after(HANDSHAKE_EVERY_US, { node: name, kind: 'misconfigured' }, () =>
+      this.#handshakes(),
+    )
+  }
+
+  #handshake(peer: SimNode): void {
+    const nowMs = Math.floor(this.#world.kernel.nowUs / 1000)
+    const theirs = decodeGreeting(peer.greeting()).profile
+    const ours = encodeGreeting({ profile: this.#admission.profile(nowMs), tuning: [] })
+    const accepted = peer.admits(ours)
+    const decision = this.#admission.meet(theirs, nowMs)
+    if (decision.type === 'exit') {
+      this.#stopped = true
+      this.#world.mark(`identity.exit.${this.#mistake}`, this.#node.name)
+    } else if (accepted && decision.type === 'accept' && this.#couldTell(theirs)) {
+      this.#world.found(
+        'identity',
+        `${peer.name} linked with ${this.#node.name} (${this.#mistake})`,
+      )
+    }
+  }
+
+  /** A peer cannot tell a copy from the original unless it has met the original. */
+  #couldTell({ linked, lastStarts }: NodeProfile): boolean {
+    if (this.#mistake === 'copied-directory')
+      return linked.some((it) => it.name === this.#node.name)
+    if (this.#mistake === 'old-directory')
+      return lastStarts.some((it) => it.start === this.#realStart)
+    // An empty directory under a name that is no member's is a new store.
+    return this.#mistake !== 'copied-config' || this.#world.founders.includes(this.#node.name)
+  }
+}
