@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+import { getHeapSpaceStatistics } from 'node:v8'
 import fc from 'fast-check'
 import { NumberMap } from '../../src/base/number-map.ts'
+import { collectGarbage } from '../support/garbage.ts'
 
 test('NUMBERS-I1 holds, and it knows what a Map knows, through any entries that come and go', () => {
   const key = fc.oneof(fc.nat(40), fc.nat(300), fc.integer({ min: 2 ** 31, max: 2 ** 31 + 20 }))
@@ -47,8 +47,7 @@ test('what was taken out does not grow old, however many follow each other', () 
   }
   passMany()
   // Moves all that there is to the old generation: of a Map its table, which then keeps all that follow.
-  setFlagsFromString('--expose-gc')
-  runInNewContext('gc')()
+  collectGarbage()
   const before = oldBytes()
   passMany()
   assert.ok(oldBytes() - before < 2 ** 20)

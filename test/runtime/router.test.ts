@@ -3,8 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { Codec } from '../../src/runtime/codec.ts'
 import {
   type Address,
@@ -17,6 +15,7 @@ import { InlineWorld } from '../../src/runtime/inline/inline-world.ts'
 import { hashKey, shardOfKey } from '../../src/runtime/placement.ts'
 import type { LocalMode } from '../../src/runtime/router.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
+import { collectGarbage } from '../support/garbage.ts'
 import {
   consensus,
   counter,
@@ -120,8 +119,6 @@ test('R-4 overflow is reported again after a stop has discarded a notice', async
 })
 
 test('R-16 a completed request is not retained until its deadline', async () => {
-  setFlagsFromString('--expose-gc')
-  const collectGarbage: () => void = runInNewContext('gc')
   let sent: WeakRef<object> | undefined
   const caller = scripted('caller', (_, { context }) => {
     // The deadline of this unanswered request stays at the top of the heap.

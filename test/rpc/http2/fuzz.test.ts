@@ -7,8 +7,6 @@ import assert from 'node:assert/strict'
 import { connect as connectHttp2 } from 'node:http2'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { after, before, describe, it } from 'node:test'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
 import type { Random } from '../../../src/base/ports/random.ts'
 import { FrameDoor } from '../../../src/rpc/h2/frame-door.ts'
@@ -16,6 +14,7 @@ import { ConnectionError, PREFACE } from '../../../src/rpc/h2/frames.ts'
 import { HeaderReader } from '../../../src/rpc/h2/header-reader.ts'
 import { type Door, ETCD_DOOR, type OpenStream } from '../../../src/rpc/transport.ts'
 import { SeededRandom } from '../../../src/runtime/inline/seeded-random.ts'
+import { collectGarbage } from '../../support/garbage.ts'
 import { Http2Door } from '../../support/node-http2/http2-door.ts'
 import { answersIn, conversation } from './conversation.ts'
 
@@ -156,11 +155,8 @@ function framesRead(sent: readonly Buffer[], right: readonly Buffer[]): number {
   return touched < 0 ? sent.length : touched + 1
 }
 
-setFlagsFromString('--expose-gc')
-const collect = runInNewContext('gc') as () => void
-
 function heapBytes(): number {
-  collect()
+  collectGarbage()
   return process.memoryUsage().heapUsed
 }
 
