@@ -39,8 +39,8 @@ export interface DhtOptions {
 export interface ConnectOptions {
   readonly keyPair?: KeyPair
   /**
-   * DHT nodes to try before a lookup; a member's own address reaches it directly. hyperdht's README calls this option
-   * `nodes`, but `connect` reads it only under this name.
+   * DHT nodes to send the handshake through; a member's own address reaches it directly. See
+   * https://docs.pears.com/p2p/reference/building-blocks/hyperdht/#connectoptions.
    */
   readonly relayAddresses?: readonly Endpoint[]
 }
