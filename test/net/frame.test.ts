@@ -15,6 +15,7 @@ import {
   FRAME_MAX,
   PLAIN_FRAMES,
   peekShard,
+  WIRE_VERSIONS,
 } from '../../src/net/frame.ts'
 
 const hex = (bytes: Bytes | undefined): string => Buffer.from(bytes ?? []).toString('hex')
@@ -127,7 +128,7 @@ describe('malformed frames (docs/links.md 3.5)', () => {
     ['over the cap', new Uint8Array(FRAME_MAX + 1), 'frame'],
     ['foreign', edited((f) => f.fill(0, 0, 2)), 'frame.magic'],
     ['of version 0', edited((f) => f.fill(0, 2, 3)), 'frame.version'],
-    ['of a later version', edited((f) => f.fill(9, 2, 3)), 'frame.version'],
+    ['of a later version', edited((f) => f.fill(WIRE_VERSIONS.max + 1, 2, 3)), 'frame.version'],
     ['of no lane', edited((f) => f.fill(2, 3, 4)), 'frame.lane'],
     ['without tuples', edited((f) => f.fill(0, 6, 8)), 'frame.count'],
     ['of another count', edited((f) => f.fill(1, 7, 8)), 'frame.body'],
