@@ -13,7 +13,7 @@ import {
   toBinary,
 } from '@bufbuild/protobuf'
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
-import { MessageWriter } from '../src/rpc/grpc/message-writer.ts'
+import { MessageWriter } from '../src/rpc/grpc/framing.ts'
 import { PutRequest, RangeResponse } from '../src/rpc/proto/etcdserverpb/kv.ts'
 
 const ROUNDS = 300_000

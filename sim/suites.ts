@@ -1,13 +1,18 @@
-/** What can be run from a seed alone: Chainfire's group, FlareDB on its own, and its merges in short runs. */
+/** The simulator's suites. Each generates a schedule from a seed. */
 
+import { type Log, NOOP_LOG } from '../src/base/ports.ts'
+import { ChainfireRun } from './chainfire/run.ts'
 import { generateSchedule } from './engine/faults/generate.ts'
-import { generateEventualSchedule } from './flaredb/generate-eventual.ts'
-import { generateFeedSchedule } from './flaredb/generate-feed.ts'
-import { generateFlareSchedule } from './flaredb/generate.ts'
-import { generateIamSchedule } from './iam/generate.ts'
-import { generateMergeSchedule } from './flaredb/generate-merge.ts'
-import { generateModeSchedule } from './flaredb/generate-mode.ts'
 import type { Schedule } from './engine/faults/schedule.ts'
+import type { RunReport } from './engine/report.ts'
+import {
+  generateEventualSchedule,
+  generateFlareSchedule,
+  generateModeSchedule,
+} from './flaredb/generate.ts'
+import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
+import { FlareRun } from './flaredb/run.ts'
+import { generateIamSchedule } from './iam/generate.ts'
 
 export const SUITES = ['chainfire', 'flare', 'merge', 'eventual', 'mode', 'feed', 'iam'] as const
 export type Suite = (typeof SUITES)[number]
@@ -22,5 +27,13 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   iam: generateIamSchedule,
 }
 
-export const scheduleOf = (suite: Suite | undefined, seed: number, operations?: number): Schedule =>
-  GENERATORS[suite ?? 'chainfire'](seed, operations)
+export const scheduleForSeed = (
+  suite: Suite | undefined,
+  seed: number,
+  operations?: number,
+): Schedule => GENERATORS[suite ?? 'chainfire'](seed, operations)
+
+export async function runSchedule(schedule: Schedule, log: Log = NOOP_LOG): Promise<RunReport> {
+  const Run = schedule.cluster.flare === undefined ? ChainfireRun : FlareRun
+  return new Run(schedule, log).run()
+}

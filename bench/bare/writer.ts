@@ -7,10 +7,10 @@
 import { ClassicLevel } from 'classic-level'
 import type { Bytes } from '../../src/base/bytes.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
-import type { Log } from '../../src/base/ports/log.ts'
+import type { Log } from '../../src/base/ports.ts'
 import { createIdentity } from '../../src/net/swarm/identity.ts'
 import { openSwarmLinks, type SwarmLinks } from '../../src/net/swarm/swarm-links.ts'
-import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../../src/runtime/threads/real-clock.ts'
+import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../../src/runtime/threads/system.ts'
 import { keyAt, keyOf, valueText } from '../load/loads.ts'
 import { decimal } from '../load/template.ts'
 

@@ -1,13 +1,13 @@
 /**
  * Translates IAM policies and requests to Cedar. This is an independent implementation of
- * docs/iam.md that shares no code with `src/core/iam`. Features that Cedar cannot express (key
+ * docs/reference/iam.md that shares no code with `src/core/iam`. Features that Cedar cannot express (key
  * ranges, `?` in patterns, variables inside a string, group cycles) throw or are never generated.
  */
 
 import { isIP } from 'node:net'
 import type { CedarValueJson, EntityJson, TypeAndId } from '@cedar-policy/cedar-wasm/nodejs'
 import type {
-  Asked,
+  AuthorizationRequest,
   Binding,
   Condition,
   Guardrail,
@@ -16,7 +16,7 @@ import type {
   PrincipalRef,
   Scalar,
   Scope,
-  Test,
+  ConditionTest,
 } from '../../src/core/iam/types.ts'
 
 export interface CedarRequest {
@@ -52,7 +52,7 @@ export class CedarPolicy {
   }
 
   /** `token` is the index of the permission ceiling that applies to the request. */
-  request(asked: Asked, token?: number): CedarRequest {
+  request(asked: AuthorizationRequest, token?: number): CedarRequest {
     const { org, project, kind, id } = asked.resource
     const ancestry = ancestryOf({ org, project, resource: { kind, id } })
     const principal = principalUid(asked.principal)
@@ -160,7 +160,7 @@ function certainly(condition: Condition, truth: boolean): string {
   return testText(condition, truth)
 }
 
-function testText(test: Test, truth: boolean): string {
+function testText(test: ConditionTest, truth: boolean): string {
   const key = quote(test.key)
   const known = (sort: string, expression: string): string =>
     `(context.${sort} has ${key} && ${truth ? '' : '!'}(${expression}))`
@@ -245,7 +245,7 @@ const scopeText = (scope: Scope): string => entityText(ancestryOf(scope)[0] as T
  * unknown.
  */
 function valuesOf(
-  { principal, resource, context }: Asked,
+  { principal, resource, context }: AuthorizationRequest,
   isRead: (name: string) => boolean,
 ): Record<string, CedarValueJson> {
   const values: Record<string, Scalar | undefined> = {

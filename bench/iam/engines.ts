@@ -7,22 +7,22 @@ import { preparsePolicySet, statefulIsAuthorized } from '@cedar-policy/cedar-was
 import { newEnforcer, newModel } from 'casbin'
 import { decide } from '../../src/core/iam/decide.ts'
 import { Snapshot } from '../../src/core/iam/snapshot.ts'
-import type { Asked, Policy, PrincipalRef, Scope } from '../../src/core/iam/types.ts'
+import type { AuthorizationRequest, Policy, PrincipalRef, Scope } from '../../src/core/iam/types.ts'
 import { CedarPolicy } from './cedar-policy.ts'
 
 /** Returns whether the request at this index is allowed. */
 export type Engine = (question: number) => boolean
-type Start = (policy: Policy, requests: readonly Asked[]) => Engine | Promise<Engine>
+type Start = (policy: Policy, requests: readonly AuthorizationRequest[]) => Engine | Promise<Engine>
 
 export const ENGINES = { plasma, cedar, casbin } satisfies Record<string, Start>
 export type EngineName = keyof typeof ENGINES
 
-function plasma(policy: Policy, requests: readonly Asked[]): Engine {
+function plasma(policy: Policy, requests: readonly AuthorizationRequest[]): Engine {
   const snapshot = new Snapshot(policy)
-  return (i) => decide(snapshot, requests[i] as Asked).allowed
+  return (i) => decide(snapshot, requests[i] as AuthorizationRequest).allowed
 }
 
-function cedar(policy: Policy, requests: readonly Asked[]): Engine {
+function cedar(policy: Policy, requests: readonly AuthorizationRequest[]): Engine {
   const preparsedPolicySetId = 'bench'
   const translated = new CedarPolicy(policy)
   const read = preparsePolicySet(preparsedPolicySetId, { staticPolicies: translated.texts })
@@ -53,7 +53,7 @@ m = keyMatch(r.obj, p.obj) && keyMatch(r.act, p.act) && g(r.sub, p.sub) && \
 `
 
 /** Creates one rule per action of each binding's role. Scopes become path prefixes. */
-async function casbin(policy: Policy, requests: readonly Asked[]): Promise<Engine> {
+async function casbin(policy: Policy, requests: readonly AuthorizationRequest[]): Promise<Engine> {
   const enforcer = await newEnforcer(newModel(CASBIN_MODEL))
   const rules = policy.bindings.flatMap(({ principal, role, scope, effect, condition }) =>
     policy.roles

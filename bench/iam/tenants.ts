@@ -5,7 +5,7 @@
  */
 
 import type {
-  Asked,
+  AuthorizationRequest,
   Binding,
   Condition,
   Group,
@@ -29,7 +29,7 @@ export interface Size {
 }
 
 export interface Sample {
-  readonly request: Asked
+  readonly request: AuthorizationRequest
   readonly allowed: boolean
 }
 

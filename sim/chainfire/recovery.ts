@@ -1,120 +1,121 @@
 /**
- * What is demanded once everything is healed: a leader, every call ended, every node with the same state,
- * answers from each of them, watchers told of everything. What is missing at the deadline is a finding.
+ * Checks Chainfire's liveness after all faults are healed: there is a leader, all calls have
+ * returned, writes succeed, and all members and watchers have caught up. Any condition that is
+ * unmet at the deadline is a violation.
  */
 
-import type { Finding } from '../engine/checkers/violation.ts'
-import type { Client } from './workload/client.ts'
-import type { Watcher } from './workload/watcher.ts'
+import type { Violation } from '../engine/report.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { World } from '../engine/world/world.ts'
+import type { Client } from './workload/client.ts'
+import type { Watcher } from './workload/watcher.ts'
 
-/** Virtual time in which a healed cluster must have recovered: many election timeouts and redials. */
-const RECOVERY_US = 40_000_000
-const LOOK_EVERY_US = 200_000
-const FENCES = 2
+/** The deadline in virtual time. It allows for many election timeouts and reconnections. */
+const RECOVERY_TIMEOUT_US = 40_000_000
+const POLL_INTERVAL_US = 200_000
+const PROBE_WRITES = 2
 
-export class Recovery {
+export class RecoveryChecker {
   readonly deadlineUs: number
   readonly #world: World
   readonly #clients: readonly Client[]
   readonly #watchers: readonly Watcher[]
-  readonly #write: (at: SimNode, value: string) => Promise<boolean>
+  readonly #write: (node: SimNode, value: string) => Promise<boolean>
   readonly #more: () => readonly string[]
   #done = false
-  #fences = 0
-  #fencing = false
+  #probes = 0
+  #probing = false
 
   constructor(
     world: World,
     clients: readonly Client[],
     watchers: readonly Watcher[],
-    write: (at: SimNode, value: string) => Promise<boolean>,
-    more: () => readonly string[],
+    write: (node: SimNode, value: string) => Promise<boolean>,
+    extraConditions: () => readonly string[],
   ) {
     this.#world = world
     this.#clients = clients
     this.#watchers = watchers
     this.#write = write
-    this.#more = more
-    this.deadlineUs = world.kernel.nowUs + RECOVERY_US
-    this.#look()
+    this.#more = extraConditions
+    this.deadlineUs = world.scheduler.nowUs + RECOVERY_TIMEOUT_US
+    this.#poll()
   }
 
   get done(): boolean {
     return this.#done
   }
 
-  missing(): Finding[] {
+  violations(): Violation[] {
     if (this.#done) return []
-    return this.#lacking().map((sentence) => ({
-      promise: 'liveness',
-      sentence,
-      atUs: this.#world.kernel.nowUs,
+    return this.#lacking().map((message) => ({
+      invariant: 'liveness',
+      message,
+      atUs: this.#world.scheduler.nowUs,
     }))
   }
 
-  #look(): void {
+  #poll(): void {
     this.#done = this.#lacking().length === 0
     if (this.#done) return
-    this.#fence()
-    for (const watcher of this.#watchers) watcher.askProgress()
+    this.#probe()
+    for (const watcher of this.#watchers) watcher.requestProgress()
     const label = { node: '', kind: 'recovery' }
-    this.#world.kernel.after(LOOK_EVERY_US, label, () => this.#look())
+    this.#world.scheduler.after(POLL_INTERVAL_US, label, () => this.#poll())
   }
 
   #lacking(): string[] {
     const world = this.#world
-    const lacking: string[] = []
-    if (world.leader() === undefined) lacking.push('there is no leader')
+    const unmet: string[] = []
+    if (world.leader() === undefined) unmet.push('there is no leader')
     for (const client of this.#clients) {
-      if (!client.finished) lacking.push(`client ${client.name} still waits for an answer`)
+      if (!client.finished) unmet.push(`client ${client.name} is still waiting for a response`)
     }
-    lacking.push(...this.#unequal())
-    if (this.#fences < FENCES) lacking.push('no write went through after everything was healed')
+    unmet.push(...this.#laggingMembers())
+    if (this.#probes < PROBE_WRITES) unmet.push('no write succeeded after faults were healed')
     for (const watcher of this.#watchers) {
-      if (watcher.upTo < world.witness.lastRevision) {
-        lacking.push(
-          `watcher ${watcher.name} was told up to ${watcher.upTo} of ${world.witness.lastRevision}`,
+      if (watcher.upTo < world.observer.lastRevision) {
+        unmet.push(
+          `watcher ${watcher.name} is at revision ${watcher.upTo} of ${world.observer.lastRevision}`,
         )
       }
     }
-    return [...lacking, ...this.#more()]
+    return [...unmet, ...this.#more()]
   }
 
-  /** Members of the leader's configuration that have not applied what it has. */
-  #unequal(): string[] {
+  /** Describes the members that are down or behind the leader's applied index. */
+  #laggingMembers(): string[] {
     const world = this.#world
     const leader = world.leader()
-    const lead = leader && world.member(leader)
-    if (lead === undefined) return []
-    const { voters, learners } = lead.raft.core.configuration
+    const leaderMember = leader && world.member(leader)
+    if (leaderMember === undefined) return []
+    const { voters, learners } = leaderMember.raft.core.configuration
     const belongs = new Set<number>([...voters, ...learners])
-    const lacking: string[] = []
+    const unmet: string[] = []
     for (const node of world.nodes) {
       const member = world.member(node)
       if (member === undefined) {
-        if (world.founders.includes(node.name)) lacking.push(`${node.name} is not back`)
+        if (world.initialMembers.includes(node.name)) unmet.push(`${node.name} has not recovered`)
       } else if (
         belongs.has(member.raft.core.self) &&
-        member.kv.appliedIndex < lead.kv.appliedIndex
+        member.kv.appliedIndex < leaderMember.kv.appliedIndex
       ) {
-        lacking.push(
-          `${node.name} applied up to ${member.kv.appliedIndex} of ${lead.kv.appliedIndex}`,
+        unmet.push(
+          `${node.name} applied up to ${member.kv.appliedIndex} of ${leaderMember.kv.appliedIndex}`,
         )
       }
     }
-    return lacking
+    return unmet
   }
 
-  /** Writes of its own, through the leader: after them every node has news of all that went before. */
-  #fence(): void {
+  /** Writes through the leader, which brings every member up to date with all earlier entries. */
+  #probe(): void {
     const leader = this.#world.leader()
-    if (this.#fencing || this.#fences >= FENCES || leader === undefined) return
-    this.#fencing = true
-    this.#write(leader, `fence ${this.#fences}`).then((done) => {
-      this.#fencing = false
-      if (done) this.#fences++
+    if (this.#probing || this.#probes >= PROBE_WRITES || leader === undefined) return
+    this.#probing = true
+    this.#write(leader, `fence ${this.#probes}`).then((done) => {
+      this.#probing = false
+      if (done) this.#probes++
     })
   }
 }

@@ -1,8 +1,11 @@
-/** Situations that runs must meet: if two hundred seeds never do, the simulator has gone blind. */
+/**
+ * Coverage marks count how often runs reach rare states. If a long range of seeds never reaches a
+ * required mark, the simulator no longer tests that state.
+ */
 
-import type { Moment } from './faults/schedule.ts'
+import type { MarkTrigger } from './faults/schedule.ts'
 
-const DEMANDED_MARKS = [
+const CHAINFIRE_MARKS = [
   'raft.pre-vote-refused',
   'raft.quorum-lost',
   'raft.conflict-truncated',
@@ -14,7 +17,6 @@ const DEMANDED_MARKS = [
   'raft.quiesced',
 ] as const
 
-/** Group `system` has no learners, and only one of its members at a time. */
 const FLARE_MARKS = [
   'raft.pre-vote-refused',
   'raft.quorum-lost',
@@ -27,43 +29,42 @@ const FLARE_MARKS = [
   'raft.quiesced',
   'region.expelled',
   'region.merged',
-  'driver.source-buried',
+  'driver.source-destroyed',
   'driver.merge-given-up',
 ] as const
 
-/** Of short runs about merges. */
 const MERGE_MARKS = [
   'raft.snapshot-installed',
   'region.merged',
   'driver.merged',
-  'driver.source-buried',
+  'driver.source-destroyed',
   'driver.merge-given-up',
   'driver.moved',
 ] as const
 
-export function demandedMarks(suite: string | undefined): readonly string[] {
+export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'merge') return MERGE_MARKS
-  // Its runs are Chainfire's, without lost disks: what those demand, these need not meet.
+  // IAM runs are Chainfire runs without wiped disks, and the Chainfire suite covers the other
+  // marks.
   if (suite === 'iam') return ['raft.leader-transferred']
-  return suite === 'flare' ? FLARE_MARKS : DEMANDED_MARKS
+  return suite === 'flare' ? FLARE_MARKS : CHAINFIRE_MARKS
 }
 
-/** Seeds after which every mark must have been met at least once. */
-export const MARK_SEEDS = 200
+/** Required marks are enforced for ranges of at least this many seeds. */
+export const MIN_COVERAGE_SEEDS = 200
 
-export class Marks {
+export class Counters {
   readonly #counts = new Map<string, number>()
 
   add(name: string, times = 1): void {
     this.#counts.set(name, this.times(name) + times)
   }
 
-  /** So far it was met as often as that, or more. */
-  reached({ mark, time }: Moment): boolean {
+  /** Whether the mark has been reached at least `time` times. */
+  reached({ mark, time }: MarkTrigger): boolean {
     return this.times(mark) >= time
   }
 
-  /** How often it was met. */
   times(name: string): number {
     return this.#counts.get(name) ?? 0
   }
@@ -76,7 +77,7 @@ export class Marks {
     return Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)))
   }
 
-  missing(demanded: readonly string[] = DEMANDED_MARKS): string[] {
-    return demanded.filter((name) => !this.#counts.has(name))
+  missing(required: readonly string[] = CHAINFIRE_MARKS): string[] {
+    return required.filter((name) => !this.#counts.has(name))
   }
 }

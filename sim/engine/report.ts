@@ -1,6 +1,4 @@
-/** What one run gives: plain data, the same for the same seed. */
-
-import type { Finding } from './checkers/violation.ts'
+/** The result of a run, as data and as text. The same seed always produces the same report. */
 
 export const EXIT = {
   pass: 0,
@@ -14,22 +12,22 @@ export const EXIT = {
 
 export type Verdict = keyof typeof EXIT
 
-/** Of a run of FlareDB: regions that merged, with a fault between sealing and end. */
-export const STRUCK_MERGES = 'merges under a fault'
+/** Key in `Counts.totals`: merges during which a fault was injected. */
+export const MERGES_UNDER_FAULT = 'merges under a fault'
 
 export interface Counts {
   readonly operations: number
-  readonly answered: number
-  /** Pairs of calls that were under way at once. */
-  readonly overlapping: number
-  /** Writes of which nobody knows whether they happened. */
-  readonly unknown: number
+  readonly completed: number
+  /** Pairs of concurrent calls. */
+  readonly concurrentPairs: number
+  /** Writes with an indeterminate outcome. */
+  readonly indeterminate: number
   readonly faults: number
-  /** Faults that hit a node with a call in flight. */
-  readonly struck: number
+  /** Faults that affected a call in flight. */
+  readonly disruptive: number
   readonly leaderChanges: number
-  /** What the run made of its kind, by names for people. */
-  readonly wrought: Readonly<Record<string, number>>
+  /** Suite-specific totals, keyed by display name. */
+  readonly totals: Readonly<Record<string, number>>
   readonly syncs: number
   readonly events: number
   readonly virtualMs: number
@@ -43,14 +41,71 @@ export interface RunReport {
   readonly counts: Counts
   readonly marks: Readonly<Record<string, number>>
   readonly faults: Readonly<Record<string, number>>
-  readonly findings: readonly Finding[]
-  /** The last things that happened, when something is wrong. */
-  readonly recent: readonly string[]
+  readonly violations: readonly Violation[]
+  /** The end of the trace. Empty if the run passed. */
+  readonly traceTail: readonly string[]
 }
 
-/** Liveness is judged only where safety holds; a harness that broke has judged nothing. */
-export function verdictOf(findings: readonly Finding[]): Verdict {
-  if (findings.length === 0) return 'pass'
-  if (findings.some(({ promise }) => promise === 'harness')) return 'harness'
-  return findings.every(({ promise }) => promise.startsWith('liveness')) ? 'liveness' : 'safety'
+/**
+ * A harness error takes precedence over safety violations, which take precedence over liveness
+ * violations.
+ */
+export function verdictOf(violations: readonly Violation[]): Verdict {
+  if (violations.length === 0) return 'pass'
+  if (violations.some(({ invariant }) => invariant === 'harness')) return 'harness'
+  return violations.every(({ invariant }) => invariant.startsWith('liveness'))
+    ? 'liveness'
+    : 'safety'
+}
+
+/** A violated invariant, with the virtual time of the violation if it is known. */
+export interface Violation {
+  /** The invariant's name, such as `linearizable`, `watch` or `raft.log-matching`. */
+  readonly invariant: string
+  readonly message: string
+  readonly atUs?: number
+}
+
+export function formatLine(report: RunReport): string {
+  const first = report.violations[0]
+  const result = first === undefined ? 'pass' : `${report.verdict}: ${first.invariant}`
+  return `seed ${report.seed} ${report.hash} ${result}`
+}
+
+export function formatSummary(report: RunReport): string {
+  const { counts } = report
+  const marks = Object.entries(report.marks).map(([name, times]) => `${name} ${times}`)
+  const faults = Object.entries(report.faults).map(([name, times]) => `${name} ${times}`)
+  const totals = Object.entries(counts.totals).map(([name, times]) => `${times} ${name}`)
+  return [
+    `${report.name}: ${report.verdict}`,
+    `  seed ${report.seed}  trace ${report.hash}`,
+    `  ${counts.operations} calls, ${counts.completed} completed, ${counts.indeterminate} indeterminate, ${counts.concurrentPairs} concurrent pairs`,
+    `  ${totals.join(', ')}`,
+    `  ${counts.faults} faults, ${counts.disruptive} during a call, ${counts.leaderChanges} leader changes`,
+    `  ${counts.events} events in ${(counts.virtualMs / 1000).toFixed(1)} virtual seconds, ${counts.syncs} syncs`,
+    `  faults: ${faults.join(', ') || 'none'}`,
+    `  coverage marks: ${marks.join(', ') || 'none'}`,
+    ...(isEffective(report) ? [] : [`  ineffective run: ${ineffectiveReason(undefined)}`]),
+  ].join('\n')
+}
+
+/** A run is effective if a fault affected a call in flight or, in the merge suite, a merge. */
+export const isEffective = ({ counts }: RunReport, suite?: string): boolean =>
+  suite === 'merge' ? (counts.totals[MERGES_UNDER_FAULT] ?? 0) > 0 : counts.disruptive > 0
+
+export const ineffectiveReason = (suite: string | undefined): string =>
+  suite === 'merge' ? 'no merge completed under a fault' : 'no fault affected a call in flight'
+
+export function formatFailure(report: RunReport): string {
+  const violations = report.violations.slice(0, 10).map(({ invariant, message, atUs }) => {
+    const at = atUs === undefined ? '' : ` at ${(atUs / 1000).toFixed(3)}ms`
+    return `  ${invariant}${at}: ${message}`
+  })
+  return [
+    'violations:',
+    ...violations,
+    'end of the trace:',
+    ...report.traceTail.slice(-40).map((line) => `  ${line}`),
+  ].join('\n')
 }

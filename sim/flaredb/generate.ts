@@ -1,111 +1,187 @@
-/** A schedule for FlareDB drawn from a seed: the faults of every run, and what happens to regions and stores. */
+/**
+ * Generates schedules for the `flare`, `eventual` and `mode` suites: the common faults plus
+ * operations on regions and stores.
+ */
 
-import { Randomness, type Stream } from '../engine/world/random.ts'
-import { drawTimeline, generateSchedule } from '../engine/faults/generate.ts'
+import { generateSchedule, generateTimeline } from '../engine/faults/generate.ts'
 import {
   type Fault,
-  type FlareShape,
+  type FlareSpec,
   REGION_ACTIONS,
   type Schedule,
   type Step,
 } from '../engine/faults/schedule.ts'
+import { Randomness, type RandomStream } from '../engine/world/random.ts'
 
 const SECOND = 1_000_000
-const SPAN_US = 24 * SECOND
-/** The first namespace is made before faults begin. */
-const BEGIN_US = 5 * SECOND
+const FAULT_WINDOW_US = 24 * SECOND
+/** Faults start after the default namespace has been created. */
+const FAULTS_START_US = 5 * SECOND
 const OPERATIONS = 1200
 const DAY_MS = 24 * 60 * 60_000
 const NEVER_DEAD_MS = 30 * 60_000
 
 export function generateFlareSchedule(seed: number, operations = OPERATIONS): Schedule {
   const randomness = new Randomness(seed)
-  const draw = randomness.stream('flare', '')
+  const random = randomness.stream('flare', '')
   const base = generateSchedule(seed, operations)
-  const newcomers = draw.below(2)
-  const cluster = { ...base.cluster, newcomers, flare: drawShape(draw, seed) }
-  const steps = drawTimeline(randomness, cluster).filter(({ fault }) => fits(fault))
+  const joiningNodes = random.below(2)
+  const cluster = { ...base.cluster, joiningNodes, flare: generateSpec(random, seed) }
+  const steps = generateTimeline(randomness, cluster).filter(({ fault }) => appliesToFlare(fault))
   const own = [
-    ...drawActions(randomness),
-    ...drawStores(draw, cluster.nodes, newcomers),
-    ...(cluster.flare.clusterTime ? drawWrongDate(randomness.stream('fault', 'wrong-date')) : []),
+    ...generateRegionActions(randomness),
+    ...generateStoreActions(random, cluster.nodes, joiningNodes),
+    ...(cluster.flare.clusterTime
+      ? generateClockError(randomness.stream('fault', 'wrong-date'))
+      : []),
   ]
-  const timeline = [...steps.map((step) => retargeted(step, draw)), ...own]
-    .map((step) => ({ ...step, atUs: step.atUs + BEGIN_US }))
+  const timeline = [...steps.map((step) => retarget(step, random)), ...own]
+    .map((step) => ({ ...step, atUs: step.atUs + FAULTS_START_US }))
     .sort((a, b) => a.atUs - b.atUs)
   return {
     ...base,
     name: `flare seed ${seed}`,
     cluster,
-    workload: { ...base.workload, watchers: 0, keys: draw.between(3, 6) },
+    workload: { ...base.workload, watchers: 0, keys: random.between(3, 6) },
     timeline,
   }
 }
 
-function drawShape(draw: Stream, seed: number): FlareShape {
+function generateSpec(random: RandomStream, seed: number): FlareSpec {
   return {
-    splitBytes: draw.pick([3, 5, 8, 16]) * 1024,
-    deadMs: draw.below(3) === 0 ? 4000 : NEVER_DEAD_MS,
-    keepVersionsMs: draw.pick([6000, 15_000, 600_000]),
-    windowMs: draw.pick([300, 1000, 3000]),
+    splitBytes: random.pick([3, 5, 8, 16]) * 1024,
+    deadMs: random.below(3) === 0 ? 4000 : NEVER_DEAD_MS,
+    keepVersionsMs: random.pick([6000, 15_000, 600_000]),
+    windowMs: random.pick([300, 1000, 3000]),
     clusterTime: seed % 4 === 0 || seed % 4 === 3,
-    merge: draw.below(4) === 0,
+    merge: random.below(4) === 0,
     tombstonesMs: 0,
-    turns: false,
-    listeners: 0,
+    modeChanges: false,
+    subscribers: 0,
   }
 }
 
-/** Members of group `system` stay as they are: it has no learners. A lost disk would be another store. */
-const fits = (fault: Fault): boolean =>
+/** The system group's membership is fixed, and a wiped disk would be a different store. */
+const appliesToFlare = (fault: Fault): boolean =>
   fault.kind !== 'wipe' && (fault.kind !== 'member' || fault.change === 'transfer')
 
-/** Half of what would hit the leader of group `system`, and so the driver, hits one that leads a region. */
-function retargeted(step: Step, draw: Stream): Step {
+/**
+ * Redirects half of the faults on the system group's leader to a region leader, and spreads
+ * exceptions over FlareDB's actors.
+ */
+function retarget(step: Step, random: RandomStream): Step {
   const { fault } = step
   if (fault.kind === 'throw') {
-    const actor = draw.pick(['region', 'region', 'raft-group', ...FLARE_ACTORS])
+    const actor = random.pick(['region', 'region', 'raft-group', ...FLARE_ACTORS])
     return { ...step, fault: { ...fault, actor } }
   }
-  if (!('node' in fault) || fault.node !== 'leader' || draw.below(2) === 0) return step
+  if (!('node' in fault) || fault.node !== 'leader' || random.below(2) === 0) return step
   return { ...step, fault: { ...fault, node: 'region-leader' } }
 }
 
 const FLARE_ACTORS = ['timestamp-oracle', 'placement-driver', 'store']
 
-/** In half of the runs with cluster time the date is a day off for a while, on one node or on all. */
-function drawWrongDate(draw: Stream): Step[] {
-  if (draw.below(2) === 0) return []
-  const node = draw.pick(['leader', 'all', 'all'])
-  const fault = { kind: 'clock', node, jumpMs: draw.pick([DAY_MS, -DAY_MS]), driftPpm: 0 } as const
-  return [{ atUs: draw.below(SPAN_US / 2), forUs: draw.between(SECOND, 10 * SECOND), fault }]
+/**
+ * In half of the runs with cluster time, temporarily shifts the wall clock of one or all nodes by a
+ * day.
+ */
+function generateClockError(random: RandomStream): Step[] {
+  if (random.below(2) === 0) return []
+  const node = random.pick(['leader', 'all', 'all'])
+  const fault = {
+    kind: 'clock',
+    node,
+    jumpMs: random.pick([DAY_MS, -DAY_MS]),
+    driftPpm: 0,
+  } as const
+  return [
+    { atUs: random.below(FAULT_WINDOW_US / 2), forUs: random.between(SECOND, 10 * SECOND), fault },
+  ]
 }
 
-function drawActions(randomness: Randomness): Step[] {
+function generateRegionActions(randomness: Randomness): Step[] {
   return REGION_ACTIONS.flatMap((action) => {
-    const draw = randomness.stream('region', action)
-    return Array.from({ length: draw.below(6) }, () => ({
-      atUs: draw.below(SPAN_US),
+    const random = randomness.stream('region', action)
+    return Array.from({ length: random.below(6) }, () => ({
+      atUs: random.below(FAULT_WINDOW_US),
       forUs: 0,
       fault: { kind: 'region' as const, action },
     }))
   })
 }
 
-/** One that joins, perhaps; then there is room to empty another, and to take it back. */
-function drawStores(draw: Stream, nodes: number, newcomers: number): Step[] {
-  if (newcomers === 0) return []
+/** Adds the joining store, if there is one. May then drain another store and bring it back. */
+function generateStoreActions(random: RandomStream, nodes: number, joiningNodes: number): Step[] {
+  if (joiningNodes === 0) return []
   const at = (fault: Fault, within: number, from = 0): Step => ({
-    atUs: from + draw.below(within),
+    atUs: from + random.below(within),
     forUs: 0,
     fault,
   })
-  const steps = [at({ kind: 'join', node: `n${nodes + 1}` }, SPAN_US / 3)]
-  if (draw.below(2) === 0) return steps
-  const node = `n${draw.between(1, nodes)}`
-  steps.push(at({ kind: 'store', node, state: 'draining' }, SPAN_US / 3, SPAN_US / 3))
-  if (draw.below(2) === 0) {
-    steps.push(at({ kind: 'store', node, state: 'up' }, SPAN_US / 3, (2 * SPAN_US) / 3))
+  const steps = [at({ kind: 'join', node: `n${nodes + 1}` }, FAULT_WINDOW_US / 3)]
+  if (random.below(2) === 0) return steps
+  const node = `n${random.between(1, nodes)}`
+  steps.push(
+    at({ kind: 'store', node, state: 'draining' }, FAULT_WINDOW_US / 3, FAULT_WINDOW_US / 3),
+  )
+  if (random.below(2) === 0) {
+    steps.push(
+      at({ kind: 'store', node, state: 'up' }, FAULT_WINDOW_US / 3, (2 * FAULT_WINDOW_US) / 3),
+    )
   }
   return steps
+}
+
+/** Operations on the strong namespace in the `eventual` suite. */
+const EVENTUAL_OPERATIONS = 150
+/** Most runs keep the clock skew below what eventual replicas tolerate. */
+const SMALL_SKEW_MS = 180
+const LARGE_SKEW_MS = 900
+
+/** Adds an eventual namespace, with smaller regions and less clock skew. */
+export function generateEventualSchedule(seed: number, operations = EVENTUAL_OPERATIONS): Schedule {
+  const base = generateFlareSchedule(seed, operations)
+  const random = new Randomness(seed).stream('eventual', '')
+  const { flare } = base.cluster
+  if (flare === undefined) throw new Error('the base schedule must configure FlareDB')
+  const skewMs = random.below(4) === 0 ? LARGE_SKEW_MS : SMALL_SKEW_MS
+  const spec = {
+    ...flare,
+    splitBytes: random.pick([1, 2, 3, 6]) * 1024,
+    tombstonesMs: random.below(2) === 0 ? DAY_MS : random.between(60, 90) * 1000,
+  }
+  return {
+    ...base,
+    name: `eventual seed ${seed}`,
+    cluster: { ...base.cluster, flare: spec },
+    clocks: Object.fromEntries(
+      Object.entries(base.clocks).map(([name, { driftPpm }]) => [
+        name,
+        { skewMs: random.between(-skewMs, skewMs), driftPpm },
+      ]),
+    ),
+    workload: { ...base.workload, operations },
+    timeline: base.timeline.map((step) => limitClockJump(step, random)),
+  }
+}
+
+/** Limits clock jumps, which would otherwise dominate the run. */
+function limitClockJump(step: Step, random: RandomStream): Step {
+  const { fault } = step
+  if (fault.kind !== 'clock') return step
+  return {
+    ...step,
+    fault: { ...fault, jumpMs: random.between(-4000, random.below(3) === 0 ? 3000 : 200) },
+  }
+}
+
+const MODE_OPERATIONS = 80
+
+/** Adds a namespace that keeps changing its mode. */
+export function generateModeSchedule(seed: number, operations = MODE_OPERATIONS): Schedule {
+  const base = generateEventualSchedule(seed, operations)
+  const { flare } = base.cluster
+  if (flare === undefined) throw new Error('the base schedule must configure FlareDB')
+  const spec = { ...flare, modeChanges: true }
+  return { ...base, name: `mode seed ${seed}`, cluster: { ...base.cluster, flare: spec } }
 }

@@ -1,24 +1,27 @@
 /**
- * What is demanded of FlareDB once everything is healed: a driver, every region served, with its peers all equal,
- * none left over, none too few; every call of clients ended; a scan and a write of every kind done.
+ * Checks FlareDB's liveness after all faults are healed: every region has a serving leader and
+ * exactly its configured, caught-up peers, all calls have returned, and a write and a scan across
+ * all regions succeed.
  */
 
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
+import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import type { AsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
-import type { Finding } from '../engine/checkers/violation.ts'
-import { told } from './checkers/stored-regions.ts'
-import type { FlareClient } from './workload/client.ts'
-import type { KeySpace } from './workload/keys.ts'
-import { bodyOf } from './workload/keys.ts'
+import { physicalMs } from '../../src/core/flaredb/region/timestamps.ts'
 import { bytesOf } from '../chainfire/workload/requests.ts'
+import type { Violation } from '../engine/report.ts'
 import type { World } from '../engine/world/world.ts'
+import { formatRegion } from './checkers/stored-regions.ts'
+import type { FlareClient } from './workload/client.ts'
+import { type KeySpace, staticValueOf } from './workload/keys.ts'
 
-/** Virtual time in which all must be well again. */
-const RECOVERY_US = 60_000_000
-const LOOK_EVERY_US = 250_000
+/** The deadline in virtual time. */
+const RECOVERY_TIMEOUT_US = 60_000_000
+const POLL_INTERVAL_US = 250_000
 
-export class FlareRecovery {
+export class FlareRecoveryChecker {
   readonly deadlineUs: number
   readonly #world: World
   readonly #clients: readonly FlareClient[]
@@ -34,77 +37,75 @@ export class FlareRecovery {
     world: World,
     clients: readonly FlareClient[],
     keys: KeySpace,
-    face: () => AsyncFlareRouter | undefined,
-    more: () => readonly string[],
+    router: () => AsyncFlareRouter | undefined,
+    extraConditions: () => readonly string[],
   ) {
     this.#world = world
     this.#clients = clients
     this.#keys = keys
-    this.#face = face
-    this.#more = more
-    this.deadlineUs = world.kernel.nowUs + RECOVERY_US
-    this.#look()
+    this.#face = router
+    this.#more = extraConditions
+    this.deadlineUs = world.scheduler.nowUs + RECOVERY_TIMEOUT_US
+    this.#poll()
   }
 
   get done(): boolean {
     return this.#done
   }
 
-  missing(): Finding[] {
+  violations(): Violation[] {
     if (this.#done) return []
-    const atUs = this.#world.kernel.nowUs
-    return this.#lacking().map((sentence) => ({ promise: 'liveness', sentence, atUs }))
+    const atUs = this.#world.scheduler.nowUs
+    return this.#lacking().map((message) => ({ invariant: 'liveness', message, atUs }))
   }
 
-  #look(): void {
+  #poll(): void {
     this.#done = this.#lacking().length === 0
     if (this.#done) return
     this.#write()
     const label = { node: '', kind: 'recovery' }
-    this.#world.kernel.after(LOOK_EVERY_US, label, () => this.#look())
+    this.#world.scheduler.after(POLL_INTERVAL_US, label, () => this.#poll())
   }
 
   #lacking(): string[] {
-    const lacking: string[] = []
-    if (this.#world.leader() === undefined) lacking.push('group system has no leader')
+    const unmet: string[] = []
+    if (this.#world.leader() === undefined) unmet.push('the system group has no leader')
     for (const client of this.#clients) {
       if (client.finished) continue
-      lacking.push(`client ${client.name} still waits for an answer: ${client.open?.type}`)
+      unmet.push(`client ${client.name} is still waiting for a response to ${client.pending?.type}`)
     }
-    if (!this.#written) lacking.push('no write over all regions was done after all was healed')
-    return [...lacking, ...this.#regions(), ...this.#more()]
+    if (!this.#written) unmet.push('no write across all regions succeeded after faults were healed')
+    return [...unmet, ...this.#regions(), ...this.#more()]
   }
 
   #regions(): string[] {
     const { flare, nodes } = this.#world
-    const lacking: string[] = []
+    const unmet: string[] = []
     const peers = nodes.flatMap((node) =>
       this.#world.regionsOn(node).map((region) => ({ node: node.name, region })),
     )
     for (const id of flare?.disks.ids() ?? []) {
       const own = peers.filter(({ region }) => region.status.descriptor.id === id)
-      if (flare?.disks.merges.isOver(id)) {
-        lacking.push(
-          ...own.map(({ node }) => `${node} has a peer of region ${id}, which is merged`),
-        )
+      if (flare?.disks.merges.isMerged(id)) {
+        unmet.push(...own.map(({ node }) => `${node} still has a peer of merged region ${id}`))
         continue
       }
       const leader = own.find(({ region }) => region.status.serving)
       const name = `region ${id}`
-      if (leader === undefined) lacking.push(`nobody serves ${name}`)
-      else lacking.push(...unequal(leader.region, own))
+      if (leader === undefined) unmet.push(`${name} has no serving leader`)
+      else unmet.push(...checkPeers(leader.region, own))
     }
-    return lacking
+    return unmet
   }
 
-  /** The same as is there already, in every region. */
+  /** Rewrites the static keys, which span all regions, with their existing values. */
   #write(): void {
-    const { kernel } = this.#world
-    if (this.#written || (this.#writing && kernel.nowUs - this.#startedUs < 6_000_000)) return
+    const { scheduler } = this.#world
+    if (this.#written || (this.#writing && scheduler.nowUs - this.#startedUs < 6_000_000)) return
     const flare = this.#face()
     if (flare === undefined) return
     this.#writing = true
-    this.#startedUs = kernel.nowUs
+    this.#startedUs = scheduler.nowUs
     void this.#rewrite(flare).then((isWritten) => {
       this.#writing = false
       this.#written ||= isWritten
@@ -112,10 +113,10 @@ export class FlareRecovery {
   }
 
   async #rewrite(flare: AsyncFlareRouter): Promise<boolean> {
-    const ops = this.#keys.body.map((key) => ({
+    const ops = this.#keys.staticKeys.map((key) => ({
       key: bytesOf(key),
       action: 'put' as const,
-      value: bytesOf(bodyOf(key)),
+      value: bytesOf(staticValueOf(key)),
       ttlMs: 0,
       expect: undefined,
     }))
@@ -123,32 +124,68 @@ export class FlareRecovery {
     if (!parts.ok || parts.value.some(({ outcome }) => outcome.type !== 'written')) return false
     const range = { from: EMPTY, to: EMPTY, limit: 10_000, reverse: false, keysOnly: true }
     const scan = await flare.scan('', { ...range, at: undefined })
-    return scan.ok && scan.value.rows.count >= this.#keys.body.length
+    return scan.ok && scan.value.rows.count >= this.#keys.staticKeys.length
   }
 }
 
-function unequal(
+function checkPeers(
   { status, state }: RegionInspection,
   peers: readonly { readonly node: string; readonly region: RegionInspection }[],
 ): string[] {
-  const lacking: string[] = []
+  const unmet: string[] = []
   const { descriptor } = status
-  if (status.joint) lacking.push(`${told(descriptor)} is between two configurations`)
+  if (status.joint) unmet.push(`${formatRegion(descriptor)} is still in a joint configuration`)
   for (const { peer, store, role } of descriptor.peers) {
     const found = peers.find(({ region }) => region.status.self === peer)
-    const name = `peer ${peer} of ${told(descriptor)} on ${store}`
-    if (role === 'learner') lacking.push(`${name} is still a learner`)
-    if (found === undefined) lacking.push(`${name} is not at work`)
+    const name = `peer ${peer} of ${formatRegion(descriptor)} on ${store}`
+    if (role === 'learner') unmet.push(`${name} is still a learner`)
+    if (found === undefined) unmet.push(`${name} is not running`)
     else if (found.region.state.appliedIndex < state.appliedIndex) {
-      lacking.push(`${name} applied ${found.region.state.appliedIndex} of ${state.appliedIndex}`)
+      unmet.push(`${name} applied ${found.region.state.appliedIndex} of ${state.appliedIndex}`)
     } else if (found.region.state.locks.size !== state.locks.size) {
-      lacking.push(`${name} has ${found.region.state.locks.size} locks of ${state.locks.size}`)
+      unmet.push(
+        `${name} has ${found.region.state.locks.size} locks, but the leader has ${state.locks.size}`,
+      )
     }
   }
   for (const { node, region } of peers) {
     const { self } = region.status
     if (descriptor.peers.some(({ peer }) => peer === self)) continue
-    lacking.push(`${node} has peer ${self}, which is none of ${told(descriptor)}`)
+    unmet.push(`${node} has peer ${self}, which is not a member of ${formatRegion(descriptor)}`)
   }
-  return lacking
+  return unmet
+}
+
+const INTERVAL_MS = 500
+
+/**
+ * Checks that the oracle's time advances after wall clocks are corrected. TTLs, locks and the safe
+ * point depend on it.
+ */
+export class TimeAdvanceChecker {
+  /** Set once two timestamps are about as far apart as their requests. */
+  done = false
+  readonly #world: World
+  #lastMs: number | undefined
+
+  constructor(world: World) {
+    this.#world = world
+    this.#ask()
+  }
+
+  #ask(): void {
+    if (this.done) return
+    const { scheduler } = this.#world
+    scheduler.after(INTERVAL_MS * 1000, { node: '', kind: 'time-runs' }, () => this.#ask())
+    const leader = this.#world.leader()
+    if (leader === undefined) return
+    const oracle = oracleActor.ref(leader.name, SYSTEM)
+    const poll = { kind: 'get-timestamps', count: 1 } as const
+    this.#world.groupShard(leader)?.external.ask(oracle, poll, INTERVAL_MS, (outcome) => {
+      if (!outcome.ok) return
+      const ms = physicalMs(outcome.value.first)
+      this.done ||= Math.abs(ms - (this.#lastMs ?? 0) - INTERVAL_MS) < INTERVAL_MS / 2
+      this.#lastMs = ms
+    })
+  }
 }

@@ -1,57 +1,61 @@
 /**
- * The audit of a run: doors on all threads note decisions and events while everything breaks. At the end each chain must
- * be whole by all that is known of it, and hold what was answered for, and every refusal of a thread that lived on.
+ * The audit workload: endpoints record decisions and events during faults. At the end, each node's
+ * audit chain must verify against all published checkpoints and contain every acknowledged event
+ * and every denial from a surviving endpoint.
  */
 
-import { AuditCheck } from '../../src/actors/iam/audit/audit-check.ts'
 import { auditActor } from '../../src/actors/iam/audit/protocol.ts'
 import { linkRange, readLinkRow } from '../../src/actors/iam/audit/rows.ts'
-import { checkpointShape, NODE_CHAINS, recordIn } from '../../src/actors/iam/audit/schemas.ts'
+import {
+  checkpointCodec,
+  decodeAuditRecord,
+  NODE_CHAINS,
+} from '../../src/actors/iam/audit/schemas.ts'
+import { NodeChainVerifier } from '../../src/actors/iam/audit/verify.ts'
 import { createSigner } from '../../src/base/crypto.ts'
-import { bodyOf } from '../../src/core/iam/audit/chain.ts'
-import type { Checkpoint } from '../../src/core/iam/audit/checkpoint.ts'
-import { type AuditRecord, PLAIN_RECORD } from '../../src/core/iam/audit/record.ts'
+import { bodyOf, type Checkpoint } from '../../src/core/iam/audit/chain.ts'
+import { type AuditRecord, RECORD_DEFAULTS } from '../../src/core/iam/audit/record.ts'
 import type { KeyRange, Row } from '../../src/storage/store.ts'
-import type { Finding } from '../engine/checkers/violation.ts'
 import { keyText } from '../engine/checkers/timeline.ts'
+import type { Violation } from '../engine/report.ts'
 import type { SimNode } from '../engine/world/node.ts'
-import type { Stream } from '../engine/world/random.ts'
+import type { RandomStream } from '../engine/world/random.ts'
+import { auditOptions } from '../engine/world/service-options.ts'
 import type { World } from '../engine/world/world.ts'
-import { auditOptions } from './audit-options.ts'
-import type { Door, Doors } from './endpoints.ts'
+import type { Endpoint, Endpoints } from './endpoints.ts'
 
-const PACE_US = 15_000
+const THINK_TIME_US = 15_000
 const DECISIONS = 2000
-const ALL = { rows: 1_000_000, bytes: 1e9 }
+const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 
-export class AuditPart {
+export class AuditWorkload {
   readonly #world: World
-  readonly #random: Stream
-  readonly #doors: Doors
-  /** How often each door refused somebody. */
-  readonly #refused = new Map<Door, number>()
-  /** Of whom somebody was told that it happened, by node. */
-  readonly #answered = new Map<string, string[]>()
-  /** Doors that were there when all had come to rest. */
-  #survivors: readonly Door[] = []
+  readonly #random: RandomStream
+  readonly #doors: Endpoints
+  /** Number of denials per endpoint. */
+  readonly #refused = new Map<Endpoint, number>()
+  /** Acknowledged events by node. */
+  readonly #acknowledged = new Map<string, string[]>()
+  /** Endpoints that were still running after recovery. */
+  #survivors: readonly Endpoint[] = []
   #noted = 0
-  #open = 0
+  #pending = 0
   #stopped = false
 
-  constructor(world: World, doors: Doors) {
+  constructor(world: World, endpoints: Endpoints) {
     this.#world = world
-    this.#doors = doors
+    this.#doors = endpoints
     this.#random = world.randomness.stream('audit', '')
   }
 
   start(): void {
     if (this.finished) return
-    this.#soon(PACE_US, () => this.start())
-    const door = this.#doors.some(this.#random)
-    if (door === undefined) return
+    this.#schedule(THINK_TIME_US, () => this.start())
+    const endpoint = this.#doors.pick(this.#random)
+    if (endpoint === undefined) return
     this.#noted++
-    if (this.#random.below(4) === 0) this.#happen(door, `event ${this.#noted}`)
-    else this.#decide(door)
+    if (this.#random.below(4) === 0) this.#recordEvent(endpoint, `event ${this.#noted}`)
+    else this.#recordDecision(endpoint)
   }
 
   get finished(): boolean {
@@ -62,115 +66,141 @@ export class AuditPart {
     this.#stopped = true
   }
 
-  /** What still keeps it from being at rest. */
-  lacking(): readonly string[] {
-    if (this.#open > 0) return [`${this.#open} events wait for their records`]
-    this.#survivors = this.#doors.living
+  unmet(): readonly string[] {
+    if (this.#pending > 0) return [`${this.#pending} audit events are not acknowledged yet`]
+    this.#survivors = this.#doors.running
     const waiting = this.#survivors.find(({ audit }) => audit.pendingRecords > 0)
-    if (waiting !== undefined) return [`a door of ${waiting.node.name} still has records`]
+    if (waiting !== undefined)
+      return [`an endpoint on ${waiting.node.name} still has buffered audit records`]
     return this.#world.nodes.flatMap(({ name, shards }) => {
       const actor = shards
         .map((shard) => shard?.inspectActor(auditActor, name))
         .find((it) => it !== undefined)
       const { last, published } = (actor ?? {}) as Record<string, number>
       if (last !== undefined && last === published) return []
-      return [`the chain of ${name} goes to ${last}, and others know of ${published}`]
+      return [
+        `the audit chain of ${name} ends at ${last}, but is published only up to ${published}`,
+      ]
     })
   }
 
-  /** After clean stops. */
-  judge(): Finding[] {
-    const known = this.#known()
-    return this.#world.nodes.flatMap((node) => this.#judge(node, known))
+  check(): Violation[] {
+    const checkpoints = this.#known()
+    return this.#world.nodes.flatMap((node) => this.#judge(node, checkpoints))
   }
 
-  #judge(node: SimNode, known: readonly Checkpoint[]): Finding[] {
+  #judge(node: SimNode, checkpoints: readonly Checkpoint[]): Violation[] {
     const { name, setup } = node
     const chain = `${name}/${`${name}-0`.padEnd(32, '0')}`
     const { publicKey } = createSigner(auditOptions(name).signingSeed)
-    const own = known.filter((checkpoint) => checkpoint.chain === chain)
-    const check = new AuditCheck({ chain, publicKey }, (key) => setup.disk.rows.get(key), own)
+    const own = checkpoints.filter((checkpoint) => checkpoint.chain === chain)
+    const auditCheck = new NodeChainVerifier(
+      { chain, publicKey },
+      (key) => setup.disk.rows.get(key),
+      own,
+    )
     const rows = this.#rows(node, linkRange(1, 1e9))
-    check.take(rows)
-    const { findings, first } = check.close()
-    const wrong = findings.map(
+    auditCheck.add(rows)
+    const { findings: violations, first } = auditCheck.finish()
+    const messages = violations.map(
       ({ fault, seq, says }) => `record ${seq} of ${name} (${fault}) ${says}`,
     )
-    // What was removed for its age cannot be looked for.
-    if (wrong.length === 0 && first === 1) wrong.push(...this.#lost(node, rows))
-    return wrong.map((sentence) => ({ promise: 'audit', sentence }))
+    // Completeness can be checked only if no records were trimmed.
+    if (messages.length === 0 && first === 1) messages.push(...this.#lost(node, rows))
+    return messages.map((message) => ({ invariant: 'audit', message }))
   }
 
   #lost(node: SimNode, rows: readonly Row[]): string[] {
-    const records = rows.map((row) => recordIn(bodyOf(readLinkRow(row).link as Uint8Array)))
-    const told = new Set(records.map(({ reason }) => reason))
-    const lost = (this.#answered.get(node.name) ?? []).filter((event) => !told.has(event))
-    const wrong = lost.map((event) => `${event} was answered for by ${node.name} and is not there`)
-    for (const door of this.#survivors.filter((each) => each.node === node)) {
-      const mine = records.filter(
-        ({ source, outcome }) => source === door.name && outcome === 'denied',
+    const records = rows.map((row) =>
+      decodeAuditRecord(bodyOf(readLinkRow(row).link as Uint8Array)),
+    )
+    const reasons = new Set(records.map(({ reason }) => reason))
+    const missingRecords = (this.#acknowledged.get(node.name) ?? []).filter(
+      (event) => !reasons.has(event),
+    )
+    const messages = missingRecords.map(
+      (event) => `${event} was acknowledged by ${node.name} but is not in its audit log`,
+    )
+    for (const endpoint of this.#survivors.filter((each) => each.node === node)) {
+      const denied = records.filter(
+        ({ source, outcome }) => source === endpoint.name && outcome === 'denied',
       )
-      const noted = mine.reduce((sum, { count }) => sum + count, 0)
-      const refused = this.#refused.get(door) ?? 0
-      if (noted < refused) {
-        wrong.push(`${node.name} refused ${refused} at ${door.name} and notes ${noted}`)
+      const recorded = denied.reduce((sum, { count }) => sum + count, 0)
+      const denials = this.#refused.get(endpoint) ?? 0
+      if (recorded < denials) {
+        messages.push(
+          `${node.name} denied ${denials} requests at ${endpoint.name} but recorded ${recorded}`,
+        )
       }
     }
-    return wrong
+    return messages
   }
 
-  /** All that group `system` ever kept of any chain: a later word takes none back. */
+  /**
+   * Returns every checkpoint that was ever published. Later checkpoints do not invalidate earlier
+   * ones.
+   */
   #known(): readonly Checkpoint[] {
-    const past = this.#world.system?.timeline()
-    return Array.from({ length: past?.last ?? 0 }, (_, i) => past?.eventsAt(i + 1) ?? [])
+    const timeline = this.#world.systemObserver?.timeline()
+    return Array.from({ length: timeline?.last ?? 0 }, (_, i) => timeline?.eventsAt(i + 1) ?? [])
       .flat()
       .filter(({ type, kv }) => type === 'put' && keyText(kv.key).startsWith(NODE_CHAINS.from))
-      .map(({ kv }) => checkpointShape.decode(kv.value))
+      .map(({ kv }) => checkpointCodec.decode(kv.value))
   }
 
   #rows({ setup }: SimNode, range: KeyRange): readonly Row[] {
-    return setup.disk.rows.page(range, ALL).rows
+    return setup.disk.rows.page(range, UNLIMITED).rows
   }
 
-  #decide(door: Door): void {
+  #recordDecision(endpoint: Endpoint): void {
     const allowed = this.#random.below(2) === 0
-    const record = this.#record(door, allowed ? 'allowed' : 'denied')
-    // Some are equal.
+    const newRecord = this.#record(endpoint, allowed ? 'allowed' : 'denied')
+    // Few principals, so that some records are identical and get coalesced.
     const principal = { kind: 'user', id: `u${this.#random.below(5)}` } as const
-    const whole = { ...record, principal, source: door.name }
+    const decision = { ...newRecord, principal, source: endpoint.name }
     if (allowed) {
-      door.audit.recordAllowed(() => whole)
+      endpoint.audit.recordAllowed(() => decision)
       return
     }
-    this.#refused.set(door, (this.#refused.get(door) ?? 0) + 1)
-    door.audit.recordDenied(whole)
+    this.#refused.set(endpoint, (this.#refused.get(endpoint) ?? 0) + 1)
+    endpoint.audit.recordDenied(decision)
   }
 
-  #happen(door: Door, reason: string): void {
-    const { name } = door.node
-    const { process } = door.node
-    this.#open++
+  #recordEvent(endpoint: Endpoint, reason: string): void {
+    const { name } = endpoint.node
+    const { process } = endpoint.node
+    this.#pending++
     let ended = false
     const end = (): void => {
-      if (!ended) this.#open--
+      if (!ended) this.#pending--
       ended = true
     }
-    // Whoever waited at a thread that died hears nothing.
-    this.#soon(8_000_000, end)
-    door.audit.recordEvent({ ...this.#record(door, 'allowed'), kind: 'token', reason }, (noted) => {
-      end()
-      if (noted && process === door.node.process) {
-        this.#answered.set(name, [...(this.#answered.get(name) ?? []), reason])
-      }
-    })
+    // The callback never runs if the shard dies.
+    this.#schedule(8_000_000, end)
+    endpoint.audit.recordEvent(
+      { ...this.#record(endpoint, 'allowed'), kind: 'token', reason },
+      (recorded) => {
+        end()
+        if (recorded && process === endpoint.node.process) {
+          this.#acknowledged.set(name, [...(this.#acknowledged.get(name) ?? []), reason])
+        }
+      },
+    )
   }
 
-  #record({ node }: Door, outcome: AuditRecord['outcome']): AuditRecord {
+  #record({ node }: Endpoint, outcome: AuditRecord['outcome']): AuditRecord {
     const atMs = Math.max(0, node.setup.clock.wallMs())
-    return { ...PLAIN_RECORD, atMs, untilMs: atMs, kind: 'authz', action: 'sim:thing:do', outcome }
+    return {
+      ...RECORD_DEFAULTS,
+      atMs,
+      untilMs: atMs,
+      kind: 'authz',
+      action: 'sim:thing:do',
+      outcome,
+    }
   }
 
-  #soon(delayUs: number, run: () => void): void {
-    this.#world.kernel.after(delayUs, { node: '', kind: 'audit' }, run)
+  #schedule(delayUs: number, run: () => void): void {
+    this.#world.scheduler.after(delayUs, { node: '', kind: 'audit' }, run)
   }
 }

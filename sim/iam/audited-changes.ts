@@ -1,57 +1,64 @@
 /**
- * Whether every administrative change has its record, and every record its change: by all that group `system` ever held, revision
- * by revision, and by what those were told who asked for a change.
+ * Checks that administrative changes and audit records correspond one to one, using the system
+ * group's timeline and the results that clients received.
  */
 
 import {
   ADMIN_CHAIN,
   type AdminRecord,
-  adminRecordIn,
-  FOLLOWED,
+  CACHED_RECORDS,
+  decodeAdminRecord,
   HEAD_KEY,
 } from '../../src/actors/iam/rows.ts'
-import type { Finding } from '../engine/checkers/violation.ts'
 import { FIRST_REVISION, keyText, type Timeline } from '../engine/checkers/timeline.ts'
+import type { Violation } from '../engine/report.ts'
 
-/** Nobody answers for these: the head itself, keys that rotate by themselves, tokens that were taken back. */
-const UNAUDITED = [HEAD_KEY, `${FOLLOWED.from}keyring/`, `${FOLLOWED.from}revoked/`]
+/**
+ * Writes that need no audit record: the chain head, automatic key rotation and token revocations.
+ */
+const UNAUDITED = [HEAD_KEY, `${CACHED_RECORDS.from}keyring/`, `${CACHED_RECORDS.from}revoked/`]
 const isAudited = (key: string): boolean =>
-  key.startsWith(FOLLOWED.from) && !UNAUDITED.some((prefix) => key.startsWith(prefix))
+  key.startsWith(CACHED_RECORDS.from) && !UNAUDITED.some((prefix) => key.startsWith(prefix))
 
-/** What came of a change, by the reason that was given for it: no other has the same. */
-export type Told = ReadonlyMap<string, 'made' | 'refused' | 'unknown'>
+/** The result of each change, keyed by its unique reason text. */
+export type ChangeResults = ReadonlyMap<string, 'made' | 'refused' | 'unknown'>
 
-export function checkAuditedChanges(past: Timeline, told: Told): Finding[] {
-  const wrong: string[] = []
-  const times = new Map<string, number>()
-  for (let revision = FIRST_REVISION + 1; revision <= past.last; revision++) {
-    const events = past.eventsAt(revision)
+export function checkAuditedChanges(timeline: Timeline, results: ChangeResults): Violation[] {
+  const messages: string[] = []
+  const recordCounts = new Map<string, number>()
+  for (let revision = FIRST_REVISION + 1; revision <= timeline.last; revision++) {
+    const events = timeline.eventsAt(revision)
     const written = new Set(events.map(({ kv }) => keyText(kv.key)))
     const records = events
       .filter(({ type, kv }) => type === 'put' && keyText(kv.key).startsWith(ADMIN_CHAIN.from))
-      .map(({ kv }) => adminRecordIn(kv.value))
-    for (const { reason } of records) times.set(reason, (times.get(reason) ?? 0) + 1)
+      .map(({ kv }) => decodeAdminRecord(kv.value))
+    for (const { reason } of records) recordCounts.set(reason, (recordCounts.get(reason) ?? 0) + 1)
     const recorded = new Set(records.flatMap(({ rows }) => rows.map(({ key }) => key)))
     for (const key of written) {
-      if (isAudited(key) && !recorded.has(key)) wrong.push(`${key} was changed without a record`)
+      if (isAudited(key) && !recorded.has(key))
+        messages.push(`${key} was changed without an audit record`)
     }
-    for (const record of records) wrong.push(...notDone(record, written, past, revision))
+    for (const record of records)
+      messages.push(...unwrittenChanges(record, written, timeline, revision))
   }
-  for (const [reason, end] of told) {
-    const found = times.get(reason) ?? 0
-    const right = end === 'made' ? found === 1 : found <= (end === 'unknown' ? 1 : 0)
-    if (!right) wrong.push(`${reason} was ${end}, and there are ${found} records of it`)
+  for (const [reason, end] of results) {
+    const found = recordCounts.get(reason) ?? 0
+    const valid = end === 'made' ? found === 1 : found <= (end === 'unknown' ? 1 : 0)
+    if (!valid) messages.push(`${reason} has result "${end}" but ${found} audit records`)
   }
-  return wrong.map((sentence) => ({ promise: 'changes', sentence }))
+  return messages.map((message) => ({ invariant: 'changes', message }))
 }
 
-/** What was not there cannot go, and leaves no row. */
-const notDone = (
+/**
+ * Finds changes that a record lists but that were not written. Deleting a missing key writes
+ * nothing.
+ */
+const unwrittenChanges = (
   { number, rows }: AdminRecord,
   written: ReadonlySet<string>,
-  past: Timeline,
+  timeline: Timeline,
   revision: number,
 ): string[] =>
   rows
-    .filter(({ key, deleted }) => !written.has(key) && !(deleted && !past.get(key, revision)))
-    .map(({ key }) => `record ${number} tells of a change of ${key} that was not made`)
+    .filter(({ key, deleted }) => !written.has(key) && !(deleted && !timeline.get(key, revision)))
+    .map(({ key }) => `audit record ${number} lists a change to ${key} that was not made`)

@@ -1,114 +1,117 @@
 /**
- * Administrators on all threads who change things at the same time, while group `system` gets new leaders. Every change must
- * have its record and every record its change, and on each disk they must be one whole chain, as far as anybody signed it.
+ * The administration workload: concurrent changes from all shards while the system group changes
+ * leaders. Changes and audit records must correspond one to one, and the chain on each disk must
+ * verify against all signed checkpoints.
  */
 
 import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
-import { NewestRows } from '../../src/actors/chainfire/rows/newest-rows.ts'
+import { LatestValues } from '../../src/actors/chainfire/rows.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
-import { checkChanges, type Witnessed } from '../../src/actors/iam/audit/changes-check.ts'
-import { CHANGES_WORD_KEY, readChangesWord } from '../../src/actors/iam/audit/rows.ts'
+import { COUNTERSIGNATURE_KEY, readCountersignature } from '../../src/actors/iam/audit/rows.ts'
+import { verifyAdminChain, type Witness } from '../../src/actors/iam/audit/verify.ts'
 import { ADMIN_CHAIN, HEAD_KEY } from '../../src/actors/iam/rows.ts'
 import { createSigner } from '../../src/base/crypto.ts'
-import { good, type Outcome } from '../../src/core/iam/outcome.ts'
-import { checkAuditedChanges } from './audited-changes.ts'
-import type { Finding } from '../engine/checkers/violation.ts'
+import { type Outcome, success } from '../../src/core/iam/outcome.ts'
 import { memberOn } from '../engine/checkers/raft-groups.ts'
+import type { Violation } from '../engine/report.ts'
 import type { SimNode } from '../engine/world/node.ts'
-import type { Stream } from '../engine/world/random.ts'
+import type { RandomStream } from '../engine/world/random.ts'
+import { auditOptions } from '../engine/world/service-options.ts'
 import type { World } from '../engine/world/world.ts'
-import { auditOptions } from './audit-options.ts'
-import type { Door, Doors } from './endpoints.ts'
+import { checkAuditedChanges } from './audited-changes.ts'
+import type { Endpoint, Endpoints } from './endpoints.ts'
 
 const CHANGES = 80
-const PACE_US = 200_000
-/** Between two leaders, about. */
-const REIGN_US = 3_000_000
-const CALL_US = 8_000_000
-/** Keys that they change: few, so that they meet. */
+const THINK_TIME_US = 200_000
+/** Interval between leadership transfers. */
+const TRANSFER_INTERVAL_US = 3_000_000
+const CALL_TIMEOUT_US = 8_000_000
+/** Few keys, so that changes conflict. */
 const KEYS = 5
-const ALL = { rows: 1_000_000, bytes: 1e9 }
+const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 
-export class ChangePart {
+export class ChangeWorkload {
   readonly #world: World
-  readonly #random: Stream
-  readonly #doors: Doors
-  readonly #told = new Map<string, 'made' | 'refused' | 'unknown'>()
-  #open = 0
+  readonly #random: RandomStream
+  readonly #doors: Endpoints
+  readonly #results = new Map<string, 'made' | 'refused' | 'unknown'>()
+  #pending = 0
   #stopped = false
 
-  constructor(world: World, doors: Doors) {
+  constructor(world: World, endpoints: Endpoints) {
     this.#world = world
-    this.#doors = doors
+    this.#doors = endpoints
     this.#random = world.randomness.stream('changes', '')
   }
 
   start(): void {
     this.#change()
-    this.#pass()
+    this.#transferLeadership()
   }
 
   get finished(): boolean {
-    return this.#stopped || this.#told.size >= CHANGES
+    return this.#stopped || this.#results.size >= CHANGES
   }
 
   stop(): void {
     this.#stopped = true
   }
 
-  lacking(): readonly string[] {
-    return this.#open > 0 ? [`${this.#open} administrative changes wait for an answer`] : []
+  unmet(): readonly string[] {
+    return this.#pending > 0 ? [`${this.#pending} administrative changes are still pending`] : []
   }
 
-  /** After clean stops. */
-  judge(): readonly Finding[] {
-    const { nodes, system } = this.#world
-    const witnesses = nodes.flatMap(witnessed)
-    const broken = nodes.flatMap((node) => {
-      const rows = new NewestRows(SYSTEM, [ADMIN_CHAIN.from, HEAD_KEY])
-      rows.take(node.setup.disk.rows.page(rows.range, ALL).rows)
-      return checkChanges(rows, witnesses).findings.map(({ fault, seq, says }) => ({
-        promise: 'changes',
-        sentence: `change ${seq} on ${node.name} (${fault}) ${says}`,
+  check(): readonly Violation[] {
+    const { nodes, systemObserver } = this.#world
+    const witnesses = nodes.flatMap(signedCheckpoints)
+    const chainViolations = nodes.flatMap((node) => {
+      const rows = new LatestValues(SYSTEM, [ADMIN_CHAIN.from, HEAD_KEY])
+      rows.add(node.setup.disk.rows.page(rows.range, UNLIMITED).rows)
+      return verifyAdminChain(rows, witnesses).findings.map(({ fault, seq, says }) => ({
+        invariant: 'changes',
+        message: `change ${seq} on ${node.name} (${fault}) ${says}`,
       }))
     })
-    return [...broken, ...(system ? checkAuditedChanges(system.timeline(), this.#told) : [])]
+    return [
+      ...chainViolations,
+      ...(systemObserver ? checkAuditedChanges(systemObserver.timeline(), this.#results) : []),
+    ]
   }
 
   #change(): void {
     if (this.finished) return
-    this.#soon(this.#random.below(2 * PACE_US), () => this.#change())
-    const door = this.#doors.some(this.#random)
-    if (door !== undefined) this.#ask(door, `change ${this.#told.size + 1}`)
+    this.#schedule(this.#random.below(2 * THINK_TIME_US), () => this.#change())
+    const endpoint = this.#doors.pick(this.#random)
+    if (endpoint !== undefined) this.#submit(endpoint, `change ${this.#results.size + 1}`)
   }
 
-  #ask({ node, policy }: Door, reason: string): void {
-    this.#open++
-    this.#told.set(reason, 'unknown')
+  #submit({ node, policy }: Endpoint, reason: string): void {
+    this.#pending++
+    this.#results.set(reason, 'unknown')
     let ended = false
     const end = (outcome: Outcome<unknown> | undefined): void => {
       if (ended) return
       ended = true
-      this.#open--
-      if (outcome?.ok) this.#told.set(reason, 'made')
+      this.#pending--
+      if (outcome?.ok) this.#results.set(reason, 'made')
       else if (outcome && outcome.problem.reason !== 'undetermined') {
-        this.#told.set(reason, 'refused')
+        this.#results.set(reason, 'refused')
       }
     }
-    // A thread that dies tells nobody.
-    this.#soon(CALL_US, () => end(undefined))
+    // The call never returns if the shard dies.
+    this.#schedule(CALL_TIMEOUT_US, () => end(undefined))
     const key = `iam/sim/${this.#random.below(KEYS)}`
     const value = this.#random.below(4) === 0 ? undefined : new TextEncoder().encode(reason)
     const atMs = Math.max(0, node.setup.clock.wallMs())
     const note = { atMs, actor: 'a run', action: 'sim:thing:put', target: key, source: '', reason }
-    const decide = () => good({ rows: [{ key, value }], note, value: undefined })
+    const decide = () => success({ rows: [{ key, value }], note, value: undefined })
     void policy.store.change([key], decide).then(end)
   }
 
-  /** Whoever leads the group hands it to somebody else. */
-  #pass(): void {
+  /** Transfers leadership of the system group to a random node. */
+  #transferLeadership(): void {
     if (this.finished) return
-    this.#soon(REIGN_US, () => this.#pass())
+    this.#schedule(TRANSFER_INTERVAL_US, () => this.#transferLeadership())
     const to = this.#random.pick(this.#world.nodes).name
     for (const { name, shards } of this.#world.nodes) {
       const shard = shards.find(
@@ -119,13 +122,15 @@ export class ChangePart {
     }
   }
 
-  #soon(delayUs: number, run: () => void): void {
-    this.#world.kernel.after(delayUs, { node: '', kind: 'changes' }, run)
+  #schedule(delayUs: number, run: () => void): void {
+    this.#world.scheduler.after(delayUs, { node: '', kind: 'changes' }, run)
   }
 }
 
-function witnessed({ name, setup }: SimNode): readonly Witnessed[] {
-  const stored = setup.disk.rows.get(CHANGES_WORD_KEY)
+function signedCheckpoints({ name, setup }: SimNode): readonly Witness[] {
+  const stored = setup.disk.rows.get(COUNTERSIGNATURE_KEY)
   const { publicKey } = createSigner(auditOptions(name).signingSeed)
-  return stored === undefined ? [] : [{ node: name, publicKey, word: readChangesWord(stored) }]
+  return stored === undefined
+    ? []
+    : [{ node: name, publicKey, countersignature: readCountersignature(stored) }]
 }

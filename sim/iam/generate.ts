@@ -1,28 +1,29 @@
 /**
- * A schedule of Chainfire with IAM beside it. Disks are not lost: what was noted on one alone would rightly be gone. Dates stay
- * within the half minute that tokens allow for. Some crashes are aimed: what a node signs of its audit must not be known to others
- * before it is on disk, and on a disk that is quick that moment is too short to be met by chance.
+ * Generates schedules for Chainfire with IAM. Disks are never wiped, because a node's audit log has
+ * only one copy. Clock jumps stay within the 30 s that tokens tolerate. Extra crashes on slow disks
+ * test that an audit checkpoint is not published before it is durable, a window that random crashes
+ * rarely hit.
  */
 
-import { Randomness, type Stream } from '../engine/world/random.ts'
 import { generateSchedule } from '../engine/faults/generate.ts'
 import { type Fault, nodeNames, type Schedule, type Step } from '../engine/faults/schedule.ts'
+import { Randomness, type RandomStream } from '../engine/world/random.ts'
 
 const OPERATIONS = 300
 const SECOND = 1_000_000
-/** For so long a disk is slow, from about these times on. */
+/** Duration of each slow-disk fault. */
 const SLOW_US = 2 * SECOND
 const SLOW_FROM_US = [5, 11, 17].map((seconds) => seconds * SECOND)
 const SLOW_SYNC_US = [120_000, 400_000] as const
-/** Of each jump of a clock this part is left. */
-const JUMP = 0.1
+/** Scales down clock jumps. */
+const CLOCK_JUMP_FACTOR = 0.1
 
 export function generateIamSchedule(seed: number, operations = OPERATIONS): Schedule {
   const base = generateSchedule(seed, operations)
-  const cluster = { ...base.cluster, newcomers: 0, iam: true }
+  const cluster = { ...base.cluster, joiningNodes: 0, iam: true }
   const names = new Set(nodeNames(cluster))
-  /** Faults of newcomers have nobody to strike. */
-  const strikes = (fault: Fault): boolean =>
+  /** IAM runs have no joining nodes, so faults that target them are dropped. */
+  const hasTarget = (fault: Fault): boolean =>
     (JSON.stringify(fault).match(/(?<=")n\d+(?=")/g) ?? []).every((name) => names.has(name))
   return {
     ...base,
@@ -30,15 +31,15 @@ export function generateIamSchedule(seed: number, operations = OPERATIONS): Sche
     cluster,
     timeline: [
       ...base.timeline
-        .filter(({ fault }) => fault.kind !== 'wipe' && strikes(fault))
-        .map((step) => ({ ...step, fault: tamed(step.fault) })),
+        .filter(({ fault }) => fault.kind !== 'wipe' && hasTarget(fault))
+        .map((step) => ({ ...step, fault: limitClockJump(step.fault) })),
       ...crashesOnSlowDisks(new Randomness(seed).stream('slow-crashes', ''), [...names]),
     ],
   }
 }
 
-/** The node dies while much of what it did is not on disk yet. */
-function crashesOnSlowDisks(random: Stream, names: readonly string[]): readonly Step[] {
+/** Crashes nodes while many of their writes are not durable yet. */
+function crashesOnSlowDisks(random: RandomStream, names: readonly string[]): readonly Step[] {
   return SLOW_FROM_US.flatMap((fromUs): Step[] => {
     const node = random.pick(names)
     const atUs = fromUs + random.below(2 * SLOW_US)
@@ -51,5 +52,7 @@ function crashesOnSlowDisks(random: Stream, names: readonly string[]): readonly 
   })
 }
 
-const tamed = (fault: Fault): Fault =>
-  fault.kind === 'clock' ? { ...fault, jumpMs: Math.round(fault.jumpMs * JUMP) } : fault
+const limitClockJump = (fault: Fault): Fault =>
+  fault.kind === 'clock'
+    ? { ...fault, jumpMs: Math.round(fault.jumpMs * CLOCK_JUMP_FACTOR) }
+    : fault

@@ -1,6 +1,7 @@
 /**
- * The policy in a run: an administrator who gives a right and takes it away, by way of any node, while doors on all
- * threads decide about it. Nobody may be allowed what was taken from him longer ago than a node may go on without word.
+ * The policy workload: an administrator repeatedly grants and revokes a role binding while all
+ * endpoints evaluate it. No endpoint may allow access for longer than the staleness bound after a
+ * revocation.
  */
 
 import type { PolicyOutcome } from '../../src/api/iam/state/policy-cache.ts'
@@ -8,21 +9,21 @@ import { decide } from '../../src/core/iam/decide.ts'
 import { explain } from '../../src/core/iam/explain.ts'
 import type { Operation } from '../../src/core/iam/policy/change.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
-import type { Asked } from '../../src/core/iam/types.ts'
-import type { Finding } from '../engine/checkers/violation.ts'
-import type { Stream } from '../engine/world/random.ts'
+import type { AuthorizationRequest } from '../../src/core/iam/types.ts'
+import type { Violation } from '../engine/report.ts'
+import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
-import { type Door, type Doors, STALE_US } from './endpoints.ts'
+import { type Endpoint, type Endpoints, STALE_US } from './endpoints.ts'
 
 const CHANGES = 40
 const CHANGE_US = 400_000
 const DECIDE_US = 60_000
-const CALL_US = 4_000_000
-/** Of nodes that are connected. */
+const CALL_TIMEOUT_US = 4_000_000
+/** Time within which a connected node must see a change. */
 const FRESH_US = 1_000_000
 
 const EVE = { kind: 'user', id: 'eve' } as const
-const RIGHT: PolicyRecord = {
+const BINDING: PolicyRecord = {
   of: 'binding',
   record: {
     id: 'acme/right',
@@ -37,34 +38,34 @@ const ACCOUNT: PolicyRecord = {
   of: 'user',
   record: { id: EVE.id, title: '', disabled: false, deleted: false },
 }
-const ASKED = {
+const REQUEST = {
   principal: EVE,
   action: 'compute:vm:start',
   resource: { kind: 'vm', id: 'web', org: 'acme' },
 } as const
 const NOTE = { actor: 'a run', action: 'iam:policy:change', target: '', source: '', reason: '' }
 
-export class PolicyPart {
+export class PolicyWorkload {
   readonly #world: World
-  readonly #random: Stream
-  readonly #doors: Doors
-  readonly #findings: Finding[] = []
+  readonly #random: RandomStream
+  readonly #doors: Endpoints
+  readonly #findings: Violation[] = []
   #changes = 0
   #changing = false
   #stopped = false
-  /** Since when she certainly has no right; undefined: she may have it. */
+  /** When the binding was certainly revoked. Undefined while it may exist. */
   #revokedUs: number | undefined
-  #given = false
+  #granted = false
 
-  constructor(world: World, doors: Doors) {
+  constructor(world: World, endpoints: Endpoints) {
     this.#world = world
-    this.#doors = doors
+    this.#doors = endpoints
     this.#random = world.randomness.stream('policy', '')
   }
 
   start(): void {
     this.#administer()
-    this.#look()
+    this.#checkRandomEndpoint()
   }
 
   get finished(): boolean {
@@ -75,91 +76,95 @@ export class PolicyPart {
     this.#stopped = true
   }
 
-  /** Every node that runs knows what was changed last. */
-  lacking(): readonly string[] {
-    if (this.#changing) return ['a change of the policy is under way']
-    const { nowUs } = this.#world.kernel
-    if (nowUs - (this.#revokedUs ?? 0) < FRESH_US) return ['a right was taken away just now']
+  /** Every node must have the latest policy. */
+  unmet(): readonly string[] {
+    if (this.#changing) return ['a policy change is in flight']
+    const { nowUs } = this.#world.scheduler
+    if (nowUs - (this.#revokedUs ?? 0) < FRESH_US)
+      return ['the last revocation is still propagating']
     return this.#world.nodes.flatMap((node) => {
-      const door = this.#doors.on(node, this.#random)
-      const allowed = door && this.#decides(door)
-      if (allowed === undefined) return [`${node.name} does not know the policy`]
+      const endpoint = this.#doors.pickOn(node, this.#random)
+      const allowed = endpoint && this.#isAllowed(endpoint)
+      if (allowed === undefined) return [`${node.name} has no current policy`]
       const stale = allowed && this.#revokedUs !== undefined
-      return stale ? [`${node.name} still allows what was taken away`] : []
+      return stale ? [`${node.name} still allows revoked access`] : []
     })
   }
 
-  judge(): readonly Finding[] {
+  check(): readonly Violation[] {
     return this.#findings
   }
 
   #administer(): void {
     if (this.finished) return
-    this.#soon(CHANGE_US, () => this.#administer())
-    const door = this.#changing ? undefined : this.#doors.some(this.#random)
-    if (door === undefined) return
+    this.#schedule(CHANGE_US, () => this.#administer())
+    const endpoint = this.#changing ? undefined : this.#doors.pick(this.#random)
+    if (endpoint === undefined) return
     this.#changes++
     this.#changing = true
-    const giving = !this.#given
-    // From here on it may be there, whatever is heard of it.
-    if (giving) this.#revokedUs = undefined
+    const granting = !this.#granted
+    // The grant may take effect whatever its result.
+    if (granting) this.#revokedUs = undefined
     let ended = false
     const end = (outcome: PolicyOutcome | undefined): void => {
       if (ended) return
       ended = true
       this.#changing = false
-      this.#concluded(giving, outcome)
+      this.#onChangeResult(granting, outcome)
     }
-    // A thread that dies tells nobody.
-    this.#soon(CALL_US, () => end(undefined))
-    const atMs = Math.max(0, door.node.setup.clock.wallMs())
-    const operations = giving ? this.#gift(door) : TAKEN
-    void door.policy.change({ operations, note: { ...NOTE, atMs }, by: undefined }).then(end)
+    // The call never returns if the shard dies.
+    this.#schedule(CALL_TIMEOUT_US, () => end(undefined))
+    const atMs = Math.max(0, endpoint.node.setup.clock.wallMs())
+    const operations = granting ? this.#grantOperations(endpoint) : REVOKE_OPERATIONS
+    void endpoint.policy.change({ operations, note: { ...NOTE, atMs }, by: undefined }).then(end)
   }
 
-  #concluded(giving: boolean, outcome: PolicyOutcome | undefined): void {
-    if (giving) this.#given = true
+  #onChangeResult(granting: boolean, outcome: PolicyOutcome | undefined): void {
+    if (granting) this.#granted = true
     else if (outcome?.ok) {
-      this.#given = false
-      this.#revokedUs = this.#world.kernel.nowUs
-    } else if (outcome?.problem.reason === 'not-found') this.#given = false
+      this.#granted = false
+      this.#revokedUs = this.#world.scheduler.nowUs
+    } else if (outcome?.problem.reason === 'not-found') this.#granted = false
   }
 
-  #gift({ policy }: Door): readonly Operation[] {
-    const known = policy.book.entry('user', EVE.id) !== undefined
-    const right = { does: 'create', record: RIGHT } as const
-    const first = [ORG, ACCOUNT].map((record) => ({ does: 'create', record }) as const)
-    return known ? [right] : [...first, right]
+  #grantOperations({ policy }: Endpoint): readonly Operation[] {
+    const known = policy.records.entry('user', EVE.id) !== undefined
+    const binding = { type: 'create', record: BINDING } as const
+    const first = [ORG, ACCOUNT].map((record) => ({ type: 'create', record }) as const)
+    return known ? [binding] : [...first, binding]
   }
 
-  #look(): void {
+  #checkRandomEndpoint(): void {
     if (this.#stopped) return
-    this.#soon(DECIDE_US, () => this.#look())
-    const door = this.#doors.some(this.#random)
-    if (door === undefined || this.#revokedUs === undefined) return
-    const sinceUs = this.#world.kernel.nowUs - this.#revokedUs
-    if (sinceUs <= STALE_US || !this.#decides(door)) return
-    const sentence = `${door.node.name} allows what was taken away ${sinceUs / 1000} ms ago`
-    this.#findings.push({ promise: 'policy', sentence, atUs: this.#world.kernel.nowUs })
+    this.#schedule(DECIDE_US, () => this.#checkRandomEndpoint())
+    const endpoint = this.#doors.pick(this.#random)
+    if (endpoint === undefined || this.#revokedUs === undefined) return
+    const sinceUs = this.#world.scheduler.nowUs - this.#revokedUs
+    if (sinceUs <= STALE_US || !this.#isAllowed(endpoint)) return
+    const message = `${endpoint.node.name} allows access that was revoked ${sinceUs / 1000} ms ago`
+    this.#findings.push({ invariant: 'policy', message, atUs: this.#world.scheduler.nowUs })
   }
 
-  /** Undefined: it knows no policy that it may go by. */
-  #decides({ node, policy }: Door): boolean | undefined {
+  /** Returns undefined if the endpoint has no sufficiently fresh policy. */
+  #isAllowed({ node, policy }: Endpoint): boolean | undefined {
     const { snapshot } = policy
     if (snapshot === undefined) return undefined
-    const asked: Asked = { ...ASKED, context: { nowMs: node.setup.clock.wallMs() } }
-    const { allowed } = decide(snapshot, asked)
-    if (explain(snapshot, asked).decision.allowed !== allowed) {
-      this.#findings.push({ promise: 'policy', sentence: 'an explanation tells another decision' })
+    const request: AuthorizationRequest = {
+      ...REQUEST,
+      context: { nowMs: node.setup.clock.wallMs() },
+    }
+    const { allowed } = decide(snapshot, request)
+    if (explain(snapshot, request).decision.allowed !== allowed) {
+      this.#findings.push({ invariant: 'policy', message: 'explain() and decide() disagree' })
     }
     return allowed
   }
 
-  #soon(delayUs: number, run: () => void): void {
-    this.#world.kernel.after(delayUs, { node: '', kind: 'policy' }, run)
+  #schedule(delayUs: number, run: () => void): void {
+    this.#world.scheduler.after(delayUs, { node: '', kind: 'policy' }, run)
   }
 }
 
-const TAKEN: readonly Operation[] = [
-  { does: 'delete', of: 'binding', id: 'acme/right', revision: 0 },
+const REVOKE_OPERATIONS: readonly Operation[] = [
+  { type: 'delete', of: 'binding', id: 'acme/right', revision: 0 },
 ]

@@ -1,29 +1,72 @@
 /**
- * What a run knows of one session: its refresh tokens in their order. Whoever has the last one goes on; the one before gives
- * the same successor for a moment; any other ends the session.
+ * The reference model for credentials and sessions. The latest refresh token rotates the session.
+ * The previous one returns the same successor during a grace period. Any older one ends the
+ * session.
  */
 
 import { GRACE_MS } from '../../src/core/iam/token/session.ts'
-import { Life } from './life.ts'
+import { type Endpoint, STALE_US } from './endpoints.ts'
 
-export interface Use {
+/** Models whether a token or API key must be accepted, must be rejected, or may be either. */
+export class Validity {
+  /** The session or API key that this was derived from. Revoking the parent revokes this too. */
+  readonly parent: Validity | undefined
+  #overUs: number | undefined
+  /** The endpoint that revoked it, and so must reject it immediately. */
+  #revokedBy: Endpoint | undefined
+  #maybeRevoked = false
+
+  constructor(parent?: Validity) {
+    this.parent = parent
+  }
+
+  /** True if no revocation was ever attempted. */
+  get isValid(): boolean {
+    return this.#overUs === undefined && !this.#maybeRevoked && (this.parent?.isValid ?? true)
+  }
+
+  /** The time at which its revocation was acknowledged. */
+  get revokedUs(): number | undefined {
+    return this.#overUs ?? this.parent?.revokedUs
+  }
+
+  /** Records a revocation attempt, which may take effect whatever its result. */
+  markMaybeRevoked(): void {
+    this.#maybeRevoked = true
+  }
+
+  /** Records an acknowledged revocation. */
+  markRevoked(nowUs: number, by?: Endpoint): void {
+    this.#overUs ??= nowUs
+    this.#revokedBy ??= by
+  }
+
+  /** Whether the endpoint must reject a request that was made at this time. */
+  mustBeRejected(endpoint: Endpoint, requestedUs: number): boolean {
+    const propagationUs = this.#revokedBy === endpoint ? 0 : STALE_US
+    const isRevoked = this.#overUs !== undefined && requestedUs > this.#overUs + propagationUs
+    return isRevoked || (this.parent?.mustBeRejected(endpoint, requestedUs) ?? false)
+  }
+}
+
+export interface RefreshAttempt {
   readonly generation: number
   readonly token: string
-  readonly askedUs: number
-  /** As long as the session is over at no time before the answer, this must succeed. */
-  readonly mustWork: boolean
-  /** Why it must not. */
+  readonly requestedUs: number
+  /** The refresh must succeed, unless the session ends before the response. */
+  readonly mustSucceed: boolean
+  /** If set, the reason why the refresh must fail. */
   readonly mustFail: string | undefined
 }
 
-export class Line {
-  readonly life = new Life()
-  /** Of generation 1 and up. */
+export class SessionModel {
+  readonly validity = new Validity()
+  /** Refresh tokens, starting with generation 1. */
   readonly #tokens: string[] = []
-  /** When the last token was first shown, and when somebody was told its successor. */
+  /** When the latest token was first presented, and when the last rotation was acknowledged. */
   #triedUs: number | undefined
   #rotatedUs = 0
-  /** One client has it, and does one thing at a time. */
+  /** Ensures that only one operation uses the session at a time. */
   isBusy = false
 
   constructor(token: string) {
@@ -34,32 +77,40 @@ export class Line {
     return this.#tokens.length
   }
 
-  /** `apartMs`: how far dates may differ. */
-  use(generation: number, nowUs: number, apartMs: number): Use {
+  /**
+   * Starts a refresh and computes its allowed results. `skewMs` bounds the difference between wall
+   * clocks.
+   */
+  beginRefresh(generation: number, nowUs: number, skewMs: number): RefreshAttempt {
     const sinceMs = (nowUs - (this.#triedUs ?? nowUs)) / 1000
     const isLast = generation === this.generation
     if (isLast) this.#triedUs ??= nowUs
     return {
       generation,
       token: this.#tokens[generation - 1] as string,
-      askedUs: nowUs,
-      // Of a lost answer nobody knows whether the token was used: then time counts.
-      mustWork: isLast && this.life.isGood && sinceMs < GRACE_MS - apartMs,
-      mustFail: this.#whyNot(generation, nowUs, apartMs),
+      requestedUs: nowUs,
+      // A lost response may have rotated the token, in which case it works only during the grace
+      // period.
+      mustSucceed: isLast && this.validity.isValid && sinceMs < GRACE_MS - skewMs,
+      mustFail: this.#failureReason(generation, nowUs, skewMs),
     }
   }
 
-  #whyNot(generation: number, nowUs: number, apartMs: number): string | undefined {
-    if (this.life.overUs !== undefined) return 'its session is over'
+  #failureReason(generation: number, nowUs: number, skewMs: number): string | undefined {
+    if (this.validity.revokedUs !== undefined) return 'its session has ended'
     if (generation < this.generation - 1) return 'its successor was used'
     const sinceMs = (nowUs - this.#rotatedUs) / 1000
-    const isOld = generation === this.generation - 1 && sinceMs > GRACE_MS + apartMs
-    return isOld ? 'it was used long ago' : undefined
+    const isOld = generation === this.generation - 1 && sinceMs > GRACE_MS + skewMs
+    return isOld ? 'its grace period has expired' : undefined
   }
 
-  /** Undefined: as it must be. */
-  goesOn({ generation, mustFail }: Use, successor: string, nowUs: number): string | undefined {
-    if (mustFail !== undefined) return `a refresh token was taken, though ${mustFail}`
+  /** Records the result of a refresh. Returns a description of the violation, if any. */
+  onAccepted(
+    { generation, mustFail }: RefreshAttempt,
+    successor: string,
+    nowUs: number,
+  ): string | undefined {
+    if (mustFail !== undefined) return `a refresh token was accepted although ${mustFail}`
     const known = this.#tokens[generation]
     if (known !== undefined && known !== successor) return 'a refresh token has two successors'
     if (known === undefined) {
@@ -70,10 +121,10 @@ export class Line {
     return undefined
   }
 
-  /** Undefined: as it must be. */
-  isRefused({ mustWork }: Use, nowUs: number): string | undefined {
-    if (mustWork && this.life.isGood) return 'a good refresh token was refused'
-    this.life.end(nowUs)
+  /** Records the result of a refresh. Returns a description of the violation, if any. */
+  onRejected({ mustSucceed }: RefreshAttempt, nowUs: number): string | undefined {
+    if (mustSucceed && this.validity.isValid) return 'a valid refresh token was rejected'
+    this.validity.markRevoked(nowUs)
     return undefined
   }
 }

@@ -1,324 +1,342 @@
 /**
- * Tokens in a run: doors on all threads give out, refresh, exchange and take back while everything breaks, and strangers show
- * copies of old refresh tokens. What was taken back must be refused, what is good must go on, whoever is asked.
- *
- * All of it belongs to the user of the bootstrap credential, by which a new cluster lets the first one in.
+ * The token workload: endpoints issue, refresh, exchange and revoke tokens during faults, and an
+ * attacker replays old refresh tokens. Every node must reject revoked credentials and accept valid
+ * ones. All credentials belong to the bootstrap user.
  */
 
-import type { NotedDesk } from '../../src/api/iam/tokens/noted-desk.ts'
+import type { AuditedTokenService } from '../../src/api/iam/tokens/audited-service.ts'
 import type { PrincipalRef } from '../../src/core/iam/types.ts'
 import { Status } from '../../src/rpc/grpc/status.ts'
-import type { Finding } from '../engine/checkers/violation.ts'
-import type { Stream } from '../engine/world/random.ts'
+import type { Violation } from '../engine/report.ts'
+import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
-import { type Door, type Doors, isThere, STALE_US } from './endpoints.ts'
-import { Life } from './life.ts'
-import { Line } from './token-model.ts'
+import { type Endpoint, type Endpoints, isRunning, STALE_US } from './endpoints.ts'
+import { SessionModel, Validity } from './token-model.ts'
 
-const ACTS = 160
-const PACE_US = 110_000
-const LOOK_US = 200_000
-/** Before all nodes are looked at anew. */
-const AGAIN_US = 5_000_000
-/** More than all tries of a door together. */
-const CALL_US = 15_000_000
+const OPERATIONS = 160
+const THINK_TIME_US = 110_000
+const POLL_INTERVAL_US = 200_000
+/** Interval between verification passes over all nodes. */
+const RETRY_US = 5_000_000
+/** Longer than all retries of an endpoint together. */
+const CALL_TIMEOUT_US = 15_000_000
 const PEER = { address: '', certificate: undefined }
 const OWNER: PrincipalRef = { kind: 'user', id: 'bootstrap' }
 const NOTE = { actor: 'a run', action: 'iam:credential:put', target: '', source: '', reason: '' }
 
 /** An access token or an API key. */
-interface Proof {
+interface Credential {
   readonly text: string
-  readonly life: Life
-  /** Of an API key. */
+  readonly validity: Validity
+  /** Set for API keys. */
   readonly id?: string
 }
 
-/** `dead`: the thread that was asked; `silent`: it is there and says nothing. */
-type Heard<T> = { readonly told: T } | 'dead' | 'silent'
+/** `dead`: the endpoint's shard died. `silent`: the call timed out. */
+type CallResult<T> = { readonly response: T } | 'dead' | 'silent'
 
-export class TokenPart {
+export class TokenWorkload {
   readonly #world: World
-  readonly #doors: Doors
-  readonly #random: Stream
-  readonly #findings: Finding[] = []
-  readonly #credentials: string[] = []
-  readonly #proofs: Proof[] = []
-  readonly #lines: Line[] = []
-  /** Since when every node lets the first one in. */
-  #knownUs: number | undefined
-  #acts = 0
-  #open = 0
+  readonly #doors: Endpoints
+  readonly #random: RandomStream
+  readonly #findings: Violation[] = []
+  readonly #bootstrapSecrets: string[] = []
+  readonly #issued: Credential[] = []
+  readonly #sessions: SessionModel[] = []
+  /** The time from which every node must accept the bootstrap credential. */
+  #bootstrappedUs: number | undefined
+  #operations = 0
+  #pending = 0
   #stopped = false
-  /** How far dates were off, at most, both ways. */
-  #early = Number.POSITIVE_INFINITY
-  #late = Number.NEGATIVE_INFINITY
-  /** What the last look at all nodes found wanting. */
-  #wanting: readonly string[] = ['no node was asked about its tokens yet']
-  #isLooking = false
+  /** The lowest and highest wall clock offsets seen so far. */
+  #minOffsetMs = Number.POSITIVE_INFINITY
+  #maxOffsetMs = Number.NEGATIVE_INFINITY
+  /** Conditions that were unmet in the last verification pass. */
+  #wanting: readonly string[] = ['tokens have not been verified yet']
+  #isVerifying = false
 
-  constructor(world: World, doors: Doors) {
+  constructor(world: World, endpoints: Endpoints) {
     this.#world = world
-    this.#doors = doors
+    this.#doors = endpoints
     this.#random = world.randomness.stream('tokens', '')
   }
 
   start(): void {
     if (this.finished) return
-    this.#soon(PACE_US, () => this.start())
+    this.#schedule(THINK_TIME_US, () => this.start())
     this.#readClocks()
-    const door = this.#doors.some(this.#random)
-    if (door === undefined) return
-    if (this.#knownUs === undefined) {
-      if (this.#open === 0) this.#begin(() => this.#enter(door))
-    } else if (this.#world.kernel.nowUs > this.#knownUs) {
-      // Where all begin at once, all must find one key.
-      if (this.#acts === 0)
-        for (const each of this.#doors.living) this.#begin(() => this.#login(each))
-      this.#acts++
-      this.#begin(() => this.#act(door))
+    const endpoint = this.#doors.pick(this.#random)
+    if (endpoint === undefined) return
+    if (this.#bootstrappedUs === undefined) {
+      if (this.#pending === 0) this.#begin(() => this.#bootstrap(endpoint))
+    } else if (this.#world.scheduler.nowUs > this.#bootstrappedUs) {
+      // Concurrent first logins must agree on one signing key.
+      if (this.#operations === 0)
+        for (const each of this.#doors.running) this.#begin(() => this.#login(each))
+      this.#operations++
+      this.#begin(() => this.#act(endpoint))
     }
   }
 
   get finished(): boolean {
-    return this.#stopped || this.#acts >= ACTS
+    return this.#stopped || this.#operations >= OPERATIONS
   }
 
   stop(): void {
     this.#stopped = true
   }
 
-  lacking(): readonly string[] {
-    if (this.#open > 0) return [`${this.#open} calls about tokens wait for an answer`]
-    if (this.#wanting.length > 0 && !this.#isLooking) {
-      this.#isLooking = true
+  unmet(): readonly string[] {
+    if (this.#pending > 0) return [`${this.#pending} token calls are still pending`]
+    if (this.#wanting.length > 0 && !this.#isVerifying) {
+      this.#isVerifying = true
       this.#begin(async () => {
-        this.#wanting = await this.#lookAround()
-        this.#soon(AGAIN_US, () => {
-          this.#isLooking = false
+        this.#wanting = await this.#verifyAll()
+        this.#schedule(RETRY_US, () => {
+          this.#isVerifying = false
         })
       })
     }
     return this.#wanting
   }
 
-  judge(): readonly Finding[] {
+  check(): readonly Violation[] {
     return this.#findings
   }
 
-  /** Until somebody has the credential of the new cluster. */
-  async #enter(door: Door): Promise<void> {
-    await this.#hear(
-      door,
-      door.bootstrap.offer((text) => this.#credentials.push(text) > 0),
+  /** Tries to obtain the cluster's bootstrap credential. */
+  async #bootstrap(endpoint: Endpoint): Promise<void> {
+    await this.#call(
+      endpoint,
+      endpoint.bootstrap.create((text) => this.#bootstrapSecrets.push(text) > 0),
     )
-    for (const text of this.#credentials) {
-      const client = await this.#hear(door, door.tokens.proof.bySecret(text))
-      if (typeof client === 'string' || !client.told.ok) continue
-      this.#knownUs = this.#world.kernel.nowUs + STALE_US
-      this.#proofs.push({ text, life: new Life() })
+    for (const text of this.#bootstrapSecrets) {
+      const client = await this.#call(endpoint, endpoint.tokens.clients.bySecret(text))
+      if (typeof client === 'string' || !client.response.ok) continue
+      this.#bootstrappedUs = this.#world.scheduler.nowUs + STALE_US
+      this.#issued.push({ text, validity: new Validity() })
     }
   }
 
-  #act(door: Door): Promise<void> {
-    const line = this.#free()
-    const proof = this.#random.pick(this.#proofs)
-    const drawn = this.#random.below(20)
-    if (line === undefined || drawn < 2) return this.#login(door)
-    if (drawn < 3) return this.#makeKey(door)
-    if (drawn < 9) return this.#refresh(door, line)
-    if (drawn < 10) return this.#steal(door, line)
-    if (drawn < 11) return this.#logout(door, line)
-    if (drawn < 13) return this.#takeBack(door, proof)
-    if (drawn < 15) return this.#renew(door, proof)
-    return this.#show(door, proof).then(() => {})
+  #act(endpoint: Endpoint): Promise<void> {
+    const session = this.#free()
+    const proof = this.#random.pick(this.#issued)
+    const roll = this.#random.below(20)
+    if (session === undefined || roll < 2) return this.#login(endpoint)
+    if (roll < 3) return this.#createApiKey(endpoint)
+    if (roll < 9) return this.#refresh(endpoint, session)
+    if (roll < 10) return this.#replay(endpoint, session)
+    if (roll < 11) return this.#logout(endpoint, session)
+    if (roll < 13) return this.#revoke(endpoint, proof)
+    if (roll < 15) return this.#exchange(endpoint, proof)
+    return this.#authenticate(endpoint, proof).then(() => {})
   }
 
-  /** A session that nobody is busy with. */
-  #free(): Line | undefined {
-    const free = this.#lines.filter(({ isBusy }) => !isBusy)
-    return free.length === 0 ? undefined : this.#random.pick(free)
+  /** Returns a random session that is not in use. */
+  #free(): SessionModel | undefined {
+    const idleSessions = this.#sessions.filter(({ isBusy }) => !isBusy)
+    return idleSessions.length === 0 ? undefined : this.#random.pick(idleSessions)
   }
 
-  async #login(door: Door): Promise<void> {
-    const grant = await this.#hear(door, deskOf(door).forGuest(OWNER, ''))
-    if (typeof grant === 'string' || !grant.told.ok) return
-    const { access, refresh } = grant.told.value
-    const line = new Line(refresh as string)
-    this.#lines.push(line)
-    this.#proofs.push({ text: access.token, life: new Life(line.life) })
+  async #login(endpoint: Endpoint): Promise<void> {
+    const grant = await this.#call(endpoint, tokenService(endpoint).issueForFederated(OWNER, ''))
+    if (typeof grant === 'string' || !grant.response.ok) return
+    const { access, refresh } = grant.response.value
+    const session = new SessionModel(refresh as string)
+    this.#sessions.push(session)
+    this.#issued.push({ text: access.token, validity: new Validity(session.validity) })
   }
 
-  async #makeKey(door: Door): Promise<void> {
-    const createdMs = door.node.setup.clock.wallMs()
-    const wanted = { principal: OWNER, label: '', scope: '', createdMs, expiresMs: 0 }
+  async #createApiKey(endpoint: Endpoint): Promise<void> {
+    const createdMs = endpoint.node.setup.clock.wallMs()
+    const spec = { principal: OWNER, label: '', scope: '', createdMs, expiresMs: 0 }
     const note = { ...NOTE, atMs: createdMs }
-    const call = door.tokens.credentials.create({ ...wanted, publicKey: undefined }, note)
-    const made = await this.#hear(door, call)
-    if (typeof made === 'string' || !made.told.ok) return
-    const { id, secret } = made.told.value
-    this.#proofs.push({ text: secret as string, life: new Life(), id })
+    const call = endpoint.tokens.credentials.create({ ...spec, publicKey: undefined }, note)
+    const created = await this.#call(endpoint, call)
+    if (typeof created === 'string' || !created.response.ok) return
+    const { id, secret } = created.response.value
+    this.#issued.push({ text: secret as string, validity: new Validity(), id })
   }
 
-  /** Now and then two processes have the same login, and refresh it at the same moment. */
-  async #refresh(door: Door, line: Line): Promise<void> {
-    const other = this.#random.below(4) === 0 ? this.#doors.some(this.#random) : undefined
-    line.isBusy = true
-    const doors = other === undefined ? [door] : [door, other]
-    await Promise.all(doors.map((each) => this.#use(each, line, line.generation)))
-    line.isBusy = false
+  /**
+   * Refreshes a session, sometimes concurrently from two endpoints, like two processes that share a
+   * login.
+   */
+  async #refresh(endpoint: Endpoint, session: SessionModel): Promise<void> {
+    const other = this.#random.below(4) === 0 ? this.#doors.pick(this.#random) : undefined
+    session.isBusy = true
+    const endpoints = other === undefined ? [endpoint] : [endpoint, other]
+    await Promise.all(endpoints.map((each) => this.#use(each, session, session.generation)))
+    session.isBusy = false
   }
 
-  /** Somebody has a copy of a token that was used. */
-  async #steal(door: Door, line: Line): Promise<void> {
-    if (line.generation < 2) return
-    line.isBusy = true
-    line.life.doubt()
-    await this.#use(door, line, this.#random.between(1, line.generation - 1))
-    line.isBusy = false
+  /** Replays a refresh token that was already used. */
+  async #replay(endpoint: Endpoint, session: SessionModel): Promise<void> {
+    if (session.generation < 2) return
+    session.isBusy = true
+    session.validity.markMaybeRevoked()
+    await this.#use(endpoint, session, this.#random.between(1, session.generation - 1))
+    session.isBusy = false
   }
 
-  async #use(door: Door, line: Line, generation: number): Promise<void> {
-    const use = line.use(generation, this.#world.kernel.nowUs, this.#apartMs)
-    const grant = await this.#hear(door, deskOf(door).refresh(use.token, ''))
-    // Whoever is silent may still do it, much later.
-    if (grant === 'silent') line.life.doubt()
+  async #use(endpoint: Endpoint, session: SessionModel, generation: number): Promise<void> {
+    const use = session.beginRefresh(generation, this.#world.scheduler.nowUs, this.#apartMs)
+    const grant = await this.#call(endpoint, tokenService(endpoint).refresh(use.token, ''))
+    // A call that timed out may still take effect later.
+    if (grant === 'silent') session.validity.markMaybeRevoked()
     if (typeof grant === 'string') return
-    if (grant.told.ok) {
-      const { access, refresh } = grant.told.value
-      this.#say(door, line.goesOn(use, refresh as string, this.#world.kernel.nowUs))
-      this.#proofs.push({ text: access.token, life: new Life(line.life) })
-    } else if (grant.told.problem.reason === 'denied') {
-      this.#say(door, line.isRefused(use, this.#world.kernel.nowUs))
+    if (grant.response.ok) {
+      const { access, refresh } = grant.response.value
+      this.#say(endpoint, session.onAccepted(use, refresh as string, this.#world.scheduler.nowUs))
+      this.#issued.push({ text: access.token, validity: new Validity(session.validity) })
+    } else if (grant.response.problem.reason === 'denied') {
+      this.#say(endpoint, session.onRejected(use, this.#world.scheduler.nowUs))
     }
   }
 
-  async #logout(door: Door, line: Line): Promise<void> {
-    line.isBusy = true
-    const { token } = line.use(line.generation, this.#world.kernel.nowUs, this.#apartMs)
-    await this.#end(door, line.life, () => deskOf(door).revoke(token))
-    line.isBusy = false
+  async #logout(endpoint: Endpoint, session: SessionModel): Promise<void> {
+    session.isBusy = true
+    const { token } = session.beginRefresh(
+      session.generation,
+      this.#world.scheduler.nowUs,
+      this.#apartMs,
+    )
+    await this.#end(endpoint, session.validity, () => tokenService(endpoint).revoke(token))
+    session.isBusy = false
   }
 
-  async #takeBack(door: Door, { text, life, id }: Proof): Promise<void> {
-    if (this.#credentials.includes(text)) return
-    const atMs = door.node.setup.clock.wallMs()
-    await this.#end(door, life, () =>
+  async #revoke(endpoint: Endpoint, { text, validity, id }: Credential): Promise<void> {
+    if (this.#bootstrapSecrets.includes(text)) return
+    const atMs = endpoint.node.setup.clock.wallMs()
+    await this.#end(endpoint, validity, () =>
       id === undefined
-        ? deskOf(door).revoke(text)
-        : door.tokens.credentials.remove(OWNER, id, { ...NOTE, atMs }),
+        ? tokenService(endpoint).revoke(text)
+        : endpoint.tokens.credentials.remove(OWNER, id, { ...NOTE, atMs }),
     )
   }
 
-  async #end(door: Door, life: Life, call: () => Promise<{ readonly ok: boolean }>): Promise<void> {
-    life.doubt()
-    const ended = await this.#hear(door, call())
-    if (typeof ended !== 'string' && ended.told.ok) life.end(this.#world.kernel.nowUs, door)
+  async #end(
+    endpoint: Endpoint,
+    validity: Validity,
+    call: () => Promise<{ readonly ok: boolean }>,
+  ): Promise<void> {
+    validity.markMaybeRevoked()
+    const ended = await this.#call(endpoint, call())
+    if (typeof ended !== 'string' && ended.response.ok)
+      validity.markRevoked(this.#world.scheduler.nowUs, endpoint)
   }
 
-  /** An access token for an API key, or for another access token. */
-  async #renew(door: Door, { text, life, id }: Proof): Promise<void> {
-    const askedUs = this.#world.kernel.nowUs
-    const grant = await this.#hear(door, this.#tokenFor(door, text))
-    if (typeof grant === 'string' || grant.told === undefined) return
-    if (life.mustBeRefused(door, askedUs)) this.#say(door, 'a token was given for what is over')
-    const from = id === undefined ? life.from : life
-    this.#proofs.push({ text: grant.told, life: new Life(from) })
+  /** Exchanges an API key or an access token for a new access token. */
+  async #exchange(endpoint: Endpoint, { text, validity, id }: Credential): Promise<void> {
+    const requestedUs = this.#world.scheduler.nowUs
+    const grant = await this.#call(endpoint, this.#tokenFor(endpoint, text))
+    if (typeof grant === 'string' || grant.response === undefined) return
+    if (validity.mustBeRejected(endpoint, requestedUs))
+      this.#say(endpoint, 'issued a token for a revoked credential')
+    const from = id === undefined ? validity.parent : validity
+    this.#issued.push({ text: grant.response, validity: new Validity(from) })
   }
 
-  async #tokenFor(door: Door, secret: string): Promise<string | undefined> {
-    const client = await door.tokens.proof.bySecret(secret)
-    const grant = client.ok ? await deskOf(door).forClient(client.value, '') : client
+  async #tokenFor(endpoint: Endpoint, secret: string): Promise<string | undefined> {
+    const client = await endpoint.tokens.clients.bySecret(secret)
+    const grant = client.ok ? await tokenService(endpoint).issueForClient(client.value, '') : client
     return grant.ok ? grant.value.access.token : undefined
   }
 
-  /** Whether it is taken; undefined: nobody says. */
-  async #show(door: Door, { text, life }: Proof): Promise<boolean | undefined> {
-    const askedUs = this.#world.kernel.nowUs
+  /** Returns whether the credential is accepted, or undefined if there is no response. */
+  async #authenticate(
+    endpoint: Endpoint,
+    { text, validity }: Credential,
+  ): Promise<boolean | undefined> {
+    const requestedUs = this.#world.scheduler.nowUs
     const proof = { fields: { authorization: `Bearer ${text}` }, peer: PEER }
-    const who = await this.#hear(door, Promise.resolve(door.tokens.authenticator.whoAsks(proof)))
-    if (typeof who === 'string') return undefined
-    const isTaken = !(who.told instanceof Status)
-    if (isTaken && life.mustBeRefused(door, askedUs)) {
-      this.#say(door, `what was taken back at ${life.overUs} is taken`)
+    const caller = await this.#call(
+      endpoint,
+      Promise.resolve(endpoint.tokens.authenticator.authenticate(proof)),
+    )
+    if (typeof caller === 'string') return undefined
+    const accepted = !(caller.response instanceof Status)
+    if (accepted && validity.mustBeRejected(endpoint, requestedUs)) {
+      this.#say(endpoint, `accepted a credential that was revoked at ${validity.revokedUs}`)
     }
-    return isTaken
+    return accepted
   }
 
-  /** When all is healed: every node knows what is good and what is not, and every session goes on. */
-  async #lookAround(): Promise<readonly string[]> {
-    const wanting: string[] = []
+  /** After faults are healed, checks every credential on every node and refreshes every session. */
+  async #verifyAll(): Promise<readonly string[]> {
+    const unmetConditions: string[] = []
     for (const node of this.#world.nodes) {
-      const door = this.#doors.on(node, this.#random)
-      if (door === undefined) return [`${node.name} is not there`]
-      for (const proof of this.#proofs) {
-        const isTaken = await this.#show(door, proof)
-        const { isGood, overUs } = proof.life
-        if (isGood && !isTaken) wanting.push(`${node.name} refuses a good token`)
-        if (overUs !== undefined && isTaken) wanting.push(`${node.name} takes what is over`)
+      const endpoint = this.#doors.pickOn(node, this.#random)
+      if (endpoint === undefined) return [`${node.name} is not running`]
+      for (const proof of this.#issued) {
+        const accepted = await this.#authenticate(endpoint, proof)
+        const { isValid, revokedUs } = proof.validity
+        if (isValid && !accepted) unmetConditions.push(`${node.name} rejects a valid token`)
+        if (revokedUs !== undefined && accepted)
+          unmetConditions.push(`${node.name} accepts a revoked token`)
       }
     }
-    for (const line of this.#lines) {
-      const door = this.#doors.some(this.#random)
-      if (door !== undefined) await this.#use(door, line, line.generation)
+    for (const session of this.#sessions) {
+      const endpoint = this.#doors.pick(this.#random)
+      if (endpoint !== undefined) await this.#use(endpoint, session, session.generation)
     }
-    return [...new Set(wanting)]
+    return [...new Set(unmetConditions)]
   }
 
-  /** What came of a call. */
-  #hear<T>(door: Door, call: Promise<T>): Promise<Heard<T>> {
-    const untilUs = this.#world.kernel.nowUs + CALL_US
+  /** Waits for a call until it returns, its shard dies or it times out. */
+  #call<T>(endpoint: Endpoint, call: Promise<T>): Promise<CallResult<T>> {
+    const untilUs = this.#world.scheduler.nowUs + CALL_TIMEOUT_US
     return new Promise((resolve, reject) => {
-      let isOver = false
-      const end = (heard: Heard<T>): void => {
-        isOver = true
-        resolve(heard)
+      let settled = false
+      const end = (result: CallResult<T>): void => {
+        settled = true
+        resolve(result)
       }
-      call.then((told) => end({ told }), reject)
-      const look = (): void => {
-        if (isOver) return
-        this.#world.stirring.stir()
-        if (!isThere(door)) end('dead')
-        else if (this.#world.kernel.nowUs > untilUs) end('silent')
-        else this.#soon(LOOK_US, look)
+      call.then((response) => end({ response }), reject)
+      const poll = (): void => {
+        if (settled) return
+        this.#world.microtasks.requestDrain()
+        if (!isRunning(endpoint)) end('dead')
+        else if (this.#world.scheduler.nowUs > untilUs) end('silent')
+        else this.#schedule(POLL_INTERVAL_US, poll)
       }
-      this.#soon(LOOK_US, look)
+      this.#schedule(POLL_INTERVAL_US, poll)
     })
   }
 
-  #begin(act: () => Promise<void>): void {
-    this.#open++
-    this.#world.stirring.stir()
-    act()
+  #begin(runOperation: () => Promise<void>): void {
+    this.#pending++
+    this.#world.microtasks.requestDrain()
+    runOperation()
       .catch((error: unknown) => {
-        this.#findings.push({ promise: 'thrown', sentence: String((error as Error).stack) })
+        this.#findings.push({ invariant: 'thrown', message: String((error as Error).stack) })
       })
       .finally(() => {
-        this.#open--
+        this.#pending--
       })
   }
 
   #readClocks(): void {
-    const { nodes, kernel } = this.#world
-    const ahead = nodes.map(({ setup }) => setup.clock.wallMs() - kernel.nowUs / 1000)
-    this.#early = Math.min(this.#early, ...ahead)
-    this.#late = Math.max(this.#late, ...ahead)
+    const { nodes, scheduler } = this.#world
+    const ahead = nodes.map(({ setup }) => setup.clock.wallMs() - scheduler.nowUs / 1000)
+    this.#minOffsetMs = Math.min(this.#minOffsetMs, ...ahead)
+    this.#maxOffsetMs = Math.max(this.#maxOffsetMs, ...ahead)
   }
 
   get #apartMs(): number {
     this.#readClocks()
-    return this.#late - this.#early
+    return this.#maxOffsetMs - this.#minOffsetMs
   }
 
-  #say(door: Door, sentence: string | undefined): void {
-    if (sentence === undefined) return
-    const atUs = this.#world.kernel.nowUs
-    this.#findings.push({ promise: 'tokens', sentence: `${door.node.name}: ${sentence}`, atUs })
+  #say(endpoint: Endpoint, message: string | undefined): void {
+    if (message === undefined) return
+    const atUs = this.#world.scheduler.nowUs
+    this.#findings.push({ invariant: 'tokens', message: `${endpoint.node.name}: ${message}`, atUs })
   }
 
-  #soon(delayUs: number, run: () => void): void {
-    this.#world.kernel.after(delayUs, { node: '', kind: 'tokens' }, run)
+  #schedule(delayUs: number, run: () => void): void {
+    this.#world.scheduler.after(delayUs, { node: '', kind: 'tokens' }, run)
   }
 }
 
-const deskOf = (door: Door): NotedDesk => door.tokens.deskFor('')
+const tokenService = (endpoint: Endpoint): AuditedTokenService => endpoint.tokens.serviceFor('')

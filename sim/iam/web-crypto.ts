@@ -1,6 +1,6 @@
 /**
- * Web cryptography works on threads of its own and answers when it likes. In a run it answers at once, so that the same
- * seed gives the same order: the same signatures, by Node's own functions.
+ * A deterministic replacement for `crypto.subtle`. Web Crypto completes on a thread pool in
+ * unpredictable order, so simulations compute the same results with Node's synchronous functions.
  */
 
 import {
@@ -17,8 +17,8 @@ import {
 type Key = webcrypto.CryptoKey
 type Usages = webcrypto.KeyUsage[]
 
-/** What tokens of the cluster need of it: Ed25519 and SHA-256. */
-const AT_ONCE = {
+/** The subset that IAM tokens use: Ed25519 and SHA-256. */
+const SYNCHRONOUS_SUBTLE = {
   async importKey(_: 'jwk', jwk: JsonWebKey, kind: object, _open: boolean, usages: Usages) {
     const given = { key: jwk, format: 'jwk' } as const
     const key = jwk.d === undefined ? createPublicKey(given) : createPrivateKey(given)
@@ -35,7 +35,7 @@ const AT_ONCE = {
   },
 }
 
-/** For the rest of this process: it has nothing to do but runs. */
-export function answerAtOnce(): void {
-  Object.defineProperty(crypto, 'subtle', { value: AT_ONCE, configurable: true })
+/** Replaces `crypto.subtle` for the rest of the process's lifetime. */
+export function installDeterministicCrypto(): void {
+  Object.defineProperty(crypto, 'subtle', { value: SYNCHRONOUS_SUBTLE, configurable: true })
 }

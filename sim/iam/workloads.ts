@@ -1,25 +1,27 @@
-/** What a run with IAM does and demands beside Chainfire's clients. */
+/** The IAM workloads, which run alongside Chainfire's clients. */
 
-import type { Finding } from '../engine/checkers/violation.ts'
+import type { Violation } from '../engine/report.ts'
 import type { World } from '../engine/world/world.ts'
-import { AuditPart } from './audit.ts'
-import { ChangePart } from './changes.ts'
-import { Doors } from './endpoints.ts'
-import { PolicyPart } from './policy.ts'
-import { TokenPart } from './tokens.ts'
+import { AuditWorkload } from './audit.ts'
+import { ChangeWorkload } from './changes.ts'
+import { Endpoints } from './endpoints.ts'
+import { PolicyWorkload } from './policy.ts'
+import { TokenWorkload } from './tokens.ts'
 
-export interface IamPart {
+export interface IamWorkload {
   start(): void
-  /** It has done what it wanted to do while everything breaks. */
+  /** Whether the workload has issued all its operations. */
   readonly finished: boolean
   stop(): void
-  /** What keeps it from being at rest once everything is healed. */
-  lacking(): readonly string[]
-  /** After clean stops. */
-  judge(): readonly Finding[]
+  /** Returns the liveness conditions that are still unmet after faults were healed. */
+  unmet(): readonly string[]
+  /** Checks safety after all nodes have shut down. */
+  check(): readonly Violation[]
 }
 
-export function iamParts(world: World): readonly IamPart[] {
-  const doors = new Doors(world)
-  return [AuditPart, ChangePart, PolicyPart, TokenPart].map((Part) => new Part(world, doors))
+export function createIamWorkloads(world: World): readonly IamWorkload[] {
+  const endpoints = new Endpoints(world)
+  return [AuditWorkload, ChangeWorkload, PolicyWorkload, TokenWorkload].map(
+    (Workload) => new Workload(world, endpoints),
+  )
 }

@@ -1,4 +1,4 @@
-/** Bugs planted in Chainfire and what both share; those of FlareDB stand in flare.ts and merge.ts. */
+/** The list of all mutants, and the mutants of Raft, the runtime and Chainfire. */
 
 import { EVENTUAL_MUTANTS } from './eventual.ts'
 import { FEED_MUTANTS } from './feed.ts'
@@ -19,10 +19,10 @@ const EMPTY_MEMBER_JOINS = edit(
 const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'vote-not-persisted',
-    breaks: 'a vote is on disk before it is told',
+    breaks: 'a vote is durable before it is sent',
     edits: [
       edit(
-        'storage/raftlog.ts',
+        'storage/raft-log.ts',
         'putUint64(payload, 8, state.vote ?? (NO_VOTE as PeerId))',
         'putUint64(payload, 8, NO_VOTE as PeerId)',
       ),
@@ -30,32 +30,32 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ack-before-sync',
-    breaks: 'a follower acknowledges entries once they are on its disk',
+    breaks: 'a follower acknowledges entries only after they are durable',
     edits: [
       edit(
-        'core/raft/flush.ts',
-        "core.send(leader, { kind: 'append-answer', ...answer })",
-        "core.sendNow(leader, { kind: 'append-answer', ...answer })",
+        'core/raft/machine.ts',
+        "core.send(leader, { kind: 'append-response', ...response })",
+        "core.sendNow(leader, { kind: 'append-response', ...response })",
       ),
     ],
   },
   {
     name: 'leader-counts-unsynced',
-    breaks: 'a leader counts its own entry once it is on its disk',
+    breaks: 'a leader counts its own entry only after it is durable',
     edits: [
       edit(
-        'core/raft/flush.ts',
-        'peer === core.self ? core.durability.persisted :',
+        'core/raft/machine.ts',
+        'peer === core.self ? core.unstable.persisted :',
         'peer === core.self ? core.log.lastIndex :',
       ),
     ],
   },
   {
     name: 'commit-of-older-term',
-    breaks: 'only entries of the own term are committed by counting',
+    breaks: "only entries of the leader's term are committed by counting replicas",
     edits: [
       edit(
-        'core/raft/flush.ts',
+        'core/raft/machine.ts',
         'if (index > core.commit && core.log.matches(index, core.term))',
         'if (index > core.commit)',
       ),
@@ -64,11 +64,13 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'stale-read',
     breaks: 'a linearizable read waits until a quorum has confirmed the leader',
-    edits: [edit('core/raft/flush.ts', 'reads.confirmed(round)', 'reads.confirmed(reads.latest)')],
+    edits: [
+      edit('core/raft/machine.ts', 'reads.confirmed(round)', 'reads.confirmed(reads.latest)'),
+    ],
   },
   {
     name: 'read-before-apply',
-    breaks: 'a read waits until its index is applied here',
+    breaks: 'a read waits until its index is applied locally',
     edits: [
       edit(
         'actors/raft-host/host.ts',
@@ -79,7 +81,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'conflict-not-truncated',
-    breaks: "a follower's conflicting entries give way to the leader's",
+    breaks: "a follower replaces entries that conflict with the leader's",
     edits: [
       edit(
         'core/raft/follower.ts',
@@ -90,7 +92,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'half-is-a-majority',
-    breaks: 'any two quorums meet',
+    breaks: 'any two quorums intersect',
     edits: [
       edit(
         'core/raft/quorum.ts',
@@ -101,18 +103,18 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'held-message-released',
-    breaks: 'what leaves in a turn waits for the batch of that turn',
+    breaks: "outgoing messages wait until their turn's writes are durable",
     edits: [
       edit(
         'runtime/durability-queue.ts',
-        'if (turn.sequence > this.#disk.durableUrgent) break\n',
+        'if (turn.sequence > this.#disk.durableSynced) break\n',
         '',
       ),
     ],
   },
   {
     name: 'restart-before-landed',
-    breaks: 'a new life begins once the writes of the one before are on disk',
+    breaks: 'an actor restarts only after its writes are durable',
     edits: [
       edit(
         'runtime/supervisor.ts',
@@ -134,7 +136,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-not-renewed',
-    breaks: 'a keep-alive that was answered extends its lease',
+    breaks: 'an acknowledged keep-alive extends its lease',
     edits: [
       edit(
         'core/chainfire/lease/clock.ts',
@@ -145,7 +147,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-clock-not-restarted',
-    breaks: 'after a change of leader every lease runs its full time again',
+    breaks: 'a leader change restarts the TTL of every lease',
     edits: [
       edit(
         'core/chainfire/lease/clock.ts',
@@ -156,7 +158,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'deposed-expirer-answers',
-    breaks: 'a keep-alive is answered under a term that was confirmed since it came',
+    breaks: 'a keep-alive is acknowledged only after leadership is confirmed',
     edits: [
       edit(
         'actors/chainfire/group/reads.ts',
@@ -167,7 +169,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wiped-node-votes',
-    breaks: 'a node that lost its disk is not heard under its old name',
+    breaks: 'a node that lost its disk cannot take part under its old identity',
     edits: [
       edit(
         'actors/chainfire/group/membership.ts',
@@ -184,7 +186,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'forward-repeated',
-    breaks: 'a write that may be in a log is never sent again',
+    breaks: 'a write that may be in a log is never resent',
     edits: [
       edit(
         'actors/chainfire/group/writes.ts',
@@ -200,18 +202,18 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'log-cut-too-far',
-    breaks: 'the log is cut no further than what is applied',
+    breaks: 'log compaction never passes the applied index',
     edits: [
       edit(
         'core/raft/snapshots.ts',
-        'Math.min(applied, kept, notNeeded(core))',
-        'Math.min(core.log.lastIndex - 1, notNeeded(core))',
+        'Math.min(applied, kept, compactionLimit(core))',
+        'Math.min(core.log.lastIndex - 1, compactionLimit(core))',
       ),
     ],
   },
   {
     name: 'slice-not-seen',
-    breaks: 'apply sees what earlier entries of its slice wrote',
+    breaks: 'applying an entry sees the writes of earlier entries in its batch',
     edits: [
       edit(
         'actors/chainfire/group/member.ts',
@@ -222,22 +224,22 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'living-rows-dropped',
-    breaks: 'a row goes when nothing in it lives',
+    breaks: 'a row is deleted only when all its versions are compacted',
     edits: [
       edit(
-        'actors/chainfire/rows/revision-rows.ts',
-        'dead = this.#dead[row] === this.#held[row]',
+        'actors/chainfire/rows.ts',
+        'dead = this.#dead[row] === this.#total[row]',
         'dead = (this.#dead[row] as number) > 0',
       ),
     ],
   },
   {
     name: 'followers-do-not-know',
-    breaks: 'a wiped founder asks every quorum it may have promised something in',
+    breaks: 'a wiped initial member checks with enough members to intersect every quorum',
     edits: [
       edit(
         'actors/chainfire/group/bootstrap.ts',
-        'Math.min(others.length, founders - majority + 1)',
+        'Math.min(others.length, groupSize - majority + 1)',
         'majority - 1',
       ),
       EMPTY_MEMBER_JOINS,
@@ -255,7 +257,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'catch-up-skips-one',
-    breaks: 'a watcher that catches up misses nothing',
+    breaks: 'a watcher that catches up misses no event',
     edits: [
       edit(
         'actors/chainfire/group/history.ts',

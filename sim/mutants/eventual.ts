@@ -1,8 +1,8 @@
-/** Bugs planted in eventual namespaces, caught by the runs that have one. */
+/** Mutants of eventual namespaces. */
 
 import { edit, type Mutant } from './mutant.ts'
 
-const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
+const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
   name,
   breaks,
   edits,
@@ -10,45 +10,45 @@ const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutan
 })
 
 export const EVENTUAL_MUTANTS: readonly Mutant[] = [
-  planted(
+  mutant(
     'future-stamp-adopted',
-    'rows stamped further ahead than any clock may be are not taken',
+    'rows with timestamps beyond the clock skew bound are rejected',
     edit(
       'actors/flaredb/region/eventual/row-store.ts',
-      '!ahead(row.stamp.ms, context.wallMs)',
-      '!ahead(row.stamp.ms, context.wallMs + 60_000)',
+      '!isTooFarAhead(row.timestamp.ms, context.wallMs)',
+      '!isTooFarAhead(row.timestamp.ms, context.wallMs + 60_000)',
     ),
   ),
-  planted(
+  mutant(
     'tombstone-resurrected',
-    'a tombstone goes only once every replica has it',
+    'a tombstone is collected only after every replica has it',
     edit(
-      'core/flaredb/eventual/horizon.ts',
-      'Math.min(nowMs - keptMs, ...contacts)',
-      'nowMs - (keptMs + contacts.length > 0 ? 1000 : 0)',
+      'core/flaredb/eventual/rows.ts',
+      'Math.min(nowMs - retentionMs, ...repairTimesMs)',
+      'nowMs - (retentionMs + repairTimesMs.length > 0 ? 1000 : 0)',
     ),
   ),
-  planted(
+  mutant(
     'rows-dropped-before-hand-over',
-    'who leaves hands over what others lack',
+    'a replica hands over its rows before it is removed',
     edit(
       'actors/flaredb/region/eventual/replica.ts',
       'ranges: [this.#replica.descriptor], deleteRows: false',
       'ranges: [], deleteRows: false',
     ),
   ),
-  planted(
+  mutant(
     'stamp-bound-not-persisted',
-    'a new life gives stamps above all of the lives before it',
+    'timestamps keep increasing across restarts',
     edit(
-      'core/flaredb/eventual/clock.ts',
+      'core/flaredb/eventual/hybrid-clock.ts',
       'if (this.#ms < this.#boundMs) return undefined',
       'if (this.#ms >= 0) return undefined',
     ),
   ),
-  planted(
+  mutant(
     'newer-row-overwritten',
-    'of two rows of a key the later stays',
+    'the last writer wins',
     edit(
       'actors/flaredb/region/eventual/row-store.ts',
       'if (order > 0) this.#accept',

@@ -1,8 +1,8 @@
-/** Bugs planted in the change feed, caught by listeners that are told too little, or too late. */
+/** Mutants of the change feed. */
 
 import { edit, type Mutant } from './mutant.ts'
 
-const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
+const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
   name,
   breaks,
   edits,
@@ -11,29 +11,28 @@ const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutan
 
 export const FEED_MUTANTS: readonly Mutant[] = [
   {
-    ...planted(
+    ...mutant(
       'resolved-passes-locks',
-      'nothing is called resolved that a lock may still commit at or below',
+      'the resolved timestamp stays below the earliest commit timestamp of every lock',
       edit(
-        'core/flaredb/region/feed/reach.ts',
+        'core/flaredb/region/read/changes.ts',
         'if (lock.minCommitTs <= resolved) resolved',
         'if (lock.minCommitTs <= resolved && lock.minCommitTs === 0n) resolved',
       ),
     ),
-    // Where it was caught before.
   },
-  planted(
+  mutant(
     'ring-knows-the-past',
-    'what was committed before anybody listened is read from disk',
+    'changes from before the first subscription are read from disk',
     edit(
       'actors/flaredb/region/change-feed.ts',
       'new ChangeBuffer(state.maxCommitTs, version)',
       'new ChangeBuffer((0n * state.maxCommitTs) as never, version)',
     ),
   ),
-  planted(
+  mutant(
     'stream-runs-ahead',
-    'a stream over many regions has resolved what all of them have',
-    edit('api/flaredb/router/change-feed.ts', 'part.since < lowest', 'part.since > lowest'),
+    "a stream's resolved timestamp is the minimum over its regions",
+    edit('api/flaredb/router/change-feed.ts', 'progress.since < lowest', 'progress.since > lowest'),
   ),
 ]

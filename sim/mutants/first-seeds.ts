@@ -1,4 +1,7 @@
-/** The seed to try first for a planted bug: the one that caught it last, if that was not seed 1. A stale one costs time. */
+/**
+ * The seed that last caught each mutant, if it was not seed 1. The runner tries it first, so an
+ * outdated entry only costs time.
+ */
 
 export const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'audit-signed-early': 4,

@@ -1,8 +1,8 @@
-/** Bugs planted in FlareDB. */
+/** Mutants of FlareDB's regions, transactions, timestamp oracle and placement driver. */
 
 import { edit, type Mutant } from './mutant.ts'
 
-const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
+const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
   name,
   breaks,
   edits,
@@ -10,9 +10,9 @@ const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutan
 })
 
 export const FLARE_MUTANTS: readonly Mutant[] = [
-  planted(
+  mutant(
     'stale-epoch-served',
-    'a region refuses what is asked under an epoch that is over (G4)',
+    'a region rejects requests with a stale epoch (G4)',
     edit(
       'actors/flaredb/region/commands.ts',
       "return this.#replica.checkEpoch(epoch, 'data')",
@@ -24,7 +24,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'this.#leadership.checkServing()',
     ),
   ),
-  planted(
+  mutant(
     'split-does-not-freeze',
     'while a split is in the log nothing else is proposed, and epochs are checked at apply',
     edit(
@@ -38,23 +38,23 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '',
     ),
   ),
-  planted(
+  mutant(
     'reads-leave-no-trace',
-    'nothing is committed at or below a timestamp that was read at',
+    'nothing commits at or below a timestamp that was already read',
     edit('core/flaredb/region/evaluator.ts', '    this.#clock.observeRead(at)\n', ''),
   ),
-  planted(
+  mutant(
     'read-passes-the-log',
-    'what is in the log and will commit at or below a reading timestamp is waited for',
+    'a read waits for proposed writes at or below its timestamp',
     edit(
       'core/flaredb/region/evaluator.ts',
       'wait: ahead || (lowest !== undefined && lowest <= at)',
       'wait: ahead',
     ),
   ),
-  planted(
+  mutant(
     'timestamp-before-locks',
-    'a read of the newest takes its timestamp as it looks at locks, not when it comes',
+    'a latest-value read takes its timestamp when it checks locks, not when it arrives',
     edit(
       'actors/flaredb/region/reads.ts',
       'const request = { query, epoch, caller, deadlineMs }',
@@ -66,36 +66,36 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'evaluator.beginRead(query)\n    const { at, wait } = request',
     ),
   ),
-  planted(
+  mutant(
     'leader-serves-early',
-    'a new leader serves once all of earlier terms is applied',
+    'a new leader serves only after applying all entries of earlier terms',
     edit(
       'actors/flaredb/region/leadership.ts',
       'if (state.appliedTerm !== term || ',
       'if (state.appliedTerm > term || ',
     ),
   ),
-  planted(
+  mutant(
     'window-not-persisted',
-    'a new oracle begins above all that any other gave',
+    'a new oracle starts above every timestamp issued before',
     edit(
-      'core/flaredb/oracle/oracle.ts',
-      'next: composeTs(foundMs, 0), endMs',
+      'core/flaredb/oracle/allocator.ts',
+      'next: composeTs(startMs, 0), endMs',
       'next: composeTs(0, 0), endMs',
     ),
   ),
-  planted(
+  mutant(
     'oracle-does-not-confirm',
-    'an oracle asks whether it still leads before it answers',
+    'the oracle confirms its leadership before it responds',
     edit(
       'actors/flaredb/timestamp-oracle/actor.ts',
       'this.#leadershipCheck.add(requests)',
       'this.#onChecked(requests, this.#term)',
     ),
   ),
-  planted(
+  mutant(
     'tombstone-ignored',
-    'a peer that is gone never comes back',
+    'a destroyed peer is never recreated',
     edit(
       'actors/flaredb/store/inventory.ts',
       'destroyed !== undefined && destroyed >= peer',
@@ -107,186 +107,190 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'value !== undefined && readPeerMarker([key, value]).peer < 0',
     ),
   ),
-  planted(
+  mutant(
     'child-starts-too-early',
-    'a child starts once all that its parent wrote has landed',
+    "a split child starts only after its parent's writes are durable",
     edit(
       'actors/flaredb/region/split-children.ts',
       'context.whenAllDurable(() => this.#register(descriptor, children))',
       'this.#register(descriptor, children)',
     ),
   ),
-  planted(
+  mutant(
     'living-lock-resolved',
-    'locks of a transaction that lives stay',
+    'the locks of a live transaction are not resolved',
     edit(
       'api/flaredb/router/lock-resolver.ts',
-      "status.value.op !== 'txn-is' || status.value.status === 'alive'",
-      "status.value.op !== 'txn-is'",
+      "status.value.op !== 'txn-status' || status.value.status === 'alive'",
+      "status.value.op !== 'txn-status'",
     ),
   ),
-  planted(
+  mutant(
     'late-prewrite-accepted',
-    'a first phase that comes after its rollback is refused',
+    'a prewrite that arrives after its rollback is rejected',
     edit(
-      'core/flaredb/region/evaluate/prewrite.ts',
+      'core/flaredb/region/evaluate/transaction.ts',
       '  if (rows.some((row) => isRollbackOf(row, startTs))) return rolledBack({ key }, startTs)\n',
       '',
     ),
   ),
-  planted(
+  mutant(
     'lost-update-accepted',
-    'who wrote a key since a transaction started makes it fail',
+    "a write after a transaction's start timestamp causes a conflict",
     edit(
-      'core/flaredb/region/evaluate/prewrite.ts',
+      'core/flaredb/region/evaluate/transaction.ts',
       'row.commitTs > startTs && row.kind',
       'row.commitTs > startTs && row.commitTs < startTs && row.kind',
     ),
   ),
-  planted(
+  mutant(
     'commit-without-lock',
-    'a commit that finds no lock is refused, unless it was done before',
+    'a commit without a lock is rejected unless it already succeeded',
     edit(
-      'core/flaredb/region/evaluate/finish.ts',
+      'core/flaredb/region/evaluate/transaction.ts',
       "if (status !== undefined && status !== 'rolled-back') return undefined",
       'if (status !== undefined) return undefined',
     ),
   ),
-  planted(
+  mutant(
     'commit-below-reader',
-    'a transaction commits above the readers that went by its lock',
+    'a transaction commits above the timestamps of readers that pushed its lock',
     edit(
-      'core/flaredb/region/evaluate/finish.ts',
+      'core/flaredb/region/evaluate/transaction.ts',
       'if (commitTs >= minCommitTs) return undefined',
       'if (commitTs > 0n || minCommitTs > 0n) return undefined',
     ),
   ),
-  planted(
+  mutant(
     'deletes-not-remembered',
-    'a leader knows the newest version of a key that it wrote',
+    "a leader's cache has the latest version of each key that it wrote",
     edit(
-      'core/flaredb/region/evaluate/newest.ts',
+      'core/flaredb/region/evaluate/context.ts',
       "if (write.row === 'version') this",
       "if (write.row === 'version' && write.version.kind !== 'delete') this",
     ),
   ),
-  planted(
+  mutant(
     'snapshot-misses-locks',
-    'a snapshot brings all that a region holds',
+    "a snapshot contains all of a region's data",
     edit(
       'actors/flaredb/region/snapshots.ts',
       'ranges: dataRanges(descriptor)',
       'ranges: dataRanges(descriptor).slice(0, 1)',
     ),
   ),
-  planted(
+  mutant(
     'read-passes-locks',
-    'a lock whose transaction may commit at or below a reading timestamp is not read past',
+    'a read does not bypass a lock that may commit at or below its timestamp',
     edit(
-      'core/flaredb/region/read/locks.ts',
+      'core/flaredb/region/read/readers.ts',
       'minCommitTs <= at && !pushed.has(startTs)',
       'minCommitTs < 0n && !pushed.has(startTs)',
     ),
   ),
-  planted(
+  mutant(
     'oracle-leaves-its-window',
-    'timestamps are given below the end of the window on disk',
+    'timestamps stay below the end of the persisted window',
     edit(
-      'core/flaredb/oracle/oracle.ts',
-      '    if (next > composeTs(reign.endMs, 0)) return undefined\n',
+      'core/flaredb/oracle/allocator.ts',
+      '    if (next > composeTs(window.endMs, 0)) return undefined\n',
       '',
     ),
   ),
-  planted(
+  mutant(
     'rows-behind-their-index',
-    'what an entry wrote goes to disk with the applied index that counts it',
+    "an entry's writes are persisted atomically with its applied index",
     edit(
       'actors/flaredb/region/applier.ts',
       '    for (const op of replicaOps(keys, state.takeChanges())) ops.push(op)\n    context.writeLazily(ops)\n',
       '    const late = this.late ?? []\n    this.late = ops\n    context.writeLazily([...late, ...replicaOps(keys, state.takeChanges())])\n',
     ),
   ),
-  planted(
+  mutant(
     'deleted-value-returns',
-    'a delete goes in the same entry as the last of what it hides',
+    'garbage collection removes a delete together with the last version that it hides',
     edit(
-      'core/flaredb/region/read/collect-scan.ts',
+      'core/flaredb/region/read/gc-scan.ts',
       '    this.#seenNewest = true\n    if (!isVisible(row, physicalMs(this.#safePoint))) this.#pendingDelete = row\n',
       '    if (isVisible(row, physicalMs(this.#safePoint))) this.#seenNewest = true\n    else this.#pendingDelete = row\n',
     ),
   ),
-  planted(
+  mutant(
     'secondaries-before-the-primary',
-    'nothing else of a transaction is committed before its primary is',
+    'secondary keys commit only after the primary',
     edit(
-      'core/flaredb/txn/commit.ts',
+      'core/flaredb/txn/coordinator.ts',
       '    const keys = primaryFirst(batch, this.#primary.key)\n',
       '    const keys = primaryFirst(batch, this.#primary.key)\n    for (const rest of this.#locked) if (rest !== batch) this.#commitSecondaries(rest, commitTs)\n',
     ),
   ),
-  planted(
+  mutant(
     'lost-leadership-called-refusal',
-    'what is in the log when leadership is lost is of unknown fate',
-    edit('core/flaredb/region/evaluator.ts', 'proposal === undefined && resumeIndex === 0', 'resumeIndex === 0'),
-  ),
-  planted(
-    'latches-hold-nobody',
-    'commands on one key are evaluated one after another',
+    'a proposal is indeterminate if leadership is lost',
     edit(
-      'core/flaredb/region/evaluate/latches.ts',
+      'core/flaredb/region/evaluator.ts',
+      'proposal === undefined && resumeIndex === 0',
+      'resumeIndex === 0',
+    ),
+  ),
+  mutant(
+    'latches-hold-nobody',
+    'commands on the same key are evaluated serially',
+    edit(
+      'core/flaredb/region/evaluate/concurrency.ts',
       'return task.blocked === 0',
       'return task.blocked >= 0',
     ),
   ),
-  planted(
+  mutant(
     'ids-given-twice',
-    'a driver begins behind all ids that earlier ones took',
+    'a new placement driver allocates ids above all earlier ones',
     edit(
-      'core/flaredb/placement/ids.ts',
-      'this.#next = picture.ids.next\n',
-      'this.#next = Math.max(1, picture.ids.next - 1000)\n',
+      'core/flaredb/placement/id-allocator.ts',
+      'this.#next = cluster.ids.next\n',
+      'this.#next = Math.max(1, cluster.ids.next - 1000)\n',
     ),
   ),
-  planted(
+  mutant(
     'driver-epoch-not-compared',
-    'what a driver writes holds only under its own epoch',
+    "a placement driver's writes are fenced by its epoch",
     edit('actors/flaredb/placement-driver/persistence.ts', 'write([fence], ops,', 'write([], ops,'),
   ),
-  planted(
+  mutant(
     'guest-before-its-leader-knows',
-    'a store is told of a new peer only once that is a member for good',
+    'a store creates a peer only after its addition is committed',
     edit(
       'actors/flaredb/region/membership.ts',
       'const known = peerOf(descriptor, peer)',
       'const known = this.#replica.findPeer(peer)',
     ),
   ),
-  planted(
+  mutant(
     'marks-not-heeded',
-    'of two arrivals of a marked write one is done',
+    'a retried session write is applied once',
     edit(
       'core/flaredb/region/evaluate/write.ts',
       'if (known !== undefined) {',
       'if (known !== undefined && ops.length === 0) {',
     ),
   ),
-  planted(
+  mutant(
     'snapshot-misses-sessions',
-    'a snapshot brings what was answered to sessions',
+    'a snapshot includes the session results',
     edit('actors/flaredb/region/snapshots.ts', 'state.sessions.records()', '[]'),
   ),
-  planted(
+  mutant(
     'parent-keeps-locks',
-    'locks go with the keys that a split gives away',
+    'a split moves locks along with their keys',
     edit(
       'core/flaredb/region/replica.ts',
       '    for (const child of parts.children) this.locks.removeRange(child)\n',
       '',
     ),
   ),
-  planted(
+  mutant(
     'newest-for-old-readers',
-    'a row that is read by name is visible at the timestamp that is read at',
+    'a point read returns only versions that are visible at its timestamp',
     edit(
       'core/flaredb/region/evaluator.ts',
       'state !== undefined && state.newestTs <= at ? state.live',

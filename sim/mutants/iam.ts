@@ -1,8 +1,8 @@
-/** Bugs planted in what IAM keeps and decides by, caught by the runs in which doors ask it. */
+/** Mutants of IAM's audit log, policy and tokens. */
 
 import { edit, type Mutant } from './mutant.ts'
 
-const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
+const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
   name,
   breaks,
   edits,
@@ -10,21 +10,21 @@ const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutan
 })
 
 export const IAM_MUTANTS: readonly Mutant[] = [
-  planted(
+  mutant(
     'audit-answers-early',
     'acknowledged audit records are durable',
     edit('actors/iam/audit/actor.ts', 'caller.reply(state.seq)', 'caller.replyNow(state.seq)'),
   ),
-  planted(
+  mutant(
     'audit-signed-early',
     'a checkpoint is published only after the records that it signs are durable',
     edit(
-      'actors/iam/audit/checkpoints.ts',
+      'actors/iam/audit/checkpointer.ts',
       'this.#context.whenDurable(() => this.#publish(checkpoint))',
       'this.#publish(checkpoint)',
     ),
   ),
-  planted(
+  mutant(
     'record-after-change',
     'an administrative change and its record are one transaction',
     edit(
@@ -38,18 +38,18 @@ export const IAM_MUTANTS: readonly Mutant[] = [
       'if (written.ok) this.#group.write([], apart.map((row) => putOf(row.key, row.value as Bytes)), attempt, () => {})\n      if (!written.ok) done(written)',
     ),
   ),
-  planted(
+  mutant(
     'change-sent-twice',
     'a change whose reply was lost is not retried, because the retry would report a failure',
     edit('api/iam/state/system-group.ts', "status === 'refused'", "status !== 'written'"),
   ),
-  planted(
+  mutant(
     'chain-by-memory',
-    'the next record follows the last that is there: another leader may have taken another one than was tried',
+    'an audit record links to the committed chain head, not to an earlier attempt',
     edit(
       'actors/iam/rows.ts',
-      'export function accompanying(',
-      'let tried: ChainHead | undefined\nexport function accompanying(',
+      'export function bookkeepingRows(',
+      'let tried: ChainHead | undefined\nexport function bookkeepingRows(',
     ),
     edit(
       'actors/iam/rows.ts',
@@ -57,64 +57,64 @@ export const IAM_MUTANTS: readonly Mutant[] = [
       'const link = note && linkOf(tried?.seq === records ? tried : { seq: records, hash }, note, rows)\n  tried = link && headOf(link)',
     ),
   ),
-  planted(
+  mutant(
     'policy-of-any-age',
     'a node makes no decisions with a stale policy',
     edit('api/iam/state/policy-cache.ts', 'ageMs <= this.#maxStalenessMs', 'ageMs < Infinity'),
   ),
-  planted(
+  mutant(
     'tokens-without-policy',
-    'a node that does not know who is who calls no good token over',
-    edit('api/iam/tokens/mint.ts', 'if (!policy.isKnown) return UNKNOWN\n', ''),
+    'a node without a current policy does not report a valid token as invalid',
+    edit('api/iam/tokens/access-tokens.ts', 'if (!policy.isFresh) return STALE_POLICY\n', ''),
   ),
-  planted(
+  mutant(
     'revocation-not-written',
-    'a revocation that was answered is kept, and heard of by all nodes',
+    'an acknowledged revocation is durable and reaches all nodes',
     edit(
       'api/iam/tokens/revoker.ts',
-      'good({ ...decided.value, value: undefined })',
-      'good({ rows: [], value: undefined })',
+      'success({ ...planned.value, value: undefined })',
+      'success({ rows: [], value: undefined })',
     ),
   ),
-  planted(
+  mutant(
     'session-end-ignored',
-    'the access tokens of a session end with it',
+    'ending a session revokes its access tokens',
     edit(
-      'core/iam/token/revocation.ts',
+      'core/iam/token/claims.ts',
       '(sid !== undefined && revocations.isRevoked(sid))',
       'sid === jti',
     ),
   ),
-  planted(
+  mutant(
     'refresh-twice',
-    'a refresh token whose successor was used is good for nothing',
+    'a refresh token is invalid once its successor has been used',
     edit(
       'core/iam/token/session.ts',
       'generation === session.generation - 1 && isFresh',
       'generation < session.generation && isFresh',
     ),
   ),
-  planted(
+  mutant(
     'reuse-without-end',
-    'a session ends when an old refresh token of it is used',
+    'reusing an old refresh token ends its session',
     edit(
       'api/iam/tokens/sessions.ts',
       "const ended = await this.end(token.session, 'reused')",
-      'const ended = good(undefined)',
+      'const ended = success(undefined)',
     ),
   ),
-  planted(
+  mutant(
     'keyring-overwritten',
-    'all nodes make one first key',
-    edit('api/iam/tokens/keyring.ts', 'const found = now ?? ring', 'const found = ring'),
+    'all nodes agree on the first signing key',
+    edit('api/iam/tokens/keyring.ts', 'const found = latest ?? ring', 'const found = ring'),
   ),
-  planted(
+  mutant(
     'revocations-cleared-early',
-    'a revocation is kept for as long as what it takes back could be used',
+    'a revocation is kept until the revoked token expires',
     edit(
       'api/iam/tokens/revoker.ts',
-      'this.#agedRevocations(), clock.wallMs(), CLEARED',
-      'book.revokedIds(), Infinity, CLEARED',
+      'this.#agedRevocations(), clock.wallMs(), CLEANUP_BATCH',
+      'cache.revokedIds(), Infinity, CLEANUP_BATCH',
     ),
   ),
 ]

@@ -1,8 +1,8 @@
-/** Bugs planted in merges of regions, caught by the short runs about them. */
+/** Mutants of region merges. */
 
 import { edit, type Mutant } from './mutant.ts'
 
-const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
+const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
   name,
   breaks,
   edits,
@@ -10,51 +10,51 @@ const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutan
 })
 
 export const MERGE_MUTANTS: readonly Mutant[] = [
-  planted(
+  mutant(
     'merge-without-locks',
-    'a target serves with the locks of its source',
+    "a merge target takes over the source's locks",
     edit(
       'core/flaredb/region/replica.ts',
       '    for (const lock of locks) this.locks.put(lock)\n    const structure',
       '    const structure',
     ),
   ),
-  planted(
+  mutant(
     'merge-forgets-sessions',
-    'a target knows what its source answered to marked writes',
+    "a merge target takes over the source's session results",
     edit(
       'core/flaredb/region/replica.ts',
       '    this.sessions.merge(sessions, meta.evictedSession)\n',
       '',
     ),
   ),
-  planted(
+  mutant(
     'merge-keeps-evaluator',
-    'a target draws a fresh timestamp, and forgets what it knew, before it serves what its source had',
+    "a merge target gets a fresh timestamp and clears its caches before it serves the source's keys",
     edit(
       'actors/flaredb/region/peer.ts',
       "      case 'merged':\n        this.#stopServing()\n",
       "      case 'merged':\n",
     ),
   ),
-  planted(
+  mutant(
     'merge-takes-rows-along',
-    'a source that was taken in leaves its rows to its target',
+    'destroying a merged source keeps its rows for the target',
     edit(
       'actors/flaredb/region/destroy.ts',
       'const dataRanges = merged ? [] : [',
       'const dataRanges = [',
     ),
   ),
-  planted(
+  mutant(
     'merge-forgets-whose-rows',
-    "the tombstone of a source says for good that its rows are its target's",
+    "a merged source's tombstone records that its rows belong to the target",
     edit('actors/flaredb/region/actor.ts', 'resumeDestroy(context,', 'destroyPeer(context,'),
   ),
-  // Driver, leader and log each see to it: one of them would do.
-  planted(
+  // The placement driver, the leader and apply each check this, so all checks must be removed.
+  mutant(
     'merge-whatever-epoch',
-    'a target takes in only whom it was sealed for, at the very epoch of the target',
+    'a target absorbs only a source that was sealed for its current epoch',
     edit('core/flaredb/region/replica.ts', ' || !sameEpoch(descriptor.epoch, entry.epoch))', ')'),
     edit(
       'core/flaredb/region/replica.ts',
@@ -72,28 +72,28 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
       'const problem = undefined',
     ),
     edit(
-      'core/flaredb/placement/merge-step.ts',
+      'core/flaredb/placement/merge.ts',
       'if (isNewerEpoch(target.descriptor.epoch, sealedFor.epoch)) {',
-      'if (sides.late) {',
+      'if (status.timedOut) {',
     ),
     edit(
-      'core/flaredb/placement/merge-step.ts',
-      "of: 'target', epoch: sealedFor.epoch }",
-      "of: 'target', epoch: target.descriptor.epoch }",
+      'core/flaredb/placement/merge.ts',
+      "recipient: 'target', epoch: sealedFor.epoch }",
+      "recipient: 'target', epoch: target.descriptor.epoch }",
     ),
   ),
-  planted(
+  mutant(
     'merge-snapshot-beside-source',
-    'a snapshot of a target is put in the place of its source, too',
+    'a snapshot of a merge target also replaces the local source',
     edit(
       'actors/flaredb/region/snapshots.ts',
       'const source = staged?.absorbed && readSealedSource(context, staged.absorbed)',
       'const source = undefined',
     ),
   ),
-  planted(
+  mutant(
     'session-forgotten-at-split',
-    'a split copies what was answered to sessions',
+    'a split copies the session results to its children',
     edit(
       'core/flaredb/region/replica.ts',
       'sessions: this.sessions.records(), configuration',

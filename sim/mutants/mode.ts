@@ -1,8 +1,8 @@
-/** Bugs planted in changes of mode, caught by the runs in which a namespace turns all the time. */
+/** Mutants of namespace mode changes. */
 
 import { edit, type Mutant } from './mutant.ts'
 
-const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
+const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
   name,
   breaks,
   edits,
@@ -10,36 +10,36 @@ const planted = (name: string, breaks: string, ...edits: Mutant['edits']): Mutan
 })
 
 export const MODE_MUTANTS: readonly Mutant[] = [
-  planted(
+  mutant(
     'seal-not-waited-for',
-    'every replica is sealed, and its rows are here, before rows are carried',
+    'rows are converted only after every replica is sealed and has sent its rows',
     edit(
       'actors/flaredb/region/mode-change.ts',
       'if (without.includes(peer) || this.#isReady(peer, eventual)) continue',
       'if (without.includes(peer) || peer > 0 || this.#isReady(peer, eventual)) continue',
     ),
   ),
-  planted(
+  mutant(
     'sealed-but-not-compared',
-    'the leader has all that another replica had when that was sealed',
+    'the leader has every row that a replica had when it was sealed',
     edit(
       'actors/flaredb/region/mode-change.ts',
       "return mode === 'strong' || eventual?.hasSealedRowsOf(peer, epoch) === true",
       "return mode === 'strong' || eventual !== undefined",
     ),
   ),
-  planted(
+  mutant(
     'old-mode-not-wiped',
-    'what is left of an earlier time in the other mode is gone before rows are carried',
+    'rows left from an earlier period in the new mode are deleted before conversion',
     edit(
       'actors/flaredb/region/mode-conversion.ts',
       'this.clean = (epoch === 1 && !sealed) || state.conversionTs !== undefined',
       'this.clean = epoch > 0 || (!sealed && state.conversionTs === undefined)',
     ),
   ),
-  planted(
+  mutant(
     'sealed-takes-writes',
-    'a sealed replica takes no more writes',
+    'a sealed replica rejects writes',
     edit(
       'actors/flaredb/region/replica.ts',
       "return sealed && access === 'write' ? { reason: 'mode-changes' } : undefined",

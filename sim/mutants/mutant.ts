@@ -1,6 +1,6 @@
 /**
- * Planted bugs: edits of the shipped source, each breaking one rule that keeps data safe. `find` must be
- * in the file exactly once, or the run fails: a mutant that no longer applies protects nothing.
+ * A mutant is a deliberate bug: a set of source edits that breaks one invariant. Each `find` must
+ * occur exactly once in its file, so that a mutant cannot silently stop applying.
  */
 
 import type { Suite } from '../suites.ts'
@@ -13,10 +13,10 @@ export interface Edit {
 
 export interface Mutant {
   readonly name: string
-  /** What a reader should know: which rule is gone. */
+  /** The invariant that the mutant breaks. */
   readonly breaks: string
   readonly edits: readonly Edit[]
-  /** Whose seeds meet it; Chainfire's if it is left out. */
+  /** The suite that detects it. Defaults to `chainfire`. */
   readonly suite?: Suite
 }
 

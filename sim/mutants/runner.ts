@@ -1,9 +1,9 @@
 /**
- * Plants each bug in a temporary copy of the source and runs seeds there, each in a process of its own,
- * until one is caught; the same seeds must pass on the source as it is. As many bugs at once as there are cores.
+ * Applies each mutant to a temporary copy of the source and runs seeds until one catches it. That
+ * seed must pass on the unmodified source. Runs one mutant per CPU core at a time.
  *
- * Caught means: a check of invariants or histories found it (safety), or the healed cluster did not
- * recover (liveness). A copy that does not even load, or breaks the harness, is not caught.
+ * A mutant is caught by a safety or liveness violation. Failing to load or breaking the harness
+ * does not count.
  */
 
 import { spawn } from 'node:child_process'
@@ -27,41 +27,43 @@ interface Outcome {
 
 export async function runMutants(names: readonly string[]): Promise<number> {
   if (!RUNS_SOURCES) {
-    console.error('bugs are planted in the sources, which the package leaves out; use a clone')
+    console.error(
+      'mutants need the sources, which the package does not include; use a clone of the repository',
+    )
     return EXIT['invalid-schedule']
   }
   const unknown = names.filter((name) => !MUTANTS.some((mutant) => mutant.name === name))
   if (unknown.length > 0) {
-    console.error(`no mutant is called ${unknown.join(', ')}`)
+    console.error(`unknown mutant: ${unknown.join(', ')}`)
     return EXIT['invalid-schedule']
   }
   const chosen = MUTANTS.filter(({ name }) => names.length === 0 || names.includes(name))
   const waiting = [...chosen]
   let escaped = 0
-  const hunter = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      const outcome = await hunt(mutant)
+      const outcome = await testMutant(mutant)
       if (outcome.caughtBy === undefined) escaped++
       console.log(JSON.stringify({ mutant: mutant.name, breaks: mutant.breaks, ...outcome }))
     }
   }
-  await Promise.all(Array.from({ length: availableParallelism() }, hunter))
-  console.error(`${chosen.length - escaped} of ${chosen.length} planted bugs caught`)
+  await Promise.all(Array.from({ length: availableParallelism() }, worker))
+  console.error(`${chosen.length - escaped} of ${chosen.length} mutants caught`)
   return escaped === 0 ? EXIT.pass : EXIT.unknown
 }
 
-async function hunt(mutant: Mutant): Promise<Outcome> {
+async function testMutant(mutant: Mutant): Promise<Outcome> {
   const copy = await mkdtemp(join(tmpdir(), 'plasma-mutant-'))
   try {
-    await plant(mutant, copy)
-    return await tryAll(mutant, copy)
+    await applyMutant(mutant, copy)
+    return await trySeeds(mutant, copy)
   } finally {
     await rm(copy, { recursive: true, force: true })
   }
 }
 
-/** Throws when an edit does not match: the catalogue must follow the source. */
-export async function plant(mutant: Mutant, copy: string): Promise<void> {
+/** Copies the source to `copy` and applies the mutant. Throws if an edit does not match. */
+export async function applyMutant(mutant: Mutant, copy: string): Promise<void> {
   for (const folder of ['src', 'sim']) {
     await cp(join(PACKAGE, folder), join(copy, folder), { recursive: true })
   }
@@ -69,42 +71,48 @@ export async function plant(mutant: Mutant, copy: string): Promise<void> {
   await symlink(join(PACKAGE, 'node_modules'), join(copy, 'node_modules'))
   for (const edit of mutant.edits) {
     const path = join(copy, edit.file)
-    await writeFile(path, edited(mutant, edit, await readFile(path, 'utf8')))
+    await writeFile(path, applyEdit(mutant, edit, await readFile(path, 'utf8')))
   }
 }
 
-export function edited(mutant: Mutant, edit: Edit, text: string): string {
+export function applyEdit(mutant: Mutant, edit: Edit, text: string): string {
   const found = text.split(edit.find).length - 1
   if (found !== 1) {
-    throw new Error(`${mutant.name}: its text is ${found} times in ${edit.file}, not once`)
+    throw new Error(
+      `${mutant.name}: the text to replace occurs ${found} times in ${edit.file}, expected once`,
+    )
   }
   return text.replace(edit.find, () => edit.put)
 }
 
-async function tryAll(mutant: Mutant, copy: string): Promise<Outcome> {
+async function trySeeds(mutant: Mutant, copy: string): Promise<Outcome> {
   const first = FIRST_SEEDS[mutant.name] ?? 1
   const { suite = 'chainfire' } = mutant
   const others = Array.from({ length: SEEDS }, (_, seed) => seed + 1)
-  let left = [first, ...others.filter((seed) => seed !== first)].slice(0, SEEDS)
+  let remaining = [first, ...others.filter((seed) => seed !== first)].slice(0, SEEDS)
   let tried = 0
-  while (left.length > 0) {
-    const planted = await runSeeds(copy, suite, left)
-    tried += planted.lines.length
-    const seed = left[planted.lines.length - 1] as number
-    const what = planted.lines.at(-1) ?? 'nothing ran'
-    if (planted.code === EXIT.pass || planted.lines.length === 0) break
-    left = left.slice(planted.lines.length)
-    if (!isCaught(planted.code, what)) continue
+  while (remaining.length > 0) {
+    const run = await runSeeds(copy, suite, remaining)
+    tried += run.lines.length
+    const seed = remaining[run.lines.length - 1] as number
+    const what = run.lines.at(-1) ?? 'nothing ran'
+    if (run.code === EXIT.pass || run.lines.length === 0) break
+    remaining = remaining.slice(run.lines.length)
+    if (!isCaught(run.code, what)) continue
     const clean = await cleanRun(suite, seed)
     if (clean.code === EXIT.pass) return { caughtBy: seed, tried, what }
-    return { caughtBy: undefined, tried, what: `fails without the bug: ${clean.lines.join()}` }
+    return {
+      caughtBy: undefined,
+      tried,
+      what: `also fails without the mutant: ${clean.lines.join()}`,
+    }
   }
   return { caughtBy: undefined, tried, what: 'never caught' }
 }
 
 const cleanRuns = new Map<string, ReturnType<typeof runSeeds>>()
 
-/** On the source as it is; many bugs are caught by the same seeds. */
+/** Runs a seed on the unmodified source. Cached, because one seed catches many mutants. */
 function cleanRun(suite: Suite, seed: number): ReturnType<typeof runSeeds> {
   const name = `${suite} ${seed}`
   const run = cleanRuns.get(name) ?? runSeeds(PACKAGE, suite, [seed])
@@ -112,13 +120,13 @@ function cleanRun(suite: Suite, seed: number): ReturnType<typeof runSeeds> {
   return run
 }
 
-/** By a check from outside: an actor that dies of an assertion beside the edit is not enough. */
+/** Only checkers count. A failed assertion inside the mutated code does not. */
 function isCaught(code: number, what: string): boolean {
   if (code === EXIT.liveness) return true
   return code === EXIT.safety && !/ safety: (actor|thrown) /.test(`${what} `)
 }
 
-/** Seeds in a fresh process over the tree at `root`, until one fails. */
+/** Runs seeds in a fresh process on the tree at `root`, until one fails. */
 function runSeeds(
   root: string,
   suite: Suite,

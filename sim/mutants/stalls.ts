@@ -1,4 +1,4 @@
-/** Mutants of the handling of stalled disks, idle partitions and wrong dates. */
+/** Mutants of the handling of stalled disks, idle partitions and wall clock errors. */
 
 import { edit, type Mutant } from './mutant.ts'
 
@@ -15,7 +15,7 @@ export const STALL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'time-stands-still',
-    breaks: 'cluster time keeps running after a date that was ahead is corrected',
+    breaks: 'cluster time keeps advancing after a wall clock that was ahead is corrected',
     edits: [
       edit(
         'core/flaredb/clock/cluster-time.ts',

@@ -1,6 +1,6 @@
-# Dates jump and clocks drift while leases run: no lease may end before its time.
+# Wall clocks jump and monotonic clocks drift. No lease may expire early.
 schedule: 1
-name: clocks that disagree, with leases
+name: leases under clock skew
 seed: 404
 cluster: { nodes: 3 }
 clocks:

@@ -1,6 +1,7 @@
-# One follower's links open and close faster than elections: pre-vote keeps it from disturbing the others.
+# Links flap faster than the election timeout. Pre-vote must keep the affected node from disrupting
+# the others.
 schedule: 1
-name: a follower whose links flap
+name: flapping links
 seed: 33
 workload: { clients: 5, keys: 8, operations: 2000, pace: 30ms }
 timeline:

@@ -1,6 +1,7 @@
-# A quiescent leader stops hearing its followers: it steps down although no client calls.
+# A quiescent leader stops receiving from its followers. It must step down although the clients are
+# idle.
 schedule: 1
-name: an idle leader that is cut off
+name: an idle leader is partitioned
 seed: 26
 cluster: { nodes: 3 }
 workload: { clients: 1, watchers: 0, keys: 2, operations: 20, pace: 300ms }

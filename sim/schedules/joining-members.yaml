@@ -1,6 +1,6 @@
-# Two nodes join a running cluster of three, are promoted, and then the leader moves about.
+# Two nodes join a cluster of three and are promoted. Then leadership and membership change.
 schedule: 1
-name: newcomers learn and vote
+name: joining members become voters
 seed: 92
 cluster: { nodes: 3, newcomers: 2, compact-entries: 60 }
 workload: { clients: 6, keys: 8, operations: 3600, pace: 30ms }

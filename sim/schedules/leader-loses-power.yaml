@@ -1,5 +1,4 @@
-# The leader loses power again and again, in the middle of a sync: what it had acknowledged must be there,
-# what it had not may be.
+# The leader repeatedly loses power during a sync. Acknowledged writes must survive.
 schedule: 1
 name: the leader loses power between append and sync
 seed: 8123

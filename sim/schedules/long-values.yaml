@@ -1,7 +1,7 @@
-# Large values pass through the log, the links and the disks while a follower falls behind, catches up from
-# the log and by snapshot, and the leader loses power.
+# Large values pass through the log, the links and the disks while a follower catches up from the
+# log and by snapshot, and the leader loses power.
 schedule: 1
-name: long values
+name: large values
 seed: 404
 cluster: { nodes: 3, compact-entries: 100, keep-entries: 40 }
 workload: { clients: 8, keys: 6, operations: 1500, pace: 30ms, value: 3KiB }

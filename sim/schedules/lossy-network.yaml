@@ -1,6 +1,6 @@
-# Frames are dropped, late and out of order for a long while, and the leader is paused now and then.
+# Frames are dropped, delayed and reordered for 18 s, and the leader is paused periodically.
 schedule: 1
-name: bad weather
+name: a lossy network
 seed: 1010
 cluster: { nodes: 5, fidelity: adversarial, compact-entries: 200 }
 workload: { clients: 8, keys: 8, operations: 2000, pace: 40ms }

@@ -1,11 +1,11 @@
-# Two regions become one, and a store loses power right after it has sealed its replica of the source: the target
-# may take the source in only once that store is back, and has all of it on its disk.
+# A store loses power right after sealing its replica of a merge source. The target may absorb the
+# source only after that store has restarted and its replica is durable.
 schedule: 1
 name: a store loses power in the middle of a merge
 seed: 7
 cluster: { nodes: 3, flare: { split: 24KiB } }
 workload:
-  { clients: 3, keys: 4, operations: 400, pace: 150ms, until: { mark: driver.source-buried } }
+  { clients: 3, keys: 4, operations: 400, pace: 150ms, until: { mark: driver.source-destroyed } }
 timeline:
   - at: 4700ms
     region: { action: split, tries: 20 }
@@ -14,4 +14,4 @@ timeline:
   - on: { mark: region.sealed, time: 2 }
     after: 100us
     crash: { node: there, restart: 800ms }
-expect: { marks: [region.merged, driver.source-buried] }
+expect: { marks: [region.merged, driver.source-destroyed] }

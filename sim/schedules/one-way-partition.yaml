@@ -1,6 +1,6 @@
-# The leader is heard but does not hear: it must notice that it has lost its quorum and step down.
+# The leader can send but not receive. It must detect that it has lost its quorum and step down.
 schedule: 1
-name: a leader that is heard but does not hear
+name: a leader can send but not receive
 seed: 21
 workload: { clients: 6, keys: 6, operations: 2000, pace: 30ms }
 timeline:

@@ -1,4 +1,4 @@
-# Worker shards die under load while their node stays up; actors throw in the middle of turns.
+# Worker shards crash under load while their node stays up, and actors throw during turns.
 schedule: 1
 name: shards crash and actors throw
 seed: 99

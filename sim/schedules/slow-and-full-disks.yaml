@@ -1,4 +1,4 @@
-# A follower's disk takes seconds, then the leader's is full: it ends with one line and comes back.
+# A follower's disk becomes slow. Then the leader's disk fills up, and the node exits and restarts.
 schedule: 1
 name: slow and full disks
 seed: 55

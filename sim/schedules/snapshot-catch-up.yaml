@@ -1,6 +1,7 @@
-# A follower is away while the log is cut behind it, and comes back by snapshot, under load, twice broken off.
+# A follower is down while the log is compacted. It catches up by snapshot under load and is
+# interrupted twice.
 schedule: 1
-name: back by snapshot
+name: a follower catches up by snapshot
 seed: 606
 cluster: { nodes: 3, compact-entries: 20 }
 workload: { clients: 8, keys: 8, operations: 2500, pace: 20ms }

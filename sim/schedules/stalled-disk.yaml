@@ -1,4 +1,4 @@
-# The leader's disk stalls for ten seconds, then a follower's: the others go on.
+# The leader's disk stalls for 10 s, then a follower's. The other members must keep serving.
 schedule: 1
 name: stalled disks
 seed: 26

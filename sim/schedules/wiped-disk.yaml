@@ -1,4 +1,5 @@
-# One disk of three is lost. The node must not vote under its old name; it comes back as a newcomer.
+# One of three disks is wiped. The node must not vote under its old identity, and rejoins as a new
+# member.
 schedule: 1
 name: a wiped disk rejoins
 seed: 77

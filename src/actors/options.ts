@@ -3,7 +3,7 @@
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { FlareOptions } from './flaredb/options.ts'
-import type { AuditOptions } from './iam/audit/options.ts'
+import type { AuditOptions } from './iam/audit/protocol.ts'
 
 export interface NodeActorOptions {
   readonly node: NodeName
@@ -60,8 +60,8 @@ export interface GroupLimits {
   /** The approximate size of a snapshot chunk. */
   readonly snapshotChunkBytes: number
   /** Obsolete versions deleted per compaction step. */
-  readonly scrubVersions: number
-  readonly scrubPauseMs: number
+  readonly compactionBatchLimit: number
+  readonly compactionPauseMs: number
   readonly watchResponseBytes: number
   readonly watchProgressMs: number
 }
@@ -84,8 +84,8 @@ export const GROUP_LIMITS: GroupLimits = {
   maxWaiting: 20_000,
   valueCacheBytes: 16 * 1024 * 1024,
   snapshotChunkBytes: 128 * 1024,
-  scrubVersions: 1000,
-  scrubPauseMs: 10,
+  compactionBatchLimit: 1000,
+  compactionPauseMs: 10,
   watchResponseBytes: 1536 * 1024,
   watchProgressMs: 600_000,
 }

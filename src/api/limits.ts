@@ -1,6 +1,6 @@
 /** Limits on client requests and connections, with etcd's defaults. */
 
-export interface DoorLimits {
+export interface ClientLimits {
   /**
    * The largest proposal. The transport accepts `ENVELOPE_BYTES` more, so that the client gets
    * etcd's error.
@@ -19,7 +19,7 @@ export interface DoorLimits {
   readonly slowMs: number
 }
 
-export const ETCD_LIMITS: DoorLimits = {
+export const ETCD_LIMITS: ClientLimits = {
   maxRequestBytes: 1_572_864,
   maxTxnOps: 128,
   minLeaseSeconds: 2,
@@ -30,3 +30,13 @@ export const ETCD_LIMITS: DoorLimits = {
 }
 
 export const ENVELOPE_BYTES = 512 * 1024
+
+const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER)
+
+/**
+ * Clamps to the safe integers. No revision or count gets that large, so comparisons stay correct.
+ */
+export function toNumber(value: bigint): number {
+  if (value > MAX_SAFE) return Number.MAX_SAFE_INTEGER
+  return value < -MAX_SAFE ? -Number.MAX_SAFE_INTEGER : Number(value)
+}

@@ -1,6 +1,6 @@
 /** For file operations that a node can run without, such as updating a cache. */
 
-import type { Log } from './ports/log.ts'
+import type { Log } from './ports.ts'
 
 /** Runs `update`. If it throws, logs a warning and returns false. */
 export function tryUpdateFile(file: string, log: Log, update: () => void): boolean {

@@ -96,3 +96,59 @@ export function getUint32(source: Bytes, offset: number): number {
   const c = source[offset + 2] as number
   return ((a << 24) | (b << 16) | (c << 8) | (source[offset + 3] as number)) >>> 0
 }
+
+/** Avoids allocating a DataView for each 64-bit value. */
+const scratch = new Uint8Array(8)
+const view = new DataView(scratch.buffer)
+
+export function putBigUint64(target: Bytes, offset: number, value: bigint): void {
+  assert(offset >= 0 && offset + 8 <= target.length, 'the target has space for eight bytes')
+  view.setBigUint64(0, value)
+  for (let i = 0; i < 8; i++) target[offset + i] = scratch[i] as number
+}
+
+/** Writes the bitwise complement, so that larger numbers sort first. */
+export function putInverted(target: Bytes, offset: number, value: bigint): void {
+  assert(offset >= 0 && offset + 8 <= target.length, 'the target has space for eight bytes')
+  view.setBigUint64(0, value)
+  for (let i = 0; i < 8; i++) target[offset + i] = (scratch[i] as number) ^ 0xff
+}
+
+export function getBigUint64(source: Bytes, offset: number): bigint {
+  assert(offset >= 0 && offset + 8 <= source.length, 'the source has eight bytes left')
+  for (let i = 0; i < 8; i++) scratch[i] = source[offset + i] as number
+  return view.getBigUint64(0)
+}
+
+export function getInverted(source: Bytes, offset: number): bigint {
+  assert(offset >= 0 && offset + 8 <= source.length, 'the source has eight bytes left')
+  for (let i = 0; i < 8; i++) scratch[i] = (source[offset + i] as number) ^ 0xff
+  return view.getBigUint64(0)
+}
+
+/**
+ * A key as a string with one code unit per byte. It sorts like the bytes, works as a `Map` key, and
+ * takes a third of the memory of a byte array.
+ */
+export type KeyText = string
+
+/** Bounds the arguments of one call, which are passed on the stack. */
+const CHUNK_BYTES = 4096
+
+export function keyText(bytes: Bytes): KeyText {
+  if (bytes.length <= CHUNK_BYTES) return decodeChunk(bytes)
+  let text = ''
+  for (let offset = 0; offset < bytes.length; offset += CHUNK_BYTES)
+    text += decodeChunk(bytes.subarray(offset, offset + CHUNK_BYTES))
+  return text
+}
+
+export function keyBytes(text: KeyText): Bytes {
+  const bytes = new Uint8Array(text.length)
+  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i)
+  return bytes
+}
+
+function decodeChunk(bytes: Bytes): KeyText {
+  return String.fromCharCode.apply(null, bytes as unknown as number[])
+}

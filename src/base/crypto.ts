@@ -1,15 +1,12 @@
 /** SHA-256 and Ed25519. Both are deterministic, so actors and the simulator may use them. */
 
-import { hash, createPrivateKey, createPublicKey, sign, verify } from 'node:crypto'
-import type { Digest } from './ports/digest.ts'
+import { createPrivateKey, createPublicKey, hash, sign, verify } from 'node:crypto'
 import { type Bytes, concatBytes } from './bytes.ts'
-import type { VerifySignature, Signer } from './ports/signer.ts'
 
 export const sha256: Digest = (bytes) => {
   const digest = hash('sha256', bytes, 'buffer')
   return new Uint8Array(digest.buffer, digest.byteOffset, digest.byteLength)
 }
-
 
 /** The DER prefixes of a 32-byte Ed25519 seed and public key (RFC 8410). */
 const PRIVATE_KEY_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
@@ -31,3 +28,14 @@ export const verifySignature: VerifySignature = (publicKey, bytes, signature) =>
   const key = createPublicKey({ key: der, format: 'der', type: 'spki' })
   return verify(null, bytes, key, signature)
 }
+
+/** Returns the 32-byte SHA-256 hash. */
+export type Digest = (bytes: Bytes) => Bytes
+
+/** An Ed25519 key pair. */
+export interface Signer {
+  readonly publicKey: Bytes
+  sign(bytes: Bytes): Bytes
+}
+
+export type VerifySignature = (publicKey: Bytes, bytes: Bytes, signature: Bytes) => boolean

@@ -10,6 +10,9 @@ import { MalformedMessage } from '../base/schema.ts'
 const MAX_DEPTH = 32
 const packr = new Packr({ useRecords: false, int64AsType: 'bigint' })
 
+/** Encodes a value into msgpackr's shared buffer. Copy the result before keeping it. */
+export const packShared = (value: unknown): Bytes => packr.pack(value)
+
 /** Encodes a value into a new buffer, after `headroom` zero bytes for the caller's header. */
 export function pack(value: unknown, headroom = 0): Bytes {
   const body = packr.pack(value)

@@ -90,7 +90,11 @@ export class NumberMap<V> {
   #free(removed: number): void {
     const mask = this.#values.length - 1
     let free = removed
-    for (let slot = this.#nextSlot(free); this.#values[slot] !== undefined; slot = this.#nextSlot(slot)) {
+    for (
+      let slot = this.#nextSlot(free);
+      this.#values[slot] !== undefined;
+      slot = this.#nextSlot(slot)
+    ) {
       const key = this.#keys[slot] as number
       if (((slot - this.#homeSlot(key)) & mask) < ((slot - free) & mask)) continue
       this.#keys[free] = key

@@ -19,7 +19,7 @@ interface Chunk<V> {
 
 export class OrderedMap<V> {
   readonly #chunks: Chunk<V>[] = []
-  readonly #lows: string[] = []
+  readonly #firstKeys: string[] = []
   #size = 0
 
   get size(): number {
@@ -50,7 +50,7 @@ export class OrderedMap<V> {
     } else {
       chunk.keys.splice(position, 0, key)
       chunk.values.splice(position, 0, value)
-      if (position === 0) this.#lows[chunkIndex] = key
+      if (position === 0) this.#firstKeys[chunkIndex] = key
     }
     if (chunk.keys.length > CHUNK_MAX) this.#split(chunkIndex, position)
   }
@@ -73,10 +73,10 @@ export class OrderedMap<V> {
     this.#size--
     if (chunk.keys.length === 0) {
       this.#chunks.splice(chunkIndex, 1)
-      this.#lows.splice(chunkIndex, 1)
+      this.#firstKeys.splice(chunkIndex, 1)
       return true
     }
-    if (position === 0) this.#lows[chunkIndex] = chunk.keys[0] as string
+    if (position === 0) this.#firstKeys[chunkIndex] = chunk.keys[0] as string
     if (chunk.keys.length < CHUNK_MIN) this.#mergeWithNext(chunkIndex)
     return true
   }
@@ -106,7 +106,7 @@ export class OrderedMap<V> {
     let size = 0
     for (const [i, chunk] of this.#chunks.entries()) {
       assert(chunk.keys.length > 0, 'ORDERED-I1: an empty chunk')
-      assert(chunk.keys[0] === this.#lows[i], 'ORDERED-I2: wrong first key')
+      assert(chunk.keys[0] === this.#firstKeys[i], 'ORDERED-I2: wrong first key')
       for (const key of chunk.keys) {
         assert(previous === undefined || previous < key, 'ORDERED-I1: keys out of order')
         previous = key
@@ -118,7 +118,7 @@ export class OrderedMap<V> {
 
   /** The last chunk whose first key is at most `key`, or 0 if there is none. */
   #chunkOf(key: string): number {
-    const firstKeys = this.#lows
+    const firstKeys = this.#firstKeys
     let low = 0
     let high = firstKeys.length
     while (low < high) {
@@ -134,12 +134,15 @@ export class OrderedMap<V> {
     const { keys, values } = this.#chunks[chunkIndex] as Chunk<V>
     const appending = chunkIndex === this.#chunks.length - 1 && insertedAt === keys.length - 1
     const position = appending ? CHUNK_MAX - CHUNK_MIN : keys.length >>> 1
-    this.#insertChunk(chunkIndex + 1, { keys: keys.splice(position), values: values.splice(position) })
+    this.#insertChunk(chunkIndex + 1, {
+      keys: keys.splice(position),
+      values: values.splice(position),
+    })
   }
 
   #insertChunk(chunkIndex: number, chunk: Chunk<V>): void {
     this.#chunks.splice(chunkIndex, 0, chunk)
-    this.#lows.splice(chunkIndex, 0, chunk.keys[0] as string)
+    this.#firstKeys.splice(chunkIndex, 0, chunk.keys[0] as string)
   }
 
   #mergeWithNext(chunkIndex: number): void {
@@ -149,7 +152,7 @@ export class OrderedMap<V> {
     chunk.keys.push(...next.keys)
     chunk.values.push(...next.values)
     this.#chunks.splice(chunkIndex + 1, 1)
-    this.#lows.splice(chunkIndex + 1, 1)
+    this.#firstKeys.splice(chunkIndex + 1, 1)
   }
 }
 

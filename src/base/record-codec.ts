@@ -1,8 +1,8 @@
 /** The format of records in the system group: a version byte, followed by a msgpack tuple. */
 
-import { pack, unpackTrusted } from './msgpack.ts'
 import type { Bytes } from '../base/bytes.ts'
 import { encodeChecked, MalformedMessage, type Schema } from '../base/schema.ts'
+import { pack, unpackTrusted } from './msgpack.ts'
 
 const VERSION = 1
 

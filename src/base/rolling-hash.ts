@@ -10,12 +10,8 @@ const HIGH_MASK = (1 << HIGH_BITS) - 1
 const TWO_32 = 0x1_0000_0000
 const STRIDE = 16
 /** From this length on, a `DataView` is faster than reading single bytes. */
-const LONG = 512
+const MIN_VIEW_BYTES = 512
 
-/**
- * An order-dependent 53-bit hash whose whole state is its `value`, so it can resume after a
- * restart.
- */
 export class RollingHash {
   #low: number
   #high: number
@@ -44,17 +40,17 @@ export class RollingHash {
 
   bytes(bytes: Bytes): void {
     let hash = bytes.length | 0
-    const whole = bytes.length & ~3
-    let at = bytes.length < LONG ? 0 : this.#long(bytes)
-    for (; at < whole; at += 4) {
+    const alignedEnd = bytes.length & ~3
+    let offset = bytes.length < MIN_VIEW_BYTES ? 0 : this.#hashStrides(bytes)
+    for (; offset < alignedEnd; offset += 4) {
       const word =
-        (bytes[at] as number) |
-        ((bytes[at + 1] as number) << 8) |
-        ((bytes[at + 2] as number) << 16) |
-        ((bytes[at + 3] as number) << 24)
-      hash = scrambled(hash ^ word)
+        (bytes[offset] as number) |
+        ((bytes[offset + 1] as number) << 8) |
+        ((bytes[offset + 2] as number) << 16) |
+        ((bytes[offset + 3] as number) << 24)
+      hash = scramble(hash ^ word)
     }
-    for (; at < bytes.length; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193)
+    for (; offset < bytes.length; offset++) hash = Math.imul(hash ^ (bytes[offset] as number), 0x01000193)
     this.#mix(hash)
   }
 
@@ -62,15 +58,15 @@ export class RollingHash {
    * Hashes four independent lanes, which the CPU can pipeline. Returns the number of bytes
    * consumed.
    */
-  #long(bytes: Bytes): number {
+  #hashStrides(bytes: Bytes): number {
     const end = bytes.length - (bytes.length % STRIDE)
     const view = new DataView(bytes.buffer, bytes.byteOffset, end)
     let [a, b, c, d] = [0, 0, 0, 0]
-    for (let at = 0; at < end; at += STRIDE) {
-      a = scrambled(a ^ view.getInt32(at, true))
-      b = scrambled(b ^ view.getInt32(at + 4, true))
-      c = scrambled(c ^ view.getInt32(at + 8, true))
-      d = scrambled(d ^ view.getInt32(at + 12, true))
+    for (let offset = 0; offset < end; offset += STRIDE) {
+      a = scramble(a ^ view.getInt32(offset, true))
+      b = scramble(b ^ view.getInt32(offset + 4, true))
+      c = scramble(c ^ view.getInt32(offset + 8, true))
+      d = scramble(d ^ view.getInt32(offset + 12, true))
     }
     for (const word of [a, b, c, d]) this.#mix(word)
     return end
@@ -84,7 +80,7 @@ export class RollingHash {
   }
 }
 
-function scrambled(word: number): number {
+function scramble(word: number): number {
   const hash = Math.imul(word, 0x5bd1e995)
   return hash ^ (hash >>> 15)
 }

@@ -7,7 +7,7 @@ import { type Command, Option } from 'commander'
 import type { ClientTls } from '../client/endpoints.ts'
 import type { NodeConfig } from '../node/config/schema.ts'
 import { certificatesIn, readTlsFiles } from '../node/config/tls-files.ts'
-import { NodeRefused } from '../node/refused.ts'
+import { NodeError } from '../node/error.ts'
 
 export type Credentials = Pick<
   RequestOptions,
@@ -44,7 +44,7 @@ export const withCredentialFlags = (command: Command): Command =>
 export function credentialsOf({ cacert, cert, key }: CredentialFlags): ClientTls | undefined {
   if (cacert === undefined && cert === undefined && key === undefined) return undefined
   if ((cert === undefined) !== (key === undefined)) {
-    throw new NodeRefused('--cert and --key must be used together')
+    throw new NodeError('--cert and --key must be used together')
   }
   return {
     ca: readFlagFile('--cacert', cacert),
@@ -79,6 +79,6 @@ function readFlagFile(flag: string, file: string | undefined): string | undefine
     return readFileSync(file, 'utf8')
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? error.code : error
-    throw new NodeRefused(`cannot read ${flag} ${file} (${code})`)
+    throw new NodeError(`cannot read ${flag} ${file} (${code})`)
   }
 }

@@ -1,7 +1,7 @@
 /** Flags and argument parsers shared by several commands. */
 
 import { type Command, Option } from 'commander'
-import { NodeRefused } from '../node/refused.ts'
+import { NodeError } from '../node/error.ts'
 import { type CredentialFlags, withCredentialFlags } from './credentials.ts'
 
 export interface ConnectionFlags extends CredentialFlags {
@@ -46,15 +46,15 @@ export function parseTime(text: string): number {
 /** Parses a positive decimal number. */
 export function parseNumber(name: string, text: string, max = Number.MAX_SAFE_INTEGER): number {
   const number = /^(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) ? Number(text) : 0
-  if (number === 0) throw new NodeRefused(`${name} ${text} is not a positive number`)
-  if (number > max) throw new NodeRefused(`${name} ${text} is too large; the maximum is ${max}`)
+  if (number === 0) throw new NodeError(`${name} ${text} is not a positive number`)
+  if (number > max) throw new NodeError(`${name} ${text} is too large; the maximum is ${max}`)
   return number
 }
 
 /** Parses a positive integer. */
 export function parseCount(name: string, text: string, max?: number): number {
   const number = parseNumber(name, text, max)
-  if (!Number.isInteger(number)) throw new NodeRefused(`${name} ${text} is not an integer`)
+  if (!Number.isInteger(number)) throw new NodeError(`${name} ${text} is not an integer`)
   return number
 }
 
@@ -63,8 +63,8 @@ export const parseDurationMs = (name: string, text: string, maxSeconds?: number)
   Math.max(1, Math.round(1000 * parseNumber(name, text, maxSeconds)))
 
 export function parseUint64(name: string, text: string): bigint {
-  if (!/^\d{1,20}$/.test(text)) throw new NodeRefused(`${name} ${text} is not an unsigned integer`)
-  if (BigInt(text) >= 2n ** 64n) throw new NodeRefused(`${name} ${text} does not fit in 64 bits`)
+  if (!/^\d{1,20}$/.test(text)) throw new NodeError(`${name} ${text} is not an unsigned integer`)
+  if (BigInt(text) >= 2n ** 64n) throw new NodeError(`${name} ${text} does not fit in 64 bits`)
   return BigInt(text)
 }
 
@@ -74,6 +74,6 @@ const UNITS = ['', 'k', 'm', 'g', 't']
 export function parseSize(name: string, text: string): bigint {
   const [, digits, unit] = /^(\d{1,15})\s*([kmgt]?)(?:i?b)?$/i.exec(text) ?? []
   if (digits === undefined)
-    throw new NodeRefused(`${name} ${text} is not a valid size, such as 10GiB`)
+    throw new NodeError(`${name} ${text} is not a valid size, such as 10GiB`)
   return BigInt(digits) * 1024n ** BigInt(UNITS.indexOf(unit?.toLowerCase() ?? ''))
 }

@@ -15,7 +15,7 @@ import {
 import { checkConfig } from '../node/config/load.ts'
 import { ConfigError } from '../node/config/problem.ts'
 import type { NodeConfig } from '../node/config/schema.ts'
-import { NodeRefused } from '../node/refused.ts'
+import { NodeError } from '../node/error.ts'
 import type { NewFile } from './certificates.ts'
 
 export interface InitOptions {
@@ -61,7 +61,7 @@ export async function initCluster(directory: string, options: InitOptions): Prom
   const files = [...configs, ...(cluster.tls ? await certificatesOf(directory, cluster) : [])]
   const existing = files.find(({ path }) => existsSync(path))
   if (existing !== undefined) {
-    throw new NodeRefused(`${existing.path} already exists; remove it or choose another directory`)
+    throw new NodeError(`${existing.path} already exists; remove it or choose another directory`)
   }
   for (const { path, text, secret } of files) {
     mkdirSync(dirname(path), { recursive: true })
@@ -74,18 +74,18 @@ function newCluster(options: InitOptions): NewCluster {
   const { nodes, name, port, access, tls = false } = options
   const host = canonicalHost(options.host)
   if (host === undefined) {
-    throw new NodeRefused(`--host ${options.host} is not an IP address or a host name`)
+    throw new NodeError(`--host ${options.host} is not an IP address or a host name`)
   }
   const given = options.advertise === undefined ? undefined : parseAdvertised(options.advertise)
   if (options.advertise !== undefined && (given === undefined || given.port !== undefined)) {
-    throw new NodeRefused(
+    throw new NodeError(
       `--advertise ${options.advertise} must be a host that clients can dial, without a port`,
     )
   }
   const names = nodes.split(',').map((each) => each.trim())
   const first = Number(port)
   if (!Number.isInteger(first) || first < 1 || first + LINK_OFFSET + STEP * names.length > 65_535) {
-    throw new NodeRefused(
+    throw new NodeError(
       `--port ${port} is out of range for the ports derived from it; use one near 2379`,
     )
   }
@@ -140,6 +140,6 @@ function validateConfig(text: string): void {
     const problems = error.problems.map(({ path, what, fix }) =>
       [path === '' ? what : `${path}: ${what}`, ...(fix === undefined ? [] : [fix])].join(', '),
     )
-    throw new NodeRefused(`nothing was written: ${problems.join('; ')}`)
+    throw new NodeError(`nothing was written: ${problems.join('; ')}`)
   }
 }

@@ -5,7 +5,7 @@
 
 import logUpdate from 'log-update'
 import colors from 'picocolors'
-import { glanceAt } from '../node/glance.ts'
+import { monitoringTokenFor } from '../node/status-report.ts'
 import { credentialsOfNode } from './credentials.ts'
 import type { ConfiguredNode } from './node-configs.ts'
 import { fetchStatus, httpUrl } from './status-client.ts'
@@ -129,7 +129,7 @@ export class LiveView {
         ...(await fetchStatus({
           url: httpUrl(config),
           credentials: () => credentialsOfNode(config),
-          token: glanceAt(config),
+          token: monitoringTokenFor(config),
         })),
       })),
     )

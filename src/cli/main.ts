@@ -4,7 +4,7 @@ import { Argument, Command, CommanderError, Option } from 'commander'
 import { versionOfPackage } from '../node/config/own-files.ts'
 import { ConfigError } from '../node/config/problem.ts'
 import { configJsonSchema } from '../node/config/schema.ts'
-import { NodeRefused } from '../node/refused.ts'
+import { NodeError } from '../node/error.ts'
 import type { Shell } from './completion.ts'
 import { withCredentialFlags } from './credentials.ts'
 import { collect, withTokenFlag } from './flags.ts'
@@ -145,7 +145,7 @@ try {
   const damaged = process.argv.slice(2).findIndex((argument) => argument.includes('\ufffd'))
   if (damaged >= 0) {
     const fix = 'use --hex for binary keys and values'
-    throw new NodeRefused(`argument ${damaged + 1} is not valid UTF-8, or contains U+FFFD; ${fix}`)
+    throw new NodeError(`argument ${damaged + 1} is not valid UTF-8, or contains U+FFFD; ${fix}`)
   }
   await program.parseAsync()
 } catch (error) {
@@ -156,7 +156,7 @@ try {
 /** Prints user errors as a message, and anything else, which is a bug, with its stack trace. */
 function reportError(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode
-  if (error instanceof ConfigError || error instanceof NodeRefused) {
+  if (error instanceof ConfigError || error instanceof NodeError) {
     console.error(error.message.replace(/^/gm, 'plasma: '))
     return 1
   }

@@ -4,7 +4,7 @@ import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { loadConfig } from '../node/config/load.ts'
 import type { NodeConfig } from '../node/config/schema.ts'
-import { NodeRefused } from '../node/refused.ts'
+import { NodeError } from '../node/error.ts'
 
 export interface ConfiguredNode {
   readonly file: string
@@ -20,7 +20,7 @@ export function loadNodeConfigs(path: string, sets: readonly string[]): Configur
         .map((name) => join(path, name))
     : [path]
   if (files.length === 0) {
-    throw new NodeRefused(`no config files in ${path}; create them with plasma init ${path}`)
+    throw new NodeError(`no config files in ${path}; create them with plasma init ${path}`)
   }
   const nodes = files.map((file) => ({
     file,
@@ -29,7 +29,7 @@ export function loadNodeConfigs(path: string, sets: readonly string[]): Configur
   for (const [i, { config, file }] of nodes.entries()) {
     const other = nodes.findIndex((node) => node.config.node === config.node)
     if (other !== i) {
-      throw new NodeRefused(
+      throw new NodeError(
         `${file} and ${nodes[other]?.file} both configure node ${config.node}; node names must be unique`,
       )
     }

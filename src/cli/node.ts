@@ -35,5 +35,5 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
     )
   }
   // On a terminal, SIGHUP means that the terminal closed. Otherwise it reloads the certificates.
-  onShutdownSignal(shutdown, process.stdout.isTTY ? undefined : node.renew)
+  onShutdownSignal(shutdown, process.stdout.isTTY ? undefined : node.reloadCertificates)
 }

@@ -2,7 +2,7 @@
 
 import colors from 'picocolors'
 import type { Text } from '../client/flaredb/index.ts'
-import { NodeRefused } from '../node/refused.ts'
+import { NodeError } from '../node/error.ts'
 import { type Column, plainTable } from './tables.ts'
 
 export class Output {
@@ -18,7 +18,7 @@ export class Output {
   bytes(given: string): Text {
     if (!this.#hex) return given
     if (!/^([0-9a-f]{2})*$/i.test(given)) {
-      throw new NodeRefused(`${given} is not valid hexadecimal; use two digits per byte`)
+      throw new NodeError(`${given} is not valid hexadecimal; use two digits per byte`)
     }
     return Uint8Array.from(Buffer.from(given, 'hex'))
   }
@@ -121,7 +121,7 @@ export function formatSize(bytes: number | bigint): string {
   return `${size.toFixed(1)} TiB`
 }
 
-/** See docs/cli.md. */
+/** See docs/reference/cli.md. */
 export const EXIT = {
   ok: 0,
   refused: 1,

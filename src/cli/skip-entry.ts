@@ -1,4 +1,4 @@
-/** `plasma skip-entry`: the last resort for a committed entry that no member can apply. See docs/recovery.md. */
+/** `plasma skip-entry`: the last resort for a committed entry that no member can apply. See docs/guides/recovery.md. */
 
 import { type Command, InvalidArgumentError } from 'commander'
 import { groupId } from '../base/ids.ts'
@@ -8,7 +8,7 @@ export function addSkipEntryCommand(program: Command): void {
   program
     .command('skip-entry')
     .description(
-      'Skip a log entry that no member can apply, on a stopped node (see docs/recovery.md)',
+      'Skip a log entry that no member can apply, on a stopped node (see docs/guides/recovery.md)',
     )
     .requiredOption('-c, --config <file>', "the stopped node's config file")
     .requiredOption(

@@ -1,6 +1,6 @@
 /** `plasma status`: prints the status of each node as tables or JSON. */
 
-import { glanceAt } from '../node/glance.ts'
+import { monitoringTokenFor } from '../node/status-report.ts'
 import { type CredentialFlags, credentialsOf, credentialsOfNode } from './credentials.ts'
 import { loadNodeConfigs } from './node-configs.ts'
 import { fetchStatus, httpUrl } from './status-client.ts'
@@ -35,7 +35,7 @@ function fetchAll(location: string, flags: StatusOptions): Promise<NodeStatus>[]
     ...(await fetchStatus({
       url: httpUrl(config),
       credentials: () => given ?? credentialsOfNode(config),
-      token: token || glanceAt(config),
+      token: token || monitoringTokenFor(config),
     })),
   }))
 }

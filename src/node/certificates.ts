@@ -1,75 +1,77 @@
 /**
- * The certificates of a node's ports: read at the start, and again when their files have changed or somebody
- * asks. New ones that cannot be used are refused with a line in the log, and the old ones stay.
+ * Loads a node's TLS certificates, and reloads them periodically and on request. If new files are
+ * unusable, the error is logged and the old certificates stay in use.
  */
 
 import { X509Certificate } from 'node:crypto'
-import type { Log } from '../base/ports/log.ts'
+import type { Log } from '../base/ports.ts'
 import { checkIdentity, type TlsIdentity } from '../rpc/tls.ts'
 import type { TlsConfig } from './config/schema.ts'
 import { readTlsFiles } from './config/tls-files.ts'
-import { NodeRefused } from './refused.ts'
+import { NodeError } from './error.ts'
 
-/** The name under which a shard is told new certificates. */
+/** The shard request that delivers new certificates. */
 export const CERTIFICATES = 'certificates'
 
-/** Renewed in place, so that a worker that begins again is handed the newest. */
+/** Updated in place, so that a restarted worker receives the latest certificates. */
 export interface CurrentTls {
   identity: TlsIdentity
 }
 
-export interface CertificatesParts {
+export interface CertificateWatcherOptions {
   readonly tls: TlsConfig
   readonly current: CurrentTls
   readonly log: Log
-  /** They are for connections to come. */
-  renewed(identity: TlsIdentity): void
+  /** Called with new certificates, which apply to future connections. */
+  onReload(identity: TlsIdentity): void
 }
 
-const LOOK_EVERY_MS = 10_000
-const SOON_MS = 30 * 86_400_000
+const RELOAD_INTERVAL_MS = 10_000
+const EXPIRY_WARNING_MS = 30 * 86_400_000
 
-/** Throws `NodeRefused` for what cannot be used. */
-export function readIdentity(tls: TlsConfig): TlsIdentity {
+/** Throws `NodeError` if the files are unusable. */
+export function readTlsIdentity(tls: TlsConfig): TlsIdentity {
   const { files, problems } = readTlsFiles(tls)
   const [problem] = problems
-  if (problem) throw new NodeRefused(`${problem.path.join('.')}: ${problem.what}; ${problem.fix}`)
+  if (problem) throw new NodeError(`${problem.path.join('.')}: ${problem.what}; ${problem.fix}`)
   try {
     checkIdentity(files)
   } catch (error) {
-    const why = error instanceof Error ? error.message : error
-    throw new NodeRefused(`tls.cert: ${tls.cert} is refused by OpenSSL (${why}); make another one`)
+    const reason = error instanceof Error ? error.message : error
+    throw new NodeError(
+      `tls.cert: OpenSSL rejects ${tls.cert} (${reason}); issue a new certificate`,
+    )
   }
   return files
 }
 
-export class Certificates {
-  readonly #parts: CertificatesParts
+export class CertificateWatcher {
+  readonly #options: CertificateWatcherOptions
   readonly #timer: NodeJS.Timeout
-  #complaint = ''
+  #lastError = ''
 
-  constructor(parts: CertificatesParts) {
-    this.#parts = parts
-    this.#timer = setInterval(() => this.look(), LOOK_EVERY_MS).unref()
-    this.#tellDates()
+  constructor(options: CertificateWatcherOptions) {
+    this.#options = options
+    this.#timer = setInterval(() => this.reload(), RELOAD_INTERVAL_MS).unref()
+    this.#warnAboutValidity()
   }
 
-  /** Reads the files now, and takes what they hold if it is new and may be used. */
-  look(): void {
-    const { tls, current, log, renewed } = this.#parts
+  /** Reads the files, and switches to them if they changed and are usable. */
+  reload(): void {
+    const { tls, current, log, onReload } = this.#options
     try {
-      const identity = readIdentity(tls)
-      this.#complaint = ''
+      const identity = readTlsIdentity(tls)
+      this.#lastError = ''
       if (JSON.stringify(identity) === JSON.stringify(current.identity)) return
       current.identity = identity
-      renewed(identity)
-      log.info({}, 'new certificates are in use')
-      this.#tellDates()
+      onReload(identity)
+      log.info({}, 'certificates reloaded')
+      this.#warnAboutValidity()
     } catch (error) {
-      if (!(error instanceof NodeRefused)) throw error
-      if (this.#complaint !== error.message)
-        log.error({}, `the old certificates stay: ${error.message}`)
-      this.#complaint = error.message
+      if (!(error instanceof NodeError)) throw error
+      if (this.#lastError !== error.message)
+        log.error({ reason: error.message }, 'cannot reload certificates; keeping the old ones')
+      this.#lastError = error.message
     }
   }
 
@@ -77,17 +79,18 @@ export class Certificates {
     clearInterval(this.#timer)
   }
 
-  /** It is for clients to refuse a certificate by its dates: a node with an old one still serves the others. */
-  #tellDates(): void {
-    const { tls, current, log } = this.#parts
+  /** Only warns: rejecting an expired certificate is up to each client. */
+  #warnAboutValidity(): void {
+    const { tls, current, log } = this.#options
     const { validFromDate, validToDate } = new X509Certificate(current.identity.cert)
     const file = tls.cert
     const until = validToDate.toISOString()
-    const leftMs = validToDate.getTime() - Date.now()
-    if (leftMs <= 0) log.warn({ file, until }, 'the certificate has expired: clients refuse it')
-    else if (leftMs <= SOON_MS) log.warn({ file, until }, 'the certificate expires soon')
+    const remainingMs = validToDate.getTime() - Date.now()
+    if (remainingMs <= 0)
+      log.warn({ file, until }, 'certificate has expired; clients will reject it')
+    else if (remainingMs <= EXPIRY_WARNING_MS) log.warn({ file, until }, 'certificate expires soon')
     if (validFromDate.getTime() > Date.now()) {
-      log.warn({ file, from: validFromDate.toISOString() }, 'the certificate is not valid yet')
+      log.warn({ file, from: validFromDate.toISOString() }, 'certificate is not valid yet')
     }
   }
 }

@@ -1,4 +1,4 @@
-/** A store that can be made to stall or to look full, for `debug.faults`. Otherwise it is the one inside. */
+/** Wraps a store to inject stalls and a full disk, for `debug.faults`. */
 
 import type { Bytes } from '../base/bytes.ts'
 import type {
@@ -12,9 +12,9 @@ import type {
 } from '../storage/store.ts'
 
 export class FaultyStore implements Store {
-  /** Every commit lands this much later. */
+  /** The delay added to every commit. */
   stallMs = 0
-  /** The volume says that it has no room. */
+  /** Reports no free space. */
   full = false
   readonly #inner: Store
 

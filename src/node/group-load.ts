@@ -1,12 +1,13 @@
 /**
- * `POST /debug/groups?puts=N&at_once=M`: puts into every Raft group of this node, which no client API
- * reaches but Chainfire's. For tests and benches of many groups; only where the config has some, or allows faults.
+ * `POST /debug/groups?puts=N&at_once=M` writes to every Raft group of this node, including those
+ * that no client API reaches. It is for tests and benchmarks, and exists only with `debug.groups`
+ * or `debug.faults`.
  */
 
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import type { GroupId } from '../base/ids.ts'
 import type { Command } from '../core/chainfire/kv/types.ts'
-import { json, onlyMethod, type Page } from '../rpc/http/page.ts'
+import { type HttpHandler, json, onlyMethod } from '../rpc/http.ts'
 
 export interface GroupLoadResult {
   readonly group: string
@@ -18,34 +19,34 @@ export interface GroupLoadResult {
 
 const encoder = new TextEncoder()
 
-export function groupLoadPage(faces: ReadonlyMap<GroupId, Chainfire>): Page {
+export function groupLoadHandler(routers: ReadonlyMap<GroupId, Chainfire>): HttpHandler {
   return onlyMethod('POST', async ({ url }) => {
     const puts = Number(url.searchParams.get('puts') ?? 100)
-    const atOnce = Number(url.searchParams.get('at_once') ?? 1)
-    const loads = [...faces].map(([group, face]) => new GroupLoad(group, face))
-    return json(200, await Promise.all(loads.map((load) => load.run(puts, atOnce))))
+    const concurrency = Number(url.searchParams.get('at_once') ?? 1)
+    const loads = [...routers].map(([group, router]) => new GroupLoad(group, router))
+    return json(200, await Promise.all(loads.map((load) => load.run(puts, concurrency))))
   })
 }
 
 class GroupLoad {
   readonly #group: string
-  readonly #face: Chainfire
+  readonly #router: Chainfire
   #acknowledged = 0
   #failed = 0
-  #lastAt = performance.now()
+  #lastAckMs = performance.now()
   #longestPauseMs = 0
 
-  constructor(group: string, face: Chainfire) {
+  constructor(group: string, router: Chainfire) {
     this.#group = group
-    this.#face = face
+    this.#router = router
   }
 
-  async run(puts: number, atOnce: number): Promise<GroupLoadResult> {
-    let left = puts
-    const lane = async (): Promise<void> => {
-      while (left-- > 0) await this.#put(left)
+  async run(puts: number, concurrency: number): Promise<GroupLoadResult> {
+    let remaining = puts
+    const writer = async (): Promise<void> => {
+      while (remaining-- > 0) await this.#put(remaining)
     }
-    await Promise.all(Array.from({ length: atOnce }, lane))
+    await Promise.all(Array.from({ length: concurrency }, writer))
     return {
       group: this.#group,
       acknowledged: this.#acknowledged,
@@ -55,15 +56,15 @@ class GroupLoad {
   }
 
   async #put(number: number): Promise<void> {
-    const { ok } = await this.#face.write(putCommand(`load/${number % 100}`))
+    const { ok } = await this.#router.write(putCommand(`load/${number % 100}`))
     if (!ok) {
       this.#failed++
       return
     }
     this.#acknowledged++
     const now = performance.now()
-    this.#longestPauseMs = Math.max(this.#longestPauseMs, now - this.#lastAt)
-    this.#lastAt = now
+    this.#longestPauseMs = Math.max(this.#longestPauseMs, now - this.#lastAckMs)
+    this.#lastAckMs = now
   }
 }
 

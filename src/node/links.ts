@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import type { Bytes } from '../base/bytes.ts'
 import { nodeName } from '../base/ids.ts'
-import type { Log } from '../base/ports/log.ts'
+import type { Log } from '../base/ports.ts'
 import { MalformedMessage } from '../base/schema.ts'
 import type { Decision } from '../core/membership/admission.ts'
 import { differingSettings, majorityOf } from '../core/membership/identity.ts'
@@ -12,15 +12,15 @@ import { decodeGreeting, encodeGreeting } from '../net/node-profile.ts'
 import { rememberPeersIn } from '../net/swarm/peers-file.ts'
 import { openSwarmLinks, type SwarmLinks } from '../net/swarm/swarm-links.ts'
 import type { Admission, Rejection } from '../net/swarm/swarm-options.ts'
-import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../runtime/threads/real-clock.ts'
+import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../runtime/threads/system.ts'
+import { NodeError } from './error.ts'
 import { type NodeMembership, tuningSettings } from './membership.ts'
-import { NodeRefused } from './refused.ts'
 
 export interface LinksOptions {
   readonly membership: NodeMembership
   readonly clientUrl: string
   readonly log: Log
-  /** Ends the node with one line: it is misconfigured. */
+  /** Logs the reason and exits, because the node is misconfigured. */
   exit(reason: string): never
 }
 
@@ -40,7 +40,7 @@ export class NodeLinks {
     this.#options = options
   }
 
-  /** Starts handshakes with peers. No link is made before `deliverTo`. Throws `NodeRefused`. */
+  /** Starts handshakes with peers. No link is made before `deliverTo`. Throws `NodeError`. */
   async open(): Promise<SwarmLinks> {
     const { membership, clientUrl, log } = this.#options
     const { config, directory, admission } = membership
@@ -70,14 +70,14 @@ export class NodeLinks {
         greeting: () =>
           encodeGreeting({ profile: admission.profile(SYSTEM_CLOCK.monotonicMs()), tuning }),
         admit: ({ greeting }) => this.#admit(greeting),
-        onRejected: (refusal) => this.#refused(refusal),
+        onRejected: (rejection) => this.#onRejected(rejection),
         remembered: rememberPeersIn(join(directory.path, 'peers.json'), isMember, log),
         clock: SYSTEM_CLOCK,
         random: SYSTEM_RANDOM,
         log,
       })
     } catch (error) {
-      throw new NodeRefused(`links: ${error instanceof Error ? error.message : error}`)
+      throw new NodeError(`links: ${error instanceof Error ? error.message : error}`)
     }
     this.#logWhileWaiting()
     return this.#swarm
@@ -88,7 +88,7 @@ export class NodeLinks {
     return this.#joined.promise
   }
 
-  /** The actors are running: makes links from now on. Throws `NodeRefused`. */
+  /** Starts making links. Call it once the actors are running. Throws `NodeError`. */
   deliverTo(events: LinkEvents): void {
     this.#events = events
     this.#options.membership.run()
@@ -114,7 +114,7 @@ export class NodeLinks {
       return this.#options.membership.admission.meet(profile, SYSTEM_CLOCK.monotonicMs())
     } catch (error) {
       if (error instanceof MalformedMessage) return { type: 'reject', reason: error.message }
-      if (error instanceof NodeRefused) return { type: 'exit', reason: error.message }
+      if (error instanceof NodeError) return { type: 'exit', reason: error.message }
       throw error
     }
   }
@@ -130,19 +130,22 @@ export class NodeLinks {
     this.#events?.up(peer)
   }
 
-  /** One rejection says only that two nodes disagree. Those of a majority say that this node is at fault. */
-  #refused({ cause, called, address, reason }: Rejection): void {
+  /**
+   * One rejection shows only that two nodes disagree. Rejections by a majority show that this node
+   * is misconfigured.
+   */
+  #onRejected({ cause, called, address, reason }: Rejection): void {
     const { membership, exit } = this.#options
     if (cause === 'identity' || !called || address === undefined) return
     if (this.#everLinked || membership.admission.isSoleMember) return
     this.#rejectedAt.add(`${address.host}:${address.port}`)
     if (this.#rejectedAt.size < majorityOf(membership.config.cluster.nodes)) return
-    const others = `the others (${[...this.#rejectedAt].join(', ')})`
+    const others = `the other nodes (${[...this.#rejectedAt].join(', ')})`
     exit(
       {
-        secret: `cluster.secret is not that of ${others}; give every node of the cluster the same secret`,
-        cluster: `cluster.name is not that of ${others}: ${reason}; correct it, or links.bootstrap`,
-        version: `this version of Plasma cannot talk to ${others}: ${reason}; run the version that they run`,
+        secret: `cluster.secret differs from that of ${others}; give every node of the cluster the same secret`,
+        cluster: `cluster.name differs from that of ${others}: ${reason}; correct it, or links.bootstrap`,
+        version: `this version of Plasma is incompatible with ${others}: ${reason}; run the same version on all nodes`,
       }[cause],
     )
   }

@@ -32,7 +32,7 @@ export interface LogWriterOptions {
 }
 
 interface Chunk {
-  /** What is left to write. */
+  /** The bytes not yet written. */
   bytes: Buffer
   /** The original length, without the newline that ends an earlier torn line. */
   readonly textBytes: number
@@ -178,7 +178,7 @@ export class LogWriter {
     return line
   }
 
-  /** In pino's format. It is written whatever `log.level` is. */
+  /** Formats the report like pino. It is written regardless of `log.level`. */
   #report(dropped: number): Buffer {
     const time = new Date().toISOString()
     const line = { level: 40, time, ...this.#options.base, dropped, msg: 'log lines were dropped' }

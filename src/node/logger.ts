@@ -1,6 +1,7 @@
 /**
- * The logger: pino's JSON lines on standard output. The only place that knows pino. Workers send their lines to the main
- * thread, which has the only writer, so lines never interleave and a stalled log volume holds one pool thread at most.
+ * Logs pino's JSON lines to standard output. Workers send their lines to the main thread, which has
+ * the only writer, so lines never interleave and a stalled log volume blocks at most one pool
+ * thread.
  */
 
 import {
@@ -12,14 +13,13 @@ import {
   setEnvironmentData,
 } from 'node:worker_threads'
 import { type DestinationStream, pino, stdSerializers } from 'pino'
-import type { Log, LogLevel } from '../base/ports/log.ts'
-import type { Meter } from '../base/ports/meter.ts'
+import type { Log, LogLevel, Meter } from '../base/ports.ts'
 import { LOG_BUFFER_BYTES, openStandardOutput } from './log-writer.ts'
 
 export interface LoggerOptions {
   readonly level: LogLevel
   readonly node: string
-  /** Shown with every line; the main thread's own lines go without. */
+  /** Added to every line. Absent on the main thread. */
   readonly shard?: number
   readonly meter: Meter
 }
@@ -70,8 +70,8 @@ function mainDestination(node: string, meter: Meter): DestinationStream {
   process.prependListener('exit', () => {
     // Node documents a BroadcastChannel as an argument; its types lag behind.
     const port = channel as unknown as MessagePort
-    for (let it = receiveMessageOnPort(port); it; it = receiveMessageOnPort(port)) {
-      receive(it.message as string)
+    for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) {
+      receive(next.message as string)
     }
   })
   return writer

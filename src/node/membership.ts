@@ -1,11 +1,11 @@
 /**
- * This node's place in its cluster: reconciles the config file with the data directory, and keeps what
- * `PeerAdmission` decides on disk. See docs/cluster-identity.md.
+ * This node's cluster membership: reconciles the config file with the data directory, and persists the
+ * decisions of `PeerAdmission`. See docs/guides/cluster-identity.md.
  */
 
 import { randomBytes } from 'node:crypto'
 import { tryUpdateFile } from '../base/best-effort.ts'
-import type { Log } from '../base/ports/log.ts'
+import type { Log } from '../base/ports.ts'
 import { PeerAdmission } from '../core/membership/admission.ts'
 import {
   type ClusterConfig,
@@ -18,19 +18,22 @@ import {
 import type { NodeConfig } from './config/schema.ts'
 import {
   type DataDirectory,
-  explained,
   openDataDirectory,
   prepareRejoin,
   replaceDataDirectory,
+  withDirectoryErrors,
   writeFormat,
 } from './data-directory.ts'
-import { NodeRefused } from './refused.ts'
+import { NodeError } from './error.ts'
 import { readPeerStarts, readStarts, recordStart, writePeerStarts } from './start-history.ts'
 
 export interface JoinOptions {
-  /** Come back as a new member. The old data is set aside once a majority of the cluster has answered. */
+  /**
+   * Joins as a new member. The old data is moved aside once a majority of the cluster has
+   * responded.
+   */
   readonly rejoin: boolean
-  /** Replace the cluster settings in the data directory with those of the config. */
+  /** Replaces the cluster settings in the data directory with those of the config. */
   readonly updateSettings: boolean
 }
 
@@ -43,7 +46,10 @@ export function clusterSettings({ access, flare, iam }: NodeConfig): Setting[] {
   ]
 }
 
-/** Settings of which the current leader's value counts. They may differ during a rolling change, with a warning. */
+/**
+ * Settings for which the current leader's value applies. They may differ during a rolling change,
+ * with a warning.
+ */
 export function tuningSettings({ raft, limits, flare, unsafe, debug }: NodeConfig): Setting[] {
   return Object.entries({
     'raft.tickMs': raft.tickMs,
@@ -70,7 +76,7 @@ export class NodeMembership {
   readonly #rejoin: boolean
   readonly #log: Log
 
-  /** Opens the data directory. Throws `NodeRefused` if it contradicts the config. */
+  /** Opens the data directory. Throws `NodeError` if it contradicts the config. */
   constructor(config: NodeConfig, options: JoinOptions, log: Log) {
     const { data, node, links } = config
     const configuredMembers = sortedMembers(config.cluster.nodes)
@@ -95,7 +101,7 @@ export class NodeMembership {
       cluster: stored && { id: stored.id, incarnations: stored.incarnations },
       rejoin,
       starts: new Set([...(rejoin ? [] : readStarts(data)), this.#start]),
-      lastStarts: rejoin ? [] : explained(data, () => readPeerStarts(data)),
+      lastStarts: rejoin ? [] : withDirectoryErrors(data, () => readPeerStarts(data)),
       proposedId: randomBytes(8).toString('hex'),
       saveCluster: (cluster) => {
         this.#save(cluster)
@@ -106,10 +112,10 @@ export class NodeMembership {
     })
   }
 
-  /** The store is open and the actors run. Throws `NodeRefused`. */
+  /** Call once the store is open and the actors are running. Throws `NodeError`. */
   run(): void {
     const { path } = this.directory
-    explained(path, () => recordStart(path, this.#start))
+    withDirectoryErrors(path, () => recordStart(path, this.#start))
     this.admission.run()
   }
 
@@ -129,7 +135,7 @@ export class NodeMembership {
     if (changed[0] === undefined) return
     if (!updateSettings) {
       const { key, ours, theirs } = changed[0]
-      throw new NodeRefused(
+      throw new NodeError(
         `${key} is ${ours} in the config, but ${theirs} in the cluster that ${this.directory.path} belongs to; ` +
           'change it back, or stop all nodes, change it on each and start them once with --update-settings',
       )
@@ -155,7 +161,7 @@ export class NodeMembership {
 /** The other members must be able to commit the change without this one. */
 function checkRejoin(members: readonly string[], node: string): void {
   if (members.filter((name) => name !== node).length >= majorityOf(members)) return
-  throw new NodeRefused(
+  throw new NodeError(
     `--rejoin needs a majority of the members besides this node, which a cluster of ${members.length} does not have; ` +
       'restore the data directory, or remove the data directories of all nodes to create a new, empty cluster',
   )

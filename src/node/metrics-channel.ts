@@ -1,47 +1,52 @@
 /**
- * Metrics across the threads of a node: the main thread alone knows the figures of all of them, and any
- * thread that has a door is asked for them.
+ * Lets any thread serve `/metrics` by requesting the text from the main thread, which aggregates
+ * all threads.
  */
 
 import { BroadcastChannel } from 'node:worker_threads'
-import type { NodePlan } from './plan.ts'
+import type { NodeSpec } from './spec.ts'
 
-type Told = { readonly text: string } | { readonly failure: string }
+type MetricsResponse = { readonly text: string } | { readonly failure: string }
 
-const ASK = 'ask'
-const PATIENCE_MS = 2000
+const REQUEST = 'ask'
+const TIMEOUT_MS = 2000
 
-/** The store's directory tells nodes of one process apart. */
-const open = ({ storeDirectory }: NodePlan): BroadcastChannel =>
+/** The store directory distinguishes nodes that share a process. */
+const open = ({ storeDirectory }: NodeSpec): BroadcastChannel =>
   new BroadcastChannel(`metrics of ${storeDirectory}`)
 
-/** Answers until the process ends. */
-export function serveMetrics(plan: NodePlan, render: () => Promise<string>): void {
-  const channel = open(plan)
+/** Responds to `requestMetrics` until the process exits. Main thread only. */
+export function serveMetrics(spec: NodeSpec, render: () => Promise<string>): void {
+  const channel = open(spec)
   channel.unref()
   channel.onmessage = (event) => {
     const { data } = event as MessageEvent
-    if (data !== ASK) return
+    if (data !== REQUEST) return
     render().then(
-      (text) => channel.postMessage({ text } satisfies Told),
-      (error: unknown) => channel.postMessage({ failure: String(error) } satisfies Told),
+      (text) => channel.postMessage({ text } satisfies MetricsResponse),
+      (error: unknown) => channel.postMessage({ failure: String(error) } satisfies MetricsResponse),
     )
   }
 }
 
-/** Prometheus' text; whoever asked for it last, it is as good for everybody. */
-export function askMetrics(plan: NodePlan): Promise<string> {
-  const channel = open(plan)
+/**
+ * Resolves with the Prometheus text. Responses are broadcast, so concurrent requests may share one.
+ */
+export function requestMetrics(spec: NodeSpec): Promise<string> {
+  const channel = open(spec)
   return new Promise<string>((resolve, reject) => {
-    const late = setTimeout(() => reject(new Error('the main thread is silent')), PATIENCE_MS)
+    const timer = setTimeout(
+      () => reject(new Error('timed out waiting for metrics from the main thread')),
+      TIMEOUT_MS,
+    )
     channel.onmessage = (event) => {
       const { data } = event as MessageEvent
-      if (data === ASK) return
-      clearTimeout(late)
-      const told = data as Told
-      if ('text' in told) resolve(told.text)
-      else reject(new Error(told.failure))
+      if (data === REQUEST) return
+      clearTimeout(timer)
+      const response = data as MetricsResponse
+      if ('text' in response) resolve(response.text)
+      else reject(new Error(response.failure))
     }
-    channel.postMessage(ASK)
+    channel.postMessage(REQUEST)
   }).finally(() => channel.close())
 }

@@ -2,7 +2,7 @@
 
 import { chmodSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Log } from '../base/ports/log.ts'
+import type { Log } from '../base/ports.ts'
 
 const GROUP_AND_OTHERS = 0o077
 /** Marks a directory that users share on purpose, like /tmp. */

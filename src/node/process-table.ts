@@ -1,28 +1,34 @@
-/** What Linux tells of other processes, for messages that name one. Elsewhere it tells nothing. */
+/**
+ * Reads /proc to identify other processes in error messages. On systems other than Linux, lookups
+ * return undefined.
+ */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 
-/** When a process started, in the kernel's own unit; tells it from a later one with its number. */
+/**
+ * The start time of a process in clock ticks, which distinguishes it from a later one with the same
+ * PID.
+ */
 export function processStart(pid: number): string | undefined {
-  // The name in brackets may hold spaces; the start is the 20th field after it.
-  const stat = readQuietly(`/proc/${pid}/stat`)
+  // The command name in parentheses may contain spaces. The start time is the 20th field after it.
+  const stat = tryRead(`/proc/${pid}/stat`)
   return stat?.slice(stat.lastIndexOf(')') + 2).split(' ')[19]
 }
 
-export interface Holder {
+export interface ProcessInfo {
   readonly pid: number
   readonly command: string
 }
 
-/** The process that listens on a TCP port of this machine, if it may be seen. */
-export function listenerOn(port: number): Holder | undefined {
+/** The process that listens on a local TCP port, if it is visible to this user. */
+export function listenerOn(port: number): ProcessInfo | undefined {
   const inodes = new Set(
     ['/proc/net/tcp', '/proc/net/tcp6'].flatMap((table) => listeningInodes(table, port)),
   )
   if (inodes.size === 0) return undefined
   for (const entry of readdirSync('/proc')) {
     if (/^\d+$/.test(entry) && ownsSocket(entry, inodes)) {
-      const command = readQuietly(`/proc/${entry}/cmdline`)?.replaceAll('\0', ' ').trim() ?? ''
+      const command = tryRead(`/proc/${entry}/cmdline`)?.replaceAll('\0', ' ').trim() ?? ''
       return { pid: Number(entry), command: command.slice(0, 80) }
     }
   }
@@ -33,7 +39,7 @@ const LISTENING = '0A'
 
 function listeningInodes(table: string, port: number): string[] {
   const suffix = `:${port.toString(16).toUpperCase().padStart(4, '0')}`
-  const rows = readQuietly(table)?.split('\n').slice(1) ?? []
+  const rows = tryRead(table)?.split('\n').slice(1) ?? []
   return rows
     .map((row) => row.trim().split(/\s+/))
     .filter((columns) => columns[1]?.endsWith(suffix) && columns[3] === LISTENING)
@@ -47,12 +53,12 @@ function ownsSocket(pid: string, inodes: ReadonlySet<string>): boolean {
       return target.startsWith('socket:[') && inodes.has(target.slice(8, -1))
     })
   } catch {
-    // Another user's process, or one that ended meanwhile.
+    // The process belongs to another user, or has exited.
     return false
   }
 }
 
-function readQuietly(path: string): string | undefined {
+function tryRead(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')
   } catch {

@@ -1,4 +1,4 @@
-/** Gathers what a node tells of itself: each shard's own part, and what the main thread knows. */
+/** Builds the `/status` report from the main thread's state and a report from each shard. */
 
 import { groupActor } from '../actors/chainfire/group/protocol.ts'
 import { regionActor } from '../actors/flaredb/region/protocol.ts'
@@ -6,41 +6,47 @@ import type { RegionInspection } from '../actors/flaredb/region/status.ts'
 import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
 import type { Links } from '../net/link.ts'
 import type { ActorInfo, ShardInfo } from '../runtime/inspect.ts'
+import type { ReadyShard } from '../runtime/threads/deps.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
-import type { ReadyShard } from '../runtime/threads/parts.ts'
-import type { NodeDoor } from './door.ts'
-import { guardFigures } from './guard.ts'
-import type { NodePlan } from './plan.ts'
+import { accessStats } from './access-control.ts'
+import type { NodeClientServer } from './client-server.ts'
+import type { NodeSpec } from './spec.ts'
 import type { GroupReport, ShardReport, StatusReport } from './status-report.ts'
 
-/** The name under which each shard answers with its `ShardReport`. */
+/** The shard request that returns a `ShardReport`. */
 export const REPORT = 'report'
 
-/** A shard's own part: small and plain, whatever its actors show to audits. */
-export function shardReport({ shard }: ReadyShard, door: NodeDoor | undefined): ShardReport {
-  const picture = shard.inspect()
+/**
+ * Summarizes a shard. The result stays small regardless of how much its actors expose to
+ * inspection.
+ */
+export function shardReport(
+  { shard }: ReadyShard,
+  server: NodeClientServer | undefined,
+): ShardReport {
+  const info = shard.inspect()
   return {
-    shard: picture.shard,
-    turns: picture.turns,
-    inputs: picture.inputs,
-    deepestMailbox: Math.max(0, ...picture.actors.map(({ depth }) => depth)),
-    batches: picture.batch,
-    actors: picture.actors.length,
-    fallen: fallenIn(picture),
-    connections: door?.connections() ?? 0,
-    groups: picture.actors.filter(({ kind }) => kind === groupActor.kind).flatMap(groupReport),
-    regions: regionsOf(picture),
-    guard: door && guardFigures(door.guard),
+    shard: info.shard,
+    turns: info.turns,
+    inputs: info.inputs,
+    deepestMailbox: Math.max(0, ...info.actors.map(({ depth }) => depth)),
+    batches: info.batch,
+    actors: info.actors.length,
+    fallen: failedActors(info),
+    connections: server?.connections() ?? 0,
+    groups: info.actors.filter(({ kind }) => kind === groupActor.kind).flatMap(groupReport),
+    regions: countRegions(info),
+    guard: server && accessStats(server.access),
   }
 }
 
-function fallenIn({ actors }: ShardInfo): string[] {
+function failedActors({ actors }: ShardInfo): string[] {
   return actors
     .filter(({ state }) => state !== 'running')
     .map(({ kind, key, state, failure }) => `${kind}/${key} is ${state} (${failure})`)
 }
 
-function regionsOf({ actors }: ShardInfo): ShardReport['regions'] {
+function countRegions({ actors }: ShardInfo): ShardReport['regions'] {
   const regions = actors.filter(({ kind }) => kind === regionActor.kind)
   const leaders = regions.filter(({ detail }) => (detail as Partial<RegionInspection>).leads)
   return { peers: regions.length, leaders: leaders.length }
@@ -52,36 +58,36 @@ function groupReport({ key, detail }: ActorInfo): GroupReport[] {
   return [{ group: key, ...status }]
 }
 
-export interface ReportParts {
-  readonly plan: NodePlan
+export interface ReportDeps {
+  readonly spec: NodeSpec
   readonly shards: NodeShards
   readonly links: Links
 }
 
-export async function gatherShards(shards: NodeShards): Promise<ShardReport[]> {
-  const answers = await shards.requestAll(REPORT)
-  return answers.map((answer, shard) =>
-    answer.ok ? (answer.data as ShardReport) : deadShard(shard, answer.reason),
+export async function shardReports(shards: NodeShards): Promise<ShardReport[]> {
+  const responses = await shards.requestAll(REPORT)
+  return responses.map((response, shard) =>
+    response.ok ? (response.data as ShardReport) : unreachableShard(shard, response.reason),
   )
 }
 
-export async function statusReport({ plan, shards, links }: ReportParts): Promise<StatusReport> {
+export async function statusReport({ spec, shards, links }: ReportDeps): Promise<StatusReport> {
   return {
-    cluster: plan.cluster,
-    clusterId: Atomics.load(plan.clusterId, 0).toString(16).padStart(16, '0'),
-    node: plan.tree.node,
-    version: plan.version,
+    cluster: spec.cluster,
+    clusterId: Atomics.load(spec.clusterId, 0).toString(16).padStart(16, '0'),
+    node: spec.tree.node,
+    version: spec.version,
     pid: process.pid,
     uptimeSeconds: Math.floor(process.uptime()),
     memoryBytes: process.memoryUsage.rss(),
-    ...plan.advertised,
-    noSync: !plan.sync,
-    shards: await gatherShards(shards),
+    ...spec.advertised,
+    noSync: !spec.sync,
+    shards: await shardReports(shards),
     links: links.peers(),
   }
 }
 
-function deadShard(shard: number, reason: string): ShardReport {
-  const nothing = { turns: 0, inputs: 0, batches: 0, actors: 0, deepestMailbox: 0, connections: 0 }
-  return { shard, ...nothing, fallen: [reason], groups: [], regions: { peers: 0, leaders: 0 } }
+function unreachableShard(shard: number, reason: string): ShardReport {
+  const zeros = { turns: 0, inputs: 0, batches: 0, actors: 0, deepestMailbox: 0, connections: 0 }
+  return { shard, ...zeros, fallen: [reason], groups: [], regions: { peers: 0, leaders: 0 } }
 }

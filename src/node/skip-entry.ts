@@ -6,28 +6,99 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { readMeta } from '../actors/chainfire/rows/kv.ts'
+import { announcementOf, commandIn, decodeCommands } from '../actors/chainfire/command.ts'
+import { readMeta } from '../actors/chainfire/rows.ts'
+import { decodeRegionEntry } from '../actors/flaredb/region/log-entry.ts'
 import { readApplied } from '../actors/flaredb/rows/region.ts'
 import { entryChecksum } from '../actors/raft-host/apply-failure.ts'
-import { EMPTY } from '../base/bytes.ts'
+import { type Bytes, EMPTY } from '../base/bytes.ts'
 import type { GroupId } from '../base/ids.ts'
+import type { Command, RequestOp } from '../core/chainfire/kv/types.ts'
+import type { RegionWrite } from '../core/flaredb/region/rows.ts'
 import type { Entry } from '../core/raft/types.ts'
 import { GroupKeys } from '../storage/keyspace.ts'
 import { openLevelStore, StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
-import { LogRows, readEntries } from '../storage/log-rows.ts'
-import { CorruptRecord } from '../storage/record.ts'
+import { LogRows, readEntries } from '../storage/raft-log.ts'
+import { CorruptRecord, formatKey } from '../storage/record.ts'
 import type { Store } from '../storage/store.ts'
 import type { NodeConfig } from './config/schema.ts'
 import {
-  explained,
   openDataDirectory,
   releaseDataDirectory,
+  withDirectoryErrors,
   writeAtomically,
 } from './data-directory.ts'
-import { describeEntry } from './describe-entry.ts'
+import { NodeError } from './error.ts'
 import { createPrivateFiles } from './permissions.ts'
-import { NodeRefused } from './refused.ts'
+
+const MAX_LINES = 200
+const MAX_KEY_BYTES = 100
+
+/**
+ * Describes the data of a region or key-value group entry for an operator. It shows keys but never
+ * values, which may be secrets. Never throws.
+ */
+export function describeEntry(data: Bytes, isRegion: boolean): string[] {
+  try {
+    const lines = isRegion ? regionLines(data) : groupLines(data)
+    const more = lines.length - MAX_LINES
+    return more > 0 ? [...lines.slice(0, MAX_LINES), `and ${more} more lines`] : lines
+  } catch (error) {
+    return [`cannot be decoded: ${error}`]
+  }
+}
+
+function groupLines(data: Bytes): string[] {
+  const note = announcementOf(data)
+  if (note !== undefined) return [`announce member ${note.peer} on node ${note.node}`]
+  return decodeCommands(commandIn(data)).flatMap(commandLines)
+}
+
+function commandLines(command: Command | RequestOp): string[] {
+  switch (command.op) {
+    case 'put':
+      return [`put ${displayKey(command.request.key)}`]
+    case 'range':
+    case 'delete-range': {
+      const { key, rangeEnd } = command.request
+      return [
+        `${command.op} ${displayKey(key)}${rangeEnd.length > 0 ? ` to ${displayKey(rangeEnd)}` : ''}`,
+      ]
+    }
+    case 'txn':
+      return (['success', 'failure'] as const).flatMap((branch) => {
+        const lines = command.request[branch].flatMap(commandLines).map((line) => `  ${line}`)
+        return lines.length === 0 && branch === 'failure' ? [] : [`txn, on ${branch}:`, ...lines]
+      })
+    case 'compact':
+      return [`compact to revision ${command.revision}`]
+    default:
+      return ['id' in command ? `${command.op} ${command.id}` : command.op]
+  }
+}
+
+function regionLines(data: Bytes): string[] {
+  const entry = decodeRegionEntry(data)
+  if (entry.type !== 'data') return [entry.type]
+  return entry.writes.map(writeLine)
+}
+
+function writeLine(write: RegionWrite): string {
+  switch (write.row) {
+    case 'version':
+      return `${write.version.kind} ${displayKey(write.version.key)}`
+    case 'lock':
+      return `lock ${displayKey(write.lock.key)}`
+    case 'converted':
+      return `convert ${displayKey(write.converted.key)}`
+    default:
+      return `${write.row} ${displayKey(write.key)}`
+  }
+}
+
+const displayKey = (key: Bytes): string =>
+  formatKey(key.subarray(0, MAX_KEY_BYTES)) + (key.length > MAX_KEY_BYTES ? '...' : '')
 
 export interface SkipRequest {
   /** `chainfire`, `system` or `region-ID`. */
@@ -39,17 +110,19 @@ export interface SkipRequest {
   readonly dryRun: boolean
 }
 
-/** Skips an entry in the data directory of a stopped node. Returns lines to print. Throws `NodeRefused`. */
+/** Skips an entry in the data directory of a stopped node. Returns lines to print. Throws `NodeError`. */
 export async function skipEntry(config: NodeConfig, request: SkipRequest): Promise<string[]> {
   const { data: path, node, cluster } = config
   const format = join(path, 'FORMAT')
   if (!existsSync(format)) {
-    throw new NodeRefused(`${path} holds no node: name the config of one that has run`)
+    throw new NodeError(
+      `${path} is not an initialized data directory; use the config of a node that has run`,
+    )
   }
   // Opening LevelDB creates files, which the node could not use if another user owned them.
   const { uid } = statSync(format)
   if (uid !== (process.geteuid?.() ?? uid)) {
-    throw new NodeRefused(`${path} belongs to user ID ${uid}; run this command as that user`)
+    throw new NodeError(`${path} belongs to user ID ${uid}; run this command as that user`)
   }
   createPrivateFiles()
   openDataDirectory({ path, clusterName: cluster.name, node })
@@ -58,7 +131,7 @@ export async function skipEntry(config: NodeConfig, request: SkipRequest): Promi
       skipInStore(store, request, (entry) => saveEntry(path, request.group, entry)),
     )
   } catch (error) {
-    if (error instanceof StoreOpenError) throw new NodeRefused(error.message)
+    if (error instanceof StoreOpenError) throw new NodeError(error.message)
     if (error instanceof CorruptRecord) throw damaged(error.message)
     throw error
   } finally {
@@ -66,7 +139,10 @@ export async function skipEntry(config: NodeConfig, request: SkipRequest): Promi
   }
 }
 
-/** The same on an open store. `save` keeps a copy of the entry before it is replaced, and returns where. */
+/**
+ * Skips an entry in an open store. `save` stores a copy of the entry before it is replaced, and
+ * returns its path.
+ */
 export async function skipInStore(
   store: Store,
   { group, index, checksum, dryRun }: SkipRequest,
@@ -75,32 +151,32 @@ export async function skipInStore(
   const keys = new GroupKeys(group)
   const isRegion = group.startsWith('region-')
   if (store.get(keys.logBase()) === undefined) {
-    throw new NodeRefused(`this node is not a member of group ${group}; check --group`)
+    throw new NodeError(`this node is not a member of group ${group}; check --group`)
   }
   const name = `entry ${index} of ${group}`
-  const row = await rowWith(store, keys, index)
-  const entry = row.find((it) => it.index === index)
+  const row = await readLogRow(store, keys, index)
+  const entry = row.find((other) => other.index === index)
   if (entry?.kind === 'noop') return [`${name} is empty or was already skipped; nothing to do`]
 
   const meta = store.get(keys.applied())
   const applied = meta && (isRegion ? readApplied(keys, meta) : readMeta(keys, meta))
   if (applied !== undefined && applied.appliedIndex >= index) {
-    throw new NodeRefused(
+    throw new NodeError(
       `this member is past ${name} (applied index ${applied.appliedIndex}). If it applied the entry, do not ` +
-        'skip it on any member: restart the members that fail with --rejoin. See docs/recovery.md',
+        'skip it on any member: restart the members that fail with --rejoin. See docs/guides/recovery.md',
     )
   }
   if (entry === undefined) {
     return [`this member does not have ${name} yet; it will receive it from the other members`]
   }
   if (entryChecksum(entry) !== checksum) {
-    throw new NodeRefused(
+    throw new NodeError(
       `${name} (term ${entry.term}) does not match --checksum; copy the command from the log. If the log names ` +
         'another term, this entry is uncommitted and will be replaced: nothing to do on this member',
     )
   }
   if (entry.kind === 'config') {
-    throw new NodeRefused(`${name} changes the members of the group and cannot be skipped`)
+    throw new NodeError(`${name} changes the members of the group and cannot be skipped`)
   }
 
   const lines = [
@@ -109,7 +185,9 @@ export async function skipInStore(
   ]
   if (dryRun) return [...lines, 'not applied on this member; nothing was changed (--dry-run)']
   const copy = save(entry)
-  const entries = row.map((it): Entry => (it === entry ? { ...it, kind: 'noop', data: EMPTY } : it))
+  const entries = row.map(
+    (other): Entry => (other === entry ? { ...other, kind: 'noop', data: EMPTY } : other),
+  )
   // The row only shrinks, so it is written back as one row under the same key.
   const ops = new LogRows(keys).persist(
     { entries, truncate: undefined, hardState: undefined },
@@ -124,7 +202,7 @@ export async function skipInStore(
 }
 
 /** The entries of the last log row that starts at or before `index`. */
-async function rowWith(store: Store, keys: GroupKeys, index: number): Promise<readonly Entry[]> {
+async function readLogRow(store: Store, keys: GroupKeys, index: number): Promise<readonly Entry[]> {
   const range = { from: keys.entry(0), to: keys.entry(index + 1), reverse: true }
   const page = await promisify(store.scan.bind(store))(range, { rows: 1, bytes: 1 })
   return page?.rows.flatMap((row) => readEntries(keys, row)) ?? []
@@ -139,7 +217,8 @@ async function withStore<T>(config: NodeConfig, use: (store: Store) => Promise<T
   const store = await openLevelStore({ directory, sync: true })
   try {
     const result = await use(store)
-    // Into a table: damage at the end of LevelDB's own log would be taken for a torn write and dropped.
+    // Flush to a table, because damage at the end of LevelDB's log would be dropped as a torn
+    // write.
     await store.flush()
     return result
   } finally {
@@ -150,9 +229,9 @@ async function withStore<T>(config: NodeConfig, use: (store: Store) => Promise<T
 function saveEntry(directory: string, group: GroupId, { index, term, data }: Entry): string {
   const file = join(directory, `skipped-${group}-${index}.json`)
   const copy = { group, index, term, data: Buffer.from(data).toString('base64') }
-  explained(directory, () => writeAtomically(file, `${JSON.stringify(copy)}\n`, 0o600))
+  withDirectoryErrors(directory, () => writeAtomically(file, `${JSON.stringify(copy)}\n`, 0o600))
   return file
 }
 
-const damaged = (what: string): NodeRefused =>
-  new NodeRefused(`${what}; skip the entry on the other members, and start this one with --rejoin`)
+const damaged = (problem: string): NodeError =>
+  new NodeError(`${problem}; skip the entry on the other members, and start this one with --rejoin`)

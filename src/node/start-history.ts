@@ -1,9 +1,10 @@
 /**
- * The files that tie `store/` to its data directory and to its place in time. They lie in `store/`, so that an
- * old or foreign copy of the store brings its own.
+ * Detects a `store/` that is outdated or comes from another data directory. The files are inside
+ * `store/`, so that they are copied along with it.
  *
- * `STARTS` holds the directory's incarnation, then one line for each start of the node. `PEER-STARTS` holds the
- * last start of each peer. A node whose `STARTS` lacks the start that a peer remembers runs on an outdated copy.
+ * `STARTS` holds the directory's incarnation, then one line for each start of the node.
+ * `PEER-STARTS` holds the last start of each peer. A node whose `STARTS` lacks the start that a
+ * peer remembers runs on an outdated copy.
  */
 
 import {
@@ -38,7 +39,7 @@ export function holdsData(data: string): boolean {
   return existsSync(store) && readdirSync(store).some((name) => /\.(ldb|log)$/.test(name))
 }
 
-/** What is wrong with the store of this incarnation, if anything. */
+/** Describes the problem if the store is incomplete or does not belong to this incarnation. */
 export function checkStoreOwner(data: string, incarnation: string): string | undefined {
   const store = storeOf(data)
   if (!existsSync(startsOf(data))) return `${store} is missing or incomplete`

@@ -1,53 +1,53 @@
-/**
- * The one place where a node is put together: directory, ports, store, shards, doors, links, pages, and
- * the way back. Throws `NodeRefused` for what its user can mend.
- */
+/** Starts and stops a node: data directory, ports, links, shards and servers. */
 
 import { join } from 'node:path'
 import { tryUpdateFile } from '../base/best-effort.ts'
-import type { Log } from '../base/ports/log.ts'
+import type { Log } from '../base/ports.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
-import { serve } from '../rpc/http/page.ts'
+import { serve } from '../rpc/http.ts'
 import { Listener } from '../rpc/listener.ts'
 import { NodeShards } from '../runtime/threads/node-shards.ts'
 import { StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
-import { CERTIFICATES, Certificates, readIdentity } from './certificates.ts'
+import { type AccessControl, closeAudit } from './access-control.ts'
+import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificates.ts'
+import { MEMBERS } from './client-server.ts'
+import { ClientUrlStore } from './client-urls.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
 import { ownFile } from './config/own-files.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { releaseDataDirectory, writeAtomically } from './data-directory.ts'
-import { connectionLimits, openFileLimit } from './descriptors.ts'
-import { MEMBERS } from './door.ts'
-import { closeAudit, type Guard } from './guard.ts'
-import { handOver, handOverRegions } from './hand-over.ts'
+import { NodeError } from './error.ts'
+import { connectionLimits, openFileLimit } from './file-limit.ts'
+import { nodeRoutes, startHttpAccessControl } from './http-routes.ts'
+import { transferGroupLeaders, transferRegionLeaders } from './leader-transfer.ts'
 import { NodeLinks } from './links.ts'
-import { MemberBook } from './members.ts'
 import { type JoinOptions, NodeMembership } from './membership.ts'
-import { nodePages, pagesGuard } from './pages.ts'
-import { makeParts, type NodeParts, openTelemetry } from './parts.ts'
 import { createPrivateFiles, restrictDataDirectory } from './permissions.ts'
-import { type NodePlan, planNode } from './plan.ts'
 import { claimPort, resolveListenHost } from './ports.ts'
-import { NodeRefused } from './refused.ts'
+import { buildNodeSpec, type NodeSpec } from './spec.ts'
+import { type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 
 export interface StartOptions extends JoinOptions {
   readonly version: string
 }
 
 export interface RunningNode {
-  /** Hands leadership over, answers what is under way, flushes, closes; the store last. */
+  /**
+   * Transfers leadership, completes requests in flight, and closes the servers and then the store.
+   */
   stop(): Promise<void>
-  /** Looks for new certificates at once; a node without TLS has none. */
-  readonly renew: (() => void) | undefined
+  /** Reloads the TLS certificates. Undefined without TLS. */
+  readonly reloadCertificates: (() => void) | undefined
 }
 
-/** The exit code of a node that must not go on. */
-const FATAL = 70
-/** The exit code of a node whose user can mend what is wrong. */
-const REFUSED = 1
+/** The exit code after an unrecoverable failure (EX_SOFTWARE). */
+const EXIT_FATAL = 70
+/** The exit code for a problem that the operator can fix. */
+const EXIT_MISCONFIGURED = 1
 
+/** Throws `NodeError` for problems that the operator can fix. */
 export async function startNode(file: NodeConfig, options: StartOptions): Promise<RunningNode> {
   createPrivateFiles()
   const maxConnections = connectionLimits(openFileLimit(), file.shards)
@@ -59,12 +59,12 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const httpAddress = await resolveListenHost('http', config.http.host)
   const clientPort = await claimPort('client', clientAddress, config.client.port)
   const httpPort = await claimPort('http', httpAddress, config.http.port)
-  const tls = config.tls && { identity: readIdentity(config.tls) }
+  const tls = config.tls && { identity: readTlsIdentity(config.tls) }
   const advertised = advertisedAddress({ ...config.client, port: clientPort }, config.links.host)
-  const members = new MemberBook(join(config.data, 'members.json'), config.cluster.nodes, {
+  const members = new ClientUrlStore(join(config.data, 'members.json'), config.cluster.nodes, {
     [config.node]: `${tls ? 'https' : 'http'}://${advertised}`,
   })
-  const plan = planNode({
+  const spec = buildNodeSpec({
     config,
     identity: directory.identity,
     keySeed: directory.keySeed,
@@ -81,135 +81,146 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     membership,
     clientUrl: members.urls[config.node] ?? '',
     log,
-    exit: (reason) => endWith(log, reason, REFUSED),
+    exit: (reason) => logAndExit(log, reason, EXIT_MISCONFIGURED),
   })
   const links = await nodeLinks.open()
-  // The old store stays in place until the cluster has answered.
+  // The old store stays in place until the cluster has responded.
   if (options.rejoin) await nodeLinks.joined
-  // It will not wait for any peer, so this is the last chance to notice that it is in the wrong cluster.
+  // A sole member waits for no peer, so this is its last chance to detect that it is in the wrong
+  // cluster.
   if (membership.admission.isSoleMember) await links.probed
-  const parts = makeParts(plan, 0, telemetry)
-  const shards = await startShards(plan, parts)
+  const thread = setUpThread(spec, 0, telemetry)
+  const shards = await startShards(spec, thread)
   shards.attach(links)
   nodeLinks.deliverTo({
     up: (peer) => {
-      if (members.learn(peer.name, peer.clientUrl, log))
+      if (members.update(peer.name, peer.clientUrl, log))
         void shards.requestAll(MEMBERS, members.urls)
       shards.up(peer)
     },
     down: (peer) => shards.down(peer),
     frame: (peer, lane, frame) => shards.frame(peer, lane, frame),
   })
-  const guard = pagesGuard({ plan, parts, shards })
-  const pages = serve(nodePages({ plan, parts, shards, links }, guard), parts.log)
+  const access = startHttpAccessControl({ spec, thread, shards })
+  const httpHandler = serve(nodeRoutes({ spec, thread, shards, links }, access), thread.log)
   const http = await Listener.open({
     host: httpAddress,
     port: httpPort,
     reusePort: false,
     tls: config.http.tls ? tls?.identity : undefined,
-    pages,
-    slots: new ConnectionSlots({ ...parts, port: 'http', limit: maxConnections.http }),
+    httpHandler,
+    slots: new ConnectionSlots({ ...thread, port: 'http', limit: maxConnections.http }),
   })
-  const certificates = watchCertificates({ config, plan, shards, http, log: parts.log })
-  announce(config, plan, links, parts.log)
+  const certificates = watchCertificates({ config, spec, shards, http, log: thread.log })
+  announce(config, spec, links, thread.log)
   return {
-    renew: certificates && (() => certificates.look()),
+    reloadCertificates: certificates && (() => certificates.reload()),
     stop: () =>
-      stopNode({ config, plan, shards, links, http, guard, certificates, log: parts.log }),
+      stopNode({ config, spec, shards, links, http, access, certificates, log: thread.log }),
   }
 }
 
-type Watched = Pick<Running, 'config' | 'plan' | 'shards' | 'http' | 'log'>
+type CertificateDeps = Pick<NodeComponents, 'config' | 'spec' | 'shards' | 'http' | 'log'>
 
-function watchCertificates({ config, plan, shards, http, log }: Watched): Certificates | undefined {
-  if (config.tls === undefined || plan.tls === undefined) return undefined
-  return new Certificates({
+function watchCertificates({
+  config,
+  spec,
+  shards,
+  http,
+  log,
+}: CertificateDeps): CertificateWatcher | undefined {
+  if (config.tls === undefined || spec.tls === undefined) return undefined
+  return new CertificateWatcher({
     tls: config.tls,
-    current: plan.tls,
+    current: spec.tls,
     log,
-    renewed(identity) {
+    onReload(identity) {
       void shards.requestAll(CERTIFICATES, identity)
       http.renew(identity)
     },
   })
 }
 
-async function startShards(plan: NodePlan, parts: NodeParts): Promise<NodeShards> {
-  restrictDataDirectory(plan.data, parts.log)
-  refuseDamage(plan, parts.log)
+async function startShards(spec: NodeSpec, thread: NodeThread): Promise<NodeShards> {
+  restrictDataDirectory(spec.data, thread.log)
+  checkLogDamage(spec, thread.log)
   try {
     return await NodeShards.start({
-      node: plan.tree.node,
-      workers: plan.tree.workers,
+      node: spec.tree.node,
+      workers: spec.tree.workers,
       module: { filename: ownFile('src/node/worker.ts'), name: 'runShard' },
-      config: plan,
-      deps: parts,
-      faults: plan.faults,
-      fatal: (reason) => endWith(parts.log, reason, FATAL),
+      config: spec,
+      deps: thread,
+      faults: spec.faults,
+      fatal: (reason) => logAndExit(thread.log, reason, EXIT_FATAL),
     })
   } catch (error) {
-    if (error instanceof StoreOpenError) throw new NodeRefused(error.message)
+    if (error instanceof StoreOpenError) throw new NodeError(error.message)
     throw error
   }
 }
 
-/** Before LevelDB opens its log: it would drop what is damaged and say nothing. */
-function refuseDamage({ storeDirectory: directory, sync }: NodePlan, log: Log): void {
+/** Runs before LevelDB opens its log, because LevelDB silently drops damaged records. */
+function checkLogDamage({ storeDirectory: directory, sync }: NodeSpec, log: Log): void {
   // An unsynced log can have holes anywhere after a power cut.
   const damage = sync ? findLogDamage(directory) : undefined
   if (damage === undefined) return
   const { file, offset, acknowledged } = damage
-  const what = `${join(directory, file)} has a damaged record at byte ${offset}`
-  if (acknowledged) throw new NodeRefused(`${what}; start with --rejoin to come back empty`)
-  log.warn({ file, at: offset }, 'the last write was torn, as by a power cut, and is dropped')
+  const problem = `${join(directory, file)} has a damaged record at byte ${offset}`
+  if (acknowledged) throw new NodeError(`${problem}; start with --rejoin to resynchronize from the other nodes`)
+  log.warn(
+    { file, at: offset },
+    'dropping a torn write at the end of the log, probably after a power failure',
+  )
 }
 
-/** Tells whoever waits for this node, by a record and by a file, where it is. */
-function announce({ data }: NodeConfig, plan: NodePlan, { address }: SwarmLinks, log: Log): void {
+/** Publishes the node's addresses in `ready.json` and in the log. */
+function announce({ data }: NodeConfig, spec: NodeSpec, { address }: SwarmLinks, log: Log): void {
   const ready = {
-    client: localAddress(plan.client.host, plan.client.port),
-    http: plan.http,
+    client: localAddress(spec.client.host, spec.client.port),
+    http: spec.http,
     links: localAddress(address.host, address.port),
-    advertised: plan.advertised,
+    advertised: spec.advertised,
     pid: process.pid,
   }
   const file = join(data, 'ready.json')
   tryUpdateFile(file, log, () => writeAtomically(file, `${JSON.stringify(ready)}\n`))
-  if (plan.access === 'open')
-    log.warn({}, 'access is open: whoever reaches a port may do everything')
+  if (spec.access === 'open')
+    log.warn(
+      {},
+      'authentication is disabled; any client that can reach a port may read and write everything',
+    )
   log.info(ready, 'ready')
 }
 
-interface Running {
+interface NodeComponents {
   readonly config: NodeConfig
-  readonly plan: NodePlan
+  readonly spec: NodeSpec
   readonly shards: NodeShards
   readonly links: SwarmLinks
-  /** The HTTP port. */
   readonly http: Listener
-  /** Of the HTTP port. */
-  readonly guard: Guard
-  readonly certificates: Certificates | undefined
+  /** The access control of the HTTP port. */
+  readonly access: AccessControl
+  readonly certificates: CertificateWatcher | undefined
   readonly log: Log
 }
 
-async function stopNode(running: Running): Promise<void> {
-  const { config, plan, shards, links, http, guard, certificates, log } = running
+async function stopNode(running: NodeComponents): Promise<void> {
+  const { config, spec, shards, links, http, access, certificates, log } = running
   certificates?.close()
-  const { node, groups, flare } = plan.tree
-  if (flare !== undefined) await handOverRegions(shards.external, node, shards, links)
-  await handOver(shards.external, node, groups, links)
-  // What was decided there is on record before the shards, which keep it, end.
+  const { node, groups, flare } = spec.tree
+  if (flare !== undefined) await transferRegionLeaders(shards.external, node, shards, links)
+  await transferGroupLeaders(shards.external, node, groups, links)
+  // Flush the HTTP port's audit records while the shards that store them are still running.
   await http.close(0)
-  await closeAudit(guard)
+  await closeAudit(access)
   await shards.stop()
   await links.close()
   tryUpdateFile(join(config.data, 'lock'), log, () => releaseDataDirectory(config.data))
   log.info({}, 'stopped')
 }
 
-/** One line, and no more of this node. */
-function endWith(log: Log, reason: string, code: number): never {
+function logAndExit(log: Log, reason: string, code: number): never {
   log.error({ fatal: true }, reason)
   process.exit(code)
 }

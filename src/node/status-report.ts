@@ -1,14 +1,16 @@
-/** What a node tells of itself at `/status`: plain JSON, read by `plasma status`, `up` and tests. */
+/** The JSON format of `/status`, and the token with which the CLI reads it. */
 
-import type { GuardFigures } from '../api/admin/figures.ts'
+import type { AccessStats } from '../api/admin/metrics.ts'
 import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
+import { createMonitoringToken } from '../api/iam/rest/monitoring.ts'
 import type { LinkPeer } from '../net/link.ts'
+import type { NodeConfig } from './config/schema.ts'
 
 export interface ShardReport {
   /** 0 is the main thread. */
   readonly shard: number
   readonly turns: number
-  /** Messages, timers and completions that its actors took. */
+  /** Messages, timers and completions that its actors have processed. */
   readonly inputs: number
   readonly batches: number
   readonly actors: number
@@ -19,10 +21,10 @@ export interface ShardReport {
   /** Client connections on this thread. */
   readonly connections: number
   readonly groups: readonly GroupReport[]
-  /** Of FlareDB: how many have a peer on this thread, and how many of those lead. */
+  /** The FlareDB peers on this thread, and how many of them are leaders. */
   readonly regions: { readonly peers: number; readonly leaders: number }
-  /** Where clients are let in by the policy. */
-  readonly guard?: GuardFigures | undefined
+  /** Present on threads that serve clients with `access: iam`. */
+  readonly guard?: AccessStats | undefined
 }
 
 export interface GroupReport extends GroupStatus {
@@ -41,8 +43,17 @@ export interface StatusReport {
   /** The advertised `host:port` of each listener. */
   readonly client: string
   readonly http: string
-  /** Acknowledged writes may be lost with the machine. */
+  /** Acknowledged writes may be lost if the machine fails. */
   readonly noSync: boolean
   readonly shards: readonly ShardReport[]
   readonly links: readonly LinkPeer[]
+}
+
+/**
+ * Creates a monitoring token from a node's config, so that the CLI can read its status and metrics
+ * without a login.
+ */
+export function monitoringTokenFor({ cluster }: NodeConfig): string {
+  const [secret] = [cluster.secret].flat()
+  return createMonitoringToken(secret as string, Date.now())
 }

@@ -1,9 +1,9 @@
-/** What a worker thread loads: one shard of the node whose plan it is handed. */
+/** The entry point of a worker thread, which runs one shard. */
 
-import type { WorkerTask } from '../runtime/threads/parts.ts'
+import type { WorkerTask } from '../runtime/threads/deps.ts'
 import { runWorkerShard } from '../runtime/threads/worker-shard.ts'
-import { makeParts } from './parts.ts'
-import type { NodePlan } from './plan.ts'
+import type { NodeSpec } from './spec.ts'
+import { setUpThread } from './thread.ts'
 
 export const runShard = (task: WorkerTask): Promise<void> =>
-  runWorkerShard(task, ({ config, shard }) => makeParts(config as NodePlan, shard))
+  runWorkerShard(task, ({ config, shard }) => setUpThread(config as NodeSpec, shard))

@@ -5,9 +5,8 @@
  */
 
 import type { Socket } from 'node:net'
-import type { Log } from '../base/ports/log.ts'
-import type { Meter } from '../base/ports/meter.ts'
-import { connectionId } from './peer.ts'
+import type { Log, Meter } from '../base/ports.ts'
+import { connectionId } from './transport.ts'
 
 export interface ConnectionSlotsOptions {
   /** The label in metrics and logs. */
@@ -18,7 +17,7 @@ export interface ConnectionSlotsOptions {
 }
 
 const PINNED_SHARE = 7 / 8
-const WARN_EVERY_MS = 60_000
+const WARN_INTERVAL_MS = 60_000
 
 /** One connection. */
 export interface Slot {
@@ -86,7 +85,8 @@ export class ConnectionSlots {
 
   #evict(): void {
     for (;;) {
-      // From the larger group: a flood of silent connections displaces itself, and a full pool of old ones makes room.
+      // Evict from the larger group, so that a flood of silent connections displaces itself, while
+      // a pool full of old connections still admits new ones.
       const [slot] = this.#unused.size >= this.#used.size ? this.#unused : this.#used
       if (slot === undefined) return
       if (slot.calls > 0 && this.#canPin) this.#move(slot, this.#pinned)
@@ -103,7 +103,7 @@ export class ConnectionSlots {
     const { port, limit, meter, log } = this.#options
     meter.count(this.#evictedName)
     const nowMs = performance.now()
-    if (nowMs - this.#warnedMs < WARN_EVERY_MS) return
+    if (nowMs - this.#warnedMs < WARN_INTERVAL_MS) return
     this.#warnedMs = nowMs
     log.warn(
       { port, limit, busy: this.#pinned.size },

@@ -1,6 +1,6 @@
 /**
- * Protobuf's own JSON for the messages of every service in `proto`: what the generated code, which knows the wire format
- * alone, leaves out. Numbers of 64 bits are texts in it.
+ * Converts messages to and from the canonical protobuf JSON mapping, which the generated code does
+ * not implement. 64-bit integers are JSON strings.
  */
 
 import {
@@ -14,8 +14,8 @@ import {
   toJson,
 } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
-import { WrongField } from '../api/iam/formats/shapes.ts'
 import type { Bytes } from '../base/bytes.ts'
+import type { MethodName } from './grpc/service.ts'
 import { DESCRIPTORS } from './proto/descriptors.ts'
 
 const file = DESCRIPTORS.map(({ base64 }) =>
@@ -23,41 +23,51 @@ const file = DESCRIPTORS.map(({ base64 }) =>
 )
 const REGISTRY = createFileRegistry(create(FileDescriptorSetSchema, { file }))
 
-/** An object of JSON. */
-export type Fields = { readonly [name: string]: unknown }
+export type JsonFields = { readonly [name: string]: unknown }
 
-interface MethodName {
-  readonly service: string
-  readonly name: string
+/** A JSON request that does not match the message definition. */
+export class InvalidJsonField extends Error {
+  override readonly name = 'InvalidJsonField'
+  /** Qualified by its message type, such as `Org.title`. */
+  readonly field: string
+
+  constructor(field: string, message: string) {
+    super(message)
+    this.field = field
+  }
 }
 
-/** The bytes of a request. Throws `WrongField` for what it has no place for. */
-export function requestOfJson(method: MethodName, json: Fields): Bytes {
+/**
+ * Encodes a request. Throws `InvalidJsonField` for an unknown field or a value of the wrong type.
+ */
+export function requestFromJson(method: MethodName, json: JsonFields): Bytes {
   const { input } = describe(method)
   try {
     return toBinary(input, fromJson(input, json as JsonObject))
   } catch (error) {
-    throw wrongField(error)
+    throw toFieldError(error)
   }
 }
 
-/** What has no value is there all the same, but for messages in messages. */
-export function jsonOfResponse(method: MethodName, bytes: Bytes): Fields {
+/**
+ * Decodes a response. Fields with default values are included, except for absent nested messages.
+ */
+export function responseToJson(method: MethodName, bytes: Bytes): JsonFields {
   const { output } = describe(method)
-  return toJson(output, fromBinary(output, bytes), { alwaysEmitImplicit: true }) as Fields
+  return toJson(output, fromBinary(output, bytes), { alwaysEmitImplicit: true }) as JsonFields
 }
 
 function describe({ service, name }: MethodName): DescMethod {
   const found = REGISTRY.getService(service)?.methods.find((method) => method.name === name)
-  if (found === undefined) throw new Error(`no .proto file has ${service}/${name}`)
+  if (found === undefined) throw new Error(`no .proto file defines ${service}/${name}`)
   return found
 }
 
-const SAID = /^cannot decode \w+ (?:\w+\.)*?([A-Z][\w.]*) from JSON: (?:key "(.*)" )?(.*)$/s
+const DECODE_ERROR = /^cannot decode \w+ (?:\w+\.)*?([A-Z][\w.]*) from JSON: (?:key "(.*)" )?(.*)$/s
 
-/** The field by its message: `Org.title`. */
-function wrongField(error: unknown): unknown {
-  const [, place, key, text] = (error instanceof Error && SAID.exec(error.message)) || []
-  if (place === undefined || text === undefined) return error
-  return new WrongField(key === undefined ? place : `${place}.${key}`, text)
+/** Extracts the field name from the protobuf library's error message. */
+function toFieldError(error: unknown): unknown {
+  const [, path, key, text] = (error instanceof Error && DECODE_ERROR.exec(error.message)) || []
+  if (path === undefined || text === undefined) return error
+  return new InvalidJsonField(key === undefined ? path : `${path}.${key}`, text)
 }

@@ -1,8 +1,6 @@
 /**
- * TLS on a port, the same for gRPC and HTTP: connections come in as they arrived and go out decrypted, once
- * their peer has shown the certificate that it must. New certificates are for the connections to come.
- *
- * A handshake has ten seconds; what fails in one costs that connection alone.
+ * TLS termination for gRPC and HTTP: performs the handshake on accepted sockets and verifies client
+ * certificates. A failed handshake affects only its connection.
  */
 
 import { constants, X509Certificate } from 'node:crypto'
@@ -15,71 +13,71 @@ import {
   type TlsOptions,
 } from 'node:tls'
 
-/** Certificates in PEM. */
+/** Certificates and key in PEM. */
 export interface TlsIdentity {
-  /** This server's own, then those between it and its CA. */
+  /** The server certificate, followed by any intermediate certificates. */
   readonly cert: string
   readonly key: string
-  /** Who must have signed those of clients. */
+  /** The CAs that client certificates are verified against. */
   readonly ca: string | undefined
-  /** Optional: a client may come without, but not with one that the CA did not sign. */
+  /** `optional` accepts a client without a certificate, but not one with an invalid certificate. */
   readonly clientAuth: 'none' | 'optional' | 'required'
 }
 
-const HANDSHAKE_MS = 10_000
+const HANDSHAKE_TIMEOUT_MS = 10_000
 
-export interface TlsGateParts {
+export interface TlsAcceptorOptions {
   readonly identity: TlsIdentity
-  /** By preference: h2, http/1.1. */
+  /** ALPN protocols, most preferred first. */
   readonly protocols: readonly string[]
-  /** Ten seconds, if not given. */
+  /** Defaults to 10 s. */
   readonly handshakeMs?: number
-  /** A connection may be read. */
-  arrived(socket: TLSSocket): void
+  /** Receives each connection after a successful handshake. */
+  onConnection(socket: TLSSocket): void
 }
 
-export class TlsGate {
+export class TlsAcceptor {
   readonly #server: Server
 
-  /** Throws what OpenSSL has against the certificates. */
-  constructor(parts: TlsGateParts) {
-    const { identity, protocols, handshakeMs = HANDSHAKE_MS, arrived } = parts
+  /** Throws OpenSSL's error for unusable certificates. */
+  constructor(options: TlsAcceptorOptions) {
+    const { identity, protocols, handshakeMs = HANDSHAKE_TIMEOUT_MS, onConnection } = options
     const { clientAuth } = identity
     this.#server = createServer({
-      ...contextOf(identity),
+      ...contextOptions(identity),
       ALPNProtocols: [...protocols],
       handshakeTimeout: handshakeMs,
       requestCert: clientAuth !== 'none',
       rejectUnauthorized: clientAuth === 'required',
     })
     this.#server.on('secureConnection', (socket) => {
-      if (clientAuth === 'optional' && isStranger(socket)) socket.destroy()
+      if (clientAuth === 'optional' && hasInvalidCertificate(socket)) socket.destroy()
       else {
         if (socket.authorized) closeAtExpiry(socket)
-        arrived(socket)
+        onConnection(socket)
       }
     })
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy())
   }
 
   /** Takes over a connection whose first bytes have been put back. */
-  take(socket: Socket): void {
+  accept(socket: Socket): void {
     this.#server.emit('connection', socket)
   }
 
-  /** Whether clients must show certificates stays as it was. */
+  /** Replaces the certificates for future connections. `clientAuth` does not change. */
   renew(identity: TlsIdentity): void {
-    this.#server.setSecureContext(contextOf(identity))
+    this.#server.setSecureContext(contextOptions(identity))
   }
 }
 
-/** Throws what OpenSSL has against the certificates: keys that are too short, say. */
+/** Throws OpenSSL's error for unusable certificates, such as those with a short key. */
 export function checkIdentity(identity: TlsIdentity): void {
-  createSecureContext(contextOf(identity))
+  createSecureContext(contextOptions(identity))
 }
 
-/** A TLS connection begins with a record of the handshake. */
-export const isTls = (begun: Buffer): boolean => begun[0] === 0x16
+/** A TLS connection starts with a handshake record. */
+export const isTls = (prefix: Buffer): boolean => prefix[0] === 0x16
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs
 /** OpenSSL's trust settings in DER: trusted for serverAuth and clientAuth. */
@@ -103,13 +101,13 @@ function asTrustAnchor(pem: string): string {
   ].join('\n')
 }
 
-function contextOf({ cert, key, ca }: TlsIdentity): TlsOptions {
+function contextOptions({ cert, key, ca }: TlsIdentity): TlsOptions {
   return {
     cert,
     key,
     ca: ca?.replace(CERTIFICATE, asTrustAnchor),
     minVersion: 'TLSv1.2',
-    // Under TLS 1.2 a client could have the server renegotiate on end.
+    // TLS 1.2 renegotiation would let a client consume unbounded CPU time.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   }
 }
@@ -131,5 +129,5 @@ function closeAtExpiry(socket: TLSSocket): void {
   socket.once('close', () => clearTimeout(timer))
 }
 
-const isStranger = (socket: TLSSocket): boolean =>
+const hasInvalidCertificate = (socket: TLSSocket): boolean =>
   !socket.authorized && socket.getPeerX509Certificate() !== undefined

@@ -1,81 +1,129 @@
 /**
- * The HTTP/2 port: a connection becomes streams of headers, data and trailers. What the bytes mean is
- * left to `grpc`; how they get on the wire, to `h2`. Tests compare it with a second
- * implementation on `node:http2`.
+ * The interface between gRPC and HTTP/2: a transport turns connections into streams of headers,
+ * data and trailers. `h2` implements it, and tests compare that with a second implementation on
+ * `node:http2`.
  *
- * Promises: a receiver hears `data` in order, then `end` at most once; after `gone` it hears nothing.
- * Nothing here throws for what a peer did; sending on a stream that is gone does nothing.
+ * A receiver gets `data` in order, then `end` at most once, and nothing after `aborted`. No method
+ * throws because of what a peer did. Sending on an aborted stream does nothing.
  */
 
+import type { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
+import { TLSSocket } from 'node:tls'
 import type { Bytes } from '../base/bytes.ts'
-import type { Peer } from './peer.ts'
 
-/** Lower-case names; a field that came several times has its values joined by ", ". */
-export type Fields = Readonly<Record<string, string>>
+/** Names are lower case. The values of a repeated field are joined with ", ". */
+export type HeaderFields = Readonly<Record<string, string>>
 
-/** Why a stream ended before its time. */
-export type Gone = 'reset-by-peer' | 'connection-lost' | 'closing'
+/** Why a stream ended prematurely. */
+export type AbortReason = 'reset-by-peer' | 'connection-lost' | 'closing'
 
 export type ResetCode = 'no-error' | 'cancel' | 'internal' | 'refused'
 
-export interface DoorStream {
-  /** The request's fields, `:path` and its like among them. */
-  readonly fields: Fields
+export interface TransportStream {
+  /** The request's header fields, including pseudo-header fields such as `:path`. */
+  readonly fields: HeaderFields
   readonly peer: Peer
-  sendHeaders(fields: Fields): void
-  /** False: the peer is slow; send no more until `drained`. The bytes must not be touched afterwards. */
+  sendHeaders(fields: HeaderFields): void
+  /**
+   * Returns false under backpressure: wait for `drained`. The bytes must not be modified
+   * afterwards.
+   */
   sendData(bytes: Bytes): boolean
   /** Ends the stream. */
-  sendTrailers(trailers: Fields): void
-  /** A whole answer at once: cheaper than its three parts. Ends the stream. */
-  sendAll(headers: Fields, bytes: Bytes, trailers: Fields): void
-  /** An answer of headers alone. Ends the stream. */
-  sendOnly(headers: Fields): void
+  sendTrailers(trailers: HeaderFields): void
+  /** Sends a complete response and ends the stream. Cheaper than three separate calls. */
+  sendResponse(headers: HeaderFields, bytes: Bytes, trailers: HeaderFields): void
+  /** Sends gRPC's Trailers-Only response and ends the stream. */
+  sendTrailersOnly(headers: HeaderFields): void
   reset(code: ResetCode): void
-  /** Stops `data` until `resume`; the peer's window then holds it back. */
+  /** Suspends `data` until `resume`. Flow control then stops the peer. */
   pause(): void
   resume(): void
 }
 
-/** Who listens to a stream. No method may throw. */
+/** Receives the events of a stream. No method may throw. */
 export interface StreamReceiver {
-  /** The bytes are lent: they are good until this returns. */
+  /** The chunk is borrowed: it is valid only until this returns. */
   data(chunk: Bytes): void
-  /** The peer has sent all it will. */
+  /** The peer half-closed the stream. */
   end(): void
   drained(): void
-  /** Called at most once, and never after the answer went out whole. */
-  gone(why: Gone): void
+  /** Called at most once, and never after the response has been ended. */
+  aborted(reason: AbortReason): void
 }
 
-/** Called for every new stream; the receiver hears of it from the next event on. */
-export type OpenStream = (stream: DoorStream) => StreamReceiver
+/** Called for each new stream. Its events are delivered after this returns. */
+export type StreamHandler = (stream: TransportStream) => StreamReceiver
 
-export interface Door {
-  /** Takes a connection over; bytes already read from it must have been put back. */
+export interface Transport {
+  /** Takes over a connection. Bytes already read from it must have been put back. */
   accept(socket: Socket): void
   connections(): number
   /**
-   * Tells every peer to go away and gives running streams `graceMs` to end; then cuts them.
-   * Resolves when no connection is left.
+   * Sends GOAWAY, waits up to `graceMs` for open streams, then destroys the remaining connections.
+   * Resolves when all are closed.
    */
   close(graceMs: number): Promise<void>
 }
 
-/** How a door treats its peers. Times in milliseconds. */
-export interface DoorOptions {
+export interface TransportOptions {
   readonly maxConcurrentStreams: number
-  /** A peer that pings more often than this, three times, is told to calm down and loses its connection. */
-  readonly minPingMs: number
-  /** An idle peer is pinged this often, and dropped when it does not answer in time. */
-  readonly pingMs: number
+  /** Three pings that arrive sooner than this end the connection with ENHANCE_YOUR_CALM. */
+  readonly minPingIntervalMs: number
+  /**
+   * The interval of keepalive pings. A peer that does not acknowledge within `pingTimeoutMs` is
+   * disconnected.
+   */
+  readonly pingIntervalMs: number
   readonly pingTimeoutMs: number
 }
 
-export const ETCD_DOOR: DoorOptions = {
+/** The same as etcd's. */
+export const TRANSPORT_DEFAULTS: TransportOptions = {
   maxConcurrentStreams: 4_294_967_295,
-  minPingMs: 5_000,
-  pingMs: 7_200_000,
+  minPingIntervalMs: 5_000,
+  pingIntervalMs: 7_200_000,
   pingTimeoutMs: 20_000,
+}
+
+/** The remote end of a connection. */
+
+export interface Peer {
+  /** The IP address; empty if the connection is already closed. */
+  readonly address: string
+  /** The client certificate, if one was presented and verified against the configured CA. */
+  readonly certificate: X509Certificate | undefined
+  /** The `connectionId`; absent for a caller without a socket. */
+  readonly connection?: string
+}
+
+/** Names a connection of one port. A TLS socket and the TCP socket under it have the same ID. */
+export const connectionId = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
+  `${localAddress} ${remoteAddress} ${remotePort}`
+
+/** Shared by all streams of a connection. The certificate is read on first use. */
+export class SocketPeer implements Peer {
+  readonly address: string
+  readonly connection: string
+  readonly #socket: Socket
+  #certificate: X509Certificate | undefined
+  #isRead = false
+
+  constructor(socket: Socket) {
+    this.address = socket.remoteAddress ?? ''
+    this.connection = connectionId(socket)
+    this.#socket = socket
+  }
+
+  get certificate(): X509Certificate | undefined {
+    if (!this.#isRead) {
+      this.#isRead = true
+      const socket = this.#socket
+      if (socket instanceof TLSSocket && socket.authorized) {
+        this.#certificate = socket.getPeerX509Certificate()
+      }
+    }
+    return this.#certificate
+  }
 }

@@ -8,8 +8,7 @@
  */
 
 import type { Bytes } from '../base/bytes.ts'
-import type { Log } from '../base/ports/log.ts'
-import type { Meter } from '../base/ports/meter.ts'
+import type { Log, Meter } from '../base/ports.ts'
 import type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
 import {
   type ActorKind,

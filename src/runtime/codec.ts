@@ -9,7 +9,14 @@
  */
 
 import { assert, must } from '../base/assert.ts'
-import { count, MalformedMessage, oneOf, type Schema, text, prefixErrorPath } from '../base/schema.ts'
+import {
+  count,
+  MalformedMessage,
+  oneOf,
+  prefixErrorPath,
+  type Schema,
+  text,
+} from '../base/schema.ts'
 import {
   type ActorKind,
   type Address,

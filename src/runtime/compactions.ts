@@ -1,40 +1,40 @@
 /**
- * The compactions that a shard's actors asked for: one at a time, since each takes the disk from everything
- * else. What one actor asks for while it waits is joined to one range, so that a slow disk catches up.
+ * Runs the store compactions of a shard one at a time, because each saturates the disk. The queued
+ * ranges of one actor are merged, so the queue stays bounded on a slow disk.
  */
 
 import { compareBytes } from '../base/bytes.ts'
 import type { Callback, KeyRange } from '../storage/store.ts'
 
-export interface CompactionsParts {
+export interface CompactionsOptions {
   compact(range: KeyRange, done: Callback<void>): void
   failed(error: Error): void
 }
 
-export class Compactions<Asker> {
-  readonly #parts: CompactionsParts
-  /** In the order of asking. */
-  readonly #waiting = new Map<Asker, KeyRange>()
+export class Compactions<Owner> {
+  readonly #options: CompactionsOptions
+  /** In request order. */
+  readonly #waiting = new Map<Owner, KeyRange>()
   #busy = false
 
-  constructor(parts: CompactionsParts) {
-    this.#parts = parts
+  constructor(options: CompactionsOptions) {
+    this.#options = options
   }
 
-  /** An actor's ranges lie in its own keys: what lies between two of them is its own as well. */
-  ask(asker: Asker, range: KeyRange): void {
-    const waiting = this.#waiting.get(asker)
-    this.#waiting.set(asker, waiting === undefined ? range : hull(waiting, range))
+  /** Merging is safe because the keys between two ranges of an actor also belong to it. */
+  request(owner: Owner, range: KeyRange): void {
+    const waiting = this.#waiting.get(owner)
+    this.#waiting.set(owner, waiting === undefined ? range : coveringRange(waiting, range))
     this.#next()
   }
 
   #next(): void {
     if (this.#busy) return
-    for (const [asker, range] of this.#waiting) {
-      this.#waiting.delete(asker)
+    for (const [owner, range] of this.#waiting) {
+      this.#waiting.delete(owner)
       this.#busy = true
-      this.#parts.compact(range, (error) => {
-        if (error !== undefined) this.#parts.failed(error)
+      this.#options.compact(range, (error) => {
+        if (error !== undefined) this.#options.failed(error)
         this.#busy = false
         this.#next()
       })
@@ -43,7 +43,7 @@ export class Compactions<Asker> {
   }
 }
 
-function hull(a: KeyRange, b: KeyRange): KeyRange {
+function coveringRange(a: KeyRange, b: KeyRange): KeyRange {
   return {
     from: compareBytes(a.from, b.from) < 0 ? a.from : b.from,
     to: compareBytes(a.to, b.to) > 0 ? a.to : b.to,

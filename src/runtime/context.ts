@@ -7,10 +7,14 @@
 
 import { assert } from '../base/assert.ts'
 import type { Bytes } from '../base/bytes.ts'
-import type { Log } from '../base/ports/log.ts'
-import type { Meter } from '../base/ports/meter.ts'
-import { keyToString } from '../storage/key-name.ts'
-import type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
+import type { Log, Meter } from '../base/ports.ts'
+import {
+  type KeyRange,
+  keyToString,
+  type Page,
+  type PageLimit,
+  type StoreOp,
+} from '../storage/store.ts'
 import type { AskOptions, Context, Task, Timer } from './actor.ts'
 import type { Cell } from './cell.ts'
 import { type Envelope, type RequestEnvelope, replyTo } from './codec.ts'
@@ -221,7 +225,7 @@ export class ActorContext implements Context<Protocol> {
   }
 
   compact(range: KeyRange): void {
-    this.#defer(() => this.#shard.compactions.ask(this.#cell, range))
+    this.#defer(() => this.#shard.compactions.request(this.#cell, range))
   }
 
   // Timers and tasks take effect at once: if the input throws, `close` cancels them anyway.

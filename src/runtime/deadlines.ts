@@ -1,6 +1,6 @@
 /**
- * Things due at a time, earliest first; those due at the same time in the order they were made. A
- * cancelled one stays until its time or until half of all are cancelled, so cancelling costs nothing.
+ * A min-heap of deadlines, with ties in insertion order. Cancellation is lazy: an entry stays until
+ * it reaches the top or half of the heap is cancelled.
  */
 
 import { assert } from '../base/assert.ts'
@@ -29,18 +29,18 @@ export class Deadlines<T extends Deadline> {
   #order = 0
   #cancelled = 0
 
-  /** How many are still live. */
+  /** The number of live deadlines. */
   get size(): number {
     return this.#heap.length - this.#cancelled
   }
 
   add(item: T): void {
-    assert(item.live && Number.isFinite(item.at), 'a deadline starts live and at a time')
+    assert(item.live && Number.isFinite(item.at), 'a new deadline is live and finite')
     this.#heap.push({ at: item.at, order: this.#order++, item })
-    this.#up(this.#heap.length - 1)
+    this.#siftUp(this.#heap.length - 1)
   }
 
-  /** Only for an item still waiting in here. */
+  /** The item must still be in this heap. */
   cancel(item: T): void {
     assert(item.live, 'a deadline is cancelled once')
     item.live = false
@@ -48,13 +48,13 @@ export class Deadlines<T extends Deadline> {
     if (this.#cancelled > PRUNE_AT && this.#cancelled * 2 > this.#heap.length) this.#prune()
   }
 
-  /** The earliest time at which something is due. */
+  /** The earliest live deadline. */
   nextAt(): number | undefined {
     this.#skipCancelled()
     return this.#heap[0]?.at
   }
 
-  /** Takes out the earliest item due by now. */
+  /** Removes and returns the earliest item that is due at `nowMs`. */
   due(nowMs: number): T | undefined {
     this.#skipCancelled()
     const first = this.#heap[0]
@@ -74,17 +74,17 @@ export class Deadlines<T extends Deadline> {
   #prune(): void {
     this.#heap = this.#heap.filter((slot) => slot.item.live)
     this.#cancelled = 0
-    for (let i = (this.#heap.length >> 1) - 1; i >= 0; i--) this.#down(i)
+    for (let i = (this.#heap.length >> 1) - 1; i >= 0; i--) this.#siftDown(i)
   }
 
   #pop(): void {
     const last = this.#heap.pop() as Slot<T>
     if (this.#heap.length === 0) return
     this.#heap[0] = last
-    this.#down(0)
+    this.#siftDown(0)
   }
 
-  #up(from: number): void {
+  #siftUp(from: number): void {
     let at = from
     while (at > 0) {
       const parent = (at - 1) >> 1
@@ -93,7 +93,7 @@ export class Deadlines<T extends Deadline> {
     }
   }
 
-  #down(from: number): void {
+  #siftDown(from: number): void {
     let at = from
     for (;;) {
       const left = 2 * at + 1

@@ -1,30 +1,110 @@
 /**
- * A shard's way to disk: writes queue up, one synced batch is in flight at a time, and each says when
- * it has landed. What waits for a write waits for its sequence number.
- *
- * Promises: writes land in the order of `batch.ts`; the overlay shows every write until its batch has
- * landed; every batch carries its number (`batch-ring.ts`). Any error is the caller's end of the world.
+ * A shard's write queue, which implements group commit: one batch is in flight at a time, and
+ * writes accumulate meanwhile. Each write has a sequence number that callers can wait for, and is
+ * visible through the overlay until it is durable. A failed batch is fatal.
  */
 
 import { Fifo } from '../base/fifo.ts'
-import type { Store, StoreOp } from '../storage/store.ts'
-import { takeBatch, type Write, type WriteGroup, writesOf } from './batch.ts'
+import { type Write, keysOf, Overlay } from './overlay.ts'
 import { ringRecord } from '../storage/batch-ring.ts'
-import { Overlay } from './overlay.ts'
+import type { Store, StoreOp } from '../storage/store.ts'
+
+/**
+ * Forms write batches. A group holds the synced or the lazy writes of one input, and is atomic. A
+ * batch is a prefix of the synced groups plus a prefix of the lazy groups, within a size budget.
+ * Its writes are ordered by sequence number.
+ *
+ * A synced write may overtake an older lazy one. It then removes the lazy operations on the same
+ * keys, so that they cannot overwrite it.
+ */
+
+export interface WriteGroup {
+  readonly lazy: boolean
+  /** The sequence numbers of its first and last write. */
+  readonly first: number
+  last: number
+  readonly writes: Write[]
+  bytes: number
+  /** False once it is in flight. */
+  queued: boolean
+}
+
+export interface Queues {
+  readonly synced: Fifo<WriteGroup>
+  readonly lazy: Fifo<WriteGroup>
+  /** Lazy writes are due, so the batch must include some. */
+  readonly lazyDue: boolean
+}
+
+/** Removes the next batch from the queues. It is not empty unless both queues are. */
+export function takeBatch(queues: Queues, batchBytes: number): readonly WriteGroup[] {
+  const batch: WriteGroup[] = []
+  let bytes = 0
+  const take = (queue: Fifo<WriteGroup>): void => {
+    const group = queue.shift() as WriteGroup
+    group.queued = false
+    bytes += group.bytes
+    batch.push(group)
+  }
+  // Reserve a quarter for lazy writes that are due, so that synced writes cannot starve them.
+  const syncedBudget = queues.lazyDue ? (batchBytes * 3) / 4 : batchBytes
+  for (let group = queues.synced.peek(); group; group = queues.synced.peek()) {
+    if (batch.length > 0 && bytes + group.bytes > syncedBudget) break
+    take(queues.synced)
+  }
+  // A lazy write must not overtake an older synced write, which may have the same key.
+  const barrier = queues.synced.peek()?.first ?? Number.POSITIVE_INFINITY
+  let mustTake = queues.lazyDue || batch.length === 0
+  for (let group = queues.lazy.peek(); group; group = queues.lazy.peek()) {
+    const fits = bytes + group.bytes <= batchBytes
+    if (group.last > barrier || (!fits && !mustTake)) break
+    take(queues.lazy)
+    mustTake = false
+  }
+  if (queues.lazy.size > 0) dropSuperseded(batch, queues.lazy)
+  return batch
+}
+
+/** The writes of a batch, by sequence number. */
+export function writesOf(batch: readonly WriteGroup[]): readonly Write[] {
+  const writes = batch.flatMap((group) => group.writes)
+  return writes.sort((a, b) => a.sequence - b.sequence)
+}
+
+/** Removes the queued lazy operations that would overwrite newer synced writes of this batch. */
+function dropSuperseded(batch: readonly WriteGroup[], queued: Fifo<WriteGroup>): void {
+  const synced = new Map<string, number>()
+  for (const group of batch) {
+    if (group.lazy) continue
+    for (const write of group.writes) {
+      for (const name of keysOf(write)) synced.set(name, write.sequence)
+    }
+  }
+  if (synced.size === 0) return
+  for (const group of queued) for (const write of group.writes) dropSupersededOps(write, synced)
+}
+
+function dropSupersededOps(write: Write, synced: ReadonlyMap<string, number>): void {
+  const keys = keysOf(write)
+  const stays = (i: number): boolean => (synced.get(keys[i] as string) ?? 0) < write.sequence
+  if (keys.every((_, i) => stays(i))) return
+  write.ops = write.ops.filter((_, i) => stays(i))
+  write.keys = keys.filter((_, i) => stays(i))
+}
 
 export interface BatchStats {
   readonly batch: number
   readonly ops: number
   readonly bytes: number
-  /** From the hand-over to the store until it was on disk. */
-  readonly tookUs: number
+  /** The time from submission until the batch was durable. */
+  readonly durationUs: number
 }
 
-export interface DiskQueueParts {
+export interface DiskQueueOptions {
   readonly store: Store
   readonly shard: number
   readonly batchBytes: number
-  /** Lazy writes force a batch of their own at this size. */
+  /** Lazy writes get a batch of their own at this size. */
   readonly lazyBytes: number
   /** The last batch number on disk. */
   readonly lastBatch: number
@@ -34,58 +114,58 @@ export interface DiskQueueParts {
   failed(reason: string): void
 }
 
-/** What each row costs beside its bytes, in the store's log. */
+/** The estimated overhead of one operation in the store's log. */
 const OP_BYTES = 16
 
 export class DiskQueue {
   readonly overlay = new Overlay()
-  readonly #parts: DiskQueueParts
-  readonly #urgent = new Fifo<WriteGroup>()
+  readonly #options: DiskQueueOptions
+  readonly #synced = new Fifo<WriteGroup>()
   readonly #lazy = new Fifo<WriteGroup>()
-  #lastUrgentGroup: WriteGroup | undefined
+  #lastSyncedGroup: WriteGroup | undefined
   #lastLazyGroup: WriteGroup | undefined
   #inFlight: readonly WriteGroup[] | undefined
   #inFlightSinceMs = 0
   #sequence = 0
-  #lastUrgent = 0
-  #durableUrgent = 0
+  #lastSynced = 0
+  #durableSynced = 0
   #lazyBytes = 0
-  #urgentBytes = 0
+  #syncedBytes = 0
   #batch: number
   #flushing = false
 
-  constructor(parts: DiskQueueParts) {
-    this.#parts = parts
-    this.#batch = parts.lastBatch
+  constructor(options: DiskQueueOptions) {
+    this.#options = options
+    this.#batch = options.lastBatch
   }
 
-  /** The last batch handed to the store. */
+  /** The number of the last batch submitted to the store. */
   get batch(): number {
     return this.#batch
   }
 
-  /** What must have landed before anything held now may leave. */
-  get lastUrgent(): number {
-    return this.#lastUrgent
+  /** The sequence number of the last synced write. */
+  get lastSynced(): number {
+    return this.#lastSynced
   }
 
-  /** Everything held for a waterline up to this one may leave. */
-  get durableUrgent(): number {
-    return this.#durableUrgent
+  /** All synced writes up to this sequence number are durable. */
+  get durableSynced(): number {
+    return this.#durableSynced
   }
 
   get queuedBytes(): number {
-    return this.#urgentBytes + this.#lazyBytes
+    return this.#syncedBytes + this.#lazyBytes
   }
 
-  /** Nothing queued, nothing in flight. */
+  /** No write is queued or in flight. */
   get idle(): boolean {
-    return this.resting && this.#lazy.size === 0
+    return this.onlyLazyPending && this.#lazy.size === 0
   }
 
-  /** Nothing is on its way to disk; lazy writes may wait for a batch that comes for another's sake. */
-  get resting(): boolean {
-    return this.#inFlight === undefined && this.#urgent.size === 0
+  /** No batch is in flight and no synced write is queued. Lazy writes may be. */
+  get onlyLazyPending(): boolean {
+    return this.#inFlight === undefined && this.#synced.size === 0
   }
 
   /** Age of the batch in flight, in milliseconds; 0 if there is none. */
@@ -93,9 +173,11 @@ export class DiskQueue {
     return this.#inFlight === undefined ? 0 : Math.max(0, nowMs - this.#inFlightSinceMs)
   }
 
-  /** Starts the writes of the next input. Its writes of one urgency become durable atomically. */
+  /**
+   * Starts the writes of the next input. Its synced writes are atomic, and so are its lazy writes.
+   */
   beginGroup(): void {
-    this.#lastUrgentGroup = undefined
+    this.#lastSyncedGroup = undefined
     this.#lastLazyGroup = undefined
   }
 
@@ -104,71 +186,71 @@ export class DiskQueue {
     const sequence = ++this.#sequence
     const group = this.#groupFor(lazy, sequence)
     group.last = sequence
-    this.#append(group, { sequence, ops, names: undefined })
-    if (!lazy) this.#lastUrgent = sequence
+    this.#append(group, { sequence, ops, keys: undefined })
+    if (!lazy) this.#lastSynced = sequence
     return sequence
   }
 
   /** Whether every write up to this sequence number is on disk. */
   isDurable(sequence: number): boolean {
     for (const group of this.#inFlight ?? []) if (group.first <= sequence) return false
-    const firstUrgent = this.#urgent.peek()?.first ?? Number.POSITIVE_INFINITY
+    const firstSynced = this.#synced.peek()?.first ?? Number.POSITIVE_INFINITY
     const firstLazy = this.#lazy.peek()?.first ?? Number.POSITIVE_INFINITY
-    return sequence < firstUrgent && sequence < firstLazy
+    return sequence < firstSynced && sequence < firstLazy
   }
 
-  /** Lazy writes queued by now need wait for nobody. */
+  /** Makes the queued lazy writes due without waiting for a synced write. */
   flush(): void {
     if (this.#lazy.size > 0) this.#flushing = true
   }
 
-  /** Hands the next batch to the store, if there is one to go and none is in flight. */
+  /** Submits the next batch, if one is due and none is in flight. */
   pump(): void {
     if (this.#inFlight !== undefined) return
-    const due = this.#flushing || this.#lazyBytes >= this.#parts.lazyBytes
-    const pressed = due && this.#lazy.size > 0
-    if (this.#urgent.size === 0 && !pressed) return
-    const queues = { urgent: this.#urgent, lazy: this.#lazy, pressed }
-    const groups = takeBatch(queues, this.#parts.batchBytes)
+    const due = this.#flushing || this.#lazyBytes >= this.#options.lazyBytes
+    const lazyDue = due && this.#lazy.size > 0
+    if (this.#synced.size === 0 && !lazyDue) return
+    const queues = { synced: this.#synced, lazy: this.#lazy, lazyDue }
+    const groups = takeBatch(queues, this.#options.batchBytes)
     if (this.#lazy.size === 0) this.#flushing = false
     this.#inFlight = groups
-    this.#inFlightSinceMs = this.#parts.nowMs()
+    this.#inFlightSinceMs = this.#options.nowMs()
     this.#commit(groups)
   }
 
   #commit(groups: readonly WriteGroup[]): void {
     const number = ++this.#batch
     const ops = writesOf(groups).flatMap((write) => write.ops)
-    ops.push(ringRecord(this.#parts.shard, number))
+    ops.push(ringRecord(this.#options.shard, number))
     const count = ops.length
     let bytes = 0
     for (const group of groups) {
       bytes += group.bytes
       if (group.lazy) this.#lazyBytes -= group.bytes
-      else this.#urgentBytes -= group.bytes
+      else this.#syncedBytes -= group.bytes
     }
-    const startUs = this.#parts.stopwatchUs()
-    this.#parts.store.commit(ops, (error) => {
+    const startUs = this.#options.stopwatchUs()
+    this.#options.store.commit(ops, (error) => {
       if (error !== undefined) {
-        this.#parts.failed(`batch ${number} of shard ${this.#parts.shard}: ${error.message}`)
+        this.#options.failed(`batch ${number} of shard ${this.#options.shard}: ${error.message}`)
         return
       }
-      const tookUs = this.#parts.stopwatchUs() - startUs
-      this.#land(groups)
-      this.#parts.onDurable({ batch: number, ops: count, bytes, tookUs })
+      const durationUs = this.#options.stopwatchUs() - startUs
+      this.#markDurable(groups)
+      this.#options.onDurable({ batch: number, ops: count, bytes, durationUs })
     })
   }
 
-  #land(groups: readonly WriteGroup[]): void {
+  #markDurable(groups: readonly WriteGroup[]): void {
     this.#inFlight = undefined
     for (const group of groups) {
       for (const write of group.writes) this.overlay.drop(write)
-      if (!group.lazy) this.#durableUrgent = group.last
+      if (!group.lazy) this.#durableSynced = group.last
     }
   }
 
   #groupFor(lazy: boolean, sequence: number): WriteGroup {
-    const last = lazy ? this.#lastLazyGroup : this.#lastUrgentGroup
+    const last = lazy ? this.#lastLazyGroup : this.#lastSyncedGroup
     if (last?.queued) return last
     const group: WriteGroup = {
       lazy,
@@ -182,8 +264,8 @@ export class DiskQueue {
       this.#lastLazyGroup = group
       this.#lazy.push(group)
     } else {
-      this.#lastUrgentGroup = group
-      this.#urgent.push(group)
+      this.#lastSyncedGroup = group
+      this.#synced.push(group)
     }
     return group
   }
@@ -194,7 +276,7 @@ export class DiskQueue {
     const bytes = bytesOf(write.ops)
     group.bytes += bytes
     if (group.lazy) this.#lazyBytes += bytes
-    else this.#urgentBytes += bytes
+    else this.#syncedBytes += bytes
   }
 }
 

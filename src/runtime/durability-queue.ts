@@ -34,14 +34,14 @@ export class DurabilityQueue {
 
   endTurn(): void {
     if (this.#currentTurn.length === 0) return
-    this.#turns.push({ sequence: this.#disk.lastUrgent, callbacks: this.#currentTurn })
+    this.#turns.push({ sequence: this.#disk.lastSynced, callbacks: this.#currentTurn })
     this.#currentTurn = []
   }
 
   /** Runs the callbacks whose writes are durable. */
   release(): void {
     for (let turn = this.#turns.peek(); turn; turn = this.#turns.peek()) {
-      if (turn.sequence > this.#disk.durableUrgent) break
+      if (turn.sequence > this.#disk.durableSynced) break
       this.#turns.shift()
       this.#size -= turn.callbacks.length
       for (const callback of turn.callbacks) callback()

@@ -1,30 +1,30 @@
-/** Every bound of a shard in one room. Tests may narrow them; nothing else may widen them at run time. */
+/** The limits of a shard. Only tests override them. */
 
 import type { Lane } from './protocol.ts'
 
 export interface LaneLimit {
   readonly messages: number
-  /** Estimated by `weigh`, in bytes. */
+  /** An estimate of the messages' total size. */
   readonly bytes: number
 }
 
 export interface ShardLimits {
-  /** A turn ends after this much time, so that I/O, timers and ports get theirs. */
+  /** The time budget of a turn, which bounds the delay of I/O and timers. */
   readonly turnMs: number
-  /** A turn ends after this many inputs, even where the clock stands still. */
+  /** The input budget of a turn, which also applies when the clock is simulated. */
   readonly turnInputs: number
-  /** Inputs one actor handles before the next actor has its go. */
+  /** Inputs that one actor handles before the next actor runs. */
   readonly visitInputs: number
   /** A longer turn is logged with its slowest actor. */
   readonly slowTurnMs: number
   readonly batchBytes: number
-  /** Lazy writes waiting for a synced batch; at this size they get one of their own. */
+  /** Lazy writes get a batch of their own when this many bytes are queued. */
   readonly lazyBytes: number
   readonly lanes: Readonly<Record<Lane, LaneLimit>>
-  /** Questions one actor, or all outsiders of a shard together, may have open. */
+  /** Per actor, and for all external callers of a shard together. */
   readonly maxPendingRequests: number
   readonly deadLetters: number
-  /** A clean stop gives up on handling what is queued after this many turns. */
+  /** A graceful stop discards the remaining inputs after this many turns. */
   readonly drainTurns: number
 }
 

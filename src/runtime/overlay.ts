@@ -1,15 +1,134 @@
 /**
- * The writes of a shard that are not on disk yet – queued, lazy, in flight – as reads must see them: the
- * latest write of each key. Nothing is looked at before somebody reads: most writes land unread.
+ * Makes a shard's pending writes visible to its reads. Writes are indexed by key only when a read
+ * occurs, because most become durable before that.
  */
 
 import type { Bytes } from '../base/bytes.ts'
+import { type Callback, type KeyRange, keyToString, type Page, type PageLimit, type Row, type Store, type StoreOp } from '../storage/store.ts'
+import { ChurnMap } from '../base/churn-map.ts'
 import { OrderedMap } from '../base/ordered-map.ts'
-import { ChurnMap } from '../base/passing-map.ts'
-import { keyToString } from '../storage/key-name.ts'
-import { fetchMerged, type PendingRow, scanMerged, pendingValue } from '../storage/pending-rows.ts'
-import type { Callback, KeyRange, Page, PageLimit, Store, StoreOp } from '../storage/store.ts'
-import { namesOf, type Write } from './batch.ts'
+
+/** Reads of a store, merged with the writes of a shard that are not durable yet. */
+
+export interface PendingRow {
+  /** The key, converted by `keyToString`. */
+  readonly name: string
+  readonly op: StoreOp
+}
+
+/** Reads values from the store, except where `pending[i]` overrides `keys[i]`. */
+export function fetchMerged(
+  pending: readonly (PendingRow | undefined)[],
+  store: Store,
+  keys: readonly Bytes[],
+  done: Callback<readonly (Bytes | undefined)[]>,
+): void {
+  const missing = keys.filter((_, i) => pending[i] === undefined)
+  store.getMany(missing, (error, found = []) => {
+    if (error !== undefined) return done(error)
+    let next = 0
+    done(
+      undefined,
+      pending.map((row) => (row === undefined ? found[next++] : pendingValue(row))),
+    )
+  })
+}
+
+/** Undefined for a pending delete. */
+export const pendingValue = ({ op }: PendingRow): Bytes | undefined =>
+  op.type === 'put' ? op.value : undefined
+
+/**
+ * Reads one page, merged with the range's pending rows, which must be in scan order. If every row
+ * of a page is deleted it reads the next page, because the caller cannot resume from an empty one.
+ */
+export function scanMerged(
+  pending: readonly PendingRow[],
+  store: Store,
+  range: KeyRange,
+  limit: PageLimit,
+  done: Callback<Page>,
+): void {
+  store.scan(range, limit, (error, page = { rows: [], more: false }) => {
+    if (error !== undefined) return done(error)
+    const merged = mergePage(page, pending, range, limit)
+    const last = page.rows.at(-1)
+    if (merged.rows.length > 0 || !merged.more || last === undefined) return done(undefined, merged)
+    const rest = rangeAfterKey(range, last[0])
+    scanMerged(pendingIn(pending, rest), store, rest, limit, done)
+  })
+}
+
+function rangeAfterKey(range: KeyRange, key: Bytes): KeyRange {
+  if (range.reverse) return { ...range, to: key }
+  const next = new Uint8Array(key.length + 1)
+  next.set(key)
+  return { ...range, from: next }
+}
+
+function pendingIn(pending: readonly PendingRow[], range: KeyRange): readonly PendingRow[] {
+  const from = keyToString(range.from)
+  const to = keyToString(range.to)
+  return pending.filter((row) => row.name >= from && row.name < to)
+}
+
+/**
+ * Applies pending writes to a page, except those that belong to a later page. The result may be
+ * empty although `more` is true.
+ */
+function mergePage(
+  page: Page,
+  pending: readonly PendingRow[],
+  range: KeyRange,
+  limit: PageLimit,
+): Page {
+  if (pending.length === 0) return page
+  const last = page.rows.at(-1)
+  const end = page.more && last !== undefined ? keyToString(last[0]) : undefined
+  const before = (a: string, b: string): boolean => (range.reverse ? a > b : a < b)
+  const merged: Row[] = []
+  let next = 0
+  const takePending = (): void => {
+    const { op } = pending[next++] as PendingRow
+    if (op.type === 'put') merged.push([op.key, op.value])
+  }
+  for (const row of page.rows) {
+    const name = keyToString(row[0])
+    while (next < pending.length && before((pending[next] as PendingRow).name, name)) takePending()
+    if (pending[next]?.name === name) takePending()
+    else merged.push(row)
+  }
+  // Pending rows after the last stored row belong here only if this is the final page.
+  while (end === undefined && next < pending.length) takePending()
+  return limitPage(merged, page.more, limit)
+}
+
+function limitPage(rows: readonly Row[], more: boolean, limit: PageLimit): Page {
+  let bytes = 0
+  for (let i = 0; i < rows.length; i++) {
+    const row = rows[i] as Row
+    bytes += row[0].length + row[1].length
+    if (i === limit.rows || (i > 0 && bytes > limit.bytes)) {
+      return { rows: rows.slice(0, i), more: true }
+    }
+  }
+  return { rows, more }
+}
+
+/** The operations of one `write` or `writeLazily` call. */
+export interface Write {
+  readonly sequence: number
+  /** Excludes lazy operations that a synced write has superseded. */
+  ops: readonly StoreOp[]
+  /** Caches the result of `keysOf`. */
+  keys: readonly string[] | undefined
+}
+
+/** The keys of a write, as strings. */
+export function keysOf(write: Write): readonly string[] {
+  write.keys ??= write.ops.map((op) => keyToString(op.key))
+  return write.keys
+}
 
 export interface Pending extends PendingRow {
   readonly write: Write
@@ -17,11 +136,11 @@ export interface Pending extends PendingRow {
 
 export class Overlay {
   readonly #latest = new OrderedMap<Pending>()
-  /** Writes that nobody has asked about yet, by sequence, in their order. */
-  readonly #fresh = new ChurnMap<number, Write>()
+  /** Writes that are not in `latest` yet, by sequence number. */
+  readonly #unindexed = new ChurnMap<number, Write>()
 
   get size(): number {
-    return this.#latest.size + this.#fresh.size
+    return this.#latest.size + this.#unindexed.size
   }
 
   /** Reads one value, synchronously. */
@@ -31,7 +150,11 @@ export class Overlay {
   }
 
   /** Reads values in the background. The result includes the writes that are pending now. */
-  fetch(store: Store, keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void {
+  fetch(
+    store: Store,
+    keys: readonly Bytes[],
+    done: Callback<readonly (Bytes | undefined)[]>,
+  ): void {
     fetchMerged(
       keys.map((key) => this.#get(key)),
       store,
@@ -46,18 +169,18 @@ export class Overlay {
   }
 
   add(write: Write): void {
-    this.#fresh.set(write.sequence, write)
+    this.#unindexed.set(write.sequence, write)
   }
 
-  /** It has landed: what it wrote last is now read from disk. */
+  /** Removes a write that has become durable. */
   drop(write: Write): void {
-    if (this.#fresh.delete(write.sequence)) return
-    for (const name of namesOf(write)) {
+    if (this.#unindexed.delete(write.sequence)) return
+    for (const name of keysOf(write)) {
       if (this.#latest.get(name)?.write === write) this.#latest.delete(name)
     }
   }
 
-  /** What is pending in a range now, in the range's order. */
+  /** The pending rows of a range, in scan order. */
   #within(range: KeyRange): readonly Pending[] {
     this.#index()
     const from = keyToString(range.from)
@@ -76,13 +199,13 @@ export class Overlay {
   }
 
   #index(): void {
-    for (const write of this.#fresh.values()) {
-      const names = namesOf(write)
+    for (const write of this.#unindexed.values()) {
+      const names = keysOf(write)
       for (let i = 0; i < names.length; i++) {
         const name = names[i] as string
         this.#latest.set(name, { name, op: write.ops[i] as StoreOp, write })
       }
     }
-    this.#fresh.clear()
+    this.#unindexed.clear()
   }
 }

@@ -18,7 +18,7 @@ import {
 } from './codec.ts'
 import { type DeadLetterReason, DeadLetters } from './dead-letters.ts'
 import { type Deadline, Deadlines } from './deadlines.ts'
-import type { Host, LinkPost } from './host.ts'
+import type { Host, LinkMessages } from './host.ts'
 import type { Registry } from './placement.ts'
 import { type Address, type AskFailure, formatAddress, type Message } from './protocol.ts'
 
@@ -73,7 +73,7 @@ const FAILURES: Readonly<Partial<Record<DeadLetterReason, AskFailure>>> = {
   stopped: 'unreachable',
 }
 
-type LinkBatch = LinkPost & { readonly envelopes: unknown[] }
+type LinkBatch = LinkMessages & { readonly envelopes: unknown[] }
 
 export class Router {
   readonly deadLetters: DeadLetters

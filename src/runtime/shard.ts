@@ -7,8 +7,8 @@
  */
 
 import type { NodeName } from '../base/ids.ts'
-import type { ActorDefinition } from './actor.ts'
 import { readRing } from '../storage/batch-ring.ts'
+import type { ActorDefinition } from './actor.ts'
 import { type Cell, RunQueue } from './cell.ts'
 import { Codec } from './codec.ts'
 import { Compactions } from './compactions.ts'
@@ -133,7 +133,7 @@ export class Shard {
 
   /** No input, message or synced write is outstanding. Timers and requests may be pending. */
   get idle(): boolean {
-    return this.#runQueue.size === 0 && this.#durability.size === 0 && this.#disk.resting
+    return this.#runQueue.size === 0 && this.#durability.size === 0 && this.#disk.onlyLazyPending
   }
 
   /** Starts the actors placed on this shard. Stops the node if the disk has lost a batch. */
@@ -287,12 +287,12 @@ export class Shard {
     if (times.length > 0) this.#host.wakeAt(Math.min(...times))
   }
 
-  #onBatchDurable({ bytes, tookUs }: BatchStats): void {
+  #onBatchDurable({ bytes, durationUs }: BatchStats): void {
     if (this.#state === 'ended') return
     const { meter } = this.#host
     meter.count('plasma_batches_total')
     meter.observe('plasma_batch_bytes', bytes)
-    meter.observe('plasma_batch_seconds', tookUs / 1e6)
+    meter.observe('plasma_batch_seconds', durationUs / 1e6)
     this.#durability.release()
     if (!this.#inTurn) this.#router.flush()
     this.#disk.pump()

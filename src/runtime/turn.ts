@@ -1,6 +1,6 @@
 /** The time that actors see during a turn, and the metrics of turns. */
 
-import type { Clock } from '../base/ports/clock.ts'
+import type { Clock } from '../base/ports.ts'
 import type { Cell } from './cell.ts'
 import type { Host } from './host.ts'
 import { formatAddress } from './protocol.ts'

@@ -8,7 +8,7 @@ import { batchRingKey } from './keyspace.ts'
 import { openRecord, sealRecord } from './record.ts'
 import type { Store, StoreOp } from './store.ts'
 
-const RING_SLOTS = 8
+export const RING_SLOTS = 8
 
 /** The operation that records a batch's number. It must be part of that batch. */
 export function ringRecord(shard: number, batch: number): StoreOp {

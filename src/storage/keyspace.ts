@@ -9,7 +9,7 @@
  *     n | name                       rows of the node itself
  *     z | shard (2) | slot (2)       the batch ring of a shard
  *
- * State machines define further sections and prefixes; docs/storage.md lists all of them. Numbers
+ * State machines define further sections and prefixes; docs/internals/storage.md lists all of them. Numbers
  * are big-endian, so byte order is numeric order. Changing the layout requires a new `DISK_VERSION`.
  */
 

@@ -6,7 +6,7 @@
  */
 
 import { crc32 } from '@node-rs/crc32'
-import { getUint32, putUint32, type Bytes } from '../base/bytes.ts'
+import { type Bytes, getUint32, putUint32 } from '../base/bytes.ts'
 import { Slab } from '../base/slab.ts'
 
 const FORMAT = 1

@@ -9,7 +9,7 @@
  * own (see record.ts).
  */
 
-import type { Bytes } from '../base/bytes.ts'
+import { type Bytes, concatBytes } from '../base/bytes.ts'
 
 export type StoreOp =
   | { readonly type: 'put'; readonly key: Bytes; readonly value: Bytes }
@@ -64,3 +64,16 @@ export interface StoreStats {
   /** Free space on the volume. */
   readonly freeBytes: number
 }
+
+/** The default page size of scans. */
+export const DEFAULT_PAGE_LIMIT: PageLimit = { rows: 1000, bytes: 512 * 1024 }
+
+/** The part of a forward range that follows a page of its rows. */
+export function rangeAfter(range: KeyRange, rows: readonly Row[]): KeyRange {
+  const last = rows.at(-1)
+  return last === undefined ? range : { ...range, from: concatBytes(last[0], Uint8Array.of(0)) }
+}
+
+/** Converts a key to a string that sorts in the same order, for use in maps. */
+export const keyToString = (key: Bytes): string =>
+  Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')

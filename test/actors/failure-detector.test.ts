@@ -10,7 +10,7 @@ import {
   livenessProtocol,
 } from '../../src/actors/failure-detector/protocol.ts'
 import { nodeName } from '../../src/base/ids.ts'
-import { MetricsRegistry } from '../../src/base/meter-book.ts'
+import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
 import {
   type Address,
   type Context,

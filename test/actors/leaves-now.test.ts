@@ -1,4 +1,4 @@
-/** What leaves an actor without waiting for the disk is named in docs/actors.md, kind by kind, and nothing else does. */
+/** What leaves an actor without waiting for the disk is named in docs/internals/actors.md, kind by kind, and nothing else does. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -21,23 +21,23 @@ async function converse(cluster: InlineCluster): Promise<void> {
     failure: [],
   }
   for (const name of [leader, follower]) {
-    const face = cluster.face(name)
+    const face = cluster.router(name)
     const stream = face.watch(8, () => {})
     stream.create({ ...watchFrom('a', 1), prevKv: true })
-    await cluster.answer(face.write({ op: 'lease-grant', id: 7n, ttl: 60 }))
-    await cluster.answer(face.write(put('a', '1', { lease: 7n })))
-    await cluster.answer(face.write(put('a', '1', { lease: 8n })))
+    await cluster.resolve(face.write({ op: 'lease-grant', id: 7n, ttl: 60 }))
+    await cluster.resolve(face.write(put('a', '1', { lease: 7n })))
+    await cluster.resolve(face.write(put('a', '1', { lease: 8n })))
     const together = [face.write(put('a', '2')), face.write(put('a', '3'))]
-    await cluster.answer(Promise.all(together))
-    await cluster.answer(face.range(range('a')))
-    await cluster.answer(face.range(range('a', { revision: 99 })))
-    await cluster.answer(face.view(read))
-    await cluster.answer(face.keepAlive(7n))
-    await cluster.answer(face.timeToLive(7n, true))
-    await cluster.answer(face.leases())
+    await cluster.resolve(Promise.all(together))
+    await cluster.resolve(face.range(range('a')))
+    await cluster.resolve(face.range(range('a', { revision: 99 })))
+    await cluster.resolve(face.readTxn(read))
+    await cluster.resolve(face.keepAlive(7n))
+    await cluster.resolve(face.timeToLive(7n, true))
+    await cluster.resolve(face.leases())
     const { revision } = await cluster.status(name)
-    await cluster.answer(face.write({ op: 'compact', revision }))
-    await cluster.answer(face.scrubbed(revision))
+    await cluster.resolve(face.write({ op: 'compact', revision }))
+    await cluster.resolve(face.waitForCompaction(revision))
     stream.create({ ...watchFrom('a', revision), prevKv: true })
     stream.progress()
     await cluster.world.advance(500)
@@ -58,7 +58,7 @@ async function converse(cluster: InlineCluster): Promise<void> {
   cluster.crash(await cluster.leader())
   await cluster.leader()
   for (const name of cluster.names.slice(1)) cluster.node(name).ended || cluster.crash(name)
-  await cluster.answer(cluster.face(cluster.names[0] as NodeName).write(put('b', '1')))
+  await cluster.resolve(cluster.router(cluster.names[0] as NodeName).write(put('b', '1')))
 }
 
 test('R-7 what leaves at once is what the page lists', async () => {
@@ -66,8 +66,8 @@ test('R-7 what leaves at once is what the page lists', async () => {
   const cluster = new InlineCluster({
     nodes: 3,
     workers: WORKERS,
-    watchKind: recordUnbuffered(seen, WORKERS),
+    wrapActor: recordUnbuffered(seen, WORKERS),
   })
   await converse(cluster)
-  assert.deepEqual([...seen].sort(), [...listed('actors.md', 'What leaves at once')].sort())
+  assert.deepEqual([...seen].sort(), [...listed('internals/actors.md', 'What leaves at once')].sort())
 })

@@ -1,4 +1,4 @@
-/** What leaves FlareDB's actors without waiting for the disk is named in docs/flare.md, kind by kind, and nothing else does. */
+/** What leaves FlareDB's actors without waiting for the disk is named in docs/internals/flaredb.md, kind by kind, and nothing else does. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -55,7 +55,7 @@ test('R-7 what regions, stores and keepers let go at once is what the page lists
   const note = recordUnbuffered(seen, WORKERS)
   const watchKind = (kind: ActorDefinition): ActorDefinition =>
     MINE.has(kind.kind) ? note(kind) : silencing(kind)
-  const cluster = new RegionCluster({ nodes: 4, workers: WORKERS, watchKind })
+  const cluster = new RegionCluster({ nodes: 4, workers: WORKERS, wrapActor: watchKind })
   await converse(cluster)
-  assert.deepEqual([...seen].sort(), [...listed('flare.md', 'What leaves at once')].sort())
+  assert.deepEqual([...seen].sort(), [...listed('internals/flaredb.md', 'What leaves at once')].sort())
 })

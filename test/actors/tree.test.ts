@@ -62,7 +62,7 @@ async function leaveBehind(cluster: InlineCluster, leader: NodeName): Promise<No
   // Until it is known to be down, nothing that it lacks is cut away.
   await cluster.world.advance(2000)
   for (let i = 0; i < 2 * LIMITS.compactEntries; i++) {
-    await cluster.answer(cluster.face(leader).write(put(`behind${i}`, 'cut')))
+    await cluster.resolve(cluster.router(leader).write(put(`behind${i}`, 'cut')))
   }
   return away
 }
@@ -75,8 +75,8 @@ async function thrown(
   key: string,
   armed = () => {},
 ) {
-  const face = cluster.face(victim)
-  const granted = await cluster.answer(face.write({ op: 'lease-grant', id: 5n, ttl: 60 }))
+  const face = cluster.router(victim)
+  const granted = await cluster.resolve(face.write({ op: 'lease-grant', id: 5n, ttl: 60 }))
   const responses: WatchResponse[] = []
   const stream = face.watch(10_000, (response) => responses.push(response))
   stream.create({ ...watchFrom('a', 0), rangeEnd: bytes('z') })
@@ -99,13 +99,13 @@ async function thrown(
     if (i % 7 === 0) await cluster.world.advance(5)
   }
   assert.ok(fell(), 'the throw came under load')
-  await cluster.answer(Promise.all(calls))
+  await cluster.resolve(Promise.all(calls))
   await cluster.world.advance(3000)
   await cluster.leader()
   assert.ok(acknowledged.length >= 20, `${acknowledged.length} acknowledged`)
   for (const value of acknowledged) {
     const request = range(`k${value.split(' ')[2]}`)
-    const outcome = await cluster.answer(face.range(request))
+    const outcome = await cluster.resolve(face.range(request))
     assert.ok(outcome.ok, inspect(outcome))
     assert.equal(text(outcome.value.kvs[0]?.value ?? bytes('')), value)
   }
@@ -113,9 +113,9 @@ async function thrown(
   assert.equal(new Set(told).size, told.length, 'an event told twice')
   for (const value of acknowledged) assert.ok(told.includes(value), `${value} was not told`)
   if (granted.ok) {
-    const renewed = await cluster.answer(face.keepAlive(5n))
+    const renewed = await cluster.resolve(face.keepAlive(5n))
     assert.ok(renewed.ok && renewed.value.ttl === 60, inspect(renewed))
-    await cluster.answer(face.write({ op: 'lease-revoke', id: 5n, term: 0, granted: 0 }))
+    await cluster.resolve(face.write({ op: 'lease-revoke', id: 5n, term: 0, granted: 0 }))
   }
   stream.close()
 }

@@ -1,15 +1,42 @@
+/** Keeps the Markdown pages well-formed, and their references to the repository current. */
+
 import assert from 'node:assert/strict'
-import { globSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { it } from 'node:test'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { test } from 'node:test'
 
 const ROOT = join(import.meta.dirname, '../..')
+const paths = globSync('**/*.md', { cwd: ROOT, exclude: ['node_modules', 'dist', '**/data'] })
+const pages = paths.map((path) => ({
+  path,
+  prose: readFileSync(join(ROOT, path), 'utf8').replace(/^```.*?^```$/gms, ''),
+}))
 
-it('every Markdown page has exactly one top-level heading', () => {
-  const pages = globSync('**/*.md', { cwd: ROOT, exclude: ['node_modules', 'dist', '**/data'] })
-  assert.ok(pages.includes('README.md'))
-  for (const page of pages) {
-    const prose = readFileSync(join(ROOT, page), 'utf8').replace(/^```[\s\S]*?^```/gm, '')
-    assert.equal(prose.match(/^# .+$/gm)?.length, 1, page)
-  }
+/** Returns the matches of `pattern` whose first group is not a file or directory. */
+function missing(pattern: RegExp, baseOf: (page: string) => string): string[] {
+  return pages.flatMap(({ path, prose }) =>
+    [...prose.matchAll(pattern)]
+      .filter(([, target = '']) => !existsSync(join(ROOT, baseOf(path), target)))
+      .map(([, target]) => `${path}: ${target}`),
+  )
+}
+
+test('every page has exactly one top-level heading', () => {
+  assert.ok(paths.includes('README.md'))
+  const invalid = pages.filter(({ prose }) => prose.match(/^# /gm)?.length !== 1)
+  assert.deepEqual(
+    invalid.map(({ path }) => path),
+    [],
+  )
+})
+
+test('every relative link has a target', () => {
+  assert.deepEqual(missing(/\]\(([\w./-]+)(?:#[^)]*)?\)/g, dirname), [])
+})
+
+test('every source path that a page names exists', () => {
+  assert.deepEqual(
+    missing(/`((?:src|sim|test|bench|proto)\/[\w./-]+)`/g, () => ''),
+    [],
+  )
 })

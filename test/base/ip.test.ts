@@ -26,7 +26,7 @@ test('ambiguous and malformed addresses are rejected', () => {
   }
 })
 
-test('a text without a zone is an address exactly if node:net says so', () => {
+test('parseIp accepts the same zoneless addresses as node:net', () => {
   const part = fc.constantFrom('', '0', '1', '01', 'ffff', '00000', '1.2.3.4', '1.2.3.04', '1.2')
   fc.assert(
     fc.property(fc.array(part, { maxLength: 10, size: 'max' }), (parts) => {

@@ -5,15 +5,15 @@ import fc from 'fast-check'
 import { NumberMap } from '../../src/base/number-map.ts'
 import { collectGarbage } from '../support/garbage.ts'
 
-test('NUMBERS-I1 holds, and it knows what a Map knows, through any entries that come and go', () => {
+test('a NumberMap behaves like a Map and keeps its probing invariant', () => {
   const key = fc.oneof(fc.nat(40), fc.nat(300), fc.integer({ min: 2 ** 31, max: 2 ** 31 + 20 }))
   const step = fc.tuple(fc.constantFrom('set', 'set', 'delete'), key)
   fc.assert(
     fc.property(fc.array(step, { minLength: 100, maxLength: 1000 }), (steps) => {
       const map = new NumberMap<number>()
       const model = new Map<number, number>()
-      for (const [i, [what, each]] of steps.entries()) {
-        if (what === 'delete') assert.equal(map.delete(each), model.delete(each))
+      for (const [i, [action, each]] of steps.entries()) {
+        if (action === 'delete') assert.equal(map.delete(each), model.delete(each))
         else {
           map.set(each, i)
           model.set(each, i)
@@ -28,7 +28,7 @@ test('NUMBERS-I1 holds, and it knows what a Map knows, through any entries that 
   )
 })
 
-test('emptied, it finds nothing and takes entries again', () => {
+test('a cleared map is empty and reusable', () => {
   const map = new NumberMap<string>()
   for (let i = 0; i < 100; i++) map.set(i, 'before')
   map.clear()
@@ -37,7 +37,7 @@ test('emptied, it finds nothing and takes entries again', () => {
   assert.deepEqual(map.values(), ['after'])
 })
 
-test('what was taken out does not grow old, however many follow each other', () => {
+test('deleted values are not promoted to the old generation', () => {
   const map = new NumberMap<number[]>()
   const passMany = (): void => {
     for (let i = 0; i < 100_000; i++) {
@@ -46,7 +46,7 @@ test('what was taken out does not grow old, however many follow each other', () 
     }
   }
   passMany()
-  // Moves all that there is to the old generation: of a Map its table, which then keeps all that follow.
+  // Promotes the table. With a Map, that would retain all later tables.
   collectGarbage()
   const before = oldBytes()
   passMany()

@@ -12,7 +12,7 @@ function walked(map: OrderedMap<number>, from: string, to: string | undefined): 
   return keys
 }
 
-test('ORDERED-I1, -I2 hold through any insertions and deletions, and walks see them all in order', () => {
+test('ORDERED-I1 and ORDERED-I2 hold under insertions and deletions, and walks are sorted', () => {
   const key = fc.nat(3000).map((n) => n.toString(36))
   const step = fc.tuple(fc.boolean(), key)
   const steps = fc.array(step, { minLength: 500, maxLength: 2000 })
@@ -42,7 +42,7 @@ test('ORDERED-I1, -I2 hold through any insertions and deletions, and walks see t
   )
 })
 
-test('keys in ascending order leave chunks nearly full, and deleting them all leaves nothing', () => {
+test('the invariants hold for ascending insertions, and deleting all keys empties the map', () => {
   const map = new OrderedMap<number>()
   const key = (i: number) => String(i).padStart(6, '0')
   for (let i = 0; i < 5000; i++) map.add(key(i), i)
@@ -55,7 +55,7 @@ test('keys in ascending order leave chunks nearly full, and deleting them all le
   assert.deepEqual(walked(map, '', undefined), [])
 })
 
-test('a walk stops where it is told to', () => {
+test('a walk stops when the visitor returns false', () => {
   const map = new OrderedMap<number>()
   for (const key of ['a', 'b', 'c']) map.add(key, 1)
   const seen: string[] = []

@@ -139,7 +139,7 @@ test('nothing matches only null, and never matches no input', () => {
   assert.equal(decodeError(never, null).expected, 'absent')
 })
 
-test('a grown struct decodes an older tuple only if the missing fields are optional', () => {
+test('an extensible struct decodes an older tuple only if the missing fields are optional', () => {
   const schema = extensible(struct({ first: count, added: optional(count) }))
   assert.deepEqual(schema.decode([1]), { first: 1, added: undefined })
   assert.equal(decodeError(schema, []).path, 'first')

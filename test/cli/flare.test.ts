@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { finish } from '../support/child.ts'
-import { type FlareDoor, openFlareDoor } from '../support/flare-door.ts'
+import { type FlareServer, startFlareServer } from '../support/flare-server.ts'
 import { freePorts } from '../support/ports.ts'
 import { FLAREDB } from '../support/program.ts'
 
 describe('flaredb', { timeout: 120_000 }, () => {
-  let server: FlareDoor
+  let server: FlareServer
   before(async () => {
-    server = await openFlareDoor('m')
+    server = await startFlareServer('m')
   })
   after(() => server.close())
 
@@ -121,7 +121,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
     assert.equal(await transcript('ns create more'), '0\nnamespace more created: strong, id 2')
     assert.equal(
       await transcript('ns create default'),
-      '1\n! flaredb: namespace default is there already',
+      '1\n! flaredb: namespace default already exists',
     )
     assert.equal(
       await transcript('ns set default --max-keys 7'),
@@ -149,7 +149,7 @@ describe('flaredb', { timeout: 120_000 }, () => {
       1   1  start  m    1.1    n1      n1 n2 n3    10  4.0 KiB
       2   1  m      end  1.1    n2      n1 n2 n3    10  4.0 KiB`,
     )
-    assert.match(await transcript('region explain 1'), / balance {2}no {6}all stores hold as much$/)
+    assert.match(await transcript('region explain 1'), / balance {2}no {6}all stores are balanced$/)
     assert.equal(await transcript('region split 1 c d'), '0\nregion 1 is being split')
     assert.match(
       await transcript('store ls'),

@@ -77,7 +77,7 @@ bindings:
       ],
       [
         'roles:\n  - { name: r, permissions: [{ actions: ["a*"] }] }\n',
-        /role r: "a\*" is no pattern of actions; write/,
+        /role r: "a\*" is not a valid action pattern; use/,
       ],
       ['roles: [', /not valid YAML/],
     ]

@@ -1,4 +1,4 @@
-/** Checks `plasma config schema` against the examples, invalid configs and docs/config.md. */
+/** Checks `plasma config schema` against the examples, invalid configs and docs/reference/config.md. */
 
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
@@ -47,8 +47,8 @@ describe('plasma config schema', () => {
     }
   })
 
-  it('matches the keys, defaults and environment variables in docs/config.md', () => {
-    const page = readFileSync(join(ROOT, 'docs/config.md'), 'utf8')
+  it('matches the keys, defaults and environment variables in docs/reference/config.md', () => {
+    const page = readFileSync(join(ROOT, 'docs/reference/config.md'), 'utf8')
     const rows = [...page.matchAll(/^\| `([\w.]+)` \| (\S+) \| `(PLASMA_\w+)` \| /gm)]
     assert.deepEqual(
       rows.map(([, key, value, variable]) => ({ key, value, variable })),
@@ -63,7 +63,7 @@ function examples(): Record<string, unknown>[] {
   return files.map((file) => parse(readFileSync(join(ROOT, file), 'utf8')))
 }
 
-/** Every leaf key, in the form of a row in docs/config.md. */
+/** Every leaf key, in the form of a row in docs/reference/config.md. */
 function leavesOf(schema: JsonSchema, path: readonly string[]): object[] {
   if (schema.properties !== undefined) {
     const inner = Object.entries(schema.properties)

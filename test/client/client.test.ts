@@ -8,7 +8,7 @@ import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { CallFailed } from '../../src/client/failure.ts'
 import { textOf } from '../../src/client/values.ts'
 import { freePorts } from '../support/ports.ts'
-import { openDoorOver, type RunningDoor, runDoor } from '../support/running-door.ts'
+import { openServerOn, type RunningServer, startServer } from '../support/client-server.ts'
 
 const failureOf = async (call: Promise<unknown>): Promise<CallFailed> => {
   try {
@@ -21,10 +21,10 @@ const failureOf = async (call: Promise<unknown>): Promise<CallFailed> => {
 }
 
 describe('the client', { timeout: 30_000 }, () => {
-  let server: RunningDoor
+  let server: RunningServer
   let client: PlasmaClient
   before(async () => {
-    server = await runDoor()
+    server = await startServer()
     client = connect({ endpoints: [`http://${server.endpoint}`] })
   })
   after(async () => {
@@ -104,7 +104,7 @@ describe('the client', { timeout: 30_000 }, () => {
 describe('when endpoints fail', { timeout: 30_000 }, () => {
   it('reads and writes fail over when there is no connection', async () => {
     const [unusedPort] = await freePorts(1)
-    const server = await runDoor()
+    const server = await startServer()
     const client = connect({ endpoints: [`127.0.0.1:${unusedPort}`, server.endpoint] })
     const { revision } = await client.kv.put('a', '1')
     assert.equal(revision, 2)
@@ -114,7 +114,7 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
   })
 
   it('a read is retried, but a write with an unknown outcome is not', async () => {
-    const server = await runDoor()
+    const server = await startServer()
     let requests = 0
     const failing = (unavailable: Unavailable): Chainfire => ({
       ...server.chainfire,
@@ -127,7 +127,7 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
         return { ok: false, unavailable }
       },
     })
-    const lost = await openDoorOver(failing('leader-changed'))
+    const lost = await openServerOn(failing('leader-changed'))
     const bad = `127.0.0.1:${lost.port}`
     const client = connect({ endpoints: [bad, server.endpoint] })
     const failure = await failureOf(client.kv.put('a', '1'))
@@ -140,7 +140,7 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
     assert.equal(requests, 2)
     client.close()
 
-    const leaderless = await openDoorOver(failing('no-leader'))
+    const leaderless = await openServerOn(failing('no-leader'))
     const other = connect({ endpoints: [`127.0.0.1:${leaderless.port}`, server.endpoint] })
     assert.equal((await other.kv.put('a', '1')).revision, 2)
     other.close()
@@ -150,8 +150,8 @@ describe('when endpoints fail', { timeout: 30_000 }, () => {
   })
 
   it('a watch resumes on another endpoint without gaps or duplicates', async () => {
-    const server = await runDoor()
-    const first = await openDoorOver(server.chainfire)
+    const server = await startServer()
+    const first = await openServerOn(server.chainfire)
     const client = connect({ endpoints: [`127.0.0.1:${first.port}`, server.endpoint] })
     const writer = connect({ endpoints: [server.endpoint] })
     const ending = new AbortController()

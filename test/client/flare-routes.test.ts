@@ -1,14 +1,14 @@
-/** Where the FlareDB client sends its calls by what nodes tell it, and that it leaves a leader that falls silent. */
+/** The FlareDB client routes calls to region leaders, and fails over from an unresponsive one. */
 
 import assert from 'node:assert/strict'
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import type { Gate } from '../../src/api/gate/gate.ts'
-import type { ClientDoor } from '../../src/api/server.ts'
+import type { ClientServer } from '../../src/api/server.ts'
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
-import { MEMBERSHIP, openDoorOver } from '../support/running-door.ts'
+import { MEMBERSHIP, openServerOn } from '../support/client-server.ts'
 import { NODES, ScriptedRegions } from '../support/scripted-regions.ts'
 
 const TRY_MS = 300
@@ -16,14 +16,14 @@ const TRY_MS = 300
 describe('a client of two nodes', { timeout: 30_000 }, () => {
   const names = NODES.slice(0, 2)
   let cluster: ScriptedRegions
-  let doors: ClientDoor[]
+  let servers: ClientServer[]
   let endpoints: string[]
   let client: FlareClient
-  /** The nodes that were asked for rows, one after the other. */
-  const asked: string[] = []
+  /** The nodes that received a Get, in order. */
+  const contacted: string[] = []
   let silent: string | undefined
-  let mayLook = true
-  let looks = 0
+  let mayListRegions = true
+  let deniedLists = 0
 
   before(async () => {
     cluster = new ScriptedRegions().live()
@@ -33,68 +33,68 @@ describe('a client of two nodes', { timeout: 30_000 }, () => {
         const clientUrls = [`http://${endpoints[at]}`]
         return { id: BigInt(at + 1), name, peerUrls: [], clientUrls, learner: false }
       })
-    doors = await Promise.all(
+    servers = await Promise.all(
       names.map((name) => {
         const gate: Gate = {
           admit({ method }) {
-            if (method.name === 'Regions' && !mayLook) {
-              looks++
+            if (method.name === 'Regions' && !mayListRegions) {
+              deniedLists++
               return new Status(Code.PERMISSION_DENIED, 'iam: denied: no')
             }
             if (method.name !== 'Get') return undefined
-            asked.push(name)
+            contacted.push(name)
             return name === silent ? new Promise(() => {}) : undefined
           },
         }
-        return openDoorOver({ range } as unknown as Chainfire, {
+        return openServerOn({ range } as unknown as Chainfire, {
           flare: createAsyncFlareRouter(cluster, { node: name, timeoutMs: 5_000 }),
           membership: { ...MEMBERSHIP, members },
           gate,
         })
       }),
     )
-    endpoints = doors.map(({ port }) => `127.0.0.1:${port}`)
+    endpoints = servers.map(({ port }) => `127.0.0.1:${port}`)
   })
   after(async () => {
-    for (const door of doors) await door.close()
+    for (const server of servers) await server.close()
   })
 
-  /** One that has found out that the second node leads. */
+  /** Creates a client that has learned that n2 is the leader. */
   beforeEach(async () => {
     cluster.region(1).leader = 'n2'
     silent = undefined
     client = connect({ endpoints })
     do {
-      asked.length = 0
+      contacted.length = 0
       await client.namespace().get('a')
-    } while (asked[0] !== 'n2')
+    } while (contacted[0] !== 'n2')
   })
   afterEach(() => client.close())
 
-  it('leaves a leader that does not answer, though whoever leads now has nothing to tell', async () => {
+  it('stops using an unresponsive leader, even without a hint from the new one', async () => {
     silent = 'n2'
     cluster.region(1).leader = 'n1'
-    asked.length = 0
+    contacted.length = 0
     for (let i = 0; i < 3; i++) await client.namespace().get('a', { tryMs: TRY_MS })
-    assert.deepEqual(asked, ['n2', 'n1', 'n1', 'n1'])
+    assert.deepEqual(contacted, ['n2', 'n1', 'n1', 'n1'])
   })
 
-  it('does not ask for regions again where it may not see them', async (context) => {
-    mayLook = false
-    const guest = connect({ endpoints })
+  it('does not list regions again after permission was denied', async (context) => {
+    mayListRegions = false
+    const restricted = connect({ endpoints })
     context.after(() => {
-      mayLook = true
-      guest.close()
+      mayListRegions = true
+      restricted.close()
     })
-    while (looks === 0) await guest.namespace().get('a')
+    while (deniedLists === 0) await restricted.namespace().get('a')
     context.mock.timers.enable({ apis: ['Date'], now: Date.now() + 3_600_000 })
-    for (let i = 0; i < 5; i++) await guest.namespace().get('a')
-    assert.equal(looks, 1)
+    for (let i = 0; i < 5; i++) await restricted.namespace().get('a')
+    assert.equal(deniedLists, 1)
   })
 
-  it('asks the endpoint that a call names, and no other', async () => {
-    asked.length = 0
+  it('uses only the endpoint that a call specifies', async () => {
+    contacted.length = 0
     await client.namespace().get('a', { endpoint: endpoints[0] as string })
-    assert.deepEqual(asked, ['n1'])
+    assert.deepEqual(contacted, ['n1'])
   })
 })

@@ -1,4 +1,4 @@
-/** The FlareDB client against a real door over scripted regions. */
+/** The FlareDB client against a real server over scripted regions. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -15,35 +15,35 @@ import {
 } from '../../src/client/flaredb/index.ts'
 import type { IdempotencyKey, Timestamp } from '../../src/core/flaredb/region/types.ts'
 import {
-  type FlareDoor,
-  openFlareDoor,
-  openHangingDoor,
-  openMuteDoor,
-} from '../support/flare-door.ts'
+  type FlareServer,
+  startFlareServer,
+  startHangingServer,
+  startWriteHangingServer,
+} from '../support/flare-server.ts'
 
-/** So many changes, as a loop gets them. */
-async function some(watch: Watch, count: number): Promise<Change[]> {
+/** Reads the next `count` changes. */
+async function nextChanges(watch: Watch, count: number): Promise<Change[]> {
   const changes: Change[] = []
   for await (const change of watch) if (changes.push(change) === count) break
   return changes
 }
 
-const shown = (changes: readonly Change[]): string[] =>
+const format = (changes: readonly Change[]): string[] =>
   changes.map(({ type, key, value }) => `${type} ${textOf(key)} ${textOf(value)}`.trimEnd())
 
 describe('the FlareDB client', { timeout: 30_000 }, () => {
-  let door: FlareDoor
+  let server: FlareServer
   let db: FlareClient
   before(async () => {
-    door = await openFlareDoor('g', 'p')
-    db = connect({ endpoints: [door.endpoint] })
+    server = await startFlareServer('g', 'p')
+    db = connect({ endpoints: [server.endpoint] })
   })
   after(async () => {
     db.close()
-    await door.close()
+    await server.close()
   })
 
-  it('rejects what it would have to change, and does not call that undetermined', async () => {
+  it('rejects arguments that cannot be encoded as invalid, not as undetermined', async () => {
     const ns = db.namespace()
     const invalid = { name: 'FlareError', reason: 'invalid' }
     await assert.rejects(ns.put('unsent', 'a\ud800'), /unpaired surrogate/)
@@ -51,13 +51,13 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     await assert.rejects(ns.put('unsent', 'v', { ttlMs: -1 }), invalid)
     await assert.rejects(ns.cas('unsent', 'v', 2n ** 64n), invalid)
     await assert.rejects(ns.page({ limit: 1.5 }), invalid)
-    await assert.rejects(some(ns.watch({ holdMs: 2 ** 32 }), 1), invalid)
+    await assert.rejects(nextChanges(ns.watch({ holdMs: 2 ** 32 }), 1), invalid)
     await assert.rejects(db.admin.createNamespace('typo', 'eventaul' as never), invalid)
     assert.equal(await ns.get('unsent'), undefined)
     assert.equal(textOf(Buffer.from('\ufeffa')), '\ufeffa')
   })
 
-  it('gets what it put, at the version it was told', async () => {
+  it('gets what it put, with the version that the put returned', async () => {
     const ns = db.namespace()
     const version = await ns.put('a', 'one')
     const row = await ns.get('a')
@@ -73,28 +73,28 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     )
   })
 
-  it('watches what happens, and comes back to where it was', async () => {
+  it('watches changes, and resumes where it stopped', async () => {
     const ns = db.namespace()
     const watch = ns.watch({ prefix: 'w', since: await db.timestamp(), previous: true })
     await ns.put('w1', 'one')
     await ns.put('zz', 'x')
     await ns.put('w2', 'two')
     await ns.delete('w1')
-    const [first, second, third] = await some(watch, 3)
-    assert.deepEqual(shown([first, second, third].flatMap((each) => each ?? [])).toSorted(), [
+    const [first, second, third] = await nextChanges(watch, 3)
+    assert.deepEqual(format([first, second, third].flatMap((each) => each ?? [])).toSorted(), [
       'delete w1',
       'put w1 one',
       'put w2 two',
     ])
     const gone = [first, second, third].find((each) => each?.type === 'delete')
     assert.equal(gone?.previous && textOf(gone.previous.value), 'one')
-    // It was left in the middle of a loop: what was told since then may come again.
-    const again = some(watch, 4)
+    // The loop ended within a batch, so changes of that batch may be delivered again.
+    const again = nextChanges(watch, 4)
     await ns.put('w3', 'three')
-    assert.equal(shown(await again).at(-1), 'put w3 three')
+    assert.equal(format(await again).at(-1), 'put w3 three')
   })
 
-  it('tells how far it has come, and ends when it is told to', async () => {
+  it('reports watch progress, and ends a watch when it is aborted', async () => {
     const ending = new AbortController()
     const before = await db.timestamp()
     const watch = db.namespace().watch({ signal: ending.signal, progressMs: 100 })
@@ -109,16 +109,16 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     assert.equal(watch.resolved, seen.at(-1))
   })
 
-  it('goes on with the next node when one is gone, and gives up when none answers', async () => {
-    const [one, two] = [await openFlareDoor('m'), await openFlareDoor('m')]
+  it('resumes a watch on the next node, and fails once no node responds', async () => {
+    const [one, two] = [await startFlareServer('m'), await startFlareServer('m')]
     const both = connect({ endpoints: [one.endpoint, two.endpoint] })
     const watch = both.namespace().watch({ since: 1n << 20n, timeoutMs: 300 })
     const writer = connect({ endpoints: [two.endpoint] })
     const loop = watch.batches()
     await loop.next()
-    // Each door has a clock of its own here; in a cluster the next node's is never behind.
-    for (let i = 0; i < 100_000; i++) two.cluster.stamp()
-    await writer.namespace().put('a', 'at the other')
+    // These servers have separate clocks. In a real cluster the second would not be behind.
+    for (let i = 0; i < 100_000; i++) two.cluster.nextTimestamp()
+    await writer.namespace().put('a', 'on the second node')
     await one.close()
     for (let batch = await loop.next(); ; batch = await loop.next()) {
       assert.ok(!batch.done)
@@ -131,16 +131,16 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     for (const each of [both, writer]) each.close()
   })
 
-  it('is refused below the safe point, and in eventual namespaces', async () => {
+  it('cannot watch below the safe point or in an eventual namespace', async () => {
     const ns = db.namespace()
-    door.cluster.safePoint = (await db.timestamp()) as Timestamp
+    server.cluster.safePoint = (await db.timestamp()) as Timestamp
     const reason = async (watch: Watch) => {
-      const failed = await some(watch, 1).catch((error: unknown) => error)
+      const failed = await nextChanges(watch, 1).catch((error: unknown) => error)
       return failed instanceof FlareError ? failed.reason : failed
     }
     assert.equal(await reason(ns.watch({ since: 1n << 20n })), 'too-old')
     assert.equal(await reason(ns.watch({ progressMs: 1 })), 'invalid')
-    const eventual = await openFlareDoor()
+    const eventual = await startFlareServer()
     eventual.cluster.mode = 'eventual'
     const other = connect({ endpoints: [eventual.endpoint] })
     assert.equal(await reason(other.namespace().watch()), 'namespace-mode')
@@ -148,7 +148,7 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     await eventual.close()
   })
 
-  it('compares and swaps; a mismatch tells the version', async () => {
+  it('compares and swaps, and reports the current version on a mismatch', async () => {
     const ns = db.namespace()
     const made = await ns.cas('c', '1', 0n)
     const swapped = await ns.cas('c', '2', made)
@@ -162,10 +162,10 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     assert.equal(await ns.get('c'), undefined)
   })
 
-  it('scans page after page over regions, both ways, and ends early', async () => {
+  it('scans pages across regions in both directions, and can stop early', async () => {
     const ns = db.namespace()
     const names = [...'defghijklmnopqrs'].map((letter) => `scan-${letter}`)
-    // Of all regions: the prefix is put behind the letter.
+    // The letter comes first, so that the keys span all regions.
     for (const name of [...'defghijklmnopqrs']) await ns.put(`${name}-scan`, name)
     for (const reverse of [false, true]) {
       const seen: string[] = []
@@ -190,7 +190,7 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     assert.equal(await ns.deleteRange({ from: 'd', to: 's-z' }), names.length)
   })
 
-  it('a batch tells of every part; a mismatch stops its region alone', async () => {
+  it('reports a batch per region, and a mismatch fails only the writes of its region', async () => {
     const ns = db.namespace()
     await ns.put('h', 'old')
     const parts = await ns.batch([
@@ -207,57 +207,57 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     )
   })
 
-  it('a lost answer: with a session the write goes again under its mark, without it is undetermined', async () => {
-    const marks: unknown[] = []
+  it('retries a write with the same sequence after a lost reply, or without sessions reports it as undetermined', async () => {
+    const sentKeys: unknown[] = []
     let lost = 0
-    door.cluster.intercept = (to, message) => {
+    server.cluster.intercept = (to, message) => {
       if (to.kind !== 'region' || message.kind !== 'write') return undefined
       const { command } = message
-      marks.push(command.op === 'write' ? command.idempotencyKeys[0] : 'other')
+      sentKeys.push(command.op === 'write' ? command.idempotencyKeys[0] : 'other')
       return lost++ === 0 ? 'reply-lost' : undefined
     }
     await db.namespace().put('lost', '1')
-    assert.ok(marks.length >= 2 && marks[0] !== undefined)
-    for (const mark of marks) assert.deepEqual(mark, marks[0])
+    assert.ok(sentKeys.length >= 2 && sentKeys[0] !== undefined)
+    for (const sentKey of sentKeys) assert.deepEqual(sentKey, sentKeys[0])
 
     lost = 0
-    marks.length = 0
-    const plain = connect({ endpoints: [door.endpoint], sessions: false })
+    sentKeys.length = 0
+    const plain = connect({ endpoints: [server.endpoint], sessions: false })
     await assert.rejects(plain.namespace().put('lost', '2'), Undetermined)
-    assert.deepEqual(marks, [undefined])
+    assert.deepEqual(sentKeys, [undefined])
     plain.close()
-    door.cluster.intercept = () => undefined
+    server.cluster.intercept = () => undefined
   })
 
-  it('many writes at a time bear marks of few sessions, none twice', async () => {
-    const marks = new Set<string>()
+  it('gives concurrent writes unique sequences in a few sessions', async () => {
+    const sentKeys = new Set<string>()
     const seen = new Set<bigint>()
     const first: IdempotencyKey[] = []
-    door.cluster.intercept = (to, message) => {
+    server.cluster.intercept = (to, message) => {
       if (to.kind !== 'region' || message.kind !== 'write') return undefined
       const { command } = message
       assert.ok(command.op === 'write' && command.idempotencyKeys.length === command.ops.length)
-      for (const mark of command.idempotencyKeys) {
-        assert.ok(mark.sequence - mark.ackedBelow < 128)
-        marks.add(`${mark.session} ${mark.sequence}`)
-        if (first.length < 90) first.push(mark)
-        seen.add(mark.session)
+      for (const sentKey of command.idempotencyKeys) {
+        assert.ok(sentKey.sequence - sentKey.ackedBelow < 128)
+        sentKeys.add(`${sentKey.session} ${sentKey.sequence}`)
+        if (first.length < 90) first.push(sentKey)
+        seen.add(sentKey.session)
       }
       return undefined
     }
     const ns = db.namespace()
     await Promise.all(Array.from({ length: 300 }, (_, i) => ns.put(`many-${i}`, 'x')))
-    assert.equal(marks.size, 300)
-    // All of these left before any was answered.
+    assert.equal(sentKeys.size, 300)
+    // All of these were sent before the first reply.
     const lowest = Math.min(...first.map(({ sequence }) => sequence))
     assert.deepEqual([...new Set(first.map(({ ackedBelow }) => ackedBelow))], [lowest])
     assert.ok(seen.size <= 5, `${seen.size} sessions`)
-    door.cluster.intercept = () => undefined
+    server.cluster.intercept = () => undefined
   })
 
-  it('an endpoint that hangs is left for the next: by reads, and by writes that bear a mark', async () => {
-    const hanging = await openHangingDoor()
-    const both = connect({ endpoints: [hanging.endpoint, door.endpoint], timeoutMs: 15_000 })
+  it('fails over from a hanging endpoint, for reads and for writes with a session', async () => {
+    const hanging = await startHangingServer()
+    const both = connect({ endpoints: [hanging.endpoint, server.endpoint], timeoutMs: 15_000 })
     const ns = both.namespace()
     await ns.put('not-hung', '1')
     assert.equal(textOf((await ns.get('not-hung'))?.value ?? new Uint8Array()), '1')
@@ -265,21 +265,21 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     await hanging.close()
   })
 
-  it('a write that one door gave up goes to the next, under its mark', async () => {
-    const deaf = await openFlareDoor()
-    deaf.cluster.intercept = (to, { kind }) =>
+  it('retries a write on the next server after the first timed out', async () => {
+    const lossy = await startFlareServer()
+    lossy.cluster.intercept = (to, { kind }) =>
       to.kind === 'region' && kind === 'write' ? 'request-lost' : undefined
-    const both = connect({ endpoints: [deaf.endpoint, door.endpoint] })
+    const both = connect({ endpoints: [lossy.endpoint, server.endpoint] })
     await both.namespace().put('given-up', '1', { tryMs: 300 })
     assert.notEqual(await db.namespace().get('given-up'), undefined)
     both.close()
-    await deaf.close()
+    await lossy.close()
   })
 
-  it('after a try that was not answered no refusal is certain: the write is undetermined', async () => {
-    const [mute, other] = [await openMuteDoor(), await openFlareDoor()]
-    const there = connect({ endpoints: [other.endpoint] })
-    await there.namespace().put('taken', '1')
+  it('reports a rejected write as undetermined if an earlier attempt got no response', async () => {
+    const [hanging, other] = [await startWriteHangingServer(), await startFlareServer()]
+    const direct = connect({ endpoints: [other.endpoint] })
+    await direct.namespace().put('taken', '1')
     const tryMs = 300
     const writes: ((both: FlareClient) => Promise<unknown>)[] = [
       (both) => both.namespace().cas('taken', '2', 0n, { tryMs }),
@@ -292,7 +292,7 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
       (both) => both.namespace('nope').put('taken', '2', { tryMs }),
     ]
     for (const write of writes) {
-      const both = connect({ endpoints: [mute.endpoint, other.endpoint] })
+      const both = connect({ endpoints: [hanging.endpoint, other.endpoint] })
       await assert.rejects(write(both), (error: unknown) => {
         assert.ok(error instanceof Undetermined, String(error))
         assert.match(error.message, /an earlier attempt got no response/)
@@ -300,8 +300,8 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
       })
       both.close()
     }
-    there.close()
-    await mute.close()
+    direct.close()
+    await hanging.close()
     await other.close()
   })
 
@@ -314,15 +314,15 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
       )
       return true
     })
-    const other = await openFlareDoor()
+    const other = await startFlareServer()
     other.cluster.mode = 'eventual'
-    const there = connect({ endpoints: [other.endpoint] })
-    await assert.rejects(there.namespace().get('a'), NamespaceMode)
-    there.close()
+    const direct = connect({ endpoints: [other.endpoint] })
+    await assert.rejects(direct.namespace().get('a'), NamespaceMode)
+    direct.close()
     await other.close()
   })
 
-  it('looks at namespaces, regions and stores', async () => {
+  it('lists namespaces, regions and stores', async () => {
     const [namespace] = await db.admin.namespaces()
     assert.deepEqual([namespace?.name, namespace?.mode], ['default', 'strong'])
     const ids: bigint[] = []

@@ -34,7 +34,7 @@ describe('an actor that throws under load is restarted', () => {
         const key =
           kind === 'failure-detector' || kind === 'watch-server' ? String(shard) : 'chainfire'
         await cluster.fault(node, 'throw-in-actor', { kind, key })
-        const threw = new RegExp(`${kind}/${key}.*an actor threw`)
+        const threw = new RegExp(`${kind}/${key}.*actor crashed`)
         await cluster.child(node).line(threw, 10_000)
         await until(
           20_000,

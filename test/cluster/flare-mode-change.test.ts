@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, it } from 'node:test'
-import { checkTurning } from '../../sim/flaredb/checkers/mode-change.ts'
+import { checkModeChanges } from '../../sim/flaredb/checkers/mode-change.ts'
 import type { ModeName } from '../../src/client/flaredb/index.ts'
 import { until } from '../support/cluster.ts'
 import { FlareCluster } from '../support/flare-cluster.ts'
@@ -56,7 +56,7 @@ it('mode changes under load preserve every acknowledged result', {
   await clients.more('strong', CALLS)
   await clients.stop()
   const { calls } = clients
-  const outcomes = Map.groupBy(calls, (call) => (call.type === 'write' ? call.fate : 'read'))
+  const outcomes = Map.groupBy(calls, (call) => (call.type === 'write' ? call.status : 'read'))
   t.diagnostic([...outcomes].map(([fate, { length }]) => `${length} ${fate}`).join(', '))
-  assert.deepEqual(checkTurning(calls), [])
+  assert.deepEqual(checkModeChanges(calls), [])
 })

@@ -41,7 +41,7 @@ describe(EXAMPLE, { timeout: 240_000 }, () => {
   })
 
   it("allows a service account its project's keys, denies other keys, and explains the denial", async () => {
-    await up.line(/nobody may administer the system/, 60_000)
+    await up.line(/no administrator exists/, 60_000)
     const env = { NO_COLOR: '1', PLASMA_ENDPOINTS: endpoints, ETCDCTL_ENDPOINTS: endpoints }
     const bin = join(directory, 'node_modules/.bin')
     // Bypass npx, which is slower than most of the commands.

@@ -12,9 +12,9 @@ import {
   type GuardedCluster,
   startGuarded,
 } from '../support/guarded-cluster.ts'
-import { FIGURE_PAGES, GUARDED_ROUTES, PUBLIC_PAGES } from '../support/http-routes.ts'
+import { MONITORING_PAGES, GUARDED_ROUTES, PUBLIC_PAGES } from '../support/http-routes.ts'
 import { account, binding, user } from '../support/policy-requests.ts'
-import { frame, type RawAnswer, RawGrpc } from '../support/raw-grpc.ts'
+import { frame, type RawResponse, RawGrpc } from '../support/raw-grpc.ts'
 import { RPCS } from '../support/rpcs.ts'
 
 const PUBLIC_RPCS: Readonly<Record<string, string>> = {
@@ -47,11 +47,11 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
   })
 
   /** Sends an empty request. The deadline ends streaming calls. */
-  const call = (rpc: string, fields: Record<string, string> = {}): Promise<RawAnswer> =>
+  const call = (rpc: string, fields: Record<string, string> = {}): Promise<RawResponse> =>
     grpc.call(`/${rpc}`, [frame(new Uint8Array())], { 'grpc-timeout': '1S', ...fields })
-  const isAbsent = ({ status, message = '' }: RawAnswer): boolean =>
+  const isAbsent = ({ status, message = '' }: RawResponse): boolean =>
     status === UNIMPLEMENTED && message.endsWith('not implemented')
-  const isRefused = ({ status, message }: RawAnswer): boolean =>
+  const isRefused = ({ status, message }: RawResponse): boolean =>
     status === UNAUTHENTICATED || message === ANONYMOUS_ERROR
 
   /** Returns the number of audited calls per method. */
@@ -98,7 +98,7 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
     for (const rpc of implemented) {
       const response = await call(rpc, { authorization: `Bearer ${token}` })
       assert.ok(!isRefused(response), `${rpc}: ${response.message}`)
-      assert.doesNotMatch(response.message ?? '', /nobody may call this method/, rpc)
+      assert.doesNotMatch(response.message ?? '', /has no authorization rule/, rpc)
     }
     let missing: readonly string[] = []
     await until(
@@ -132,15 +132,15 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
       return response.status
     }
     const called = new Map<string, bigint>()
-    for (const { verb, path, body, calls } of GUARDED_ROUTES) {
+    for (const { verb, path, body, rpc } of GUARDED_ROUTES) {
       assert.equal(await statusOf(verb, path, body), 401, `${verb} ${path}`)
       const known = await statusOf(verb, path, body, { authorization: `Bearer ${secret}` })
       assert.ok(![401, 403, 500].includes(known), `${verb} ${path}: ${known}`)
-      called.set(calls, (called.get(calls) ?? 0n) + 1n)
+      called.set(rpc, (called.get(rpc) ?? 0n) + 1n)
     }
     for (const path of Object.keys(PUBLIC_PAGES))
       assert.notEqual(await statusOf('GET', path), 404, path)
-    for (const path of FIGURE_PAGES) {
+    for (const path of MONITORING_PAGES) {
       assert.equal(await statusOf('GET', path), 401, path)
       assert.equal(
         await statusOf('GET', path, {}, { authorization: `Bearer ${secret}` }),

@@ -59,10 +59,10 @@ describe('a node that receives no policy updates', { timeout: 240_000 }, () => {
       () => 'the node still authorizes requests',
       // Match the message, so that a plain timeout does not count.
       async () =>
-        /^iam: unavailable: this node has not heard of the policy/.test(String(await read())),
+        /^iam: unavailable: this node's copy of the policy is stale/.test(String(await read())),
     )
     const ready = await page('/ready?exclude=linearizable_read')
-    assert.match(ready, /^\[-\]iam_policy failed: stale: last heard of \d+ s ago$/m)
+    assert.match(ready, /^\[-\]iam_policy failed: stale: last confirmed \d+ s ago$/m)
     const [, age] =
       /^plasma_iam_policy_age_seconds\{shard="1"\} (\S+)$/m.exec(
         (await guarded.cluster.monitoringPage(PARTITIONED, '/metrics')).body,

@@ -8,7 +8,7 @@ import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { finish } from '../support/child.ts'
 import type { TestCluster } from '../support/cluster.ts'
 import { firstAdministrator, startGuarded } from '../support/guarded-cluster.ts'
-import { account, questionOf, user } from '../support/policy-requests.ts'
+import { account, authorizeRequestOf, user } from '../support/policy-requests.ts'
 import { PLASMA } from '../support/program.ts'
 
 describe('policy administration from the command line', { timeout: 240_000 }, () => {
@@ -36,7 +36,7 @@ describe('policy administration from the command line', { timeout: 240_000 }, ()
   }
   const shown = async (text: string) => JSON.parse(await run(text))
   const isAllowed = async (who: string, id = 'a'): Promise<boolean> => {
-    const request = questionOf(user(who), 'chainfire:kv:read', { kind: 'key', id })
+    const request = authorizeRequestOf(user(who), 'chainfire:kv:read', { kind: 'key', id })
     return (await client.iam.authorize(request)).allowed
   }
 
@@ -103,7 +103,7 @@ bindings:
 `,
       )
     write('nobody')
-    assert.match((await plasma(`apply ${file}`)).stderr, /there is no user nobody/)
+    assert.match((await plasma(`apply ${file}`)).stderr, /user nobody does not exist/)
     assert.equal(await isAllowed('eve', 'c/1'), false)
     write('eve')
     assert.equal(await run(`apply ${file}`), '1 created, 1 updated')

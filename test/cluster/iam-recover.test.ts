@@ -41,12 +41,12 @@ describe('plasma iam recover', { timeout: 240_000 }, () => {
     const { cluster } = guarded
     const running = await recover()
     assert.equal(running.code, 1)
-    assert.match(running.stderr, /is in use by process \d+ \(node n1\); stop that one first/)
+    assert.match(running.stderr, /is in use by process \d+ \(node n1\); stop that process first/)
     await cluster.child(0).stop()
     const wrong = await recover('--set', 'cluster.secret=a secret that is none')
     assert.equal(wrong.code, 0, wrong.stderr)
     const node = await cluster.startNode(0)
-    await node.line(/a recovery was refused/, 30_000)
+    await node.line(/recovery request rejected/, 30_000)
     await assert.rejects(whoIs(wrong.stdout.trim()), /invalid auth token/)
   })
 
@@ -57,7 +57,7 @@ describe('plasma iam recover', { timeout: 240_000 }, () => {
     assert.equal(code, 0, stderr)
     const token = stdout.trim()
     const node = await cluster.startNode(0)
-    await node.line(/somebody with the secret of the cluster took it over/, 30_000)
+    await node.line(/recovery administrator created/, 30_000)
     assert.match(await whoIs(token), /^user\/recovery-/)
     const env = { PLASMA_TOKEN: token, PLASMA_ENDPOINTS: cluster.endpoints.join(',') }
     const plasma = (...args: readonly string[]): Promise<Finished> =>

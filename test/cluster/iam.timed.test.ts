@@ -17,7 +17,7 @@ import {
   creating,
   org,
   project,
-  questionOf,
+  authorizeRequestOf,
   user,
 } from '../support/policy-requests.ts'
 
@@ -61,7 +61,7 @@ describe('a cluster with IAM', { timeout: 180_000 }, () => {
       const unauthenticated = clientOf(token)
       await assert.rejects(unauthenticated.kv.put('a', '1'), { message })
       await assert.rejects(
-        unauthenticated.iam.authorize(questionOf(user('ada'), 'a:b:c', { kind: 'k', id: 'i' })),
+        unauthenticated.iam.authorize(authorizeRequestOf(user('ada'), 'a:b:c', { kind: 'k', id: 'i' })),
       )
     }
   })

@@ -33,7 +33,7 @@ describe('a node with a wrong secret', () => {
     assert.notEqual(code, 0)
     const last = child.lines.filter((line) => line.includes('"fatal":true'))
     assert.equal(last.length, 1, child.output)
-    assert.match(last[0] as string, /cluster\.secret is not that of the others/)
+    assert.match(last[0] as string, /cluster\.secret differs from that of the other nodes/)
     assert.deepEqual(await bytesMoved(cluster), before)
   })
 

@@ -1,4 +1,4 @@
-/** The procedure of docs/recovery.md on real processes and disks. */
+/** The procedure of docs/guides/recovery.md on real processes and disks. */
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -29,7 +29,7 @@ describe('three nodes', () => {
   it('warns at startup that access is open', () => {
     assert.match(
       cluster.child(0).output,
-      /access is open: whoever reaches a port may do everything/,
+      /authentication is disabled; any client that can reach a port/,
     )
   })
 

@@ -97,7 +97,7 @@ describe('three nodes with TLS', () => {
     assert.equal(one.code, 0, one.stdout + one.stderr)
     const plain = await plasma('status', http)
     assert.equal(plain.code, 1)
-    assert.match(plain.stdout, /This port speaks TLS: use https/)
+    assert.match(plain.stdout, /This port requires TLS: use https/)
     const untrusting = await plasma('status', `https://${http}`)
     assert.match(untrusting.stdout, /server certificate is not trusted .*--cacert/)
     const nameless = await plasma('status', http, ...flags(own()).slice(0, 2))
@@ -119,7 +119,7 @@ describe('three nodes with TLS', () => {
         assert.equal(await curl(...args, `https://${port}/health`), '')
     }
     for (const port of [endpoint, http]) {
-      assert.match(await curl(`http://${port}/health`), /^This port speaks TLS/)
+      assert.match(await curl(`http://${port}/health`), /^This port requires TLS/)
     }
     const get = await etcdctl(endpoint, ...flags(own()), 'get', 'greeting', '--print-value-only')
     assert.equal(get.stdout, 'hello\n', get.stderr)
@@ -130,13 +130,13 @@ describe('three nodes with TLS', () => {
     writeFileSync(join(own(), 'n1.key'), 'torn')
     node.process.kill('SIGHUP')
     await node.line(
-      /the old certificates stay: tls\.key: .*n1\.key contains no PEM private key/,
+      /tls\.key: .*n1\.key contains no PEM private key.*cannot reload certificates/,
       5000,
     )
     assert.match(await pageOf(0, cluster.tls), /etcdserver/)
     for (const name of ['n1.crt', 'n1.key']) copyFileSync(join(foreign, name), join(own(), name))
     node.process.kill('SIGHUP')
-    await node.line(/new certificates are in use/, 5000)
+    await node.line(/certificates reloaded/, 5000)
     await assertAllThreadsUse(clientTls(foreign).ca)
   })
 
@@ -145,7 +145,7 @@ describe('three nodes with TLS', () => {
     const at = cluster.node(0).http
     const body = JSON.stringify({ shard: 1 })
     await fetchPage({ at, path: '/debug/faults/crash-shard', method: 'POST', body, tls })
-    await cluster.child(0).line(/another thread takes its place/, 5000)
+    await cluster.child(0).line(/shard crashed; restarting it/, 5000)
     await until(
       10_000,
       () => 'the worker did not restart',

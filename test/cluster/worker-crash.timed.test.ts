@@ -47,7 +47,7 @@ async function crash(cluster: TestCluster, load: Load, node: number): Promise<vo
   const shard = await cluster.shardOf(node, 'chainfire')
   const { pid } = cluster.child(node)
   await cluster.fault(node, 'crash-shard', { shard })
-  await cluster.child(node).line(/a shard crashed, another thread takes its place/, 10_000)
+  await cluster.child(node).line(/shard crashed; restarting it/, 10_000)
   const pause = await load.pauseAfter(performance.now())
   assert.ok(pause < PAUSE_MS, `writes paused for ${pause} ms`)
   await until(

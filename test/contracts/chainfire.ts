@@ -1,6 +1,6 @@
 /**
- * The contract of `Chainfire`, as doors rely on it, over whatever stands behind the interface. Each case
- * begins with an empty store.
+ * The contract of the `Chainfire` interface that request handlers rely on. Each test starts with an
+ * empty store.
  */
 
 import assert from 'node:assert/strict'
@@ -60,19 +60,19 @@ const watchOf = (key: string, more: Partial<WatchCreate> = {}): WatchCreate => (
   ...more,
 })
 
-function done<T>(outcome: Outcome<T>): { readonly revision: number; readonly value: T } {
+function expectOk<T>(outcome: Outcome<T>): { readonly revision: number; readonly value: T } {
   assert.ok(outcome.ok, `expected success, got ${inspect(outcome)}`)
   return { revision: outcome.header.revision, value: outcome.value }
 }
 
-/** The domain error, whether it came as an outcome or as a command's result. */
+/** Returns the error of an outcome or of the command result in it. */
 function errorOf(outcome: Outcome<CommandResult> | Outcome<RangeResponse>): string | undefined {
   if (!outcome.ok) return 'error' in outcome ? outcome.error : outcome.unavailable
   return 'op' in outcome.value && outcome.value.op === 'error' ? outcome.value.error : undefined
 }
 
-/** Collects a stream's responses; `next(n)` waits for the n-th. */
-class Heard {
+/** Collects the responses of a watch stream. */
+class WatchRecorder {
   readonly responses: WatchResponse[] = []
   #wake: () => void = () => {}
 
@@ -98,12 +98,12 @@ class Heard {
 
 export function chainfireContract(name: string, open: () => Promise<ChainfireUnderTest>): void {
   describe(`Chainfire contract: ${name}`, { timeout: 20_000 }, () => {
-    const over = (body: (chainfire: Chainfire) => Promise<void>) => async () => {
-      const under = await open()
+    const withChainfire = (body: (chainfire: Chainfire) => Promise<void>) => async () => {
+      const subject = await open()
       try {
-        await body(under.chainfire)
+        await body(subject.chainfire)
       } finally {
-        await under.close()
+        await subject.close()
       }
     }
     const put = (chainfire: Chainfire, key: string, value: string, more?: Partial<PutRequest>) =>
@@ -111,10 +111,10 @@ export function chainfireContract(name: string, open: () => Promise<ChainfireUnd
 
     it(
       'an empty store is at revision 1, the first put at 2',
-      over(async (chainfire) => {
-        assert.equal(done(await chainfire.range(rangeOf('a'))).revision, 1)
-        assert.equal(done(await put(chainfire, 'a', '1')).revision, 2)
-        const { revision, value } = done(await chainfire.range(rangeOf('a')))
+      withChainfire(async (chainfire) => {
+        assert.equal(expectOk(await chainfire.range(rangeOf('a'))).revision, 1)
+        assert.equal(expectOk(await put(chainfire, 'a', '1')).revision, 2)
+        const { revision, value } = expectOk(await chainfire.range(rangeOf('a')))
         assert.equal(revision, 2)
         assert.deepEqual(
           value.kvs.map((kv) => ({ ...kv, key: text(kv.key), value: text(kv.value) })),
@@ -125,21 +125,21 @@ export function chainfireContract(name: string, open: () => Promise<ChainfireUnd
 
     it(
       'ranges sort, limit, count, and read old revisions',
-      over(async (chainfire) => {
-        for (const key of ['c', 'a', 'b']) done(await put(chainfire, key, key))
+      withChainfire(async (chainfire) => {
+        for (const key of ['c', 'a', 'b']) expectOk(await put(chainfire, key, key))
         const all = { rangeEnd: OPEN_END }
-        const first = done(await chainfire.range(rangeOf('a', { ...all, limit: 2 }))).value
+        const first = expectOk(await chainfire.range(rangeOf('a', { ...all, limit: 2 }))).value
         assert.deepEqual(
           [first.kvs.map((kv) => text(kv.key)), first.more, first.count],
           [['a', 'b'], true, 3],
         )
         const newest = rangeOf('a', { ...all, sortTarget: 'mod', sortOrder: 'descend' })
-        const down = done(await chainfire.range(newest)).value
+        const down = expectOk(await chainfire.range(newest)).value
         assert.deepEqual(
           down.kvs.map((kv) => text(kv.key)),
           ['b', 'a', 'c'],
         )
-        const old = done(await chainfire.range(rangeOf('a', { ...all, revision: 2 })))
+        const old = expectOk(await chainfire.range(rangeOf('a', { ...all, revision: 2 })))
         assert.deepEqual([old.value.count, old.revision], [1, 4])
         const future = await chainfire.range(rangeOf('a', { revision: 99 }))
         assert.equal(errorOf(future), 'future-revision')
@@ -147,16 +147,16 @@ export function chainfireContract(name: string, open: () => Promise<ChainfireUnd
     )
 
     it(
-      'deleting nothing makes no revision; deleting a range makes one',
-      over(async (chainfire) => {
-        const doom: Command = {
+      'a range delete creates one revision, or none if it deletes nothing',
+      withChainfire(async (chainfire) => {
+        const deletion: Command = {
           op: 'delete-range',
           request: { key: bytes('k'), rangeEnd: bytes('l'), prevKv: true },
         }
-        assert.equal(done(await chainfire.write(doom)).revision, 1)
-        done(await put(chainfire, 'k1', '1'))
-        done(await put(chainfire, 'k2', '2'))
-        const { revision, value } = done(await chainfire.write(doom))
+        assert.equal(expectOk(await chainfire.write(deletion)).revision, 1)
+        expectOk(await put(chainfire, 'k1', '1'))
+        expectOk(await put(chainfire, 'k2', '2'))
+        const { revision, value } = expectOk(await chainfire.write(deletion))
         assert.equal(revision, 4)
         assert.ok(value.op === 'delete-range')
         assert.equal(value.response.deleted, 2)
@@ -169,7 +169,7 @@ export function chainfireContract(name: string, open: () => Promise<ChainfireUnd
 
     it(
       'a transaction takes one branch at one revision',
-      over(async (chainfire) => {
+      withChainfire(async (chainfire) => {
         const success: RequestOp[] = [
           { op: 'put', request: putOf('x', 'new') },
           { op: 'range', request: rangeOf('x') },
@@ -190,25 +190,25 @@ export function chainfireContract(name: string, open: () => Promise<ChainfireUnd
             failure,
           },
         }
-        const won = done(await chainfire.write(txn))
+        const won = expectOk(await chainfire.write(txn))
         assert.ok(won.value.op === 'txn' && won.value.response.succeeded)
         assert.equal(won.revision, 2)
         const read = won.value.response.responses[1]
         assert.ok(read?.op === 'range')
         assert.equal(text(read.response.kvs[0]?.value as Uint8Array), 'new')
-        const lost = done(await chainfire.write(txn))
+        const lost = expectOk(await chainfire.write(txn))
         assert.ok(lost.value.op === 'txn' && !lost.value.response.succeeded)
         assert.equal(lost.revision, 2)
       }),
     )
 
     it(
-      'compaction hides what was, and cannot go back or ahead',
-      over(async (chainfire) => {
-        for (const value of ['1', '2', '3']) done(await put(chainfire, 'a', value))
-        done(await chainfire.write({ op: 'compact', revision: 3 }))
+      'compaction hides old revisions, and rejects compacted or future ones',
+      withChainfire(async (chainfire) => {
+        for (const value of ['1', '2', '3']) expectOk(await put(chainfire, 'a', value))
+        expectOk(await chainfire.write({ op: 'compact', revision: 3 }))
         assert.equal(errorOf(await chainfire.range(rangeOf('a', { revision: 2 }))), 'compacted')
-        done(await chainfire.range(rangeOf('a', { revision: 3 })))
+        expectOk(await chainfire.range(rangeOf('a', { revision: 3 })))
         const again = await chainfire.write({ op: 'compact', revision: 3 })
         assert.equal(errorOf(again), 'compacted')
         const ahead = await chainfire.write({ op: 'compact', revision: 9 })
@@ -217,70 +217,70 @@ export function chainfireContract(name: string, open: () => Promise<ChainfireUnd
     )
 
     it(
-      'a lease takes its keys with it',
-      over(async (chainfire) => {
+      'revoking a lease deletes its keys',
+      withChainfire(async (chainfire) => {
         const grant: Command = { op: 'lease-grant', id: 7n, ttl: 60 }
-        done(await chainfire.write(grant))
+        expectOk(await chainfire.write(grant))
         assert.equal(errorOf(await chainfire.write(grant)), 'lease-exists')
-        done(await put(chainfire, 'l', '1', { lease: 7n }))
+        expectOk(await put(chainfire, 'l', '1', { lease: 7n }))
         assert.equal(errorOf(await put(chainfire, 'm', '1', { lease: 8n })), 'lease-not-found')
-        assert.deepEqual(done(await chainfire.leases()).value, [{ id: 7n, owner: '' }])
-        const left = done(await chainfire.timeToLive(7n, true)).value
+        assert.deepEqual(expectOk(await chainfire.leases()).value, [{ id: 7n, owner: '' }])
+        const left = expectOk(await chainfire.timeToLive(7n, true)).value
         assert.ok(left.ttl > 50 && left.ttl <= 60, `${left.ttl} s left`)
         assert.deepEqual([left.grantedTtl, left.keys.map(text)], [60, ['l']])
-        assert.equal(done(await chainfire.keepAlive(7n)).value.ttl, 60)
-        done(await chainfire.write({ op: 'lease-revoke', id: 7n, term: 0, granted: 0 }))
-        assert.equal(done(await chainfire.range(rangeOf('l'))).value.count, 0)
+        assert.equal(expectOk(await chainfire.keepAlive(7n)).value.ttl, 60)
+        expectOk(await chainfire.write({ op: 'lease-revoke', id: 7n, term: 0, granted: 0 }))
+        assert.equal(expectOk(await chainfire.range(rangeOf('l'))).value.count, 0)
         const gone = await chainfire.write({ op: 'lease-revoke', id: 7n, term: 0, granted: 0 })
         assert.equal(errorOf(gone), 'lease-not-found')
       }),
     )
 
     it(
-      'asking for a lease that is not there is no error',
-      over(async (chainfire) => {
-        done(await put(chainfire, 'a', '1'))
-        assert.equal(done(await chainfire.keepAlive(99n)).value.ttl, 0)
-        const left = done(await chainfire.timeToLive(99n, true)).value
+      'keep-alive and time-to-live succeed for an unknown lease',
+      withChainfire(async (chainfire) => {
+        expectOk(await put(chainfire, 'a', '1'))
+        assert.equal(expectOk(await chainfire.keepAlive(99n)).value.ttl, 0)
+        const left = expectOk(await chainfire.timeToLive(99n, true)).value
         assert.deepEqual([left.ttl, left.grantedTtl, left.keys.length], [-1, 0, 0])
       }),
     )
 
     it(
-      'a watcher hears what happened since its start revision, in order, then what happens',
-      over(async (chainfire) => {
-        done(await put(chainfire, 'w', '1'))
-        done(await put(chainfire, 'other', '1'))
-        const heard = new Heard()
-        const stream = chainfire.watch(16, heard.deliver)
+      'a watcher receives past events from its start revision, then new ones, in order',
+      withChainfire(async (chainfire) => {
+        expectOk(await put(chainfire, 'w', '1'))
+        expectOk(await put(chainfire, 'other', '1'))
+        const recorder = new WatchRecorder()
+        const stream = chainfire.watch(16, recorder.deliver)
         stream.create(watchOf('w', { startRevision: 2, prevKv: true }))
-        await heard.until(() => heard.events.length === 1)
-        assert.equal(heard.responses[0]?.created, true)
-        done(await put(chainfire, 'w', '2'))
-        const doom = { key: bytes('w'), rangeEnd: NONE, prevKv: false }
-        done(await chainfire.write({ op: 'delete-range', request: doom }))
-        await heard.until(() => heard.events.length === 3)
-        assert.deepEqual(heard.events, ['put w@2', 'put w@4', 'delete w@5'])
-        const last = heard.responses.at(-1)?.events[0]
+        await recorder.until(() => recorder.events.length === 1)
+        assert.equal(recorder.responses[0]?.created, true)
+        expectOk(await put(chainfire, 'w', '2'))
+        const deletion = { key: bytes('w'), rangeEnd: NONE, prevKv: false }
+        expectOk(await chainfire.write({ op: 'delete-range', request: deletion }))
+        await recorder.until(() => recorder.events.length === 3)
+        assert.deepEqual(recorder.events, ['put w@2', 'put w@4', 'delete w@5'])
+        const last = recorder.responses.at(-1)?.events[0]
         assert.equal(text(last?.prevKv?.value as Uint8Array), '2')
         stream.close()
       }),
     )
 
     it(
-      'watchers get ids from 0, may name their own, and are told when they end',
-      over(async (chainfire) => {
-        done(await put(chainfire, 'a', '1'))
-        const heard = new Heard()
-        const stream = chainfire.watch(16, heard.deliver)
+      'watch IDs start at 0 or are chosen by the client, and cancellations are confirmed',
+      withChainfire(async (chainfire) => {
+        expectOk(await put(chainfire, 'a', '1'))
+        const recorder = new WatchRecorder()
+        const stream = chainfire.watch(16, recorder.deliver)
         stream.create(watchOf('a'))
         stream.create(watchOf('a', { watchId: 5 }))
         stream.create(watchOf('a', { watchId: 5 }))
         stream.create(watchOf('b', { rangeEnd: bytes('a') }))
         stream.cancel(5)
-        await heard.until((responses) => responses.length === 5)
+        await recorder.until((responses) => responses.length === 5)
         assert.deepEqual(
-          heard.responses.map((r) => [r.watchId, r.created, r.canceled, r.cancelReason]),
+          recorder.responses.map((r) => [r.watchId, r.created, r.canceled, r.cancelReason]),
           [
             [0, true, false, ''],
             [5, true, false, ''],
@@ -294,15 +294,15 @@ export function chainfireContract(name: string, open: () => Promise<ChainfireUnd
     )
 
     it(
-      'a watcher below the compaction is told so, and ends',
-      over(async (chainfire) => {
-        for (const value of ['1', '2', '3']) done(await put(chainfire, 'a', value))
-        done(await chainfire.write({ op: 'compact', revision: 4 }))
-        const heard = new Heard()
-        const stream = chainfire.watch(16, heard.deliver)
+      'a watcher that starts at a compacted revision is canceled',
+      withChainfire(async (chainfire) => {
+        for (const value of ['1', '2', '3']) expectOk(await put(chainfire, 'a', value))
+        expectOk(await chainfire.write({ op: 'compact', revision: 4 }))
+        const recorder = new WatchRecorder()
+        const stream = chainfire.watch(16, recorder.deliver)
         stream.create(watchOf('a', { startRevision: 2 }))
-        await heard.until((responses) => responses.length === 2)
-        const [created, ended] = heard.responses
+        await recorder.until((responses) => responses.length === 2)
+        const [created, ended] = recorder.responses
         assert.deepEqual([created?.created, created?.canceled], [true, false])
         assert.deepEqual([ended?.canceled, ended?.compactRevision], [true, 4])
         stream.close()
@@ -310,38 +310,41 @@ export function chainfireContract(name: string, open: () => Promise<ChainfireUnd
     )
 
     it(
-      'no more responses are under way than the window, and none is lost',
-      over(async (chainfire) => {
-        done(await put(chainfire, 'p', '0'))
-        const heard = new Heard()
-        const stream = chainfire.watch(2, heard.deliver)
+      'the window limits unconsumed responses, and none is lost',
+      withChainfire(async (chainfire) => {
+        expectOk(await put(chainfire, 'p', '0'))
+        const recorder = new WatchRecorder()
+        const stream = chainfire.watch(2, recorder.deliver)
         stream.create(watchOf('p', { startRevision: 2 }))
-        await heard.until((responses) => responses.length === 2)
-        for (const value of ['1', '2', '3']) done(await put(chainfire, 'p', value))
-        assert.equal(heard.responses.length, 2)
-        for (let taken = 0; heard.events.length < 4; ) {
-          const there = heard.responses.length
-          stream.consumed(there - taken)
-          taken = there
-          await heard.until((responses) => responses.length > there)
+        await recorder.until((responses) => responses.length === 2)
+        for (const value of ['1', '2', '3']) expectOk(await put(chainfire, 'p', value))
+        assert.equal(recorder.responses.length, 2)
+        for (let consumed = 0; recorder.events.length < 4; ) {
+          const received = recorder.responses.length
+          stream.consumed(received - consumed)
+          consumed = received
+          await recorder.until((responses) => responses.length > received)
         }
-        assert.deepEqual(heard.events, ['put p@2', 'put p@3', 'put p@4', 'put p@5'])
+        assert.deepEqual(recorder.events, ['put p@2', 'put p@3', 'put p@4', 'put p@5'])
         stream.close()
       }),
     )
 
     it(
-      'progress is told once every watcher has come as far',
-      over(async (chainfire) => {
-        done(await put(chainfire, 'a', '1'))
-        const heard = new Heard()
-        const stream = chainfire.watch(16, heard.deliver)
+      'a progress request is answered once all watchers are synced',
+      withChainfire(async (chainfire) => {
+        expectOk(await put(chainfire, 'a', '1'))
+        const recorder = new WatchRecorder()
+        const stream = chainfire.watch(16, recorder.deliver)
         stream.create(watchOf('a'))
-        await heard.until((responses) => responses.length === 1)
+        await recorder.until((responses) => responses.length === 1)
         stream.progress()
-        await heard.until((responses) => responses.length === 2)
-        const told = heard.responses[1]
-        assert.deepEqual([told?.watchId, told?.events.length, told?.header.revision], [-1, 0, 2])
+        await recorder.until((responses) => responses.length === 2)
+        const progress = recorder.responses[1]
+        assert.deepEqual(
+          [progress?.watchId, progress?.events.length, progress?.header.revision],
+          [-1, 0, 2],
+        )
         stream.close()
       }),
     )

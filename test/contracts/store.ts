@@ -1,6 +1,4 @@
-/**
- * The contract of the store port, run over every implementation: memory, classic-level, the simulator's disk.
- */
+/** The contract of `Store`, for every implementation: memory, LevelDB and the simulator's disk. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -10,11 +8,10 @@ import { groupId } from '../../src/base/ids.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'
 import type { KeyRange, Page, PageLimit, Row, Store, StoreOp } from '../../src/storage/store.ts'
 
-/** A store to test, and what ends it. */
 export interface StoreUnderTest {
   readonly store: Store
   close(): Promise<void>
-  /** Ends the store and opens it again; absent where nothing is kept. */
+  /** Closes and reopens the store. Absent if it is not persistent. */
   reopen?(): Promise<StoreUnderTest>
 }
 
@@ -27,7 +24,7 @@ const put = (key: string, value: string): StoreOp => ({
 const del = (key: string): StoreOp => ({ type: 'delete', key: text(key) })
 const ALL: KeyRange = { from: text(''), to: Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0xff) }
 const LOG = new GroupKeys(groupId('a'))
-const ROOMY: PageLimit = { rows: 10_000, bytes: 1 << 30 }
+const UNLIMITED: PageLimit = { rows: 10_000, bytes: 1 << 30 }
 
 export function commit(store: Store, ops: readonly StoreOp[]): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -35,7 +32,7 @@ export function commit(store: Store, ops: readonly StoreOp[]): Promise<void> {
   })
 }
 
-export function scan(store: Store, range: KeyRange, limit: PageLimit = ROOMY): Promise<Page> {
+export function scan(store: Store, range: KeyRange, limit: PageLimit = UNLIMITED): Promise<Page> {
   return new Promise((resolve, reject) => {
     store.scan(range, limit, (error, page) => (page ? resolve(page) : reject(error)))
   })
@@ -55,18 +52,18 @@ const shown = (rows: readonly Row[]): string[] =>
 
 export function storeContract(name: string, open: () => Promise<StoreUnderTest>): void {
   describe(`store contract: ${name}`, () => {
-    const over = (body: (under: StoreUnderTest) => Promise<void>) => async () => {
-      const under = await open()
+    const withStore = (body: (subject: StoreUnderTest) => Promise<void>) => async () => {
+      const subject = await open()
       try {
-        await body(under)
+        await body(subject)
       } finally {
-        await under.close()
+        await subject.close()
       }
     }
 
     it(
-      'reads what a batch wrote, and nothing else',
-      over(async ({ store }) => {
+      'reads exactly the rows that a batch wrote',
+      withStore(async ({ store }) => {
         await commit(store, [put('a', '1'), put('b', '2'), del('c')])
         assert.equal(show(store.get(text('a'))!), '1')
         assert.equal(store.get(text('c')), undefined)
@@ -76,7 +73,7 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
 
     it(
       'applies the operations of a batch in order',
-      over(async ({ store }) => {
+      withStore(async ({ store }) => {
         await commit(store, [put('a', '1'), del('a'), put('b', '1'), put('b', '2')])
         assert.deepEqual(shown((await scan(store, ALL)).rows), ['b=2'])
       }),
@@ -84,15 +81,15 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
 
     it(
       'accepts an empty batch',
-      over(async ({ store }) => {
+      withStore(async ({ store }) => {
         await commit(store, [])
         assert.deepEqual((await scan(store, ALL)).rows, [])
       }),
     )
 
     it(
-      'keeps an empty value apart from an absent one',
-      over(async ({ store }) => {
+      'distinguishes an empty value from a missing one',
+      withStore(async ({ store }) => {
         await commit(store, [put('empty', '')])
         assert.equal(store.get(text('empty'))?.length, 0)
         assert.equal(store.get(text('absent')), undefined)
@@ -101,7 +98,7 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
 
     it(
       'scans in byte order, from inclusive, to exclusive',
-      over(async ({ store }) => {
+      withStore(async ({ store }) => {
         const keys = [
           Uint8Array.of(0),
           Uint8Array.of(0, 0),
@@ -125,7 +122,7 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
 
     it(
       'scans backwards',
-      over(async ({ store }) => {
+      withStore(async ({ store }) => {
         await commit(store, [put('a', '1'), put('b', '2'), put('c', '3'), put('d', '4')])
         const range = { from: text('b'), to: text('d'), reverse: true }
         assert.deepEqual(shown((await scan(store, range)).rows), ['c=3', 'b=2'])
@@ -135,8 +132,8 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
     )
 
     it(
-      'says whether a range goes on behind a page',
-      over(async ({ store }) => {
+      'reports whether a range continues after a page',
+      withStore(async ({ store }) => {
         await commit(store, [put('a', '1'), put('b', '2'), put('c', '3')])
         const two = await scan(store, ALL, { rows: 2, bytes: 1000 })
         assert.deepEqual([shown(two.rows), two.more], [['a=1', 'b=2'], true])
@@ -146,8 +143,8 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
     )
 
     it(
-      'ends a page at its bytes, but gives at least one row',
-      over(async ({ store }) => {
+      'limits a page by bytes, but returns at least one row',
+      withStore(async ({ store }) => {
         await commit(store, [put('a', 'x'.repeat(100)), put('b', 'y'.repeat(100))])
         const page = await scan(store, ALL, { rows: 10, bytes: 50 })
         assert.deepEqual([page.rows.length, page.more], [1, true])
@@ -155,15 +152,15 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
     )
 
     it(
-      'lands batches in the order they were committed',
-      over(async ({ store }) => {
-        const landed: number[] = []
+      'applies batches in commit order',
+      withStore(async ({ store }) => {
+        const committed: number[] = []
         for (let i = 0; i < 50; i++) {
-          await commit(store, [put('last', String(i))]).then(() => landed.push(i))
+          await commit(store, [put('last', String(i))]).then(() => committed.push(i))
         }
         assert.deepEqual(
-          landed,
-          [...landed].sort((a, b) => a - b),
+          committed,
+          [...committed].sort((a, b) => a - b),
         )
         assert.equal(show(store.get(text('last'))!), '49')
       }),
@@ -171,7 +168,7 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
 
     it(
       'compacts without losing anything',
-      over(async ({ store }) => {
+      withStore(async ({ store }) => {
         await commit(store, [put('a', '1'), put('b', '2')])
         await commit(store, [del('a')])
         await new Promise<void>((resolve, reject) => {
@@ -183,14 +180,14 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
 
     it(
       'reports free space',
-      over(async ({ store }) => {
+      withStore(async ({ store }) => {
         assert.ok(store.stats().freeBytes > 0)
       }),
     )
 
     it(
       'agrees with a plain map under random batches',
-      over(async ({ store }) => {
+      withStore(async ({ store }) => {
         const logRow = fc.nat(5).map((index) => LOG.entry(index))
         const key = fc.oneof(fc.uint8Array({ minLength: 1, maxLength: 3 }), logRow)
         const op = fc.oneof(
@@ -222,16 +219,17 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
       }),
     )
 
-    it('holds every landed batch after it was opened again', async (t) => {
-      let under = await open()
+    it('keeps every committed batch after reopening', async (t) => {
+      let subject = await open()
       try {
-        if (under.reopen === undefined) return t.diagnostic('keeps nothing: not asked')
-        await commit(under.store, [put('kept', '1'), put('gone', '2')])
-        await commit(under.store, [del('gone')])
-        under = await under.reopen()
-        assert.deepEqual(shown((await scan(under.store, ALL)).rows), ['kept=1'])
+        if (subject.reopen === undefined)
+          return t.diagnostic('not applicable: the store is not persistent')
+        await commit(subject.store, [put('kept', '1'), put('gone', '2')])
+        await commit(subject.store, [del('gone')])
+        subject = await subject.reopen()
+        assert.deepEqual(shown((await scan(subject.store, ALL)).rows), ['kept=1'])
       } finally {
-        await under.close()
+        await subject.close()
       }
     })
   })

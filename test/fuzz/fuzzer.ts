@@ -1,6 +1,6 @@
-/** Runs attempts against a `Target` and collects what they show to be wrong. */
+/** Sends requests to a `Target` and collects the failures. */
 
-import { SeededRandom } from '../../src/runtime/inline/seeded-random.ts'
+import { SeededRandom } from '../../src/runtime/inline/inline-world.ts'
 import { populate } from './seeds.ts'
 import { type Access, type State, Target } from './target.ts'
 
@@ -8,7 +8,10 @@ const IS_HUNT = process.env.PLASMA_HUNT === '1'
 /** Chooses the samples and combinations. `PLASMA_SEED` repeats a run. */
 export const SEED = Number(process.env.PLASMA_SEED ?? (IS_HUNT ? Date.now() % 2 ** 31 : 1))
 
-/** Sends one request, and throws if the reply is wrong. Returns the prefix of what it may have changed. */
+/**
+ * Sends one request, and throws if the reply is wrong. Returns the prefix of the state that it may
+ * have changed.
+ */
 export type Send = () => Promise<string | undefined>
 
 /** Reading the state after every request is cheap only while it is small. */
@@ -27,14 +30,14 @@ export class Fuzzer {
     this.access = access
   }
 
-  /** `count` of the items, or in a hunt up to `hunted`. */
+  /** Picks `count` random items, or up to `hunted` with `PLASMA_HUNT=1`. */
   sample<T>(items: readonly T[], count: number, hunted = Number.POSITIVE_INFINITY): T[] {
     const left = [...items]
     const length = Math.min(left.length, IS_HUNT ? hunted : count)
     return Array.from({ length }, () => left.splice(this.#random.below(left.length), 1)[0] as T)
   }
 
-  /** `prepare` may write what the request needs. */
+  /** `prepare` may create the data that the request needs. */
   async attempt(
     label: string,
     prepare: (target: Target, unique: number) => Promise<Send>,
@@ -51,7 +54,7 @@ export class Fuzzer {
       const [unintended] = changed.filter((it) => allowed === undefined || !it.startsWith(allowed))
       if (unintended !== undefined) throw new Error(`unintended write: ${unintended.slice(0, 80)}`)
       if (target.errors.length > 0) throw new Error('an error was logged')
-      // A change of mode or of a store goes on in the background.
+      // A change of a namespace's mode or a store's state continues in the background.
       const isMoving = changed.some(
         (it) => it.startsWith('placement/') && before.has(it) && after.has(it),
       )

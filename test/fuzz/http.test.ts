@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
 import type { DescMethod } from '@bufbuild/protobuf'
-import { GRANTS } from '../../src/api/iam/oauth/grants.ts'
-import { BASE } from '../../src/api/iam/rest/pages.ts'
+import { GRANTS } from '../../src/api/iam/oauth/routes.ts'
+import { REST_PREFIX } from '../../src/api/iam/rest/handler.ts'
 import { ROUTES, type Route } from '../../src/api/iam/rest/routes.ts'
 import { Fuzzer, SEED } from './fuzzer.ts'
 import { METHODS, type Tree, toJson } from './messages.ts'
@@ -41,7 +41,7 @@ describe(`every HTTP route, PLASMA_SEED=${SEED}`, () => {
   after(() => fuzzer.close())
 
   for (const route of ROUTES) {
-    it(`${route.verb} ${BASE}${route.path}`, async () => {
+    it(`${route.verb} ${REST_PREFIX}${route.path}`, async () => {
       await fuzzUrls(fuzzer, route)
       if (route.verb === 'POST' || route.verb === 'PUT') await fuzzBodies(fuzzer, route)
       await fuzzer.finish()
@@ -65,9 +65,9 @@ describe(`every HTTP route, PLASMA_SEED=${SEED}`, () => {
 async function send(target: Target, route: Route, url: string, body?: Body) {
   const headers = { authorization: `Bearer ${target.secret}`, 'content-type': 'application/json' }
   const init = { method: route.verb, headers, ...(body !== undefined && { body }) }
-  const { status, text } = await target.http(`${BASE}${url}`, init)
+  const { status, text } = await target.http(`${REST_PREFIX}${url}`, init)
   assert.ok(status < 500, `status ${status}: ${text}`)
-  const isWrite = SEEDS[route.calls]?.some(({ writes }) => writes !== undefined)
+  const isWrite = SEEDS[route.rpc]?.some(({ writes }) => writes !== undefined)
   return { status, text, changed: status < 300 && isWrite ? 'iam/' : undefined }
 }
 
@@ -86,15 +86,15 @@ async function fuzzUrls(fuzzer: Fuzzer, route: Route): Promise<void> {
 }
 
 async function fuzzBodies(fuzzer: Fuzzer, route: Route): Promise<void> {
-  const { input } = METHODS.get(route.calls) as DescMethod
+  const { input } = METHODS.get(route.rpc) as DescMethod
   const recordType = METHODS.get('iam.v1.IamAdmin/Get')?.output ?? input
-  const isRecord = route.gives === 'record'
+  const isRecord = route.responseType === 'record'
   const type = isRecord ? recordType : input
   const kind = route.path.replace(/s(\/\*)?$/, '').replace('-', '_')
   const treeOf = async (target: Target, unique: number): Promise<Tree> =>
     (isRecord
       ? recordsOf(unique).find((record) => kind in record)
-      : await SEEDS[route.calls]?.[0]?.request?.(target, unique)) ?? {}
+      : await SEEDS[route.rpc]?.[0]?.request?.(target, unique)) ?? {}
   let example: Tree = {}
   const attempt = (label: string, bodyOf: (valid: Tree) => Body, expected?: boolean) =>
     fuzzer.attempt(label, async (target, unique) => {

@@ -1,10 +1,12 @@
-/** What the server returns is accepted back, and what it accepts is returned. */
+/**
+ * Values that the server returns are accepted as input, and accepted values are returned unchanged.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import type { DescMessage, DescMethod, JsonValue } from '@bufbuild/protobuf'
 import { fromJson, toBinary } from '@bufbuild/protobuf'
-import { MAX_EXPIRY_MS, MAX_TTL_MS } from '../../src/core/flaredb/region/expiry.ts'
+import { MAX_EXPIRY_MS, MAX_TTL_MS } from '../../src/core/flaredb/region/timestamps.ts'
 import { Code } from '../../src/rpc/grpc/status.ts'
 import { WatchResponse } from '../../src/rpc/proto/etcdserverpb/watch.ts'
 import { encode, METHODS, type Tree } from './messages.ts'
@@ -32,8 +34,8 @@ describe('round trips', () => {
     [EVENTUAL, 'flaredb.v1.KvRaw/RawBatchWrite', 'flaredb.v1.KvRaw/RawBatchGet'],
   ] as const) {
     it(`the expiry time of the longest TTL can be written to another key: ${namespace}`, async () => {
-      const put = (key: string, life: Tree) =>
-        codeOf(write, { namespace, ops: [{ key, put: 'v', ...life }] })
+      const put = (key: string, expiry: Tree) =>
+        codeOf(write, { namespace, ops: [{ key, put: 'v', ...expiry }] })
       const expiryOf = async (key: string) =>
         BigInt((await must(target, read, { namespace, keys: [key] })).rows[0].expiresMs)
       assert.equal(await put('a', { ttl_ms: MAX_TTL_MS }), Code.OK)
@@ -41,19 +43,19 @@ describe('round trips', () => {
       assert.ok(expiresMs > MAX_TTL_MS)
       assert.equal(await put('b', { expires_ms: expiresMs }), Code.OK)
       assert.equal(await expiryOf('b'), expiresMs)
-      for (const life of [
+      for (const expiry of [
         { ttl_ms: MAX_TTL_MS + 1 },
         { expires_ms: MAX_EXPIRY_MS + 1 },
         { ttl_ms: 1, expires_ms: expiresMs },
       ]) {
-        assert.equal(await put('a', life), Code.INVALID_ARGUMENT)
+        assert.equal(await put('a', expiry), Code.INVALID_ARGUMENT)
       }
       assert.equal(await put('b', { expires_ms: 1 }), Code.OK)
       assert.equal((await must(target, read, { namespace, keys: ['b'] })).rows, undefined)
     })
   }
 
-  it('two sequences of a session are never taken for one', async () => {
+  it('distinct sequence numbers of a session are never conflated', async () => {
     const session = BigInt((await must(target, 'flaredb.v1.Txn/Begin')).start)
     const request = { key: 'k', session: { session, sequence: 2n ** 53n + 1n } }
     assert.equal(await codeOf('flaredb.v1.Kv/Put', request), Code.INVALID_ARGUMENT)
@@ -86,12 +88,12 @@ describe('round trips', () => {
     assert.equal((await target.call(change, [request])).text, '')
   })
 
-  it('a request with a long name is in the audit, with those around it', async () => {
+  it('a request with a long name is audited, as are its neighbours', async () => {
     for (const id of ['before', `${'x'.repeat(5000)}/y`, 'after']) {
       const request = { operations: [{ delete: { kind: 'project', id } }] }
       assert.notEqual(await codeOf('iam.v1.IamAdmin/Change', request), Code.OK)
     }
-    // A denial waits for equal ones before it is recorded.
+    // Denials are buffered to coalesce duplicates.
     await target.advance(5000)
     const filter = { action: 'iam:project:delete' }
     const { records } = await must(target, 'iam.v1.IamAudit/ListAudit', { filter })

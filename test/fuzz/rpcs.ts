@@ -24,7 +24,7 @@ const FAILURES = new Set<number | undefined>([
   Code.DATA_LOSS,
 ])
 
-/** Where a response says to continue, and the field of the request that takes it. */
+/** Pagination fields of responses, and the request fields that take them. */
 const CONTINUATIONS = { nextKey: 'start_key', nextPageToken: 'page_token', next: 'from' }
 
 /** Mutations of each seed besides the extreme ones. A hunt tries all. */
@@ -81,7 +81,7 @@ async function fuzz(fuzzer: Fuzzer, name: string, seed: Seed): Promise<void> {
   const { extreme = [], other = [] } = Object.groupBy(all, (it) =>
     it.isExtreme ? 'extreme' : 'other',
   )
-  // For time: IAM's own services get every extreme value only with `access: iam`.
+  // To save time, IAM's services get every extreme value only with `access: iam`.
   const isSampled = fuzzer.access === 'open' && name.startsWith('iam.')
   const chosen = fuzzer.sample(extreme, isSampled ? SAMPLE : extreme.length)
   for (const mutation of [...chosen, ...fuzzer.sample(other, SAMPLE)]) await attempt([mutation])

@@ -17,7 +17,7 @@ import type { Target } from './target.ts'
 export interface Seed {
   /** The prefix of the entries of `State` that an accepted request may change. */
   readonly writes?: string
-  /** The request is rejected even when it is unchanged; this says why. */
+  /** Why even the unmodified request is rejected. */
   readonly rejected?: string
   /** Fields beyond the defaults. `unique` differs in each call. */
   request?(target: Target, unique: number): Tree | Promise<Tree>

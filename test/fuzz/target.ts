@@ -1,6 +1,6 @@
 /**
- * What the fuzzer attacks: three inline nodes with all actors, behind the real gRPC and HTTP
- * servers. Virtual time passes only while a request is pending.
+ * The fuzzer's target: three inline nodes with all actors, behind the real gRPC and HTTP servers.
+ * Virtual time passes only while a request is pending.
  */
 
 import assert from 'node:assert/strict'
@@ -12,29 +12,28 @@ import { setTimeout } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
-import { FOLLOWED } from '../../src/actors/iam/rows.ts'
+import { CACHED_RECORDS } from '../../src/actors/iam/rows.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import type { AsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
-import { OPEN_GATE } from '../../src/api/gate/open-gate.ts'
+import { OPEN_GATE } from '../../src/api/gate/gate.ts'
 import { oauthRoutes } from '../../src/api/iam/oauth/routes.ts'
-import { restPages } from '../../src/api/iam/rest/pages.ts'
+import { restRoutes } from '../../src/api/iam/rest/handler.ts'
 import { iamServices } from '../../src/api/iam/services.ts'
-import type { ClientDoor } from '../../src/api/server.ts'
+import type { ClientServer } from '../../src/api/server.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import { nodeName } from '../../src/base/ids.ts'
-import { type Log, NOOP_LOG } from '../../src/base/ports/log.ts'
-import { NOOP_METER } from '../../src/base/ports/meter.ts'
+import { type Log, NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
-import { flareOf } from '../../src/node/faces.ts'
-import { type Guard, guardOf } from '../../src/node/guard.ts'
-import { serve } from '../../src/rpc/http/page.ts'
-import { SYSTEM_CLOCK } from '../../src/runtime/threads/real-clock.ts'
+import { type AccessControl, createAccessControl } from '../../src/node/access-control.ts'
+import { flareRouter } from '../../src/node/routers.ts'
+import { serve } from '../../src/rpc/http.ts'
+import { SYSTEM_CLOCK } from '../../src/runtime/threads/system.ts'
+import { openServerOn } from '../support/client-server.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
-import { planOf } from '../support/node-plan.ts'
+import { testSpec } from '../support/node-spec.ts'
 import { account, binding, user } from '../support/policy-requests.ts'
 import { frame } from '../support/raw-grpc.ts'
 import { range } from '../support/requests.ts'
-import { openDoorOver } from '../support/running-door.ts'
 
 export type Access = 'open' | 'iam'
 
@@ -61,16 +60,16 @@ const NOTE = {
 }
 
 export class Target {
-  /** Error records of all logs: an actor or handler that threw, a message without a wire form. */
+  /** The error records of all logs. */
   readonly errors: string[] = []
   readonly access: Access
   /** The administrator's API key. */
   secret = ''
   readonly #cluster: InlineCluster
   readonly #log: Log
-  readonly #guard: Guard
+  readonly #accessControl: AccessControl
   readonly #flare: AsyncFlareRouter
-  #door!: ClientDoor
+  #server!: ClientServer
   #http!: Server
   #session!: ClientHttp2Session
 
@@ -80,13 +79,17 @@ export class Target {
       this.errors.push(`${text} ${JSON.stringify(fields, errorsAsText)}`)
     this.#log = { ...NOOP_LOG, error }
     const cluster = { name: 'test', secret: 'a secret of this test', nodes: ['n1', 'n2', 'n3'] }
-    const plan = planOf({ access, cluster, audit: { allows: 1 } })
-    const audit = plan.tree.audit && { ...plan.tree.audit, signingSeed: new Uint8Array(32) }
+    const spec = testSpec({ access, cluster, audit: { allows: 1 } })
+    const audit = spec.tree.audit && { ...spec.tree.audit, signingSeed: new Uint8Array(32) }
     const options = { nodes: 3, flare: FLARE_OPTIONS, log: this.#log }
     this.#cluster = new InlineCluster({ ...options, ...(audit && { audit }) })
     const external = this.#cluster.node(N1).external(1)
-    this.#guard = guardOf(plan, { external, meter: NOOP_METER, clock: SYSTEM_CLOCK })
-    this.#flare = flareOf(plan, external)
+    this.#accessControl = createAccessControl(spec, {
+      external,
+      meter: NOOP_METER,
+      clock: SYSTEM_CLOCK,
+    })
+    this.#flare = flareRouter(spec, external)
   }
 
   static async start(access: Access): Promise<Target> {
@@ -98,24 +101,31 @@ export class Target {
   async #open(): Promise<void> {
     await this.#cluster.leader()
     await this.#cluster.leader(20_000, SYSTEM)
-    const { policy, tokens, audit, gate = OPEN_GATE } = this.#guard
+    const { policy, tokens, audit, gate = OPEN_GATE } = this.#accessControl
     const records = [account('root'), binding('root', user('root'), 'SystemAdmin')]
-    const operations = records.map((record) => ({ does: 'create', record }) as const)
+    const operations = records.map((record) => ({ type: 'create', record }) as const)
     assert.ok((await this.wait(policy.change({ operations, note: NOTE, by: undefined }))).ok)
     const times = { createdMs: Date.now(), expiresMs: 0 }
     const key = { principal: user('root'), scope: '', label: '', publicKey: undefined, ...times }
     this.secret = (await this.#value(tokens.credentials.create(key, NOTE))).secret as string
-    await this.wait(tokens.keyring.failure(Date.now()))
-    const parts = { policy, tokens, audit, gate, isGuarded: this.access === 'iam', log: this.#log }
-    this.#door = await openDoorOver(this.#cluster.face(N1), { ...parts, flare: this.#flare })
-    const rest = restPages({ gate, services: iamServices(parts), maxRequestBytes: 1536 * 1024 })
+    await this.wait(tokens.keyring.signingError(Date.now()))
+    const parts = {
+      policy,
+      tokens,
+      audit,
+      gate,
+      authEnabled: this.access === 'iam',
+      log: this.#log,
+    }
+    this.#server = await openServerOn(this.#cluster.router(N1), { ...parts, flare: this.#flare })
+    const rest = restRoutes({ gate, services: iamServices(parts), maxRequestBytes: 1536 * 1024 })
     this.#http = createServer(serve({ ...oauthRoutes(tokens), ...rest }, this.#log))
     await once(this.#http.listen(0, '127.0.0.1'), 'listening')
     this.#connect()
   }
 
   #connect(): void {
-    this.#session = connect(`http://127.0.0.1:${this.#door.port}`)
+    this.#session = connect(`http://127.0.0.1:${this.#server.port}`)
     this.#session.on('error', () => {})
   }
 
@@ -138,10 +148,10 @@ export class Target {
 
   /** A mutated guardrail can deny the administrator's later requests, which would then test nothing. */
   async removeGuardrails(): Promise<void> {
-    const { policy } = this.#guard
-    const operations = policy.book
+    const { policy } = this.#accessControl
+    const operations = policy.records
       .all('guardrail')
-      .map(({ id }) => ({ does: 'delete', of: 'guardrail', id, revision: 0 }) as const)
+      .map(({ id }) => ({ type: 'delete', of: 'guardrail', id, revision: 0 }) as const)
     if (operations.length === 0) return
     const done = await this.wait(policy.change({ operations, note: NOTE, by: undefined }))
     assert.ok(done.ok, inspect(done))
@@ -193,19 +203,19 @@ export class Target {
     return this.wait(answer.then(async (it) => ({ status: it.status, text: await it.text() })))
   }
 
-  /** Read past the API, so that it works whatever a request did to the policy. */
+  /** Bypasses the API, so that it works whatever a request did to the policy. */
   async state(): Promise<State> {
-    const chainfire = this.#cluster.face(N1)
+    const chainfire = this.#cluster.router(N1)
     const parts = await Promise.all([
       this.#keys('etcd/key/', chainfire, '\0', '\0'),
-      this.#keys('', this.#cluster.face(N1, SYSTEM), FOLLOWED.from, FOLLOWED.to),
+      this.#keys('', this.#cluster.router(N1, SYSTEM), CACHED_RECORDS.from, CACHED_RECORDS.to),
       this.#value(chainfire.leases()).then((ids) => ids.map((id) => [`etcd/lease/${id}`, '~'])),
       this.#value(this.#flare.stores()).then(({ stores }) =>
         stores.map(({ name, state }) => [`placement/${name}`, state]),
       ),
       this.#rows(),
       // Fails if a stored record cannot be read back.
-      this.#value(this.#guard.policy.newest()).then(() => []),
+      this.#value(this.#accessControl.policy.newest()).then(() => []),
     ])
     return new Map(parts.flat() as [string, string][])
   }
@@ -250,7 +260,7 @@ export class Target {
       this.#session.destroy()
       this.#http.closeAllConnections()
       this.#http.close()
-      await this.#door.close()
+      await this.#server.close()
       for (const name of this.#cluster.names) this.#cluster.crash(name)
     }
   }

@@ -42,7 +42,7 @@ const pairs = async (name: string, content: string) =>
   (await read(name, content)).map(({ key, value }) => `${latin1(key)}=${latin1(value)}`)
 const rejected = (name: string, content: string, line: number, why: RegExp) =>
   assert.rejects(read(name, content), (error: Error) => {
-    assert.equal(error.name, 'NodeRefused')
+    assert.equal(error.name, 'NodeError')
     assert.ok(error.message.startsWith(`${join(directory, name)}: line ${line}: `), error.message)
     assert.match(error.message, why)
     return true
@@ -188,7 +188,7 @@ it('expiry times in files do not carry the lead of the cluster', async (context)
 
 it('numbers and times on the command line', () => {
   for (const text of ['', ' 1', '0x10', '-1', '0', '1e999', '9007199254740993', '5s']) {
-    assert.throws(() => parseNumber('--n', text), { name: 'NodeRefused' }, text)
+    assert.throws(() => parseNumber('--n', text), { name: 'NodeError' }, text)
   }
   assert.throws(() => parseCount('--parallel', '0.5'), /not an integer/)
   assert.throws(() => parseUint64('--at', `${2n ** 64n}`), /64 bits/)

@@ -1,9 +1,9 @@
-/** Link admission: docs/links.md, section 2. */
+/** Link admission: docs/internals/links.md, section 2. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
-import { NOOP_LOG } from '../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../src/base/ports.ts'
 import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import { Dialer, openEndpoint } from '../../src/net/swarm/endpoint.ts'
 import { decodeHello, encodeHello } from '../../src/net/swarm/handshake.ts'

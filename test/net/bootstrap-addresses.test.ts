@@ -1,4 +1,4 @@
-/** E3: bootstrap names that fail, hang, have several addresses or change. See docs/links.md 1.5. */
+/** E3: bootstrap names that fail, hang, have several addresses or change. See docs/internals/links.md 1.5. */
 
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'

@@ -1,4 +1,4 @@
-/** The redial schedule: docs/links.md 1.4 and 2.8. */
+/** The redial schedule: docs/internals/links.md 1.4 and 2.8. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

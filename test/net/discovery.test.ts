@@ -1,4 +1,4 @@
-/** Discovery, failure detection and reconnection: docs/links.md, sections 1 and 4. */
+/** Discovery, failure detection and reconnection: docs/internals/links.md, sections 1 and 4. */
 
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'

@@ -29,7 +29,7 @@ function one(tuples: readonly unknown[], shard = 1): Bytes {
   return frame as Bytes
 }
 
-describe('frames (docs/links.md 3)', () => {
+describe('frames (docs/internals/links.md 3)', () => {
   it('3.1 looks like this on the wire, byte by byte', () => {
     const tuples = [
       ['n1', 7, null, true],
@@ -116,7 +116,7 @@ describe('frames (docs/links.md 3)', () => {
   })
 })
 
-describe('malformed frames (docs/links.md 3.5)', () => {
+describe('malformed frames (docs/internals/links.md 3.5)', () => {
   const edited = (edit: (frame: Bytes) => void): Bytes => {
     const frame = one([[1, 'two'], [3]])
     edit(frame)

@@ -1,4 +1,4 @@
-/** The peer cache file: docs/links.md 1.4. */
+/** The peer cache file: docs/internals/links.md 1.4. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,7 +1,7 @@
 /** Test nodes with real links on loopback addresses. */
 
 import type { NodeName } from '../../src/base/ids.ts'
-import { NOOP_LOG } from '../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../src/base/ports.ts'
 import { createIdentity } from '../../src/net/swarm/identity.ts'
 import { openSwarmLinks, type SwarmLinks } from '../../src/net/swarm/swarm-links.ts'
 import type { Rejection, SwarmOptions } from '../../src/net/swarm/swarm-options.ts'

@@ -1,3 +1,5 @@
+/** Validation of the data directory against damage, other formats and the config. */
+
 import assert from 'node:assert/strict'
 import {
   chmodSync,
@@ -14,14 +16,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { groupId } from '../../src/base/ids.ts'
-import { NOOP_LOG } from '../../src/base/ports/log.ts'
-import { verifyAudits } from '../../src/node/audit-disks.ts'
+import { NOOP_LOG } from '../../src/base/ports.ts'
 import { type ConfigInput, configSchema } from '../../src/node/config/schema.ts'
 import { DISK_VERSION } from '../../src/node/data-directory.ts'
 import { type JoinOptions, NodeMembership } from '../../src/node/membership.ts'
-import { askForRecovery } from '../../src/node/recovery.ts'
+import { requestRecovery } from '../../src/node/recovery.ts'
 import { skipEntry } from '../../src/node/skip-entry.ts'
 import { startNode } from '../../src/node/start.ts'
+import { verifyAudits } from '../../src/node/verify-audit.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'plasma-directory-'))
 after(() => rmSync(root, { recursive: true }))
@@ -81,7 +83,7 @@ describe('a data directory is rejected', () => {
     it(name, () => {
       const data = used()
       damage(data)
-      assert.throws(() => open(data), { name: 'NodeRefused', message })
+      assert.throws(() => open(data), { name: 'NodeError', message })
     })
   }
 })
@@ -100,7 +102,7 @@ describe('a data directory in another format is rejected and left untouched', ()
     '--rejoin': start({ rejoin: true }),
     '--update-settings': start({ updateSettings: true }),
     'skip-entry': (data) => skipEntry(configOf(data), entry),
-    'administrator recovery': async (data) => askForRecovery(configOf(data), 'test'),
+    'administrator recovery': async (data) => requestRecovery(configOf(data), 'test'),
     'audit verification': (data) => verifyAudits([data]),
   }
 
@@ -123,7 +125,7 @@ describe('a data directory in another format is rejected and left untouched', ()
         chmodSync(data, 0o755)
         const before = snapshot(data)
         const message = new RegExp(`version \\(format ${diskVersion}, this one reads`)
-        await assert.rejects(run(data), { name: 'NodeRefused', message })
+        await assert.rejects(run(data), { name: 'NodeError', message })
         assert.deepEqual(snapshot(data), before)
       }
     })
@@ -183,7 +185,7 @@ describe('--rejoin', () => {
     assert.throws(() => open(used(), {}, { rejoin: true }), /needs a majority/)
   })
 
-  it('leaves the old data in place until the cluster has answered', () => {
+  it('leaves the old data in place until the cluster has responded', () => {
     const data = used()
     open(data, { cluster: { ...cluster, nodes: ['n1', 'n2', 'n3'] } }, { rejoin: true })
     assert.ok(existsSync(join(data, 'store', 'CURRENT')))

@@ -67,7 +67,7 @@ function onPipe(context: TestContext, nonBlocking: boolean) {
 
 for (const nonBlocking of [true, false]) {
   describe(nonBlocking ? 'written directly' : 'written on the thread pool', () => {
-    it('a pipe that is not read costs the oldest lines, and each is accounted for', async (context) => {
+    it('an unread pipe drops the oldest lines, and counts each', async (context) => {
       const pipe = onPipe(context, nonBlocking)
       const total = 1300
       for (let n = 0; n < total; n++) pipe.writer.write(lineOf(n))
@@ -99,7 +99,7 @@ for (const nonBlocking of [true, false]) {
   })
 }
 
-it('a line that was cut off does not run into the next one', async (context) => {
+it('a torn line does not run into the next one', async (context) => {
   const pipe = onPipe(context, true)
   pipe.writer.write(lineOf(0, 200_000))
   pipe.closeReader()

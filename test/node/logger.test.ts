@@ -1,4 +1,4 @@
-/** E1: no standard output blocks or ends a process that logs, on any thread. */
+/** E1: the state of standard output never blocks or crashes a process that logs, on any thread. */
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
@@ -54,21 +54,23 @@ it('after an overflow the fatal line and the count are written', async () => {
   )
 })
 
-it('a full volume', { skip: !existsSync('/dev/full') && 'needs /dev/full' }, async () => {
+it('logging survives a full volume', {
+  skip: !existsSync('/dev/full') && 'needs /dev/full',
+}, async () => {
   assert.equal(await start(openSync('/dev/full', 'w')).code, 70)
 })
 
-it('a named pipe that is not read', async () => {
+it('logging survives an unread named pipe', async () => {
   const path = join(directory, 'pipe')
   execFileSync('mkfifo', [path])
   assert.equal(await start(openSync(path, 'r+')).code, 70)
 })
 
-it('a socket that is not read', async () => {
+it('logging survives an unread socket', async () => {
   assert.equal(await start('pipe').code, 70)
 })
 
-it('a socket that is closed', async () => {
+it('logging survives a closed socket', async () => {
   const { child, code } = start('pipe')
   child.stdout?.destroy()
   child.stderr?.destroy()
@@ -85,7 +87,9 @@ const canStopTerminal =
   process.env.CI === 'true' ||
   (process.platform === 'linux' && spawnSync('python3', ['-V']).status === 0)
 
-it('a stopped terminal', { skip: !canStopTerminal && 'needs Linux and python3' }, async () => {
+it('logging survives a stopped terminal', {
+  skip: !canStopTerminal && 'needs Linux and python3',
+}, async () => {
   const args = ['-c', ON_STOPPED_TERMINAL, process.execPath, PROGRAM, FLOOD]
   const { code, stderr } = await finish('python3', args, { timeoutMs: LIMIT.timeout })
   assert.equal(code, 70, stderr)

@@ -1,7 +1,7 @@
 /** Logs COUNT lines on the main thread and on a worker, then a fatal line, and exits with 70. For logger.test.ts. */
 
 import { isMainThread, Worker, workerData } from 'node:worker_threads'
-import { NOOP_METER } from '../../src/base/ports/meter.ts'
+import { NOOP_METER } from '../../src/base/ports.ts'
 import { openLogger } from '../../src/node/logger.ts'
 
 const count = Number(isMainThread ? process.argv[2] : workerData.count)

@@ -8,16 +8,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import type { Gate } from '../../src/api/gate/gate.ts'
-import { principalOf } from '../../src/api/iam/tokens/authenticator.ts'
-import { NOOP_LOG } from '../../src/base/ports/log.ts'
+import { certificatePrincipal } from '../../src/api/iam/tokens/authenticator.ts'
+import { NOOP_LOG } from '../../src/base/ports.ts'
 import { credentialsOfNode } from '../../src/cli/credentials.ts'
 import { getPage } from '../../src/cli/status-client.ts'
 import { connect } from '../../src/client/connect.ts'
-import { Certificates, readIdentity } from '../../src/node/certificates.ts'
+import { CertificateWatcher, readTlsIdentity } from '../../src/node/certificates.ts'
 import type { NodeConfig } from '../../src/node/config/schema.ts'
+import { openServerOn } from '../support/client-server.ts'
 import { unlessInstalled } from '../support/etcd.ts'
-import { openDoorOver } from '../support/running-door.ts'
-import { type RunningInline, runInline } from '../support/running-inline.ts'
+import { type RunningInline, runInline } from '../support/inline-cluster.ts'
 
 const OPENSSL = '/usr/bin/openssl'
 const directory = mkdtempSync(join(tmpdir(), 'plasma-pki-'))
@@ -75,13 +75,13 @@ describe('R6 certificates', { timeout: 300_000, skip: unlessInstalled(OPENSSL) }
     let seen: string | undefined
     const gate: Gate = {
       admit({ peer }) {
-        seen = peer.certificate && principalOf(peer.certificate)?.id
+        seen = peer.certificate && certificatePrincipal(peer.certificate)?.id
         return undefined
       },
     }
-    const tls = readIdentity({ cert: file(server.cert), key: file(server.key), ca: file(ca) })
-    const door = await openDoorOver(inline.chainfire, { tls, gate })
-    const endpoint = `https://127.0.0.1:${door.port}`
+    const tls = readTlsIdentity({ cert: file(server.cert), key: file(server.key), ca: file(ca) })
+    const listener = await openServerOn(inline.chainfire, { tls, gate })
+    const endpoint = `https://127.0.0.1:${listener.port}`
     const grpc = connect({ endpoints: [endpoint], tls: { ...client, ca }, timeoutMs: 30_000 })
     try {
       assert.equal((await getPage(endpoint, { ...client, ca })).status, 200)
@@ -89,7 +89,7 @@ describe('R6 certificates', { timeout: 300_000, skip: unlessInstalled(OPENSSL) }
       return seen
     } finally {
       grpc.close()
-      await door.close()
+      await listener.close()
     }
   }
 
@@ -151,8 +151,10 @@ describe('R6 certificates', { timeout: 300_000, skip: unlessInstalled(OPENSSL) }
   it('name a principal by exactly one SPIFFE ID, of the trust domain if one is set', () => {
     const ada = 'URI=spiffe://demo/user/ada'
     const nameOf = (lines: string[], domain?: string) =>
-      principalOf(new X509Certificate(issue('/CN=user\\/root', names(...lines), root).cert), domain)
-        ?.id
+      certificatePrincipal(
+        new X509Certificate(issue('/CN=user\\/root', names(...lines), root).cert),
+        domain,
+      )?.id
     assert.equal(
       nameOf(['DNS=*.a.example', 'URI=https://a.example/x,y', 'email=a@b.example', ada]),
       'ada',
@@ -183,12 +185,12 @@ describe('R6 certificates', { timeout: 300_000, skip: unlessInstalled(OPENSSL) }
     mount('..1', leaf())
     for (const name of ['tls.crt', 'tls.key']) symlinkSync(`..data/${name}`, join(directory, name))
     const tls = { cert: join(directory, 'tls.crt'), key: join(directory, 'tls.key') }
-    const current = { identity: readIdentity(tls) }
-    const certificates = new Certificates({ tls, current, log: NOOP_LOG, renewed() {} })
+    const current = { identity: readTlsIdentity(tls) }
+    const certificates = new CertificateWatcher({ tls, current, log: NOOP_LOG, onReload() {} })
     t.after(() => certificates.close())
     const renewed = mount('..2', leaf())
     rmSync(join(directory, '..1'), { recursive: true })
-    certificates.look()
+    certificates.reload()
     assert.equal(current.identity.cert, renewed)
   })
 })

@@ -1,4 +1,4 @@
-/** An entry that throws on every member: it is named, leaves no trace, and can be skipped. */
+/** An entry that throws on every member is logged, has no effect, and can be skipped. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,7 +16,7 @@ import { put, range, text } from '../support/requests.ts'
 
 const failures = (log: ErrorLog) => log.records.filter(({ command }) => command !== undefined)
 
-/** The arguments of the one command that the log offers. */
+/** Parses the skip-entry command that the log suggests. */
 function requestIn(log: ErrorLog): SkipRequest {
   const commands = new Set(failures(log).map(({ command }) => String(command)))
   assert.equal(commands.size, 1, log.text)
@@ -32,12 +32,12 @@ async function skip(cluster: InlineCluster, name: NodeName, request: SkipRequest
 
 /** Makes Chainfire throw after it has applied a put of the key `poison` in memory. */
 function poison(mock: typeof test.mock, error: Error): void {
-  const { applyMore } = KvMachine.prototype
+  const { applyNext } = KvMachine.prototype
   mock.method(
     KvMachine.prototype,
-    'applyMore',
-    function (this: KvMachine, ...args: Parameters<typeof applyMore>) {
-      const applied = applyMore.apply(this, args)
+    'applyNext',
+    function (this: KvMachine, ...args: Parameters<typeof applyNext>) {
+      const applied = applyNext.apply(this, args)
       if (applied.events.some(({ kv }) => text(kv.key) === 'poison')) throw error
       return applied
     },
@@ -46,22 +46,22 @@ function poison(mock: typeof test.mock, error: Error): void {
 
 async function keysAt(cluster: InlineCluster, name: NodeName): Promise<string[]> {
   const all = range('\0', { rangeEnd: Uint8Array.of(0) })
-  const outcome = await cluster.answer(cluster.face(name).range(all))
+  const outcome = await cluster.resolve(cluster.router(name).range(all))
   assert.ok(outcome.ok)
   return outcome.value.kvs.map(({ key }) => text(key))
 }
 
-test('P4 a bundle that throws is skipped whole, and a lagging member needs no action', async (t) => {
+test('P4 a batch that throws is skipped entirely, and a lagging member needs no action', async (t) => {
   poison(t.mock, new Error('injected'))
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 3, log })
   const leader = await cluster.leader()
   const [other, lagging] = cluster.names.filter((it) => it !== leader) as [NodeName, NodeName]
-  const face = cluster.face(leader)
-  await cluster.answer(face.write(put('before', 'v')))
+  const router = cluster.router(leader)
+  await cluster.resolve(router.write(put('before', 'v')))
   cluster.crash(lagging)
-  const writes = ['bundled', 'poison'].map((key) => face.write(put(key, 'secret')))
-  for (const outcome of await cluster.answer(Promise.all(writes))) assert.ok(!outcome.ok)
+  const writes = ['bundled', 'poison'].map((key) => router.write(put(key, 'secret')))
+  for (const outcome of await cluster.resolve(Promise.all(writes))) assert.ok(!outcome.ok)
 
   const request = requestIn(log)
   assert.partialDeepStrictEqual(failures(log)[0], { group: 'chainfire', error: 'Error: injected' })
@@ -74,14 +74,14 @@ test('P4 a bundle that throws is skipped whole, and a lagging member needs no ac
 
   log.records.length = 0
   for (const name of cluster.names) cluster.start(name)
-  await cluster.answer(cluster.face(await cluster.leader()).write(put('later', 'v')))
+  await cluster.resolve(cluster.router(await cluster.leader()).write(put('later', 'v')))
   for (const name of cluster.names)
     assert.deepEqual(await keysAt(cluster, name), ['before', 'later'])
   assert.equal(new Set(cluster.names.map((name) => cluster.group(name).kv.stateHash())).size, 1)
   assert.equal(log.text, '')
 })
 
-test('P4 the entry is named among others, and a member that is left out stays behind it', async (t) => {
+test('P4 the failing entry is identified among others, and a member that has not skipped it stays stuck', async (t) => {
   poison(t.mock, new Error('injected'))
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 3, log })
@@ -107,18 +107,19 @@ test('P4 the entry is named among others, and a member that is left out stays be
   assert.deepEqual(await keysAt(cluster, forgotten), ['first', 'last'])
 })
 
-test('P4 wrong arguments and applied entries are refused', async (t) => {
+test('P4 wrong arguments and applied entries are rejected', async (t) => {
   poison(t.mock, new Error('injected'))
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 1, log })
   const node = await cluster.leader()
-  for (const key of ['a', 'poison']) await cluster.answer(cluster.face(node).write(put(key, 'v')))
+  for (const key of ['a', 'poison'])
+    await cluster.resolve(cluster.router(node).write(put(key, 'v')))
   const request = requestIn(log)
-  const refused = (wrong: Partial<SkipRequest>, why: RegExp) =>
+  const assertRejected = (wrong: Partial<SkipRequest>, why: RegExp) =>
     assert.rejects(skip(cluster, node, { ...request, ...wrong }), why)
-  await refused({ checksum: '0'.repeat(14) }, /does not match --checksum/)
-  await refused({ group: groupId('region-9') }, /not a member of group region-9/)
-  await refused({ index: request.index - 1 }, /is past entry/)
+  await assertRejected({ checksum: '0'.repeat(14) }, /does not match --checksum/)
+  await assertRejected({ group: groupId('region-9') }, /not a member of group region-9/)
+  await assertRejected({ index: request.index - 1 }, /is past entry/)
 })
 
 test('P4 damage on the disk of one member is not offered for skipping', async (t) => {
@@ -126,7 +127,7 @@ test('P4 damage on the disk of one member is not offered for skipping', async (t
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 1, log })
   const node = await cluster.leader()
-  void cluster.face(node).write(put('poison', 'v'))
+  void cluster.router(node).write(put('poison', 'v'))
   await cluster.world.advance(100).catch(() => {})
   assert.ok(cluster.node(node).ended)
   assert.deepEqual(failures(log), [])

@@ -7,18 +7,18 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { after, describe, it } from 'node:test'
 import { connect as connectTls } from 'node:tls'
 import { ETCD_LIMITS } from '../../src/api/limits.ts'
-import { MetricsRegistry } from '../../src/base/meter-book.ts'
+import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
 import { connect } from '../../src/client/connect.ts'
 import { ConnectionSlots } from '../../src/rpc/connection-slots.ts'
-import { FrameDoor } from '../../src/rpc/h2/frame-door.ts'
+import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import { Listener } from '../../src/rpc/listener.ts'
-import { connectionId } from '../../src/rpc/peer.ts'
+import { connectionId } from '../../src/rpc/transport.ts'
 import { TestCertificates } from '../support/certificates.ts'
+import { startServer } from '../support/client-server.ts'
 import { until } from '../support/cluster.ts'
-import { Http2Door } from '../support/node-http2/http2-door.ts'
+import { NodeHttp2Transport } from '../support/node-http2/transport.ts'
 import { frame } from '../support/raw-grpc.ts'
 import { recordingLog } from '../support/recording-log.ts'
-import { runDoor } from '../support/running-door.ts'
 
 const certificates = await TestCertificates.make()
 after(() => certificates.remove())
@@ -85,7 +85,7 @@ describe('eviction', () => {
     assert.equal(slots.size, LIMIT)
   })
 
-  it('a busy connection is protected as soon as there is room', () => {
+  it('a busy connection is pinned as soon as a pinned slot is free', () => {
     const { open, begin, call } = pool()
     const sockets = times(15, open)
     for (const socket of sockets) begin(socket)
@@ -94,7 +94,7 @@ describe('eviction', () => {
     assert.equal(sockets[14]?.destroyed, false)
   })
 
-  it('a call that ends after its connection leaves nothing behind', () => {
+  it('a call that outlives its connection leaks no slot', () => {
     const { slots, open, begin } = pool()
     const socket = open()
     const slot = begin(socket)
@@ -122,27 +122,27 @@ const IDLE_CLIENTS = [
   'POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 9\r\n\r\n',
 ]
 
-for (const [Door, secure] of [
-  [FrameDoor, false],
-  [FrameDoor, true],
-  [Http2Door, false],
+for (const [Transport, secure] of [
+  [Http2Transport, false],
+  [Http2Transport, true],
+  [NodeHttp2Transport, false],
 ] as const) {
-  it(`idle clients evict neither a watch nor a new client: ${Door.name}, TLS ${secure}`, async (context) => {
+  it(`idle clients evict neither a watch nor a new client: ${Transport.name}, TLS ${secure}`, async (context) => {
     const { ca } = certificates
-    const door = await runDoor({
-      Door,
+    const server = await startServer({
+      Transport,
       limits: { ...ETCD_LIMITS, maxConnections: LIMIT },
       tls: secure ? { ...(await certificates.server()), ca, clientAuth: 'none' } : undefined,
     })
     const sockets: Socket[] = []
     // Not the client library, which would hide an eviction by reconnecting.
-    const session = connectHttp2(`${secure ? 'https' : 'http'}://${door.endpoint}`, { ca })
-    const writer = connect({ endpoints: [door.endpoint], ...(secure && { tls: { ca } }) })
+    const session = connectHttp2(`${secure ? 'https' : 'http'}://${server.endpoint}`, { ca })
+    const writer = connect({ endpoints: [server.endpoint], ...(secure && { tls: { ca } }) })
     context.after(async () => {
       for (const socket of sockets) socket.destroy()
       session.destroy()
       writer.close()
-      await door.close()
+      await server.close()
     })
     const watch = session.request({
       ':method': 'POST',
@@ -154,8 +154,8 @@ for (const [Door, secure] of [
     await once(watch, 'data')
     for (const text of IDLE_CLIENTS) {
       for (let i = 0; i < LIMIT + 2; i++) {
-        const at = { host: '127.0.0.1', port: door.port }
-        const socket = secure ? connectTls({ ...at, ca }) : connectTcp(at)
+        const address = { host: '127.0.0.1', port: server.port }
+        const socket = secure ? connectTls({ ...address, ca }) : connectTcp(address)
         sockets.push(socket.on('error', () => {}).resume())
         socket.write(text, 'latin1')
         // Waiting for the response makes sure that the connection counts as used.
@@ -187,7 +187,7 @@ it('an HTTP request keeps its connection while it waits, and only then', async (
     reusePort: false,
     tls: undefined,
     slots,
-    pages(request, response) {
+    httpHandler(request, response) {
       if (request.url === '/slow') pending.resolve(() => response.end('late'))
       else response.end()
     },
@@ -202,15 +202,15 @@ it('an HTTP request keeps its connection while it waits, and only then', async (
     for (let i = 0; i < 2 * LIMIT; i++) await once(request('/'), 'data')
   }
   const slow = request('/slow')
-  const answer = await pending.promise
+  const respond = await pending.promise
   await flood()
   assert.equal(slow.readableEnded, false)
-  answer()
+  respond()
   assert.match(String((await once(slow, 'data'))[0]), /late/)
   await flood()
   await until(
     3_000,
-    () => 'it was not evicted',
+    () => 'the idle connection was not evicted',
     () => slow.destroyed,
   )
 })

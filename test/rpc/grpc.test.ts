@@ -1,23 +1,26 @@
-/** The gRPC layer: framing, statuses, deadlines, limits, compression, cancellation, as grpc-go's server answers. */
+/**
+ * The gRPC server matches grpc-go in framing, statuses, deadlines, limits, compression and
+ * cancellation.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
+import { parseTimeout } from '../../src/rpc/grpc/deadlines.ts'
 import { percentEncode } from '../../src/rpc/grpc/status.ts'
-import { parseTimeout } from '../../src/rpc/grpc/timeout.ts'
 import {
   HealthCheckRequest,
   HealthCheckResponse,
 } from '../../src/rpc/proto/grpc/health/v1/health.ts'
-import { EchoServer, MAX, said, statusIn } from '../support/echo-server.ts'
+import { EchoServer, echoRequest, MAX_MESSAGE_BYTES, statusIn } from '../support/echo-server.ts'
 import { frame, RawGrpc } from '../support/raw-grpc.ts'
 
 const encodeRequest = (request: HealthCheckRequest) =>
   Buffer.from(HealthCheckRequest.encode(request).finish())
 const decodeResponse = (bytes: Buffer) => HealthCheckResponse.decode(bytes)
 
-describe('gRPC over a door', { timeout: 60_000 }, () => {
+describe('the gRPC server', { timeout: 60_000 }, () => {
   const echo = new EchoServer()
   let raw: RawGrpc
   let client: Client
@@ -53,30 +56,30 @@ describe('gRPC over a door', { timeout: 60_000 }, () => {
     assert.match(error.details, details instanceof RegExp ? details : new RegExp(`^${details}$`))
   }
 
-  it('answers a unary call', async () => {
+  it('responds to a unary call', async () => {
     assert.equal((await unary('Length', 'hello')).status, 5)
   })
 
-  it('a refusal carries code and text, whatever is in the text', async () => {
+  it('returns the code and message of a status, including non-ASCII characters', async () => {
     const text = 'no: 100 % of “it”\nis full'
     const error = await unary('Refuse', text).catch((error: ServiceError) => error)
     assert.ok('details' in error)
     assert.deepEqual([error.code, error.details], [status.FAILED_PRECONDITION, text])
   })
 
-  it('a bug in a handler is UNKNOWN with its text', async () => {
-    await fails(unary('Throw', ''), status.UNKNOWN, 'a bug of ours')
+  it('turns an exception in a handler into UNKNOWN with its message', async () => {
+    await fails(unary('Throw', ''), status.UNKNOWN, 'handler bug')
   })
 
-  it('unknown services and methods are named', async () => {
-    const unknown = await raw.call('/test.Nobody/X', [frame(said(''))])
+  it('names an unknown service or method in the error', async () => {
+    const unknown = await raw.call('/test.Nobody/X', [frame(echoRequest(''))])
     assert.deepEqual([unknown.status, unknown.message], ['12', 'unknown service test.Nobody'])
-    const method = await raw.call('/test.Echo/X', [frame(said(''))])
+    const method = await raw.call('/test.Echo/X', [frame(echoRequest(''))])
     assert.deepEqual(
       [method.status, method.message],
       ['12', 'unknown method X for service test.Echo'],
     )
-    const absent = await raw.call('/test.Echo/Absent', [frame(said(''))])
+    const absent = await raw.call('/test.Echo/Absent', [frame(echoRequest(''))])
     assert.deepEqual([absent.status, absent.message], ['12', 'method Absent not implemented'])
     const malformed = await raw.call('/nothing', [])
     assert.deepEqual(
@@ -85,36 +88,42 @@ describe('gRPC over a door', { timeout: 60_000 }, () => {
     )
   })
 
-  it('the guard may end a call before its handler', async () => {
+  it('lets the call interceptor reject a call before its handler runs', async () => {
     const metadata = new Metadata()
     metadata.set('x-guard', 'no')
     await fails(unary('Length', 'x', { metadata }), status.UNAVAILABLE, 'guarded')
   })
 
-  it('what is not gRPC gets an HTTP status', async () => {
+  it('responds with an HTTP status to a request that is not gRPC', async () => {
     const get = await raw.call('/test.Echo/Length', [], { ':method': 'GET' })
     assert.equal(get.http, 405)
     const plain = await raw.call('/test.Echo/Length', [], { 'content-type': 'text/html' })
     assert.equal(plain.http, 415)
-    const proto = await raw.call('/test.Echo/Length', [frame(said('ab'))], {
+    const proto = await raw.call('/test.Echo/Length', [frame(echoRequest('ab'))], {
       'content-type': 'application/grpc+proto',
     })
     assert.equal(statusIn(proto.body), 2)
   })
 
-  it('a message may come byte by byte, or several at once', async () => {
-    const bytes = frame(said('bytewise'))
+  it('accepts a message split into single bytes, and several messages in one chunk', async () => {
+    const bytes = frame(echoRequest('bytewise'))
     const pieces = [...bytes].map((byte) => Uint8Array.of(byte))
     assert.equal(statusIn((await raw.call('/test.Echo/Length', pieces)).body), 8)
-    const three = Buffer.concat([frame(said('a')), frame(said('b')), frame(said('c'))])
+    const three = Buffer.concat([
+      frame(echoRequest('a')),
+      frame(echoRequest('b')),
+      frame(echoRequest('c')),
+    ])
     assert.equal(statusIn((await raw.call('/test.Echo/Count', [three])).body), 3)
   })
 
-  it('too large a message is refused by its length', async () => {
-    const exact = said('x'.repeat(MAX - 3))
-    assert.equal(exact.length, MAX)
+  it('rejects an oversized message by its length prefix', async () => {
+    const exact = echoRequest('x'.repeat(MAX_MESSAGE_BYTES - 3))
+    assert.equal(exact.length, MAX_MESSAGE_BYTES)
     assert.equal((await raw.call('/test.Echo/Length', [frame(exact)])).status, '0')
-    const over = await raw.call('/test.Echo/Length', [frame(said('x'.repeat(MAX - 2)))])
+    const over = await raw.call('/test.Echo/Length', [
+      frame(echoRequest('x'.repeat(MAX_MESSAGE_BYTES - 2))),
+    ])
     assert.deepEqual(
       [over.status, over.message],
       ['8', 'grpc: received message larger than max (1025 vs. 1024)'],
@@ -127,36 +136,47 @@ describe('gRPC over a door', { timeout: 60_000 }, () => {
     )
   })
 
-  it('malformed frames end the call, not the connection', async () => {
-    const flag = await raw.call('/test.Echo/Length', [frame(said('a'), 7)])
+  it('ends only the call, not the connection, on a malformed message', async () => {
+    const flag = await raw.call('/test.Echo/Length', [frame(echoRequest('a'), 7)])
     assert.deepEqual(
       [flag.status, flag.message],
       ['13', 'grpc: received unexpected payload format 7'],
     )
-    const cut = await raw.call('/test.Echo/Length', [frame(said('abc')).subarray(0, 6)])
+    const cut = await raw.call('/test.Echo/Length', [frame(echoRequest('abc')).subarray(0, 6)])
     assert.deepEqual([cut.status, cut.message], ['13', 'unexpected EOF'])
     const none = await raw.call('/test.Echo/Length', [])
     assert.equal(none.status, '13')
-    const two = await raw.call('/test.Echo/Length', [frame(said('a')), frame(said('b'))])
+    const two = await raw.call('/test.Echo/Length', [
+      frame(echoRequest('a')),
+      frame(echoRequest('b')),
+    ])
     assert.equal(two.status, '13')
     const garbage = await raw.call('/test.Echo/Length', [frame(Buffer.from([0x0a, 0x7f, 1]))])
     assert.equal(garbage.status, '13')
     assert.match(garbage.message ?? '', /^grpc: error unmarshalling request: /)
-    assert.equal((await raw.call('/test.Echo/Length', [frame(said('fine'))])).status, '0')
+    assert.equal((await raw.call('/test.Echo/Length', [frame(echoRequest('fine'))])).status, '0')
   })
 
-  it('gzip is understood, within bounds, and nothing else is', async () => {
+  it('accepts gzip within the size limit, and no other encoding', async () => {
     const gzip = { 'grpc-encoding': 'gzip' }
-    const packed = await raw.call('/test.Echo/Length', [frame(gzipSync(said('packed')), 1)], gzip)
+    const packed = await raw.call(
+      '/test.Echo/Length',
+      [frame(gzipSync(echoRequest('packed')), 1)],
+      gzip,
+    )
     assert.equal(statusIn(packed.body), 6)
-    const bomb = gzipSync(said('x'.repeat(1_000_000)))
-    const burst = await raw.call('/test.Echo/Length', [frame(bomb.subarray(0, MAX), 1)], gzip)
+    const bomb = gzipSync(echoRequest('x'.repeat(1_000_000)))
+    const burst = await raw.call(
+      '/test.Echo/Length',
+      [frame(bomb.subarray(0, MAX_MESSAGE_BYTES), 1)],
+      gzip,
+    )
     assert.notEqual(burst.status, '0')
-    const small = gzipSync(said('x'.repeat(MAX + 100)))
+    const small = gzipSync(echoRequest('x'.repeat(MAX_MESSAGE_BYTES + 100)))
     assert.equal((await raw.call('/test.Echo/Length', [frame(small, 1)], gzip)).status, '8')
-    const none = await raw.call('/test.Echo/Length', [frame(gzipSync(said('a')), 1)])
+    const none = await raw.call('/test.Echo/Length', [frame(gzipSync(echoRequest('a')), 1)])
     assert.equal(none.message, 'grpc: compressed flag set with identity or empty encoding')
-    const snappy = await raw.call('/test.Echo/Length', [frame(said('a'))], {
+    const snappy = await raw.call('/test.Echo/Length', [frame(echoRequest('a'))], {
       'grpc-encoding': 'snappy',
     })
     assert.deepEqual(
@@ -165,17 +185,19 @@ describe('gRPC over a door', { timeout: 60_000 }, () => {
     )
   })
 
-  it('deadlines are the server’s matter too', async () => {
-    const { status: code, message } = await raw.call('/test.Echo/Never', [frame(said(''))], {
+  it('enforces deadlines on the server', async () => {
+    const { status: code, message } = await raw.call('/test.Echo/Never', [frame(echoRequest(''))], {
       'grpc-timeout': '30m',
     })
     assert.deepEqual([code, message], ['4', 'context deadline exceeded'])
     await fails(unary('Never', '', { deadline: Date.now() + 30 }), status.DEADLINE_EXCEEDED, /./)
-    const wrong = await raw.call('/test.Echo/Length', [frame(said(''))], { 'grpc-timeout': '3x' })
+    const wrong = await raw.call('/test.Echo/Length', [frame(echoRequest(''))], {
+      'grpc-timeout': '3x',
+    })
     assert.equal(wrong.status, '13')
   })
 
-  it('streams in every direction, with statuses at the end', async () => {
+  it('supports server and bidirectional streaming with a final status', async () => {
     const down = client.makeServerStreamRequest(
       '/test.Echo/Down',
       encodeRequest,
@@ -199,15 +221,15 @@ describe('gRPC over a door', { timeout: 60_000 }, () => {
     assert.deepEqual(lengths, [1, 2, 3])
   })
 
-  it('headers of a stream come before its first message', async () => {
+  it('sends the headers of a stream before its first message', async () => {
     const both = client.makeBidiStreamRequest('/test.Echo/Both', encodeRequest, decodeResponse)
     both.on('error', () => {})
     await new Promise((resolve) => both.on('metadata', resolve))
     both.cancel()
   })
 
-  it('a cancelled stream is gone for its handler, once', async () => {
-    echo.gone.length = 0
+  it('notifies the handler of a cancelled stream exactly once', async () => {
+    echo.abortedCalls.length = 0
     const down = client.makeServerStreamRequest(
       '/test.Echo/Down',
       encodeRequest,
@@ -218,14 +240,14 @@ describe('gRPC over a door', { timeout: 60_000 }, () => {
     down.on('error', () => {})
     await new Promise((resolve) => down.once('data', resolve))
     down.cancel()
-    while (echo.gone.length === 0) await new Promise((resolve) => setImmediate(resolve))
-    assert.deepEqual(echo.gone, ['down'])
+    while (echo.abortedCalls.length === 0) await new Promise((resolve) => setImmediate(resolve))
+    assert.deepEqual(echo.abortedCalls, ['down'])
   })
 
-  it('who does not read gets no more, and loses nothing', async () => {
+  it('applies backpressure to a slow reader without losing messages', async () => {
     const both = client.makeBidiStreamRequest('/test.Echo/Both', encodeRequest, decodeResponse)
     both.on('error', () => {})
-    // Their answers are a little more than a stream's window.
+    // The responses slightly exceed a stream's window.
     const many = 12_000
     both.pause()
     for (let i = 0; i < many; i++) both.write({ service: 'x'.repeat(i % 100) })
@@ -238,7 +260,7 @@ describe('gRPC over a door', { timeout: 60_000 }, () => {
     assert.equal(count, many)
   })
 
-  it('calls are counted by method and code', () => {
+  it('counts calls by method and code', () => {
     const counters = new Map(echo.meter.snapshot().counters)
     const labels = 'grpc_service="test.Echo",grpc_method="Refuse",grpc_type="unary"'
     assert.equal(counters.get(`grpc_server_started_total{${labels}}`), 1)
@@ -246,7 +268,7 @@ describe('gRPC over a door', { timeout: 60_000 }, () => {
     assert.equal(counters.get(handled), 1)
   })
 
-  it('when the server stops, streams end as unavailable', async () => {
+  it('ends streams with UNAVAILABLE when it stops', async () => {
     const both = client.makeBidiStreamRequest('/test.Echo/Both', encodeRequest, decodeResponse)
     const ended = new Promise<ServiceError>((resolve) => both.on('error', resolve))
     both.write({ service: 'x' })

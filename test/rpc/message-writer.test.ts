@@ -1,9 +1,9 @@
-/** The fast writer writes what the generated encoders' own writer writes. */
+/** `MessageWriter` produces the same bytes as the generated encoders' default writer. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { MessageWriter } from '../../src/rpc/grpc/message-writer.ts'
+import { MessageWriter } from '../../src/rpc/grpc/framing.ts'
 import { MemberListResponse } from '../../src/rpc/proto/etcdserverpb/cluster.ts'
 import { RangeResponse, TxnResponse } from '../../src/rpc/proto/etcdserverpb/kv.ts'
 import { WatchResponse } from '../../src/rpc/proto/etcdserverpb/watch.ts'
@@ -106,7 +106,7 @@ describe('the message writer', () => {
     )
   })
 
-  it('grows for a large message, and forgets one that was not finished', () => {
+  it('grows for a large message, and discards an unfinished one', () => {
     const value = new Uint8Array(3 << 20).fill(7)
     const key = Uint8Array.of(1)
     const kv = { key, createRevision: 1n, modRevision: 1n, version: 1n, value, lease: 0n }
@@ -117,7 +117,7 @@ describe('the message writer', () => {
   })
 })
 
-it('doubles and signed numbers, as conditions of IAM have them', () => {
+it('writes doubles and signed integers, as used in IAM conditions', () => {
   const blank = { key: '', is: '', texts: [], flag: false }
   const property = fc.property(fc.double({ noNaN: true }), fc.integer(), (number, east) =>
     same(Test, { ...blank, number, minutes: { from: 0, to: 0, east } }),

@@ -1,10 +1,10 @@
-/** Connections that have not said what they want: bounded in time and number, and none of their bytes lost. */
+/** Connections awaiting protocol detection are bounded in time and number, and lose no bytes. */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { after, before, describe, it } from 'node:test'
-import { Anteroom, whenToldApart } from '../../src/rpc/pending-connections.ts'
+import { PendingConnections, sniff } from '../../src/rpc/listener.ts'
 
 let server: Server
 before(async () => {
@@ -21,63 +21,63 @@ async function pair(): Promise<{ readonly client: Socket; readonly socket: Socke
   return { client, socket }
 }
 
-describe('the anteroom', () => {
-  it('ends a connection that has not been let in by its time', async () => {
-    const room = new Anteroom({ patienceMs: 20, places: 10 })
+describe('PendingConnections', () => {
+  it('closes a connection whose protocol is not detected in time', async () => {
+    const pending = new PendingConnections({ timeoutMs: 20, maxConnections: 10 })
     const { socket } = await pair()
-    room.enter(socket)
+    pending.add(socket)
     await once(socket, 'close')
-    assert.equal(room.size, 0)
+    assert.equal(pending.size, 0)
   })
 
-  it('has nothing to do with one that was let in', async () => {
-    const room = new Anteroom({ patienceMs: 20, places: 1 })
+  it('leaves a removed connection alone', async () => {
+    const pending = new PendingConnections({ timeoutMs: 20, maxConnections: 1 })
     const first = await pair()
-    room.enter(first.socket)
-    room.leave(first.socket)
+    pending.add(first.socket)
+    pending.remove(first.socket)
     const second = await pair()
-    room.enter(second.socket)
+    pending.add(second.socket)
     await once(second.socket, 'close')
     assert.equal(first.socket.destroyed, false)
     first.socket.destroy()
   })
 
-  it('lets the one that has waited longest go when all places are taken', async () => {
-    const room = new Anteroom({ patienceMs: 60_000, places: 2 })
+  it('closes the oldest connection at the limit', async () => {
+    const pending = new PendingConnections({ timeoutMs: 60_000, maxConnections: 2 })
     const [first, second, third] = [await pair(), await pair(), await pair()]
-    for (const { socket } of [first, second, third]) room.enter(socket)
-    assert.equal(room.size, 2)
+    for (const { socket } of [first, second, third]) pending.add(socket)
+    assert.equal(pending.size, 2)
     assert.deepEqual(
       [first, second, third].map(({ socket }) => socket.destroyed),
       [true, false, false],
     )
-    const gone = [second, third].map(({ socket }) => once(socket, 'close'))
-    room.clear()
-    await Promise.all(gone)
-    assert.equal(room.size, 0)
+    const closed = [second, third].map(({ socket }) => once(socket, 'close'))
+    pending.clear()
+    await Promise.all(closed)
+    assert.equal(pending.size, 0)
   })
 
-  it('keeps no place for one that leaves by itself', async () => {
-    const room = new Anteroom({ patienceMs: 60_000, places: 2 })
+  it('stops tracking a connection that the client closes', async () => {
+    const pending = new PendingConnections({ timeoutMs: 60_000, maxConnections: 2 })
     const { client, socket } = await pair()
-    room.enter(socket)
-    const gone = once(socket, 'close')
+    pending.add(socket)
+    const closed = once(socket, 'close')
     socket.resume()
     client.destroy()
-    await gone
-    assert.equal(room.size, 0)
+    await closed
+    assert.equal(pending.size, 0)
   })
 })
 
-it('bytes tell when there are enough of them, and are all still there', async () => {
+it('sniff waits for enough bytes, and puts them all back', async () => {
   const { client, socket } = await pair()
-  const told = new Promise<string>((resolve) => {
-    whenToldApart(socket, (begun) => (begun.length < 3 ? undefined : begun.toString()), resolve)
+  const detected = new Promise<string>((resolve) => {
+    sniff(socket, (prefix) => (prefix.length < 3 ? undefined : prefix.toString()), resolve)
   })
   client.write('ab')
   await once(socket, 'readable')
   client.write('cd')
-  const kind = await told
+  const kind = await detected
   assert.ok(kind.startsWith('abc'))
   const [chunk] = await once(socket, 'data')
   assert.equal(String(chunk), kind)

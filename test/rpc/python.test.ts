@@ -1,16 +1,16 @@
-/** gRPC's C core as a client (Debian's python3-grpcio): another HTTP/2 than Node's, another gRPC than Google's in JS. */
+/** Interoperability with gRPC's C core, through Debian's python3-grpcio. */
 
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
 import { describe, it } from 'node:test'
-import { runDoor } from '../support/running-door.ts'
+import { startServer } from '../support/client-server.ts'
 
-/** Debian's own: its packages are not seen by others. */
+/** The system Python, because other installations do not see Debian's packages. */
 const PYTHON = '/usr/bin/python3'
 const installed = spawnSync(PYTHON, ['-c', 'import grpc']).status === 0
 const skip = !installed && process.env.CI === undefined && 'needs python3-grpcio'
 
-/** Speaks protobuf by hand: a key of one byte, a value, and what the answer begins with. */
+/** Encodes protobuf by hand, so that it needs no generated code. */
 const SCRIPT = `
 import grpc, sys
 channel = grpc.insecure_channel(sys.argv[1])
@@ -38,14 +38,14 @@ answers.cancel()
 `
 
 describe('gRPC C core', { timeout: 30_000 }, () => {
-  it('puts, gets, compresses, is refused and watches', { skip }, async () => {
-    const door = await runDoor()
+  it('puts, gets, compresses, receives errors and watches', { skip }, async () => {
+    const server = await startServer()
     const output = await new Promise<string>((resolve, reject) => {
-      execFile(PYTHON, ['-c', SCRIPT, door.endpoint], { timeout: 20_000 }, (error, out, err) =>
+      execFile(PYTHON, ['-c', SCRIPT, server.endpoint], { timeout: 20_000 }, (error, out, err) =>
         error ? reject(new Error(`${error.message}\n${err}`)) : resolve(out),
       )
     })
-    await door.close()
+    await server.close()
     assert.deepEqual(output.trim().split('\n'), [
       '10',
       'True',

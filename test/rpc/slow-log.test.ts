@@ -1,72 +1,72 @@
-/** What the log says of slow calls and the meter of namespaces: names and numbers, never keys or values. */
+/** The slow log and per-call metrics contain names and numbers, never keys or values. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ETCD_LIMITS } from '../../src/api/limits.ts'
-import { MetricsRegistry } from '../../src/base/meter-book.ts'
-import { type Log, NOOP_LOG } from '../../src/base/ports/log.ts'
-import type { EndedCall } from '../../src/rpc/grpc/call-context.ts'
+import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
+import { type Log, NOOP_LOG } from '../../src/base/ports.ts'
+import { SlowLog } from '../../src/rpc/grpc/call-observers.ts'
+import type { CompletedCall } from '../../src/rpc/grpc/calls.ts'
 import type { Method } from '../../src/rpc/grpc/service.ts'
-import { SlowLog } from '../../src/rpc/grpc/slow-log.ts'
 import { KvDefinition } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
-import { openFlareDoorWith } from '../support/flare-door.ts'
+import { startServer } from '../support/client-server.ts'
+import { startFlareServerWith } from '../support/flare-server.ts'
 import { GrpcCaller } from '../support/grpc-caller.ts'
 import { KV as ETCD_KV, kv as etcdKv, putOf, rangeOf } from '../support/kv-requests.ts'
-import { runDoor } from '../support/running-door.ts'
 import { key } from '../support/scripted-regions.ts'
 
 const KV = KvDefinition
-/** Everything takes longer. */
+/** Makes every call slow. */
 const EVERYTHING = { ...ETCD_LIMITS, slowMs: 1e-6 }
 
 class Lines {
   readonly lines: Record<string, unknown>[] = []
   readonly log: Log = {
     ...NOOP_LOG,
-    warn: (fields, sentence) => this.lines.push({ ...fields, sentence }),
+    warn: (fields, msg) => this.lines.push({ ...fields, sentence: msg }),
   }
 }
 
-const ended = (tookMs: number): EndedCall => ({
+const ended = (durationMs: number): CompletedCall => ({
   method: { service: 'flaredb.v1.Kv', name: 'Get' } as Method,
   code: 0,
-  tookMs,
-  story: undefined,
+  durationMs,
+  trace: undefined,
 })
 
-test('what takes as long as the threshold is logged, and nothing with a threshold of 0', () => {
+test('logs calls at or above the threshold, and none if the threshold is 0', () => {
   const { lines, log } = new Lines()
   const slow = new SlowLog(log, 500)
-  slow.ended(ended(499.9), 0)
-  slow.ended(ended(500), 0)
-  new SlowLog(log, 0).ended(ended(1e9), 0)
+  slow.record(ended(499.9), 0)
+  slow.record(ended(500), 0)
+  new SlowLog(log, 0).record(ended(1e9), 0)
   assert.deepEqual(lines, [
-    { call: 'flaredb.v1.Kv/Get', ms: 500, code: 0, unlogged: undefined, sentence: 'a slow call' },
+    { call: 'flaredb.v1.Kv/Get', ms: 500, code: 0, unlogged: undefined, sentence: 'slow call' },
   ])
 })
 
-test('ten lines a second; the next one says how many were left out', () => {
+test('logs at most ten lines per second, then reports how many were skipped', () => {
   const { lines, log } = new Lines()
   const slow = new SlowLog(log, 500)
-  for (let i = 0; i < 25; i++) slow.ended(ended(600), 1000 + i)
+  for (let i = 0; i < 25; i++) slow.record(ended(600), 1000 + i)
   assert.equal(lines.length, 10)
-  slow.ended(ended(600), 2000)
-  slow.ended(ended(600), 2001)
+  slow.record(ended(600), 2000)
+  slow.record(ended(600), 2001)
   assert.deepEqual(
     lines.slice(10).map(({ unlogged }) => unlogged),
     [15, undefined],
   )
 })
 
-test('a slow call of FlareDB names namespace, regions and pauses, and no key; requests are counted by namespace', async () => {
+test('logs the namespace, regions and backoff of a slow FlareDB call without keys, and counts requests by namespace', async () => {
   const { lines, log } = new Lines()
   const meter = new MetricsRegistry()
-  const door = await openFlareDoorWith({ log, meter, limits: EVERYTHING }, 'm')
-  const caller = new GrpcCaller(door.endpoint)
+  const server = await startFlareServerWith({ log, meter, limits: EVERYTHING }, 'm')
+  const caller = new GrpcCaller(server.endpoint)
   try {
-    let refusals = 3
-    door.cluster.intercept = ({ kind }) =>
-      kind === 'region' && refusals-- > 0 ? { reason: 'busy', retryMs: 40 } : undefined
+    let rejections = 3
+    server.cluster.intercept = ({ kind }) =>
+      kind === 'region' && rejections-- > 0 ? { reason: 'busy', retryMs: 40 } : undefined
     const put = { namespace: '', key: key('a-key'), value: key('a-value'), ttlMs: 0n }
     await caller.call(KV.fullName, KV.methods.put, { ...put, session: undefined })
     const keys = [key('a-key'), key('z-key')]
@@ -74,9 +74,9 @@ test('a slow call of FlareDB names namespace, regions and pauses, and no key; re
     const nowhere = { namespace: 'nowhere', keys, at: 0n }
     await caller.failure(caller.call(KV.fullName, KV.methods.get, nowhere))
     const [first, second, third] = lines
-    const { ms, ...told } = first ?? {}
+    const { ms, ...fields } = first ?? {}
     assert.equal(typeof ms, 'number')
-    assert.deepEqual(told, {
+    assert.deepEqual(fields, {
       call: 'flaredb.v1.Kv/Put',
       code: 0,
       namespace: 'default',
@@ -85,7 +85,7 @@ test('a slow call of FlareDB names namespace, regions and pauses, and no key; re
       pauses: 3,
       pausedMs: 120,
       unlogged: undefined,
-      sentence: 'a slow call',
+      sentence: 'slow call',
     })
     assert.deepEqual(second?.regions, [1, 2])
     assert.deepEqual([third?.namespace, third?.code], [undefined, 5])
@@ -97,15 +97,15 @@ test('a slow call of FlareDB names namespace, regions and pauses, and no key; re
     ])
   } finally {
     caller.close()
-    await door.close()
+    await server.close()
   }
 })
 
-test('slow calls of etcd clients are logged the same way, and all are timed by method', async () => {
+test('logs slow etcd calls, and records latency by method', async () => {
   const { lines, log } = new Lines()
   const meter = new MetricsRegistry()
-  const door = await runDoor({ log, meter, limits: EVERYTHING })
-  const caller = new GrpcCaller(door.endpoint)
+  const server = await startServer({ log, meter, limits: EVERYTHING })
+  const caller = new GrpcCaller(server.endpoint)
   try {
     await caller.call(ETCD_KV, etcdKv.put, putOf('a-key', 'a-value'))
     await caller.call(ETCD_KV, etcdKv.range, rangeOf('a-key'))
@@ -123,6 +123,6 @@ test('slow calls of etcd clients are logged the same way, and all are timed by m
     )
   } finally {
     caller.close()
-    await door.close()
+    await server.close()
   }
 })

@@ -1,4 +1,4 @@
-/** The client port in TLS: both protocols as in plain text, strangers kept out, new certificates taken up. */
+/** The client port with TLS: both protocols, client certificates and certificate reloading. */
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
@@ -8,33 +8,36 @@ import { type AddressInfo, connect as connectPlain, createServer, type Socket } 
 import { after, before, describe, it } from 'node:test'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import type { Gate } from '../../src/api/gate/gate.ts'
-import type { ClientDoorParts } from '../../src/api/server.ts'
+import type { ClientServerOptions } from '../../src/api/server.ts'
 import { connect } from '../../src/client/connect.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
 import { textOf } from '../../src/client/values.ts'
-import { TlsGate, type TlsIdentity } from '../../src/rpc/tls.ts'
+import { TlsAcceptor, type TlsIdentity } from '../../src/rpc/tls.ts'
 import { TestCertificates } from '../support/certificates.ts'
-import { type RunningDoor, runDoor } from '../support/running-door.ts'
+import { type RunningServer, startServer } from '../support/client-server.ts'
 
 let certificates: TestCertificates
-let strangers: TestCertificates
+let untrusted: TestCertificates
 before(async () => {
   certificates = await TestCertificates.make()
-  strangers = await TestCertificates.make()
+  untrusted = await TestCertificates.make()
 })
 after(() => {
   certificates.remove()
-  strangers.remove()
+  untrusted.remove()
 })
 
 const runSecure = async (
   clientAuth: TlsIdentity['clientAuth'],
-  more: Partial<ClientDoorParts> = {},
-): Promise<RunningDoor> =>
-  runDoor({ tls: { ...(await certificates.server()), ca: certificates.ca, clientAuth }, ...more })
+  more: Partial<ClientServerOptions> = {},
+): Promise<RunningServer> =>
+  startServer({
+    tls: { ...(await certificates.server()), ca: certificates.ca, clientAuth },
+    ...more,
+  })
 
-/** A put and a get, by gRPC. */
-async function roundTrip({ endpoint }: RunningDoor, tls: ClientTls): Promise<string> {
+/** Runs a put and a get over gRPC. */
+async function roundTrip({ endpoint }: RunningServer, tls: ClientTls): Promise<string> {
   const client = connect({ endpoints: [endpoint], tls, timeoutMs: 1500 })
   try {
     await client.kv.put('greeting', 'hello')
@@ -45,8 +48,8 @@ async function roundTrip({ endpoint }: RunningDoor, tls: ClientTls): Promise<str
   }
 }
 
-/** The body of a page, by HTTP/1.1. */
-function page({ port }: RunningDoor, tls: ClientTls): Promise<string> {
+/** Returns the body of an HTTP/1.1 response. */
+function httpGet({ port }: RunningServer, tls: ClientTls): Promise<string> {
   return new Promise((resolve, reject) => {
     get({ host: '127.0.0.1', port, path: '/', agent: false, ...tls }, (response) => {
       let body = ''
@@ -58,8 +61,8 @@ function page({ port }: RunningDoor, tls: ClientTls): Promise<string> {
   })
 }
 
-/** All that comes until the end, however it comes. */
-async function heard(socket: Socket): Promise<string> {
+/** Returns everything received until the socket closes. */
+async function readAll(socket: Socket): Promise<string> {
   let text = ''
   socket.on('data', (chunk) => {
     text += chunk
@@ -69,22 +72,22 @@ async function heard(socket: Socket): Promise<string> {
   return text
 }
 
-describe('a client port in TLS', () => {
-  let door: RunningDoor
+describe('a client port with TLS', () => {
+  let running: RunningServer
   before(async () => {
-    door = await runSecure('none')
+    running = await runSecure('none')
   })
-  after(() => door.close())
+  after(() => running.close())
 
-  it('answers gRPC and HTTP/1.1, each in its protocol', async () => {
-    assert.equal(await roundTrip(door, { ca: certificates.ca }), 'hello')
-    assert.equal(await page(door, { ca: certificates.ca }), 'a page\n')
+  it('serves both gRPC and HTTP/1.1', async () => {
+    assert.equal(await roundTrip(running, { ca: certificates.ca }), 'hello')
+    assert.equal(await httpGet(running, { ca: certificates.ca }), 'a page\n')
   })
 
-  it('agrees on h2 with who offers it alone, on http/1.1 with who offers both, and lets nobody guess', async () => {
+  it('negotiates h2 if offered alone, http/1.1 if both are offered, and rejects other protocols', async () => {
     const agreed = async (ALPNProtocols: string[]): Promise<unknown> => {
       const { ca } = certificates
-      const socket = connectTls({ host: '127.0.0.1', port: door.port, ca, ALPNProtocols })
+      const socket = connectTls({ host: '127.0.0.1', port: running.port, ca, ALPNProtocols })
       await once(socket, 'secureConnect')
       socket.destroy()
       return socket.alpnProtocol
@@ -96,72 +99,72 @@ describe('a client port in TLS', () => {
     })
   })
 
-  it('is not trusted by a client with another authority', async () => {
-    await assert.rejects(roundTrip(door, { ca: strangers.ca }), /no connection/)
-    await assert.rejects(page(door, { ca: strangers.ca }), {
+  it('is not trusted by a client with another CA', async () => {
+    await assert.rejects(roundTrip(running, { ca: untrusted.ca }), /no connection/)
+    await assert.rejects(httpGet(running, { ca: untrusted.ca }), {
       code: 'SELF_SIGNED_CERT_IN_CHAIN',
     })
   })
 
-  it('tells plain HTTP to use https, and ends whatever else is no TLS', async () => {
-    const http = connectPlain(door.port, '127.0.0.1')
+  it('responds to plaintext HTTP with a hint to use https, and closes other non-TLS connections', async () => {
+    const http = connectPlain(running.port, '127.0.0.1')
     http.write('GET /health HTTP/1.1\r\nhost: here\r\n\r\n')
-    assert.match(await heard(http), /^HTTP\/1\.1 400 .*This port speaks TLS: use https\.\n$/s)
-    const grpc = connect({ endpoints: [`http://${door.endpoint}`], timeoutMs: 1500 })
+    assert.match(await readAll(http), /^HTTP\/1\.1 400 .*This port requires TLS: use https\.\n$/s)
+    const grpc = connect({ endpoints: [`http://${running.endpoint}`], timeoutMs: 1500 })
     await assert.rejects(grpc.kv.get('x'), /no connection/)
     grpc.close()
-    const broken = connectPlain(door.port, '127.0.0.1')
+    const broken = connectPlain(running.port, '127.0.0.1')
     broken.write(Buffer.from([0x16, 3, 1, 0, 4, 0xff, 0xff, 0xff, 0xff]))
-    await heard(broken)
-    assert.equal(await roundTrip(door, { ca: certificates.ca }), 'hello')
+    await readAll(broken)
+    assert.equal(await roundTrip(running, { ca: certificates.ca }), 'hello')
   })
 
-  it('ends those who stop in the middle of the handshake when it closes, and does not wait for them', async () => {
+  it('closes without waiting for unfinished handshakes', async () => {
     const closing = await runSecure('none')
     const silent = connectPlain(closing.port, '127.0.0.1')
     const halfway = connectPlain(closing.port, '127.0.0.1')
     halfway.write(Buffer.from([0x16, 3, 1, 2, 0]))
-    const gone = Promise.all([heard(silent), heard(halfway)])
-    assert.equal(await page(closing, { ca: certificates.ca }), 'a page\n')
+    const closed = Promise.all([readAll(silent), readAll(halfway)])
+    assert.equal(await httpGet(closing, { ca: certificates.ca }), 'a page\n')
     await closing.close()
-    await gone
+    await closed
   })
 
-  it('ends a handshake that does not come to its end in time', async () => {
-    const gate = new TlsGate({
+  it('times out a stalled handshake', async () => {
+    const gate = new TlsAcceptor({
       identity: { ...(await certificates.server()), ca: undefined, clientAuth: 'none' },
       protocols: ['h2'],
       handshakeMs: 50,
-      arrived: () => assert.fail('nobody has arrived'),
+      onConnection: () => assert.fail('the handshake must not complete'),
     })
-    const server = createServer((socket) => gate.take(socket.on('error', () => {})))
+    const server = createServer((socket) => gate.accept(socket.on('error', () => {})))
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const halfway = connectPlain((server.address() as AddressInfo).port, '127.0.0.1')
     halfway.write(Buffer.from([0x16, 3, 1, 2, 0]))
-    await heard(halfway)
+    await readAll(halfway)
     await once(server.close(), 'close')
   })
 
-  it('serves new certificates to connections to come, and leaves those that stand alone', async () => {
+  it('serves new certificates to new connections, and keeps existing ones', async () => {
     const renewed = await runSecure('none')
     const { ca } = certificates
-    const standing = connect({ endpoints: [renewed.endpoint], tls: { ca } })
+    const existing = connect({ endpoints: [renewed.endpoint], tls: { ca } })
     try {
-      await standing.kv.put('greeting', 'hello')
-      const other = await strangers.server()
-      renewed.door.renew({ ...other, ca: strangers.ca, clientAuth: 'none' })
-      assert.equal(await page(renewed, { ca: strangers.ca }), 'a page\n')
-      await assert.rejects(page(renewed, { ca }), { code: 'SELF_SIGNED_CERT_IN_CHAIN' })
-      assert.equal((await standing.kv.get('greeting')).kvs.length, 1)
+      await existing.kv.put('greeting', 'hello')
+      const other = await untrusted.server()
+      renewed.server.renew({ ...other, ca: untrusted.ca, clientAuth: 'none' })
+      assert.equal(await httpGet(renewed, { ca: untrusted.ca }), 'a page\n')
+      await assert.rejects(httpGet(renewed, { ca }), { code: 'SELF_SIGNED_CERT_IN_CHAIN' })
+      assert.equal((await existing.kv.get('greeting')).kvs.length, 1)
     } finally {
-      standing.close()
+      existing.close()
       await renewed.close()
     }
   })
 
-  it('lets no client renegotiate', async () => {
+  it('rejects renegotiation', async () => {
     const { ca } = certificates
-    const place = { host: '127.0.0.1', port: door.port }
+    const place = { host: '127.0.0.1', port: running.port }
     const socket: TLSSocket = connectTls({ ...place, ca, maxVersion: 'TLSv1.2' })
     await once(socket, 'secureConnect')
     socket.renegotiate({}, () => {})
@@ -171,41 +174,41 @@ describe('a client port in TLS', () => {
   })
 })
 
-describe('a client port that asks for certificates', () => {
+describe('a client port with client certificates', () => {
   const own = async (from: TestCertificates): Promise<ClientTls> => ({
     ca: certificates.ca,
     ...(await from.client()),
   })
 
-  it('required: lets in whom its authority signed, and nobody else', async () => {
-    const door = await runSecure('required')
+  it('required: accepts only certificates signed by the CA', async () => {
+    const running = await runSecure('required')
     try {
-      assert.equal(await roundTrip(door, await own(certificates)), 'hello')
-      assert.equal(await page(door, await own(certificates)), 'a page\n')
-      for (const wrong of [{ ca: certificates.ca }, await own(strangers)]) {
-        await assert.rejects(roundTrip(door, wrong))
-        await assert.rejects(page(door, wrong))
+      assert.equal(await roundTrip(running, await own(certificates)), 'hello')
+      assert.equal(await httpGet(running, await own(certificates)), 'a page\n')
+      for (const wrong of [{ ca: certificates.ca }, await own(untrusted)]) {
+        await assert.rejects(roundTrip(running, wrong))
+        await assert.rejects(httpGet(running, wrong))
       }
-      assert.equal(await roundTrip(door, await own(certificates)), 'hello')
+      assert.equal(await roundTrip(running, await own(certificates)), 'hello')
     } finally {
-      await door.close()
+      await running.close()
     }
   })
 
   it('R2 closes a connection when its client certificate expires', async () => {
-    const door = await runSecure('required')
+    const running = await runSecure('required')
     try {
       const brief = await certificates.authority.issue({ name: 'c', hosts: [], days: 5 / 86_400 })
-      const socket = connectTls({ port: door.port, ca: certificates.ca, ...brief })
+      const socket = connectTls({ port: running.port, ca: certificates.ca, ...brief })
       socket.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0')
-      assert.notEqual(await heard(socket), '')
+      assert.notEqual(await readAll(socket), '')
       assert.ok(Date.now() >= new X509Certificate(brief.cert).validToDate.getTime())
     } finally {
-      await door.close()
+      await running.close()
     }
   })
 
-  it('optional: lets in who shows none, but not one of a stranger; the gate sees which', async () => {
+  it('optional: accepts no certificate but rejects an untrusted one, and passes the certificate to the gate', async () => {
     const seen: unknown[] = []
     const gate: Gate = {
       admit({ peer }) {
@@ -213,16 +216,16 @@ describe('a client port that asks for certificates', () => {
         return undefined
       },
     }
-    const door = await runSecure('optional', { gate })
+    const running = await runSecure('optional', { gate })
     try {
-      assert.equal(await roundTrip(door, { ca: certificates.ca }), 'hello')
-      assert.equal(await roundTrip(door, await own(certificates)), 'hello')
-      const [nobody, client] = [undefined, 'CN=client'].map((it) => ['127.0.0.1', it])
-      assert.deepEqual(seen, [nobody, nobody, client, client])
-      await assert.rejects(roundTrip(door, await own(strangers)))
-      await assert.rejects(page(door, await own(strangers)))
+      assert.equal(await roundTrip(running, { ca: certificates.ca }), 'hello')
+      assert.equal(await roundTrip(running, await own(certificates)), 'hello')
+      const [anonymous, client] = [undefined, 'CN=client'].map((it) => ['127.0.0.1', it])
+      assert.deepEqual(seen, [anonymous, anonymous, client, client])
+      await assert.rejects(roundTrip(running, await own(untrusted)))
+      await assert.rejects(httpGet(running, await own(untrusted)))
     } finally {
-      await door.close()
+      await running.close()
     }
   })
 })

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 
-const page = readFileSync(new URL('../../docs/runtime.md', import.meta.url), 'utf8')
+const page = readFileSync(new URL('../../docs/reference/runtime.md', import.meta.url), 'utf8')
 const folder = new URL('.', import.meta.url)
 
 const stated = new Set([...page.matchAll(/^- \*\*(R-\d+) /gm)].map((match) => match[1]))
@@ -21,7 +21,7 @@ function citations(): Map<string, string> {
   return cited
 }
 
-test('every clause of docs/runtime.md is cited by a test', () => {
+test('every clause of docs/reference/runtime.md is cited by a test', () => {
   const cited = citations()
   assert.ok(stated.size > 20)
   assert.deepEqual(

@@ -1,5 +1,3 @@
-/** Compactions of a shard: one at a time, and what waits is joined. */
-
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Compactions } from '../../src/runtime/compactions.ts'
@@ -12,37 +10,37 @@ describe('compactions', () => {
   })
   const shown = ({ from, to }: KeyRange): string => `${from[0]}-${to[0]}`
 
-  it('run one at a time; those of one actor that wait are joined, those of others are not', () => {
-    const asked: string[] = []
+  it('run one at a time, and merge the queued ranges of each actor', () => {
+    const started: string[] = []
     const running: Callback<void>[] = []
     const compactions = new Compactions<string>({
       compact(wanted, done) {
-        asked.push(shown(wanted))
+        started.push(shown(wanted))
         running.push(done)
       },
       failed: (error) => assert.fail(error),
     })
-    compactions.ask('a', range(1, 2))
-    compactions.ask('a', range(2, 3))
-    compactions.ask('b', range(50, 60))
-    compactions.ask('a', range(4, 5))
-    assert.deepEqual(asked, ['1-2'])
+    compactions.request('a', range(1, 2))
+    compactions.request('a', range(2, 3))
+    compactions.request('b', range(50, 60))
+    compactions.request('a', range(4, 5))
+    assert.deepEqual(started, ['1-2'])
     running[0]?.(undefined)
-    assert.deepEqual(asked, ['1-2', '2-5'])
-    compactions.ask('a', range(5, 6))
+    assert.deepEqual(started, ['1-2', '2-5'])
+    compactions.request('a', range(5, 6))
     running[1]?.(undefined)
     running[2]?.(undefined)
     running[3]?.(undefined)
-    assert.deepEqual(asked, ['1-2', '2-5', '50-60', '5-6'])
+    assert.deepEqual(started, ['1-2', '2-5', '50-60', '5-6'])
   })
 
-  it('tell a failure', () => {
-    const told: string[] = []
+  it('report a failure', () => {
+    const errors: string[] = []
     const compactions = new Compactions<string>({
       compact: (_range, done) => done(new Error('no disk')),
-      failed: ({ message }) => told.push(message),
+      failed: ({ message }) => errors.push(message),
     })
-    compactions.ask('a', range(1, 2))
-    assert.deepEqual(told, ['no disk'])
+    compactions.request('a', range(1, 2))
+    assert.deepEqual(errors, ['no disk'])
   })
 })

@@ -1,20 +1,19 @@
-/** A shard's way to disk: what lands together, in which order, and what reads see meanwhile. */
+/** A shard's write queue: batching, ordering, and the visibility of pending writes. */
 
-import { batchRingKey } from '../../src/storage/keyspace.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { readRing } from '../../src/storage/batch-ring.ts'
 import { type BatchStats, DiskQueue } from '../../src/runtime/disk-queue.ts'
-import { keyToString } from '../../src/storage/key-name.ts'
+import { RING_SLOTS, readRing } from '../../src/storage/batch-ring.ts'
+import { batchRingKey } from '../../src/storage/keyspace.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
-import type { Page, StoreOp } from '../../src/storage/store.ts'
+import { keyToString, type Page, type StoreOp } from '../../src/storage/store.ts'
 import { bytes, put, textOf } from './support/actors.ts'
 import { SlowStore } from './support/slow-store.ts'
 
 const BATCH_BYTES = 1000
 
-function queueOver(store: SlowStore, landed: () => void = () => {}): DiskQueue {
+function queueOver(store: SlowStore, onDurable: () => void = () => {}): DiskQueue {
   return new DiskQueue({
     store,
     shard: 1,
@@ -23,21 +22,21 @@ function queueOver(store: SlowStore, landed: () => void = () => {}): DiskQueue {
     lazyBytes: BATCH_BYTES,
     nowMs: () => 0,
     stopwatchUs: () => 0,
-    onDurable: landed,
+    onDurable,
     failed: (reason) => assert.fail(reason),
   })
 }
 
-/** The keys of each commit, without the ring's record. */
+/** The keys of each commit, without the batch ring record. */
 const keysOf = (store: SlowStore): string[][] =>
   store.commits.map((ops) => ops.slice(0, -1).map((op) => textOf(op.key) ?? ''))
 
 const big = (key: string, bytes: number): StoreOp => put(key, 'x'.repeat(bytes))
 
-test('R-8 a landing says what the batch held and how long it took to be on disk', () => {
+test('R-8 a durable batch reports its number, size and duration', () => {
   const store = new SlowStore()
   let nowUs = 100
-  const landings: BatchStats[] = []
+  const batches: BatchStats[] = []
   const queue = new DiskQueue({
     store,
     shard: 1,
@@ -46,19 +45,19 @@ test('R-8 a landing says what the batch held and how long it took to be on disk'
     lazyBytes: BATCH_BYTES,
     nowMs: () => 0,
     stopwatchUs: () => nowUs,
-    onDurable: (landing) => landings.push(landing),
+    onDurable: (stats) => batches.push(stats),
     failed: (reason) => assert.fail(reason),
   })
   queue.write([put('a', '1')], false)
   nowUs = 200
   queue.pump()
   nowUs = 950
-  store.answer()
-  const [{ batch, ops, tookUs } = {}] = landings
-  assert.deepEqual([batch, ops, tookUs], [5, 2, 750])
+  store.completePending()
+  const [{ batch, ops, durationUs } = {}] = batches
+  assert.deepEqual([batch, ops, durationUs], [5, 2, 750])
 })
 
-test('R-8 one batch is in flight at a time, and the next takes all that came meanwhile', () => {
+test('R-8 one batch is in flight at a time, and the next contains the writes queued meanwhile', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put('a', '1')], false)
@@ -69,12 +68,12 @@ test('R-8 one batch is in flight at a time, and the next takes all that came mea
   queue.write([put('c', '3')], false)
   queue.pump()
   assert.deepEqual(keysOf(store), [['a']])
-  store.answer()
+  store.completePending()
   queue.pump()
   assert.deepEqual(keysOf(store), [['a'], ['b', 'c']])
 })
 
-test('R-8 a batch keeps to its bound, but one receive lands whole however large', () => {
+test('R-8 a batch respects its size limit, but never splits the writes of one input', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([big('a', 400)], false)
@@ -84,7 +83,7 @@ test('R-8 a batch keeps to its bound, but one receive lands whole however large'
   queue.write([big('c', 900)], false)
   queue.write([big('d', 900)], false)
   queue.pump()
-  store.answer()
+  store.completePending()
   queue.pump()
   assert.deepEqual(keysOf(store), [
     ['a', 'b'],
@@ -92,19 +91,19 @@ test('R-8 a batch keeps to its bound, but one receive lands whole however large'
   ])
 })
 
-test('R-8 urgent writes come before lazy ones, and lazy ones go by what is left', () => {
+test('R-8 synced writes have priority, and lazy writes fill the remaining space', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([big('lazy1', 300)], true)
   queue.beginGroup()
   queue.write([big('lazy2', 300)], true)
   queue.beginGroup()
-  queue.write([big('urgent', 500)], false)
+  queue.write([big('synced', 500)], false)
   queue.pump()
-  assert.deepEqual(keysOf(store), [['lazy1', 'urgent']])
+  assert.deepEqual(keysOf(store), [['lazy1', 'synced']])
 })
 
-test('R-9 lazy writes force no batch until they weigh one, or are told to go', () => {
+test('R-9 lazy writes cause a batch only at their size limit or on a flush', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put('a', '1')], true)
@@ -114,20 +113,20 @@ test('R-9 lazy writes force no batch until they weigh one, or are told to go', (
   queue.write([big('b', 1000)], true)
   queue.pump()
   assert.deepEqual(keysOf(store), [['a']])
-  store.answer()
+  store.completePending()
   queue.pump()
   assert.deepEqual(keysOf(store), [['a'], ['b']])
-  store.answer()
+  store.completePending()
   queue.beginGroup()
   queue.write([put('c', '3')], true)
   queue.flush()
   queue.pump()
   assert.deepEqual(keysOf(store).at(-1), ['c'])
-  store.answer()
+  store.completePending()
   assert.ok(queue.idle)
 })
 
-test('R-9 an urgent write takes an older lazy one of its key out that it overtakes', () => {
+test('R-9 a synced write that overtakes a lazy write of the same key removes it', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put('k', 'old'), big('other', 800)], true)
@@ -135,15 +134,15 @@ test('R-9 an urgent write takes an older lazy one of its key out that it overtak
   queue.write([big('k', 500)], false)
   queue.pump()
   assert.deepEqual(keysOf(store), [['k']])
-  store.answer()
+  store.completePending()
   queue.flush()
   queue.pump()
   assert.deepEqual(keysOf(store), [['k'], ['other']])
-  store.answer()
+  store.completePending()
   assert.equal(textOf(store.get(bytes('k')))?.length, 500)
 })
 
-test('R-9 within a batch an urgent write stands behind an older lazy one of its key', () => {
+test('R-9 within a batch, a synced write follows an older lazy write of the same key', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put('k', 'first')], false)
@@ -151,11 +150,11 @@ test('R-9 within a batch an urgent write stands behind an older lazy one of its 
   queue.write([put('k', 'new')], false)
   queue.pump()
   assert.equal(store.commits.length, 1)
-  store.answer()
+  store.completePending()
   assert.equal(textOf(store.get(bytes('k'))), 'new')
 })
 
-test('R-9 lazy writes under pressure go even where urgent ones fill every batch', () => {
+test('R-9 synced writes do not starve lazy writes that are due', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([big('lazy', 1000)], true)
@@ -167,50 +166,50 @@ test('R-9 lazy writes under pressure go even where urgent ones fill every batch'
   assert.deepEqual(keysOf(store), [['lazy', 'u0']])
 })
 
-test('R-13 a sequence number has landed when every write up to it has', () => {
+test('R-13 a sequence number is durable once every write up to it is', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   const lazy = queue.write([put('a', '1')], true)
-  const urgent = queue.write([big('b', 900)], false)
+  const synced = queue.write([big('b', 900)], false)
   queue.beginGroup()
   const later = queue.write([big('c', 900)], false)
   queue.pump()
-  assert.equal(queue.isDurable(urgent), false)
-  store.answer()
-  assert.equal(queue.durableUrgent, urgent)
-  // The lazy one had room beside the first.
-  assert.equal(queue.isDurable(urgent), true)
-  assert.ok(lazy < urgent)
+  assert.equal(queue.isDurable(synced), false)
+  store.completePending()
+  assert.equal(queue.durableSynced, synced)
+  // The lazy write fitted into the first batch.
+  assert.equal(queue.isDurable(synced), true)
+  assert.ok(lazy < synced)
   assert.equal(queue.isDurable(later), false)
 })
 
-test('R-8 every batch signs itself, and a start sees the batch that is missing', () => {
+test('R-8 every batch records its number, so a missing batch is detected at startup', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   for (let i = 0; i < 20; i++) {
     queue.beginGroup()
     queue.write([put(`k${i}`, '1')], false)
     queue.pump()
-    store.answer()
+    store.completePending()
   }
   assert.deepEqual(readRing(store, 1), { ok: true, last: 20 })
   assert.deepEqual(readRing(store, 2), { ok: true, last: 0 })
-  store.commit([{ type: 'delete', key: batchRingKey(1, 18 % BATCH_RING.slots) }], () => {})
-  store.answer()
+  store.commit([{ type: 'delete', key: batchRingKey(1, 18 % RING_SLOTS) }], () => {})
+  store.completePending()
   assert.deepEqual(readRing(store, 1), {
     ok: false,
     gap: 'batch 18 is not on disk, but batch 20 is',
   })
 })
 
-test('R-8 a ring record that rotted is a gap', () => {
+test('R-8 a corrupt ring record counts as a gap', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put('a', '1')], false)
   queue.pump()
-  store.answer()
+  store.completePending()
   store.commit([{ type: 'put', key: batchRingKey(1, 1), value: bytes('junk!!!') }], () => {})
-  store.answer()
+  store.completePending()
   const state = readRing(store, 1)
   assert.match(state.ok ? '' : state.gap, /^batch ring slot 1: corrupt record/)
 })
@@ -226,11 +225,11 @@ const write = fc.record({
 const step = fc.oneof(
   { weight: 3, arbitrary: fc.array(write, { minLength: 1, maxLength: 4 }) },
   fc.constant('pump' as const),
-  fc.constant('answer' as const),
+  fc.constant('complete' as const),
   fc.constant('flush' as const),
 )
 
-/** The whole range in pages of `rows`, as an actor would read it. */
+/** Reads the entire range in pages of `rows`, as an actor would. */
 function scanAll(queue: DiskQueue, store: SlowStore, rows: number, reverse: boolean): string[] {
   const found: string[] = []
   let range = { from: bytes('k'), to: bytes('l'), reverse }
@@ -239,18 +238,18 @@ function scanAll(queue: DiskQueue, store: SlowStore, rows: number, reverse: bool
     queue.overlay.scan(store, range, { rows, bytes: 1000 }, (_, got) => {
       page = got
     })
-    while (page === undefined) store.answer()
+    while (page === undefined) store.completePending()
     found.push(...page.rows.map(([key, value]) => `${textOf(key)}=${textOf(value)}`))
     if (!page.more) return found
     const last = page.rows.at(-1)
-    assert.ok(last !== undefined, 'a page that goes on names its place')
+    assert.ok(last !== undefined, 'a page with more to come is not empty')
     const from = reverse ? range.from : bytes(`${textOf(last[0])}\0`)
     range = reverse ? { ...range, to: last[0] } : { ...range, from }
   }
   return assert.fail('a scan never ended')
 }
 
-test('R-10 reads, fetches and scans see what a plain map would hold, whatever has landed', () => {
+test('R-10 reads, fetches and scans match a plain map, whichever writes are durable', () => {
   fc.assert(
     fc.property(
       fc.array(step, { maxLength: 40 }),
@@ -260,13 +259,13 @@ test('R-10 reads, fetches and scans see what a plain map would hold, whatever ha
         const store = new SlowStore()
         const queue = queueOver(store)
         const model = new Map<string, string>()
-        for (const it of steps) {
-          if (it === 'pump') queue.pump()
-          else if (it === 'answer') store.answer()
-          else if (it === 'flush') queue.flush()
+        for (const action of steps) {
+          if (action === 'pump') queue.pump()
+          else if (action === 'complete') store.completePending()
+          else if (action === 'flush') queue.flush()
           else {
             queue.beginGroup()
-            for (const { key, value: word, lazy, padding } of it) {
+            for (const { key, value: word, lazy, padding } of action) {
               const value = word === undefined ? word : word.padEnd(padding, '.')
               const op =
                 value === undefined
@@ -290,16 +289,16 @@ test('R-10 reads, fetches and scans see what a plain map would hold, whatever ha
         queue.overlay.fetch(store, KEYS.map(bytes), (_, values) => {
           fetched = values?.map(textOf)
         })
-        while (fetched === undefined) store.answer()
+        while (fetched === undefined) store.completePending()
         assert.deepEqual(
           fetched,
           KEYS.map((key) => model.get(key)),
         )
-        // In the end the disk holds the same.
+        // Once everything is durable, the store itself matches the model.
         while (!queue.idle) {
           queue.flush()
           queue.pump()
-          store.answer()
+          store.completePending()
         }
         assert.equal(queue.overlay.size, 0)
         for (const key of KEYS) assert.equal(textOf(store.get(bytes(key))), model.get(key))
@@ -309,13 +308,13 @@ test('R-10 reads, fetches and scans see what a plain map would hold, whatever ha
   )
 })
 
-test('R-10 a page skips rows that are all deleted above the disk', async () => {
+test('R-10 a scan skips pages whose rows all have pending deletes', async () => {
   const store = new SlowStore()
   store.commit(
     KEYS.map((key) => put(key, '1')),
     () => {},
   )
-  store.answer()
+  store.completePending()
   const queue = queueOver(store)
   queue.write(
     KEYS.slice(0, 5).map((key) => ({ type: 'delete', key: bytes(key) })),
@@ -324,7 +323,7 @@ test('R-10 a page skips rows that are all deleted above the disk', async () => {
   assert.deepEqual(scanAll(queue, store, 2, false), ['kf=1'])
 })
 
-test('key names sort as bytes do', () => {
+test('keyToString preserves byte order', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (a, b) => {
       const [x, y] = [keyToString(a), keyToString(b)]
@@ -345,7 +344,7 @@ test('R-11 a batch that fails is reported with its number and shard', () => {
     lazyBytes: BATCH_BYTES,
     nowMs: () => 0,
     stopwatchUs: () => 0,
-    onDurable: () => assert.fail('it did not land'),
+    onDurable: () => assert.fail('a failed batch was reported as durable'),
     failed: (why) => {
       reason = why
     },

@@ -31,7 +31,7 @@ function busy(seen: string[]): Script {
   return (text, { context, caller }) => {
     seen.push(text)
     if (text === 'start') return
-    context.write([put('urgent', text)])
+    context.write([put('synced', text)])
     context.writeLazily([put('lazy', text)])
     context.send(refOf('watcher'), normal(`sent ${text}`))
     context.createTimer(() => seen.push('timer')).start(5)
@@ -52,7 +52,7 @@ test('R-12 a throw discards the effects of that input and of no earlier one', as
     askAsync(external, refOf('busy'), query(text), 1000),
   )
   await world.settled()
-  assert.equal(textOf(store.get(bytes('urgent'))), 'good')
+  assert.equal(textOf(store.get(bytes('synced'))), 'good')
   assert.deepEqual(watched, ['start', 'sent good', 'asked good'])
   assert.deepEqual((await Promise.all(results)).map(summary), ['done', 'failed'])
   assert.equal(node.shard(0).inspect().deadLetters.counts.threw, 1)
@@ -110,12 +110,12 @@ test('R-13 an actor restarts only after all its writes, including lazy writes, a
   const store = new SlowStore()
   const writer = scripted('writer', (text, { context }) => {
     seen.push(text)
-    if (text === 'urgent') context.write([put('k', '1')])
+    if (text === 'synced') context.write([put('k', '1')])
     if (text === 'lazy') context.writeLazily([put('l', '1')])
     if (text === 'bad') throw new Error('bad')
   })
   const { world, node, external } = singleNode([writer], {}, store)
-  for (const [index, write] of ['lazy', 'urgent'].entries()) {
+  for (const [index, write] of ['lazy', 'synced'].entries()) {
     world.settle()
     seen.length = 0
     for (const text of [write, 'bad']) external.send(refOf('writer'), normal(text))
@@ -125,7 +125,7 @@ test('R-13 an actor restarts only after all its writes, including lazy writes, a
     world.settle()
     assert.equal(store.commits.length, index + 1, 'the write was flushed')
     assert.deepEqual(seen, [write, 'bad'])
-    store.answer()
+    store.completePending()
     world.settle()
     assert.deepEqual(seen, [write, 'bad', 'start'])
   }
@@ -231,7 +231,7 @@ test("R-15 no continuation of a crashed generation runs, and other actors' still
   for (const text of ['work', 'bad']) external.send(refOf('crashing'), normal(text))
   external.send(refOf('healthy'), normal('work'))
   await world.advance(20)
-  store.answer()
+  store.completePending()
   await world.advance(200)
   assert.deepEqual(seen, ['healthy task', 'healthy timer', 'healthy fetch', 'healthy reply'])
   assert.equal(node.shard(0).inspect().deadLetters.counts['stale-reply'], 1)
@@ -278,7 +278,7 @@ test('R-21 a graceful stop sends the buffered messages before it ends', () => {
   })
   world.settle()
   assert.equal(drained, false)
-  store.answer()
+  store.completePending()
   world.settle()
   assert.ok(drained)
   assert.deepEqual(replies, [true])

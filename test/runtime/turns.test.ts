@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { NOOP_LOG } from '../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../src/base/ports.ts'
 import type { Task } from '../../src/runtime/index.ts'
 import { SHARD_LIMITS } from '../../src/runtime/limits.ts'
 import {
@@ -162,7 +162,7 @@ function slowDiskNode(actor = mirror, limits = {}) {
     world.settle()
   }
   const sync = (): boolean => {
-    const completed = store.answer()
+    const completed = store.completePending()
     world.settle()
     return completed
   }
@@ -224,7 +224,7 @@ test('R-7 replies and rejections wait for the disk, and their Now variants do no
   }
   world.settle()
   assert.deepEqual(completed, ['replyNow', 'rejectNow'])
-  store.answer()
+  store.completePending()
   assert.deepEqual(completed.slice(2), ['reply', 'reject'])
 })
 
@@ -303,9 +303,9 @@ test('R-8 a shard does not start if its batch ring has a gap', () => {
     sync()
   }
   store.commit([{ type: 'delete', key: new Uint8Array([0x7a, 0, 0, 0, 4]) }], () => {})
-  store.answer()
+  store.completePending()
   assert.throws(() => singleNode([mirror], {}, store), {
-    name: 'NodeEnded',
+    name: 'NodeExited',
     message: 'shard 0 lost writes: batch 4 is not on disk, but batch 5 is; start with --rejoin',
   })
 })

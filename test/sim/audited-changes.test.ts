@@ -1,26 +1,29 @@
-/** The check of administrative changes and their records finds what it is for, in small histories that are wrong in one way each. */
+/** Tests the audited-changes checker on small histories with one defect each. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { checkAuditedChanges, type Told } from '../../sim/iam/audited-changes.ts'
 import { Timeline } from '../../sim/engine/checkers/timeline.ts'
-import { accompanying, HEAD_KEY, type LedgerPut } from '../../src/actors/iam/rows.ts'
+import { type ChangeResults, checkAuditedChanges } from '../../sim/iam/audited-changes.ts'
+import { bookkeepingRows, HEAD_KEY, type RowWrite } from '../../src/actors/iam/rows.ts'
 import type { Bytes } from '../../src/base/bytes.ts'
 import { bytes } from '../support/requests.ts'
 
 const NOTE = { atMs: 1, actor: 'user/ada', action: 'iam:role:create', target: '', source: '' }
-const ROWS: readonly LedgerPut[] = [{ key: 'iam/role/a', value: bytes('1') }]
+const ROWS: readonly RowWrite[] = [{ key: 'iam/role/a', value: bytes('1') }]
 
-/** One change for each reason; `alter` may leave out or add rows of its transaction. */
+/**
+ * Makes one change per reason and returns the violations. `alter` modifies the rows of each
+ * transaction.
+ */
 function after(
   reasons: readonly string[],
-  told: Told,
-  alter: (rows: readonly LedgerPut[]) => readonly LedgerPut[] = (rows) => rows,
+  results: ChangeResults,
+  alter: (rows: readonly RowWrite[]) => readonly RowWrite[] = (rows) => rows,
 ): readonly string[] {
   const past = new Timeline()
   let head: Bytes | undefined
   for (const [at, reason] of reasons.entries()) {
-    const all = [...ROWS, ...accompanying(head, ROWS, { ...NOTE, reason })]
+    const all = [...ROWS, ...bookkeepingRows(head, ROWS, { ...NOTE, reason })]
     head = all.find(({ key }) => key === HEAD_KEY)?.value
     const modRevision = at + 2
     const events = alter(all).map(({ key, value = bytes('') }) => ({
@@ -30,44 +33,44 @@ function after(
     }))
     past.append(modRevision, events)
   }
-  return checkAuditedChanges(past, told).map(({ sentence }) => sentence)
+  return checkAuditedChanges(past, results).map(({ message }) => message)
 }
 
 const without =
   (prefix: string) =>
-  (rows: readonly LedgerPut[]): readonly LedgerPut[] =>
+  (rows: readonly RowWrite[]): readonly RowWrite[] =>
     rows.filter(({ key }) => !key.startsWith(prefix))
 
-describe('changes and their records', () => {
-  it('in order are found so, whatever those know who asked', () => {
-    const told = new Map([
+describe('the audited-changes checker', () => {
+  it('accepts a correct history with successful, rejected and indeterminate changes', () => {
+    const results = new Map([
       ['a', 'made'],
       ['b', 'unknown'],
       ['c', 'unknown'],
       ['d', 'refused'],
     ] as const)
-    assert.deepEqual(after(['a', 'b'], told), [])
+    assert.deepEqual(after(['a', 'b'], results), [])
   })
 
-  it('are missed, each without the other', () => {
-    const told: Told = new Map()
-    assert.deepEqual(after(['a'], told, without('iam-audit/')), [
-      'iam/role/a was changed without a record',
+  it('reports a change without a record and a record without a change', () => {
+    const results: ChangeResults = new Map()
+    assert.deepEqual(after(['a'], results, without('iam-audit/')), [
+      'iam/role/a was changed without an audit record',
     ])
-    assert.deepEqual(after(['a'], told, without('iam/role/')), [
-      'record 1 tells of a change of iam/role/a that was not made',
+    assert.deepEqual(after(['a'], results, without('iam/role/')), [
+      'audit record 1 lists a change to iam/role/a that was not made',
     ])
   })
 
-  it('must be what was told: once, or not at all', () => {
+  it('reports a record count that contradicts the result', () => {
     assert.deepEqual(after(['a', 'a'], new Map([['a', 'made']])), [
-      'a was made, and there are 2 records of it',
+      'a has result "made" but 2 audit records',
     ])
     assert.deepEqual(after(['a'], new Map([['a', 'refused']])), [
-      'a was refused, and there are 1 records of it',
+      'a has result "refused" but 1 audit records',
     ])
     assert.deepEqual(after([], new Map([['a', 'made']])), [
-      'a was made, and there are 0 records of it',
+      'a has result "made" but 0 audit records',
     ])
   })
 })

@@ -1,17 +1,22 @@
+/** Tests the simulated disk against the store contract, and its crash behaviour. */
+
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { SimDisk } from '../../sim/engine/world/disk.ts'
-import { Kernel } from '../../sim/engine/world/scheduler.ts'
 import { Randomness } from '../../sim/engine/world/random.ts'
+import { Scheduler } from '../../sim/engine/world/scheduler.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
 import { type StoreUnderTest, storeContract } from '../contracts/store.ts'
 
-/** A kernel that runs by itself, so that the contract's promises come true. */
-function selfRunning(kernel: Kernel): () => void {
+/**
+ * Runs the scheduler in the background for the asynchronous contract tests. Returns a function that
+ * stops it.
+ */
+function runInBackground(scheduler: Scheduler): () => void {
   let running = true
   const turn = (): void => {
     if (!running) return
-    for (let i = 0; i < 100 && kernel.step(Number.MAX_SAFE_INTEGER); i++);
+    for (let i = 0; i < 100 && scheduler.step(Number.MAX_SAFE_INTEGER); i++);
     setImmediate(turn)
   }
   setImmediate(turn)
@@ -20,13 +25,13 @@ function selfRunning(kernel: Kernel): () => void {
   }
 }
 
-function openOn(kernel: Kernel, disk: SimDisk, stop: () => void): StoreUnderTest {
+function openOn(scheduler: Scheduler, disk: SimDisk, stop: () => void): StoreUnderTest {
   const { store, close } = disk.open()
   return {
     store,
     reopen: async () => {
       close()
-      return openOn(kernel, disk, stop)
+      return openOn(scheduler, disk, stop)
     },
     close: async () => {
       close()
@@ -36,14 +41,17 @@ function openOn(kernel: Kernel, disk: SimDisk, stop: () => void): StoreUnderTest
 }
 
 storeContract('the simulated disk', async () => {
-  const { kernel, disk } = world(1)
-  return openOn(kernel, disk, selfRunning(kernel))
+  const { scheduler, disk } = world(1)
+  return openOn(scheduler, disk, runInBackground(scheduler))
 })
 
-function world(seed: number, apart = false): { kernel: Kernel; disk: SimDisk } {
+function world(seed: number, separateLog = false): { scheduler: Scheduler; disk: SimDisk } {
   const randomness = new Randomness(seed)
-  const kernel = new Kernel(randomness.stream('sched', ''))
-  return { kernel, disk: new SimDisk(kernel, randomness.stream('disk', 'n1'), 'n1', apart) }
+  const scheduler = new Scheduler(randomness.stream('sched', ''))
+  return {
+    scheduler,
+    disk: new SimDisk(scheduler, randomness.stream('disk', 'n1'), 'n1', separateLog),
+  }
 }
 
 const put = (key: string, value: string): StoreOp => ({
@@ -54,61 +62,67 @@ const put = (key: string, value: string): StoreOp => ({
 const has = (disk: SimDisk, key: string): boolean =>
   disk.rows.get(new TextEncoder().encode(key)) !== undefined
 
-it('a crash keeps what landed, and of what had not a prefix of whole batches', () => {
+it('a crash keeps all durable batches and a prefix of the others', () => {
   const found = new Set<string>()
   for (let seed = 0; seed < 200; seed++) {
-    const { kernel, disk } = world(seed)
+    const { scheduler, disk } = world(seed)
     const { store, close } = disk.open()
-    let landed = 0
+    let acknowledged = 0
     for (let i = 0; i < 12; i++) {
       store.commit([put(`a${i}`, ''), put(`b${i}`, '')], () => {
-        landed++
+        acknowledged++
       })
     }
     const steps = seed % 6
-    for (let i = 0; i < steps; i++) kernel.step(Number.MAX_SAFE_INTEGER)
-    const toldBefore = landed
+    for (let i = 0; i < steps; i++) scheduler.step(Number.MAX_SAFE_INTEGER)
+    const acknowledgedBefore = acknowledged
     close()
-    while (kernel.step(Number.MAX_SAFE_INTEGER));
-    assert.equal(landed, toldBefore, 'a dead process hears nothing')
+    while (scheduler.step(Number.MAX_SAFE_INTEGER));
+    assert.equal(acknowledged, acknowledgedBefore, 'callbacks must not run after a crash')
     const kept = Array.from({ length: 12 }, (_, i) => has(disk, `a${i}`))
     assert.deepEqual(
       kept,
       Array.from({ length: 12 }, (_, i) => has(disk, `b${i}`)),
     )
     const first = kept.indexOf(false)
-    assert.ok(first === -1 || !kept.slice(first).includes(true), 'no batch after a lost one')
-    assert.ok(kept.filter(Boolean).length >= toldBefore, 'what was told to be landed is there')
+    assert.ok(
+      first === -1 || !kept.slice(first).includes(true),
+      'no batch may survive after a lost one',
+    )
+    assert.ok(
+      kept.filter(Boolean).length >= acknowledgedBefore,
+      'acknowledged batches must survive',
+    )
     found.add(String(kept.filter(Boolean).length))
   }
-  assert.ok(found.size > 3, `crashes differ: ${[...found].join()}`)
+  assert.ok(found.size > 3, `crashes must vary in what they keep: ${[...found].join()}`)
 })
 
-it('apart, a crash may keep the log of a batch and lose its data, never the other way round', () => {
+it("with a separate log, a crash can keep a batch's log rows without its data, but not the reverse", () => {
   let torn = 0
   for (let seed = 0; seed < 100; seed++) {
-    const { kernel, disk } = world(seed, true)
+    const { scheduler, disk } = world(seed, true)
     const { store, close } = disk.open()
     store.commit([put('gx\0l1', ''), put('gx\0r1', '')], () => {})
-    kernel.at(1, { node: 'n1', kind: 'test' }, () => {})
-    kernel.step(1)
+    scheduler.at(1, { node: 'n1', kind: 'test' }, () => {})
+    scheduler.step(1)
     close()
     const log = has(disk, 'gx\0l1')
     const data = has(disk, 'gx\0r1')
     assert.ok(log || !data)
     if (log && !data) torn++
   }
-  assert.ok(torn > 5, `${torn} of 100 crashes fell between log and data`)
+  assert.ok(torn > 5, `only ${torn} of 100 crashes kept the log without the data`)
 })
 
 it('a full disk fails the batch and writes nothing of it', () => {
-  const { kernel, disk } = world(3)
+  const { scheduler, disk } = world(3)
   disk.freeBytes = 0
   let failure: Error | undefined
   disk.open().store.commit([put('a', '1')], (error) => {
     failure = error
   })
-  while (kernel.step(Number.MAX_SAFE_INTEGER));
+  while (scheduler.step(Number.MAX_SAFE_INTEGER));
   assert.match(String(failure), /ENOSPC/)
   assert.equal(has(disk, 'a'), false)
 })

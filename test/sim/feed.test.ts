@@ -1,19 +1,18 @@
-/** The change feed in the simulator: what listeners are told is what the disks know, whatever breaks meanwhile. */
+/** Runs the change feed suite. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { runSchedule } from '../../sim/chainfire/run.ts'
-import { scheduleOf } from '../../sim/suites.ts'
-import { explain, summary } from '../../sim/engine/telling.ts'
+import { formatFailure, formatSummary } from '../../sim/engine/report.ts'
+import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
 
-/** In one of them locks hold listeners up. */
+/** In one of these seeds, locks hold back the resolved timestamp. */
 const SEEDS = [1, 11]
 
-it('listeners miss nothing and are told nothing late, and all come up to the newest', async () => {
+it('subscribers receive every change in order and catch up after faults', async () => {
   for (const seed of SEEDS) {
-    const report = await runSchedule(scheduleOf('feed', seed))
-    assert.equal(report.verdict, 'pass', explain(report))
-    assert.ok((report.counts.wrought.told ?? 0) > 100, summary(report))
-    assert.ok(report.counts.struck > 0, summary(report))
+    const report = await runSchedule(scheduleForSeed('feed', seed))
+    assert.equal(report.verdict, 'pass', formatFailure(report))
+    assert.ok((report.counts.totals['feed changes'] ?? 0) > 100, formatSummary(report))
+    assert.ok(report.counts.disruptive > 0, formatSummary(report))
   }
 })

@@ -1,4 +1,6 @@
-/** The check of isolation finds what it is for, in broken histories of lists, and lets good ones pass. */
+/**
+ * Tests that the list-append checker accepts valid histories and names the anomaly in invalid ones.
+ */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -7,7 +9,9 @@ import type { TxnCall } from '../../sim/flaredb/workload/history.ts'
 
 type Steps = { readonly [key: string]: string }
 
-/** What it read (lists with commas), what it appended, when; times are far apart unless they are given. */
+/**
+ * Builds a transaction from its reads (comma-separated lists), its appends and its time interval.
+ */
 function txn(
   reads: Steps,
   appends: Steps,
@@ -32,14 +36,14 @@ function txn(
   }
 }
 
-/** All at once: real time says nothing. */
+/** An interval for concurrent transactions, which have no real-time edges. */
 const TOGETHER = [0, 100] as const
 
 function anomalies(...calls: TxnCall[]): string[] {
-  return checkListAppend(calls).map(({ promise }) => promise.replace('flare.isolation.', ''))
+  return checkListAppend(calls).map(({ invariant }) => invariant.replace('flare.isolation.', ''))
 }
 
-test('a serial history is right', () => {
+test('accepts a serial history', () => {
   assert.deepEqual(
     anomalies(
       txn({ x: '' }, { x: '1' }, [0, 1]),
@@ -51,7 +55,7 @@ test('a serial history is right', () => {
   )
 })
 
-test('write skew is what snapshot isolation allows', () => {
+test('accepts write skew', () => {
   assert.deepEqual(
     anomalies(
       txn({ x: '', y: '' }, { x: '1' }, TOGETHER),
@@ -62,18 +66,18 @@ test('write skew is what snapshot isolation allows', () => {
   )
 })
 
-test('an aborted transaction must never be read', () => {
+test('reports a read of an aborted transaction', () => {
   const aborted = txn({ x: '' }, { x: '1' }, [0, 1], { type: 'aborted' })
   assert.deepEqual(anomalies(aborted, txn({ x: '1' }, {}, [2, 3])), ['aborted-read'])
 })
 
-test('what nobody wrote, and what is there twice', () => {
+test('reports unwritten and duplicate elements', () => {
   assert.deepEqual(anomalies(txn({ x: '9' }, {}, [2, 3])), ['garbage'])
   const twice = [txn({ x: '' }, { x: '1' }, [0, 1]), txn({ x: '1,1' }, {}, [2, 3])]
   assert.deepEqual(anomalies(...twice), ['duplicate'])
 })
 
-test('two readings of one list that do not agree', () => {
+test('reports incompatible orders of one list', () => {
   assert.deepEqual(
     anomalies(
       txn({}, { x: '1' }, TOGETHER),
@@ -85,7 +89,7 @@ test('two readings of one list that do not agree', () => {
   )
 })
 
-test('a lost update: two append behind the same reading', () => {
+test('reports a lost update', () => {
   assert.deepEqual(
     anomalies(
       txn({ x: '' }, { x: '1' }, TOGETHER),
@@ -96,7 +100,7 @@ test('a lost update: two append behind the same reading', () => {
   )
 })
 
-test('a cycle of writes: two lists in opposite orders', () => {
+test('reports a write cycle (G0)', () => {
   const both = { x: '1', y: '1' }
   assert.deepEqual(
     anomalies(
@@ -108,14 +112,14 @@ test('a cycle of writes: two lists in opposite orders', () => {
   )
 })
 
-test('a cycle of reads: each saw what the other wrote', () => {
+test('reports circular information flow (G1c)', () => {
   assert.deepEqual(
     anomalies(txn({ y: '2' }, { x: '1' }, TOGETHER), txn({ x: '1' }, { y: '2' }, TOGETHER)),
     ['g1c'],
   )
 })
 
-test('half a transaction was seen', () => {
+test('reports a partially visible transaction (G-single)', () => {
   assert.deepEqual(
     anomalies(
       txn({}, { x: '1', y: '2' }, TOGETHER),
@@ -126,7 +130,7 @@ test('half a transaction was seen', () => {
   )
 })
 
-test('who begins after a commit was answered sees it', () => {
+test('reports a read that misses an earlier acknowledged commit', () => {
   assert.deepEqual(
     anomalies(
       txn({ x: '' }, { x: '1' }, [0, 1]),
@@ -137,7 +141,7 @@ test('who begins after a commit was answered sees it', () => {
   )
 })
 
-test('of unknown fate, but read: it happened, and counts', () => {
+test('treats an indeterminate transaction as committed once it is observed', () => {
   const open = txn({}, { x: '1', y: '2' }, TOGETHER, undefined)
   assert.deepEqual(
     anomalies(

@@ -1,6 +1,6 @@
 /**
- * The simulator runs the shipped code: whatever a node loads of these folders, a run loads too. What it
- * replaces is the host alone.
+ * Checks that the simulator runs the production code: it must load every module that a node loads
+ * from the shared layers.
  */
 
 import assert from 'node:assert/strict'
@@ -12,9 +12,8 @@ import { build } from 'esbuild'
 
 const ROOT = join(import.meta.dirname, '../..')
 
-/** Of these, everything but what stands in brackets. */
 const SHARED = ['src/core', 'src/actors', 'src/wire', 'src/storage', 'src/runtime']
-/** Adapters of the host, and what the doors speak to clients: the simulator stands in their place. */
+/** Host adapters and client protocols, which the simulator replaces or bypasses. */
 const REPLACED = [
   'src/storage/level/',
   'src/runtime/threads/',

@@ -1,37 +1,37 @@
-/** The simulated links keep the contract of the link port, in fair weather. */
+/** Tests the simulated network, without faults, against the links contract. */
 
-import { Fabric } from '../../sim/engine/world/network.ts'
-import { Kernel } from '../../sim/engine/world/scheduler.ts'
+import { Network } from '../../sim/engine/world/network.ts'
 import { Randomness } from '../../sim/engine/world/random.ts'
+import { Scheduler } from '../../sim/engine/world/scheduler.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
 import { LinkRecorder } from '../net/link-recorder.ts'
 
-const FAIR = { dropPpm: 0, reorderPpm: 0, latencyUs: [50, 200] } as const
+const NO_FAULTS = { dropPpm: 0, reorderPpm: 0, latencyUs: [50, 200] } as const
 const HOUR_US = 3_600_000_000
 
 linksContract('simulated', async (): Promise<LinksUnderTest> => {
   const randomness = new Randomness(1)
-  const kernel = new Kernel(randomness.stream('kernel', 'ties'))
+  const scheduler = new Scheduler(randomness.stream('kernel', 'ties'))
   const names = ['n1', 'n2'] as NodeName[]
-  const fabric = new Fabric(kernel, randomness, names)
-  Object.assign(fabric.weather, FAIR)
-  const [a, b] = names.map((name) => attach(fabric, name)) as [LinkEnd, LinkEnd]
+  const network = new Network(scheduler, randomness, names)
+  Object.assign(network.conditions, NO_FAULTS)
+  const [a, b] = names.map((name) => attach(network, name)) as [LinkEnd, LinkEnd]
   const time = setInterval(() => {
-    for (let i = 0; i < 1000 && kernel.step(HOUR_US); i++);
+    for (let i = 0; i < 1000 && scheduler.step(HOUR_US); i++);
   }, 1)
   return {
     a,
     b,
-    block: (from, to) => fabric.block(from.name, to.name, true),
-    unblock: (from, to) => fabric.block(from.name, to.name, false),
+    block: (from, to) => network.block(from.name, to.name, true),
+    unblock: (from, to) => network.block(from.name, to.name, false),
     close: async () => clearInterval(time),
   }
 })
 
-function attach(fabric: Fabric, name: NodeName): LinkEnd {
-  const ear = new LinkRecorder()
+function attach(network: Network, name: NodeName): LinkEnd {
+  const recorder = new LinkRecorder()
   const hex = name.replace('n', 'a')
   const identity = {
     name,
@@ -41,12 +41,12 @@ function attach(fabric: Fabric, name: NodeName): LinkEnd {
     clientUrl: 'http://127.0.0.1:2379',
     wireVersion: WIRE_VERSIONS.max,
   }
-  const links = fabric.attach(name, {
+  const links = network.attach(name, {
     identity,
-    events: ear,
+    events: recorder,
     greeting: () => new Uint8Array(),
     admits: () => true,
     run: (_kind, task) => task(),
   })
-  return { name, links, recorder: ear }
+  return { name, links, recorder }
 }

@@ -1,9 +1,10 @@
-/** Seeds that found something, and what it was. They stay, so that it stays found. */
+/** Seeds that once found a bug, with a description of the bug. */
 
 export const REGRESSIONS: readonly { readonly seed: number; readonly found: string }[] = [
   {
     seed: 75,
-    found: 'an entry overwrote a pair that an earlier one of the same slice had written',
+    found:
+      'an entry overwrote a key-value pair written by an earlier entry of the same apply batch',
   },
 ]
 
@@ -11,19 +12,19 @@ export const FLARE_REGRESSIONS: readonly { readonly seed: number; readonly found
   {
     seed: 6,
     found:
-      'a marked write whose answer was lost, and whose next sending was refused, was called not done',
+      'a session write was reported as not applied after its response was lost and its retry was rejected',
   },
   {
     seed: 29,
     found:
-      'a parent told its store of the split before the children were handed over, and an invitation overwrote one',
+      'a parent reported a split before registering its children, and a create-peer request overwrote one',
   },
   {
     seed: 31,
-    found: 'stores as full as each other passed a region to and fro as sizes changed',
+    found: 'equally loaded stores moved a region back and forth as sizes changed',
   },
   {
     seed: 91,
-    found: 'a region whose leader had no timestamp yet went to sleep, and nobody asked again',
+    found: 'a region became quiescent before its leader had a timestamp, and never retried',
   },
 ]

@@ -1,4 +1,6 @@
-/** Runs as they are: a few seeds, the schedules that come with it, and the same seed twice. */
+/**
+ * Runs the Chainfire suite: determinism, a few seeds, regression seeds and the bundled schedules.
+ */
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -8,13 +10,13 @@ import { it } from 'node:test'
 import { promisify } from 'node:util'
 import { generateSchedule } from '../../sim/engine/faults/generate.ts'
 import { parseSchedule } from '../../sim/engine/faults/parse.ts'
-import { runSchedule } from '../../sim/chainfire/run.ts'
-import { countsForItself, explain, summary } from '../../sim/engine/telling.ts'
+import { formatFailure, formatSummary, isEffective } from '../../sim/engine/report.ts'
+import { runSchedule } from '../../sim/suites.ts'
 import { REGRESSIONS } from './regressions.ts'
 
 const SIM = join(import.meta.dirname, '../../sim')
 
-it('the same seed gives the same trace in fresh processes, another seed another', async () => {
+it('the trace is determined by the seed across processes', async () => {
   const run = async (seed: number, ...flags: string[]): Promise<string> => {
     const args = [...flags, join(SIM, 'seed.ts'), String(seed), 'chainfire', '200']
     return (await promisify(execFile)(process.execPath, args)).stdout
@@ -25,29 +27,29 @@ it('the same seed gives the same trace in fresh processes, another seed another'
   assert.notEqual(one.split(' ')[2], other.split(' ')[2])
 })
 
-it('eight seeds pass, and each has met a fault with a call in flight', async () => {
+it('eight seeds pass, each with a fault during a call', async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const report = await runSchedule(generateSchedule(seed))
-    assert.equal(report.verdict, 'pass', explain(report))
-    assert.ok(countsForItself(report), summary(report))
-    assert.ok(report.counts.operations >= 2000, summary(report))
-    assert.ok(report.counts.overlapping > 0, summary(report))
+    assert.equal(report.verdict, 'pass', formatFailure(report))
+    assert.ok(isEffective(report), formatSummary(report))
+    assert.ok(report.counts.operations >= 2000, formatSummary(report))
+    assert.ok(report.counts.concurrentPairs > 0, formatSummary(report))
   }
 })
 
-it('seeds that once found a bug pass', async () => {
+it('regression seeds pass', async () => {
   for (const { seed, found } of REGRESSIONS) {
     const report = await runSchedule(generateSchedule(seed))
-    assert.equal(report.verdict, 'pass', `${found}\n${explain(report)}`)
+    assert.equal(report.verdict, 'pass', `${found}\n${formatFailure(report)}`)
   }
 })
 
-it('the written schedules pass, and leave the marks they promise', async () => {
+it('the bundled schedules pass and reach their expected coverage marks', async () => {
   const folder = join(SIM, 'schedules')
   for (const file of readdirSync(folder)) {
     const schedule = parseSchedule(file, readFileSync(join(folder, file), 'utf8'))
     const report = await runSchedule(schedule)
-    assert.equal(report.verdict, 'pass', `${file}\n${explain(report)}`)
+    assert.equal(report.verdict, 'pass', `${file}\n${formatFailure(report)}`)
     for (const mark of schedule.marks) assert.ok(mark in report.marks, `${file}: ${mark}`)
   }
 })

@@ -1,7 +1,9 @@
+/** Tests parsing and generating schedules. */
+
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { it } from 'node:test'
-import { DRAWN_FAULTS, generateSchedule } from '../../sim/engine/faults/generate.ts'
+import { FAULT_GENERATORS, generateSchedule } from '../../sim/engine/faults/generate.ts'
 import { parseSchedule, ScheduleError } from '../../sim/engine/faults/parse.ts'
 
 const FOLDER = new URL('../../sim/schedules/', import.meta.url)
@@ -18,7 +20,7 @@ const problemsOf = (text: string): string => {
 
 const HEAD = 'schedule: 1\nname: x\nseed: 1\n'
 
-it('reads the schedules that come with it', () => {
+it('parses the bundled schedules', () => {
   const files = readdirSync(FOLDER).filter((name) => name.endsWith('.yaml'))
   assert.ok(files.length >= 10, files.join())
   for (const file of files) {
@@ -38,7 +40,7 @@ it('repeats a step with every and until', () => {
   assert.deepEqual(times, [2_000_000, 4_000_000, 6_000_000])
 })
 
-it('has a step wait for a mark of the run, and clients stop at one', () => {
+it('parses coverage mark triggers for steps and for the end of the workload', () => {
   const text = `${HEAD}workload: { until: { mark: region.merged } }
 timeline:
   - { on: { mark: region.sealed, time: 2 }, after: 5ms, crash: { node: there } }
@@ -48,16 +50,16 @@ timeline:
   assert.equal(timeline[0]?.atUs, 5000)
   assert.deepEqual(timeline[0]?.on, { mark: 'region.sealed', time: 2 })
   const both = `${HEAD}timeline:\n  - { on: { mark: x }, at: 2s, crash: { node: n1 } }\n`
-  assert.match(problemsOf(both), /x\.yaml:5.*at: there is no such key/)
+  assert.match(problemsOf(both), /x\.yaml:5.*at: unknown key/)
 })
 
-it('names the line of an unknown key and what was meant', () => {
+it('reports an unknown key with its line and a suggestion', () => {
   const text = `${HEAD}timeline:\n  - at: 2s\n    crash: { nod: n1 }\n`
   const problems = problemsOf(text)
-  assert.match(problems, /x\.yaml:6.*nod: there is no such key; did you mean node\?/)
+  assert.match(problems, /x\.yaml:6.*nod: unknown key; did you mean node\?/)
 })
 
-it('names an unknown fault, a missing unit, a node that is not there', () => {
+it('reports an unknown fault, a missing unit and an unknown node', () => {
   assert.match(
     problemsOf(`${HEAD}timeline:\n  - at: 2s\n    crush: { node: n1 }\n`),
     /did you mean crash/,
@@ -74,16 +76,16 @@ it('names an unknown fault, a missing unit, a node that is not there', () => {
   assert.match(problemsOf('schedule: [\n'), /x\.yaml:\d+: not valid YAML/)
 })
 
-it('draws the same schedule for the same seed, and different ones for others', () => {
+it('generation is deterministic and covers every fault kind', () => {
   assert.deepEqual(generateSchedule(5), generateSchedule(5))
   const kinds = new Set<string>()
   for (let seed = 0; seed < 100; seed++) {
     for (const { fault } of generateSchedule(seed).timeline) kinds.add(fault.kind)
   }
-  assert.deepEqual([...kinds].sort(), Object.keys(DRAWN_FAULTS).sort())
+  assert.deepEqual([...kinds].sort(), Object.keys(FAULT_GENERATORS).sort())
 })
 
-it('runs half of the seeds on shards, and one in four through the codec', () => {
+it('half of the seeds use worker shards and a quarter encode local messages', () => {
   const seeds = Array.from({ length: 40 }, (_, seed) => generateSchedule(seed).cluster)
   assert.equal(seeds.filter((cluster) => cluster.shards > 0).length, 20)
   assert.equal(seeds.filter((cluster) => cluster.messages === 'encode').length, 10)

@@ -1,18 +1,17 @@
 /**
- * Linearizability by search, for histories that name no revision: Wing and Gong's, as refined by Lowe,
- * one key at a time. Walks calls and answers in time; takes any open call whose model step accepts;
- * remembers (calls taken, state) so as not to go the same way twice; goes back at an answer whose call
- * could not be taken. Exponential at worst, so it has a budget of steps, and `unknown` is an answer.
+ * A linearizability checker for single-register histories without revisions: Wing and Gong's
+ * backtracking search with Lowe's memoization. It is exponential in the worst case, so it returns
+ * `unknown` when it exceeds a step budget.
  */
 
 export interface RegisterCall {
   readonly invokeUs: number
-  /** Undefined: no answer; it may take effect at any later time, or never. */
+  /** Undefined if the call never returned. It may then take effect at any later time, or never. */
   readonly returnUs: number | undefined
   readonly action:
     | { readonly type: 'read'; readonly value: string | undefined }
     | { readonly type: 'write'; readonly value: string | undefined }
-    /** Compare and set; `done` is what it answered. */
+    /** Compare-and-set. `done` is its result. */
     | {
         readonly type: 'cas'
         readonly from: string | undefined
@@ -33,35 +32,38 @@ interface Point {
 
 export function searchLinearization(calls: readonly RegisterCall[], budget = 200_000): Verdict {
   const points = pointsOf(calls)
-  const taken = new Uint32Array((calls.length + 31) >>> 5)
+  const linearized = new Uint32Array((calls.length + 31) >>> 5)
   const seen = new Set<string>()
   let steps = budget
 
-  /** All answers from point `at` on can be met, with these calls taken and this state. */
-  const solve = (at: number, open: readonly number[], state: State): boolean | undefined => {
+  /**
+   * Whether the history from point `start` on can be linearized from this state. Undefined if the
+   * budget ran out.
+   */
+  const solve = (start: number, open: readonly number[], state: State): boolean | undefined => {
     if (steps-- <= 0) return undefined
-    let next = at
+    let next = start
     const now = [...open]
     for (; next < points.length; next++) {
       const point = points[next] as Point
       if (!point.end) now.push(point.call)
-      else if (!has(taken, point.call)) break
+      else if (!has(linearized, point.call)) break
     }
     if (next === points.length) return true
-    const key = `${next}|${taken.join()}|${state ?? '\0'}`
+    const key = `${next}|${linearized.join()}|${state ?? '\0'}`
     if (seen.has(key)) return false
     seen.add(key)
     for (const call of now) {
-      if (has(taken, call)) continue
+      if (has(linearized, call)) continue
       const step = apply(calls[call] as RegisterCall, state)
       if (!step.accepted) continue
-      flip(taken, call)
+      flip(linearized, call)
       const found = solve(
         next,
         now.filter((each) => each !== call),
         step.state,
       )
-      flip(taken, call)
+      flip(linearized, call)
       if (found !== false) return found
     }
     return false
@@ -72,7 +74,7 @@ export function searchLinearization(calls: readonly RegisterCall[], budget = 200
   return found ? 'linearizable' : 'not linearizable'
 }
 
-/** Beginnings before ends at the same time: touching calls count as concurrent. */
+/** Sorts invocations before returns at the same time, so that touching calls are concurrent. */
 function pointsOf(calls: readonly RegisterCall[]): Point[] {
   const points: Point[] = []
   calls.forEach((call, i) => {
@@ -86,10 +88,10 @@ function apply(call: RegisterCall, state: State): { accepted: boolean; state: St
   const { action } = call
   if (action.type === 'read') return { accepted: action.value === state, state }
   if (action.type === 'write') return { accepted: true, state: action.value }
-  const fits = action.from === state
+  const matches = action.from === state
   return {
-    accepted: action.done === undefined || action.done === fits,
-    state: fits ? action.to : state,
+    accepted: action.done === undefined || action.done === matches,
+    state: matches ? action.to : state,
   }
 }
 

@@ -1,4 +1,4 @@
-/** Damage in LevelDB's own log is found before LevelDB drops it. */
+/** Corruption in LevelDB's write-ahead log is detected before LevelDB would drop the records. */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -13,7 +13,7 @@ const BATCHES = 60
 /** Records of many lengths, some over several blocks of 32 KiB. */
 const values = Array.from({ length: BATCHES }, (_, i) => randomBytes(100 + i * i * 25))
 
-describe('the log of LevelDB', () => {
+describe('the LevelDB log check', () => {
   let directory: string
   let file: string
   let intact: Buffer
@@ -38,29 +38,29 @@ describe('the log of LevelDB', () => {
 
   const damage = (batch: number): void => {
     const bytes = Buffer.from(intact)
-    // Fragments of a long value stand apart: its first bytes are in one piece.
-    const at = bytes.indexOf((values[batch] as Buffer).subarray(0, 40))
-    assert.ok(at > 0)
-    bytes.writeUInt8(bytes.readUInt8(at + 20) ^ 1, at + 20)
+    // A long value is fragmented, but its first bytes are contiguous.
+    const offset = bytes.indexOf((values[batch] as Buffer).subarray(0, 40))
+    assert.ok(offset > 0)
+    bytes.writeUInt8(bytes.readUInt8(offset + 20) ^ 1, offset + 20)
     writeFileSync(file, bytes)
   }
 
-  it('has the checksum of its format', () => {
+  it('computes the masked CRC-32C', () => {
     // RFC 3720, appendix B.4: CRC-32C of 32 zero bytes is 0x8a9136aa; masked as LevelDB does.
     const expected = (((0x8a9136aa >>> 15) | (0x8a9136aa << 17)) + 0xa282ead8) >>> 0
     assert.equal(maskedCrc32c(new Uint8Array(32)), expected)
   })
 
-  it('is whole as it was written', () => assert.equal(findLogDamage(directory), undefined))
+  it('accepts an intact log', () => assert.equal(findLogDamage(directory), undefined))
 
-  it('is whole wherever the process that wrote it died', () => {
+  it('accepts a log that ends in an incomplete record', () => {
     for (let end = intact.length - 3000; end < intact.length; end += 97) {
       writeFileSync(file, intact.subarray(0, end))
-      assert.equal(findLogDamage(directory), undefined, `cut at ${end}`)
+      assert.equal(findLogDamage(directory), undefined, `truncated at ${end}`)
     }
   })
 
-  it('has lost what was acknowledged if a later batch is whole', () => {
+  it('reports lost acknowledged writes if a later batch is intact', () => {
     for (const batch of [0, 1, 30, BATCHES - 3, BATCHES - 2]) {
       damage(batch)
       const found = findLogDamage(directory)
@@ -69,12 +69,12 @@ describe('the log of LevelDB', () => {
     }
   })
 
-  it('may have a torn last batch', () => {
+  it('treats a corrupt last batch as a torn write', () => {
     damage(BATCHES - 1)
     assert.equal(findLogDamage(directory)?.acknowledged, false)
   })
 
-  it('has lost what was acknowledged if a newer log was begun behind it', () => {
+  it('reports lost acknowledged writes if a newer log exists', () => {
     damage(BATCHES - 1)
     const newer = join(directory, '999999.log')
     writeFileSync(newer, '')

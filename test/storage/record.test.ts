@@ -13,49 +13,49 @@ const key = new TextEncoder().encode('g/1')
 const payload = Uint8Array.of(1, 2, 3, 4, 5)
 
 describe('checksummed records', () => {
-  it('gives back what was sealed, also when empty', () => {
+  it('round-trip their payload, even an empty one', () => {
     assert.deepEqual(openRecord(key, sealRecord(key, payload)), payload)
     assert.deepEqual(openRecord(key, sealRecord(key, new Uint8Array(0))), new Uint8Array(0))
   })
 
-  it('has the sums of zlib, as all disks have', () => {
+  it('use the same CRC-32 as zlib', () => {
     for (const length of [0, 1, 63, 64, 65, 70_001]) {
       const bytes = Uint8Array.from({ length }, (_, i) => i * 7)
       assert.equal(recordChecksum(sealRecord(key, bytes)), crc32(Buffer.concat([key, bytes])))
     }
   })
 
-  it('finds every flipped bit, and names the key', () => {
+  it('detect every flipped bit, and name the key', () => {
     const sealed = sealRecord(key, payload)
     for (let bit = 0; bit < sealed.length * 8; bit++) {
-      const rotten = sealed.slice()
-      rotten[bit >> 3]! ^= 1 << (bit & 7)
+      const corrupt = sealed.slice()
+      corrupt[bit >> 3]! ^= 1 << (bit & 7)
       assert.throws(
-        () => openRecord(key, rotten),
+        () => openRecord(key, corrupt),
         (error: unknown) => error instanceof CorruptRecord && error.message.includes('g/1'),
       )
     }
   })
 
-  it('finds every torn end', () => {
+  it('detect every truncation', () => {
     const sealed = sealRecord(key, payload)
     for (let length = 0; length < sealed.length; length++) {
       assert.throws(() => openRecord(key, sealed.subarray(0, length)), CorruptRecord)
     }
   })
 
-  it('finds a record that lies under another key', () => {
+  it('detect a record stored under the wrong key', () => {
     assert.throws(
       () => openRecord(new TextEncoder().encode('g/2'), sealRecord(key, payload)),
       CorruptRecord,
     )
   })
 
-  it('has not changed its layout', () => {
+  it('keep their on-disk layout', () => {
     assert.equal(Buffer.from(sealRecord(key, payload)).toString('hex'), '01c8f6855f0102030405')
   })
 
-  it('shows keys readably', () => {
+  it('escape unprintable key bytes in messages', () => {
     assert.equal(formatKey(Uint8Array.of(0x67, 0, 0x5c, 0xff)), 'g\\00\\5c\\ff')
   })
 })

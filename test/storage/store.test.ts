@@ -26,7 +26,7 @@ async function openIn(directory: string): Promise<StoreUnderTest> {
   }
 }
 
-it('a store that cannot be opened says why and where', async () => {
+it('the error for a store that cannot be opened names its directory', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'plasma-store-'))
   const file = join(directory, 'a-file')
   await writeFile(file, '')

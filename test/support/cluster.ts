@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { writeGlance } from '../../src/api/iam/rest/glance.ts'
+import { createMonitoringToken } from '../../src/api/iam/rest/monitoring.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
 import { Child, type Exit, finish } from './child.ts'
 import { fetchPage, type PageResponse } from './page.ts'
@@ -149,7 +149,7 @@ ${options.tls ? tlsOf(name) : ''}`,
 
   /** Fetches a monitoring page, authenticated with a monitoring token. */
   monitoringPage(i: number, path: string): Promise<PageResponse> {
-    const token = writeGlance(SECRET, Date.now())
+    const token = createMonitoringToken(SECRET, Date.now())
     return fetchPage({ at: this.node(i).http, path, token, tls: this.tls, timeoutMs: 10_000 })
   }
 

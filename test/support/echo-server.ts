@@ -1,26 +1,26 @@
-/** A gRPC server of methods of every kind, over a door, with a gate and a guard that fields of a call command. */
+/** A gRPC test server with a method of each kind. Request metadata controls its interceptors. */
 
 import { createServer } from 'node:net'
 import type { Gate } from '../../src/api/gate/gate.ts'
-import { MetricsRegistry } from '../../src/base/meter-book.ts'
-import { NOOP_LOG } from '../../src/base/ports/log.ts'
-import type { CallContext } from '../../src/rpc/grpc/call-context.ts'
-import { GrpcServer } from '../../src/rpc/grpc/grpc-server.ts'
+import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
+import { NOOP_LOG } from '../../src/base/ports.ts'
+import type { CallContext } from '../../src/rpc/grpc/calls.ts'
+import { Deadlines } from '../../src/rpc/grpc/deadlines.ts'
+import { GrpcServer } from '../../src/rpc/grpc/server.ts'
 import { service } from '../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
-import { Deadlines } from '../../src/rpc/grpc/timeout.ts'
-import { FrameDoor } from '../../src/rpc/h2/frame-door.ts'
+import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import {
   HealthCheckRequest,
   HealthCheckResponse,
   type HealthCheckResponse_ServingStatus as Serving,
 } from '../../src/rpc/proto/grpc/health/v1/health.ts'
-import { ETCD_DOOR, type Fields } from '../../src/rpc/transport.ts'
+import { type HeaderFields, TRANSPORT_DEFAULTS } from '../../src/rpc/transport.ts'
 
-/** Bytes of a request's message. */
-export const MAX = 1024
+/** The size limit of a request message. */
+export const MAX_MESSAGE_BYTES = 1024
 
-/** Methods of every kind over the health messages: small, and their text can carry anything. */
+/** Reuses the health messages, which are small and carry arbitrary text. */
 const CHECK = {
   requestType: HealthCheckRequest,
   requestStream: false,
@@ -41,56 +41,62 @@ const TEST_SERVICE = {
   },
 } as const
 
-export const said = (text: string): Uint8Array =>
+export const echoRequest = (text: string): Uint8Array =>
   HealthCheckRequest.encode({ service: text }).finish()
 export const statusIn = (body: Buffer): number =>
   HealthCheckResponse.decode(body.subarray(5)).status
 
-const DENIED = new Status(Code.PERMISSION_DENIED, 'not for you')
+const DENIED = new Status(Code.PERMISSION_DENIED, 'denied by the gate')
 
-/** By a field: nothing, at once, or only once others had their turn; a message that says "no" is refused. */
-function verdictOf(
-  fields: Fields,
+/**
+ * Rejects messages that start with "no". `x-gate` selects a synchronous, asynchronous or failing
+ * decision.
+ */
+function admit(
+  fields: HeaderFields,
   { service: text }: HealthCheckRequest,
 ): ReturnType<Gate['admit']> {
-  const verdict = text.startsWith('no') ? DENIED : undefined
-  if (fields['x-gate'] === 'now') return verdict
-  if (fields['x-gate'] === 'later') return new Promise((resolve) => setImmediate(resolve, verdict))
-  if (fields['x-gate'] === 'broken') return Promise.reject(new Error('a bug of the gate'))
+  const rejection = text.startsWith('no') ? DENIED : undefined
+  if (fields['x-gate'] === 'now') return rejection
+  if (fields['x-gate'] === 'later')
+    return new Promise((resolve) => setImmediate(resolve, rejection))
+  if (fields['x-gate'] === 'broken') return Promise.reject(new Error('gate bug'))
   return undefined
 }
 
 export class EchoServer {
   readonly meter = new MetricsRegistry()
-  readonly gone: string[] = []
+  readonly abortedCalls: string[] = []
   readonly server: GrpcServer
-  readonly door: FrameDoor
-  readonly #tcp = createServer((socket) => this.door.accept(socket))
+  readonly transport: Http2Transport
+  readonly #tcp = createServer((socket) => this.transport.accept(socket))
 
   constructor() {
     const context: CallContext = {
-      maxMessageBytes: MAX,
-      guard: (fields) =>
+      maxMessageBytes: MAX_MESSAGE_BYTES,
+      callInterceptor: (fields) =>
         fields['x-guard'] === 'no' ? new Status(Code.UNAVAILABLE, 'guarded') : undefined,
-      gate: { admit: ({ fields }, request) => verdictOf(fields, request as HealthCheckRequest) },
-      ended() {},
+      messageInterceptor: {
+        admit: ({ fields }, request) => admit(fields, request as HealthCheckRequest),
+      },
+      onCompleted() {},
       deadlines: new Deadlines(),
-      running: new Set(),
+      openStreams: new Set(),
       meter: this.meter,
       log: NOOP_LOG,
     }
     this.server = new GrpcServer(context, [this.#service()])
-    this.door = new FrameDoor(ETCD_DOOR, (stream) => this.server.open(stream))
+    this.transport = new Http2Transport(TRANSPORT_DEFAULTS, (stream) => this.server.open(stream))
   }
 
   #service() {
-    const gone = this.gone
+    const abortedCalls = this.abortedCalls
     return service(TEST_SERVICE, {
-      // The length of the text comes back as if it were a status.
+      // Returns the length of the text in the status field.
       length: async (request) => ({ status: request.service.length as Serving }),
       refuse: async (request) => new Status(Code.FAILED_PRECONDITION, request.service),
       throw: async () => {
-        throw new Error('a bug of ours')
+        throw new Error('handler bug')
       },
       never: () => new Promise(() => {}),
       count: (call) => {
@@ -102,7 +108,7 @@ export class EchoServer {
             call.finish()
           },
           drained() {},
-          gone: () => gone.push('count'),
+          aborted: () => abortedCalls.push('count'),
         }
       },
       down: (call) => ({
@@ -113,7 +119,7 @@ export class EchoServer {
         },
         halfClosed() {},
         drained() {},
-        gone: () => gone.push('down'),
+        aborted: () => abortedCalls.push('down'),
       }),
       both: (call) => ({
         message({ service: text }) {
@@ -121,7 +127,7 @@ export class EchoServer {
         },
         halfClosed: () => call.finish(),
         drained() {},
-        gone: () => gone.push('both'),
+        aborted: () => abortedCalls.push('both'),
       }),
     })
   }
@@ -136,7 +142,7 @@ export class EchoServer {
 
   async close(): Promise<void> {
     const stopped = new Promise((resolve) => this.#tcp.close(resolve))
-    await this.door.close(0)
+    await this.transport.close(0)
     await stopped
   }
 }

@@ -1,7 +1,7 @@
 /** A log that keeps its error records, for tests that expect none or a particular one. */
 
 import { inspect } from 'node:util'
-import type { Log } from '../../src/base/ports/log.ts'
+import type { Log } from '../../src/base/ports.ts'
 
 export class ErrorLog implements Log {
   readonly records: Record<string, unknown>[] = []

@@ -153,7 +153,7 @@ export class FlareCluster {
   }
 }
 
-/** Exit code; see docs/cli.md. */
+/** Exit code; see docs/reference/cli.md. */
 const UNAVAILABLE = 5
 /** Long enough to load millions of rows. */
 const COMMAND_MS = 1_500_000

@@ -59,7 +59,7 @@ export class FlareWorld {
   }
 
   async outcome<T>(call: Promise<Outcome<T>>): Promise<Outcome<T>> {
-    return await this.cluster.answer(call, 60_000)
+    return await this.cluster.resolve(call, 60_000)
   }
 
   async value<T>(call: Promise<Outcome<T>>): Promise<T> {
@@ -77,8 +77,8 @@ export class FlareWorld {
     return rows.map((row) => text(row.value))
   }
 
-  async stamp(): Promise<Timestamp> {
-    return (await this.value(this.flare().stamps(1))).first
+  async timestamp(): Promise<Timestamp> {
+    return (await this.value(this.flare().getTimestamps(1))).first
   }
 
   async safePoint(): Promise<Timestamp> {
@@ -101,7 +101,7 @@ export class FlareWorld {
   async split(at: string): Promise<void> {
     const action = { action: 'split', keys: [key(at)] } as const
     for (let tries = 0; ; tries++) {
-      const done = await this.outcome(this.flare().actOnRegion(regionId(1), action))
+      const done = await this.outcome(this.flare().addOperator(regionId(1), action))
       if (done.ok) break
       assert.ok(tries < 50, inspect(done))
       await this.cluster.world.advance(200)

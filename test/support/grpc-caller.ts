@@ -1,4 +1,4 @@
-/** Calls of any method by its generated definition, with grpc-js: for door tests. */
+/** Calls any gRPC method by its generated definition, using grpc-js. */
 
 import {
   Client,
@@ -54,7 +54,7 @@ export class GrpcCaller {
     })
   }
 
-  /** The code and text a call ends with; fails if it succeeds. */
+  /** Returns the code and message of a failed call. Throws if it succeeds. */
   async failure(call: Promise<unknown>): Promise<Failed> {
     try {
       await call

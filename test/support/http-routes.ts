@@ -1,11 +1,11 @@
-/** What the HTTP port of a node with `access: iam` answers, and to whom. */
+/** The HTTP routes of a node with `access: iam`, by the access that they require. */
 
-import { BASE } from '../../src/api/iam/rest/pages.ts'
+import { REST_PREFIX } from '../../src/api/iam/rest/handler.ts'
 import { ROUTES } from '../../src/api/iam/rest/routes.ts'
 
-/** Pages for everybody, and why. */
+/** Pages that need no authentication, with the reason. */
 export const PUBLIC_PAGES: Readonly<Record<string, string>> = {
-  '/health': 'probes have no tokens; it says no more than that',
+  '/health': 'probes have no tokens, and it reveals only health',
   '/livez': 'the same',
   '/livez/serializable_read': 'the same',
   '/readyz': 'the same',
@@ -15,30 +15,30 @@ export const PUBLIC_PAGES: Readonly<Record<string, string>> = {
   '/readyz/non_learner': 'the same',
   '/readyz/disk_space': 'the same',
   '/ready': 'the same',
-  '/version': 'clients choose their calls by it',
-  '/dashboard': 'files that come with the program; what they show is in /cluster and /metrics',
+  '/version': 'clients select their API by it',
+  '/dashboard': 'static files; their data comes from /cluster and /metrics',
   '/dashboard/': 'the same',
   '/oauth/jwks': 'public keys',
-  '/.well-known/oauth-authorization-server': 'where tokens are to be had',
-  '/oauth/token': 'who asks proves himself by the request',
+  '/.well-known/oauth-authorization-server': 'OAuth discovery',
+  '/oauth/token': 'the request carries its own client credentials',
   '/oauth/introspect': 'the same',
-  '/oauth/revoke': 'whoever has a token may end it',
+  '/oauth/revoke': 'possession of a token suffices to revoke it',
 }
 
-/** How the node is: for who may `chainfire:server:read`, and who holds the cluster's secret. */
-export const FIGURE_PAGES = ['/metrics', '/status', '/cluster']
+/** Pages that need `chainfire:server:read` or a monitoring token. */
+export const MONITORING_PAGES = ['/metrics', '/status', '/cluster']
 
-/** Routes behind the gate; a star of theirs is an id here, and records have nothing in them. */
-export const GUARDED_ROUTES = ROUTES.map(({ verb, path, calls, gives }) => ({
+/** The REST routes, with placeholder IDs and empty records. */
+export const GUARDED_ROUTES = ROUTES.map(({ verb, path, rpc, responseType }) => ({
   verb,
-  calls,
-  path: `${BASE}${path.replace('*', 'nobody')}`,
-  body: gives === 'record' ? { [recordName(path)]: {} } : {},
+  rpc,
+  path: `${REST_PREFIX}${path.replace('*', 'nobody')}`,
+  body: responseType === 'record' ? { [recordName(path)]: {} } : {},
 }))
 
-export const GUARDED_PAGES = [BASE, ...FIGURE_PAGES]
+export const GUARDED_PAGES = [REST_PREFIX, ...MONITORING_PAGES]
 
-/** `serviceAccount` of `service-accounts/*`. */
+/** Maps `service-accounts/*` to `serviceAccount`. */
 function recordName(path: string): string {
   const [kinds = ''] = path.split('/')
   return kinds.slice(0, -1).replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())

@@ -1,9 +1,10 @@
-/** All that IAM keeps, by kind: what asks for a case of each does not compile without one. */
-
 import type { RecordKind } from '../../src/core/iam/policy/records.ts'
 import type { TokenChange } from '../../src/core/iam/token/records.ts'
 
-/** Records that every node follows, sessions of refresh tokens, and the two sorts of chains of the audit. */
+/**
+ * Every kind of data that IAM stores. Tests key their cases by it, so a missing case fails to
+ * compile.
+ */
 export type IamKind =
   | RecordKind
   | TokenChange['of']

@@ -7,7 +7,7 @@ import { groupId } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/core/raft/types.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'
 import { openLevelStore } from '../../src/storage/level/level-store.ts'
-import { LogRows, readEntries } from '../../src/storage/log-rows.ts'
+import { LogRows, readEntries } from '../../src/storage/raft-log.ts'
 
 export const GARBAGE = Buffer.from('an entry that no member can decode')
 

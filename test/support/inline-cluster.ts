@@ -1,16 +1,18 @@
-/** Nodes with the real actors on one thread, over memory stores: small conversations for actor tests. */
+/**
+ * A cluster of nodes that run the real actors on one thread, with memory stores and virtual time.
+ */
 
 import { promisify } from 'node:util'
 import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { FlareOptions } from '../../src/actors/flaredb/options.ts'
-import type { AuditOptions } from '../../src/actors/iam/audit/options.ts'
+import type { AuditOptions } from '../../src/actors/iam/audit/protocol.ts'
 import { GROUP_LIMITS, type GroupLimits, type NodeActorOptions } from '../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../src/actors/tree.ts'
 import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
-import type { Log } from '../../src/base/ports/log.ts'
+import type { Log } from '../../src/base/ports.ts'
 import type { KvMachine } from '../../src/core/chainfire/kv/machine.ts'
 import type { Raft } from '../../src/core/raft/types.ts'
 import {
@@ -23,8 +25,7 @@ import {
   type ResultOf,
   shardOfKey,
 } from '../../src/runtime/index.ts'
-import type { InlineNode } from '../../src/runtime/inline/inline-node.ts'
-import { InlineWorld } from '../../src/runtime/inline/inline-world.ts'
+import { type InlineNode, InlineWorld } from '../../src/runtime/inline/inline-world.ts'
 import type { ShardProgram } from '../../src/runtime/shard.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import type { Store, StoreOp } from '../../src/storage/store.ts'
@@ -35,23 +36,23 @@ export interface ClusterOptions {
   readonly nodes: number
   readonly workers?: number
   readonly limits?: Partial<GroupLimits>
-  /** With group `system`, oracle, driver, stores; not without. */
+  /** Enables FlareDB: the system group, timestamp oracle, placement driver and stores. */
   readonly flare?: FlareOptions
   readonly audit?: AuditOptions
   readonly log?: Log
-  /** How messages travel between actors of one shard; tests encode them. */
+  /** How messages pass between actors on one shard. Default: `encode`. */
   readonly local?: ShardProgram['local']
   /** Wraps each actor definition, to observe or disturb its actors. */
-  readonly watchKind?: (definition: ActorDefinition) => ActorDefinition
+  readonly wrapActor?: (definition: ActorDefinition) => ActorDefinition
 }
 
 export class InlineCluster {
   readonly world = new InlineWorld()
   readonly names: readonly NodeName[]
   readonly marks = new Map<string, number>()
-  /** Milliseconds by which a node's system date is ahead. It outlasts restarts. */
+  /** How far each node's wall clock is ahead, in milliseconds. It survives restarts. */
   readonly skews = new Map<NodeName, number>()
-  /** Sees every batch before the store does; false loses it. */
+  /** Called before each batch is committed. Returning false drops the batch. */
   onCommit: ((name: NodeName, ops: readonly StoreOp[]) => boolean) | undefined
   readonly #options: ClusterOptions
   readonly #stores = new Map<NodeName, MemoryStore>()
@@ -61,7 +62,7 @@ export class InlineCluster {
 
   constructor(options: ClusterOptions) {
     this.#options = options
-    this.names = Array.from({ length: options.nodes }, (_, at) => nodeName(`n${at + 1}`))
+    this.names = Array.from({ length: options.nodes }, (_, index) => nodeName(`n${index + 1}`))
     for (const name of this.names) this.start(name)
   }
 
@@ -69,7 +70,7 @@ export class InlineCluster {
     return this.#options.flare === undefined ? [CHAINFIRE] : [CHAINFIRE, SYSTEM]
   }
 
-  /** Founders, and who came later. */
+  /** The initial members and the nodes that joined later. */
   get started(): readonly NodeName[] {
     return [...this.#nodes.keys()]
   }
@@ -78,7 +79,7 @@ export class InlineCluster {
     return this.#options.workers ?? 1
   }
 
-  start(name: NodeName, more: Partial<NodeActorOptions> = {}): void {
+  start(name: NodeName, overrides: Partial<NodeActorOptions> = {}): void {
     const store = this.#stores.get(name) ?? new MemoryStore()
     this.#stores.set(name, store)
     const options: NodeActorOptions = {
@@ -91,10 +92,10 @@ export class InlineCluster {
       limits: { ...GROUP_LIMITS, ...this.#options.limits },
       flare: this.#options.flare,
       ...(this.#options.audit && { audit: this.#options.audit }),
-      ...more,
+      ...overrides,
     }
     const definitions = defineActors(options, { disk: () => store.stats() })
-    const actors = definitions.map(this.#options.watchKind ?? ((definition) => definition))
+    const actors = definitions.map(this.#options.wrapActor ?? ((definition) => definition))
     const program = { actors, ports: PORTS }
     const node = this.world.add(
       name,
@@ -118,7 +119,7 @@ export class InlineCluster {
     timeoutMs = 5000,
   ): Promise<ResultOf<P, K>> {
     const external = this.node(name).external(shardOfKey(to.key, this.workers))
-    return this.answer(askAsync<P, K>(external, to, message, timeoutMs))
+    return this.resolve(askAsync<P, K>(external, to, message, timeoutMs))
   }
 
   #hooked(name: NodeName, store: MemoryStore): Store {
@@ -150,18 +151,21 @@ export class InlineCluster {
     }
   }
 
-  /** The node dies with what its store holds. */
+  /** Stops the node abruptly. Its store is kept. */
   crash(name: NodeName): void {
     this.node(name).crash()
   }
 
-  /** Another, empty disk. */
+  /** Crashes the node and replaces its store with an empty one. */
   wipe(name: NodeName): void {
     this.crash(name)
     this.#stores.set(name, new MemoryStore())
   }
 
-  /** Copies a node's disk, as a volume snapshot does. The result crashes the node and puts the copy back. */
+  /**
+   * Copies a node's store, like a volume snapshot. The returned function crashes the node and
+   * restores the copy.
+   */
   async backUp(name: NodeName): Promise<() => void> {
     const store = this.#stores.get(name) as MemoryStore
     const all = { from: Uint8Array.of(0), to: Uint8Array.of(0xff, 0xff) }
@@ -179,52 +183,95 @@ export class InlineCluster {
 
   node(name: NodeName): InlineNode {
     const node = this.#nodes.get(name)
-    if (node === undefined) throw new Error(`no node ${name}`)
+    if (node === undefined) throw new Error(`unknown node ${name}`)
     return node
   }
 
-  face(name: NodeName, group: GroupId = CHAINFIRE): Chainfire {
+  router(name: NodeName, group: GroupId = CHAINFIRE): Chainfire {
     const shard = shardOfKey(group, this.workers)
     const options = { node: name, group, shard, timeoutMs: 8000 }
     return createChainfireRouter(this.node(name).external(shard), options)
   }
 
-  /** The group's machines on one node, to look at. */
+  /** Returns the Raft and KV state machines of the Chainfire member on a node. */
   group(name: NodeName): { readonly raft: Raft; readonly kv: KvMachine } {
     const shard = this.node(name).shard(shardOfKey(CHAINFIRE, this.workers))
     return shard.inspectActor(groupActor, CHAINFIRE) as never
   }
 
-  /** Lets time pass until the call has its answer. */
-  async answer<T>(call: Promise<T>, patienceMs = 20_000): Promise<T> {
-    let answered: { readonly value: T } | undefined
+  /** Advances virtual time until `call` resolves. */
+  async resolve<T>(call: Promise<T>, timeoutMs = 20_000): Promise<T> {
+    let resolved: { readonly value: T } | undefined
     call.then((value) => {
-      answered = { value }
+      resolved = { value }
     })
-    for (let waited = 0; waited <= patienceMs; waited += 20) {
+    for (let waited = 0; waited <= timeoutMs; waited += 20) {
       await this.world.settled()
-      if (answered !== undefined) return answered.value
+      if (resolved !== undefined) return resolved.value
       await this.world.advance(20)
     }
-    throw new Error(`no answer within ${patienceMs} ms`)
+    throw new Error(`the call did not complete within ${timeoutMs} ms`)
   }
 
   status(name: NodeName, group: GroupId = CHAINFIRE): Promise<GroupStatus> {
-    return this.answer(this.face(name, group).status())
+    return this.resolve(this.router(name, group).status())
   }
 
-  /** The node that leads, once exactly one of the living says so and the others agree. */
-  async leader(patienceMs = 20_000, group: GroupId = CHAINFIRE): Promise<NodeName> {
-    for (let waited = 0; waited <= patienceMs; waited += 100) {
-      const living = this.names.filter((name) => !this.node(name).ended)
-      const told = await Promise.all(living.map((name) => this.status(name, group)))
-      const leaders = new Set(told.map((status) => status.leader))
+  /** Advances time until all running nodes agree on a leader, and returns it. */
+  async leader(timeoutMs = 20_000, group: GroupId = CHAINFIRE): Promise<NodeName> {
+    for (let waited = 0; waited <= timeoutMs; waited += 100) {
+      const running = this.names.filter((name) => !this.node(name).ended)
+      const statuses = await Promise.all(running.map((name) => this.status(name, group)))
+      const leaders = new Set(statuses.map((status) => status.leader))
       const [leader] = leaders
-      const sure = leaders.size === 1 && leader !== undefined
-      const self = told[living.indexOf(leader as NodeName)]
-      if (sure && self?.role === 'leader') return leader as NodeName
+      const agreed = leaders.size === 1 && leader !== undefined
+      const self = statuses[running.indexOf(leader as NodeName)]
+      if (agreed && self?.role === 'leader') return leader as NodeName
       await this.world.advance(100)
     }
-    throw new Error(`no leader within ${patienceMs} ms`)
+    throw new Error(`no leader within ${timeoutMs} ms`)
+  }
+}
+
+/** Virtual time per iteration of the event loop. */
+const STEP_MS = 10
+
+/**
+ * Advances a cluster's virtual time in the background, so that tests can wait for real I/O. `stop`
+ * resolves once time has stopped.
+ */
+export function autoAdvanceTime(cluster: InlineCluster): { stop(): Promise<void> } {
+  let running = true
+  const loop = (async () => {
+    while (running) {
+      await cluster.world.advance(STEP_MS)
+      // Yield, so that real I/O can make progress.
+      await new Promise((resolve) => setTimeout(resolve, 1))
+    }
+  })()
+  return {
+    stop() {
+      running = false
+      return loop
+    },
+  }
+}
+
+export interface RunningInline {
+  readonly chainfire: Chainfire
+  close(): Promise<void>
+}
+
+/** Starts a single node whose time advances automatically. Resolves once it is the leader. */
+export async function runInline(workers = 1): Promise<RunningInline> {
+  const cluster = new InlineCluster({ nodes: 1, workers })
+  const leader = await cluster.leader()
+  const time = autoAdvanceTime(cluster)
+  return {
+    chainfire: cluster.router(leader),
+    async close() {
+      await time.stop()
+      cluster.crash(leader)
+    },
   }
 }

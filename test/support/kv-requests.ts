@@ -1,4 +1,4 @@
-/** Requests of etcd's KV service as the generated types want them, every field filled in. */
+/** Builders for the protobuf requests of etcd's KV service. */
 
 import {
   KVDefinition,
@@ -12,16 +12,20 @@ export const kv = KVDefinition.methods
 export const NONE = new Uint8Array(0)
 export const bytes = (text: string) => new TextEncoder().encode(text)
 
-export const putOf = (key: string, value: string, more: Partial<PutRequest> = {}): PutRequest => ({
+export const putOf = (
+  key: string,
+  value: string,
+  overrides: Partial<PutRequest> = {},
+): PutRequest => ({
   key: bytes(key),
   value: bytes(value),
   lease: 0n,
   prevKv: false,
   ignoreValue: false,
   ignoreLease: false,
-  ...more,
+  ...overrides,
 })
-export const rangeOf = (key: string, more: Partial<RangeRequest> = {}): RangeRequest => ({
+export const rangeOf = (key: string, overrides: Partial<RangeRequest> = {}): RangeRequest => ({
   key: bytes(key),
   rangeEnd: NONE,
   limit: 0n,
@@ -35,7 +39,7 @@ export const rangeOf = (key: string, more: Partial<RangeRequest> = {}): RangeReq
   maxModRevision: 0n,
   minCreateRevision: 0n,
   maxCreateRevision: 0n,
-  ...more,
+  ...overrides,
 })
 export const putOp = (request: PutRequest): RequestOp => ({
   request: { $case: 'requestPut', value: request },

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { TurningCall, TurningWrite } from '../../sim/flaredb/workload/turning-history.ts'
+import type { ModeChangeCall, ModeChangeWrite } from '../../sim/flaredb/workload/history.ts'
 import {
   connect,
   type FlareClient,
@@ -24,7 +24,7 @@ const CALL_MS = 20_000
 const READ = 0
 
 export class ModeChangeClients {
-  readonly calls: TurningCall[] = []
+  readonly calls: ModeChangeCall[] = []
   readonly #namespace: string
   readonly #keys: readonly string[]
   readonly #work: Promise<void>[]
@@ -76,10 +76,10 @@ class ModeChangeClient {
   readonly #db: FlareClient
   readonly #namespace: string
   readonly #name: string
-  readonly #calls: TurningCall[]
+  readonly #calls: ModeChangeCall[]
   readonly #known = new Map<string, bigint>()
 
-  constructor(db: FlareClient, namespace: string, name: string, calls: TurningCall[]) {
+  constructor(db: FlareClient, namespace: string, name: string, calls: ModeChangeCall[]) {
     this.#db = db
     this.#namespace = namespace
     this.#name = name
@@ -114,11 +114,11 @@ class ModeChangeClient {
     const value = n % 5 === 0 ? undefined : `${this.#name}.${n}`
     const expect = this.mode === 'strong' && n % 2 === 0 ? (this.#known.get(key) ?? 0n) : undefined
     const invocation = this.#invocation(key)
-    const call: TurningWrite = {
+    const call: ModeChangeWrite = {
       type: 'write',
       value,
       expect,
-      fate: 'open',
+      status: 'open',
       version: 0n,
       ...invocation,
     }
@@ -130,10 +130,10 @@ class ModeChangeClient {
       if (part?.version === undefined) throw part?.error
       const returnUs = nowUs()
       const once = call.mode === 'strong' || returnUs - call.invokeUs < RESEND_AFTER_US
-      Object.assign(call, { fate: once ? 'done' : 'twice', version: part.version, returnUs })
+      Object.assign(call, { status: once ? 'done' : 'twice', version: part.version, returnUs })
       this.#known.set(key, part.version)
     } catch (error) {
-      if (!(error instanceof Undetermined)) call.fate = 'not-done'
+      if (!(error instanceof Undetermined)) call.status = 'not-done'
       throw error
     }
   }

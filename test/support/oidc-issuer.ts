@@ -1,4 +1,4 @@
-/** An issuer of OpenID Connect as others run them (npm `oidc-provider`), and somebody with a browser who logs in there. */
+/** A real OpenID Connect issuer (`oidc-provider`), and a scripted browser that logs in to it. */
 
 import { createHash, randomBytes } from 'node:crypto'
 import { createServer, type Server } from 'node:http'
@@ -35,13 +35,13 @@ export class OidcIssuer {
         accountId: sub,
         claims: async () => ({ sub }),
       }),
-      cookies: { keys: ['a key for tests alone'] },
+      cookies: { keys: ['a test key'] },
     })
     server.on('request', provider.callback())
     return issuer
   }
 
-  /** Goes where the link leads, logs in and agrees, until it is sent to a place outside of the issuer: there. */
+  /** Follows `link`, logs in and consents. Returns the first redirect that leaves the issuer. */
   async browse(link: string, login: string): Promise<string> {
     const cookies = new Map<string, string>()
     let request: { readonly url: string; readonly form?: URLSearchParams } = { url: link }
@@ -69,31 +69,31 @@ export class OidcIssuer {
       const form = new URLSearchParams({ prompt, login, password: 'any' })
       request = { url: new URL(action, request.url).href, form }
     }
-    throw new Error('the issuer sends its visitor in a circle')
+    throw new Error('too many redirects at the issuer')
   }
 
-  /** What somebody who logs in there is given to show elsewhere. */
+  /** Runs the authorization code flow and returns the ID token. */
   async idToken(login: string): Promise<string> {
     const verifier = randomBytes(32).toString('base64url')
-    const asked = { client_id: CLIENT, redirect_uri: 'http://127.0.0.1:9/callback' }
+    const params = { client_id: CLIENT, redirect_uri: 'http://127.0.0.1:9/callback' }
     const link = new URLSearchParams({
-      ...asked,
+      ...params,
       response_type: 'code',
       scope: 'openid',
       code_challenge: createHash('sha256').update(verifier).digest('base64url'),
       code_challenge_method: 'S256',
     })
     const back = new URL(await this.browse(`${this.url}/auth?${link}`, login))
-    const answer = await fetch(`${this.url}/token`, {
+    const response = await fetch(`${this.url}/token`, {
       method: 'POST',
       body: new URLSearchParams({
-        ...asked,
+        ...params,
         grant_type: 'authorization_code',
         code: back.searchParams.get('code') ?? '',
         code_verifier: verifier,
       }),
     })
-    const { id_token } = (await answer.json()) as { readonly id_token: string }
+    const { id_token } = (await response.json()) as { readonly id_token: string }
     return id_token
   }
 

@@ -1,7 +1,7 @@
-/** Requests of IAM in a word each. */
+/** Builders of IAM records and requests. */
 
+import { wirePrincipal } from '../../src/api/iam/formats/fields.ts'
 import { wireRecord } from '../../src/api/iam/formats/records.ts'
-import { wirePrincipal } from '../../src/api/iam/formats/shapes.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import type { Permission, PrincipalRef, Scope } from '../../src/core/iam/types.ts'
 import type * as wire from '../../src/rpc/proto/iam/v1/iam.ts'
@@ -42,7 +42,7 @@ export const deleting = (kind: string, id: string): wire.Operation['does'] => ({
   value: { kind, id, revision: 0n },
 })
 
-export const questionOf = (
+export const authorizeRequestOf = (
   principal: PrincipalRef | undefined,
   action: string,
   resource: Partial<wire.ResourceRef> & { readonly kind: string; readonly id: string },

@@ -1,6 +1,6 @@
 /**
- * Loaded before every test file of `npm test`: properties are tried with the same cases in every run, so that
- * a red run is a change's fault. `npm run hunt` draws new ones; a test file run by itself does, too.
+ * Fixes the seed of property tests under `npm test`, so that a failure is caused by a change and
+ * not by chance. `npm run hunt`, and a test file run by itself, use random seeds.
  */
 
 import fc from 'fast-check'

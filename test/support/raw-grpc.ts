@@ -1,8 +1,8 @@
-/** gRPC calls byte by byte over node:http2's client, for what proper clients would never send. */
+/** Sends raw gRPC bytes with node:http2, for requests that real clients never produce. */
 
 import { type ClientHttp2Session, connect } from 'node:http2'
 
-export interface RawAnswer {
+export interface RawResponse {
   readonly http: number
   readonly status: string | undefined
   readonly message: string | undefined
@@ -11,7 +11,7 @@ export interface RawAnswer {
 
 export type Pieces = readonly Uint8Array[]
 
-/** A message behind its prefix. */
+/** Adds the gRPC length prefix. */
 export function frame(body: Uint8Array, flag = 0): Buffer {
   const prefix = Buffer.alloc(5)
   prefix[0] = flag
@@ -27,12 +27,12 @@ export class RawGrpc {
     this.#session.on('error', () => {})
   }
 
-  /** Sends the pieces one by one and ends; resolves when the answer is whole. */
+  /** Writes the pieces one by one and half-closes. Resolves with the complete response. */
   call(
     path: string,
     pieces: Pieces,
     fields: Record<string, string | undefined> = {},
-  ): Promise<RawAnswer> {
+  ): Promise<RawResponse> {
     const defaults = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' }
     const given = Object.entries({ ':path': path, ...defaults, ...fields })
     const request = this.#session.request(

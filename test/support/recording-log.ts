@@ -1,6 +1,6 @@
 /** A log that keeps its records for assertions. */
 
-import type { Log, LogLevel } from '../../src/base/ports/log.ts'
+import type { Log, LogLevel } from '../../src/base/ports.ts'
 
 export interface LogRecord extends Readonly<Record<string, unknown>> {
   readonly level: LogLevel

@@ -12,19 +12,19 @@ import { storeActor } from '../../src/actors/flaredb/store/protocol.ts'
 import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import { type NodeName, peerId } from '../../src/base/ids.ts'
-import { STRONG } from '../../src/core/flaredb/eventual/mode.ts'
+import { STRONG } from '../../src/core/flaredb/eventual/types.ts'
 import { containsKey } from '../../src/core/flaredb/region/descriptor.ts'
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import {
+  type CommandResult,
   type NamespaceId,
   namespaceId,
+  type OperatorStep,
   type QueryResult,
   type RegionCommand,
   type RegionDescriptor,
   type RegionId,
-  type OperatorStep,
   type RegionQuery,
-  type CommandResult,
   type RoutedRegion,
   regionId,
   type Timestamp,
@@ -59,7 +59,7 @@ export interface RegionClusterOptions extends ClusterOptions {
 export class RegionCluster extends InlineCluster {
   constructor(options: RegionClusterOptions) {
     const region = { ...FLARE_OPTIONS.region, ...options.region }
-    const silenced = options.driver ? {} : { watchKind: silencing }
+    const silenced = options.driver ? {} : { wrapActor: silencing }
     super({ flare: { ...FLARE_OPTIONS, region }, ...silenced, ...options })
   }
 
@@ -206,7 +206,12 @@ export class RegionCluster extends InlineCluster {
     version?: number,
   ): Promise<ResultOf<RegionProtocol, 'write'>> {
     const epoch = this.#epoch(name, region, version)
-    return await this.askRegion(name, region, { kind: 'write', epoch, command, stamp: undefined })
+    return await this.askRegion(name, region, {
+      kind: 'write',
+      epoch,
+      command,
+      timestamp: undefined,
+    })
   }
 
   async write(command: RegionCommand, region: RegionId = FIRST): Promise<CommandResult> {
@@ -232,18 +237,18 @@ export class RegionCluster extends InlineCluster {
   }
 
   async get(key: string, region: RegionId = FIRST): Promise<string | undefined> {
-    const answer = await this.read(
+    const reply = await this.read(
       { op: 'get', keys: [bytes(key)], at: undefined, bypassTxns: [] },
       region,
     )
-    assert.equal(answer.op, 'get')
-    const [row] = answer.op === 'get' ? answer.rows : []
+    assert.equal(reply.op, 'get')
+    const [row] = reply.op === 'get' ? reply.rows : []
     return row && text(row.value)
   }
 
   async keys(region: RegionId = FIRST): Promise<readonly string[]> {
-    const answer = await this.read(scanAll, region)
-    return answer.op === 'scan' ? unpackRows(answer.rows).map(({ key }) => text(key)) : []
+    const reply = await this.read(scanAll, region)
+    return reply.op === 'scan' ? unpackRows(reply.rows).map(({ key }) => text(key)) : []
   }
 
   /** Sends an operator step to the leader. Returns the error, if any. */
@@ -254,7 +259,7 @@ export class RegionCluster extends InlineCluster {
   ): Promise<string | undefined> {
     const name = await this.serving(region)
     const { epoch } = this.descriptorOf(region, name)
-    return refusalOf(
+    return rejectionOf(
       await this.askRegion(name, region, { kind: 'order', driverEpoch, epoch, order }),
     )
   }
@@ -312,7 +317,7 @@ export function replyOf<Reply>(result: AskResult<Reply, unknown>): Reply {
 }
 
 /** Returns the error of a rejected request. */
-export const refusalOf = <Rejection>(
+export const rejectionOf = <Rejection>(
   result: AskResult<unknown, Rejection>,
 ): Rejection | undefined => (!result.ok && result.reason === 'rejected' ? result.error : undefined)
 

@@ -1,4 +1,4 @@
-/** Requests with etcd's defaults, for tests that care about one field of them. */
+/** Builders for Chainfire's core requests, with etcd's defaults. */
 
 import { rangeOf } from '../../sim/chainfire/workload/requests.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
@@ -8,22 +8,22 @@ import type { WatchCreate } from '../../src/core/chainfire/watch/types.ts'
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 export const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
-export function put(key: string, value: string, more: Partial<PutRequest> = {}): Command {
+export function put(key: string, value: string, overrides: Partial<PutRequest> = {}): Command {
   const flags = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false }
-  return { op: 'put', request: { key: bytes(key), value: bytes(value), ...flags, ...more } }
+  return { op: 'put', request: { key: bytes(key), value: bytes(value), ...flags, ...overrides } }
 }
 
-export function range(key: string, more: Partial<RangeRequest> = {}): RangeRequest {
+export function range(key: string, overrides: Partial<RangeRequest> = {}): RangeRequest {
   return {
     ...rangeOf(key),
-    ...more,
+    ...overrides,
   }
 }
 
 export function watchFrom(
   key: string,
   startRevision: number,
-  more: Partial<WatchCreate> = {},
+  overrides: Partial<WatchCreate> = {},
 ): WatchCreate {
   return {
     key: bytes(key),
@@ -35,6 +35,6 @@ export function watchFrom(
     prevKv: false,
     watchId: 0,
     fragment: false,
-    ...more,
+    ...overrides,
   }
 }

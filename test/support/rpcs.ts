@@ -7,8 +7,8 @@ const PROTO = join(import.meta.dirname, '../../proto')
 
 export const RPCS: readonly string[] = globSync('**/*.proto', { cwd: PROTO }).flatMap((file) => {
   const text = readFileSync(join(PROTO, file), 'utf8').replace(/\/\/.*$/gm, '')
-  const [, room = ''] = /^package ([\w.]+);/m.exec(text) ?? []
+  const [, packageName = ''] = /^package ([\w.]+);/m.exec(text) ?? []
   return [...text.matchAll(/^service (\w+) \{(.*?)^\}/gms)].flatMap(([, service, body = '']) =>
-    [...body.matchAll(/\brpc (\w+)/g)].map(([, method]) => `${room}.${service}/${method}`),
+    [...body.matchAll(/\brpc (\w+)/g)].map(([, method]) => `${packageName}.${service}/${method}`),
   )
 })

@@ -15,18 +15,19 @@ import type {
   StoreView,
 } from '../../src/core/flaredb/placement/types.ts'
 import { containsKey } from '../../src/core/flaredb/region/descriptor.ts'
-import type { Change, ChangesRequest } from '../../src/core/flaredb/region/feed/types.ts'
 import { packRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import {
+  type Change,
+  type ChangesRequest,
+  type CommandResult,
   type FoundRow,
   type NamespaceMode,
   namespaceId,
   type QueryResult,
   type RegionCommand,
   type RegionDescriptor,
-  type RegionQuery,
   type RegionError,
-  type CommandResult,
+  type RegionQuery,
   type RoutedRegion,
   regionId,
   type Timestamp,
@@ -66,7 +67,7 @@ const STORES: readonly StoreView[] = NODES.map((name, at) => ({
   incarnation: 'x',
   state: at === 2 ? 'draining' : 'up',
   contact: 'live',
-  heardMs: 5,
+  heartbeatAgeMs: 5,
   labels: [{ name: 'zone', value: `z${at + 1}` }],
   load: { peers: 3, leaders: 1, bytes: 4096, freeBytes: 2 ** 34, writes: 5, reads: 7 },
 }))
@@ -137,7 +138,7 @@ export class ScriptedRegions implements ExternalCaller {
     parent.descriptor = { ...descriptor, from: key(at), epoch }
   }
 
-  stamp(): Timestamp {
+  nextTimestamp(): Timestamp {
     return timestamp(++this.#clock)
   }
 
@@ -158,7 +159,7 @@ export class ScriptedRegions implements ExternalCaller {
 
   /** Advances virtual time until nothing is scheduled, or until `untilMs`. */
   run(untilMs = 60_000): void {
-    this.#time.pass(untilMs)
+    this.#time.advanceTo(untilMs)
   }
 
   ask(to: Address, request: object, timeoutMs: number, onResult: (result: never) => void): void {
@@ -168,13 +169,13 @@ export class ScriptedRegions implements ExternalCaller {
     const fault = this.intercept(to, message)
     if (fault === 'request-lost' || fault === 'reply-lost') {
       if (fault === 'reply-lost') this.#serve(to, message)
-      this.#time.at(timeoutMs, () => done({ ok: false, reason: 'timeout' }))
+      this.#time.schedule(timeoutMs, () => done({ ok: false, reason: 'timeout' }))
     } else if (message.kind === 'changes' && this.#time.live) {
       this.#time.hold(message.waitMs, () => done(this.#serve(to, message)))
     } else if (typeof fault === 'string') {
-      this.#time.at(LATENCY_MS, () => done({ ok: false, reason: fault }))
+      this.#time.schedule(LATENCY_MS, () => done({ ok: false, reason: fault }))
     } else {
-      this.#time.at(LATENCY_MS, () => done(fault ? reject(fault) : this.#serve(to, message)))
+      this.#time.schedule(LATENCY_MS, () => done(fault ? reject(fault) : this.#serve(to, message)))
     }
   }
 
@@ -195,7 +196,7 @@ export class ScriptedRegions implements ExternalCaller {
   }
 
   after(afterMs: number, callback: () => void): boolean {
-    this.#time.at(afterMs, callback)
+    this.#time.schedule(afterMs, callback)
     return true
   }
 
@@ -218,7 +219,7 @@ export class ScriptedRegions implements ExternalCaller {
       }
       case 'create-namespace': {
         const { name, mode } = message
-        if (name === 'default') return driverError('exists', 'namespace default is there already')
+        if (name === 'default') return driverError('exists', 'namespace default already exists')
         return reply({ namespace: { id: namespaceId(2), name, mode, modeEpoch: 1, to: undefined } })
       }
       case 'set-namespace-quota': {
@@ -232,7 +233,7 @@ export class ScriptedRegions implements ExternalCaller {
       case 'add-operator':
         return reply(undefined)
       case 'explain-region': {
-        const verdicts = [{ rule: 'balance', acts: false, reason: 'all stores hold as much' }]
+        const verdicts = [{ rule: 'balance', acts: false, reason: 'all stores are balanced' }]
         return reply({ region: this.#views()[0], verdicts })
       }
       case 'list-stores':
@@ -277,7 +278,7 @@ export class ScriptedRegions implements ExternalCaller {
       keys: 10,
       writes: 1,
       reads: 2,
-      heardMs: 100,
+      heartbeatAgeMs: 100,
       doing: undefined,
     }))
   }
@@ -302,7 +303,7 @@ export class ScriptedRegions implements ExternalCaller {
     if (message.epoch.version !== region.descriptor.epoch.version) {
       return reject({ reason: 'epoch', regions: this.#routed() })
     }
-    if (message.kind === 'changes') return reply(this.#changesIn(region, message.wish))
+    if (message.kind === 'changes') return reply(this.#changesIn(region, message.request))
     if (message.kind === 'read') return reply(this.#read(region, message.query))
     return reply(this.#write(region, message.command))
   }
@@ -357,7 +358,7 @@ export class ScriptedRegions implements ExternalCaller {
       .filter(({ version, key: at }) => version > since && containsKey(descriptor, at))
       .filter(({ key: at }) => containsKey({ ...descriptor, from, to }, at))
       .map((change) => (keysOnly ? { ...change, value: EMPTY } : change))
-    return { op: 'changes', changes, resolved: this.stamp(), cursor: undefined, locks: [] }
+    return { op: 'changes', changes, resolved: this.nextTimestamp(), cursor: undefined, locks: [] }
   }
 
   #write(region: ScriptedRegion, command: RegionCommand): CommandResult {
@@ -371,7 +372,7 @@ export class ScriptedRegions implements ExternalCaller {
     const found = command.ops.map((op) => this.rows.get(text(op.key))?.version ?? timestamp(0n))
     const wrong = command.ops.some(({ expect }, i) => expect !== undefined && expect !== found[i])
     if (wrong) return { op: 'mismatch', versions: found }
-    const version = this.stamp()
+    const version = this.nextTimestamp()
     for (const { key: at, action, value } of command.ops) {
       const previous = this.rows.get(text(at))
       this.changes.push({ key: at, action, value, version, expiryMs: 0, previous })

@@ -1,6 +1,9 @@
-/** Virtual time for scripted answers: a test lets it pass, or, where it is live, it passes as fast as it can. */
+/**
+ * Virtual time for scripted replies. A test advances it or, if `live` is set, it advances as fast
+ * as possible.
+ */
 
-/** In which others may write while a listener waits. */
+/** Real time for which `hold` stops virtual time, so that concurrent writers can run. */
 const HELD_MS = 20
 
 export class ScriptedTime {
@@ -10,8 +13,8 @@ export class ScriptedTime {
   readonly #held = new Set<{ readonly untilMs: number }>()
   #queue: { readonly at: number; readonly order: number; readonly run: () => void }[] = []
 
-  /** Passes until nothing is left to do. */
-  pass(untilMs: number): void {
+  /** Runs the scheduled callbacks that are due up to `untilMs`. */
+  advanceTo(untilMs: number): void {
     for (;;) {
       this.#queue.sort((a, b) => a.at - b.at || a.order - b.order)
       const next = this.#queue[0]
@@ -22,18 +25,18 @@ export class ScriptedTime {
     }
   }
 
-  at(afterMs: number, run: () => void): void {
+  schedule(afterMs: number, run: () => void): void {
     this.#queue.push({ at: this.nowMs + afterMs, order: ++this.#order, run })
-    if (this.live) setImmediate(() => this.pass(Number.POSITIVE_INFINITY))
+    if (this.live) setImmediate(() => this.advanceTo(Number.POSITIVE_INFINITY))
   }
 
-  /** As `at`, but time goes no further before others have really had a moment. */
+  /** Like `schedule`, but virtual time does not pass the callback for `HELD_MS` of real time. */
   hold(afterMs: number, run: () => void): void {
     const held = { untilMs: this.nowMs + afterMs }
     this.#held.add(held)
     setTimeout(() => {
       this.#held.delete(held)
-      this.at(Math.max(0, held.untilMs - this.nowMs), run)
+      this.schedule(Math.max(0, held.untilMs - this.nowMs), run)
     }, HELD_MS)
   }
 

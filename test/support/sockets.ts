@@ -1,4 +1,4 @@
-/** Which TCP connections a process has, as Linux tells: socket inodes of `/proc/PID/fd` found in `/proc/net/tcp`. */
+/** Lists the established TCP connections of a process from /proc. Linux only. */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 

@@ -1,10 +1,10 @@
 /** A node with IAM and the projects acme/shop and acme/bank, each with its keys and its namespace. */
 
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
-import { type GuardedDoor, runGuarded } from './guarded-door.ts'
+import { type IamServer, startIamServer } from './iam-server.ts'
 import { account, binding, org, project, user } from './policy-requests.ts'
 
-/** Binds a role at a project of acme. */
+/** Binds a role in a project of acme. */
 export const inProject = (
   name: string,
   who: string,
@@ -14,8 +14,8 @@ export const inProject = (
   binding(`acme/${name}/${who}-${effect}`, user(who), role, { org: 'acme', project: name }, effect)
 
 /** Users: `root`, `nobody` without a role, `acme-admin`, and `NAME-admin` and `NAME-member` of each project. */
-export const runTwoTenants = (...more: readonly PolicyRecord[]): Promise<GuardedDoor> =>
-  runGuarded(
+export const runTwoTenants = (...more: readonly PolicyRecord[]): Promise<IamServer> =>
+  startIamServer(
     ...['root', 'nobody', 'acme-admin'].map(account),
     binding('root', user('root'), 'SystemAdmin'),
     org('acme'),

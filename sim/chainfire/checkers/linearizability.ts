@@ -1,12 +1,11 @@
 /**
- * Linearizability with a witness: every answer names the revision it was given at, so the order is known
- * and need not be searched. O(n log n). A history is right when
+ * Checks linearizability in O(n log n). Every response carries its revision, so the order is known
+ * and needs no search. A history is linearizable if:
+ * - each response equals the model's result on the state before its revision;
+ * - each revision belongs to exactly one write and contains that write's events;
+ * - revision order agrees with real-time order.
  *
- * - each answer is what its command gives on the state before its revision,
- * - each revision of the past belongs to exactly one write, and wrote what that write writes,
- * - the order of revisions agrees with real time: who began after another was answered sees it.
- *
- * Serializable reads are held to the first rule and to not seeing the future.
+ * Serializable reads may be stale, but must match the model and must not see the future.
  */
 
 import type {
@@ -15,150 +14,160 @@ import type {
   KeyValue,
   RangeResponse,
 } from '../../../src/core/chainfire/kv/types.ts'
+import { keyText, type Timeline } from '../../engine/checkers/timeline.ts'
+import type { Violation } from '../../engine/report.ts'
 import {
   type Call,
   headerOf,
-  isUnknown,
+  isIndeterminate,
   type RangeCall,
   type WriteCall,
 } from '../workload/history.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
 import { execute, expectedRange } from './model.ts'
-import { keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 
-export function checkLinearizable(calls: readonly Call[], past: Timeline): Finding[] {
-  const findings: Finding[] = []
+export function checkLinearizable(calls: readonly Call[], timeline: Timeline): Violation[] {
+  const violations: Violation[] = []
   const owners = new Map<number, WriteCall>()
   for (const call of calls) {
-    if (call.type === 'write') checkWrite(call, past, owners, findings)
-    else if (call.type === 'range') checkRange(call, past, findings)
+    if (call.type === 'write') checkWrite(call, timeline, owners, violations)
+    else if (call.type === 'range') checkRange(call, timeline, violations)
   }
-  claimForgotten(calls, past, owners, findings)
-  checkRealTime(calls, owners, findings)
-  return findings
+  checkUnclaimedRevisions(calls, timeline, owners, violations)
+  checkRealTime(calls, owners, violations)
+  return violations
 }
 
-function report(findings: Finding[], call: Call, sentence: string): void {
-  findings.push({
-    promise: 'linearizable',
-    sentence: `${describe(call)}: ${sentence}`,
+function report(violations: Violation[], call: Call, message: string): void {
+  violations.push({
+    invariant: 'linearizable',
+    message: `${describeCall(call)}: ${message}`,
     ...(call.returnUs === undefined ? {} : { atUs: call.returnUs }),
   })
 }
 
 function checkWrite(
   call: WriteCall,
-  past: Timeline,
+  timeline: Timeline,
   owners: Map<number, WriteCall>,
-  findings: Finding[],
+  violations: Violation[],
 ): void {
   const header = headerOf(call)
   if (header === undefined || call.outcome === undefined) return
-  if (header.revision > past.last) {
-    report(findings, call, `answered at revision ${header.revision} of ${past.last}`)
+  if (header.revision > timeline.last) {
+    report(
+      violations,
+      call,
+      `returned revision ${header.revision}, but the last revision is ${timeline.last}`,
+    )
     return
   }
   if (!('value' in call.outcome)) return
   const result = call.outcome.value
-  const idle = execute(past, header.revision, call.command)
-  if (idle.events.length === 0 && sameResult(idle.result, result)) return
-  const effect = execute(past, header.revision - 1, call.command)
+  const noOp = execute(timeline, header.revision, call.command)
+  if (noOp.events.length === 0 && sameResult(noOp.result, result)) return
+  const effect = execute(timeline, header.revision - 1, call.command)
   if (!sameResult(effect.result, result)) {
     report(
-      findings,
+      violations,
       call,
-      `answered ${show(result)} at revision ${header.revision}, where it is ${show(effect.result)}`,
+      `returned ${format(result)} at revision ${header.revision}, expected ${format(effect.result)}`,
     )
     return
   }
-  if (!sameEvents(effect.events, past.eventsAt(header.revision))) {
-    report(findings, call, `revision ${header.revision} does not hold what it wrote`)
+  if (!sameEvents(effect.events, timeline.eventsAt(header.revision))) {
+    report(violations, call, `revision ${header.revision} does not contain this write`)
     return
   }
   const other = owners.get(header.revision)
-  if (other) report(findings, call, `revision ${header.revision} belongs to ${describe(other)} too`)
+  if (other)
+    report(violations, call, `revision ${header.revision} also belongs to ${describeCall(other)}`)
   owners.set(header.revision, call)
 }
 
-function checkRange(call: RangeCall, past: Timeline, findings: Finding[]): void {
+function checkRange(call: RangeCall, timeline: Timeline, violations: Violation[]): void {
   const outcome = call.outcome
   if (outcome === undefined || !('value' in outcome)) return
-  const at = outcome.header.revision
-  if (at > past.last) {
-    report(findings, call, `read at revision ${at} of ${past.last}`)
+  const revision = outcome.header.revision
+  if (revision > timeline.last) {
+    report(
+      violations,
+      call,
+      `read at revision ${revision}, but the last revision is ${timeline.last}`,
+    )
     return
   }
-  const expected = expectedRange(past, at, call.request)
+  const expected = expectedRange(timeline, revision, call.request)
   if (!sameRange(expected, outcome.value)) {
     report(
-      findings,
+      violations,
       call,
-      `read ${show(outcome.value)} at revision ${at}, where it is ${show(expected)}`,
+      `read ${format(outcome.value)} at revision ${revision}, expected ${format(expected)}`,
     )
   }
 }
 
-/** Revisions that no answered write claims: each must be one write of unknown outcome, or a lease's end. */
-function claimForgotten(
+/**
+ * A revision that no acknowledged write accounts for must come from an indeterminate write or a
+ * lease expiry.
+ */
+function checkUnclaimedRevisions(
   calls: readonly Call[],
-  past: Timeline,
+  timeline: Timeline,
   owners: Map<number, WriteCall>,
-  findings: Finding[],
+  violations: Violation[],
 ): void {
-  const unknown = calls.filter((call) => isUnknown(call)) as WriteCall[]
+  const unknown = calls.filter((call) => isIndeterminate(call)) as WriteCall[]
   const used = new Set<WriteCall>()
-  for (let revision = 2; revision <= past.last; revision++) {
+  for (let revision = 2; revision <= timeline.last; revision++) {
     if (owners.has(revision)) continue
-    const events = past.eventsAt(revision)
-    if (isLeaseEnd(events, past, revision)) continue
-    const seenUs = past.seenUs(revision)
+    const events = timeline.eventsAt(revision)
+    if (isLeaseEnd(events, timeline, revision)) continue
+    const seenUs = timeline.seenUs(revision)
     const owner = unknown.find(
       (call) =>
         !used.has(call) &&
         (seenUs === 0 || call.invokeUs <= seenUs) &&
-        sameEvents(execute(past, revision - 1, call.command).events, events),
+        sameEvents(execute(timeline, revision - 1, call.command).events, events),
     )
     if (owner === undefined) {
-      const sentence = `revision ${revision} (${showEvents(events)}) is no client's write`
-      findings.push({ promise: 'linearizable', sentence, atUs: seenUs })
+      const message = `revision ${revision} (${formatEvents(events)}) matches no client write`
+      violations.push({ invariant: 'linearizable', message, atUs: seenUs })
       continue
     }
     used.add(owner)
-    // A deletion may fit several unknown writes: only one that wrote a value of its own is surely known.
+    // Several indeterminate writes can explain a deletion. Only a put, with its unique value,
+    // identifies one.
     if (events.some((event) => event.type === 'put')) owners.set(revision, owner)
   }
 }
 
-/** Deletions of all that one lease held, and nothing else. */
-function isLeaseEnd(events: readonly Event[], past: Timeline, revision: number): boolean {
+/** Whether the events delete exactly the keys of one lease. */
+function isLeaseEnd(events: readonly Event[], timeline: Timeline, revision: number): boolean {
   const first = events[0]
   if (first === undefined) return false
-  const id = past.get(keyText(first.kv.key), revision - 1)?.lease ?? 0n
+  const id = timeline.get(keyText(first.kv.key), revision - 1)?.lease ?? 0n
   if (id === 0n) return false
   return sameEvents(
-    execute(past, revision - 1, { op: 'lease-revoke', id, term: 0, granted: 0 }).events,
+    execute(timeline, revision - 1, { op: 'lease-revoke', id, term: 0, granted: 0 }).events,
     events,
   )
 }
 
-/**
- * A running maximum: whoever was answered before this call began, at some revision, bounds it from
- * below; whoever began after it was answered bounds it from above.
- */
+/** A call's revision must not be below that of any call that returned before it was invoked. */
 function checkRealTime(
   calls: readonly Call[],
   owners: ReadonlyMap<number, WriteCall>,
-  findings: Finding[],
+  violations: Violation[],
 ): void {
   const writes = new Map([...owners].map(([revision, call]) => [call as Call, revision]))
-  const answered = calls
+  const completed = calls
     .filter((call) => headerOf(call) !== undefined && call.returnUs !== undefined)
     .sort((a, b) => (a.returnUs as number) - (b.returnUs as number))
   let next = 0
   let highest: { readonly revision: number; readonly call: Call } | undefined
   for (const call of [...calls].sort((a, b) => a.invokeUs - b.invokeUs)) {
-    for (; next < answered.length; next++) {
-      const before = answered[next] as Call
+    for (; next < completed.length; next++) {
+      const before = completed[next] as Call
       if ((before.returnUs as number) >= call.invokeUs) break
       const revision = revisionOf(before)
       if (highest === undefined || revision > highest.revision) highest = { revision, call: before }
@@ -170,31 +179,31 @@ function checkRealTime(
     const floor = written === undefined ? highest.revision : highest.revision + 1
     if (own < floor) {
       report(
-        findings,
+        violations,
         call,
-        `at revision ${own}, but began after ${describe(highest.call)} was answered at ${highest.revision}`,
+        `has revision ${own}, but was invoked after ${describeCall(highest.call)} returned revision ${highest.revision}`,
       )
     }
   }
-  checkNoFuture(answered, owners, findings)
+  checkNoFuture(completed, owners, violations)
 }
 
 function checkNoFuture(
-  answered: readonly Call[],
+  completed: readonly Call[],
   owners: ReadonlyMap<number, WriteCall>,
-  findings: Finding[],
+  violations: Violation[],
 ): void {
-  /** Latest beginning among the writes of all revisions up to each. */
+  /** For each revision, the latest invocation time of any write up to it. */
   const latest: number[] = [0, 0]
   const last = Math.max(1, ...owners.keys())
   for (let revision = 2; revision <= last; revision++) {
     const before = latest[revision - 1] as number
     latest.push(Math.max(before, owners.get(revision)?.invokeUs ?? 0))
   }
-  for (const call of answered) {
+  for (const call of completed) {
     const revision = Math.min(revisionOf(call), last)
     if ((latest[revision] as number) > (call.returnUs as number)) {
-      report(findings, call, `answered at revision ${revision} before that was asked for`)
+      report(violations, call, `returned revision ${revision} before its write was invoked`)
     }
   }
 }
@@ -231,12 +240,15 @@ function sameRange(a: RangeResponse, b: RangeResponse): boolean {
   )
 }
 
-/** Results as canonical text; revisions inside a transaction's parts follow from its own. */
+/**
+ * Compares results as JSON, ignoring the nested revisions of a transaction, which follow from its
+ * header.
+ */
 function sameResult(a: CommandResult, b: CommandResult): boolean {
-  return show(a) === show(b)
+  return format(a) === format(b)
 }
 
-export function show(value: unknown): string {
+export function format(value: unknown): string {
   return JSON.stringify(value, (name, inner: unknown) => {
     if (typeof inner === 'bigint') return `${inner}n`
     if (inner instanceof Uint8Array) return keyText(inner)
@@ -244,15 +256,15 @@ export function show(value: unknown): string {
   })
 }
 
-const showEvents = (events: readonly Event[]): string =>
+const formatEvents = (events: readonly Event[]): string =>
   events
     .map((event) => `${event.type} ${keyText(event.kv.key)}=${keyText(event.kv.value)}`)
     .join(', ')
 
-export function describe(call: Call): string {
+export function describeCall(call: Call): string {
   const what =
     call.type === 'write'
-      ? show(call.command)
+      ? format(call.command)
       : call.type === 'range'
         ? `range ${keyText(call.request.key)}..${keyText(call.request.rangeEnd)}`
         : `${call.type} ${call.id}`

@@ -1,6 +1,6 @@
 /**
- * What one command does to a given past: the events it makes and what it answers. A second, plain
- * reading of etcd's rules over a `Timeline`; it knows of leases only the ids on pairs.
+ * A reference model of etcd's key-value semantics: computes a command's events and result on a
+ * `Timeline`. It tracks leases only as ids on keys.
  */
 
 import type {
@@ -24,15 +24,15 @@ export interface Effect {
   readonly result: CommandResult
 }
 
-/** The state a command sees: the past up to a revision, and its own earlier writes. */
-class Sight {
+/** The state that a command sees: the timeline at a base revision plus the command's own writes. */
+class View {
   readonly events: Event[] = []
   readonly #own = new Map<string, KeyValue | undefined>()
   readonly #past: Timeline
   readonly base: number
 
-  constructor(past: Timeline, base: number) {
-    this.#past = past
+  constructor(timeline: Timeline, base: number) {
+    this.#past = timeline
     this.base = base
   }
 
@@ -52,7 +52,7 @@ class Sight {
     return [...found].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, kv]) => kv)
   }
 
-  past(key: string, end: string, revision: number): KeyValue[] {
+  timeline(key: string, end: string, revision: number): KeyValue[] {
     return this.#past.range(key, end, revision)
   }
 
@@ -62,30 +62,30 @@ class Sight {
   }
 }
 
-/** The command run on the state that `base` left. */
-export function execute(past: Timeline, base: number, command: Command): Effect {
-  const sight = new Sight(past, base)
-  const result = run(sight, command)
-  return { events: result.op === 'error' ? [] : sight.events, result }
+/** Executes a command on the state at revision `base`. */
+export function execute(timeline: Timeline, base: number, command: Command): Effect {
+  const view = new View(timeline, base)
+  const result = run(view, command)
+  return { events: result.op === 'error' ? [] : view.events, result }
 }
 
-function run(sight: Sight, command: Command): CommandResult {
+function run(view: View, command: Command): CommandResult {
   switch (command.op) {
     case 'put': {
-      const response = put(sight, command.request)
+      const response = put(view, command.request)
       return response ? { op: 'put', response } : { op: 'error', error: 'key-not-found' }
     }
     case 'delete-range':
-      return { op: 'delete-range', response: deleteRange(sight, command.request) }
+      return { op: 'delete-range', response: deleteRange(view, command.request) }
     case 'txn': {
-      const response = txn(sight, command.request)
+      const response = txn(view, command.request)
       return response ? { op: 'txn', response } : { op: 'error', error: 'key-not-found' }
     }
     case 'lease-grant':
       return { op: 'lease-grant', id: command.id, ttl: command.ttl }
     case 'lease-revoke': {
-      const all = sight.range('\0', '\0').filter((kv) => kv.lease === command.id)
-      for (const kv of all) sight.write(deletion(sight, kv))
+      const all = view.range('\0', '\0').filter((kv) => kv.lease === command.id)
+      for (const kv of all) view.write(deletion(view, kv))
       return { op: 'lease-revoke' }
     }
     case 'compact':
@@ -95,10 +95,10 @@ function run(sight: Sight, command: Command): CommandResult {
   }
 }
 
-function put(sight: Sight, request: PutRequest): { prevKv: KeyValue | undefined } | undefined {
-  const old = sight.range(keyText(request.key), '')[0]
+function put(view: View, request: PutRequest): { prevKv: KeyValue | undefined } | undefined {
+  const old = view.range(keyText(request.key), '')[0]
   if (!old && (request.ignoreValue || request.ignoreLease)) return undefined
-  const revision = sight.base + 1
+  const revision = view.base + 1
   const kv: KeyValue = {
     key: request.key,
     value: request.ignoreValue && old ? old.value : request.value,
@@ -107,58 +107,58 @@ function put(sight: Sight, request: PutRequest): { prevKv: KeyValue | undefined 
     version: old ? old.version + 1 : 1,
     lease: request.ignoreLease && old ? old.lease : request.lease,
   }
-  sight.write({ type: 'put', kv, previousRevision: old?.modRevision ?? 0 })
+  view.write({ type: 'put', kv, previousRevision: old?.modRevision ?? 0 })
   return { prevKv: request.prevKv ? old : undefined }
 }
 
 function deleteRange(
-  sight: Sight,
+  view: View,
   request: { key: Uint8Array; rangeEnd: Uint8Array; prevKv: boolean },
 ): { deleted: number; prevKvs: readonly KeyValue[] } {
-  const found = sight.range(keyText(request.key), keyText(request.rangeEnd))
-  for (const kv of found) sight.write(deletion(sight, kv))
+  const found = view.range(keyText(request.key), keyText(request.rangeEnd))
+  for (const kv of found) view.write(deletion(view, kv))
   return { deleted: found.length, prevKvs: request.prevKv ? found : [] }
 }
 
-function deletion(sight: Sight, old: KeyValue): Event {
+function deletion(view: View, old: KeyValue): Event {
   const kv = { key: old.key, value: new Uint8Array(0), createRevision: 0, version: 0, lease: 0n }
   return {
     type: 'delete',
-    kv: { ...kv, modRevision: sight.base + 1 },
+    kv: { ...kv, modRevision: view.base + 1 },
     previousRevision: old.modRevision,
   }
 }
 
-function txn(sight: Sight, request: TxnRequest): TxnResponse | undefined {
-  const succeeded = request.compare.every((compare) => holds(sight, compare))
+function txn(view: View, request: TxnRequest): TxnResponse | undefined {
+  const succeeded = request.compare.every((compare) => evaluateCompare(view, compare))
   const responses: ResponseOp[] = []
   for (const op of succeeded ? request.success : request.failure) {
-    const response = runOp(sight, op)
+    const response = runOp(view, op)
     if (response === undefined) return undefined
     responses.push(response)
   }
   return { succeeded, responses }
 }
 
-function runOp(sight: Sight, op: RequestOp): ResponseOp | undefined {
+function runOp(view: View, op: RequestOp): ResponseOp | undefined {
   if (op.op === 'range') {
-    const response = answerRange(sight, op.request)
-    return { op: 'range', revision: sight.revision, response }
+    const response = executeRange(view, op.request)
+    return { op: 'range', revision: view.revision, response }
   }
   if (op.op === 'put') {
-    const response = put(sight, op.request)
-    return response && { op: 'put', revision: sight.revision, response }
+    const response = put(view, op.request)
+    return response && { op: 'put', revision: view.revision, response }
   }
   if (op.op === 'delete-range') {
-    const response = deleteRange(sight, op.request)
-    return { op: 'delete-range', revision: sight.revision, response }
+    const response = deleteRange(view, op.request)
+    return { op: 'delete-range', revision: view.revision, response }
   }
-  const response = txn(sight, op.request)
-  return response && { op: 'txn', revision: sight.revision, response }
+  const response = txn(view, op.request)
+  return response && { op: 'txn', revision: view.revision, response }
 }
 
-function holds(sight: Sight, compare: Compare): boolean {
-  const found = sight.range(keyText(compare.key), keyText(compare.rangeEnd))
+function evaluateCompare(view: View, compare: Compare): boolean {
+  const found = view.range(keyText(compare.key), keyText(compare.rangeEnd))
   if (found.length > 0) return found.every((kv) => compareOne(kv, compare))
   return compare.operand.target !== 'value' && compareOne(undefined, compare)
 }
@@ -172,23 +172,23 @@ function compareOne(kv: KeyValue | undefined, compare: Compare): boolean {
 
 function orderOf(kv: KeyValue | undefined, operand: Compare['operand']): number {
   if (operand.target === 'value') {
-    const mine = kv ? keyText(kv.value) : ''
-    const theirs = keyText(operand.value)
-    return mine < theirs ? -1 : mine > theirs ? 1 : 0
+    const actual = kv ? keyText(kv.value) : ''
+    const expected = keyText(operand.value)
+    return actual < expected ? -1 : actual > expected ? 1 : 0
   }
   if (operand.target === 'lease') {
-    const mine = kv?.lease ?? 0n
-    return mine < operand.value ? -1 : mine > operand.value ? 1 : 0
+    const actual = kv?.lease ?? 0n
+    return actual < operand.value ? -1 : actual > operand.value ? 1 : 0
   }
   const field = { version: kv?.version, create: kv?.createRevision, mod: kv?.modRevision }
   return (field[operand.target] ?? 0) - operand.value
 }
 
-function answerRange(sight: Sight, request: RangeRequest): RangeResponse {
+function executeRange(view: View, request: RangeRequest): RangeResponse {
   const key = keyText(request.key)
   const end = keyText(request.rangeEnd)
-  const past = request.revision > 0 && request.revision <= sight.base
-  const found = past ? sight.past(key, end, request.revision) : sight.range(key, end)
+  const timeline = request.revision > 0 && request.revision <= view.base
+  const found = timeline ? view.timeline(key, end, request.revision) : view.range(key, end)
   const limited = request.limit > 0 ? found.slice(0, request.limit) : found
   if (request.countOnly) return { kvs: [], more: false, count: found.length }
   const kvs = request.keysOnly
@@ -197,7 +197,14 @@ function answerRange(sight: Sight, request: RangeRequest): RangeResponse {
   return { kvs, more: limited.length < found.length, count: found.length }
 }
 
-/** What a range read answers once `base` is done. Sorting and filters are left to other tests. */
-export function expectedRange(past: Timeline, base: number, request: RangeRequest): RangeResponse {
-  return answerRange(new Sight(past, base), request)
+/**
+ * Returns the expected response to a range request at revision `base`. Sorting and filters are not
+ * modelled.
+ */
+export function expectedRange(
+  timeline: Timeline,
+  base: number,
+  request: RangeRequest,
+): RangeResponse {
+  return executeRange(new View(timeline, base), request)
 }

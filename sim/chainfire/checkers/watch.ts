@@ -1,21 +1,21 @@
 /**
- * What a watcher saw against the true past: ordered, each event once, none missing, a revision never
- * split, nothing at or below an announced revision afterwards, resumable from where it asked, and told
- * when what it asks for is compacted.
+ * Checks etcd's watch guarantees against the timeline: events are ordered, unique, complete and
+ * atomic per revision, watches are resumable, and progress notifications and compaction errors are
+ * accurate.
  */
 
 import type { WatchEvent, WatchResponse } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { Event } from '../../../src/core/chainfire/kv/types.ts'
-import type { WatchRecord } from '../workload/history.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import { sameEvent, show } from './linearizability.ts'
 import { inRange, keyText, type Timeline } from '../../engine/checkers/timeline.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { WatchRecord } from '../workload/history.ts'
+import { format, sameEvent } from './linearizability.ts'
 
-export function checkWatches(watches: readonly WatchRecord[], past: Timeline): Finding[] {
-  return watches.flatMap((watch) => new WatchCheck(watch, past).run())
+export function checkWatches(watches: readonly WatchRecord[], timeline: Timeline): Violation[] {
+  return watches.flatMap((watch) => new WatchChecker(watch, timeline).run())
 }
 
-/** The revision up to which this watcher has certainly been told everything. */
+/** Returns the revision up to which the watcher has certainly received every event. */
 export function watchedUpTo(watch: WatchRecord): number {
   let upTo = Math.max(0, watch.create.startRevision - 1)
   for (const { response } of watch.responses) {
@@ -28,132 +28,137 @@ export function watchedUpTo(watch: WatchRecord): number {
   return upTo
 }
 
-class WatchCheck {
+class WatchChecker {
   readonly #watch: WatchRecord
   readonly #past: Timeline
-  readonly #findings: Finding[] = []
-  /** Everything up to here was told or announced. */
-  #done = 0
-  /** Events of the revision in which a fragment broke off. */
+  readonly #findings: Violation[] = []
+  /** All events up to this revision have been received or covered by a progress notification. */
+  #deliveredUpTo = 0
+  /** Events received so far of a fragmented response. */
   #partial: WatchEvent[] = []
   #created = false
   #canceled = false
 
-  constructor(watch: WatchRecord, past: Timeline) {
+  constructor(watch: WatchRecord, timeline: Timeline) {
     this.#watch = watch
-    this.#past = past
+    this.#past = timeline
   }
 
-  run(): Finding[] {
+  run(): Violation[] {
     for (const { atUs, response } of this.#watch.responses) {
       if (this.#findings.length > 0) break
-      this.#take(response, atUs)
+      this.#onResponse(response, atUs)
     }
     return this.#findings
   }
 
-  #report(atUs: number, sentence: string): void {
+  #report(atUs: number, message: string): void {
     const { client, node, create } = this.#watch
-    const who = `${client}@${node} watching ${keyText(create.key)}..${keyText(create.rangeEnd)}`
+    const watcher = `${client}@${node} watching ${keyText(create.key)}..${keyText(create.rangeEnd)}`
     this.#findings.push({
-      promise: 'watch',
-      sentence: `${who} from ${create.startRevision}: ${sentence}`,
+      invariant: 'watch',
+      message: `${watcher} from ${create.startRevision}: ${message}`,
       atUs,
     })
   }
 
-  #take(response: WatchResponse, atUs: number): void {
+  #onResponse(response: WatchResponse, atUs: number): void {
     if (this.#canceled) {
-      this.#report(atUs, 'was told something after its end')
+      this.#report(atUs, 'received a response after cancellation')
       return
     }
     if (response.header.revision > this.#past.last) {
-      this.#report(atUs, `was told revision ${response.header.revision} of the future`)
+      this.#report(atUs, `received future revision ${response.header.revision}`)
       return
     }
     if (response.canceled) {
-      this.#takeCancel(response, atUs)
+      this.#onCanceled(response, atUs)
       return
     }
     if (response.created) {
-      this.#takeCreated(response, atUs)
+      this.#onCreated(response, atUs)
       return
     }
     if (!this.#created) {
-      this.#report(atUs, 'was told events before it was created')
+      this.#report(atUs, 'received events before the created response')
       return
     }
-    if (response.events.length > 0) this.#takeEvents(response, atUs)
-    else this.#takeProgress(response, atUs)
+    if (response.events.length > 0) this.#onEvents(response, atUs)
+    else this.#onProgress(response, atUs)
   }
 
-  #takeCreated(response: WatchResponse, atUs: number): void {
+  #onCreated(response: WatchResponse, atUs: number): void {
     if (this.#created) this.#report(atUs, 'was created twice')
     this.#created = true
     const start = this.#watch.create.startRevision
-    this.#done = start > 0 ? start - 1 : response.header.revision
+    this.#deliveredUpTo = start > 0 ? start - 1 : response.header.revision
   }
 
-  #takeCancel(response: WatchResponse, atUs: number): void {
+  #onCanceled(response: WatchResponse, atUs: number): void {
     this.#canceled = true
-    if (response.compactRevision > 0 && response.compactRevision <= this.#done) {
+    if (response.compactRevision > 0 && response.compactRevision <= this.#deliveredUpTo) {
       const behind = `compacted at ${response.compactRevision}`
-      this.#report(atUs, `was ended as ${behind}, but stood at ${this.#done}`)
+      this.#report(
+        atUs,
+        `was canceled as ${behind}, but had already reached revision ${this.#deliveredUpTo}`,
+      )
     }
   }
 
-  /** A progress notice at R: every matching event up to R has been told. */
-  #takeProgress(response: WatchResponse, atUs: number): void {
-    const missed = this.#expected(this.#done, response.header.revision)[0]
+  /**
+   * A progress notification at revision R implies that every matching event up to R was delivered.
+   */
+  #onProgress(response: WatchResponse, atUs: number): void {
+    const missed = this.#expected(this.#deliveredUpTo, response.header.revision)[0]
     if (missed) {
-      const what = `${show(missed)} was not told`
-      this.#report(atUs, `was announced revision ${response.header.revision}, but ${what}`)
+      const what = `did not receive ${format(missed)}`
+      this.#report(atUs, `received progress revision ${response.header.revision}, but ${what}`)
       return
     }
-    this.#done = Math.max(this.#done, response.header.revision)
+    this.#deliveredUpTo = Math.max(this.#deliveredUpTo, response.header.revision)
   }
 
-  #takeEvents(response: WatchResponse, atUs: number): void {
-    const told = [...this.#partial, ...response.events]
+  #onEvents(response: WatchResponse, atUs: number): void {
+    const received = [...this.#partial, ...response.events]
     this.#partial = []
-    const last = (told.at(-1) as WatchEvent).kv.modRevision
-    if ((told[0] as WatchEvent).kv.modRevision <= this.#done) {
-      this.#report(atUs, `was told ${show(told[0])} after revision ${this.#done}`)
+    const last = (received.at(-1) as WatchEvent).kv.modRevision
+    if ((received[0] as WatchEvent).kv.modRevision <= this.#deliveredUpTo) {
+      this.#report(atUs, `received ${format(received[0])} after revision ${this.#deliveredUpTo}`)
       return
     }
-    const expected = this.#expected(this.#done, last)
-    const whole = expected.length === told.length
-    const broken = response.fragment && told.length < expected.length
-    for (let i = 0; i < Math.max(told.length, broken ? 0 : expected.length); i++) {
+    const expected = this.#expected(this.#deliveredUpTo, last)
+    const complete = expected.length === received.length
+    const fragmented = response.fragment && received.length < expected.length
+    for (let i = 0; i < Math.max(received.length, fragmented ? 0 : expected.length); i++) {
       const want = expected[i]
-      const got = told[i]
+      const got = received[i]
       if (!got) {
-        this.#report(atUs, `was not told ${show(want)}`)
+        this.#report(atUs, `did not receive ${format(want)}`)
         return
       }
       if (!want) {
-        this.#report(atUs, `was told ${show(got)}, which never was`)
+        this.#report(atUs, `received ${format(got)}, which never happened`)
         return
       }
       if (!sameEvent(want, got)) {
-        this.#report(atUs, `was told ${show(got)} where ${show(want)} comes next`)
+        this.#report(atUs, `received ${format(got)}, expected ${format(want)}`)
         return
       }
       this.#checkPrevious(got, atUs)
     }
-    if (whole) this.#done = last
-    else this.#partial = told
+    if (complete) this.#deliveredUpTo = last
+    else this.#partial = received
   }
 
   #checkPrevious(event: WatchEvent, atUs: number): void {
     if (!this.#watch.create.prevKv || event.prevKv === undefined) return
     const before = this.#past.get(keyText(event.kv.key), event.kv.modRevision - 1)
-    if (show(before) !== show(event.prevKv)) {
-      this.#report(atUs, `was told ${show(event.prevKv)} as the pair before ${show(event)}`)
+    if (format(before) !== format(event.prevKv)) {
+      this.#report(atUs, `received the wrong prevKv ${format(event.prevKv)} for ${format(event)}`)
     }
   }
 
-  /** Matching events of revisions after `from` up to `to`. */
+  /** Returns the matching events in the revision range (from, to]. */
   #expected(from: number, to: number): Event[] {
     const { create } = this.#watch
     const key = keyText(create.key)

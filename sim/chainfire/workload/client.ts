@@ -1,12 +1,11 @@
 /**
- * One client: one operation at a time on one node, through the same face as the doors use. When its
- * node or shard dies it has lost its connection: the call stays unanswered, and it goes elsewhere.
+ * A Chainfire client that issues one operation at a time through the same router as the API
+ * servers. If its node or shard dies, the pending call never returns and the client reconnects.
  */
 
 import type { Chainfire, Outcome } from '../../../src/api/chainfire/router/chainfire.ts'
 import { assert } from '../../../src/base/assert.ts'
-import { checkPut, checkTxn } from '../../../src/core/chainfire/kv/txn-check.ts'
-import { onlyReads } from '../../../src/core/chainfire/kv/txn-scan.ts'
+import { isReadOnly } from '../../../src/core/chainfire/kv/read-txn.ts'
 import type {
   Command,
   CommandResult,
@@ -16,43 +15,43 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../../src/core/chainfire/kv/types.ts'
+import { checkPut, checkTxn } from '../../../src/core/chainfire/kv/validate.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
 import { hashText } from '../../engine/world/hash.ts'
-import type { Kernel } from '../../engine/world/scheduler.ts'
-import type { Stream } from '../../engine/world/random.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import type { Scheduler } from '../../engine/world/scheduler.ts'
 import { type Call, type History, headerOf } from './history.ts'
-import type { Mix, Operation } from './mix.ts'
 import { modIs, put, putOf, rangeOf, remove, txn, valueIs } from './requests.ts'
 
-/** A client's way into the cluster: a thread of a node. */
+/** A client's connection to one shard of a node. */
 export interface Connection {
   readonly node: string
   readonly shard: number
   readonly chainfire: Chainfire
 }
 
-/** What all clients of a run share. */
-export interface Workplace {
-  readonly kernel: Kernel
+/** State shared by all clients and watchers of a run. */
+export interface WorkloadContext {
+  readonly scheduler: Scheduler
   readonly history: History
   readonly keys: readonly string[]
   readonly mix: Mix
-  /** Microseconds between an answer and the next call, about. */
-  readonly paceUs: number
-  /** Values are at least so long. */
+  /** Approximate think time between a response and the next call. */
+  readonly thinkTimeUs: number
+  /** Minimum size of written values. */
   readonly valueBytes: number
-  /** Leases that any of them was granted. */
+  /** Leases granted to any client. */
   readonly leases: { readonly id: bigint; readonly ttl: number }[]
-  /** The highest revision that anyone was told of. */
+  /** The highest revision that any client has seen. */
   seenRevision: number
-  /** Undefined: no node is up. */
-  connect(random: Stream): Connection | undefined
-  /** Counts one more call; false once the run has had its share. */
-  mayCall(): boolean
-  /** Nobody calls now. */
-  silent(): boolean
-  /** A promise may be about to run. */
-  stir(): void
+  /** Returns undefined if no node is running. */
+  connect(random: RandomStream): Connection | undefined
+  /** Consumes one operation from the run's budget. Returns false once the workload is over. */
+  takeOperation(): boolean
+  /** Whether the workload is paused. */
+  isIdle(): boolean
+  /** Requests a microtask drain after the current event. */
+  requestDrain(): void
 }
 
 /** etcd's limit for the operations of one transaction. */
@@ -61,81 +60,81 @@ const RECONNECT_US = 150_000
 
 export class Client {
   readonly name: string
-  readonly #place: Workplace
-  readonly #random: Stream
+  readonly #place: WorkloadContext
+  readonly #random: RandomStream
   readonly #number: number
   readonly #known = new Map<string, KeyValue>()
   #connection: Connection | undefined
   #open: Call | undefined
-  #made = 0
+  #sequence = 0
   #done = false
 
-  constructor(place: Workplace, random: Stream, number: number) {
+  constructor(context: WorkloadContext, random: RandomStream, number: number) {
     this.name = `c${number}`
     this.#number = number
-    this.#place = place
+    this.#place = context
     this.#random = random
   }
 
-  /** No more calls, and none open. */
+  /** True once the client has stopped and has no pending call. */
   get finished(): boolean {
     return this.#done && this.#open === undefined
   }
 
-  /** The call that waits for an answer, if any. */
-  get open(): Call | undefined {
+  get pending(): Call | undefined {
     return this.#open
   }
 
   start(): void {
-    this.#later(this.#random.below(50_000))
+    this.#schedule(this.#random.below(50_000))
   }
 
-  /** The node, or one shard of it, died under this client. */
+  /** Called when a node, or one of its shards, has died. */
   connectionLost(node: string, shard: number | undefined): void {
-    const mine = this.#connection
-    if (mine === undefined || mine.node !== node) return
-    if (shard !== undefined && mine.shard !== shard) return
+    const current = this.#connection
+    if (current === undefined || current.node !== node) return
+    if (shard !== undefined && current.shard !== shard) return
     this.#connection = undefined
     if (this.#open === undefined) return
     this.#open = undefined
-    this.#later(RECONNECT_US)
+    this.#schedule(RECONNECT_US)
   }
 
-  #later(delayUs: number): void {
+  #schedule(delayUs: number): void {
     const label = { node: this.name, kind: 'client' }
-    this.#place.kernel.after(delayUs, label, () => this.#next())
+    this.#place.scheduler.after(delayUs, label, () => this.#next())
   }
 
   #next(): void {
-    if (this.#place.silent()) {
-      this.#later(RECONNECT_US)
+    if (this.#place.isIdle()) {
+      this.#schedule(RECONNECT_US)
       return
     }
     if (this.#random.below(40) === 0) this.#connection = undefined
     this.#connection ??= this.#place.connect(this.#random)
     if (this.#connection === undefined) {
-      this.#later(RECONNECT_US)
+      this.#schedule(RECONNECT_US)
       return
     }
-    if (!this.#place.mayCall()) {
+    if (!this.#place.takeOperation()) {
       this.#done = true
       return
     }
-    this.#place.stir()
-    this.#call(this.#place.mix.draw(this.#random), this.#connection)
+    this.#place.requestDrain()
+    this.#call(this.#place.mix.pick(this.#random), this.#connection)
   }
 
-  #call(operation: Operation, at: Connection): void {
+  #call(operation: Operation, connection: Connection): void {
     const key = this.#random.pick(this.#place.keys)
-    const request = this.#reading(operation, key)
-    if (request) this.#range(at, request)
-    else if (operation === 'keep-alive' || operation === 'time-to-live') this.#lease(operation, at)
-    else if (operation === 'get-together') this.#view(at, key)
-    else this.#write(at, this.#command(operation, key))
+    const request = this.#readRequest(operation, key)
+    if (request) this.#range(connection, request)
+    else if (operation === 'keep-alive' || operation === 'time-to-live')
+      this.#lease(operation, connection)
+    else if (operation === 'get-together') this.#readOnlyTxn(connection, key)
+    else this.#write(connection, this.#command(operation, key))
   }
 
-  #reading(operation: Operation, key: string): RangeRequest | undefined {
+  #readRequest(operation: Operation, key: string): RangeRequest | undefined {
     const random = this.#random
     if (operation === 'get') return rangeOf(key)
     if (operation === 'get-serializable') return rangeOf(key, '', { serializable: true })
@@ -147,8 +146,8 @@ export class Client {
 
   #command(operation: Operation, key: string): Command {
     const random = this.#random
-    const value = `${this.name}.${++this.#made}`.padEnd(this.#place.valueBytes, ' and so on')
-    const lease = this.#someLease()
+    const value = `${this.name}.${++this.#sequence}`.padEnd(this.#place.valueBytes, ' and so on')
+    const lease = this.#pickLease()
     switch (operation) {
       case 'delete':
         return remove(key, '', random.below(2) === 0)
@@ -176,7 +175,9 @@ export class Client {
     }
   }
 
-  /** Right when it guesses the pair as this client last saw it, which others may have changed since. */
+  /**
+   * Builds a compare-and-set against the value that this client saw last, which may be outdated.
+   */
   #compareAndSet(key: string, value: string): Command {
     const known = this.#known.get(key)
     const compare =
@@ -193,73 +194,80 @@ export class Client {
   }
 
   #newLease(): bigint {
-    return BigInt(this.#number * 1_000_000 + ++this.#made)
+    return BigInt(this.#number * 1_000_000 + ++this.#sequence)
   }
 
-  #someLease(): { id: bigint; ttl: number } | undefined {
+  #pickLease(): { id: bigint; ttl: number } | undefined {
     const { leases } = this.#place
     return leases.length === 0 ? undefined : this.#random.pick(leases.slice(-6))
   }
 
-  #range(at: Connection, request: RangeRequest): void {
-    const call: Call = { type: 'range', request, outcome: undefined, ...this.#begun(at) }
-    this.#await(call, at.chainfire.range(request))
+  #range(connection: Connection, request: RangeRequest): void {
+    const call: Call = { type: 'range', request, outcome: undefined, ...this.#begun(connection) }
+    this.#track(call, connection.chainfire.range(request))
   }
 
-  /** Asks for nothing that a door would refuse before any actor heard of it. */
-  #write(at: Connection, command: Command): void {
-    if (command.op === 'put') assert(checkPut(command.request) === undefined, 'a valid put')
+  /** Sends only commands that would pass the API server's validation. */
+  #write(connection: Connection, command: Command): void {
+    if (command.op === 'put')
+      assert(checkPut(command.request) === undefined, 'the generated put must be valid')
     if (command.op === 'txn')
-      assert(checkTxn(command.request, MAX_OPS) === undefined, 'a valid txn')
-    const call: Call = { type: 'write', command, outcome: undefined, ...this.#begun(at) }
-    this.#await(call, at.chainfire.write(command))
+      assert(
+        checkTxn(command.request, MAX_OPS) === undefined,
+        'the generated transaction must be valid',
+      )
+    const call: Call = { type: 'write', command, outcome: undefined, ...this.#begun(connection) }
+    this.#track(call, connection.chainfire.write(command))
   }
 
-  /** In the history a transaction like any other: what it answers is held to the same rules. */
-  #view(at: Connection, key: string): void {
+  /** Runs a read-only transaction. It is recorded and checked like any other transaction. */
+  #readOnlyTxn(connection: Connection, key: string): void {
     const read = (each: string): RequestOp => ({ op: 'range', request: rangeOf(each) })
     const request: TxnRequest = {
       compare: [modIs(key, this.#known.get(key)?.modRevision ?? 0)],
       success: this.#random.subset(this.#place.keys).map(read),
       failure: [{ op: 'range', request: rangeOf(key, '\0') }],
     }
-    assert(onlyReads(request), 'a view only reads')
+    assert(isReadOnly(request), 'the generated transaction must be read-only')
     const command: Command = { op: 'txn', request }
-    const call: Call = { type: 'write', command, outcome: undefined, ...this.#begun(at) }
-    this.#await(call, at.chainfire.view(request).then(asWrite))
+    const call: Call = { type: 'write', command, outcome: undefined, ...this.#begun(connection) }
+    this.#track(call, connection.chainfire.readTxn(request).then(asWrite))
   }
 
-  #lease(type: 'keep-alive' | 'time-to-live', at: Connection): void {
-    const id = this.#someLease()?.id ?? 1n
-    const begun = this.#begun(at)
+  #lease(type: 'keep-alive' | 'time-to-live', connection: Connection): void {
+    const id = this.#pickLease()?.id ?? 1n
+    const newCall = this.#begun(connection)
     if (type === 'keep-alive') {
-      this.#await({ type, id, outcome: undefined, ...begun }, at.chainfire.keepAlive(id))
+      this.#track({ type, id, outcome: undefined, ...newCall }, connection.chainfire.keepAlive(id))
     } else {
-      this.#await({ type, id, outcome: undefined, ...begun }, at.chainfire.timeToLive(id, true))
+      this.#track(
+        { type, id, outcome: undefined, ...newCall },
+        connection.chainfire.timeToLive(id, true),
+      )
     }
   }
 
-  #begun(at: Connection): Pick<Call, 'client' | 'node' | 'invokeUs' | 'returnUs'> {
-    const invokeUs = this.#place.kernel.nowUs
-    return { client: this.name, node: at.node, invokeUs, returnUs: undefined }
+  #begun(connection: Connection): Pick<Call, 'client' | 'node' | 'invokeUs' | 'returnUs'> {
+    const invokeUs = this.#place.scheduler.nowUs
+    return { client: this.name, node: connection.node, invokeUs, returnUs: undefined }
   }
 
-  #await(call: Call, answer: Promise<Outcome<unknown>>): void {
+  #track(call: Call, response: Promise<Outcome<unknown>>): void {
     this.#open = call
     this.#place.history.calls.push(call)
-    answer.then((outcome) => {
+    response.then((outcome) => {
       if (this.#open !== call) return
       this.#open = undefined
-      const { kernel } = this.#place
+      const { scheduler } = this.#place
       call.outcome = outcome as never
-      call.returnUs = kernel.nowUs
-      kernel.note(this.name, 'answered', digestOf(outcome))
-      this.#learn(call)
-      this.#later(this.#random.tailed(0, this.#place.paceUs * 16))
+      call.returnUs = scheduler.nowUs
+      scheduler.note(this.name, 'answered', digestOf(outcome))
+      this.#onResponse(call)
+      this.#schedule(this.#random.tailed(0, this.#place.thinkTimeUs * 16))
     })
   }
 
-  #learn(call: Call): void {
+  #onResponse(call: Call): void {
     const header = headerOf(call)
     if (header) this.#place.seenRevision = Math.max(this.#place.seenRevision, header.revision)
     const { outcome } = call
@@ -284,4 +292,41 @@ function digestOf(outcome: Outcome<unknown>): number {
 
 function asWrite(outcome: Outcome<TxnResponse>): Outcome<CommandResult> {
   return outcome.ok ? { ...outcome, value: { op: 'txn', response: outcome.value } } : outcome
+}
+
+/** Operation weights. Each seed disables a random subset of the operations. */
+export const OPERATIONS = {
+  put: 30,
+  get: 18,
+  'get-serializable': 6,
+  'get-range': 6,
+  'get-past': 4,
+  delete: 4,
+  'delete-range': 1,
+  'compare-and-set': 12,
+  'write-several': 6,
+  'lease-grant': 3,
+  'lease-attach': 6,
+  'keep-alive': 6,
+  'time-to-live': 2,
+  'lease-revoke': 1,
+  compact: 1,
+  'get-together': 5,
+} as const
+
+export type Operation = keyof typeof OPERATIONS
+
+export interface Mix {
+  pick(random: RandomStream): Operation
+}
+
+const ALWAYS: readonly Operation[] = ['put', 'get']
+
+export function generateMix(random: RandomStream): Mix {
+  const table: Operation[] = []
+  for (const [name, weight] of Object.entries(OPERATIONS) as [Operation, number][]) {
+    const disabled = random.below(6) === 0 && !ALWAYS.includes(name)
+    for (let i = 0; i < weight && !disabled; i++) table.push(name)
+  }
+  return { pick: (stream) => stream.pick(table) }
 }

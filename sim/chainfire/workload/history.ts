@@ -1,4 +1,4 @@
-/** What clients did and saw, with true times: the matter of every check of a history. */
+/** The history of a Chainfire run: every call and watch response, with virtual times. */
 
 import type {
   Header,
@@ -14,33 +14,33 @@ import type {
   RangeResponse,
 } from '../../../src/core/chainfire/kv/types.ts'
 
-export interface Called {
+export interface BaseCall {
   readonly client: string
   readonly node: string
   readonly invokeUs: number
-  /** Undefined while, or because, no answer came: a write may or may not have happened. */
+  /** Undefined if the call has not returned. Such a write may or may not have taken effect. */
   returnUs: number | undefined
 }
 
-export interface WriteCall extends Called {
+export interface WriteCall extends BaseCall {
   readonly type: 'write'
   readonly command: Command
   outcome: Outcome<CommandResult> | undefined
 }
 
-export interface RangeCall extends Called {
+export interface RangeCall extends BaseCall {
   readonly type: 'range'
   readonly request: RangeRequest
   outcome: Outcome<RangeResponse> | undefined
 }
 
-export interface KeepAliveCall extends Called {
+export interface KeepAliveCall extends BaseCall {
   readonly type: 'keep-alive'
   readonly id: bigint
   outcome: Outcome<{ readonly ttl: number }> | undefined
 }
 
-export interface TimeToLiveCall extends Called {
+export interface TimeToLiveCall extends BaseCall {
   readonly type: 'time-to-live'
   readonly id: bigint
   outcome: Outcome<LeaseTimeToLive> | undefined
@@ -48,13 +48,13 @@ export interface TimeToLiveCall extends Called {
 
 export type Call = WriteCall | RangeCall | KeepAliveCall | TimeToLiveCall
 
-/** One watcher on one stream: it ends with its stream, and its client opens the next. */
+/** The responses of one watch stream. A watcher that reconnects starts a new record. */
 export interface WatchRecord {
   readonly client: string
   readonly node: string
   readonly create: WatchCreate
   readonly responses: { readonly atUs: number; readonly response: WatchResponse }[]
-  /** Its stream was lost: the node died, or the client left. */
+  /** Whether the stream was closed or lost. */
   ended: boolean
 }
 
@@ -63,32 +63,20 @@ export interface History {
   readonly watches: WatchRecord[]
 }
 
-/** The call certainly happened, or certainly was refused by the replicated machine: it has a header. */
+/**
+ * Returns the response header, which is present only if the state machine executed or rejected the
+ * call.
+ */
 export function headerOf(call: Call): Header | undefined {
   const outcome = call.outcome
   return outcome !== undefined && 'header' in outcome ? outcome.header : undefined
 }
 
-/** A write of which nobody knows whether it happened. */
-export function isUnknown(call: Call): boolean {
+/** Whether the call is a write with an indeterminate outcome. */
+export function isIndeterminate(call: Call): boolean {
   if (call.type !== 'write') return false
   if (call.outcome === undefined) return true
   if ('header' in call.outcome) return false
   const { unavailable } = call.outcome
   return unavailable === 'leader-changed' || unavailable.startsWith('timeout')
-}
-
-/** Pairs of calls on common ground that were under way at once: without them a history proves nothing. */
-export function countOverlaps(calls: readonly Called[]): number {
-  const open: number[] = []
-  let pairs = 0
-  const sorted = [...calls].sort((a, b) => a.invokeUs - b.invokeUs)
-  for (const call of sorted) {
-    let kept = 0
-    for (const end of open) if (end > call.invokeUs) open[kept++] = end
-    open.length = kept
-    pairs += kept
-    open.push(call.returnUs ?? call.invokeUs)
-  }
-  return pairs
 }

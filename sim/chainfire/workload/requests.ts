@@ -1,4 +1,4 @@
-/** Short ways to write Chainfire's requests: every field that is not named has etcd's default. */
+/** Builders for Chainfire requests. Omitted fields have etcd's defaults. */
 
 import type { WatchCreate } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'

@@ -1,44 +1,50 @@
 /**
- * Reads what lands on every disk, and so knows the true past of a group without asking its actors.
+ * Reconstructs the true history of a key-value group from durable writes, without querying its
+ * actors.
  *
- * A version that lands anywhere was committed: so the first disk that shows it sets the truth, and every
- * other must show the same one. The same for the state's hash at one applied index. Logs: log-witness.ts.
+ * Only committed versions are ever applied. The first disk to store a version therefore defines it,
+ * and all other disks must agree. The same holds for the state hash at each applied index.
  */
 
-import { readLease, readMeta } from '../../../src/actors/chainfire/rows/kv.ts'
-import { readRevisions } from '../../../src/actors/chainfire/rows/revision-block.ts'
+import { readLease, readMeta, readRevisions } from '../../../src/actors/chainfire/rows.ts'
 import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
 import type { GroupId } from '../../../src/base/ids.ts'
-import type { HistoryRow } from '../../../src/core/chainfire/kv/machine.ts'
-import type { Event } from '../../../src/core/chainfire/kv/types.ts'
-import { compareRevisions } from '../../../src/core/chainfire/mvcc/revision.ts'
+import type { Event, StoredVersion } from '../../../src/core/chainfire/kv/types.ts'
+import { compareRevisions } from '../../../src/core/chainfire/mvcc/key-index.ts'
 import { GroupKeys } from '../../../src/storage/keyspace.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
-import type { Finding } from './violation.ts'
-import type { LeaseLife } from '../../chainfire/checkers/lease.ts'
-import { LogWitness } from './log-observer.ts'
+import type { Violation } from '../report.ts'
+import { LogObserver } from './log-observer.ts'
 import { keyText, Timeline } from './timeline.ts'
 
+/** The times at which a lease's row was first written and first deleted on any disk. */
+export interface LeaseLifetime {
+  readonly id: bigint
+  readonly ttlSeconds: number
+  readonly grantedUs: number
+  endedUs: number | undefined
+}
+
 interface SeenVersion {
-  readonly version: HistoryRow
+  readonly version: StoredVersion
   readonly atUs: number
   readonly disk: string
 }
 
-/** What the witness remembers of one disk; a wiped one is another disk. */
+/** Per-disk state. `installing` is true while a snapshot is being installed. */
 interface DiskState {
   installing: boolean
 }
 
-export class DiskWitness {
-  readonly findings: Finding[] = []
+export class KvObserver {
+  readonly violations: Violation[] = []
   readonly #keys: GroupKeys
   readonly #prefix: Bytes
-  /** By revision and sub. */
+  /** Keyed by `<revision>.<sub-revision>`. */
   readonly #versions = new Map<string, SeenVersion>()
-  readonly #logs: LogWitness
+  readonly #logs: LogObserver
   readonly #hashes = new Map<number, { readonly hash: number; readonly disk: string }>()
-  readonly #leases = new Map<bigint, LeaseLife>()
+  readonly #leases = new Map<bigint, LeaseLifetime>()
   readonly #disks = new Map<string, DiskState>()
   #lastRevision = 1
   #lastApplied = 0
@@ -46,10 +52,10 @@ export class DiskWitness {
   constructor(group: GroupId) {
     this.#keys = new GroupKeys(group)
     this.#prefix = this.#keys.all().from
-    this.#logs = new LogWitness(this.#keys, this.findings)
+    this.#logs = new LogObserver(this.#keys, this.violations)
   }
 
-  /** The newest revision that any disk has shown. */
+  /** The highest revision on any disk. */
   get lastRevision(): number {
     return this.#lastRevision
   }
@@ -58,34 +64,33 @@ export class DiskWitness {
     return this.#lastApplied
   }
 
-  leases(): readonly LeaseLife[] {
+  leases(): readonly LeaseLifetime[] {
     return [...this.#leases.values()]
   }
 
-  /** What it acknowledged before may still be on its way, and counts. */
-  wiped(disk: string): void {
+  onWipe(disk: string): void {
     this.#disks.set(disk, { installing: false })
-    this.#logs.wiped(disk)
+    this.#logs.onWipe(disk)
   }
 
   lastEntryOn(disk: string): number {
     return this.#logs.lastEntryOn(disk)
   }
 
-  landed(disk: string, ops: readonly StoreOp[], atUs: number): void {
-    const mine = ops.filter((op) => startsWith(op.key, this.#prefix))
+  onDurable(disk: string, ops: readonly StoreOp[], atUs: number): void {
+    const groupOps = ops.filter((op) => startsWith(op.key, this.#prefix))
     const state = this.#state(disk)
-    const whole = mine.some((op) => op.type === 'put' && this.#room(op.key) === 'a')
-    for (const op of mine) {
-      this.#logs.landed(disk, op, atUs)
-      if (op.type === 'put') this.#put(disk, state, op.key, op.value, atUs)
-      else this.#dropped(state, op.key, whole, atUs)
+    const isApply = groupOps.some((op) => op.type === 'put' && this.#room(op.key) === 'a')
+    for (const op of groupOps) {
+      this.#logs.onDurable(disk, op, atUs)
+      if (op.type === 'put') this.#onPut(disk, state, op.key, op.value, atUs)
+      else this.#onDelete(state, op.key, isApply, atUs)
     }
   }
 
-  /** The past as all disks together show it. Throws if a revision is missing: then a check is blind. */
+  /** Returns the history combined from all disks. Throws if a revision is missing. */
   timeline(): Timeline {
-    const past = new Timeline()
+    const timeline = new Timeline()
     const seen = [...this.#versions.values()].sort((a, b) =>
       compareRevisions(a.version.at, b.version.at),
     )
@@ -94,7 +99,7 @@ export class DiskWitness {
     let main = 0
     const latest = new Map<string, number>()
     const close = (): void => {
-      if (events.length > 0) past.append(main, events, atUs)
+      if (events.length > 0) timeline.append(main, events, atUs)
       events = []
     }
     for (const { version, atUs: seenUs } of seen) {
@@ -106,34 +111,37 @@ export class DiskWitness {
       latest.set(name, version.kv === undefined ? 0 : main)
     }
     close()
-    return past
+    return timeline
   }
 
-  #put(disk: string, state: DiskState, key: Bytes, value: Bytes, atUs: number): void {
-    const room = this.#room(key)
-    if (room === 'R') this.#row(disk, key, value, atUs)
-    else if (room === 'a') this.#meta(disk, value, atUs)
-    else if (room === 'e') this.#lease(key, value, atUs)
-    else if (room === 'i') state.installing = true
+  #onPut(disk: string, state: DiskState, key: Bytes, value: Bytes, atUs: number): void {
+    const rowType = this.#room(key)
+    if (rowType === 'R') this.#onRevisionRow(disk, key, value, atUs)
+    else if (rowType === 'a') this.#onMeta(disk, value, atUs)
+    else if (rowType === 'e') this.#onLease(key, value, atUs)
+    else if (rowType === 'i') state.installing = true
   }
 
-  /** A lease's row dropped by apply, not to make room for a snapshot, is its end. */
-  #dropped(state: DiskState, key: Bytes, whole: boolean, atUs: number): void {
-    const room = this.#room(key)
-    if (room === 'i') state.installing = false
-    if (room !== 'e' || state.installing || !whole) return
+  /**
+   * Records the end of a lease when its row is deleted by apply rather than by a snapshot
+   * installation.
+   */
+  #onDelete(state: DiskState, key: Bytes, isApply: boolean, atUs: number): void {
+    const rowType = this.#room(key)
+    if (rowType === 'i') state.installing = false
+    if (rowType !== 'e' || state.installing || !isApply) return
     const id = new DataView(key.buffer, key.byteOffset).getBigInt64(this.#keys.suffixOffset)
-    const life = this.#leases.get(id)
-    if (life && life.endedUs === undefined) life.endedUs = atUs
+    const lifetime = this.#leases.get(id)
+    if (lifetime && lifetime.endedUs === undefined) lifetime.endedUs = atUs
   }
 
-  #lease(key: Bytes, value: Bytes, atUs: number): void {
+  #onLease(key: Bytes, value: Bytes, atUs: number): void {
     const { id, ttl } = readLease(this.#keys, [key, value])
     if (this.#leases.has(id)) return
     this.#leases.set(id, { id, ttlSeconds: ttl, grantedUs: atUs, endedUs: undefined })
   }
 
-  #row(disk: string, key: Bytes, value: Bytes, atUs: number): void {
+  #onRevisionRow(disk: string, key: Bytes, value: Bytes, atUs: number): void {
     for (const version of readRevisions(this.#keys, key, value)) {
       const { main, sub } = version.at
       const name = `${main}.${sub}`
@@ -142,21 +150,21 @@ export class DiskWitness {
       if (seen === undefined) {
         this.#versions.set(name, { version, atUs, disk })
       } else if (!isSame(seen.version, version)) {
-        const sentence = `${disk} has another version ${name} than ${seen.disk}`
-        this.#report('raft.state-machine', sentence, atUs)
+        const message = `version ${name} differs between ${disk} and ${seen.disk}`
+        this.#report('raft.state-machine', message, atUs)
       }
     }
   }
 
-  #meta(disk: string, value: Bytes, atUs: number): void {
+  #onMeta(disk: string, value: Bytes, atUs: number): void {
     const { appliedIndex, hash } = readMeta(this.#keys, value)
     this.#lastApplied = Math.max(this.#lastApplied, appliedIndex)
     const seen = this.#hashes.get(appliedIndex)
     if (seen === undefined) {
       this.#hashes.set(appliedIndex, { hash, disk })
     } else if (seen.hash !== hash) {
-      const sentence = `${disk} has another state after entry ${appliedIndex} than ${seen.disk}`
-      this.#report('raft.state-machine', sentence, atUs)
+      const message = `the state at index ${appliedIndex} differs between ${disk} and ${seen.disk}`
+      this.#report('raft.state-machine', message, atUs)
     }
   }
 
@@ -173,12 +181,12 @@ export class DiskWitness {
     return String.fromCharCode(key[this.#keys.suffixOffset - 1] as number)
   }
 
-  #report(promise: string, sentence: string, atUs: number): void {
-    this.findings.push({ promise, sentence, atUs })
+  #report(invariant: string, message: string, atUs: number): void {
+    this.violations.push({ invariant, message, atUs })
   }
 }
 
-function eventOf(version: HistoryRow, previousRevision: number): Event {
+function eventOf(version: StoredVersion, previousRevision: number): Event {
   if (version.kv) return { type: 'put', kv: version.kv, previousRevision }
   const kv = { value: new Uint8Array(0), createRevision: 0, version: 0, lease: 0n }
   return {
@@ -188,7 +196,7 @@ function eventOf(version: HistoryRow, previousRevision: number): Event {
   }
 }
 
-function isSame(a: HistoryRow, b: HistoryRow): boolean {
+function isSame(a: StoredVersion, b: StoredVersion): boolean {
   if (!equalBytes(a.key, b.key)) return false
   if (a.kv === undefined || b.kv === undefined) return a.kv === b.kv
   return (

@@ -1,56 +1,71 @@
 /**
- * Leadership must follow reality within a few seconds, also in an idle group. A leader steps down when it
- * cannot reach a quorum, or when its disk is stalled and the others form a quorum. Any other member forgets
- * a leader that it cannot hear. Checked for the run's group and for every region.
+ * Checks that leadership reacts to faults within seconds, even in an idle group. A leader must step
+ * down if it cannot reach a quorum, or if its disk is stalled and the others form a quorum. Other
+ * members must forget an unreachable leader. Applies to the group under test and to every region.
  */
 
-import type { Core } from '../../../src/core/raft/core.ts'
+import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
+import type { RaftCore } from '../../../src/core/raft/core.ts'
 import { isQuorum } from '../../../src/core/raft/quorum.ts'
+import type { Violation } from '../report.ts'
+import type { Network } from '../world/network.ts'
 import type { SimNode } from '../world/node.ts'
-import type { World } from '../world/world.ts'
+import type { Scheduler } from '../world/scheduler.ts'
+import type { Member } from './raft-groups.ts'
 
 const SAMPLE_US = 250_000
-/** The failure detector's second, the longest election timeout, and slack. */
+/** Covers the failure detector's timeout (1 s) and the longest election timeout, with slack. */
 const LIMIT_US = 5_000_000
+
+/** The part of the world that this checker needs. */
+interface ObservedWorld {
+  readonly scheduler: Scheduler
+  readonly network: Network
+  readonly nodes: readonly SimNode[]
+  readonly group: string
+  readonly violations: Violation[]
+  member(node: SimNode): Member | undefined
+  regionsOn(node: SimNode): readonly RegionInspection[]
+}
 
 interface Replica {
   readonly group: string
   readonly node: SimNode
-  readonly core: Core
+  readonly core: RaftCore
 }
 
-export class LeadershipCheck {
-  readonly #world: World
+export class LeadershipChecker {
+  readonly #world: ObservedWorld
   #sampledUs = 0
-  /** Since when each violation has been seen in every sample. */
+  /** The time since which each violation has been present in every sample. */
   #sinceUs = new Map<string, number>()
   #topology = 0
 
-  constructor(world: World) {
+  constructor(world: ObservedWorld) {
     this.#world = world
   }
 
   /** Called after every turn; samples a few times a second. */
   check(): void {
-    const { kernel, fabric, nodes, findings } = this.#world
-    const gapUs = kernel.nowUs - this.#sampledUs
+    const { scheduler, network, nodes, violations } = this.#world
+    const gapUs = scheduler.nowUs - this.#sampledUs
     if (gapUs < SAMPLE_US) return
-    this.#sampledUs = kernel.nowUs
-    // A link that opened or a node that ran between two samples may have renewed a leadership.
-    const topology = nodes.reduce((sum, node) => sum + node.process, fabric.blockChanges)
+    this.#sampledUs = scheduler.nowUs
+    // A healed link or a restart between two samples may have renewed a leadership.
+    const topology = nodes.reduce((sum, node) => sum + node.process, network.blockChanges)
     if (topology !== this.#topology || gapUs > 2 * SAMPLE_US) this.#sinceUs.clear()
     this.#topology = topology
     const replicas = nodes.flatMap((node) => this.#replicasOn(node))
     const seen = new Map<string, number>()
     for (const replica of replicas) {
       const { group, node, core } = replica
-      const what = node.paused ? undefined : this.#violation(replica, replicas)
-      if (what === undefined) continue
-      const sentence = `${node.name} in term ${core.term} of ${group} ${what}`
-      const sinceUs = this.#sinceUs.get(sentence) ?? kernel.nowUs
-      seen.set(sentence, sinceUs)
-      if (kernel.nowUs - sinceUs < LIMIT_US) continue
-      findings.push({ promise: 'liveness.leadership', sentence, atUs: kernel.nowUs })
+      const problem = node.paused ? undefined : this.#violation(replica, replicas)
+      if (problem === undefined) continue
+      const message = `${node.name} in term ${core.term} of ${group} ${problem}`
+      const sinceUs = this.#sinceUs.get(message) ?? scheduler.nowUs
+      seen.set(message, sinceUs)
+      if (scheduler.nowUs - sinceUs < LIMIT_US) continue
+      violations.push({ invariant: 'liveness.leadership', message, atUs: scheduler.nowUs })
     }
     this.#sinceUs = seen
   }
@@ -67,18 +82,21 @@ export class LeadershipCheck {
   }
 
   #violation({ group, node, core }: Replica, replicas: readonly Replica[]): string | undefined {
-    const { fabric } = this.#world
-    /** A peer that runs nowhere is not judged: its node may be up and still recovering. */
+    const { network } = this.#world
+    /**
+     * A peer that is not running is given the benefit of the doubt: its node may still be
+     * recovering.
+     */
     const isCutOff = (peer: number): boolean => {
       const other = replicas.find((it) => it.group === group && it.core.self === peer)?.node
-      return other !== undefined && other !== node && fabric.blocked(other.name, node.name)
+      return other !== undefined && other !== node && network.blocked(other.name, node.name)
     }
     if (core.role !== 'leader') {
       const lost = core.leader !== undefined && !core.installing && isCutOff(core.leader)
-      return lost ? 'still follows a leader that it cannot hear' : undefined
+      return lost ? 'still follows an unreachable leader' : undefined
     }
     if (!isQuorum(core.configuration, (peer) => !isCutOff(peer))) return 'leads without a quorum'
-    const waits = node.setup.disk.stalled && core.durability.persisted < core.log.lastIndex
+    const waits = node.setup.disk.stalled && core.unstable.persisted < core.log.lastIndex
     const others = isQuorum(core.configuration, (it) => it !== core.self && !core.down.has(it))
     return waits && others ? 'leads with a stalled disk' : undefined
   }

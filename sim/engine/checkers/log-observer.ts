@@ -1,71 +1,79 @@
 /**
- * The logs of one group as they land on disks: entries of one index and term are the same everywhere, and
- * the hard state of one disk never goes back.
+ * Observes one group's Raft logs as they become durable. Checks that entries with the same index
+ * and term are identical on all disks, and that a disk's term and vote never regress.
  */
 
 import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
 import type { Entry, HardState } from '../../../src/core/raft/types.ts'
 import type { GroupKeys } from '../../../src/storage/keyspace.ts'
-import { readEntries } from '../../../src/storage/log-rows.ts'
-import { readBase, readHardState } from '../../../src/storage/raftlog.ts'
+import { readBase, readEntries, readHardState } from '../../../src/storage/raft-log.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
-import type { Finding } from './violation.ts'
+import type { Violation } from '../report.ts'
 
-/** What is remembered of one disk; a wiped one is another disk. */
+/** The log on one disk. */
 interface DiskLog {
   hardState: HardState | undefined
-  /** The last log entry on it. */
+  /** Index of the last durable entry. */
   lastEntry: number
 }
 
-export class LogWitness {
+export class LogObserver {
   readonly #keys: GroupKeys
-  readonly #findings: Finding[]
-  readonly #entries = new Map<string, { readonly entry: Entry; readonly disk: string }>()
+  readonly #findings: Violation[]
+  readonly #entries = new Map<string, { readonly checkEntry: Entry; readonly disk: string }>()
   readonly #disks = new Map<string, DiskLog>()
 
-  constructor(keys: GroupKeys, findings: Finding[]) {
+  constructor(keys: GroupKeys, violations: Violation[]) {
     this.#keys = keys
-    this.#findings = findings
+    this.#findings = violations
   }
 
   lastEntryOn(disk: string): number {
     return this.#log(disk).lastEntry
   }
 
-  /** What it acknowledged before may still be on its way, and counts. */
-  wiped(disk: string): void {
+  /**
+   * Keeps the last index, because acknowledgements sent before the wipe may still be in flight and
+   * are valid.
+   */
+  onWipe(disk: string): void {
     const { lastEntry } = this.#log(disk)
     this.#disks.set(disk, { hardState: undefined, lastEntry })
   }
 
-  /** One row of the group's. A hard state that is dropped ends a peer: whoever comes next is another. */
-  landed(disk: string, op: StoreOp, atUs: number): void {
-    const room = String.fromCharCode(op.key[this.#keys.suffixOffset - 1] as number)
+  /**
+   * Observes a durable write to one of the group's rows. Deleting the hard state destroys the peer.
+   */
+  onDurable(disk: string, op: StoreOp, atUs: number): void {
+    const rowType = String.fromCharCode(op.key[this.#keys.suffixOffset - 1] as number)
     if (op.type === 'delete') {
-      if (room === 'h') this.#disks.delete(disk)
+      if (rowType === 'h') this.#disks.delete(disk)
       return
     }
     const log = this.#log(disk)
-    if (room === 'c') log.lastEntry = Math.max(log.lastEntry, readBase(this.#keys, op.value).index)
-    else if (room === 'h') this.#hardState(disk, log, op.value, atUs)
-    else if (room === 'l') {
-      for (const entry of readEntries(this.#keys, [op.key, op.value])) {
-        log.lastEntry = entry.index
-        this.#entry(disk, entry, atUs)
+    if (rowType === 'c')
+      log.lastEntry = Math.max(log.lastEntry, readBase(this.#keys, op.value).index)
+    else if (rowType === 'h') this.#hardState(disk, log, op.value, atUs)
+    else if (rowType === 'l') {
+      for (const checkEntry of readEntries(this.#keys, [op.key, op.value])) {
+        log.lastEntry = checkEntry.index
+        this.#entry(disk, checkEntry, atUs)
       }
     }
   }
 
-  #entry(disk: string, entry: Entry, atUs: number): void {
-    const { index, term } = entry
+  #entry(disk: string, checkEntry: Entry, atUs: number): void {
+    const { index, term } = checkEntry
     const name = `${index}.${term}`
     const seen = this.#entries.get(name)
     if (seen === undefined) {
-      this.#entries.set(name, { entry, disk })
-    } else if (seen.entry.kind !== entry.kind || !equalBytes(seen.entry.data, entry.data)) {
-      const sentence = `${disk} has another entry ${index} of term ${term} than ${seen.disk}`
-      this.#report('raft.log-matching', sentence, atUs)
+      this.#entries.set(name, { checkEntry, disk })
+    } else if (
+      seen.checkEntry.kind !== checkEntry.kind ||
+      !equalBytes(seen.checkEntry.data, checkEntry.data)
+    ) {
+      const message = `entry ${index} of term ${term} differs between ${disk} and ${seen.disk}`
+      this.#report('raft.log-matching', message, atUs)
     }
   }
 
@@ -75,12 +83,16 @@ export class LogWitness {
     log.hardState = now
     if (before === undefined) return
     if (now.term < before.term) {
-      this.#report('raft.term-kept', `${disk} went from term ${before.term} to ${now.term}`, atUs)
+      this.#report(
+        'raft.term-kept',
+        `the term on ${disk} regressed from ${before.term} to ${now.term}`,
+        atUs,
+      )
     }
     const changed = before.vote !== undefined && now.vote !== before.vote
     if (now.term === before.term && changed) {
-      const sentence = `${disk} voted for ${before.vote} and ${now.vote} in term ${now.term}`
-      this.#report('raft.vote-kept', sentence, atUs)
+      const message = `${disk} voted for both ${before.vote} and ${now.vote} in term ${now.term}`
+      this.#report('raft.vote-kept', message, atUs)
     }
   }
 
@@ -93,7 +105,7 @@ export class LogWitness {
     return log
   }
 
-  #report(promise: string, sentence: string, atUs: number): void {
-    this.#findings.push({ promise, sentence, atUs })
+  #report(invariant: string, message: string, atUs: number): void {
+    this.#findings.push({ invariant, message, atUs })
   }
 }

@@ -1,20 +1,38 @@
 /**
- * Looks into the living machines of every group after each turn: Raft's promises over all peers and all
- * history (core/raft/group-audit), and equal state at equal applied index.
+ * Checks running Raft groups after each turn: Raft's safety invariants across all peers, durability
+ * of acknowledged entries, and identical state at identical applied indexes.
  */
 
+import { identityKey, readIdentity } from '../../../src/actors/chainfire/group/directory.ts'
 import type { GroupInspection } from '../../../src/actors/chainfire/group/member.ts'
 import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
-import { type PeerId, peerId } from '../../../src/base/ids.ts'
-import { GroupAudit } from '../../../src/core/raft/group-audit.ts'
+import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
+import { type GroupId, type PeerId, peerId } from '../../../src/base/ids.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
 import { quorumValue } from '../../../src/core/raft/quorum.ts'
 import type { Configuration } from '../../../src/core/raft/types.ts'
+import type { ActorKind } from '../../../src/runtime/index.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
-import type { Finding } from './violation.ts'
-import { Stirred } from './stirred.ts'
+import type { StoreOp } from '../../../src/storage/store.ts'
+import type { Violation } from '../report.ts'
+import { RaftSafetyChecker } from './raft-invariants.ts'
 
-/** The machines of one member that is up and back from its disk. */
+/** Detects which actors may have changed, so that checkers can skip the others. */
+export class ChangeDetector {
+  readonly #inputCounts = new WeakMap<Shard, Map<string, number>>()
+
+  /** Whether the actor has handled an input since the last call. */
+  hasChanged(shard: Shard, kind: ActorKind, key: string): boolean {
+    const counts = this.#inputCounts.get(shard) ?? new Map<string, number>()
+    if (counts.size === 0) this.#inputCounts.set(shard, counts)
+    const count = shard.inputCount(kind, key)
+    if (count === (counts.get(key) ?? 0)) return false
+    counts.set(key, count)
+    return true
+  }
+}
+
+/** The state machines of a running member that has recovered from disk. */
 export interface Member {
   readonly raft: RaftMachine
   readonly kv: { readonly appliedIndex: number; stateHash(): number }
@@ -26,58 +44,57 @@ export function memberOn(shard: Shard, group: string): Member | undefined {
   return { raft: inspection.raft, kv: inspection.kv }
 }
 
-/** A node as far as this check knows one. */
-interface Watched {
+interface ObservedNode {
   readonly name: string
-  /** How often its disk was lost. */
+  /** Number of times the node's disk was wiped. */
   readonly wipes: number
 }
 
-export class GroupsCheck {
-  readonly findings: Finding[] = []
-  readonly #stirred = new Stirred()
-  readonly #audits = new Map<string, GroupAudit>()
-  /** Peers whose disk is gone, and how far they had come. */
+export class RaftChecker {
+  readonly violations: Violation[] = []
+  readonly #changes = new ChangeDetector()
+  readonly #audits = new Map<string, RaftSafetyChecker>()
+  /** Peers whose disk was wiped, with their last term and log index. */
   readonly #lost = new Map<string, { readonly term: number; readonly entry: number }>()
-  /** The node of each peer. */
-  readonly #homes = new Map<string, string>()
+  /** The node that hosts each peer. */
+  readonly #nodeOfPeer = new Map<string, string>()
   readonly #lastOnDisk: (node: string, group: string) => number
-  /** What the leader of each term has committed. */
+  /** The leader's last observed commit index, by group and term. */
   readonly #committed = new Map<string, number>()
-  /** And under which configuration it last counted. */
+  /** The leader's last observed configuration, by group and term. */
   readonly #configurations = new Map<string, Configuration>()
-  /** Which disk of its node each peer began on. */
-  readonly #disks = new Map<string, number>()
-  /** The machine last seen of each peer, to notice a new life. */
+  /** The wipe count of each peer's node when the peer was first seen. */
+  readonly #initialWipes = new Map<string, number>()
+  /** The last observed machine of each peer, used to detect restarts. */
   readonly #machines = new Map<string, RaftMachine>()
   readonly #states = new Map<string, { readonly hash: number; readonly node: string }>()
 
-  /** `lastOnDisk`: the last entry of a group's log that has landed on a node's disk. */
-  constructor(lastOnDisk: (node: string, group: string) => number) {
-    this.#lastOnDisk = lastOnDisk
+  /** @param lastDurableIndex Returns the index of a group's last durable entry on a node. */
+  constructor(lastDurableIndex: (node: string, group: string) => number) {
+    this.#lastOnDisk = lastDurableIndex
   }
 
-  look(node: Watched, shard: Shard, groups: readonly string[], nowUs: number): void {
+  check(node: ObservedNode, shard: Shard, groups: readonly string[], nowUs: number): void {
     for (const group of groups) {
-      if (!this.#stirred.take(shard, groupActor, group)) continue
+      if (!this.#changes.hasChanged(shard, groupActor, group)) continue
       const member = memberOn(shard, group)
-      if (member) this.see(node, group, member, nowUs)
+      if (member) this.observe(node, group, member, nowUs)
     }
   }
 
-  see(node: Watched, group: string, member: Member, nowUs: number): void {
-    if (!this.#isStranger(node, group, member)) this.#look(node.name, group, member, nowUs)
+  observe(node: ObservedNode, group: string, member: Member, nowUs: number): void {
+    if (!this.#runsOnWipedDisk(node, group, member)) this.#look(node.name, group, member, nowUs)
   }
 
   /**
-   * A node's disk was lost: what its members said before counts, and nothing they say after. One that no other
-   * disk knows has never been heard, and may begin anew.
+   * Records that a node's disk was wiped. Its peers' earlier messages stay valid, but later ones
+   * must be ignored. A peer that no other node has pinned never took part and may start over.
    */
-  diskLost(node: string, isKnown: (peer: PeerId) => boolean): void {
-    for (const [name, home] of this.#homes) {
+  onWipe(node: string, isPinned: (peer: PeerId) => boolean): void {
+    for (const [name, host] of this.#nodeOfPeer) {
       const machine = this.#machines.get(name)
-      if (home !== node || machine === undefined || this.#lost.has(name)) continue
-      if (!isKnown(machine.core.self)) {
+      if (host !== node || machine === undefined || this.#lost.has(name)) continue
+      if (!isPinned(machine.core.self)) {
         this.#forget(name, machine.core.self)
         continue
       }
@@ -89,117 +106,151 @@ export class GroupsCheck {
   }
 
   #forget(name: string, peer: PeerId): void {
-    this.#disks.delete(name)
+    this.#initialWipes.delete(name)
     this.#machines.delete(name)
     this.#audits.get(groupOf(name))?.forget(peer)
   }
 
-  /** A member that lost its disk and does not know: whatever it believes, nobody must hear it. */
-  #isStranger({ wipes }: Watched, group: string, { raft }: Member): boolean {
+  /**
+   * Whether the member runs under its old id on a wiped disk. Its state is irrelevant, because the
+   * others must ignore it.
+   */
+  #runsOnWipedDisk({ wipes }: ObservedNode, group: string, { raft }: Member): boolean {
     const name = `${group} ${raft.core.self}`
-    const first = this.#disks.get(name) ?? wipes
-    this.#disks.set(name, first)
+    const first = this.#initialWipes.get(name) ?? wipes
+    this.#initialWipes.set(name, first)
     return first !== wipes
   }
 
   #look(node: string, group: string, { raft, kv }: Member, nowUs: number): void {
     const { baseIndex, baseTerm } = raft.core.log
-    const audit = this.#audits.get(group) ?? new GroupAudit({ index: baseIndex, term: baseTerm })
+    const audit =
+      this.#audits.get(group) ?? new RaftSafetyChecker({ index: baseIndex, term: baseTerm })
     this.#audits.set(group, audit)
     const name = `${group} ${raft.core.self}`
-    this.#homes.set(name, node)
+    this.#nodeOfPeer.set(name, node)
     if (this.#machines.get(name) !== raft) {
       this.#report(node, audit.restarted(raft), nowUs)
-      this.#report(node, this.#forgotten(group, raft), nowUs)
+      this.#report(node, this.#checkAcknowledged(group, raft), nowUs)
       this.#machines.set(name, raft)
     }
     this.#report(node, audit.observe(raft), nowUs)
-    this.#report(node, this.#wronglyCommitted(group, raft), nowUs)
-    this.#report(node, this.#countsLost(group, raft), nowUs)
-    const { persisted } = raft.core.durability
-    const landed = this.#lastOnDisk(node, group)
-    if (persisted > landed) {
-      const sentence = `R7: takes entry ${persisted} for durable, its disk ends at ${landed}`
-      this.#report(node, [sentence], nowUs)
+    this.#report(node, this.#checkCommit(group, raft), nowUs)
+    this.#report(node, this.#checkWipedPeers(group, raft), nowUs)
+    const { persisted } = raft.core.unstable
+    const durableIndex = this.#lastOnDisk(node, group)
+    if (persisted > durableIndex) {
+      const message = `R7: considers entry ${persisted} durable, but its disk ends at ${durableIndex}`
+      this.#report(node, [message], nowUs)
     }
-    const at = `${group} ${kv.appliedIndex}`
-    const seen = this.#states.get(at)
+    const stateKey = `${group} ${kv.appliedIndex}`
+    const seen = this.#states.get(stateKey)
     const hash = kv.stateHash()
-    if (seen === undefined) this.#states.set(at, { hash, node })
+    if (seen === undefined) this.#states.set(stateKey, { hash, node })
     else if (seen.hash !== hash) {
-      const sentence = `R5: ${node} has another state of ${group} after entry ${kv.appliedIndex} than ${seen.node}`
-      this.#report(node, [sentence], nowUs)
+      const message = `R5: ${node} and ${seen.node} have different states of ${group} at index ${kv.appliedIndex}`
+      this.#report(node, [message], nowUs)
     }
   }
 
   /**
-   * 3.6.2: a leader commits by counting from the first entry of its own term on, never before. R7: what it
-   * so commits is on the disks of a quorum, its own disk counting like any other.
+   * Raft dissertation 3.6.2: a leader commits by counting replicas only for entries of its own
+   * term. R7: a committed entry is durable on a quorum.
    */
-  #wronglyCommitted(group: string, { core }: RaftMachine): string[] {
+  #checkCommit(group: string, { core }: RaftMachine): string[] {
     if (core.leadership === undefined) return []
-    const { start } = core.leadership
+    const { noopIndex } = core.leadership
     const name = `${group} ${core.term}`
     const before = this.#committed.get(name)
     const counted = this.#configurations.get(name) ?? core.configuration
     this.#committed.set(name, core.commit)
     this.#configurations.set(name, core.configuration)
-    // What was committed before its term was counted by others, perhaps in another configuration.
+    // Entries committed before this term were counted by another leader, possibly in another
+    // configuration.
     if (before === undefined || core.commit === before) return []
-    if (core.commit < start) {
+    if (core.commit < noopIndex) {
       return [
-        `3.6.2: leader ${core.self} counted entry ${core.commit}, its term begins at ${start}`,
+        `3.6.2: leader ${core.self} committed entry ${core.commit} by counting, but its term starts at ${noopIndex}`,
       ]
     }
     const durableIn = (configuration: Configuration): number =>
       quorumValue(configuration, (peer) => {
-        const node = this.#homes.get(`${group} ${peer}`)
+        const node = this.#nodeOfPeer.get(`${group} ${peer}`)
         return node === undefined ? 0 : this.#lastOnDisk(node, group)
       })
-    // Counted first, it may have taken on another configuration in the same turn.
+    // The leader may have committed and then changed its configuration in the same turn.
     const durable = Math.max(durableIn(core.configuration), durableIn(counted))
     if (durable >= core.commit) return []
     return [
-      `R7: leader ${core.self} committed entry ${core.commit}, a quorum has ${durable} on disk`,
+      `R7: leader ${core.self} committed entry ${core.commit}, but a quorum is durable only up to ${durable}`,
     ]
   }
 
-  /** A lost disk neither votes nor acknowledges a second time. */
-  #countsLost(group: string, { core }: RaftMachine): string[] {
-    const found: string[] = []
+  /** R6: a peer must not vote or acknowledge entries after its disk was wiped. */
+  #checkWipedPeers(group: string, { core }: RaftMachine): string[] {
+    const messages: string[] = []
     const { campaign, leadership, term } = core
-    for (const [name, lost] of this.#lost) {
+    for (const [name, wipedPeers] of this.#lost) {
       if (!name.startsWith(`${group} `)) continue
       const peer = peerId(Number(name.slice(group.length + 1)))
       const voted = core.role === 'candidate' && campaign?.votes.get(peer) === true
-      if (voted && term > lost.term)
-        found.push(`a vote of peer ${peer} counts, whose disk was lost`)
+      if (voted && term > wipedPeers.term)
+        messages.push(`counted a vote from peer ${peer}, whose disk was wiped`)
       const match = leadership?.progress.get(peer)?.match ?? 0
-      if (match > lost.entry) found.push(`peer ${peer}, whose disk was lost, acknowledged ${match}`)
+      if (match > wipedPeers.entry)
+        messages.push(`peer ${peer} acknowledged entry ${match} after its disk was wiped`)
     }
-    return found.map((sentence) => `R6: ${sentence}`)
+    return messages.map((message) => `R6: ${message}`)
   }
 
-  /** R7: what a leader was told to be on a disk must still be there after a crash. */
-  #forgotten(group: string, { core }: RaftMachine): string[] {
-    const lost: string[] = []
+  /** R7: entries that a peer acknowledged must survive its crash. */
+  #checkAcknowledged(group: string, { core }: RaftMachine): string[] {
+    const wipedPeers: string[] = []
     for (const [name, { core: leader }] of this.#machines) {
       if (!name.startsWith(`${group} `) || leader.term < core.term) continue
       const match = leader.leadership?.progress.get(core.self)?.match ?? 0
       if (match <= core.log.lastIndex) continue
-      lost.push(
-        `R7: peer ${core.self} acknowledged entry ${match} and came back with ${core.log.lastIndex}`,
+      wipedPeers.push(
+        `R7: peer ${core.self} acknowledged entry ${match} but restarted with last index ${core.log.lastIndex}`,
       )
     }
-    return lost
+    return wipedPeers
   }
 
-  #report(node: string, broken: readonly string[], atUs: number): void {
-    for (const sentence of broken) {
-      this.findings.push({ promise: 'raft', sentence: `${node}: ${sentence}`, atUs })
+  #report(node: string, messages: readonly string[], atUs: number): void {
+    for (const message of messages) {
+      this.violations.push({ invariant: 'raft', message: `${node}: ${message}`, atUs })
     }
   }
 }
 
-/** Machines go by their group and their peer. */
+/** Extracts the group from a key of the form `<group> <peer>`. */
 const groupOf = (name: string): string => name.slice(0, name.lastIndexOf(' '))
+
+/**
+ * Tracks which members' incarnations each disk has pinned. A member's messages count only once it
+ * is pinned.
+ */
+export class PinObserver {
+  readonly #group: GroupId
+  readonly #key: Bytes
+  readonly #pinsByDisk = new Map<string, ReadonlySet<PeerId>>()
+
+  constructor(group: GroupId) {
+    this.#group = group
+    this.#key = identityKey(group)
+  }
+
+  onDurable(disk: string, ops: readonly StoreOp[]): void {
+    for (const op of ops) {
+      if (op.type !== 'put' || !equalBytes(op.key, this.#key)) continue
+      const { pins } = readIdentity(this.#group, op.value)
+      this.#pinsByDisk.set(disk, new Set(pins.map(([peer]) => peer)))
+    }
+  }
+
+  /** Whether any node other than `node` has pinned `peer`. */
+  isPinnedElsewhere(node: string, peer: PeerId): boolean {
+    return [...this.#pinsByDisk].some(([disk, peers]) => disk !== node && peers.has(peer))
+  }
+}

@@ -1,19 +1,19 @@
 /**
- * The store's true past, revision by revision, as a plain list per key: the witness against which
- * histories are judged. Written anew on purpose; it shares nothing with core/mvcc but the types.
+ * The true history of a key-value store, revision by revision, against which client histories are
+ * checked. It deliberately shares only types with the MVCC code under test.
  */
 
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { Event, KeyValue } from '../../../src/core/chainfire/kv/types.ts'
 
-/** Keys as text, one unit a byte: comparable, printable, usable in maps. */
+/** Decodes bytes as Latin-1, which keeps their order and makes them usable as map keys. */
 export function keyText(key: Bytes): string {
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
 }
 
 interface Version {
   readonly revision: number
-  /** Undefined: deleted. */
+  /** Undefined if the key was deleted. */
   readonly kv: KeyValue | undefined
 }
 
@@ -22,11 +22,11 @@ export const FIRST_REVISION = 1
 export class Timeline {
   readonly #keys = new Map<string, Version[]>()
   readonly #events = new Map<number, readonly Event[]>()
-  /** True time at which a revision was first seen on any disk. */
+  /** Virtual time at which each revision first became durable on any disk. */
   readonly #seenUs = new Map<number, number>()
   #last = FIRST_REVISION
 
-  /** Revisions come in order, without a gap. */
+  /** Throws a `RangeError` unless `revision` directly follows the last one. */
   append(revision: number, events: readonly Event[], atUs = 0): void {
     if (revision !== this.#last + 1) {
       throw new RangeError(`revision ${revision} follows ${this.#last}`)
@@ -54,7 +54,7 @@ export class Timeline {
     return this.#seenUs.get(revision) ?? 0
   }
 
-  /** The pair as it was once this revision was done. */
+  /** Returns the key-value pair as of `revision`. */
   get(key: string, revision: number): KeyValue | undefined {
     const versions = this.#keys.get(key)
     if (versions === undefined) return undefined
@@ -68,7 +68,10 @@ export class Timeline {
     return low === 0 ? undefined : versions[low - 1]?.kv
   }
 
-  /** Pairs of a range in key order: `end` empty is one key, `\0` all from `key` on. */
+  /**
+   * Returns a range in key order. As in etcd, an empty `end` selects one key and `\0` all keys from
+   * `key` on.
+   */
   range(key: string, end: string, revision: number): KeyValue[] {
     if (end === '') {
       const kv = this.get(key, revision)

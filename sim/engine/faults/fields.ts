@@ -1,8 +1,48 @@
-/** Reads a parsed document field by field; whatever is not known or does not fit is named with its line. */
+/**
+ * Reads a YAML document field by field and collects unknown keys and invalid values with their line
+ * numbers.
+ */
 
 import type { ReadDocument } from '../../../src/node/config/document.ts'
 import { ConfigError, type ConfigProblem, nearest } from '../../../src/node/config/problem.ts'
-import { readBytes, readDuration, readDurations, readPpm, readShare } from './units.ts'
+
+const DURATION = /^(-?\d+(?:\.\d+)?)(us|ms|s|m)$/
+const SCALE: Readonly<Record<string, number>> = { us: 1, ms: 1000, s: 1_000_000, m: 60_000_000 }
+
+/** Parses a duration such as `250ms` into microseconds. Returns undefined if it is invalid. */
+export function readDuration(value: unknown): number | undefined {
+  const match = typeof value === 'string' ? DURATION.exec(value) : null
+  if (match === null) return undefined
+  return Math.round(Number(match[1]) * (SCALE[match[2] as string] as number))
+}
+
+/** Parses a range such as `20ms..200ms`. A single duration sets both bounds. */
+export function readDurations(value: unknown): readonly [number, number] | undefined {
+  const [low, high] = String(value).split('..')
+  const from = readDuration(low)
+  const to = high === undefined ? from : readDuration(high)
+  return from === undefined || to === undefined || to < from ? undefined : [from, to]
+}
+
+/** Parses a percentage such as `0.5%` into parts per million. */
+export function readPercentage(value: unknown): number | undefined {
+  const match = /^(\d+(?:\.\d+)?)%$/.exec(String(value))
+  return match === null || Number(match[1]) > 100
+    ? undefined
+    : Math.round(Number(match[1]) * 10_000)
+}
+
+export function readPpm(value: unknown): number | undefined {
+  const match = /^(-?\d+)ppm$/.exec(String(value))
+  return match === null ? undefined : Number(match[1])
+}
+
+export function readBytes(value: unknown): number | undefined {
+  const match = /^(\d+)(B|KiB|MiB|GiB)$/.exec(String(value))
+  if (match === null) return undefined
+  const power = ['B', 'KiB', 'MiB', 'GiB'].indexOf(match[2] as string)
+  return Number(match[1]) * 1024 ** power
+}
 
 type Path = readonly (string | number)[]
 
@@ -11,7 +51,7 @@ export class Fields {
   readonly #path: Path
   readonly #values: Readonly<Record<string, unknown>>
   readonly #problems: ConfigProblem[]
-  readonly #asked = new Set<string>()
+  readonly #readKeys = new Set<string>()
 
   constructor(document: ReadDocument, path: Path, value: unknown, problems: ConfigProblem[]) {
     this.#document = document
@@ -19,7 +59,7 @@ export class Fields {
     this.#problems = problems
     const isMap = typeof value === 'object' && value !== null && !Array.isArray(value)
     this.#values = isMap ? (value as Record<string, unknown>) : {}
-    if (!isMap && value !== undefined) this.#problem([], 'must hold keys')
+    if (!isMap && value !== undefined) this.#problem([], 'must be a mapping')
   }
 
   static root(document: ReadDocument): Fields {
@@ -27,19 +67,19 @@ export class Fields {
   }
 
   has(key: string): boolean {
-    this.#asked.add(key)
+    this.#readKeys.add(key)
     return this.#values[key] !== undefined
   }
 
-  /** The fields below a key; none if it is left out. */
-  below(key: string): Fields {
-    this.#asked.add(key)
+  /** Returns the nested mapping at `key`, which is empty if the key is missing. */
+  nested(key: string): Fields {
+    this.#readKeys.add(key)
     return new Fields(this.#document, [...this.#path, key], this.#values[key], this.#problems)
   }
 
-  /** One `Fields` for each element of a list. */
+  /** Returns a reader for each element of the list at `key`. */
   list(key: string): Fields[] {
-    this.#asked.add(key)
+    this.#readKeys.add(key)
     const value = this.#values[key] ?? []
     if (!Array.isArray(value)) {
       this.#problem([key], 'must be a list')
@@ -54,22 +94,22 @@ export class Fields {
     return Object.keys(this.#values)
   }
 
-  text(key: string, fallback?: string): string {
-    return this.#read(key, fallback, 'a text', (value) =>
+  string(key: string, fallback?: string): string {
+    return this.#read(key, fallback, 'a string', (value) =>
       typeof value === 'string' ? value : undefined,
     )
   }
 
-  texts(key: string): string[] {
-    return this.#read(key, [], 'a list of texts', (value) =>
+  strings(key: string): string[] {
+    return this.#read(key, [], 'a list of strings', (value) =>
       Array.isArray(value) && value.every((each) => typeof each === 'string') ? value : undefined,
     )
   }
 
-  whole(key: string, low: number, high: number, fallback?: number): number {
-    return this.#read(key, fallback, `a whole number from ${low} to ${high}`, (value) => {
-      const fits = Number.isSafeInteger(value) && Number(value) >= low && Number(value) <= high
-      return fits ? Number(value) : undefined
+  integer(key: string, low: number, high: number, fallback?: number): number {
+    return this.#read(key, fallback, `an integer from ${low} to ${high}`, (value) => {
+      const valid = Number.isSafeInteger(value) && Number(value) >= low && Number(value) <= high
+      return valid ? Number(value) : undefined
     })
   }
 
@@ -79,23 +119,23 @@ export class Fields {
     )
   }
 
-  flag(key: string, fallback: boolean): boolean {
+  boolean(key: string, fallback: boolean): boolean {
     return this.#read(key, fallback, 'true or false', (value) =>
       typeof value === 'boolean' ? value : undefined,
     )
   }
 
-  /** Microseconds. */
+  /** Returns microseconds. */
   duration(key: string, fallback?: number): number {
     return this.#read(key, fallback, 'a duration such as 250ms or 2s', readDuration)
   }
 
   durations(key: string, fallback?: readonly [number, number]): readonly [number, number] {
-    return this.#read(key, fallback, 'durations such as 20ms..200ms', readDurations)
+    return this.#read(key, fallback, 'a duration range such as 20ms..200ms', readDurations)
   }
 
-  share(key: string, fallback: number): number {
-    return this.#read(key, fallback, 'a share such as 2%', readShare)
+  percentage(key: string, fallback: number): number {
+    return this.#read(key, fallback, 'a percentage such as 2%', readPercentage)
   }
 
   ppm(key: string, fallback: number): number {
@@ -103,19 +143,21 @@ export class Fields {
   }
 
   bytes(key: string, fallback: number): number {
-    return this.#read(key, fallback, 'bytes such as 100MiB', readBytes)
+    return this.#read(key, fallback, 'a size such as 100MiB', readBytes)
   }
 
-  /** Names every key that nobody asked for. */
+  /** Reports every key that was not read. */
   close(): void {
-    const known = [...this.#asked]
+    const known = [...this.#readKeys]
     for (const key of this.keys()) {
-      if (this.#asked.has(key)) continue
-      const near = nearest(key, known)
+      if (this.#readKeys.has(key)) continue
+      const suggestion = nearest(key, known)
       this.#problem(
         [key],
-        'there is no such key',
-        near === undefined ? `known here: ${known.join(', ')}` : `did you mean ${near}?`,
+        'unknown key',
+        suggestion === undefined
+          ? `valid keys: ${known.join(', ')}`
+          : `did you mean ${suggestion}?`,
       )
     }
   }
@@ -124,32 +166,32 @@ export class Fields {
     this.#problem([key], what, fix)
   }
 
-  /** Throws all problems found by this and everything below the same root. */
-  refuseProblems(): void {
+  /** Throws a `ConfigError` if any reader of this document found a problem. */
+  throwProblems(): void {
     if (this.#problems.length > 0) throw new ConfigError(this.#problems)
   }
 
   #read<T>(
     key: string,
     fallback: T | undefined,
-    wanted: string,
+    expected: string,
     read: (value: unknown) => T | undefined,
   ): T {
-    this.#asked.add(key)
+    this.#readKeys.add(key)
     const value = this.#values[key]
     if (value === undefined) {
-      if (fallback === undefined) this.#problem([key], 'is missing', `add it: ${wanted}`)
+      if (fallback === undefined) this.#problem([key], 'is missing', `set it to ${expected}`)
       return fallback as T
     }
-    const found = read(value)
-    if (found === undefined) {
-      this.#problem([key], `must be ${wanted}, not ${JSON.stringify(value)}`)
+    const parsed = read(value)
+    if (parsed === undefined) {
+      this.#problem([key], `must be ${expected}, not ${JSON.stringify(value)}`)
     }
-    return found as T
+    return parsed as T
   }
 
-  #problem(below: Path, what: string, fix?: string): void {
-    const path = [...this.#path, ...below]
+  #problem(nested: Path, what: string, fix?: string): void {
+    const path = [...this.#path, ...nested]
     const where = this.#document.locate(path)
     this.#problems.push({
       where,

@@ -1,12 +1,13 @@
 /**
- * A schedule drawn from a seed, swarm style: each run draws which kinds of faults it has at all, and how
- * many of each, so that one run is all crashes and the next all partitions.
+ * Generates a fault schedule from a seed. As in swarm testing (Groce et al., 2012), each seed
+ * enables a random subset of the fault kinds, so one run is mostly crashes and another mostly
+ * partitions.
  */
 
-import type { Stream } from '../world/random.ts'
+import type { RandomStream } from '../world/random.ts'
 import { Randomness } from '../world/random.ts'
 import {
-  type ClusterShape,
+  type ClusterSpec,
   type Fault,
   MISTAKES,
   nodeNames,
@@ -16,81 +17,87 @@ import {
 } from './schedule.ts'
 
 const SECOND = 1_000_000
-/** Faults begin within this; what they began ends with the run's calls at the latest. */
-const SPAN_US = 24 * SECOND
+/** Faults start within this window. All of them are healed when the workload ends. */
+const FAULT_WINDOW_US = 24 * SECOND
 
-type Make = (draw: Stream, cluster: ClusterShape) => { fault: Fault; forUs: number }
+type FaultGenerator = (
+  random: RandomStream,
+  cluster: ClusterSpec,
+) => { fault: Fault; forUs: number }
 
 export function generateSchedule(seed: number, operations = 2000): Schedule {
   const randomness = new Randomness(seed)
-  const draw = randomness.stream('shape', '')
-  const cluster = drawCluster(draw, seed)
-  const clients = draw.between(5, 8)
+  const random = randomness.stream('shape', '')
+  const cluster = generateCluster(random, seed)
+  const clients = random.between(5, 8)
   return {
     name: `seed ${seed}`,
     seed,
     cluster,
-    clocks: drawClocks(randomness.stream('clock', ''), cluster),
+    clocks: generateClocks(randomness.stream('clock', ''), cluster),
     workload: {
       clients,
-      watchers: draw.between(2, 4),
-      keys: draw.between(3, 8),
+      watchers: random.between(2, 4),
+      keys: random.between(3, 8),
       operations,
-      // So that calls and faults fill about the same span.
-      paceUs: Math.floor((clients * SPAN_US) / operations),
+      // Spreads the operations over the same window as the faults.
+      thinkTimeUs: Math.floor((clients * FAULT_WINDOW_US) / operations),
       valueBytes: 0,
     },
     timeline:
       seed % 20 === 13
-        ? undisturbed(randomness.stream('fault', 'undisturbed'))
-        : drawTimeline(randomness, cluster),
+        ? stepDownTimeline(randomness.stream('fault', 'undisturbed'))
+        : generateTimeline(randomness, cluster),
     marks: [],
   }
 }
 
-function drawCluster(draw: Stream, seed: number): ClusterShape {
-  const shape: Omit<ClusterShape, 'keepEntries'> = {
-    nodes: draw.below(5) === 0 ? 5 : 3,
-    newcomers: draw.below(3) === 0 ? draw.between(1, 2) : 0,
-    shards: seed % 2 === 0 ? 0 : draw.between(1, 2),
-    fidelity: draw.below(2) === 0 ? 'adversarial' : 'faithful',
-    compactEntries: draw.pick([20, 60, 200, 1000]),
-    disk: draw.below(2) === 0 ? 'apart' : 'together',
+function generateCluster(random: RandomStream, seed: number): ClusterSpec {
+  const spec: Omit<ClusterSpec, 'keepEntries'> = {
+    nodes: random.below(5) === 0 ? 5 : 3,
+    joiningNodes: random.below(3) === 0 ? random.between(1, 2) : 0,
+    shards: seed % 2 === 0 ? 0 : random.between(1, 2),
+    fidelity: random.below(2) === 0 ? 'adversarial' : 'faithful',
+    compactEntries: random.pick([20, 60, 200, 1000]),
+    disk: random.below(2) === 0 ? 'apart' : 'together',
     messages: seed % 4 === 0 ? 'encode' : 'freeze',
     flare: undefined,
     iam: false,
   }
-  return { ...shape, keepEntries: seed % 5 === 1 ? 0 : Math.floor(shape.compactEntries / 4) }
+  return { ...spec, keepEntries: seed % 5 === 1 ? 0 : Math.floor(spec.compactEntries / 4) }
 }
 
-function drawClocks(draw: Stream, cluster: ClusterShape): Schedule['clocks'] {
+function generateClocks(random: RandomStream, cluster: ClusterSpec): Schedule['clocks'] {
   const clocks: Record<string, { skewMs: number; driftPpm: number }> = {}
   for (const name of nodeNames(cluster)) {
-    clocks[name] = { skewMs: draw.between(-2000, 2000), driftPpm: draw.between(-500, 500) }
+    clocks[name] = { skewMs: random.between(-2000, 2000), driftPpm: random.between(-500, 500) }
   }
   return clocks
 }
 
-export function drawTimeline(randomness: Randomness, cluster: ClusterShape): Step[] {
+export function generateTimeline(randomness: Randomness, cluster: ClusterSpec): Step[] {
   const steps: Step[] = []
-  for (const [kind, make] of Object.entries(DRAWN_FAULTS)) {
-    const draw = randomness.stream('fault', kind)
-    const times = draw.below(3) === 0 ? 0 : draw.between(1, 1 + (OFTEN[kind] ?? 2))
+  for (const [kind, generate] of Object.entries(FAULT_GENERATORS)) {
+    const random = randomness.stream('fault', kind)
+    const times = random.below(3) === 0 ? 0 : random.between(1, 1 + (MAX_EXTRA_FAULTS[kind] ?? 2))
     for (let i = 0; i < times; i++) {
-      const atUs = SECOND + draw.below(SPAN_US)
-      steps.push({ atUs, ...make(draw, cluster) })
+      const atUs = SECOND + random.below(FAULT_WINDOW_US)
+      steps.push({ atUs, ...generate(random, cluster) })
     }
   }
   steps.push(...idlePartitions(steps, randomness.stream('fault', 'idle-partition')))
-  return safeTogether(steps).sort((a, b) => a.atUs - b.atUs)
+  return dropUnsafeCombinations(steps).sort((a, b) => a.atUs - b.atUs)
 }
 
-/** One seed in twenty has only these faults: any other one would replace the leader and hide that it stays. */
-function undisturbed(draw: Stream): Step[] {
-  const oneWay = draw.below(2) === 0
+/**
+ * A timeline that tests whether a stalled or idle leader steps down, used by one seed in 20. It has
+ * no other faults, because they would replace the leader and hide the bug.
+ */
+function stepDownTimeline(random: RandomStream): Step[] {
+  const oneWay = random.below(2) === 0
   return [
     {
-      atUs: draw.between(2 * SECOND, 4 * SECOND),
+      atUs: random.between(2 * SECOND, 4 * SECOND),
       forUs: 8 * SECOND,
       fault: { kind: 'stall-disk', node: 'leader' },
     },
@@ -103,26 +110,31 @@ function undisturbed(draw: Stream): Step[] {
   ]
 }
 
-/** In half of the long lulls the leader is cut off once its group has had time to become quiescent. */
-function idlePartitions(steps: readonly Step[], draw: Stream): Step[] {
+/**
+ * Isolates the leader during half of the long idle periods, after its group has become quiescent.
+ */
+function idlePartitions(steps: readonly Step[], random: RandomStream): Step[] {
   return steps
     .filter(({ fault, forUs }) => fault.kind === 'lull' && forUs > 10 * SECOND)
-    .filter(() => draw.below(2) === 0)
+    .filter(() => random.below(2) === 0)
     .map(({ atUs }) => {
-      const [from, to] = draw.below(2) === 0 ? ['leader', 'rest'] : ['all', 'leader']
-      const fault = { kind: 'partition', from, to, oneWay: draw.below(2) === 0 } as const
+      const [from, to] = random.below(2) === 0 ? ['leader', 'rest'] : ['all', 'leader']
+      const fault = { kind: 'partition', from, to, oneWay: random.below(2) === 0 } as const
       return { atUs: atUs + 4 * SECOND, forUs: 7 * SECOND, fault }
     })
 }
 
-/** A lost disk and fewer voters would together lose what was acknowledged, and rightly. */
-function safeTogether(steps: readonly Step[]): Step[] {
+/**
+ * Drops membership changes from timelines that wipe a disk: together they can legitimately lose
+ * acknowledged writes.
+ */
+function dropUnsafeCombinations(steps: readonly Step[]): Step[] {
   if (!steps.some(({ fault }) => fault.kind === 'wipe')) return [...steps]
   return steps.filter(({ fault }) => fault.kind !== 'member' || fault.change === 'transfer')
 }
 
-/** How many of a kind at most, where it is not the usual three. */
-const OFTEN: Readonly<Record<string, number>> = {
+/** Maximum number of faults of a kind beyond the first. The default is 2. */
+const MAX_EXTRA_FAULTS: Readonly<Record<string, number>> = {
   crash: 8,
   'crash-shard': 4,
   throw: 5,
@@ -136,131 +148,143 @@ const OFTEN: Readonly<Record<string, number>> = {
   lull: 1,
 }
 
-const someone = (draw: Stream, cluster: ClusterShape): string =>
-  draw.below(2) === 0 ? 'leader' : draw.pick(nodeNames(cluster))
+const pickTarget = (random: RandomStream, cluster: ClusterSpec): string =>
+  random.below(2) === 0 ? 'leader' : random.pick(nodeNames(cluster))
 
-const restart = (draw: Stream): number => draw.tailed(100_000, 4 * SECOND)
+const restartDelayUs = (random: RandomStream): number => random.tailed(100_000, 4 * SECOND)
 
-/** By their kinds: what runs draw from. */
-export const DRAWN_FAULTS: Readonly<Record<string, Make>> = {
-  crash: (draw, cluster) => ({
+/** Generators by fault kind. The keys label random streams, so renaming one changes every seed. */
+export const FAULT_GENERATORS: Readonly<Record<string, FaultGenerator>> = {
+  crash: (random, cluster) => ({
     fault: {
       kind: 'crash',
-      node: someone(draw, cluster),
-      point: draw.pick(PERSIST_POINTS),
-      restartUs: restart(draw),
+      node: pickTarget(random, cluster),
+      point: random.pick(PERSIST_POINTS),
+      restartUs: restartDelayUs(random),
     },
     forUs: 0,
   }),
-  'crash-shard': (draw, cluster) => ({
+  'crash-shard': (random, cluster) => ({
     fault: {
       kind: 'crash-shard',
-      node: someone(draw, cluster),
-      shard: draw.between(0, cluster.shards),
-      point: draw.pick(PERSIST_POINTS),
+      node: pickTarget(random, cluster),
+      shard: random.between(0, cluster.shards),
+      point: random.pick(PERSIST_POINTS),
     },
     forUs: 0,
   }),
-  throw: (draw, cluster) => ({
+  throw: (random, cluster) => ({
     fault: {
       kind: 'throw',
-      node: someone(draw, cluster),
-      actor: draw.pick(['raft-group', 'raft-group', 'lease-expirer', 'watch-hub', 'watch-server']),
-      point: draw.pick(PERSIST_POINTS),
+      node: pickTarget(random, cluster),
+      actor: random.pick([
+        'raft-group',
+        'raft-group',
+        'lease-expirer',
+        'watch-hub',
+        'watch-server',
+      ]),
+      point: random.pick(PERSIST_POINTS),
     },
     forUs: 0,
   }),
-  stop: (draw, cluster) => ({
-    fault: { kind: 'stop', node: someone(draw, cluster), restartUs: restart(draw) },
+  stop: (random, cluster) => ({
+    fault: { kind: 'stop', node: pickTarget(random, cluster), restartUs: restartDelayUs(random) },
     forUs: 0,
   }),
-  pause: (draw, cluster) => ({
-    fault: { kind: 'pause', node: someone(draw, cluster) },
-    // Long enough for another leader, or short enough for none.
+  pause: (random, cluster) => ({
+    fault: { kind: 'pause', node: pickTarget(random, cluster) },
+    // Either long enough to elect another leader or too short for it.
     forUs:
-      draw.below(2) === 0 ? draw.between(2 * SECOND, 6 * SECOND) : draw.between(20_000, SECOND),
+      random.below(2) === 0
+        ? random.between(2 * SECOND, 6 * SECOND)
+        : random.between(20_000, SECOND),
   }),
-  partition: (draw, cluster) => ({
+  partition: (random, cluster) => ({
     fault: {
       kind: 'partition',
-      from: draw.pick(['leader', 'minority', draw.pick(nodeNames(cluster))]),
-      to: draw.pick(['rest', 'rest', draw.pick(nodeNames(cluster))]),
-      oneWay: draw.below(2) === 0,
+      from: random.pick(['leader', 'minority', random.pick(nodeNames(cluster))]),
+      to: random.pick(['rest', 'rest', random.pick(nodeNames(cluster))]),
+      oneWay: random.below(2) === 0,
     },
-    forUs: draw.between(300_000, 7 * SECOND),
+    forUs: random.between(300_000, 7 * SECOND),
   }),
-  flap: (draw, cluster) => ({
+  flap: (random, cluster) => ({
     fault: {
       kind: 'flap',
-      from: someone(draw, cluster),
+      from: pickTarget(random, cluster),
       to: 'rest',
-      openUs: draw.between(20_000, 800_000),
-      closedUs: draw.between(20_000, 1_500_000),
+      openUs: random.between(20_000, 800_000),
+      closedUs: random.between(20_000, 1_500_000),
     },
-    forUs: draw.between(SECOND, 6 * SECOND),
+    forUs: random.between(SECOND, 6 * SECOND),
   }),
-  cut: (draw, cluster) => ({
-    fault: { kind: 'cut', from: someone(draw, cluster), to: draw.pick(nodeNames(cluster)) },
+  cut: (random, cluster) => ({
+    fault: { kind: 'cut', from: pickTarget(random, cluster), to: random.pick(nodeNames(cluster)) },
     forUs: 0,
   }),
-  weather: (draw, cluster) => ({
+  weather: (random, cluster) => ({
     fault: {
       kind: 'weather',
-      dropPpm: cluster.fidelity === 'adversarial' ? draw.below(200_000) : 0,
-      reorderPpm: cluster.fidelity === 'adversarial' ? draw.below(300_000) : 0,
-      latencyUs: [draw.between(50, 2000), draw.between(3000, 200_000)],
+      dropPpm: cluster.fidelity === 'adversarial' ? random.below(200_000) : 0,
+      reorderPpm: cluster.fidelity === 'adversarial' ? random.below(300_000) : 0,
+      latencyUs: [random.between(50, 2000), random.between(3000, 200_000)],
     },
-    forUs: draw.between(SECOND, 8 * SECOND),
+    forUs: random.between(SECOND, 8 * SECOND),
   }),
-  clock: (draw, cluster) => ({
+  clock: (random, cluster) => ({
     fault: {
       kind: 'clock',
-      node: someone(draw, cluster),
-      jumpMs: draw.between(-30_000, 30_000),
-      driftPpm: draw.between(-800, 800),
+      node: pickTarget(random, cluster),
+      jumpMs: random.between(-30_000, 30_000),
+      driftPpm: random.between(-800, 800),
     },
     forUs: 0,
   }),
-  'slow-disk': (draw, cluster) => ({
+  'slow-disk': (random, cluster) => ({
     fault: {
       kind: 'slow-disk',
-      node: someone(draw, cluster),
-      syncUs: [draw.between(2000, 60_000), draw.between(80_000, 2_500_000)],
+      node: pickTarget(random, cluster),
+      syncUs: [random.between(2000, 60_000), random.between(80_000, 2_500_000)],
     },
-    forUs: draw.between(500_000, 6 * SECOND),
+    forUs: random.between(500_000, 6 * SECOND),
   }),
-  'stall-disk': (draw, cluster) => ({
-    fault: { kind: 'stall-disk', node: someone(draw, cluster) },
-    forUs: draw.between(300_000, 9 * SECOND),
+  'stall-disk': (random, cluster) => ({
+    fault: { kind: 'stall-disk', node: pickTarget(random, cluster) },
+    forUs: random.between(300_000, 9 * SECOND),
   }),
-  'full-disk': (draw, cluster) => ({
+  'full-disk': (random, cluster) => ({
     fault: {
       kind: 'full-disk',
-      node: someone(draw, cluster),
-      freeBytes: draw.pick([0, 100 * 1024 * 1024]),
+      node: pickTarget(random, cluster),
+      freeBytes: random.pick([0, 100 * 1024 * 1024]),
     },
-    forUs: draw.between(SECOND, 4 * SECOND),
+    forUs: random.between(SECOND, 4 * SECOND),
   }),
-  wipe: (draw, cluster) => ({
+  wipe: (random, cluster) => ({
     fault: {
       kind: 'wipe',
-      node: someone(draw, cluster),
-      restartUs: restart(draw),
-      rejoin: draw.below(2) === 0,
+      node: pickTarget(random, cluster),
+      restartUs: restartDelayUs(random),
+      rejoin: random.below(2) === 0,
     },
     forUs: 0,
   }),
-  member: (draw, cluster) => ({
+  member: (random, cluster) => ({
     fault: {
       kind: 'member',
-      node: draw.pick(nodeNames(cluster)),
-      change: draw.pick(['transfer', 'transfer', 'demote', 'swap', 'promote'] as const),
+      node: random.pick(nodeNames(cluster)),
+      change: random.pick(['transfer', 'transfer', 'demote', 'swap', 'promote'] as const),
     },
     forUs: 0,
   }),
-  misconfigure: (draw, cluster) => ({
-    fault: { kind: 'misconfigure', node: someone(draw, cluster), mistake: draw.pick(MISTAKES) },
-    forUs: draw.between(SECOND, 8 * SECOND),
+  misconfigure: (random, cluster) => ({
+    fault: {
+      kind: 'misconfigure',
+      node: pickTarget(random, cluster),
+      mistake: random.pick(MISTAKES),
+    },
+    forUs: random.between(SECOND, 8 * SECOND),
   }),
-  lull: (draw) => ({ fault: { kind: 'lull' }, forUs: draw.between(5 * SECOND, 14 * SECOND) }),
+  lull: (random) => ({ fault: { kind: 'lull' }, forUs: random.between(5 * SECOND, 14 * SECOND) }),
 }

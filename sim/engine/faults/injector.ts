@@ -1,79 +1,144 @@
 /**
- * Carries out a schedule: resolves each step's targets when it fires, does it, and undoes what lasts.
- * Of two lasting faults of a kind the first to end ends both: nothing outlives the healing.
+ * Injects the faults of a schedule, like Jepsen's nemesis. Targets are resolved when a step fires.
+ * If two lasting faults of the same kind overlap, the first to end ends both.
  */
 
 import { type GroupChangeStep, groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
-import { CALM } from '../world/network.ts'
+import { DEFAULT_FREE_BYTES, DEFAULT_SYNC_US, type SimDisk } from '../world/disk.ts'
+import { NORMAL_CONDITIONS } from '../world/network.ts'
 import type { SimNode } from '../world/node.ts'
+import type { RandomStream } from '../world/random.ts'
 import type { World } from '../world/world.ts'
-import { type DiskFault, impairDisk } from './disk-faults.ts'
 import { MisconfiguredProcess, runsBeside } from './misconfigured.ts'
-import type { Fault, Moment, PersistPoint, Schedule, Step } from './schedule.ts'
-import { Targets } from './targets.ts'
+import type { Fault, MarkTrigger, PersistPoint, Schedule, Step } from './schedule.ts'
 
-export type Of<K extends Fault['kind']> = Extract<Fault, { readonly kind: K }>
+export type DiskFault = Extract<Fault, { readonly kind: 'slow-disk' | 'stall-disk' | 'full-disk' }>
+
+/** Starts the fault and returns a function that ends it. */
+export function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
+  switch (fault.kind) {
+    case 'slow-disk':
+      disk.syncUs = fault.syncUs
+      return () => {
+        disk.syncUs = DEFAULT_SYNC_US
+      }
+    case 'stall-disk':
+      disk.stall(true)
+      return () => disk.stall(false)
+    case 'full-disk':
+      disk.freeBytes = fault.freeBytes
+      return () => {
+        disk.freeBytes = DEFAULT_FREE_BYTES
+      }
+  }
+}
+
+/** Resolves the target of a step, a node name or a role such as `leader`, to nodes. */
+export class Targets {
+  readonly #world: World
+  readonly #random: RandomStream
+  /** The node whose coverage mark triggered the current step. Schedules call it `there`. */
+  triggerNode: string | undefined
+
+  constructor(world: World) {
+    this.#world = world
+    this.#random = world.randomness.stream('inject', '')
+  }
+
+  resolve(target: string): readonly SimNode[] {
+    const { nodes } = this.#world
+    const leader = this.#world.leader()
+    if (target === 'all') return nodes
+    if (target === 'leader') return leader ? [leader] : [this.#random.pick(nodes)]
+    if (target === 'follower') return [this.#random.pick(nodes.filter((node) => node !== leader))]
+    if (target === 'region-leader') {
+      const leading = nodes.filter((node) => this.#world.leadsRegion(node))
+      return [this.#random.pick(leading.length > 0 ? leading : nodes)]
+    }
+    if (target === 'random') return [this.#random.pick(nodes)]
+    if (target === 'there')
+      return [this.#world.node(this.triggerNode ?? this.#random.pick(nodes).name)]
+    if (target === 'minority') {
+      const size = Math.floor((nodes.length - 1) / 2)
+      const from = this.#random.below(nodes.length)
+      return [...nodes.slice(from), ...nodes.slice(0, from)].slice(0, Math.max(1, size))
+    }
+    return [this.#world.node(target)]
+  }
+
+  /**
+   * Returns all directed links between two targets. `rest` means every node that is not in `from`.
+   */
+  links(from: string, to: string): (readonly [SimNode, SimNode])[] {
+    const sources = this.resolve(from)
+    const sinks =
+      to === 'rest' ? this.#world.nodes.filter((node) => !sources.includes(node)) : this.resolve(to)
+    return sources.flatMap((a) => sinks.filter((b) => a !== b).map((b) => [a, b] as const))
+  }
+}
+
+export type FaultOf<K extends Fault['kind']> = Extract<Fault, { readonly kind: K }>
 
 const REJOIN_US = 2_000_000
 
-export interface Struck {
-  /** A fault hit these nodes. */
-  hit(kind: string, nodes: readonly string[]): void
-  /** What an operator asks of FlareDB's driver. */
-  operate?(fault: Of<'region' | 'store'>): void
-  /** Clients are silent until the next word. */
-  lull(on: boolean): void
+export interface InjectorEvents {
+  /** A fault was injected on these nodes. */
+  onFault(kind: string, nodes: readonly string[]): void
+  /** Sends an administrative request to FlareDB's placement driver. */
+  operate?(fault: FaultOf<'region' | 'store'>): void
+  /** Pauses or resumes the workload. */
+  setIdle(on: boolean): void
 }
 
 export class Injector {
   readonly #world: World
   readonly #schedule: Schedule
-  readonly #struck: Struck
+  readonly #struck: InjectorEvents
   readonly #targets: Targets
-  /** What to undo when everything is healed. */
-  readonly #lasting = new Set<() => void>()
-  /** Wiped nodes that come back under a new member id. */
+  /** Functions that end the active faults. */
+  readonly #active = new Set<() => void>()
+  /** Wiped nodes that rejoin under a new member id. */
   readonly #rejoins = new Set<string>()
   #healed = false
   #over = false
-  /** Nodes that lost their disk. */
+  /** Nodes whose disk was wiped. */
   readonly wiped = new Set<string>()
 
-  constructor(world: World, schedule: Schedule, struck: Struck) {
+  constructor(world: World, schedule: Schedule, events: InjectorEvents) {
     this.#world = world
     this.#schedule = schedule
-    this.#struck = struck
+    this.#struck = events
     this.#targets = new Targets(world)
   }
 
   start(): void {
     for (const step of this.#schedule.timeline) {
-      if (step.on === undefined) this.#plan(step, step.atUs, undefined)
+      if (step.on === undefined) this.#scheduleStep(step, step.atUs, undefined)
     }
   }
 
-  /** The run left a mark, on this node: steps that wait for that are due. */
-  marked({ mark, time }: Moment, node: string): void {
+  /** Schedules the steps that this occurrence of a coverage mark on `node` triggers. */
+  onMark({ mark, time }: MarkTrigger, node: string): void {
     for (const step of this.#schedule.timeline) {
       if (step.on?.mark !== mark || step.on.time !== time) continue
-      this.#plan(step, this.#world.kernel.nowUs + step.atUs, node)
+      this.#scheduleStep(step, this.#world.scheduler.nowUs + step.atUs, node)
     }
   }
 
-  #plan(step: Step, atUs: number, there: string | undefined): void {
-    this.#world.kernel.at(atUs, { node: '', kind: `fault.${step.fault.kind}` }, () => {
+  #scheduleStep(step: Step, atUs: number, triggerNode: string | undefined): void {
+    this.#world.scheduler.at(atUs, { node: '', kind: `fault.${step.fault.kind}` }, () => {
       if (this.#healed) return
-      this.#targets.there = there
+      this.#targets.triggerNode = triggerNode
       this.#fire(step)
     })
   }
 
-  /** Every fault ends: what was stopped runs, what was blocked is open, what was wiped comes back. */
+  /** Ends all faults and starts every node that is down. */
   heal(): void {
     this.#healed = true
-    for (const undo of [...this.#lasting]) undo()
-    this.#lasting.clear()
+    for (const undo of [...this.#active]) undo()
+    this.#active.clear()
     for (const node of this.#world.nodes) {
       node.pause(false)
       if (!node.up) this.#start(node)
@@ -110,7 +175,7 @@ export class Injector {
         this.#weather(fault, forUs)
         return
       case 'clock':
-        this.#each(fault.node, (node) => this.#clock(node, fault, forUs))
+        this.#each(fault.node, (node) => this.#skewClock(node, fault, forUs))
         return
       case 'slow-disk':
       case 'stall-disk':
@@ -124,10 +189,10 @@ export class Injector {
         this.#each(fault.node, (node) => this.#misconfigure(node, fault, forUs))
         return
       case 'lull':
-        this.#lull(forUs)
+        this.#pauseWorkload(forUs)
         return
       case 'member':
-        this.#member(fault)
+        this.#changeMembers(fault)
         return
       case 'join':
         this.#each(fault.node, (node) => this.#start(node))
@@ -138,20 +203,20 @@ export class Injector {
     }
   }
 
-  #crash(node: SimNode, fault: Of<'crash'>): void {
-    this.#at(node, fault.point, () => {
-      this.#hit('crash', [node])
-      this.#down(node)
-      this.#later(fault.restartUs, node.name, () => this.#start(node))
+  #crash(node: SimNode, fault: FaultOf<'crash'>): void {
+    this.#atPersistPoint(node, fault.point, () => {
+      this.#record('crash', [node])
+      this.#kill(node)
+      this.#after(fault.restartUs, node.name, () => this.#start(node))
     })
   }
 
-  #down(node: SimNode): void {
+  #kill(node: SimNode): void {
     node.crash()
-    this.#world.lost(node.name)
+    this.#world.onExit(node.name)
   }
 
-  /** The run is over: whatever stops now stays so. */
+  /** Stops restarting nodes, so that the run can shut down. */
   end(): void {
     this.#over = true
   }
@@ -159,31 +224,31 @@ export class Injector {
   #start(node: SimNode): void {
     if (node.up || this.#over) return
     node.start(this.#rejoins.has(node.name))
-    // A node that finds its disk full, or itself wiped, ends at once: it is tried again.
-    this.#later(REJOIN_US, node.name, () => this.#start(node))
+    // A node with a full or wiped disk may exit at once, so keep retrying.
+    this.#after(REJOIN_US, node.name, () => this.#start(node))
   }
 
-  #crashShard(node: SimNode, fault: Of<'crash-shard'>): void {
+  #crashShard(node: SimNode, fault: FaultOf<'crash-shard'>): void {
     const shard = Math.min(fault.shard, this.#schedule.cluster.shards)
-    // The main thread's end is the process's.
+    // Shard 0 is the main thread, which cannot crash without its process.
     if (shard === 0) return
-    this.#at(node, fault.point, () => {
+    this.#atPersistPoint(node, fault.point, () => {
       if (node.shards[shard] === undefined) return
-      this.#hit('crash-shard', [node])
+      this.#record('crash-shard', [node])
       node.crashShard(shard)
-      this.#world.lost(node.name, shard)
+      this.#world.onExit(node.name, shard)
     })
   }
 
-  #throwIn(node: SimNode, fault: Of<'throw'>): void {
-    this.#at(node, fault.point, () => {
+  #throwIn(node: SimNode, fault: FaultOf<'throw'>): void {
+    this.#atPersistPoint(node, fault.point, () => {
       if (node.shards.some((shard) => shard && this.#throwOn(shard, fault.actor))) {
-        this.#hit('throw', [node])
+        this.#record('throw', [node])
       }
     })
   }
 
-  /** The first of its kind on this shard. */
+  /** Makes the shard's first actor of this kind throw. Returns false if there is none. */
   #throwOn(shard: Shard, kind: string): boolean {
     const found = shard.inspect().actors.find((actor) => actor.kind === kind)
     return found !== undefined && shard.throwNext(kind, found.key)
@@ -191,117 +256,119 @@ export class Injector {
 
   #stop(node: SimNode, restartUs: number): void {
     if (!node.up || node.paused) return
-    this.#hit('stop', [node])
+    this.#record('stop', [node])
     node.stop(() => {
-      this.#world.lost(node.name)
-      this.#later(restartUs, node.name, () => this.#start(node))
+      this.#world.onExit(node.name)
+      this.#after(restartUs, node.name, () => this.#start(node))
     })
   }
 
   #pause(node: SimNode, forUs: number): void {
     if (!node.up) return
-    this.#hit('pause', [node])
+    this.#record('pause', [node])
     node.pause(true)
-    this.#lasts(forUs, node.name, () => node.pause(false))
+    this.#undoAfter(forUs, node.name, () => node.pause(false))
   }
 
-  #partition(fault: Of<'partition'>, forUs: number): void {
+  #partition(fault: FaultOf<'partition'>, forUs: number): void {
     const links = this.#targets.links(fault.from, fault.to)
     if (links.length === 0) return
-    this.#hit('partition', links.flat())
+    this.#record('partition', links.flat())
     const set = (blocked: boolean): void => {
       for (const [from, to] of links) {
-        this.#world.fabric.block(from.name, to.name, blocked)
-        if (!fault.oneWay) this.#world.fabric.block(to.name, from.name, blocked)
+        this.#world.network.block(from.name, to.name, blocked)
+        if (!fault.oneWay) this.#world.network.block(to.name, from.name, blocked)
       }
     }
     set(true)
-    this.#lasts(forUs, 'links', () => set(false))
+    this.#undoAfter(forUs, 'links', () => set(false))
   }
 
-  #flap(fault: Of<'flap'>, forUs: number): void {
+  #flap(fault: FaultOf<'flap'>, forUs: number): void {
     const links = this.#targets.links(fault.from, fault.to)
     if (links.length === 0) return
-    this.#hit('flap', links.flat())
+    this.#record('flap', links.flat())
     let blocked = false
-    let over = false
-    const turn = (): void => {
-      if (over) return
+    let stopped = false
+    const toggle = (): void => {
+      if (stopped) return
       blocked = !blocked
-      for (const [from, to] of links) this.#world.fabric.block(from.name, to.name, blocked)
-      this.#later(blocked ? fault.closedUs : fault.openUs, 'links', turn)
+      for (const [from, to] of links) this.#world.network.block(from.name, to.name, blocked)
+      this.#after(blocked ? fault.closedUs : fault.openUs, 'links', toggle)
     }
-    turn()
-    this.#lasts(forUs, 'links', () => {
-      over = true
-      for (const [from, to] of links) this.#world.fabric.block(from.name, to.name, false)
+    toggle()
+    this.#undoAfter(forUs, 'links', () => {
+      stopped = true
+      for (const [from, to] of links) this.#world.network.block(from.name, to.name, false)
     })
   }
 
-  #cut(fault: Of<'cut'>): void {
+  #cut(fault: FaultOf<'cut'>): void {
     const links = this.#targets.links(fault.from, fault.to)
     if (links.length === 0) return
-    this.#hit('cut', links.flat())
-    for (const [from, to] of links) this.#world.fabric.cut(from.name, to.name)
+    this.#record('cut', links.flat())
+    for (const [from, to] of links) this.#world.network.cut(from.name, to.name)
   }
 
-  #weather(fault: Of<'weather'>, forUs: number): void {
-    const { weather } = this.#world.fabric
+  #weather(fault: FaultOf<'weather'>, forUs: number): void {
+    const { conditions: degradeNetwork } = this.#world.network
     const { dropPpm, reorderPpm, latencyUs } = fault
-    Object.assign(weather, { dropPpm, reorderPpm, latencyUs })
-    this.#hit('weather', this.#world.nodes)
-    this.#lasts(forUs, 'links', () => Object.assign(weather, CALM))
+    Object.assign(degradeNetwork, { dropPpm, reorderPpm, latencyUs })
+    this.#record('weather', this.#world.nodes)
+    this.#undoAfter(forUs, 'links', () => Object.assign(degradeNetwork, NORMAL_CONDITIONS))
   }
 
-  #clock(node: SimNode, fault: Of<'clock'>, forUs: number): void {
+  #skewClock(node: SimNode, fault: FaultOf<'clock'>, forUs: number): void {
     node.setup.clock.jump(fault.jumpMs)
     node.setup.clock.setDrift(fault.driftPpm)
-    this.#hit('clock', [node])
-    if (forUs > 0) this.#lasts(forUs, node.name, () => node.setup.clock.jump(-fault.jumpMs))
+    this.#record('clock', [node])
+    if (forUs > 0) this.#undoAfter(forUs, node.name, () => node.setup.clock.jump(-fault.jumpMs))
   }
 
   #disk(node: SimNode, fault: DiskFault, forUs: number): void {
     const undo = impairDisk(node.setup.disk, fault)
-    this.#hit(fault.kind, [node])
-    this.#lasts(forUs, node.name, undo)
+    this.#record(fault.kind, [node])
+    this.#undoAfter(forUs, node.name, undo)
   }
 
-  /** One disk of a run at most: two lost disks of three lose what was acknowledged, rightly. */
-  #wipe(node: SimNode, fault: Of<'wipe'>): void {
+  /**
+   * Wipes at most one disk per run: losing two of three can legitimately lose acknowledged writes.
+   */
+  #wipe(node: SimNode, fault: FaultOf<'wipe'>): void {
     if (this.wiped.size > 0 || this.#schedule.cluster.nodes < 3) return
     this.wiped.add(node.name)
-    this.#hit('wipe', [node])
-    this.#world.lost(node.name)
+    this.#record('wipe', [node])
+    this.#world.onExit(node.name)
     node.wipe()
-    this.#world.witness.wiped(node.name)
-    const { groups, knownDisks } = this.#world
-    groups.diskLost(node.name, (peer) => knownDisks.isKnownBeside(node.name, peer))
+    this.#world.observer.onWipe(node.name)
+    const { groups, pins } = this.#world
+    groups.onWipe(node.name, (peer) => pins.isPinnedElsewhere(node.name, peer))
     if (fault.rejoin) this.#rejoins.add(node.name)
-    this.#later(fault.restartUs, node.name, () => this.#start(node))
-    this.#later(fault.restartUs + REJOIN_US, node.name, () => this.#rejoin(node))
+    this.#after(fault.restartUs, node.name, () => this.#start(node))
+    this.#after(fault.restartUs + REJOIN_US, node.name, () => this.#rejoin(node))
   }
 
-  /** What an operator does who has read the one line. */
+  /** Restarts a wiped node with `rejoin`, as its exit message instructs the operator to. */
   #rejoin(node: SimNode): void {
     if (this.#over) return
     this.#rejoins.add(node.name)
-    if (this.#world.member(node) === undefined) this.#down(node)
+    if (this.#world.member(node) === undefined) this.#kill(node)
     this.#start(node)
   }
 
-  #misconfigure(node: SimNode, { mistake }: Of<'misconfigure'>, forUs: number): void {
+  #misconfigure(node: SimNode, { mistake }: FaultOf<'misconfigure'>, forUs: number): void {
     if (!node.up || node.files.cluster === undefined) return
-    this.#hit('misconfigure', [node])
-    if (!runsBeside(mistake)) this.#down(node)
+    this.#record('misconfigure', [node])
+    if (!runsBeside(mistake)) this.#kill(node)
     const process = new MisconfiguredProcess(this.#world, node, mistake)
-    this.#lasts(forUs, node.name, () => {
+    this.#undoAfter(forUs, node.name, () => {
       process.stop()
       this.#start(node)
     })
   }
 
-  /** Asks the leader, as an operator would; a refusal is an answer too. */
-  #member({ node, change }: Of<'member'>): void {
+  /** Requests a membership change from the leader. The request may be rejected. */
+  #changeMembers({ node, change }: FaultOf<'member'>): void {
     const leader = this.#world.leader()
     const shard = leader && this.#world.groupShard(leader)
     const target = this.#targets.resolve(node)[0]
@@ -310,9 +377,9 @@ export class Injector {
       change === 'transfer'
         ? ({ kind: 'transfer-leader', node: target.name } as const)
         : ({ kind: 'change-members', steps: this.#steps(leader, target, change) } as const)
-    this.#hit('member', [leader])
+    this.#record('member', [leader])
     shard.external.ask(groupActor.ref(leader.name, this.#world.group), message, 2000, (outcome) => {
-      this.#world.kernel.note(leader.name, `member.${change}`, Number(outcome.ok))
+      this.#world.scheduler.note(leader.name, `member.${change}`, Number(outcome.ok))
     })
   }
 
@@ -323,58 +390,58 @@ export class Injector {
   ): GroupChangeStep[] {
     if (change !== 'swap') return [{ step: change, node: target.name }]
     const learners = this.#world.member(leader)?.raft.core.configuration.learners ?? []
-    const learner = this.#world.nodes.find((each) => {
-      const self = this.#world.member(each)?.raft.core.self
+    const learner = this.#world.nodes.find((forEachTarget) => {
+      const self = this.#world.member(forEachTarget)?.raft.core.self
       return self !== undefined && learners.includes(self)
     })
-    const steps: GroupChangeStep[] = [{ step: 'demote', node: target.name }]
-    if (learner) steps.push({ step: 'promote', node: learner.name })
-    return steps
+    const changeSteps: GroupChangeStep[] = [{ step: 'demote', node: target.name }]
+    if (learner) changeSteps.push({ step: 'promote', node: learner.name })
+    return changeSteps
   }
 
-  #lull(forUs: number): void {
-    this.#struck.lull(true)
-    this.#lasts(forUs, '', () => this.#struck.lull(false))
+  #pauseWorkload(forUs: number): void {
+    this.#struck.setIdle(true)
+    this.#undoAfter(forUs, '', () => this.#struck.setIdle(false))
   }
 
-  /** Runs `act` when this node's disk is at that point, or after a second. */
-  #at(node: SimNode, point: PersistPoint, act: () => void): void {
+  /** Runs `action` when the node's disk reaches `point`, or after 1 s at the latest. */
+  #atPersistPoint(node: SimNode, point: PersistPoint, action: () => void): void {
     if (!node.up) return
     const { process } = node
     let done = false
     const once = (): void => {
       if (done || this.#healed || node.process !== process || !node.up) return
       done = true
-      act()
+      action()
     }
     if (point === 'now') {
       once()
       return
     }
     node.setup.disk.atPoint(point, once)
-    this.#later(1_000_000, node.name, once)
+    this.#after(1_000_000, node.name, once)
   }
 
-  #each(target: string, act: (node: SimNode) => void): void {
-    for (const node of this.#targets.resolve(target)) act(node)
+  #each(target: string, action: (node: SimNode) => void): void {
+    for (const node of this.#targets.resolve(target)) action(node)
   }
 
-  #hit(kind: string, nodes: readonly SimNode[]): void {
+  #record(kind: string, nodes: readonly SimNode[]): void {
     const names = [...new Set(nodes.map((node) => node.name))]
-    this.#world.kernel.note(names.join(), `hit.${kind}`, names.length)
-    this.#struck.hit(kind, names)
+    this.#world.scheduler.note(names.join(), `hit.${kind}`, names.length)
+    this.#struck.onFault(kind, names)
   }
 
-  #later(delayUs: number, node: string, run: () => void): void {
-    this.#world.kernel.after(delayUs, { node, kind: 'fault.later' }, run)
+  #after(delayUs: number, node: string, run: () => void): void {
+    this.#world.scheduler.after(delayUs, { node, kind: 'fault.later' }, run)
   }
 
-  #lasts(forUs: number, node: string, undo: () => void): void {
+  #undoAfter(forUs: number, node: string, undo: () => void): void {
     const end = (): void => {
-      if (!this.#lasting.delete(end)) return
+      if (!this.#active.delete(end)) return
       undo()
     }
-    this.#lasting.add(end)
-    this.#later(forUs, node, end)
+    this.#active.add(end)
+    this.#after(forUs, node, end)
   }
 }

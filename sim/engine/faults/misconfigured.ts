@@ -6,8 +6,7 @@
 import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
 import type { NodeProfile } from '../../../src/core/membership/identity.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
-import type { SimNode } from '../world/node.ts'
-import { emptyFiles, startAdmission } from '../world/node-identity.ts'
+import { emptyFiles, type SimNode, startAdmission } from '../world/node.ts'
 import type { World } from '../world/world.ts'
 import type { Mistake } from './schedule.ts'
 
@@ -30,11 +29,11 @@ export class MisconfiguredProcess {
     this.#node = node
     this.#mistake = mistake
     this.#realStart = node.files.starts.at(-1)
-    const start = `${mistake}-${world.kernel.nowUs}`
+    const start = `${mistake}-${world.scheduler.nowUs}`
     const own = structuredClone(node.files)
     const empty = emptyFiles(start)
     const { members, settings } = node.setup.config
-    const made = {
+    const variants = {
       'copied-config': { files: empty },
       'copied-directory': { files: own },
       'old-directory': { files: { ...own, starts: own.starts.slice(0, -1) } },
@@ -42,7 +41,7 @@ export class MisconfiguredProcess {
       'edited-members': { files: empty, members: [...members, 'extra'] },
       'other-settings': { files: own, settings: [['access', 'other'] as const] },
     }
-    const { files, ...config } = made[mistake]
+    const { files, ...config } = variants[mistake]
     this.#admission = startAdmission(files, {
       name: node.name,
       start,
@@ -58,22 +57,22 @@ export class MisconfiguredProcess {
   }
 
   #handshakes(): void {
-    const { kernel, fabric, nodes } = this.#world
+    const { scheduler, network, nodes } = this.#world
     const { name } = this.#node
     for (const peer of nodes) {
       if (this.#stopped) return
-      const reachable = peer === this.#node || !fabric.blocked(name, peer.name)
+      const reachable = peer === this.#node || !network.blocked(name, peer.name)
       // A wiped node cannot know which of two clusters is its own.
       const initialized = peer.files.cluster !== undefined
       if (reachable && initialized && peer.up && !peer.paused) this.#handshake(peer)
     }
-    kernel.after(HANDSHAKE_EVERY_US, { node: name, kind: 'misconfigured' }, () =>
+    scheduler.after(HANDSHAKE_EVERY_US, { node: name, kind: 'misconfigured' }, () =>
       this.#handshakes(),
     )
   }
 
   #handshake(peer: SimNode): void {
-    const nowMs = Math.floor(this.#world.kernel.nowUs / 1000)
+    const nowMs = Math.floor(this.#world.scheduler.nowUs / 1000)
     const theirs = decodeGreeting(peer.greeting()).profile
     const ours = encodeGreeting({ profile: this.#admission.profile(nowMs), tuning: [] })
     const accepted = peer.admits(ours)
@@ -81,21 +80,21 @@ export class MisconfiguredProcess {
     if (decision.type === 'exit') {
       this.#stopped = true
       this.#world.mark(`identity.exit.${this.#mistake}`, this.#node.name)
-    } else if (accepted && decision.type === 'accept' && this.#couldTell(theirs)) {
-      this.#world.found(
+    } else if (accepted && decision.type === 'accept' && this.#couldDetect(theirs)) {
+      this.#world.reportViolation(
         'identity',
         `${peer.name} linked with ${this.#node.name} (${this.#mistake})`,
       )
     }
   }
 
-  /** A peer cannot tell a copy from the original unless it has met the original. */
-  #couldTell({ linked, lastStarts }: NodeProfile): boolean {
+  /** A peer can detect a copy only if it has seen the original. */
+  #couldDetect({ linked, lastStarts }: NodeProfile): boolean {
     if (this.#mistake === 'copied-directory')
       return linked.some((it) => it.name === this.#node.name)
     if (this.#mistake === 'old-directory')
       return lastStarts.some((it) => it.start === this.#realStart)
-    // An empty directory under a name that is no member's is a new store.
-    return this.#mistake !== 'copied-config' || this.#world.founders.includes(this.#node.name)
+    // An empty directory under a name that is not an initial member's is a legitimate new store.
+    return this.#mistake !== 'copied-config' || this.#world.initialMembers.includes(this.#node.name)
   }
 }

@@ -1,22 +1,22 @@
-/** A schedule from its YAML: every problem named with its line and, where there is one, its fix. */
+/** Parses schedule files. Errors list every problem with its line and, where possible, a fix. */
 
 import { readDocument } from '../../../src/node/config/document.ts'
 import { ConfigError } from '../../../src/node/config/problem.ts'
 import { Fields } from './fields.ts'
 import {
-  type ClusterShape,
+  type ClusterSpec,
   type Fault,
-  type FlareShape,
+  type FlareSpec,
+  type MarkTrigger,
   MEMBER_CHANGES,
   MISTAKES,
-  type Moment,
   nodeNames,
   PERSIST_POINTS,
   REGION_ACTIONS,
   type Schedule,
   STORE_STATES,
   type Step,
-  type WorkloadShape,
+  type WorkloadSpec,
 } from './schedule.ts'
 
 export { ConfigError as ScheduleError }
@@ -26,52 +26,52 @@ const FORMAT = 1
 
 export function parseSchedule(file: string, text: string): Schedule {
   const root = Fields.root(readDocument(file, text))
-  root.whole('schedule', FORMAT, FORMAT)
-  const cluster = readCluster(root.below('cluster'))
+  root.integer('schedule', FORMAT, FORMAT)
+  const cluster = readCluster(root.nested('cluster'))
   const names = nodeNames(cluster)
   const schedule: Schedule = {
-    name: root.text('name'),
-    seed: root.whole('seed', 0, Number.MAX_SAFE_INTEGER),
+    name: root.string('name'),
+    seed: root.integer('seed', 0, Number.MAX_SAFE_INTEGER),
     cluster,
-    clocks: readClocks(root.below('clocks'), names),
-    workload: readWorkload(root.below('workload')),
+    clocks: readClocks(root.nested('clocks'), names),
+    workload: readWorkload(root.nested('workload')),
     timeline: root.list('timeline').flatMap((step) => readStep(step, names)),
-    marks: readMarks(root.below('expect')),
+    marks: readMarks(root.nested('expect')),
   }
   root.close()
-  root.refuseProblems()
+  root.throwProblems()
   return { ...schedule, timeline: schedule.timeline.toSorted((a, b) => a.atUs - b.atUs) }
 }
 
-function readCluster(fields: Fields): ClusterShape {
-  const compactEntries = fields.whole('compact-entries', 4, 1_000_000, 1000)
-  const cluster: ClusterShape = {
-    nodes: fields.whole('nodes', 1, 9, 3),
-    newcomers: fields.whole('newcomers', 0, 4, 0),
-    shards: fields.whole('shards', 0, 4, 0),
+function readCluster(fields: Fields): ClusterSpec {
+  const compactEntries = fields.integer('compact-entries', 4, 1_000_000, 1000)
+  const cluster: ClusterSpec = {
+    nodes: fields.integer('nodes', 1, 9, 3),
+    joiningNodes: fields.integer('newcomers', 0, 4, 0),
+    shards: fields.integer('shards', 0, 4, 0),
     fidelity: fields.oneOf('fidelity', ['faithful', 'adversarial'], 'faithful'),
     compactEntries,
-    keepEntries: fields.whole('keep-entries', 0, 1_000_000, Math.floor(compactEntries / 4)),
+    keepEntries: fields.integer('keep-entries', 0, 1_000_000, Math.floor(compactEntries / 4)),
     disk: fields.oneOf('disk', ['together', 'apart'], 'together'),
     messages: fields.oneOf('messages', ['freeze', 'encode'], 'freeze'),
-    flare: fields.has('flare') ? readFlare(fields.below('flare')) : undefined,
-    iam: fields.flag('iam', false),
+    flare: fields.has('flare') ? readFlare(fields.nested('flare')) : undefined,
+    iam: fields.boolean('iam', false),
   }
   fields.close()
   return cluster
 }
 
-function readFlare(fields: Fields): FlareShape {
-  const flare: FlareShape = {
+function readFlare(fields: Fields): FlareSpec {
+  const flare: FlareSpec = {
     splitBytes: fields.bytes('split', 6 * 1024),
     deadMs: fields.duration('dead', 30 * 60_000_000) / 1000,
     keepVersionsMs: fields.duration('keep-versions', 10 * 60_000_000) / 1000,
     windowMs: fields.duration('window', 3_000_000) / 1000,
-    merge: fields.flag('merge', false),
+    merge: fields.boolean('merge', false),
     tombstonesMs: fields.duration('tombstones', 0) / 1000,
     clusterTime: true,
-    turns: fields.flag('turns', false),
-    listeners: fields.whole('listeners', 0, 16, 0),
+    modeChanges: fields.boolean('turns', false),
+    subscribers: fields.integer('listeners', 0, 16, 0),
   }
   fields.close()
   return flare
@@ -81,7 +81,7 @@ function readClocks(fields: Fields, names: readonly string[]): Schedule['clocks'
   const clocks: Record<string, { skewMs: number; driftPpm: number }> = {}
   for (const name of names) {
     if (!fields.has(name)) continue
-    const clock = fields.below(name)
+    const clock = fields.nested(name)
     clocks[name] = {
       skewMs: Math.round(clock.duration('skew', 0) / 1000),
       driftPpm: clock.ppm('drift', 0),
@@ -92,63 +92,70 @@ function readClocks(fields: Fields, names: readonly string[]): Schedule['clocks'
   return clocks
 }
 
-function readWorkload(fields: Fields): WorkloadShape {
-  const workload: WorkloadShape = {
-    clients: fields.whole('clients', 1, 64, 6),
-    watchers: fields.whole('watchers', 0, 64, 2),
-    keys: fields.whole('keys', 1, 64, 8),
-    operations: fields.whole('operations', 1, 1_000_000, 2000),
-    paceUs: fields.duration('pace', 30_000),
+function readWorkload(fields: Fields): WorkloadSpec {
+  const workload: WorkloadSpec = {
+    clients: fields.integer('clients', 1, 64, 6),
+    watchers: fields.integer('watchers', 0, 64, 2),
+    keys: fields.integer('keys', 1, 64, 8),
+    operations: fields.integer('operations', 1, 1_000_000, 2000),
+    thinkTimeUs: fields.duration('pace', 30_000),
     valueBytes: fields.bytes('value', 0),
-    ...(fields.has('unheard') ? { unheardUs: fields.duration('unheard') } : {}),
-    ...(fields.has('until') ? { until: readMoment(fields.below('until')) } : {}),
+    ...(fields.has('unheard') ? { lostResponseRetryUs: fields.duration('unheard') } : {}),
+    ...(fields.has('until') ? { until: readTrigger(fields.nested('until')) } : {}),
   }
   fields.close()
   return workload
 }
 
-function readMoment(fields: Fields): Moment {
-  const moment = { mark: fields.text('mark'), time: fields.whole('time', 1, 1000, 1) }
+function readTrigger(fields: Fields): MarkTrigger {
+  const trigger = { mark: fields.string('mark'), time: fields.integer('time', 1, 1000, 1) }
   fields.close()
-  return moment
+  return trigger
 }
 
 function readMarks(fields: Fields): string[] {
-  const marks = fields.texts('marks')
+  const marks = fields.strings('marks')
   fields.close()
   return marks
 }
 
-type Read = (fields: Fields, names: readonly string[]) => Fault
+type FaultParser = (fields: Fields, names: readonly string[]) => Fault
 
-const WHEN = ['at', 'for', 'every', 'until', 'on', 'after']
+const TIMING_KEYS = ['at', 'for', 'every', 'until', 'on', 'after']
 
-/** One step: when, for how long, and exactly one fault; `every` and `until` repeat it, `on` has it wait for a mark. */
+/**
+ * Reads a step, which has exactly one fault. `every` and `until` repeat it, and `on` triggers it at
+ * a coverage mark.
+ */
 function readStep(fields: Fields, names: readonly string[]): Step[] {
-  const kinds = Object.keys(FAULTS) as Fault['kind'][]
+  const kinds = Object.keys(FAULT_PARSERS) as Fault['kind'][]
   const found = kinds.filter((kind) => fields.has(kind))
   const forUs = fields.duration('for', 0)
-  const times = fields.has('on') ? readWaiting(fields) : readTimes(fields)
+  const times = fields.has('on') ? readTriggeredTime(fields) : readTimes(fields)
   const kind = found[0]
   if (kind === undefined || found.length > 1) {
-    const given = fields.keys().find((key) => !WHEN.includes(key))
+    const faultKey = fields.keys().find((key) => !TIMING_KEYS.includes(key))
     fields.close()
-    if (given === undefined || found.length > 1) {
-      fields.problem('at', `names ${found.length} faults`, `give it one of ${kinds.join(', ')}`)
+    if (faultKey === undefined || found.length > 1) {
+      fields.problem(
+        'at',
+        `the step has ${found.length} faults`,
+        `use exactly one of ${kinds.join(', ')}`,
+      )
     }
     return []
   }
-  const below = fields.below(kind)
-  const fault = FAULTS[kind](below, names)
-  below.close()
+  const options = fields.nested(kind)
+  const fault = FAULT_PARSERS[kind](options, names)
+  options.close()
   fields.close()
   return times.map((time) => ({ ...time, forUs, fault }))
 }
 
 type Time = Pick<Step, 'atUs' | 'on'>
 
-function readWaiting(fields: Fields): Time[] {
-  return [{ atUs: fields.duration('after', 0), on: readMoment(fields.below('on')) }]
+function readTriggeredTime(fields: Fields): Time[] {
+  return [{ atUs: fields.duration('after', 0), on: readTrigger(fields.nested('on')) }]
 }
 
 function readTimes(fields: Fields): Time[] {
@@ -168,7 +175,7 @@ function target(fields: Fields, key: string, names: readonly string[]): string {
 
 const point = (fields: Fields) => fields.oneOf('point', PERSIST_POINTS, 'now')
 
-const FAULTS: Readonly<Record<Fault['kind'], Read>> = {
+const FAULT_PARSERS: Readonly<Record<Fault['kind'], FaultParser>> = {
   crash: (fields, names) => ({
     kind: 'crash',
     node: target(fields, 'node', names),
@@ -178,13 +185,13 @@ const FAULTS: Readonly<Record<Fault['kind'], Read>> = {
   'crash-shard': (fields, names) => ({
     kind: 'crash-shard',
     node: target(fields, 'node', names),
-    shard: fields.whole('shard', 1, 4, 1),
+    shard: fields.integer('shard', 1, 4, 1),
     point: point(fields),
   }),
   throw: (fields, names) => ({
     kind: 'throw',
     node: target(fields, 'node', names),
-    actor: fields.text('actor', 'raft-group'),
+    actor: fields.string('actor', 'raft-group'),
     point: point(fields),
   }),
   stop: (fields, names) => ({
@@ -213,8 +220,8 @@ const FAULTS: Readonly<Record<Fault['kind'], Read>> = {
   }),
   weather: (fields) => ({
     kind: 'weather',
-    dropPpm: fields.share('drop', 0),
-    reorderPpm: fields.share('reorder', 0),
+    dropPpm: fields.percentage('drop', 0),
+    reorderPpm: fields.percentage('reorder', 0),
     latencyUs: fields.durations('latency', [40, 4000]),
   }),
   clock: (fields, names) => ({
@@ -238,7 +245,7 @@ const FAULTS: Readonly<Record<Fault['kind'], Read>> = {
     kind: 'wipe',
     node: target(fields, 'node', names),
     restartUs: fields.duration('restart', 1_000_000),
-    rejoin: fields.flag('rejoin', true),
+    rejoin: fields.boolean('rejoin', true),
   }),
   member: (fields, names) => ({
     kind: 'member',
@@ -254,7 +261,7 @@ const FAULTS: Readonly<Record<Fault['kind'], Read>> = {
   region: (fields) => ({
     kind: 'region',
     action: fields.oneOf('action', REGION_ACTIONS),
-    tries: fields.whole('tries', 1, 1000, 1),
+    tries: fields.integer('tries', 1, 1000, 1),
   }),
   store: (fields, names) => ({
     kind: 'store',

@@ -1,109 +1,119 @@
 /**
- * A fault schedule: who, what, when, for how long. Generated from a seed, or written by hand in YAML;
- * either way this is what runs. Times are microseconds from the start of the run.
+ * A schedule describes one run: the cluster, the workload and a timeline of faults. It is generated
+ * from a seed or parsed from YAML. Times are microseconds of virtual time since the start of the
+ * run.
  */
 
 export interface Schedule {
   readonly name: string
   readonly seed: number
-  readonly cluster: ClusterShape
+  readonly cluster: ClusterSpec
   readonly clocks: Readonly<Record<string, { readonly skewMs: number; readonly driftPpm: number }>>
-  readonly workload: WorkloadShape
+  readonly workload: WorkloadSpec
   readonly timeline: readonly Step[]
-  /** Marks that this run must leave. */
+  /** Coverage marks that the run must reach. */
   readonly marks: readonly string[]
 }
 
-export interface ClusterShape {
-  /** Founders, named n1, n2 … */
+export interface ClusterSpec {
+  /** Number of initial members, named n1, n2 and so on. */
   readonly nodes: number
-  /** Further nodes that join by themselves, named on. */
-  readonly newcomers: number
-  /** Worker shards of each node; 0: all on one thread. */
+  /** Number of nodes that join later. Their names continue the sequence. */
+  readonly joiningNodes: number
+  /** Worker shards per node. With 0, everything runs on the main shard. */
   readonly shards: number
-  /** Adversarial: frames of the raft lane are dropped and overtake each other. */
+  /** In `adversarial` mode, frames on the Raft lane can be dropped and reordered. */
   readonly fidelity: 'faithful' | 'adversarial'
-  /** Entries between two cuts of the log: small ones make followers need snapshots. */
+  /** Entries between log compactions. Small values force followers to catch up by snapshot. */
   readonly compactEntries: number
-  /** Entries that a cut leaves behind for slow followers. */
+  /** Entries that compaction retains for slow followers. */
   readonly keepEntries: number
-  /** Whether a crash may keep the log's part of a batch and lose the data's. */
+  /** With `apart`, a crash can keep a batch's log rows and lose its data rows. */
   readonly disk: 'together' | 'apart'
-  /** How messages between actors of one shard pass. */
+  /** Whether messages within a shard are frozen or passed through the codec. */
   readonly messages: 'freeze' | 'encode'
-  /** FlareDB instead of Chainfire's own group; newcomers are stores. */
-  readonly flare: FlareShape | undefined
-  /** Nodes keep an audit, and IAM's records lie in group `system`. */
+  /** Runs FlareDB instead of Chainfire. Joining nodes become stores. */
+  readonly flare: FlareSpec | undefined
+  /** Runs IAM, with an audit log on each node and its records in the system group. */
   readonly iam: boolean
 }
 
-/** Limits of FlareDB, narrowed so that a short run meets what takes real clusters days. */
-export interface FlareShape {
-  /** A region of about this size splits. */
+/**
+ * FlareDB settings, scaled down so that a short run reaches states that take real clusters days.
+ */
+export interface FlareSpec {
+  /** Approximate size at which a region splits. */
   readonly splitBytes: number
-  /** What a store holds that is silent for so long is replaced elsewhere. */
+  /** A store's replicas are replaced after it has missed heartbeats for this long. */
   readonly deadMs: number
-  /** What is superseded for longer is dropped. */
+  /** Superseded versions are garbage-collected after this long. */
   readonly keepVersionsMs: number
-  /** How far ahead timestamps are reserved. */
+  /** How far ahead the oracle reserves timestamps. */
   readonly windowMs: number
-  /** False: every node goes by its own system date, as if cluster time failed. Safety must not depend on it. */
+  /** If false, each node uses its own wall clock. Safety must not depend on cluster time. */
   readonly clusterTime: boolean
-  /** Small neighbours merge by themselves. */
+  /** Whether small adjacent regions merge automatically. */
   readonly merge: boolean
-  /** How long deletes are remembered in the eventual namespace that there is beside the other; 0: there is none. */
+  /**
+   * Tombstone retention of an additional eventual namespace. With 0, the run has no such namespace.
+   */
   readonly tombstonesMs: number
-  /** There is a namespace that is turned from one mode to the other and back. */
-  readonly turns: boolean
-  /** So many follow all changes of the first namespace. */
-  readonly listeners: number
+  /** Adds a namespace that keeps switching between strong and eventual mode. */
+  readonly modeChanges: boolean
+  /** Number of change feed subscribers on the default namespace. */
+  readonly subscribers: number
 }
 
-export interface WorkloadShape {
+export interface WorkloadSpec {
   readonly clients: number
   readonly watchers: number
   readonly keys: number
   readonly operations: number
-  /** Microseconds between an answer and the next call, about. */
-  readonly paceUs: number
-  /** Chainfire's clients make their values at least so long. */
+  /** Approximate think time between a response and the client's next call. */
+  readonly thinkTimeUs: number
+  /** Minimum size of the values that Chainfire clients write. */
   readonly valueBytes: number
-  /** Of FlareDB's clients: half of the answers to marked writes go unheard, and the write goes again within this. */
-  readonly unheardUs?: number
-  /** Clients call no more from then on, though they may have calls left. */
-  readonly until?: Moment
+  /**
+   * If set, FlareDB clients discard half of the responses to session writes and retry within this
+   * time.
+   */
+  readonly lostResponseRetryUs?: number
+  /** Ends the workload early at this coverage mark. */
+  readonly until?: MarkTrigger
 }
 
-/** When the run leaves a mark, such as `region.sealed`, for the first time, the second, or a later one. */
-export interface Moment {
+/** The n-th occurrence of a coverage mark such as `region.sealed`. `time` counts from 1. */
+export interface MarkTrigger {
   readonly mark: string
   readonly time: number
 }
 
-/** A node by name or by what it is when the step fires; resolved then, and noted in the trace. */
+/** A node name or a role such as `leader`. Roles are resolved when the step fires. */
 export type Target = string
 
 export interface Step {
-  /** From the start of the run, or from the moment that it waits for. */
+  /** Relative to the start of the run, or to the trigger if `on` is set. */
   readonly atUs: number
-  readonly on?: Moment
-  /** For faults that last. */
+  readonly on?: MarkTrigger
+  /** Duration of a lasting fault. */
   readonly forUs: number
   readonly fault: Fault
 }
 
-/** Where in the life of a batch a crash falls. */
+/**
+ * The stage of a write batch at which a crash happens. `landed` means just after it became durable.
+ */
 export const PERSIST_POINTS = ['now', 'queued', 'in-flight', 'landed'] as const
 export type PersistPoint = (typeof PERSIST_POINTS)[number]
 
-/** `swap`: this voter and some learner change places, through a joint configuration. */
+/** `swap` demotes the target and promotes a learner in one joint configuration change. */
 export const MEMBER_CHANGES = ['promote', 'demote', 'remove', 'swap', 'transfer'] as const
 
-/** What an operator has done with a region. */
+/** Administrative actions on a region. */
 export const REGION_ACTIONS = ['split', 'transfer', 'move', 'merge'] as const
 export const STORE_STATES = ['up', 'draining'] as const
 
-/** What an operator got wrong when starting a process under a node's name. */
+/** Operator mistakes when starting a process under an existing node's name. */
 export const MISTAKES = [
   'copied-config',
   'copied-directory',
@@ -180,13 +190,16 @@ export type Fault =
       readonly change: (typeof MEMBER_CHANGES)[number]
     }
   | { readonly kind: 'misconfigure'; readonly node: Target; readonly mistake: Mistake }
-  /** Clients are silent for a while: idle groups go quiet. */
+  /** Pauses the workload, so that groups become quiescent. */
   | { readonly kind: 'lull' }
-  /** Of FlareDB: some region is split, becomes part of a neighbour, or its leader or a replica goes to another store. */
+  /**
+   * Splits or merges a random FlareDB region, transfers its leadership or moves one of its
+   * replicas.
+   */
   | {
       readonly kind: 'region'
       readonly action: (typeof REGION_ACTIONS)[number]
-      /** How often it is asked for, until it is not refused; once if left out. */
+      /** Maximum number of attempts while the request is rejected. Defaults to 1. */
       readonly tries?: number
     }
   | {
@@ -194,8 +207,8 @@ export type Fault =
       readonly node: Target
       readonly state: (typeof STORE_STATES)[number]
     }
-  /** A newcomer that was not there before starts. */
+  /** Starts a joining node for the first time. */
   | { readonly kind: 'join'; readonly node: Target }
 
-export const nodeNames = (cluster: ClusterShape): string[] =>
-  Array.from({ length: cluster.nodes + cluster.newcomers }, (_, i) => `n${i + 1}`)
+export const nodeNames = (cluster: ClusterSpec): string[] =>
+  Array.from({ length: cluster.nodes + cluster.joiningNodes }, (_, i) => `n${i + 1}`)

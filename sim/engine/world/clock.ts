@@ -1,66 +1,66 @@
 /**
- * The clocks of one node. The monotonic one runs a little fast or slow and never goes back; the wall
- * clock follows it with a skew, and jumps either way.
+ * The clocks of one simulated node. The monotonic clock drifts but never goes back. The wall clock
+ * is the monotonic clock plus a skew, and can jump in either direction.
  */
 
-import type { Clock } from '../../../src/base/ports/clock.ts'
-import type { Kernel } from './scheduler.ts'
+import type { Clock } from '../../../src/base/ports.ts'
+import type { Scheduler } from './scheduler.ts'
 
-/** 1 November 2026: where simulated dates begin. */
+/** Simulated wall clocks start on 1 November 2026. */
 const EPOCH_MS = 1_793_491_200_000
 const MILLION = 1_000_000
 
 export interface ClockFault {
-  /** Parts per million by which the monotonic clock is too fast. */
+  /** How much too fast the monotonic clock runs, in parts per million. */
   readonly driftPpm: number
-  /** Milliseconds by which the date is ahead. */
+  /** How far the wall clock is ahead. */
   readonly skewMs: number
 }
 
 export class NodeClock implements Clock {
-  readonly #kernel: Kernel
+  readonly #kernel: Scheduler
   #driftPpm: number
   #skewMs: number
-  /** Where the present drift began: true and own time. */
-  #fromTrueUs = 0
-  #fromOwnUs: number
+  /** Virtual time and local time at which the current drift took effect. */
+  #baseVirtualUs = 0
+  #baseLocalUs: number
 
-  constructor(kernel: Kernel, fault: ClockFault, startUs: number) {
-    this.#kernel = kernel
+  constructor(scheduler: Scheduler, fault: ClockFault, startUs: number) {
+    this.#kernel = scheduler
     this.#driftPpm = fault.driftPpm
     this.#skewMs = fault.skewMs
-    this.#fromOwnUs = startUs
+    this.#baseLocalUs = startUs
   }
 
   monotonicMs(): number {
-    return Math.floor(this.#ownUs() / 1000)
+    return Math.floor(this.#localUs() / 1000)
   }
 
   wallMs(): number {
     return EPOCH_MS + this.monotonicMs() + this.#skewMs
   }
 
-  /** The date jumps by this much; the monotonic clock does not. */
+  /** Moves the wall clock without affecting the monotonic clock. */
   jump(byMs: number): void {
     this.#skewMs += byMs
   }
 
   setDrift(ppm: number): void {
-    this.#fromOwnUs = this.#ownUs()
-    this.#fromTrueUs = this.#kernel.nowUs
+    this.#baseLocalUs = this.#localUs()
+    this.#baseVirtualUs = this.#kernel.nowUs
     this.#driftPpm = ppm
   }
 
-  /** The first true microsecond at which `monotonicMs` is `ownMs` or more. */
-  trueTimeUs(ownMs: number): number {
-    const ahead = Math.ceil(ownMs * 1000) - this.#fromOwnUs
+  /** Returns the earliest virtual time at which `monotonicMs()` reaches `localMs`. */
+  virtualTimeUs(localMs: number): number {
+    const ahead = Math.ceil(localMs * 1000) - this.#baseLocalUs
     if (ahead <= 0) return this.#kernel.nowUs
-    const trueAhead = Math.ceil((ahead * MILLION) / (MILLION + this.#driftPpm))
-    return Math.max(this.#kernel.nowUs, this.#fromTrueUs + trueAhead)
+    const virtualAhead = Math.ceil((ahead * MILLION) / (MILLION + this.#driftPpm))
+    return Math.max(this.#kernel.nowUs, this.#baseVirtualUs + virtualAhead)
   }
 
-  #ownUs(): number {
-    const passed = this.#kernel.nowUs - this.#fromTrueUs
-    return this.#fromOwnUs + Math.floor((passed * (MILLION + this.#driftPpm)) / MILLION)
+  #localUs(): number {
+    const elapsedUs = this.#kernel.nowUs - this.#baseVirtualUs
+    return this.#baseLocalUs + Math.floor((elapsedUs * (MILLION + this.#driftPpm)) / MILLION)
   }
 }

@@ -1,14 +1,15 @@
 /**
- * One node's disk: the store port over virtual time. It outlives the processes that open it.
+ * A simulated disk: implements `Store` in virtual time and outlives the processes that open it.
  *
- * Model of LevelDB with synced batches: one write order for all shards; what waits while a sync is under
- * way is written together by the next one; a batch is seen once its sync is done, and the callbacks of
- * one sync come in a drawn order. A crash keeps all that landed and, of the sync under way, a prefix of
- * whole batches: mostly none. `apart` models log and data as two stores, the log first: then a crash may
- * keep the log's part of a batch and lose the data's.
+ * It models LevelDB with synced batches. All shards share one write order. Batches that queue up
+ * during a sync are group-committed by the next one, become visible when that sync completes, and
+ * get their callbacks in random order. A crash keeps every synced batch and a random, usually
+ * empty, prefix of the batches being synced. With `separateLog`, the log and the data behave as two
+ * stores, so a crash can keep a batch's log rows and lose its data rows.
  */
 
 import { type Bytes, exactBytes } from '../../../src/base/bytes.ts'
+import { batchRingKey, groupSection } from '../../../src/storage/keyspace.ts'
 import { OrderedRows } from '../../../src/storage/memory/ordered-rows.ts'
 import type {
   Callback,
@@ -19,14 +20,24 @@ import type {
   StoreOp,
   StoreStats,
 } from '../../../src/storage/store.ts'
-import type { Kernel } from './scheduler.ts'
-import type { Stream } from './random.ts'
-import { isLogKey } from './two-stores.ts'
+import type { RandomStream } from './random.ts'
+import type { Scheduler } from './scheduler.ts'
 
-export const USUAL_SYNC_US: readonly [low: number, high: number] = [120, 2500]
-export const USUAL_FREE_BYTES = 8 * 2 ** 30
-/** Batches that one sync takes at most. */
-const GROUP = 8
+const [RING_ROWS] = batchRingKey(0, 0)
+const LOG_ROW_TYPES: ReadonlySet<string | undefined> = new Set(['h', 'c', 'l'])
+
+/**
+ * Whether a key belongs to the log (hard state, log base, entries, batch ring) rather than to the
+ * data. See storage/keyspace.ts.
+ */
+export function isLogKey(key: Bytes): boolean {
+  return key[0] === RING_ROWS || LOG_ROW_TYPES.has(groupSection(key))
+}
+
+export const DEFAULT_SYNC_US: readonly [low: number, high: number] = [120, 2500]
+export const DEFAULT_FREE_BYTES = 8 * 2 ** 30
+/** Maximum number of batches per sync. */
+const MAX_GROUP_BATCHES = 8
 
 interface Batch {
   readonly ops: readonly StoreOp[]
@@ -34,41 +45,44 @@ interface Batch {
   readonly session: Session
 }
 
-/** One process's hold on the disk: its callbacks end with it, and wait while it is paused. */
+/**
+ * One process's handle on the disk. Callbacks are deferred while the process is paused and dropped
+ * when it exits.
+ */
 interface Session {
   open: boolean
   readonly run: (task: () => void) => void
 }
 
 export class SimDisk {
-  readonly #kernel: Kernel
-  readonly #random: Stream
+  readonly #kernel: Scheduler
+  readonly #random: RandomStream
   readonly #node: string
   readonly #apart: boolean
   #rows = new OrderedRows()
   #queue: Batch[] = []
   #syncing: Batch[] = []
-  #awaited: { readonly point: string; readonly act: () => void }[] = []
+  #hooks: { readonly point: string; readonly action: () => void }[] = []
   #bytes = 0
   #stalled = false
-  /** Completes the sync that a stall holds back. */
+  /** Completes the sync that is blocked by a stall. */
   #resume: (() => void) | undefined
-  /** Syncs so far, for counts. */
+  /** Number of completed syncs. */
   syncs = 0
-  /** Microseconds of one sync, drawn between these. */
-  syncUs = USUAL_SYNC_US
-  freeBytes = USUAL_FREE_BYTES
-  /** Told of every batch that landed, before anyone else. */
-  onLanded: (ops: readonly StoreOp[]) => void = () => {}
+  /** Range from which the duration of each sync is chosen. */
+  syncUs = DEFAULT_SYNC_US
+  freeBytes = DEFAULT_FREE_BYTES
+  /** Called for each batch that becomes durable, before the writer's callback. */
+  onBatchDurable: (ops: readonly StoreOp[]) => void = () => {}
 
-  constructor(kernel: Kernel, random: Stream, node: string, apart: boolean) {
-    this.#kernel = kernel
+  constructor(scheduler: Scheduler, random: RandomStream, node: string, separateLog: boolean) {
+    this.#kernel = scheduler
     this.#random = random
     this.#node = node
-    this.#apart = apart
+    this.#apart = separateLog
   }
 
-  /** The store as one process sees it, and what ends that. */
+  /** Opens the disk for one process. `close` simulates a crash of that process. */
   open(run: (task: () => void) => void = (task) => task()): {
     readonly store: Store
     close(): void
@@ -77,7 +91,7 @@ export class SimDisk {
     return { store: new OpenStore(this, session), close: () => this.#crash(session) }
   }
 
-  /** While stalled, no sync completes. Reads still do. */
+  /** While the disk is stalled, reads complete but syncs do not. */
   stall(stalled: boolean): void {
     this.#stalled = stalled
     if (stalled) return
@@ -90,18 +104,21 @@ export class SimDisk {
     return this.#stalled
   }
 
-  /** Everything is gone, as on a new machine. */
+  /** Erases all data. */
   wipe(): void {
     this.#rows = new OrderedRows()
     this.#bytes = 0
   }
 
-  /** Runs `act` the next time a batch of this disk is queued, in the middle of a sync, or just landed. */
-  atPoint(point: 'queued' | 'in-flight' | 'landed', act: () => void): void {
-    this.#awaited.push({ point, act })
+  /**
+   * Runs `action` the next time a batch is queued, being synced (`in-flight`) or just durable
+   * (`landed`).
+   */
+  atPoint(point: 'queued' | 'in-flight' | 'landed', action: () => void): void {
+    this.#hooks.push({ point, action })
   }
 
-  /** Batches that have not landed: queued, and being synced. */
+  /** Number of batches that are not durable yet. */
   get pending(): { readonly queued: number; readonly syncing: number } {
     return { queued: this.#queue.length, syncing: this.#syncing.length }
   }
@@ -115,24 +132,24 @@ export class SimDisk {
   }
 
   commit(session: Session, ops: readonly StoreOp[], done: Callback<void>): void {
-    this.#queue.push({ ops: ops.map(keepOp), done, session })
+    this.#queue.push({ ops: ops.map(copyOp), done, session })
     if (this.#syncing.length === 0) this.#sync()
-    this.#reach('queued', 1)
+    this.#runHooks('queued', 1)
   }
 
-  #reach(point: string, withinUs: number): void {
-    if (this.#awaited.length === 0) return
-    const due = this.#awaited.filter((each) => each.point === point)
+  #runHooks(point: string, withinUs: number): void {
+    if (this.#hooks.length === 0) return
+    const due = this.#hooks.filter((each) => each.point === point)
     if (due.length === 0) return
-    this.#awaited = this.#awaited.filter((each) => each.point !== point)
+    this.#hooks = this.#hooks.filter((each) => each.point !== point)
     const delay = this.#random.below(withinUs)
     this.#kernel.after(delay, { node: this.#node, kind: `disk.${point}` }, () => {
-      for (const { act } of due) act()
+      for (const { action } of due) action()
     })
   }
 
-  /** Runs `task` after a read's time, unless its process has ended. */
-  later(session: Session, kind: string, highUs: number, task: () => void): void {
+  /** Runs `task` after a random latency, unless its process has exited by then. */
+  completeLater(session: Session, kind: string, highUs: number, task: () => void): void {
     const delay = this.#random.tailed(20, highUs)
     this.#kernel.after(delay, { node: this.#node, kind }, () => {
       if (session.open) session.run(task)
@@ -140,22 +157,22 @@ export class SimDisk {
   }
 
   #sync(): void {
-    this.#syncing = this.#queue.splice(0, GROUP)
+    this.#syncing = this.#queue.splice(0, MAX_GROUP_BATCHES)
     if (this.#syncing.length === 0) return
     const size = this.#syncing.reduce((sum, batch) => sum + sizeOf(batch.ops), 0)
     const [low, high] = this.syncUs
     const time = this.#random.tailed(low, high) + (size >>> 8)
     const group = this.#syncing
-    this.#reach('in-flight', time)
+    this.#runHooks('in-flight', time)
     this.#kernel.after(time, { node: this.#node, kind: 'disk.sync', digest: size }, () =>
-      this.#landed(group, size),
+      this.#onSynced(group, size),
     )
   }
 
-  #landed(group: readonly Batch[], size: number): void {
+  #onSynced(group: readonly Batch[], size: number): void {
     if (group !== this.#syncing) return
     if (this.#stalled) {
-      this.#resume = () => this.#landed(group, size)
+      this.#resume = () => this.#onSynced(group, size)
       return
     }
     this.syncs++
@@ -163,9 +180,11 @@ export class SimDisk {
     for (const batch of group) {
       if (!full) this.#apply(batch.ops)
       const error = full ? new Error('ENOSPC: no space left on device') : undefined
-      this.later(batch.session, full ? 'disk.full' : 'disk.landed', 60, () => batch.done(error))
+      this.completeLater(batch.session, full ? 'disk.full' : 'disk.landed', 60, () =>
+        batch.done(error),
+      )
     }
-    this.#reach('landed', 20)
+    this.#runHooks('landed', 20)
     this.#sync()
   }
 
@@ -176,7 +195,7 @@ export class SimDisk {
       if (op.type === 'put') this.#bytes += op.key.length + op.value.length
     }
     this.#rows.apply(ops)
-    this.onLanded(ops)
+    this.onBatchDurable(ops)
   }
 
   #crash(session: Session): void {
@@ -187,9 +206,9 @@ export class SimDisk {
     this.#queue = []
     if (group.length === 0 || this.#random.below(2) === 0) return
     const kept = this.#random.below(group.length + 1)
-    const whole = this.#apart ? this.#random.below(kept + 1) : kept
+    const complete = this.#apart ? this.#random.below(kept + 1) : kept
     group.forEach((batch, i) => {
-      if (i < whole) this.#apply(batch.ops)
+      if (i < complete) this.#apply(batch.ops)
       else if (i < kept) this.#apply(batch.ops.filter((op) => isLogKey(op.key)))
     })
   }
@@ -214,7 +233,7 @@ class OpenStore implements Store {
 
   getMany(keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void {
     const kept = keys.map(exactBytes)
-    this.#disk.later(this.#session, 'disk.get', 400, () =>
+    this.#disk.completeLater(this.#session, 'disk.get', 400, () =>
       done(
         undefined,
         kept.map((key) => this.#disk.rows.get(key)),
@@ -223,13 +242,13 @@ class OpenStore implements Store {
   }
 
   scan(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
-    this.#disk.later(this.#session, 'disk.scan', 1500, () =>
+    this.#disk.completeLater(this.#session, 'disk.scan', 1500, () =>
       done(undefined, this.#disk.rows.page(range, limit)),
     )
   }
 
   compact(_range: KeyRange, done: Callback<void>): void {
-    this.#disk.later(this.#session, 'disk.compact', 50_000, () => done(undefined))
+    this.#disk.completeLater(this.#session, 'disk.compact', 50_000, () => done(undefined))
   }
 
   stats(): StoreStats {
@@ -241,8 +260,8 @@ class OpenStore implements Store {
   }
 }
 
-/** A caller may reuse the buffer that its bytes are a slice of. */
-function keepOp(op: StoreOp): StoreOp {
+/** Copies the key and value, because the caller may reuse their buffer. */
+function copyOp(op: StoreOp): StoreOp {
   if (op.type === 'delete') return { type: 'delete', key: exactBytes(op.key) }
   return { type: 'put', key: exactBytes(op.key), value: exactBytes(op.value) }
 }

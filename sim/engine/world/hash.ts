@@ -1,6 +1,6 @@
-/** 32-bit mixing, the one arithmetic of draws and traces. Not for secrets. */
+/** Non-cryptographic 32-bit hashing for random streams and trace hashes. */
 
-/** Mixes two words into one; every bit of either reaches every bit of the answer. */
+/** Mixes two 32-bit words into one, using MurmurHash3's round and finalizer. */
 export function mixWords(a: number, b: number): number {
   let h = Math.imul(a ^ 0x85ebca6b, 0xcc9e2d51)
   h = (h << 15) | (h >>> 17)
@@ -13,7 +13,7 @@ export function mixWords(a: number, b: number): number {
   return h >>> 0
 }
 
-/** FNV-1a over UTF-16 units. */
+/** FNV-1a over UTF-16 code units. */
 export function hashText(text: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193)
@@ -26,7 +26,7 @@ export function hashBytes(bytes: Uint8Array): number {
   return hash >>> 0
 }
 
-/** A rolling 64-bit hash in two independent 32-bit lanes: equal traces, equal text. */
+/** A 64-bit rolling hash, computed as two independent 32-bit halves. */
 export class RollingHash {
   #low = 0x243f6a88
   #high = 0x85a308d3
@@ -34,10 +34,6 @@ export class RollingHash {
   add(word: number): void {
     this.#low = mixWords(this.#low, word >>> 0)
     this.#high = mixWords(this.#high ^ 0x9e3779b9, word >>> 0)
-  }
-
-  addText(text: string): void {
-    this.add(hashText(text))
   }
 
   toString(): string {

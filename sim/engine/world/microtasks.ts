@@ -1,42 +1,45 @@
 /**
- * The doors' faces speak in promises. They change nothing in a run: after every event that may have settled one, all that
- * follows from it runs before the next event, in the order it was asked for.
+ * Keeps promise-based code deterministic. After any event that may have settled a promise, the run
+ * drains the microtask queue before it executes the next event.
  */
 
 import { dispatch, type ExternalCaller, handleAll } from '../../../src/runtime/index.ts'
 
-export class Stirring {
+export class MicrotaskDrain {
   #isStirred = false
 
-  /** A promise may have been settled since. Most events settle none, and waiting costs time. */
-  get isStirred(): boolean {
+  /**
+   * Whether a promise may have settled since the last drain. Draining after every event would be
+   * too slow.
+   */
+  get drainRequested(): boolean {
     return this.#isStirred
   }
 
-  stir(): void {
+  requestDrain(): void {
     this.#isStirred = true
   }
 
-  /** Between two events. */
-  async settle(): Promise<void> {
+  /** Runs all pending microtasks. Call only between events. */
+  async drain(): Promise<void> {
     this.#isStirred = false
     await new Promise((resolve) => setImmediate(resolve))
   }
 
-  /** The same external for calls with promises. */
-  around(external: ExternalCaller): ExternalCaller {
+  /** Wraps an external caller so that each of its callbacks requests a drain. */
+  wrap(external: ExternalCaller): ExternalCaller {
     return {
       send: (to, message) => external.send(to, message),
       ask: (to, message, timeoutMs, onResult) =>
         external.ask(to, message, timeoutMs, (result) => {
-          this.stir()
+          this.requestDrain()
           onResult(result)
         }),
       openPort: (kind, handlers) =>
         external.openPort(
           kind,
           handleAll(kind.protocol, (message, from) => {
-            this.stir()
+            this.requestDrain()
             dispatch(handlers, message, from)
           }),
         ),
@@ -44,7 +47,7 @@ export class Stirring {
       isConnected: (node) => external.isConnected(node),
       after: (afterMs, callback) =>
         external.after(afterMs, () => {
-          this.stir()
+          this.requestDrain()
           callback()
         }),
     }

@@ -1,86 +1,141 @@
 /**
- * The links between simulated nodes: what hyperswarm gives, over virtual time, and its faults.
+ * The simulated network: links between nodes in virtual time, with fault injection.
  *
- * Faithful: a connection is an ordered stream for each lane and direction; what is blocked waits, as a
- * reliable transport resends; three seconds of silence end a connection, and then everything under way is
- * lost; both ends dial again. Adversarial: single frames of the raft lane are dropped and overtaken too.
+ * In `faithful` mode it behaves like hyperswarm. Each lane and direction of a connection is a
+ * reliable ordered stream, and frames sent across a partition wait. After 3 s of silence the
+ * connection closes, frames in flight are lost and both ends redial. In `adversarial` mode, frames
+ * on the Raft lane are also dropped and reordered.
  */
 
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { LinkEvents, LinkLane, LinkPeer, Links, PeerIdentity } from '../../../src/net/link.ts'
-import { Direction, type Parcel } from './direction.ts'
 import { hashBytes } from './hash.ts'
-import type { Kernel } from './scheduler.ts'
-import type { Randomness, Stream } from './random.ts'
+import type { Randomness, RandomStream } from './random.ts'
+import type { Scheduler } from './scheduler.ts'
 
-const SILENCE_US = 3_000_000
-/** Bytes that may wait on a lane, as on real links; a longer frame goes when nothing waits. */
+export interface InFlightFrame {
+  readonly lane: LinkLane
+  readonly frame: Bytes
+  /** Identifies the connection that the frame was sent on. */
+  readonly connectionId: number
+  arrived: boolean
+}
+
+/** One direction of a link, with a FIFO queue of in-flight frames per lane. */
+export class Direction {
+  blocked = false
+  /** Virtual time at which this direction was last blocked, unblocked, paused or resumed. */
+  silentSinceUs = 0
+  /** The sender's identity from the handshake. */
+  identity: PeerIdentity | undefined
+  #lanes: Record<LinkLane, InFlightFrame[]> = { raft: [], bulk: [] }
+
+  queuedBytes(lane: LinkLane): number {
+    let bytes = 0
+    for (const inFlight of this.#lanes[lane]) bytes += inFlight.frame.length
+    return bytes
+  }
+
+  send(inFlight: InFlightFrame): void {
+    this.#lanes[inFlight.lane].push(inFlight)
+  }
+
+  /** Removes and returns the frames that can be delivered in order. Returns none while blocked. */
+  takeArrived(): InFlightFrame[] {
+    if (this.blocked) return []
+    return [...takeHead(this.#lanes.raft), ...takeHead(this.#lanes.bulk)]
+  }
+
+  /** Drops all frames in flight when the connection closes. */
+  clear(): void {
+    this.#lanes = { raft: [], bulk: [] }
+  }
+}
+
+function takeHead(lane: InFlightFrame[]): InFlightFrame[] {
+  let length = 0
+  while (lane[length]?.arrived) length++
+  return lane.splice(0, length)
+}
+
+const IDLE_TIMEOUT_US = 3_000_000
+/** Queue limit per lane, as on real links. A larger frame is accepted if the queue is empty. */
 const QUEUE_BYTES = { raft: 256 * 1024, bulk: 4 * 1024 * 1024 } as const
 
-/** A running process at the fabric. */
+/** A running process that is attached to the network. */
 export interface Attachment {
   readonly identity: Omit<PeerIdentity, 'greeting'>
   readonly events: LinkEvents
-  /** The two halves of the handshake: what this process says about itself, and whether it accepts the peer. */
+  /**
+   * The handshake: `greeting` describes this process and `admits` decides whether to accept a peer.
+   */
   greeting(): Bytes
   admits(greeting: Bytes): boolean
-  /** Runs now, or once the process is no longer paused; never after it died. */
+  /** Runs `task` now, or on resume if the process is paused. Drops it if the process has exited. */
   run(kind: string, task: () => void): void
 }
 
-interface Port {
+interface NodeState {
   readonly name: NodeName
   attached: Attachment | undefined
   silent: boolean
 }
 
-/** One pair of nodes. A side may believe in a connection that its peer has lost. */
-interface Pair {
-  readonly ends: readonly [Port, Port]
-  readonly ways: readonly [Direction, Direction]
-  readonly random: Stream
-  /** Number of the connection each end believes in; 0 is none. */
-  readonly epochs: [number, number]
-  lastEpoch: number
+/**
+ * The link between two nodes. It can be half-open: one side may keep a connection that the other
+ * has closed.
+ */
+interface Link {
+  readonly ends: readonly [NodeState, NodeState]
+  readonly directions: readonly [Direction, Direction]
+  readonly random: RandomStream
+  /** The id of the connection that each side considers open, or 0. */
+  readonly connectionIds: [number, number]
+  lastConnectionId: number
   dialling: boolean
   readonly sent: [number, number]
   readonly dropped: [number, number]
 }
 
-export interface Weather {
-  /** Frames of the raft lane dropped, in a million; only in adversarial runs. */
+export interface NetworkConditions {
+  /**
+   * Share of Raft-lane frames that are dropped, in parts per million. Zero unless the run is
+   * adversarial.
+   */
   dropPpm: number
-  /** Frames of the raft lane that may overtake others, in a million. */
+  /** Share of Raft-lane frames that may overtake others, in parts per million. */
   reorderPpm: number
-  /** Microseconds of one way. */
+  /** Range of the one-way latency. */
   latencyUs: readonly [low: number, high: number]
 }
 
-export const CALM: Weather = { dropPpm: 0, reorderPpm: 0, latencyUs: [40, 4000] }
+export const NORMAL_CONDITIONS: NetworkConditions = {
+  dropPpm: 0,
+  reorderPpm: 0,
+  latencyUs: [40, 4000],
+}
 
-export class Fabric {
-  /** How often a direction of a link was blocked or opened. */
+export class Network {
+  /** Number of times that any direction was blocked or unblocked. */
   blockChanges = 0
-  readonly #kernel: Kernel
-  readonly #pairs: Pair[] = []
-  readonly #ports = new Map<NodeName, Port>()
-  readonly weather: Weather = { ...CALM }
-  /** Frames on their way, for counts. */
-  droppedFrames = 0
+  readonly #kernel: Scheduler
+  readonly #links: Link[] = []
+  readonly #ports = new Map<NodeName, NodeState>()
+  readonly conditions: NetworkConditions = { ...NORMAL_CONDITIONS }
 
-  constructor(kernel: Kernel, randomness: Randomness, names: readonly NodeName[]) {
-    this.#kernel = kernel
+  constructor(scheduler: Scheduler, randomness: Randomness, names: readonly NodeName[]) {
+    this.#kernel = scheduler
     for (const name of names) this.#ports.set(name, { name, attached: undefined, silent: true })
-    const ports = [...this.#ports.values()]
-    ports.forEach((a, i) => {
-      for (const b of ports.slice(i + 1)) {
-        this.#pairs.push({
+    const nodes = [...this.#ports.values()]
+    nodes.forEach((a, i) => {
+      for (const b of nodes.slice(i + 1)) {
+        this.#links.push({
           ends: [a, b],
-          ways: [new Direction(), new Direction()],
+          directions: [new Direction(), new Direction()],
           random: randomness.stream('net', `${a.name}-${b.name}`),
-          epochs: [0, 0],
-          lastEpoch: 0,
+          connectionIds: [0, 0],
+          lastConnectionId: 0,
           dialling: false,
           sent: [0, 0],
           dropped: [0, 0],
@@ -89,224 +144,230 @@ export class Fabric {
     })
   }
 
-  /** A process comes up; its links are for it alone, and end with `detach`. */
+  /** Attaches a process that has started. The returned links work until `detach`. */
   attach(name: NodeName, attachment: Attachment): Links {
-    const port = this.#port(name)
-    port.attached = attachment
-    port.silent = false
-    for (const [pair] of this.#pairsOf(port)) this.#dial(pair, 1000)
+    const node = this.#port(name)
+    node.attached = attachment
+    node.silent = false
+    for (const [link] of this.#linksOf(node)) this.#dial(link, 1000)
     return {
-      send: (to, lane, frame) => port.attached === attachment && this.#send(port, to, lane, frame),
-      reject: (peer, reason) => this.#reject(port, peer, reason),
-      peers: () => this.#pairsOf(port).map(([pair, side]) => peerRow(pair, side)),
+      send: (to, lane, frame) => node.attached === attachment && this.#send(node, to, lane, frame),
+      reject: (peer, reason) => this.#reject(node, peer, reason),
+      peers: () => this.#linksOf(node).map(([link, side]) => peerStats(link, side)),
       close: async () => this.detach(name),
     }
   }
 
-  /** The process is gone: its ends are closed at once, its peers notice by silence or a new connection. */
+  /** Detaches a process that has exited. Its peers notice through a timeout or a new connection. */
   detach(name: NodeName): void {
-    const port = this.#port(name)
-    port.attached = undefined
-    port.silent = true
-    for (const [pair, side] of this.#pairsOf(port)) {
-      pair.epochs[side] = 0
-      this.#expectSilence(pair, other(side))
+    const node = this.#port(name)
+    node.attached = undefined
+    node.silent = true
+    for (const [link, side] of this.#linksOf(node)) {
+      link.connectionIds[side] = 0
+      this.#startTimeout(link, other(side))
     }
   }
 
-  /** A paused process sends nothing; its peers notice after a while. */
+  /** A paused process sends nothing, so its peers eventually time out. */
   pause(name: NodeName, paused: boolean): void {
-    const port = this.#port(name)
-    port.silent = paused || port.attached === undefined
-    for (const [pair, side] of this.#pairsOf(port)) {
-      pair.ways[side].silentSinceUs = this.#kernel.nowUs
-      if (paused) this.#expectSilence(pair, other(side))
+    const node = this.#port(name)
+    node.silent = paused || node.attached === undefined
+    for (const [link, side] of this.#linksOf(node)) {
+      link.directions[side].silentSinceUs = this.#kernel.nowUs
+      if (paused) this.#startTimeout(link, other(side))
     }
   }
 
-  /** Blocks or opens one direction. What was sent meanwhile waits, until silence ends the connection. */
+  /**
+   * Blocks or unblocks one direction. Frames wait while it is blocked, until the connection times
+   * out.
+   */
   block(from: NodeName, to: NodeName, blocked: boolean): void {
-    const [pair, side] = this.#between(from, to)
-    const way = pair.ways[side]
-    if (way.blocked === blocked) return
-    way.blocked = blocked
+    const [link, side] = this.#between(from, to)
+    const direction = link.directions[side]
+    if (direction.blocked === blocked) return
+    direction.blocked = blocked
     this.blockChanges++
-    way.silentSinceUs = this.#kernel.nowUs
+    direction.silentSinceUs = this.#kernel.nowUs
     if (blocked) {
-      this.#expectSilence(pair, other(side))
+      this.#startTimeout(link, other(side))
     } else {
-      this.#handOverAll(pair, side)
-      this.#dial(pair, 200_000)
+      this.#deliverArrived(link, side)
+      this.#dial(link, 200_000)
     }
   }
 
   blocked(from: NodeName, to: NodeName): boolean {
-    const [pair, side] = this.#between(from, to)
-    return pair.ways[side].blocked
+    const [link, side] = this.#between(from, to)
+    return link.directions[side].blocked
   }
 
-  /** Breaks a connection: an unknown suffix of what was under way is lost. */
+  /** Resets a connection. Frames in flight are lost. */
   cut(a: NodeName, b: NodeName): void {
-    const [pair] = this.#between(a, b)
-    this.#down(pair, 0, 'connection reset')
-    this.#down(pair, 1, 'connection reset')
-    this.#dial(pair, 300_000)
+    const [link] = this.#between(a, b)
+    this.#close(link, 0, 'connection reset')
+    this.#close(link, 1, 'connection reset')
+    this.#dial(link, 300_000)
   }
 
-  connected(from: NodeName, to: NodeName): boolean {
-    const [pair, side] = this.#between(from, to)
-    return pair.epochs[side] !== 0
-  }
-
-  #send(port: Port, to: NodeName, lane: LinkLane, frame: Bytes): boolean {
+  #send(node: NodeState, to: NodeName, lane: LinkLane, frame: Bytes): boolean {
     if (!this.#ports.has(to)) return false
-    const [pair, side] = this.#between(port.name, to)
-    const queued = pair.ways[side].queuedBytes(lane)
-    const epoch = pair.epochs[side]
+    const [link, side] = this.#between(node.name, to)
+    const queued = link.directions[side].queuedBytes(lane)
+    const connectionId = link.connectionIds[side]
     const full = queued > 0 && queued + frame.length > QUEUE_BYTES[lane]
-    if (epoch === 0 || full) {
-      pair.dropped[side]++
+    if (connectionId === 0 || full) {
+      link.dropped[side]++
       return false
     }
-    pair.sent[side] += frame.length
-    if (lane === 'raft' && pair.random.perMillion(this.weather.dropPpm)) {
-      this.droppedFrames++
-      return true
-    }
-    this.#carry(pair, side, { lane, frame, epoch, arrived: false })
+    link.sent[side] += frame.length
+    if (lane === 'raft' && link.random.perMillion(this.conditions.dropPpm)) return true
+    this.#transmit(link, side, { lane, frame, connectionId, arrived: false })
     return true
   }
 
-  #carry(pair: Pair, side: Side, parcel: Parcel): void {
-    const way = pair.ways[side]
-    const { lane, frame } = parcel
-    const [low, high] = this.weather.latencyUs
-    const overtakes = lane === 'raft' && pair.random.perMillion(this.weather.reorderPpm)
-    if (!overtakes) way.send(parcel)
-    const label = { node: pair.ends[other(side)].name, kind: `frame.${lane}` }
-    const delay = pair.random.tailed(low, high) + (frame.length >>> 7)
+  #transmit(link: Link, side: Side, inFlight: InFlightFrame): void {
+    const direction = link.directions[side]
+    const { lane, frame } = inFlight
+    const [low, high] = this.conditions.latencyUs
+    const overtakes = lane === 'raft' && link.random.perMillion(this.conditions.reorderPpm)
+    if (!overtakes) direction.send(inFlight)
+    const label = { node: link.ends[other(side)].name, kind: `frame.${lane}` }
+    const delay = link.random.tailed(low, high) + (frame.length >>> 7)
     this.#kernel.after(delay, { ...label, digest: hashBytes(frame) }, () => {
-      parcel.arrived = true
-      if (overtakes && !way.blocked) this.#handOver(pair, side, parcel)
-      else this.#handOverAll(pair, side)
+      inFlight.arrived = true
+      if (overtakes && !direction.blocked) this.#deliver(link, side, inFlight)
+      else this.#deliverArrived(link, side)
     })
   }
 
-  #handOverAll(pair: Pair, side: Side): void {
-    for (const parcel of pair.ways[side].takeArrived()) this.#handOver(pair, side, parcel)
+  #deliverArrived(link: Link, side: Side): void {
+    for (const inFlight of link.directions[side].takeArrived()) this.#deliver(link, side, inFlight)
   }
 
-  #handOver(pair: Pair, side: Side, { lane, frame, epoch }: Parcel): void {
-    const far = other(side)
-    const receiver = pair.ends[far].attached
-    const { identity } = pair.ways[side]
+  #deliver(link: Link, side: Side, { lane, frame, connectionId }: InFlightFrame): void {
+    const remote = other(side)
+    const receiver = link.ends[remote].attached
+    const { identity } = link.directions[side]
     if (receiver === undefined || identity === undefined) return
     receiver.run('frame', () => {
-      if (pair.epochs[far] === epoch) receiver.events.frame(identity, lane, frame)
+      if (link.connectionIds[remote] === connectionId) receiver.events.frame(identity, lane, frame)
     })
   }
 
-  #reject(port: Port, peer: NodeName, reason: string): void {
-    const [pair, side] = this.#between(port.name, peer)
-    this.#down(pair, side, reason)
-    this.#down(pair, other(side), 'closed by peer')
-    this.#dial(pair, 500_000)
+  #reject(node: NodeState, peer: NodeName, reason: string): void {
+    const [link, side] = this.#between(node.name, peer)
+    this.#close(link, side, reason)
+    this.#close(link, other(side), 'closed by peer')
+    this.#dial(link, 500_000)
   }
 
-  /** After a time of silence, this end gives its connection up. */
-  #expectSilence(pair: Pair, listener: Side): void {
-    const epoch = pair.epochs[listener]
-    if (epoch === 0) return
-    const talker = other(listener)
+  /** Closes the receiver's end if the sender stays silent until the timeout. */
+  #startTimeout(link: Link, receiver: Side): void {
+    const connectionId = link.connectionIds[receiver]
+    if (connectionId === 0) return
+    const sender = other(receiver)
     const since = this.#kernel.nowUs
-    const label = { node: pair.ends[listener].name, kind: 'link.silence' }
-    this.#kernel.after(SILENCE_US + pair.random.below(400_000), label, () => {
-      const way = pair.ways[talker]
-      const talks = !way.blocked && !pair.ends[talker].silent && pair.epochs[talker] === epoch
-      if (pair.epochs[listener] !== epoch || talks || way.silentSinceUs > since) return
-      this.#down(pair, listener, 'silent')
-      this.#closeFarEnd(pair, talker, epoch)
+    const label = { node: link.ends[receiver].name, kind: 'link.silence' }
+    this.#kernel.after(IDLE_TIMEOUT_US + link.random.below(400_000), label, () => {
+      const direction = link.directions[sender]
+      const isAlive =
+        !direction.blocked &&
+        !link.ends[sender].silent &&
+        link.connectionIds[sender] === connectionId
+      if (
+        link.connectionIds[receiver] !== connectionId ||
+        isAlive ||
+        direction.silentSinceUs > since
+      )
+        return
+      this.#close(link, receiver, 'silent')
+      this.#closeRemote(link, sender, connectionId)
     })
   }
 
-  /** Who gave up closes; the other end hears of it at once if it can be reached, else by its own silence. */
-  #closeFarEnd(pair: Pair, far: Side, epoch: number): void {
-    if (pair.epochs[far] !== epoch) return
-    if (pair.ways[other(far)].blocked) {
-      this.#expectSilence(pair, far)
+  /**
+   * Propagates a close to the other end: at once if it is reachable, otherwise through its own
+   * timeout.
+   */
+  #closeRemote(link: Link, remote: Side, connectionId: number): void {
+    if (link.connectionIds[remote] !== connectionId) return
+    if (link.directions[other(remote)].blocked) {
+      this.#startTimeout(link, remote)
     } else {
-      this.#down(pair, far, 'closed by peer')
-      this.#dial(pair, 300_000)
+      this.#close(link, remote, 'closed by peer')
+      this.#dial(link, 300_000)
     }
   }
 
-  #down(pair: Pair, side: Side, reason: string): void {
-    if (pair.epochs[side] === 0) return
-    pair.epochs[side] = 0
-    pair.ways[side].clear()
-    const { identity } = pair.ways[other(side)]
-    const { attached } = pair.ends[side]
+  #close(link: Link, side: Side, reason: string): void {
+    if (link.connectionIds[side] === 0) return
+    link.connectionIds[side] = 0
+    link.directions[side].clear()
+    const { identity } = link.directions[other(side)]
+    const { attached } = link.ends[side]
     if (attached === undefined || identity === undefined) return
     attached.run('link.down', () => attached.events.down(identity, reason))
   }
 
-  /** Both ends dial until one succeeds. */
-  #dial(pair: Pair, soonUs: number): void {
-    if (pair.dialling) return
-    pair.dialling = true
-    const label = { node: pair.ends[0].name, kind: 'link.dial' }
-    this.#kernel.after(500 + pair.random.below(soonUs), label, () => {
-      pair.dialling = false
-      const [a, b] = pair.ends
+  /** Schedules connection attempts until one succeeds. */
+  #dial(link: Link, maxDelayUs: number): void {
+    if (link.dialling) return
+    link.dialling = true
+    const label = { node: link.ends[0].name, kind: 'link.dial' }
+    this.#kernel.after(500 + link.random.below(maxDelayUs), label, () => {
+      link.dialling = false
+      const [a, b] = link.ends
       if (a.attached === undefined || b.attached === undefined) return
-      if (pair.epochs[0] !== 0 && pair.epochs[0] === pair.epochs[1]) return
-      const reachable = !pair.ways[0].blocked && !pair.ways[1].blocked
-      if (!reachable || a.silent || b.silent) this.#dial(pair, 1_000_000)
-      else this.#connect(pair, a.attached, b.attached)
+      if (link.connectionIds[0] !== 0 && link.connectionIds[0] === link.connectionIds[1]) return
+      const reachable = !link.directions[0].blocked && !link.directions[1].blocked
+      if (!reachable || a.silent || b.silent) this.#dial(link, 1_000_000)
+      else this.#connect(link, a.attached, b.attached)
     })
   }
 
-  #connect(pair: Pair, a: Attachment, b: Attachment): void {
+  #connect(link: Link, a: Attachment, b: Attachment): void {
     const ofA = { ...a.identity, greeting: a.greeting() }
     const ofB = { ...b.identity, greeting: b.greeting() }
     const accepted = [a.admits(ofB.greeting), b.admits(ofA.greeting)]
     if (accepted.includes(false)) {
-      this.#dial(pair, 50_000)
+      this.#dial(link, 50_000)
       return
     }
     const identities = [ofA, ofB] as const
-    this.#down(pair, 0, 'replaced')
-    this.#down(pair, 1, 'replaced')
-    const epoch = ++pair.lastEpoch
+    this.#close(link, 0, 'replaced')
+    this.#close(link, 1, 'replaced')
+    const connectionId = ++link.lastConnectionId
     const both = [a, b] as const
     for (const side of [0, 1] as const) {
-      const mine = both[side]
-      pair.epochs[side] = epoch
-      pair.ways[side].identity = identities[side]
-      mine.run('link.up', () => {
-        if (pair.epochs[side] === epoch) mine.events.up(identities[other(side)])
+      const process = both[side]
+      link.connectionIds[side] = connectionId
+      link.directions[side].identity = identities[side]
+      process.run('link.up', () => {
+        if (link.connectionIds[side] === connectionId) process.events.up(identities[other(side)])
       })
     }
   }
 
-  #port(name: NodeName): Port {
-    const port = this.#ports.get(name)
-    if (port === undefined) throw new RangeError(`no node is called ${name}`)
-    return port
+  #port(name: NodeName): NodeState {
+    const node = this.#ports.get(name)
+    if (node === undefined) throw new RangeError(`unknown node ${name}`)
+    return node
   }
 
-  #pairsOf(port: Port): (readonly [Pair, Side])[] {
-    return this.#pairs.flatMap((pair) => {
-      const side = pair.ends.indexOf(port)
-      return side === -1 ? [] : [[pair, side as Side] as const]
+  #linksOf(node: NodeState): (readonly [Link, Side])[] {
+    return this.#links.flatMap((link) => {
+      const side = link.ends.indexOf(node)
+      return side === -1 ? [] : [[link, side as Side] as const]
     })
   }
 
-  #between(from: NodeName, to: NodeName): readonly [Pair, Side] {
-    for (const pair of this.#pairs) {
-      const [a, b] = pair.ends
-      if (a.name === from && b.name === to) return [pair, 0]
-      if (b.name === from && a.name === to) return [pair, 1]
+  #between(from: NodeName, to: NodeName): readonly [Link, Side] {
+    for (const link of this.#links) {
+      const [a, b] = link.ends
+      if (a.name === from && b.name === to) return [link, 0]
+      if (b.name === from && a.name === to) return [link, 1]
     }
     throw new RangeError(`no link from ${from} to ${to}`)
   }
@@ -315,12 +376,12 @@ export class Fabric {
 type Side = 0 | 1
 const other = (side: Side): Side => (side === 0 ? 1 : 0)
 
-function peerRow(pair: Pair, side: Side): LinkPeer {
+function peerStats(link: Link, side: Side): LinkPeer {
   return {
-    name: pair.ends[other(side)].name,
-    connected: pair.epochs[side] !== 0,
-    sentBytes: pair.sent[side],
-    receivedBytes: pair.sent[other(side)],
-    droppedFrames: pair.dropped[side],
+    name: link.ends[other(side)].name,
+    connected: link.connectionIds[side] !== 0,
+    sentBytes: link.sent[side],
+    receivedBytes: link.sent[other(side)],
+    droppedFrames: link.dropped[side],
   }
 }

@@ -1,18 +1,22 @@
 /**
- * A simulated node: one disk, one clock, and now and then a process of one to three shards on them,
- * put together as `src/node` does it. It can crash, pause, lose a shard, be stopped and be wiped.
+ * A simulated node: a disk, a clock and at most one running process, whose shards are assembled as
+ * in `src/node`. A node can be crashed, paused, stopped and wiped, and can lose a single shard.
  *
- * Whatever belongs to a process runs through `run`: not at all once the process is dead, later while it
- * is paused.
+ * All work of a process goes through `#run`, which defers it while the process is paused and drops
+ * it once the process has exited.
  */
 
 import { must } from '../../../src/base/assert.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
-import type { Log } from '../../../src/base/ports/log.ts'
+import type { Log } from '../../../src/base/ports.ts'
 import { MalformedMessage } from '../../../src/base/schema.ts'
-import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
-import type { ClusterConfig } from '../../../src/core/membership/identity.ts'
+import { type AdmissionOptions, PeerAdmission } from '../../../src/core/membership/admission.ts'
+import type {
+  ClusterConfig,
+  ClusterIdentity,
+  NodeStart,
+} from '../../../src/core/membership/identity.ts'
 import { decodeFrame, encodeFrames, WIRE_VERSIONS } from '../../../src/net/frame.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../../src/net/link.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
@@ -21,47 +25,90 @@ import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
 import type { Store } from '../../../src/storage/store.ts'
 import type { NodeClock } from './clock.ts'
 import type { SimDisk } from './disk.ts'
-import type { Fabric } from './network.ts'
-import type { Kernel } from './scheduler.ts'
-import { emptyFiles, type IdentityFiles, startAdmission } from './node-identity.ts'
-import type { Randomness, Stream } from './random.ts'
-import { ShardHost, type Surroundings } from './shard-host.ts'
+import type { Network } from './network.ts'
+import type { Randomness, RandomStream } from './random.ts'
+import type { Scheduler } from './scheduler.ts'
+import { type ProcessServices, ShardHost } from './shard-host.ts'
+
+/** The identity files of a simulated data directory. A real node keeps them next to its store. */
+export interface IdentityFiles {
+  readonly incarnation: string
+  cluster: ClusterIdentity | undefined
+  readonly starts: string[]
+  lastStarts: readonly NodeStart[]
+}
+
+export function emptyFiles(incarnation: string): IdentityFiles {
+  return { incarnation, cluster: undefined, starts: [], lastStarts: [] }
+}
+
+export interface ProcessSetup extends Pick<AdmissionOptions, 'rejoin'> {
+  readonly name: string
+  /** Identifies this process start. Unique within the run. */
+  readonly start: string
+  readonly address: string
+  readonly config: ClusterConfig
+}
+
+/** Records a process start in `files` and returns the process's admission logic. */
+export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerAdmission {
+  const { name, start, address, config, rejoin } = setup
+  files.starts.push(start)
+  const admission = new PeerAdmission({
+    self: { name, incarnation: files.incarnation, start, address },
+    listed: address === name,
+    config,
+    configuredMembers: config.members,
+    cluster: files.cluster,
+    rejoin,
+    starts: new Set(files.starts),
+    lastStarts: files.lastStarts,
+    proposedId: `cluster-of-${start}`,
+    saveCluster: (cluster) => {
+      files.cluster = cluster
+    },
+    saveLastStarts: (starts) => {
+      files.lastStarts = starts
+    },
+  })
+  admission.run()
+  return admission
+}
 
 export interface NodeSetup {
   readonly name: NodeName
   readonly config: ClusterConfig
   readonly workers: number
-  readonly kernel: Kernel
+  readonly scheduler: Scheduler
   readonly randomness: Randomness
-  readonly fabric: Fabric
+  readonly network: Network
   readonly disk: SimDisk
   readonly clock: NodeClock
   readonly log: Log
-  /** What its shards run; `incarnation` and `rejoin` are this process's. */
+  /** Builds the program that the shards of a process run. */
   program(process: { incarnation: string; rejoin: boolean; store: Store }): ShardProgram
-  /** Told of everything that counts. */
   readonly events: NodeEvents
 }
 
 export interface NodeEvents {
   mark(name: string): void
   actor(event: ActorEvent): void
-  /** A shard has done a turn. */
-  turned(shard: Shard): void
-  /** The process ended by itself, with its one line. */
-  ended(node: SimNode, reason: string): void
-  /** Something threw where nothing may throw. */
-  broken(node: SimNode, error: unknown): void
+  /** Called after each turn of a shard. */
+  onTurn(shard: Shard): void
+  /** The process exited with a fatal error. */
+  onExit(node: SimNode, reason: string): void
+  /** An unexpected exception reached the host. */
+  onError(node: SimNode, error: unknown): void
 }
 
-/** How `fatal` leaves the code that called it. */
-class ProcessEnded extends Error {
+/** Thrown by `fatal` to unwind the stack of the exiting process. */
+class ProcessExit extends Error {
   override readonly name = 'ProcessEnded'
 }
 
-interface Running {
+interface Process {
   readonly number: number
-  /** Comes back as another member: so do the shards that crash before they know it. */
+  /** Whether the process rejoins as a new member. Restarted shards inherit this. */
   readonly rejoin: boolean
   readonly store: Store
   readonly closeStore: () => void
@@ -69,24 +116,22 @@ interface Running {
   readonly admission: PeerAdmission
   readonly shards: (Shard | undefined)[]
   readonly peers: Map<NodeName, PeerIdentity>
-  /** True time of the last delivery between two shards, to keep their order. */
+  /** Virtual time of the last delivery per pair of shards, used to keep deliveries in order. */
   readonly lastPostUs: Map<number, number>
-  /** How often each shard was started. */
+  /** Number of starts per shard. */
   readonly starts: number[]
   readonly deferred: (() => void)[]
   paused: boolean
-  /** Set while it stops: called once for each shard that is through. */
+  /** Set during a graceful stop. Called once for each shard that has drained. */
   drained: (() => void) | undefined
 }
 
 export class SimNode {
   readonly setup: NodeSetup
-  readonly #random: Stream
-  #running: Running | undefined
+  readonly #random: RandomStream
+  #running: Process | undefined
   #starts = 0
   #wipes = 0
-  /** Starts, for the incarnation and for counts. */
-  crashes = 0
   files: IdentityFiles
 
   constructor(setup: NodeSetup) {
@@ -111,19 +156,19 @@ export class SimNode {
     return this.#running?.shards ?? []
   }
 
-  /** How often its disk was lost. */
+  /** Number of times the disk was wiped. */
   get wipes(): number {
     return this.#wipes
   }
 
-  /** The number of the process that runs: another one is another life. */
+  /** Identifies the current process. Increases with every start. */
   get process(): number {
     return this.#starts
   }
 
   start(rejoin = false): void {
     if (this.#running !== undefined) return
-    const { disk, fabric, name, workers, config } = this.setup
+    const { disk, network, name, workers, config } = this.setup
     const number = ++this.#starts
     const { store, close } = disk.open((task) => this.#run(number, 'disk', task))
     const identity = {
@@ -135,7 +180,7 @@ export class SimNode {
       wireVersion: WIRE_VERSIONS.max,
     }
     const shards: (Shard | undefined)[] = []
-    const links = fabric.attach(name, {
+    const links = network.attach(name, {
       identity,
       events: this.#linkEvents(number),
       greeting: () => this.greeting(),
@@ -169,44 +214,46 @@ export class SimNode {
     })
   }
 
-  /** What the running process says about itself in a handshake. */
+  /** Returns the running process's handshake message. */
   greeting(): Bytes {
-    const { admission } = must(this.#running, 'only a running node shakes hands')
+    const { admission } = must(this.#running, 'a handshake requires a running node')
     return encodeGreeting({
       profile: admission.profile(this.setup.clock.monotonicMs()),
       tuning: [],
     })
   }
 
-  /** Whether the running process accepts a link with this peer. It may exit instead. */
+  /**
+   * Whether the running process accepts a link with this peer. The handshake can also make the
+   * process exit.
+   */
   admits(greeting: Bytes): boolean {
     const { profile } = decodeGreeting(greeting)
     const decision = this.#running?.admission.meet(profile, this.setup.clock.monotonicMs())
     if (decision?.type === 'exit') {
-      this.setup.events.ended(this, decision.reason)
+      this.setup.events.onExit(this, decision.reason)
       this.crash()
     }
     return decision?.type === 'accept'
   }
 
-  /** SIGKILL, or a power cut: what was not synced is lost as the disk decides. */
+  /** Simulates SIGKILL or power loss. The disk decides which unsynced writes survive. */
   crash(): void {
     const running = this.#running
     if (running === undefined) return
     this.#running = undefined
-    this.crashes++
     for (const shard of running.shards) shard?.kill()
     running.closeStore()
-    this.setup.fabric.detach(this.name)
+    this.setup.network.detach(this.name)
   }
 
-  /** A clean shut-down: every shard drains, then the process ends. */
+  /** Stops gracefully: drains every shard, exits, then calls `done`. */
   stop(done: () => void): void {
     const running = this.#running
     if (running === undefined) return
-    let left = running.shards.length
+    let remaining = running.shards.length
     const drained = (): void => {
-      if (--left > 0 || this.#running !== running) return
+      if (--remaining > 0 || this.#running !== running) return
       this.crash()
       done()
     }
@@ -219,17 +266,17 @@ export class SimNode {
     })
   }
 
-  /** Stopped and continued: nothing runs, nothing is lost but what others give up on. */
+  /** Simulates SIGSTOP and SIGCONT. */
   pause(paused: boolean): void {
     const running = this.#running
     if (running === undefined || running.paused === paused) return
     running.paused = paused
-    this.setup.fabric.pause(this.name, paused)
+    this.setup.network.pause(this.name, paused)
     if (paused) return
     for (const task of running.deferred.splice(0)) this.#run(running.number, 'resumed', task)
   }
 
-  /** A worker thread dies; what it gave the disk still lands, then a new one takes its place. */
+  /** Kills a worker shard and restarts it once the disk has no pending writes. */
   crashShard(shard: number): void {
     const running = this.#running
     const dead = running?.shards[shard]
@@ -237,14 +284,14 @@ export class SimNode {
     const waitedFor = running.drained !== undefined && !dead.ended
     dead.kill()
     running.shards[shard] = undefined
-    // Its node stops: that goes on without it.
+    // A graceful stop must not wait for the dead shard.
     if (waitedFor) running.drained?.()
     if (running.drained !== undefined) return
-    const { kernel } = this.setup
-    const again = (): void => {
+    const { scheduler } = this.setup
+    const restart = (): void => {
       if (this.#running !== running) return
       if (this.setup.disk.pending.queued + this.setup.disk.pending.syncing > 0) {
-        kernel.after(500, { node: this.name, kind: 'shard.exit' }, again)
+        scheduler.after(500, { node: this.name, kind: 'shard.exit' }, restart)
         return
       }
       this.#run(running.number, 'shard.start', () => {
@@ -254,14 +301,14 @@ export class SimNode {
         this.#startShard(running.number, shard, program)
       })
     }
-    kernel.after(
+    scheduler.after(
       20_000 + this.#random.below(60_000),
       { node: this.name, kind: 'shard.exit' },
-      again,
+      restart,
     )
   }
 
-  /** The disk is lost: the next start is that of a new machine under the old name. */
+  /** Crashes the node and erases its disk. It restarts with the same name and a new incarnation. */
   wipe(): void {
     this.crash()
     this.#wipes++
@@ -278,23 +325,23 @@ export class SimNode {
     if (running === undefined || running.number !== number) return
     const start = running.starts[shard] ?? 0
     running.starts[shard] = start + 1
-    // A stream of its own for each: a shard that drew the same again would live its old lives anew.
+    // Each start needs its own random stream, or a restarted shard would reuse its old generations.
     const entity = `${this.name}/${number}/${shard}${start === 0 ? '' : `/${start}`}`
-    const host = new ShardHost(this.#surroundings(number), shard, running.store, {
+    const host = new ShardHost(this.#services(number), shard, running.store, {
       random: this.setup.randomness.stream('random', entity),
       delays: this.setup.randomness.stream('turns', entity),
     })
-    const made = new Shard(host, program)
-    running.shards[shard] = made
-    made.start()
+    const instance = new Shard(host, program)
+    running.shards[shard] = instance
+    instance.start()
   }
 
-  #surroundings(number: number): Surroundings {
-    const { kernel, clock, log, workers, events } = this.setup
-    const running = (): Running | undefined =>
+  #services(number: number): ProcessServices {
+    const { scheduler, clock, log, workers, events } = this.setup
+    const running = (): Process | undefined =>
       this.#running?.number === number ? this.#running : undefined
     return {
-      kernel,
+      scheduler,
       node: this.name,
       workers,
       clock,
@@ -304,7 +351,7 @@ export class SimNode {
         const shard = running()?.shards[number]
         if (shard === undefined) return
         shard.turn()
-        events.turned(shard)
+        events.onTurn(shard)
       },
       post: (from, to, envelopes) => this.#post(number, from, to, envelopes),
       transmit: (_from, to, shard, lane, envelopes) => {
@@ -315,14 +362,14 @@ export class SimNode {
       report: (event) => events.actor(event),
       mark: (name) => events.mark(name),
       fatal: (reason) => {
-        events.ended(this, reason)
-        throw new ProcessEnded(reason)
+        events.onExit(this, reason)
+        throw new ProcessExit(reason)
       },
     }
   }
 
   #linkEvents(number: number): LinkEvents {
-    const running = (): Running | undefined =>
+    const running = (): Process | undefined =>
       this.#running?.number === number ? this.#running : undefined
     return {
       up: (peer) => {
@@ -337,19 +384,19 @@ export class SimNode {
         running()?.admission.linkDown(peer.name, this.setup.clock.monotonicMs())
       },
       frame: (peer, _lane: LinkLane, bytes) => {
-        this.#arrive(running(), peer.name, bytes)
+        this.#onFrame(running(), peer.name, bytes)
       },
     }
   }
 
-  /** What a peer sends is judged here; a frame that does not fit costs it its connection. */
-  #arrive(running: Running | undefined, peer: NodeName, bytes: Bytes): void {
+  /** Delivers a frame from a peer. A malformed frame closes the connection. */
+  #onFrame(running: Process | undefined, peer: NodeName, bytes: Bytes): void {
     try {
       const { shard, tuples } = decodeFrame(bytes, this.setup.workers)
       running?.shards[shard]?.receive(tuples, peer)
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error
-      this.setup.events.broken(this, error)
+      this.setup.events.onError(this, error)
       running?.links.reject(peer, error.message)
     }
   }
@@ -357,13 +404,13 @@ export class SimNode {
   #post(number: number, from: number, to: number, envelopes: readonly unknown[]): void {
     const running = this.#running
     if (running === undefined) return
-    const { kernel } = this.setup
+    const { scheduler } = this.setup
     const lane = from * 16 + to
-    const due = kernel.nowUs + this.#random.tailed(10, 300)
-    const at = Math.max(due, (running.lastPostUs.get(lane) ?? 0) + 1)
-    running.lastPostUs.set(lane, at)
+    const due = scheduler.nowUs + this.#random.tailed(10, 300)
+    const deliveryUs = Math.max(due, (running.lastPostUs.get(lane) ?? 0) + 1)
+    running.lastPostUs.set(lane, deliveryUs)
     const label = { node: this.name, kind: 'post', digest: lane * 4096 + envelopes.length }
-    kernel.at(at, label, () => {
+    scheduler.at(deliveryUs, label, () => {
       this.#run(number, 'post', () => this.#running?.shards[to]?.receive(envelopes))
     })
   }
@@ -378,8 +425,8 @@ export class SimNode {
     try {
       task()
     } catch (error) {
-      if (error instanceof ProcessEnded) this.crash()
-      else this.setup.events.broken(this, error)
+      if (error instanceof ProcessExit) this.crash()
+      else this.setup.events.onError(this, error)
     }
   }
 }

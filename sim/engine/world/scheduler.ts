@@ -1,51 +1,53 @@
 /**
- * Virtual time: one queue of events keyed (time, tie, order of asking), and the trace of all that ran.
+ * The discrete-event scheduler: virtual time in integer microseconds, the event queue and the
+ * trace.
  *
- * Promises: the same seed runs the same events in the same order. Time is whole microseconds. The tie
- * is drawn, so events of one instant run in any order; whoever needs an order asks for different times.
+ * Events run in order of (time, random tie-breaker, sequence number), so the same seed always
+ * produces the same order. Events that are due at the same time run in random order: to order two
+ * events, schedule them at different times.
  */
 
 import { assert } from '../../../src/base/assert.ts'
 import { hashText, RollingHash } from './hash.ts'
-import type { Stream } from './random.ts'
+import type { RandomStream } from './random.ts'
 
-/** What an event is about, for the trace. */
-export interface Label {
+/** Describes an event in the trace. */
+export interface EventLabel {
   readonly node: string
   readonly kind: string
-  /** Stands for the payload. */
+  /** A hash of the event's payload. */
   readonly digest?: number
 }
 
-export interface Scheduled {
+export interface ScheduledEvent {
   readonly timeUs: number
   readonly tie: number
   readonly seq: number
-  readonly label: Label
+  readonly label: EventLabel
   run: (() => void) | undefined
 }
 
-interface Traced {
+interface TraceEntry {
   readonly timeUs: number
-  readonly label: Label
-  readonly sentence: string
+  readonly label: EventLabel
+  readonly message: string
 }
 
-/** The last events, kept for reports of what went wrong. */
-const REMEMBERED = 400
+/** Number of trace entries kept for failure reports. */
+const TRACE_ENTRIES = 400
 
-export class Kernel {
-  readonly #ties: Stream
-  readonly #heap: Scheduled[] = []
+export class Scheduler {
+  readonly #ties: RandomStream
+  readonly #heap: ScheduledEvent[] = []
   readonly #hash = new RollingHash()
-  readonly #names = new Map<string, number>()
-  readonly #recent: Traced[] = []
-  #traced = 0
+  readonly #nameHashes = new Map<string, number>()
+  readonly #recent: TraceEntry[] = []
+  #traceLength = 0
   #nowUs = 0
   #seq = 0
   #events = 0
 
-  constructor(ties: Stream) {
+  constructor(ties: RandomStream) {
     this.#ties = ties
   }
 
@@ -57,10 +59,10 @@ export class Kernel {
     return this.#events
   }
 
-  /** Runs `run` at this time, or now if that is past. */
-  at(timeUs: number, label: Label, run: () => void): Scheduled {
-    assert(Number.isSafeInteger(timeUs), 'time is whole microseconds')
-    const event: Scheduled = {
+  /** Schedules `run` at `timeUs`, or now if that is in the past. */
+  at(timeUs: number, label: EventLabel, run: () => void): ScheduledEvent {
+    assert(Number.isSafeInteger(timeUs), 'virtual time must be an integer number of microseconds')
+    const event: ScheduledEvent = {
       timeUs: Math.max(timeUs, this.#nowUs),
       tie: this.#ties.word(),
       seq: this.#seq++,
@@ -71,15 +73,15 @@ export class Kernel {
     return event
   }
 
-  after(delayUs: number, label: Label, run: () => void): Scheduled {
+  after(delayUs: number, label: EventLabel, run: () => void): ScheduledEvent {
     return this.at(this.#nowUs + delayUs, label, run)
   }
 
-  cancel(event: Scheduled | undefined): void {
+  cancel(event: ScheduledEvent | undefined): void {
     if (event) event.run = undefined
   }
 
-  /** Runs the next event. False when there is none up to and including `limitUs`. */
+  /** Runs the next event. Returns false if none is due at or before `limitUs`. */
   step(limitUs: number): boolean {
     for (;;) {
       const next = this.#heap[0]
@@ -96,50 +98,50 @@ export class Kernel {
     }
   }
 
-  /** Puts something into the trace that is not an event of its own: an answer, a decision. */
-  note(node: string, kind: string, digest: number, sentence?: string): void {
-    this.#trace({ node, kind, digest }, sentence)
+  /** Adds a trace entry for something that is not a scheduled event, such as a response. */
+  note(node: string, kind: string, digest: number, message?: string): void {
+    this.#trace({ node, kind, digest }, message)
   }
 
   get hash(): string {
     return this.#hash.toString()
   }
 
-  /** The last things that happened, one a line. */
+  /** Returns the most recent trace entries as text, oldest first. */
   recent(): readonly string[] {
-    const from = this.#traced % REMEMBERED
+    const from = this.#traceLength % TRACE_ENTRIES
     const ordered = [...this.#recent.slice(from), ...this.#recent.slice(0, from)]
-    return ordered.map(({ timeUs, label, sentence }) =>
-      `${(timeUs / 1000).toFixed(3)}ms ${label.node} ${label.kind} ${sentence}`.trimEnd(),
+    return ordered.map(({ timeUs, label, message }) =>
+      `${(timeUs / 1000).toFixed(3)}ms ${label.node} ${label.kind} ${message}`.trimEnd(),
     )
   }
 
-  #trace(label: Label, sentence = ''): void {
+  #trace(label: EventLabel, message = ''): void {
     this.#hash.add(this.#nowUs)
     this.#hash.add(this.#nameHash(label.node))
     this.#hash.add(this.#nameHash(label.kind))
     this.#hash.add(label.digest ?? 0)
-    this.#recent[this.#traced++ % REMEMBERED] = { timeUs: this.#nowUs, label, sentence }
+    this.#recent[this.#traceLength++ % TRACE_ENTRIES] = { timeUs: this.#nowUs, label, message }
   }
 
   #nameHash(name: string): number {
-    let hash = this.#names.get(name)
+    let hash = this.#nameHashes.get(name)
     if (hash === undefined) {
       hash = hashText(name)
-      this.#names.set(name, hash)
+      this.#nameHashes.set(name, hash)
     }
     return hash
   }
 
-  #push(event: Scheduled): void {
+  #push(event: ScheduledEvent): void {
     const heap = this.#heap
     let i = heap.length
     heap.push(event)
     while (i > 0) {
       const parent = (i - 1) >>> 1
-      const above = heap[parent] as Scheduled
-      if (!before(event, above)) break
-      heap[i] = above
+      const parentEvent = heap[parent] as ScheduledEvent
+      if (!runsBefore(event, parentEvent)) break
+      heap[i] = parentEvent
       i = parent
     }
     heap[i] = event
@@ -147,25 +149,28 @@ export class Kernel {
 
   #pop(): void {
     const heap = this.#heap
-    const last = heap.pop() as Scheduled
+    const last = heap.pop() as ScheduledEvent
     const length = heap.length
     if (length === 0) return
     let i = 0
     for (;;) {
       let child = 2 * i + 1
       if (child >= length) break
-      if (child + 1 < length && before(heap[child + 1] as Scheduled, heap[child] as Scheduled)) {
+      if (
+        child + 1 < length &&
+        runsBefore(heap[child + 1] as ScheduledEvent, heap[child] as ScheduledEvent)
+      ) {
         child++
       }
-      if (!before(heap[child] as Scheduled, last)) break
-      heap[i] = heap[child] as Scheduled
+      if (!runsBefore(heap[child] as ScheduledEvent, last)) break
+      heap[i] = heap[child] as ScheduledEvent
       i = child
     }
     heap[i] = last
   }
 }
 
-function before(a: Scheduled, b: Scheduled): boolean {
+function runsBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
   if (a.timeUs !== b.timeUs) return a.timeUs < b.timeUs
   return a.tie !== b.tie ? a.tie < b.tie : a.seq < b.seq
 }

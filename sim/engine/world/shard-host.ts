@@ -1,28 +1,31 @@
 /**
- * The host interface over virtual time: what a shard of a simulated node gets from the world. It is the
- * only thing in a run that is not the shipped code; `threads/` gives the real one.
+ * The simulator's implementation of the runtime's `Host` interface. The production one is in
+ * `src/runtime/threads`.
  */
 
 import type { NodeName } from '../../../src/base/ids.ts'
-import type { Clock } from '../../../src/base/ports/clock.ts'
-import type { Log } from '../../../src/base/ports/log.ts'
-import { type Meter, NOOP_METER } from '../../../src/base/ports/meter.ts'
-import type { Random } from '../../../src/base/ports/random.ts'
+import {
+  type Clock,
+  type Log,
+  type Meter,
+  NOOP_METER,
+  type Random,
+} from '../../../src/base/ports.ts'
 import type { LinkLane } from '../../../src/net/link.ts'
-import type { ActorEvent, Host, LinkPost } from '../../../src/runtime/host.ts'
+import type { ActorEvent, Host, LinkMessages } from '../../../src/runtime/host.ts'
 import type { Store } from '../../../src/storage/store.ts'
 import type { NodeClock } from './clock.ts'
-import type { Kernel, Scheduled } from './scheduler.ts'
-import type { Stream } from './random.ts'
+import type { RandomStream } from './random.ts'
+import type { ScheduledEvent, Scheduler } from './scheduler.ts'
 
-/** What a shard's host asks of its node. */
-export interface Surroundings {
-  readonly kernel: Kernel
+/** The services that a simulated process provides to its shards. */
+export interface ProcessServices {
+  readonly scheduler: Scheduler
   readonly node: NodeName
   readonly workers: number
   readonly clock: NodeClock
   readonly log: Log
-  /** Runs a task of this process: now, or when it is no longer paused; never once it is dead. */
+  /** Runs `task` now, or on resume if the process is paused. Drops it if the process has exited. */
   run(kind: string, task: () => void): void
   turn(shard: number): void
   post(from: number, to: number, envelopes: readonly unknown[]): void
@@ -44,23 +47,23 @@ export class ShardHost implements Host {
   readonly random: Random
   readonly store: Store
   readonly meter: Meter = NOOP_METER
-  readonly #around: Surroundings
-  readonly #delays: Stream
-  #turnAsked = false
-  #alarm: Scheduled | undefined
+  readonly #around: ProcessServices
+  readonly #delays: RandomStream
+  #turnScheduled = false
+  #alarm: ScheduledEvent | undefined
   #alarmMs = Number.NaN
 
   constructor(
-    around: Surroundings,
+    process: ProcessServices,
     shard: number,
     store: Store,
-    draws: { readonly random: Random; readonly delays: Stream },
+    streams: { readonly random: Random; readonly delays: RandomStream },
   ) {
-    this.#around = around
+    this.#around = process
     this.shard = shard
     this.store = store
-    this.random = draws.random
-    this.#delays = draws.delays
+    this.random = streams.random
+    this.#delays = streams.delays
   }
 
   get node(): NodeName {
@@ -80,26 +83,26 @@ export class ShardHost implements Host {
   }
 
   stopwatchUs(): number {
-    return this.#around.kernel.nowUs
+    return this.#around.scheduler.nowUs
   }
 
   wake(): void {
-    if (this.#turnAsked) return
-    this.#turnAsked = true
-    this.#around.kernel.after(this.#delays.tailed(2, 200), this.#label('turn'), () =>
+    if (this.#turnScheduled) return
+    this.#turnScheduled = true
+    this.#around.scheduler.after(this.#delays.tailed(2, 200), this.#label('turn'), () =>
       this.#around.run('turn', () => this.#turn()),
     )
   }
 
   wakeAt(monotonicMs: number): void {
     if (this.#alarmMs === monotonicMs && this.#alarm?.run !== undefined) return
-    const { kernel, clock } = this.#around
-    kernel.cancel(this.#alarm)
+    const { scheduler, clock } = this.#around
+    scheduler.cancel(this.#alarm)
     this.#alarmMs = monotonicMs
-    const due = clock.trueTimeUs(monotonicMs) + this.#delays.tailed(0, 400)
-    this.#alarm = kernel.at(due, this.#label('alarm'), () =>
+    const due = clock.virtualTimeUs(monotonicMs) + this.#delays.tailed(0, 400)
+    this.#alarm = scheduler.at(due, this.#label('alarm'), () =>
       this.#around.run('alarm', () => {
-        if (!this.#turnAsked) this.#around.turn(this.shard)
+        if (!this.#turnScheduled) this.#around.turn(this.shard)
       }),
     )
   }
@@ -108,7 +111,7 @@ export class ShardHost implements Host {
     this.#around.post(this.shard, shard, envelopes)
   }
 
-  transmit(posts: readonly LinkPost[]): void {
+  transmit(posts: readonly LinkMessages[]): void {
     for (const { to, shard, lane, envelopes } of posts) {
       this.#around.transmit(this.shard, to, shard, lane, envelopes)
     }
@@ -131,7 +134,7 @@ export class ShardHost implements Host {
   }
 
   #turn(): void {
-    this.#turnAsked = false
+    this.#turnScheduled = false
     this.#around.turn(this.shard)
   }
 

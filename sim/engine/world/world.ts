@@ -1,6 +1,6 @@
 /**
- * All of a simulated cluster: nodes over one kernel and one fabric, and what is known about it from
- * outside – who leads, who is up, what is wrong.
+ * A simulated cluster: nodes on one scheduler and one network, and the checkers that observe them
+ * during the run.
  */
 
 import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
@@ -13,93 +13,94 @@ import { GROUP_LIMITS, type GroupLimits } from '../../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../../src/actors/tree.ts'
 import { must } from '../../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../../src/base/ids.ts'
-import { type Log, NOOP_LOG } from '../../../src/base/ports/log.ts'
+import { type Log, NOOP_LOG } from '../../../src/base/ports.ts'
 import type { Shard, ShardProgram } from '../../../src/runtime/shard.ts'
 import type { Store } from '../../../src/storage/store.ts'
-import { DiskWitness } from '../checkers/kv-observer.ts'
-import type { Finding } from '../checkers/violation.ts'
-import { FlareCheck } from '../../flaredb/checkers/invariants.ts'
+import { FlareInvariants } from '../../flaredb/checkers/invariants.ts'
 import { regionOn } from '../../flaredb/checkers/running-regions.ts'
-import { GroupsCheck, type Member, memberOn } from '../checkers/raft-groups.ts'
-import { KnownDisks } from '../checkers/known-disks.ts'
-import { LeadershipCheck } from '../checkers/leadership.ts'
+import { KvObserver } from '../checkers/kv-observer.ts'
+import { LeadershipChecker } from '../checkers/leadership.ts'
+import { type Member, memberOn, PinObserver, RaftChecker } from '../checkers/raft-groups.ts'
 import { nodeNames, type Schedule } from '../faults/schedule.ts'
-import { auditOptions } from '../../iam/audit-options.ts'
+import type { Violation } from '../report.ts'
 import { NodeClock } from './clock.ts'
 import { SimDisk } from './disk.ts'
-import { Fabric } from './network.ts'
-import { flareOptions } from '../../flaredb/options.ts'
-import { Kernel } from './scheduler.ts'
+import { MicrotaskDrain } from './microtasks.ts'
+import { Network } from './network.ts'
 import { SimNode } from './node.ts'
 import { Randomness } from './random.ts'
-import { Stirring } from './microtasks.ts'
+import { Scheduler } from './scheduler.ts'
+import { auditOptions, flareOptions } from './service-options.ts'
 
 export const GROUP = groupId('chainfire')
 
-/** Limits narrowed so that short runs meet what takes real clusters days. */
-const NARROW: Partial<GroupLimits> = {
+/** Small limits, so that short runs reach states that take real clusters days. */
+const SMALL_LIMITS: Partial<GroupLimits> = {
   keepRevisions: 200,
   requestTimeoutMs: 3000,
   snapshotChunkBytes: 2048,
   valueCacheBytes: 4096,
-  scrubVersions: 20,
+  compactionBatchLimit: 20,
   watchResponseBytes: 400,
   watchProgressMs: 5000,
 }
 
-export interface Watching {
-  /** A node's process, or one shard of it, is gone. */
-  lost(node: string, shard: number | undefined): void
-  /** A node met something that is worth counting. */
+export interface WorldEvents {
+  /** A node's process or one of its shards has exited. */
+  onExit(node: string, shard: number | undefined): void
+  /** A node reached a coverage mark. */
   mark(name: string, node: string): void
 }
 
 export class World {
-  readonly kernel: Kernel
+  readonly scheduler: Scheduler
   readonly randomness: Randomness
-  readonly fabric: Fabric
-  readonly stirring = new Stirring()
-  /** The one that takes changes of members and clients of Chainfire; beneath FlareDB it is its own. */
+  readonly network: Network
+  readonly microtasks = new MicrotaskDrain()
+  /** The Raft group under test: Chainfire's group, or the system group in FlareDB runs. */
   readonly group: GroupId
-  readonly witness: DiskWitness
-  /** Of group `system`, where IAM keeps its records in it beside Chainfire's own. */
-  readonly system: DiskWitness | undefined
-  readonly groups: GroupsCheck
-  readonly knownDisks: KnownDisks
-  /** Undefined: a run of Chainfire alone. */
-  readonly flare: FlareCheck | undefined
-  /** What broke by itself, beside what checkers find. */
-  readonly findings: Finding[] = []
+  readonly observer: KvObserver
+  /** Observes the system group, where IAM stores its records. Set only in IAM runs. */
+  readonly systemObserver: KvObserver | undefined
+  readonly groups: RaftChecker
+  readonly pins: PinObserver
+  /** Set only in FlareDB runs. */
+  readonly flare: FlareInvariants | undefined
+  /** Crashes and other violations that do not belong to a specific checker. */
+  readonly violations: Violation[] = []
   readonly #nodes = new Map<string, SimNode>()
-  readonly #leadership = new LeadershipCheck(this)
+  readonly #leadership = new LeadershipChecker(this)
   readonly #schedule: Schedule
-  readonly #watching: Watching
+  readonly #events: WorldEvents
   readonly #log: Log
   readonly #options: FlareOptions | undefined
 
-  /** `options`: FlareDB beside Chainfire's group, where the schedule does not ask for it by itself. */
+  /**
+   * @param options Runs FlareDB next to Chainfire's group although the schedule does not configure
+   *   it.
+   */
   constructor(
     schedule: Schedule,
-    watching: Watching,
+    events: WorldEvents,
     log: Log = NOOP_LOG,
     options: FlareOptions | undefined = undefined,
   ) {
     this.#schedule = schedule
-    this.#watching = watching
+    this.#events = events
     this.#log = log
     this.group = schedule.cluster.flare === undefined ? GROUP : SYSTEM
-    this.witness = new DiskWitness(this.group)
-    this.system = schedule.cluster.iam ? new DiskWitness(SYSTEM) : undefined
-    this.knownDisks = new KnownDisks(this.group)
-    this.groups = new GroupsCheck((node) => this.witness.lastEntryOn(node))
+    this.observer = new KvObserver(this.group)
+    this.systemObserver = schedule.cluster.iam ? new KvObserver(SYSTEM) : undefined
+    this.pins = new PinObserver(this.group)
+    this.groups = new RaftChecker((node) => this.observer.lastEntryOn(node))
     const { flare } = schedule.cluster
     this.#options = flare === undefined ? options : flareOptions(flare, schedule.cluster)
-    this.flare = flare && new FlareCheck((name) => this.#wallMs(name))
+    this.flare = flare && new FlareInvariants((name) => this.#wallMs(name))
     this.randomness = new Randomness(schedule.seed)
-    this.kernel = new Kernel(this.randomness.stream('sched', ''))
+    this.scheduler = new Scheduler(this.randomness.stream('sched', ''))
     const names = nodeNames(schedule.cluster).map(nodeName)
-    this.fabric = new Fabric(this.kernel, this.randomness, names)
-    for (const name of names) this.#nodes.set(name, this.#makeNode(name))
+    this.network = new Network(this.scheduler, this.randomness, names)
+    for (const name of names) this.#nodes.set(name, this.#createNode(name))
   }
 
   /** The latest cluster time among the node's shards. */
@@ -116,14 +117,16 @@ export class World {
   }
 
   node(name: string): SimNode {
-    return must(this.#nodes.get(name), `there is no node ${name}`)
+    return must(this.#nodes.get(name), `unknown node ${name}`)
   }
 
-  get founders(): readonly NodeName[] {
+  get initialMembers(): readonly NodeName[] {
     return nodeNames(this.#schedule.cluster).slice(0, this.#schedule.cluster.nodes).map(nodeName)
   }
 
-  /** The machines of a node's member, if it is up and back from its disk. */
+  /**
+   * Returns the node's member of the group, if the node is running and has recovered it from disk.
+   */
   member(node: SimNode): Member | undefined {
     for (const shard of node.shards) {
       const member = shard && memberOn(shard, this.group)
@@ -132,7 +135,7 @@ export class World {
     return undefined
   }
 
-  /** Who believes to lead, in the highest term. */
+  /** Returns the node that considers itself leader in the highest term. */
   leader(): SimNode | undefined {
     let best: { readonly node: SimNode; readonly term: number } | undefined
     for (const node of this.nodes) {
@@ -143,12 +146,12 @@ export class World {
     return best?.node
   }
 
-  /** A node whose peer of some region serves it. */
+  /** Whether the node is the serving leader of any region. */
   leadsRegion(node: SimNode): boolean {
     return this.regionsOn(node).some(({ serving }) => serving)
   }
 
-  /** All peers at work there. */
+  /** Returns the region peers that are running on the node. */
   regionsOn({ shards }: SimNode): readonly RegionInspection[] {
     const ids = this.flare?.disks.ids() ?? []
     return shards.flatMap((shard) =>
@@ -156,67 +159,74 @@ export class World {
     )
   }
 
-  /** The shard on which a node's group lives. */
+  /** Returns the shard that hosts the node's member of the group. */
   groupShard(node: SimNode): Shard | undefined {
     return node.shards.find((shard) => shard?.inspectActor(groupActor, this.group) !== undefined)
   }
 
-  lost(node: string, shard?: number): void {
-    this.#watching.lost(node, shard)
+  onExit(node: string, shard?: number): void {
+    this.#events.onExit(node, shard)
   }
 
   mark(name: string, node: string): void {
-    this.#watching.mark(name, node)
+    this.#events.mark(name, node)
   }
 
-  #makeNode(name: NodeName): SimNode {
-    const { kernel, randomness, fabric } = this
+  #createNode(name: NodeName): SimNode {
+    const { scheduler, randomness, network } = this
     const { cluster, clocks } = this.#schedule
     const disk = new SimDisk(
-      kernel,
+      scheduler,
       randomness.stream('disk', name),
       name,
       cluster.disk === 'apart',
     )
     const clock = clocks[name] ?? { skewMs: 0, driftPpm: 0 }
-    // Dates are as far apart as these, and eventual data and tokens can only be judged where they are close.
-    const apartUs = cluster.flare?.tombstonesMs || cluster.iam ? 1 : 1_000_000_000
-    const startUs = randomness.stream('clock', name).below(apartUs)
+    // Start offsets add to wall clock skew. Eventual namespaces and tokens can be checked only if
+    // the skew is small.
+    const maxOffsetUs = cluster.flare?.tombstonesMs || cluster.iam ? 1 : 1_000_000_000
+    const startUs = randomness.stream('clock', name).below(maxOffsetUs)
     const node = new SimNode({
       name,
-      config: { members: this.founders, settings: [['access', cluster.iam ? 'iam' : 'open']] },
+      config: {
+        members: this.initialMembers,
+        settings: [['access', cluster.iam ? 'iam' : 'open']],
+      },
       workers: cluster.shards,
-      kernel,
+      scheduler,
       randomness,
-      fabric,
+      network,
       disk,
-      clock: new NodeClock(kernel, clock, startUs),
+      clock: new NodeClock(scheduler, clock, startUs),
       log: this.#log,
       program: (process) => this.#program(name, process),
       events: {
-        mark: (mark) => this.#watching.mark(mark, name),
+        mark: (mark) => this.#events.mark(mark, name),
         actor: (event) => {
           if (event.type !== 'failed') return
-          this.found('actor', `${name}: ${event.address.kind} failed for good: ${event.reason}`)
+          this.reportViolation(
+            'actor',
+            `${name}: actor ${event.address.kind} failed permanently: ${event.reason}`,
+          )
         },
-        turned: (shard) => this.#look(node, shard),
-        ended: (_node, reason) => this.#ended(name, reason),
-        broken: (_node, error) => this.#broken(name, error),
+        onTurn: (shard) => this.#checkInvariants(node, shard),
+        onExit: (_node, reason) => this.#onFatalExit(name, reason),
+        onError: (_node, error) => this.#onError(name, error),
       },
     })
-    disk.onLanded = (ops) => {
-      this.witness.landed(name, ops, kernel.nowUs)
-      this.knownDisks.landed(name, ops)
-      this.system?.landed(name, ops, kernel.nowUs)
-      this.flare?.landed(name, ops, kernel.nowUs)
+    disk.onBatchDurable = (ops) => {
+      this.observer.onDurable(name, ops, scheduler.nowUs)
+      this.pins.onDurable(name, ops)
+      this.systemObserver?.onDurable(name, ops, scheduler.nowUs)
+      this.flare?.onDurable(name, ops, scheduler.nowUs)
     }
     return node
   }
 
-  #look(node: SimNode, shard: Shard): void {
-    const { nowUs } = this.kernel
-    this.groups.look(node, shard, [this.group], nowUs)
-    this.flare?.look(node, shard, nowUs)
+  #checkInvariants(node: SimNode, shard: Shard): void {
+    const { nowUs } = this.scheduler
+    this.groups.check(node, shard, [this.group], nowUs)
+    this.flare?.check(node, shard, nowUs)
     this.#leadership.check()
   }
 
@@ -226,10 +236,10 @@ export class World {
   ): ShardProgram {
     const { cluster } = this.#schedule
     const { compactEntries, keepEntries } = cluster
-    const limits = { ...GROUP_LIMITS, ...NARROW, compactEntries, keepEntries }
+    const limits = { ...GROUP_LIMITS, ...SMALL_LIMITS, compactEntries, keepEntries }
     const options = {
       node: name,
-      initialMembers: this.founders,
+      initialMembers: this.initialMembers,
       groups: this.#groupsOn(name),
       workers: cluster.shards,
       incarnation: process.incarnation,
@@ -248,30 +258,41 @@ export class World {
   }
 
   #groupsOn(name: NodeName): readonly GroupId[] {
-    const founds = this.founders.includes(name)
-    if (this.group === SYSTEM) return founds ? [SYSTEM] : []
-    const system = this.#options !== undefined || this.#schedule.cluster.iam
-    return system && founds ? [GROUP, SYSTEM] : [GROUP]
+    const isInitialMember = this.initialMembers.includes(name)
+    if (this.group === SYSTEM) return isInitialMember ? [SYSTEM] : []
+    const hasSystem = this.#options !== undefined || this.#schedule.cluster.iam
+    return hasSystem && isInitialMember ? [GROUP, SYSTEM] : [GROUP]
   }
 
-  /** A node ended itself: right when its disk is full or was wiped, wrong otherwise. */
-  #ended(name: string, reason: string): void {
-    this.kernel.note(name, 'ended', reason.length, reason)
-    this.#watching.lost(name, undefined)
+  /** A fatal exit is a violation unless the node's disk is full or was wiped. */
+  #onFatalExit(name: string, reason: string): void {
+    this.scheduler.note(name, 'ended', reason.length, reason)
+    this.#events.onExit(name, undefined)
     if (reason.includes('ENOSPC')) return
     const { wipes, files } = this.node(name)
     if (wipes > 0 && (files.cluster === undefined || reason.includes('another data directory')))
       return
-    this.found('node', `${name} ended itself: ${reason}`)
+    this.reportViolation('node', `${name} exited unexpectedly: ${reason}`)
   }
 
-  #broken(name: string, error: unknown): void {
+  #onError(name: string, error: unknown): void {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-    this.found('thrown', `${name}: ${text}`)
+    this.reportViolation('thrown', `${name}: ${text}`)
   }
 
-  /** Records a violation. */
-  found(promise: string, sentence: string): void {
-    this.findings.push({ promise, sentence, atUs: this.kernel.nowUs })
+  /** Whether any checker that runs during the simulation has found a violation. */
+  get hasViolation(): boolean {
+    const sources = [this, this.groups, this.observer, this.systemObserver]
+    return sources.some((source) => source?.violations.length) || this.flare?.hasViolation === true
+  }
+
+  /** Returns the violations of all checkers that run during the simulation. */
+  allViolations(): Violation[] {
+    const sources = [this, this.groups, this.observer, this.systemObserver, this.flare]
+    return sources.flatMap((source) => source?.violations ?? [])
+  }
+
+  reportViolation(invariant: string, message: string): void {
+    this.violations.push({ invariant, message, atUs: this.scheduler.nowUs })
   }
 }

@@ -1,73 +1,79 @@
 /**
- * What was told of a write is what became of it: refused, it is nowhere; answered, it is there once, under the
- * version that was told; of unknown fate, once or not at all. A transaction is there as a whole, at one
- * timestamp, or not at all. Values are unique in a run, so that the truth of the disks knows each by its value.
+ * Checks write results against the committed versions. A rejected write is never applied, an
+ * acknowledged one exactly once at the returned version, and an indeterminate one at most once.
+ * Transactions apply atomically at one timestamp. Values are unique within a run, so they identify
+ * their writes.
  */
 
+import type { Violation } from '../../engine/report.ts'
 import {
   type FlareCall,
-  isOpen,
+  isIndeterminate,
   type TxnCall,
   type WriteCall,
 } from '../workload/history.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import type { Truth } from './version-observer.ts'
+import type { VersionObserver } from './version-observer.ts'
 
 type Write = TxnCall['writes'][number]
 
-export function checkOnce(calls: readonly FlareCall[], truth: Truth): Finding[] {
+export function checkAtomicity(
+  calls: readonly FlareCall[],
+  versions: VersionObserver,
+): Violation[] {
   return calls.flatMap((call) => {
-    const said = call.type === 'write' ? ofWrite(call, truth) : undefined
-    const sentence = call.type === 'txn' ? ofTxn(call, truth) : said
-    return sentence === undefined ? [] : [finding(call, sentence)]
+    const writeProblem = call.type === 'write' ? checkWrite(call, versions) : undefined
+    const message = call.type === 'txn' ? checkTxn(call, versions) : writeProblem
+    return message === undefined ? [] : [violation(call, message)]
   })
 }
 
-function ofWrite(call: WriteCall, truth: Truth): string | undefined {
+function checkWrite(call: WriteCall, versions: VersionObserver): string | undefined {
   const { key, value, outcome } = call
   if (value === undefined) return undefined
-  const found = commitsOf({ key, value }, truth)
+  const found = commitsOf({ key, value }, versions)
   if (found.length > 1) return `${value} was written to ${key} ${found.length} times`
-  if (isOpen(call) || outcome === undefined) return undefined
+  if (isIndeterminate(call) || outcome === undefined) return undefined
   if ('type' in outcome && outcome.type === 'written') {
-    if (found.length === 0) return `${value} was acknowledged, and ${key} never had it`
+    if (found.length === 0) return `${value} was acknowledged but never written to ${key}`
     return found[0] === outcome.version
       ? undefined
-      : `${value} was acknowledged at ${outcome.version}, and is at ${found[0]}`
+      : `${value} was acknowledged at ${outcome.version} but written at ${found[0]}`
   }
-  const why = 'reason' in outcome ? outcome.reason : 'a mismatch'
-  return found.length === 0 ? undefined : `${value} was refused for ${why}, and is at ${found[0]}`
+  const reason = 'reason' in outcome ? outcome.reason : 'a mismatch'
+  return found.length === 0
+    ? undefined
+    : `${value} was rejected (${reason}) but written at ${found[0]}`
 }
 
-function ofTxn(call: TxnCall, truth: Truth): string | undefined {
+function checkTxn(call: TxnCall, versions: VersionObserver): string | undefined {
   const { writes, outcome } = call
   if (writes.length === 0) return undefined
-  const found = writes.map((write) => commitsOf(write, truth))
+  const found = writes.map((write) => commitsOf(write, versions))
   const all = new Set(found.flat())
-  const there = found.filter((commits) => commits.length > 0).length
+  const writtenKeys = found.filter((commits) => commits.length > 0).length
   if (found.some(({ length }) => length > 1)) return 'a transaction wrote a key twice'
-  if (there > 0 && there < writes.length) {
-    return `of a transaction from ${call.start} ${there} of ${writes.length} keys were written`
+  if (writtenKeys > 0 && writtenKeys < writes.length) {
+    return `transaction ${call.start} wrote only ${writtenKeys} of ${writes.length} keys`
   }
-  if (all.size > 1) return `a transaction from ${call.start} is at ${[...all].join(' and ')}`
-  if (isOpen(call) || outcome === undefined) return undefined
+  if (all.size > 1) return `transaction ${call.start} was written at both ${[...all].join(' and ')}`
+  if (isIndeterminate(call) || outcome === undefined) return undefined
   const [at] = all
   if ('type' in outcome && outcome.type === 'committed') {
     return at === outcome.commitTs
       ? undefined
-      : `a transaction was committed at ${outcome.commitTs}, and is at ${at}`
+      : `a transaction committed at ${outcome.commitTs} but was written at ${at}`
   }
-  return at === undefined ? undefined : `a transaction was aborted, and is at ${at}`
+  return at === undefined ? undefined : `an aborted transaction was written at ${at}`
 }
 
-const commitsOf = ({ key, value }: Write, truth: Truth): bigint[] =>
-  truth
+const commitsOf = ({ key, value }: Write, versions: VersionObserver): bigint[] =>
+  versions
     .of(key)
     .filter((each) => each.value === value)
     .map(({ commit }) => commit)
 
-const finding = ({ client, returnUs }: FlareCall, sentence: string): Finding => ({
-  promise: 'flare.once',
-  sentence: `${client}: ${sentence}`,
+const violation = ({ client, returnUs }: FlareCall, message: string): Violation => ({
+  invariant: 'flare.once',
+  message: `${client}: ${message}`,
   ...(returnUs === undefined ? {} : { atUs: returnUs }),
 })

@@ -1,6 +1,7 @@
 /**
- * Whether eventual data came to what it must: all replicas of a region hold the same rows, and of each key the latest that
- * ever landed on any disk. What is dead may be gone.
+ * Checks eventual namespaces. Acknowledged writes and read results must be durable, and all
+ * replicas must converge on the latest version that any disk ever stored. Tombstones may have been
+ * collected.
  */
 
 import {
@@ -11,47 +12,49 @@ import {
 import { deadSince } from '../../../src/core/flaredb/eventual/rows.ts'
 import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Row } from '../../../src/storage/store.ts'
-import type { World } from '../../engine/world/world.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
-import { told } from './stored-regions.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { World } from '../../engine/world/world.ts'
+import type { EventualCall, EventualReadCall, EventualWriteCall } from '../workload/history.ts'
+import type { EventualObserver } from './eventual-observer.ts'
+import { formatRegion } from './stored-regions.ts'
 
-const ALL = { rows: 1_000_000, bytes: 1e9 }
+const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 
-/** What still differs; none: all is as it must be. */
-export function unlike(world: World): string[] {
+/** Describes each region whose replicas still differ. */
+export function divergentRegions(world: World): string[] {
   return eventualRegions(world).flatMap((descriptor) => {
-    const sentence = compare(world, descriptor)
-    return sentence === undefined ? [] : [sentence]
+    const message = compare(world, descriptor)
+    return message === undefined ? [] : [message]
   })
 }
 
-/** After all is at rest: nothing that landed anywhere is lost. */
-export function checkConverged(world: World): Finding[] {
-  const findings: Finding[] = []
+/** Checks, after recovery, that replicas are identical and that no durable write was lost. */
+export function checkConverged(world: World): Violation[] {
+  const violations: Violation[] = []
   const { flare } = world
-  if (flare === undefined) return findings
-  const say = (promise: string, sentence: string): void => {
-    findings.push({ promise: `eventual.${promise}`, sentence })
+  if (flare === undefined) return violations
+  const report = (invariant: string, message: string): void => {
+    violations.push({ invariant: `eventual.${invariant}`, message })
   }
-  for (const sentence of unlike(world)) say('converged', sentence)
-  const held = heldRows(world)
+  for (const message of divergentRegions(world)) report('converged', message)
+  const stored = latestVersions(world)
   for (const key of flare.eventual.keys()) {
     const latest = flare.eventual.latest(key)
-    const now = held.get(key)
-    if (latest === undefined || now === latest.version) continue
-    if (now === undefined && latest.value === undefined) continue
-    say(
+    const current = stored.get(key)
+    if (latest === undefined || current === latest.version) continue
+    if (current === undefined && latest.value === undefined) continue
+    report(
       'lost',
-      `${key} is ${now ?? 'gone'}, but ${latest.value ?? 'its delete'} at ${latest.version} had landed`,
+      `${key} is ${current ?? 'missing'}, but ${latest.value ?? 'its deletion'} at ${latest.version} was durable`,
     )
   }
-  return findings
+  return violations
 }
 
 function eventualRegions({ flare }: World): readonly RegionDescriptor[] {
-  const living = flare?.disks.living() ?? []
-  return living
+  const active = flare?.disks.activeIds() ?? []
+  return active
     .filter((id) => flare?.disks.modeOf(id) === 'eventual')
     .flatMap((id) => flare?.disks.newest(id) ?? [])
 }
@@ -63,21 +66,21 @@ function compare(world: World, descriptor: RegionDescriptor): string | undefined
   const range = new EventualKeys(descriptor.namespace).range(descriptor)
   const [first, ...others] = holders.map(({ name, setup }) => ({
     name,
-    rows: livingRows(setup.disk, range),
+    rows: retainedRows(setup.disk, range),
   }))
   for (const other of others) {
-    const differs = difference(first?.rows ?? new Map(), other.rows)
-    if (differs !== undefined) {
-      return `${told(descriptor)} differs on ${first?.name} and ${other.name}: ${differs}`
+    const differingKey = difference(first?.rows ?? new Map(), other.rows)
+    if (differingKey !== undefined) {
+      return `${formatRegion(descriptor)} differs on ${first?.name} and ${other.name}: ${differingKey}`
     }
   }
   return undefined
 }
 
-/** Rows by key that no replica may drop. */
-function livingRows(disk: Disk, range: KeyRange): ReadonlyMap<string, string> {
+/** Returns the rows, by key, without tombstones that a replica may collect. */
+function retainedRows(disk: Disk, range: KeyRange): ReadonlyMap<string, string> {
   const rows = new Map<string, string>()
-  for (const row of disk.rows.page(range, ALL).rows) {
+  for (const row of disk.rows.page(range, UNLIMITED).rows) {
     const read = readEventualRow(row)
     if (deadSince(read) !== undefined && read.kind === 'tombstone') continue
     rows.set(keyText(read.key), Buffer.from(row[1]).toString('latin1'))
@@ -94,20 +97,76 @@ function difference(
   return undefined
 }
 
-/** By key: the version that any disk of a member holds. */
-function heldRows(world: World): ReadonlyMap<string, bigint> {
-  const held = new Map<string, bigint>()
+/** Returns the highest version of each key on any disk. */
+function latestVersions(world: World): ReadonlyMap<string, bigint> {
+  const stored = new Map<string, bigint>()
   for (const { setup } of world.nodes) {
-    for (const row of setup.disk.rows.page(ALL_EVENTUAL, ALL).rows) {
-      const { key, stamp } = readEventualRow(row)
-      const version = (BigInt(stamp.ms) << 16n) | BigInt(stamp.counter)
+    for (const row of setup.disk.rows.page(ALL_EVENTUAL, UNLIMITED).rows) {
+      const { key, timestamp } = readEventualRow(row)
+      const version = (BigInt(timestamp.ms) << 16n) | BigInt(timestamp.counter)
       const name = keyText(key)
-      if (version > (held.get(name) ?? 0n)) held.set(name, version)
+      if (version > (stored.get(name) ?? 0n)) stored.set(name, version)
     }
   }
-  return held
+  return stored
 }
 
 interface Disk {
-  readonly rows: { page(range: KeyRange, limit: typeof ALL): { readonly rows: readonly Row[] } }
+  readonly rows: {
+    page(range: KeyRange, limit: typeof UNLIMITED): { readonly rows: readonly Row[] }
+  }
+}
+
+/**
+ * Checks that acknowledged writes and read results were durable before the call returned, and that
+ * writes respect `after`.
+ */
+export function checkEventualCalls(
+  calls: readonly EventualCall[],
+  observer: EventualObserver,
+): Violation[] {
+  return calls.flatMap((call) =>
+    call.type === 'write' ? checkWrite(call, observer) : checkRead(call, observer),
+  )
+}
+
+function checkWrite(
+  { client, ops, after, parts, returnUs }: EventualWriteCall,
+  observer: EventualObserver,
+) {
+  const violations: Violation[] = []
+  const report = (invariant: string, message: string): void => {
+    violations.push({ invariant: `eventual.${invariant}`, message })
+  }
+  for (const { ops: positions, version } of parts) {
+    if (after !== undefined && version <= after) {
+      report('after', `${client} wrote version ${version}, which is not after ${after}`)
+    }
+    for (const index of positions) {
+      const { key, value } = ops[index] as EventualWriteCall['ops'][number]
+      const durable = observer
+        .rowsOf(key)
+        .find((row) => row.version === version && row.value?.trimEnd() === value)
+      if (durable !== undefined && durable.atUs <= (returnUs ?? 0)) continue
+      report(
+        'acknowledged',
+        `${client}'s write ${key} = ${value} at ${version} was acknowledged before it was durable`,
+      )
+    }
+  }
+  return violations
+}
+
+function checkRead(
+  { client, rows, returnUs }: EventualReadCall,
+  observer: EventualObserver,
+): Violation[] {
+  return (rows ?? []).flatMap(({ key, value, version }) => {
+    const durable = observer
+      .rowsOf(key)
+      .find((row) => row.version === version && row.value === value)
+    if (durable !== undefined && durable.atUs <= (returnUs ?? 0)) return []
+    const message = `${client} read ${key} = ${value} at ${version}, which was not durable`
+    return [{ invariant: 'eventual.read', message }]
+  })
 }

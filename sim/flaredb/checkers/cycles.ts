@@ -1,37 +1,37 @@
-/** Cycles in a graph given as lists of who follows whom. */
+/** Cycle detection in a directed graph given as adjacency lists. */
 
-/** The nodes of a shortest cycle through some node that lies on one; undefined: there is none. */
+/** Returns a shortest cycle through some node, or undefined if the graph is acyclic. */
 export function findCycle(graph: readonly (readonly number[])[]): readonly number[] | undefined {
-  const start = onCycle(graph)
+  const start = findNodeOnCycle(graph)
   return start === undefined ? undefined : shortestFrom(start, graph)
 }
 
-/** A node that lies on a cycle: what is left once all that nobody precedes is taken away leads to one. */
-function onCycle(graph: readonly (readonly number[])[]): number | undefined {
+/** Returns a node on a cycle. Kahn's algorithm first removes all nodes that no cycle reaches. */
+function findNodeOnCycle(graph: readonly (readonly number[])[]): number | undefined {
   const before = graph.map(() => 0)
   for (const out of graph) for (const to of out) before[to] = (before[to] as number) + 1
   const free = graph.flatMap((_, node) => (before[node] === 0 ? [node] : []))
-  const gone = new Set<number>()
+  const removed = new Set<number>()
   for (let node = free.pop(); node !== undefined; node = free.pop()) {
-    gone.add(node)
+    removed.add(node)
     for (const to of graph[node] as readonly number[]) {
       before[to] = (before[to] as number) - 1
       if (before[to] === 0) free.push(to)
     }
   }
-  const left = graph.findIndex((_, node) => !gone.has(node))
-  return left < 0 ? undefined : walkBack(left, graph, gone)
+  const remaining = graph.findIndex((_, node) => !removed.has(node))
+  return remaining < 0 ? undefined : walkBack(remaining, graph, removed)
 }
 
-/** Everybody who is left has somebody before them who is left too: going back comes round. */
+/** Every remaining node has a remaining predecessor, so walking backwards must end in a cycle. */
 function walkBack(
   from: number,
   graph: readonly (readonly number[])[],
-  gone: ReadonlySet<number>,
+  removed: ReadonlySet<number>,
 ): number {
   const before = new Map<number, number>()
   for (const [node, out] of graph.entries()) {
-    if (gone.has(node)) continue
+    if (removed.has(node)) continue
     for (const to of out) before.set(to, node)
   }
   const seen = new Set<number>()

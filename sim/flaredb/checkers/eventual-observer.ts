@@ -1,110 +1,133 @@
 /**
- * What eventual namespaces hold, as disks show it: every row that ever landed anywhere. One stamp is of one row; no disk
- * goes back to an older one; none takes another store's row from further ahead than its clock ever was.
+ * Records every row of an eventual namespace that becomes durable on any disk. Checks that
+ * timestamps are unique, that a key never regresses on a disk, and that no store accepts a
+ * replicated row from too far in the future.
  */
 
 import { readEventualRow } from '../../../src/actors/flaredb/rows/eventual.ts'
-import { FUTURE_MS_MAX } from '../../../src/core/flaredb/eventual/limits.ts'
-import { compareStamps, versionOf } from '../../../src/core/flaredb/eventual/stamp.ts'
-import type { EventualRow, Stamp } from '../../../src/core/flaredb/eventual/types.ts'
+import { compareTimestamps, versionOf } from '../../../src/core/flaredb/eventual/hybrid-clock.ts'
+import { MAX_CLOCK_SKEW_MS } from '../../../src/core/flaredb/eventual/limits.ts'
+import type { EventualRow, HybridTimestamp } from '../../../src/core/flaredb/eventual/types.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
-import { hashBytes } from '../../engine/world/hash.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
+import type { Violation } from '../../engine/report.ts'
+import { hashBytes } from '../../engine/world/hash.ts'
 
 const EVENTUAL = 0x65
-/** Between taking a row and its landing. */
+/** Allowance for the time between accepting a row and its becoming durable. */
 const SLACK_MS = 100
 
-export interface LandedRow {
-  readonly stamp: Stamp
+export interface DurableRow {
+  readonly readTs: HybridTimestamp
   readonly version: bigint
-  /** Undefined: the key was deleted. */
+  /** Undefined for a deletion. */
   readonly value: string | undefined
   readonly atUs: number
 }
 
-export class EventualTruth {
-  readonly findings: Finding[] = []
+export class EventualObserver {
+  readonly violations: Violation[] = []
   readonly #wallMs: (disk: string) => number
-  /** By key. */
-  readonly #rows = new Map<string, Map<string, LandedRow & { readonly hash: number }>>()
-  /** By disk and row. */
-  readonly #present = new Map<string, Stamp>()
+  /** Rows by key and timestamp. */
+  readonly #rows = new Map<string, Map<string, DurableRow & { readonly hash: number }>>()
+  /** The current timestamp by disk and storage key. */
+  readonly #present = new Map<string, HybridTimestamp>()
   readonly #latestMs = new Map<string, number>()
-  /** Who wrote a stamp's first row. */
-  readonly #homes = new Map<number, string>()
+  /** The disk on which each writer's first row appeared. */
+  readonly #writerDisks = new Map<number, string>()
 
   constructor(wallMs: (disk: string) => number) {
     this.#wallMs = wallMs
   }
 
-  landed(disk: string, op: StoreOp, atUs: number): void {
+  onDurable(disk: string, op: StoreOp, atUs: number): void {
     if (op.key[0] !== EVENTUAL) return
-    const place = `${disk} ${keyText(op.key)}`
+    const rowKey = `${disk} ${keyText(op.key)}`
     if (op.type === 'delete') {
-      this.#present.delete(place)
+      this.#present.delete(rowKey)
       return
     }
     const row = readEventualRow([op.key, op.value])
-    const before = this.#present.get(place)
-    this.#present.set(place, row.stamp)
-    if (before !== undefined && compareStamps(row.stamp, before) < 0) {
-      this.#report('order', `${disk} goes from ${told(before)} back to ${tell(row)}`, atUs)
+    const before = this.#present.get(rowKey)
+    this.#present.set(rowKey, row.timestamp)
+    if (before !== undefined && compareTimestamps(row.timestamp, before) < 0) {
+      this.#report(
+        'order',
+        `${disk} regressed from ${formatTimestamp(before)} to ${formatRow(row)}`,
+        atUs,
+      )
     }
-    this.#note(disk, row, hashBytes(op.value), atUs)
-    this.#future(disk, row, atUs)
+    this.#record(disk, row, hashBytes(op.value), atUs)
+    this.#checkFuture(disk, row, atUs)
   }
 
   keys(): readonly string[] {
     return [...this.#rows.keys()].sort()
   }
 
-  of(key: string): readonly LandedRow[] {
+  rowsOf(key: string): readonly DurableRow[] {
     return [...(this.#rows.get(key)?.values() ?? [])]
   }
 
-  /** What all replicas must come to. */
-  latest(key: string): LandedRow | undefined {
-    let latest: LandedRow | undefined
-    for (const row of this.of(key)) {
-      if (latest === undefined || compareStamps(row.stamp, latest.stamp) > 0) latest = row
+  /** Returns the row on which all replicas must converge. */
+  latest(key: string): DurableRow | undefined {
+    let latest: DurableRow | undefined
+    for (const row of this.rowsOf(key)) {
+      if (latest === undefined || compareTimestamps(row.readTs, latest.readTs) > 0) latest = row
     }
     return latest
   }
 
-  #note(disk: string, row: EventualRow, hash: number, atUs: number): void {
+  #record(disk: string, row: EventualRow, hash: number, atUs: number): void {
     const name = keyText(row.key)
     const rows = this.#rows.get(name) ?? new Map()
     this.#rows.set(name, rows)
-    const seen = rows.get(told(row.stamp))
+    const seen = rows.get(formatTimestamp(row.timestamp))
     if (seen !== undefined) {
-      if (seen.hash !== hash) this.#report('stamps', `two rows bear ${tell(row)}`, atUs)
+      if (seen.hash !== hash)
+        this.#report(
+          'stamps',
+          `two different rows have the same timestamp: ${formatRow(row)}`,
+          atUs,
+        )
       return
     }
-    if (!this.#homes.has(row.stamp.writer)) this.#homes.set(row.stamp.writer, disk)
+    if (!this.#writerDisks.has(row.timestamp.writer))
+      this.#writerDisks.set(row.timestamp.writer, disk)
     const value = row.kind === 'put' ? keyText(row.value) : undefined
-    const { stamp } = row
-    rows.set(told(stamp), { stamp, version: versionOf(stamp), value, atUs, hash })
+    const { timestamp } = row
+    rows.set(formatTimestamp(timestamp), {
+      stamp: timestamp,
+      version: versionOf(timestamp),
+      value,
+      atUs,
+      hash,
+    })
   }
 
-  #future(disk: string, row: EventualRow, atUs: number): void {
+  #checkFuture(disk: string, row: EventualRow, atUs: number): void {
     const latestMs = Math.max(this.#latestMs.get(disk) ?? 0, this.#wallMs(disk))
     this.#latestMs.set(disk, latestMs)
-    const { ms, writer } = row.stamp
-    // Carried through the log, stamped as it was committed by the oracle's clock.
-    if (writer === CARRIED) return
-    if (this.#homes.get(writer) === disk || ms <= latestMs + FUTURE_MS_MAX + SLACK_MS) return
-    this.#report('future', `${disk} takes ${tell(row)}, ${ms - latestMs} ms ahead`, atUs)
+    const { ms, writer } = row.timestamp
+    // Rows converted from strong mode keep their commit timestamps from the oracle.
+    if (writer === CONVERTED_WRITER) return
+    if (this.#writerDisks.get(writer) === disk || ms <= latestMs + MAX_CLOCK_SKEW_MS + SLACK_MS)
+      return
+    this.#report(
+      'future',
+      `${disk} accepted ${formatRow(row)}, which is ${ms - latestMs} ms in the future`,
+      atUs,
+    )
   }
 
-  #report(promise: string, sentence: string, atUs: number): void {
-    this.findings.push({ promise: `eventual.${promise}`, sentence, atUs })
+  #report(invariant: string, message: string, atUs: number): void {
+    this.violations.push({ invariant: `eventual.${invariant}`, message, atUs })
   }
 }
 
-const CARRIED = 0
+const CONVERTED_WRITER = 0
 
-const told = ({ ms, counter, writer }: Stamp): string => `${ms}.${counter} by ${writer}`
-const tell = ({ key, stamp, kind, value }: EventualRow): string =>
-  `${keyText(key)} ${kind} ${keyText(value)} at ${told(stamp)}`
+const formatTimestamp = ({ ms, counter, writer }: HybridTimestamp): string =>
+  `${ms}.${counter} by ${writer}`
+const formatRow = ({ key, timestamp, kind, value }: EventualRow): string =>
+  `${keyText(key)} ${kind} ${keyText(value)} at ${formatTimestamp(timestamp)}`

@@ -1,49 +1,64 @@
 /**
- * What listeners were told, beside what the disks know: every change between where a stream began and what it resolved, none
- * that did not happen, none at or below what had been resolved, each key's in their order and once.
+ * Checks change feed streams against the committed versions. A stream must deliver every change up
+ * to its resolved timestamp exactly once, in order per key, and nothing at or below an earlier
+ * resolved timestamp.
  */
 
-import type { Stretch, ToldChange } from '../workload/feed-subscriber.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import type { Truth } from './version-observer.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { ReceivedChange, StreamRecord } from '../workload/feed-subscriber.ts'
+import type { VersionObserver } from './version-observer.ts'
 
-export function checkFeed(stretches: readonly Stretch[], truth: Truth): Finding[] {
-  return stretches
+export function checkFeed(
+  streams: readonly StreamRecord[],
+  versions: VersionObserver,
+): Violation[] {
+  return streams
     .filter(({ since }) => since > 0n)
-    .flatMap((stretch) => [...wrong(stretch, truth), ...missing(stretch, truth)].slice(0, 1))
-    .map((sentence) => ({ promise: 'flare.feed', sentence }))
+    .flatMap((stream) =>
+      [...wrongChanges(stream, versions), ...missedChanges(stream, versions)].slice(0, 1),
+    )
+    .map((message) => ({ invariant: 'flare.feed', message }))
 }
 
-function* wrong({ listener, told, previous }: Stretch, truth: Truth): Generator<string> {
+function* wrongChanges(
+  { subscriber, changes, previous }: StreamRecord,
+  versions: VersionObserver,
+): Generator<string> {
   const last = new Map<string, bigint>()
-  for (const change of told) {
+  for (const change of changes) {
     const { key, version, after } = change
-    const name = `${listener} was told of ${key} at ${version}`
-    const written = truth.of(key).find(({ commit }) => commit === version)
+    const name = `${subscriber} received ${key} at ${version}`
+    const written = versions.of(key).find(({ commit }) => commit === version)
     if (written === undefined || written.value !== change.value) {
-      yield `${name} as ${change.value}, and it was ${written?.value}`
+      yield `${name} with value ${change.value}, expected ${written?.value}`
     }
     if (version <= after) yield `${name} after ${after} had been resolved`
     if (version <= (last.get(key) ?? 0n)) yield `${name} after ${last.get(key)}`
-    if (previous && !isPrevious(change, truth)) {
-      yield `${name} with ${change.previous?.value} of ${change.previous?.version} as what was before`
+    if (previous && !isPrevious(change, versions)) {
+      yield `${name} with the wrong previous value ${change.previous?.value} at ${change.previous?.version}`
     }
     last.set(key, version)
   }
 }
 
-function isPrevious({ key, version, previous }: ToldChange, truth: Truth): boolean {
-  const before = truth.at(key, version - 1n)
+function isPrevious(
+  { key, version, previous }: ReceivedChange,
+  versions: VersionObserver,
+): boolean {
+  const before = versions.at(key, version - 1n)
   if (before?.value === undefined) return previous === undefined
   return previous?.version === before.commit && previous.value === before.value
 }
 
-function* missing({ listener, since, resolved, told }: Stretch, truth: Truth): Generator<string> {
-  const known = new Set(told.map(({ key, version }) => `${version} ${key}`))
-  for (const key of truth.keys()) {
-    for (const { commit } of truth.of(key)) {
+function* missedChanges(
+  { subscriber, since, resolved, changes }: StreamRecord,
+  versions: VersionObserver,
+): Generator<string> {
+  const known = new Set(changes.map(({ key, version }) => `${version} ${key}`))
+  for (const key of versions.keys()) {
+    for (const { commit } of versions.of(key)) {
       if (commit <= since || commit > resolved || known.has(`${commit} ${key}`)) continue
-      yield `${listener} was never told of ${key} at ${commit}, between ${since} and ${resolved}`
+      yield `${subscriber} missed ${key} at ${commit}, between ${since} and ${resolved}`
     }
   }
 }

@@ -1,44 +1,49 @@
-/** All that is watched of FlareDB while a run goes on. */
+/** The FlareDB checkers that run continuously during a simulation. */
 
 import type { Shard } from '../../../src/runtime/shard.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import { EventualTruth } from './eventual-observer.ts'
-import { RegionsAtWork, type WatchedNode } from './running-regions.ts'
-import { RegionsOnDisk } from './stored-regions.ts'
-import { Truth } from './version-observer.ts'
+import type { Violation } from '../../engine/report.ts'
+import { EventualObserver } from './eventual-observer.ts'
+import { type ObservedNode, RunningRegionChecker } from './running-regions.ts'
+import { StoredRegionChecker } from './stored-regions.ts'
+import { VersionObserver } from './version-observer.ts'
 
-export class FlareCheck {
-  readonly truth = new Truth()
-  readonly eventual: EventualTruth
-  readonly disks = new RegionsOnDisk()
-  readonly atWork = new RegionsAtWork(this.disks)
+export class FlareInvariants {
+  readonly versions = new VersionObserver()
+  readonly eventual: EventualObserver
+  readonly disks = new StoredRegionChecker()
+  readonly running = new RunningRegionChecker(this.disks)
 
-  /** `wallMs`: what a node believes the date to be. */
+  /** @param wallMs Returns a node's current view of the wall clock. */
   constructor(wallMs: (node: string) => number) {
-    this.eventual = new EventualTruth(wallMs)
+    this.eventual = new EventualObserver(wallMs)
   }
 
-  get findings(): readonly Finding[] {
-    const { truth, eventual, disks, atWork } = this
-    return [...truth.findings, ...eventual.findings, ...disks.findings, ...atWork.findings]
+  get violations(): readonly Violation[] {
+    const { versions, eventual, disks, running } = this
+    return [
+      ...versions.violations,
+      ...eventual.violations,
+      ...disks.violations,
+      ...running.violations,
+    ]
   }
 
-  get broken(): boolean {
-    return [this.truth, this.eventual, this.disks, this.atWork].some(
-      ({ findings }) => findings.length > 0,
+  get hasViolation(): boolean {
+    return [this.versions, this.eventual, this.disks, this.running].some(
+      ({ violations }) => violations.length > 0,
     )
   }
 
-  landed(disk: string, ops: readonly StoreOp[], atUs: number): void {
+  onDurable(disk: string, ops: readonly StoreOp[], atUs: number): void {
     for (const op of ops) {
-      this.truth.landed(disk, op, atUs)
-      this.eventual.landed(disk, op, atUs)
+      this.versions.onDurable(disk, op, atUs)
+      this.eventual.onDurable(disk, op, atUs)
     }
-    this.disks.landed(disk, ops, atUs)
+    this.disks.onDurable(disk, ops, atUs)
   }
 
-  look(node: WatchedNode, shard: Shard, nowUs: number): void {
-    this.atWork.look(node, shard, nowUs)
+  check(node: ObservedNode, shard: Shard, nowUs: number): void {
+    this.running.check(node, shard, nowUs)
   }
 }

@@ -1,26 +1,29 @@
-/** Merges as replicas and disks show them: who was sealed when, who became part of whom, and when the last of it was gone. */
+/**
+ * Tracks region merges from sealing to the cleanup of the source, and checks that a merged source
+ * never resumes.
+ */
 
-import type { ReplicaMeta } from '../../../src/core/flaredb/region/applied.ts'
+import type { ReplicaMeta } from '../../../src/core/flaredb/region/replica-state.ts'
 import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
+import type { Violation } from '../../engine/report.ts'
 
 interface Source {
-  /** As it was sealed last. */
+  /** The epoch version at which it was last sealed. */
   version: number
   sealedUs: number
   absorbed: boolean
-  /** When a disk last had anything new of it. */
+  /** When its state last changed on any disk. */
   lastUs: number
 }
 
-/** A fault so long before a source was sealed may still have been at work. */
-const BEFORE_US = 300_000
+/** A fault up to this long before sealing counts as affecting the merge. */
+const FAULT_LEAD_US = 300_000
 
-export class MergesSeen {
+export class MergeObserver {
   readonly #sources = new Map<number, Source>()
 
-  /** It became part of another region: nobody has its keys under its name any more. */
-  isOver(id: number): boolean {
+  /** Whether the region was merged into another. */
+  isMerged(id: number): boolean {
     return this.#sources.get(id)?.absorbed === true
   }
 
@@ -28,34 +31,34 @@ export class MergesSeen {
     return this.#merged().length
   }
 
-  /** Of those that came to be, how many had one of these between their sealing and their end. */
-  countStruck(hitsUs: readonly number[]): number {
+  /** Counts the completed merges during which one of these faults was injected. */
+  countUnderFault(faultTimesUs: readonly number[]): number {
     return this.#merged().filter(({ sealedUs, lastUs }) =>
-      hitsUs.some((atUs) => atUs >= sealedUs - BEFORE_US && atUs <= lastUs),
+      faultTimesUs.some((atUs) => atUs >= sealedUs - FAULT_LEAD_US && atUs <= lastUs),
     ).length
   }
 
-  /** Some replica has applied it; disks may show that much later. */
-  sealed({ id, epoch }: RegionDescriptor, atUs: number): void {
-    if (!this.isOver(id)) this.#source(id, epoch.version, atUs)
+  /** Records that a replica applied the seal, which may become durable much later. */
+  onSealed({ id, epoch }: RegionDescriptor, atUs: number): void {
+    if (!this.isMerged(id)) this.#source(id, epoch.version, atUs)
   }
 
-  saw(meta: ReplicaMeta, atUs: number): Finding | undefined {
+  observe(meta: ReplicaMeta, atUs: number): Violation | undefined {
     const { descriptor, sealedFor, absorbed } = meta
     if (absorbed !== undefined)
       this.#source(absorbed.id, absorbed.epoch.version, atUs).absorbed = true
     const { id, epoch } = descriptor
-    if (sealedFor !== undefined) this.sealed(descriptor, atUs)
+    if (sealedFor !== undefined) this.onSealed(descriptor, atUs)
     const known = this.#sources.get(id)
     if (known === undefined) return undefined
     known.lastUs = atUs
     if (!known.absorbed || epoch.version <= known.version) return undefined
-    const sentence = `region ${id} goes on at version ${epoch.version}, though another took it in at ${known.version}`
-    return { promise: 'region.merge', sentence, atUs }
+    const message = `region ${id} reached version ${epoch.version} after it was merged at version ${known.version}`
+    return { invariant: 'region.merge', message, atUs }
   }
 
-  /** Nothing of it is left on some disk. */
-  gone(id: number, atUs: number): void {
+  /** Records that a disk has deleted the region. */
+  onDeleted(id: number, atUs: number): void {
     const known = this.#sources.get(id)
     if (known !== undefined) known.lastUs = atUs
   }

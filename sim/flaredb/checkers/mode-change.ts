@@ -1,41 +1,37 @@
 /**
- * A namespace that went from one mode to the other and back, by what its clients were told. What was acknowledged is
- * there afterwards, or something later is: in a strong phase at once, at the end everywhere. Versions tell what is later,
- * across the changes too; of two eventual writes no order is demanded but theirs.
+ * Checks the history of a namespace that switches between strong and eventual mode. A strong read
+ * must see every acknowledged write or a later one. Versions must follow real time across mode
+ * changes, except between two eventual writes.
  */
 
-import type {
-  TurningCall,
-  TurningRead,
-  TurningWrite,
-} from '../workload/turning-history.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { ModeChangeCall, ModeChangeRead, ModeChangeWrite } from '../workload/history.ts'
 
-export function checkTurning(calls: readonly TurningCall[]): Finding[] {
-  const findings: Finding[] = []
-  const say = (promise: string, sentence: string): void => {
-    findings.push({ promise: `turning.${promise}`, sentence })
+export function checkModeChanges(calls: readonly ModeChangeCall[]): Violation[] {
+  const violations: Violation[] = []
+  const report = (invariant: string, message: string): void => {
+    violations.push({ invariant: `mode-change.${invariant}`, message })
   }
   for (const [key, own] of Map.groupBy(calls, (call) => call.key)) {
     const writes = own
       .filter((call) => call.type === 'write')
-      .filter((it) => it.fate !== 'not-done')
+      .filter((it) => it.status !== 'not-done')
     for (const call of own) {
-      if (call.type === 'write') checkOrder(key, call, writes, say)
-      else if (call.returnUs !== undefined) checkRead(key, call, writes, say)
+      if (call.type === 'write') checkOrder(key, call, writes, report)
+      else if (call.returnUs !== undefined) checkRead(key, call, writes, report)
     }
-    checkCompared(key, writes, say)
+    checkCompareAndSet(key, writes, report)
   }
-  return findings
+  return violations
 }
 
-type Say = (promise: string, sentence: string) => void
+type Report = (invariant: string, message: string) => void
 
-/** The latest of those that had been answered before. */
-function latest(writes: readonly TurningWrite[], beforeUs: number): TurningWrite | undefined {
-  let top: TurningWrite | undefined
+/** Returns the write with the highest version among those acknowledged before `beforeUs`. */
+function latest(writes: readonly ModeChangeWrite[], beforeUs: number): ModeChangeWrite | undefined {
+  let top: ModeChangeWrite | undefined
   for (const write of writes) {
-    if (write.fate === 'open' || (write.returnUs ?? Infinity) >= beforeUs) continue
+    if (write.status === 'open' || (write.returnUs ?? Infinity) >= beforeUs) continue
     if (top === undefined || write.version > top.version) top = write
   }
   return top
@@ -43,60 +39,70 @@ function latest(writes: readonly TurningWrite[], beforeUs: number): TurningWrite
 
 function checkRead(
   key: string,
-  read: TurningRead,
-  writes: readonly TurningWrite[],
-  say: Say,
+  read: ModeChangeRead,
+  writes: readonly ModeChangeWrite[],
+  report: Report,
 ): void {
   const { row, mode, client, invokeUs, returnUs = invokeUs } = read
   const top = latest(writes, invokeUs)
   if (row === undefined) {
     if (mode === 'eventual' || top?.value === undefined) return
-    const gone = writes.some(
+    const deleted = writes.some(
       (it) =>
         it.value === undefined &&
         it.invokeUs < returnUs &&
-        (it.fate !== 'done' || it.version >= top.version),
+        (it.status !== 'done' || it.version >= top.version),
     )
-    if (!gone) say('lost', `${client} found no ${key} after ${told(top)} was answered`)
+    if (!deleted)
+      report('lost', `${client} did not find ${key} after ${formatWrite(top)} was acknowledged`)
     return
   }
   const writer = writes.find(({ value }) => value === row.value)
   if (writer === undefined) {
-    say('unwritten', `${client} read ${key} = ${row.value}, which nobody wrote`)
+    report('unwritten', `${client} read ${key} = ${row.value}, which was never written`)
     return
   }
-  if (mode === 'eventual' || top === undefined || writer.fate !== 'done') return
+  if (mode === 'eventual' || top === undefined || writer.status !== 'done') return
   if (writer.version < top.version) {
-    say('stale', `${client} read ${key} = ${told(writer)} after ${told(top)} was answered`)
+    report(
+      'stale',
+      `${client} read ${key} = ${formatWrite(writer)} after ${formatWrite(top)} was acknowledged`,
+    )
   }
 }
 
-/** Later in time is later in version, but between replicas of an eventual phase. */
+/** Version order must follow real time, unless both writes are eventual. */
 function checkOrder(
   key: string,
-  write: TurningWrite,
-  writes: readonly TurningWrite[],
-  say: Say,
+  write: ModeChangeWrite,
+  writes: readonly ModeChangeWrite[],
+  report: Report,
 ): void {
-  if (write.fate === 'open' || write.fate === 'not-done') return
+  if (write.status === 'open' || write.status === 'not-done') return
   const others = writes.filter(
-    ({ mode, fate }) => fate !== 'twice' && (mode === 'strong' || write.mode === 'strong'),
+    ({ mode, status }) => status !== 'twice' && (mode === 'strong' || write.mode === 'strong'),
   )
   const before = latest(others, write.invokeUs)
   if (before === undefined || before.version < write.version) return
-  say('order', `${key} = ${told(write)} was written after ${told(before)} had been answered`)
+  report(
+    'order',
+    `${key} = ${formatWrite(write)} was invoked after ${formatWrite(before)} was acknowledged`,
+  )
 }
 
-/** A version that was expected is replaced once. */
-function checkCompared(key: string, writes: readonly TurningWrite[], say: Say): void {
+/** At most one compare-and-set can succeed per expected version. */
+function checkCompareAndSet(key: string, writes: readonly ModeChangeWrite[], report: Report): void {
   const done = writes.filter(
-    ({ expect, fate }) => expect !== undefined && expect !== 0n && fate === 'done',
+    ({ expect, status }) => expect !== undefined && expect !== 0n && status === 'done',
   )
   for (const [expect, twice] of Map.groupBy(done, (write) => write.expect)) {
     if (twice.length < 2) continue
-    say('compared', `${key} at ${expect} was swapped for ${twice.map(told).join(' and ')}`)
+    report(
+      'compared',
+      `version ${expect} of ${key} was replaced by both ${twice.map(formatWrite).join(' and ')}`,
+    )
   }
 }
 
-const told = ({ value, version, mode }: TurningWrite): string =>
+const formatWrite = ({ value, version, mode }: ModeChangeWrite): string =>
   `${value ?? 'nothing'} (${mode}, ${version})`

@@ -1,72 +1,75 @@
 /**
- * Replicas that have applied the same entries hold the same locks, all of them on keys of the region; and a lock that
- * went, committed or taken back, never comes again, however late words of its transaction arrive. A snapshot may
- * bring locks of entries behind its own index, and miss what those take away: its receiver is looked at once it has
- * applied all that there was then.
+ * Checks transaction locks: replicas hold the same locks at the same applied index, all locks are
+ * within the region, and a released lock never reappears. A snapshot can reflect locks from beyond
+ * its index, so its receiver is checked only after it has applied all entries that existed at the
+ * time.
  */
 
 import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { containsKey } from '../../../src/core/flaredb/region/descriptor.ts'
 import type { LockTable } from '../../../src/core/flaredb/region/lock-table.ts'
-import { hashBytes, hashText, mixWords } from '../../engine/world/hash.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
+import type { Violation } from '../../engine/report.ts'
+import { hashBytes, hashText, mixWords } from '../../engine/world/hash.ts'
 
 const EVERYTHING = { from: EMPTY, to: EMPTY }
-/** Entries by which replicas that are compared may be apart. */
-const KEPT = 400
+/** Number of applied indexes for which lock hashes are kept. */
+const RETAINED_HASHES = 400
 
-interface Seen {
+interface PeerState {
   readonly self: number
   applied: number
-  /** From here on its locks are those of its entries alone. */
-  wholeFrom: number
-  /** The range for which the sets below are: what a split takes away, a merge may bring back. */
+  /** The applied index from which the peer's locks can be checked. */
+  checkFrom: number
+  /**
+   * The epoch version that the sets below belong to. A merge can bring back locks that a split
+   * removed.
+   */
   version: number
   held: Set<string>
-  readonly gone: Set<string>
+  readonly released: Set<string>
 }
 
-interface Watched {
-  /** Highest index of any peer's log. */
+interface RegionState {
+  /** The highest log index of any peer. */
   highest: number
-  readonly peers: Map<string, Seen>
-  /** By applied index. */
+  readonly peers: Map<string, PeerState>
+  /** Lock table hashes by applied index. */
   readonly locks: Map<number, { readonly hash: number; readonly node: string }>
 }
 
-export class RegionLocks {
-  readonly #findings: Finding[]
-  readonly #regions = new Map<number, Watched>()
+export class LockChecker {
+  readonly #findings: Violation[]
+  readonly #regions = new Map<number, RegionState>()
 
-  constructor(findings: Finding[]) {
-    this.#findings = findings
+  constructor(violations: Violation[]) {
+    this.#findings = violations
   }
 
-  see(node: string, id: number, { raft, state }: RegionInspection, atUs: number): void {
+  observe(node: string, id: number, { raft, state }: RegionInspection, atUs: number): void {
     const region = this.#region(id)
     const { lastIndex, baseIndex } = raft.core.log
     region.highest = Math.max(region.highest, lastIndex)
     const seen = this.#peer(region, node, raft.core.self)
     const { appliedIndex } = state
-    // Its log no longer has what came after that: it is back by a snapshot, or was just born.
-    if (baseIndex > seen.applied) seen.wholeFrom = region.highest
+    // The peer installed a snapshot or was just created.
+    if (baseIndex > seen.applied) seen.checkFrom = region.highest
     const { version } = state.descriptor.epoch
-    // It is back at what its disk had, or another range now.
-    if (appliedIndex < seen.applied || version !== seen.version) forget(seen, version)
+    // The peer restarted from an earlier state, or its range changed.
+    if (appliedIndex < seen.applied || version !== seen.version) reset(seen, version)
     const moved = appliedIndex !== seen.applied
     seen.applied = appliedIndex
-    if (!moved || appliedIndex < seen.wholeFrom) return
+    if (!moved || appliedIndex < seen.checkFrom) return
     this.#compare(region, id, node, state, atUs)
-    const wrong = lookThrough(seen, state)
-    if (wrong === undefined) return
-    const sentence = `region ${id} on ${node} holds ${wrong}`
-    this.#findings.push({ promise: 'region.locks', sentence, atUs })
+    const problem = scanLocks(seen, state)
+    if (problem === undefined) return
+    const message = `region ${id} on ${node} holds ${problem}`
+    this.#findings.push({ invariant: 'region.locks', message, atUs })
   }
 
   #compare(
-    { locks }: Watched,
+    { locks }: RegionState,
     id: number,
     node: string,
     state: RegionInspection['state'],
@@ -76,14 +79,14 @@ export class RegionLocks {
     const other = locks.get(state.appliedIndex)
     if (other === undefined) {
       locks.set(state.appliedIndex, { hash, node })
-      locks.delete(state.appliedIndex - KEPT)
+      locks.delete(state.appliedIndex - RETAINED_HASHES)
     } else if (other.hash !== hash) {
-      const sentence = `region ${id} has other locks on ${node} than on ${other.node} at ${state.appliedIndex}`
-      this.#findings.push({ promise: 'region.locks', sentence, atUs })
+      const message = `the locks of region ${id} differ between ${node} and ${other.node} at index ${state.appliedIndex}`
+      this.#findings.push({ invariant: 'region.locks', message, atUs })
     }
   }
 
-  #region(id: number): Watched {
+  #region(id: number): RegionState {
     let region = this.#regions.get(id)
     if (region === undefined) {
       region = { highest: 0, peers: new Map(), locks: new Map() }
@@ -92,16 +95,16 @@ export class RegionLocks {
     return region
   }
 
-  #peer({ peers }: Watched, node: string, self: number): Seen {
+  #peer({ peers }: RegionState, node: string, self: number): PeerState {
     let seen = peers.get(node)
     if (seen?.self !== self) {
       seen = {
         self,
         applied: -1,
-        wholeFrom: 0,
+        checkFrom: 0,
         version: 0,
         held: new Set(),
-        gone: new Set(),
+        released: new Set(),
       }
       peers.set(node, seen)
     }
@@ -109,26 +112,26 @@ export class RegionLocks {
   }
 }
 
-function forget(seen: Seen, version: number): void {
+function reset(seen: PeerState, version: number): void {
   seen.version = version
   seen.held.clear()
-  seen.gone.clear()
+  seen.released.clear()
 }
 
-/** What it should not hold. */
-function lookThrough(seen: Seen, { locks, descriptor }: RegionInspection['state']) {
+/** Updates the peer's lock sets and describes a lock that it must not hold, if any. */
+function scanLocks(seen: PeerState, { locks, descriptor }: RegionInspection['state']) {
   const held = new Set<string>()
-  let wrong: string | undefined
+  let problem: string | undefined
   locks.walk(EVERYTHING, ({ key, startTs }) => {
     const name = `${keyText(key)} for ${startTs}`
     held.add(name)
-    if (!containsKey(descriptor, key)) wrong = `${name}, which is not its key`
-    else if (seen.gone.has(name)) wrong = `${name} again`
-    return wrong === undefined
+    if (!containsKey(descriptor, key)) problem = `${name}, which is outside its range`
+    else if (seen.released.has(name)) problem = `${name} again`
+    return problem === undefined
   })
-  for (const name of seen.held) if (!held.has(name)) seen.gone.add(name)
+  for (const name of seen.held) if (!held.has(name)) seen.released.add(name)
   seen.held = held
-  return wrong
+  return problem
 }
 
 function hashOf(locks: LockTable): number {

@@ -1,54 +1,62 @@
-/** The replicas of every region, row by row, as they lie on their disks after a clean stop. */
+/** Compares the replicas of every region row by row after a graceful shutdown. */
 
 import { NamespaceKeys } from '../../../src/actors/flaredb/rows/keyspace.ts'
 import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
 import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Row } from '../../../src/storage/store.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import { told } from './stored-regions.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
+import type { Violation } from '../../engine/report.ts'
 import type { SimNode } from '../../engine/world/node.ts'
 import type { World } from '../../engine/world/world.ts'
+import { formatRegion } from './stored-regions.ts'
 
-const ALL = { rows: 1_000_000, bytes: 1e9 }
+const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 
-export function checkReplicas(world: World): Finding[] {
+export function checkReplicas(world: World): Violation[] {
   const { flare } = world
-  const descriptors = flare?.disks.living().flatMap((id) => flare.disks.newest(id) ?? []) ?? []
+  const descriptors = flare?.disks.activeIds().flatMap((id) => flare.disks.newest(id) ?? []) ?? []
   return descriptors.flatMap((descriptor) => {
-    const sentence = compare(world, descriptor)
-    return sentence === undefined ? [] : [{ promise: 'region.replicas', sentence }]
+    const message = compare(world, descriptor)
+    return message === undefined ? [] : [{ invariant: 'region.replicas', message }]
   })
 }
 
-/** Those that came equally far: what was applied right before the stop, not all may have heard of. */
+/**
+ * Compares only replicas with the same applied index, because some may have missed the last
+ * commits.
+ */
 function compare(world: World, descriptor: RegionDescriptor): string | undefined {
   const { id } = descriptor
   const disks = world.flare?.disks
   const holders = world.nodes.filter(({ name }) => disks?.peerOn(name, id) !== undefined)
-  if (holders.length === 0) return `${told(descriptor)} lies nowhere`
-  const alike = Map.groupBy(holders, ({ name }) => disks?.appliedOn(name, id))
-  return [...alike.values()].map((group) => differing(group, descriptor)).find((it) => it)
+  if (holders.length === 0) return `${formatRegion(descriptor)} has no replica on any disk`
+  const byAppliedIndex = Map.groupBy(holders, ({ name }) => disks?.appliedOn(name, id))
+  return [...byAppliedIndex.values()]
+    .map((group) => compareReplicas(group, descriptor))
+    .find((it) => it)
 }
 
-function differing(holders: readonly SimNode[], descriptor: RegionDescriptor): string | undefined {
+function compareReplicas(
+  holders: readonly SimNode[],
+  descriptor: RegionDescriptor,
+): string | undefined {
   const keys = new NamespaceKeys(descriptor.namespace)
   const [first, ...others] = holders
   if (first === undefined) return undefined
   for (const range of [keys.versions(descriptor), keys.locks(descriptor)]) {
     const rows = rowsOf(first.setup.disk, range)
     for (const other of others) {
-      const index = differs(rows, rowsOf(other.setup.disk, range))
+      const index = firstDifference(rows, rowsOf(other.setup.disk, range))
       if (index === undefined) continue
       const key = rows[index]?.[0]
       const where = key === undefined ? 'its end' : keyText(key)
-      return `${told(descriptor)} differs on ${first.name} and ${other.name} at ${where}`
+      return `${formatRegion(descriptor)} differs on ${first.name} and ${other.name} at ${where}`
     }
   }
   return undefined
 }
 
-function differs(one: readonly Row[], other: readonly Row[]): number | undefined {
+function firstDifference(one: readonly Row[], other: readonly Row[]): number | undefined {
   const count = Math.max(one.length, other.length)
   for (let i = 0; i < count; i++) {
     const [a, b] = [one[i], other[i]]
@@ -61,6 +69,8 @@ function differs(one: readonly Row[], other: readonly Row[]): number | undefined
 const rowsOf = (
   {
     rows,
-  }: { readonly rows: { page(range: KeyRange, limit: typeof ALL): { rows: readonly Row[] } } },
+  }: {
+    readonly rows: { page(range: KeyRange, limit: typeof UNLIMITED): { rows: readonly Row[] } }
+  },
   range: KeyRange,
-): readonly Row[] => rows.page(range, ALL).rows
+): readonly Row[] => rows.page(range, UNLIMITED).rows

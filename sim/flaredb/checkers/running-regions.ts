@@ -1,7 +1,9 @@
 /**
- * Looks into the living peers of regions after each turn: Raft's promises for each group, equal state and locks at
- * equal applied index, no two peers of one node with the same keys, nobody at work behind a tombstone, nobody
- * serving before all of earlier terms is applied, no guest whose addition may still be lost.
+ * Checks running region peers after each turn:
+ * - Raft's invariants hold, and replicas have the same state and locks at the same applied index;
+ * - the peers on one node do not overlap;
+ * - no peer runs after its tombstone, or before its addition is committed;
+ * - a leader serves only after it has applied all entries of earlier terms.
  */
 
 import { regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
@@ -10,75 +12,74 @@ import { overlaps, peerOf } from '../../../src/core/flaredb/region/descriptor.ts
 import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
+import { ChangeDetector, RaftChecker } from '../../engine/checkers/raft-groups.ts'
+import type { Violation } from '../../engine/report.ts'
 import { hashText, mixWords } from '../../engine/world/hash.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import { GroupsCheck } from '../../engine/checkers/raft-groups.ts'
-import { Stirred } from '../../engine/checkers/stirred.ts'
-import { RegionLocks } from './region-locks.ts'
-import { type RegionsOnDisk, told } from './stored-regions.ts'
+import { LockChecker } from './region-locks.ts'
+import { formatRegion, type StoredRegionChecker } from './stored-regions.ts'
 
-/** A node as far as this check knows one. */
-export interface WatchedNode {
+/** The part of a simulated node that this checker needs. */
+export interface ObservedNode {
   readonly name: string
   readonly wipes: number
   readonly shards: readonly (Shard | undefined)[]
 }
 
-/** A region's peer that is back from its disk. */
+/** Returns the region's peer on this shard, if it has recovered from disk. */
 export function regionOn(shard: Shard, id: number): RegionInspection | undefined {
   const seen = shard.inspectActor(regionActor, String(id)) as Partial<RegionInspection> | undefined
   return seen?.raft instanceof RaftMachine ? (seen as RegionInspection) : undefined
 }
 
-export class RegionsAtWork {
-  readonly findings: Finding[]
-  readonly #groups: GroupsCheck
-  readonly #locks: RegionLocks
-  readonly #stirred = new Stirred()
-  readonly #disks: RegionsOnDisk
-  /** By node and region: the range when it was last looked at. */
+export class RunningRegionChecker {
+  readonly violations: Violation[]
+  readonly #groups: RaftChecker
+  readonly #locks: LockChecker
+  readonly #changes = new ChangeDetector()
+  readonly #disks: StoredRegionChecker
+  /** The last observed descriptor by node and region. */
   readonly #seen = new Map<string, RegionDescriptor>()
 
-  constructor(disks: RegionsOnDisk) {
+  constructor(disks: StoredRegionChecker) {
     this.#disks = disks
-    this.#groups = new GroupsCheck((node, group) => disks.lastEntryOn(node, idOf(group)))
-    this.findings = this.#groups.findings
-    this.#locks = new RegionLocks(this.findings)
+    this.#groups = new RaftChecker((node, group) => disks.lastEntryOn(node, idOf(group)))
+    this.violations = this.#groups.violations
+    this.#locks = new LockChecker(this.violations)
   }
 
-  look(node: WatchedNode, shard: Shard, nowUs: number): void {
+  check(node: ObservedNode, shard: Shard, nowUs: number): void {
     let changed = false
     for (const id of this.#disks.ids()) {
-      if (!this.#stirred.take(shard, regionActor, String(id))) continue
+      if (!this.#changes.hasChanged(shard, regionActor, String(id))) continue
       const region = regionOn(shard, id)
       if (region === undefined) continue
       changed = this.#look(node, id, region, nowUs) || changed
     }
-    if (changed) this.#apart(node, nowUs)
+    if (changed) this.#checkOverlap(node, nowUs)
   }
 
-  #look(node: WatchedNode, id: number, region: RegionInspection, nowUs: number): boolean {
+  #look(node: ObservedNode, id: number, region: RegionInspection, nowUs: number): boolean {
     const { raft, state, serving } = region
     const { self, term } = raft.core
     const { appliedIndex } = state
-    // Who has applied nothing yet knows only how it was invited.
+    // An uninitialized peer has no replicated state to compare.
     const kv = { appliedIndex, stateHash: () => (appliedIndex === 0 ? 0 : hashOf(region)) }
-    this.#groups.see(node, `region-${id}`, { raft, kv }, nowUs)
-    this.#locks.see(node.name, id, region, nowUs)
-    // A source stays at work, sealed, until its store hears what its target has written.
-    const ends = state.sealedFor !== undefined
-    if (ends) this.#disks.merges.sealed(state.descriptor, nowUs)
-    if (this.#disks.goneFrom(node.name, id) >= self && !ends) {
-      const sentence = `${node.name}: peer ${self} of region ${id} is at work after its end`
-      this.findings.push({ promise: 'region.tombstone', sentence, atUs: nowUs })
+    this.#groups.observe(node, `region-${id}`, { raft, kv }, nowUs)
+    this.#locks.observe(node.name, id, region, nowUs)
+    // A sealed merge source keeps running until its store learns that the merge is durable.
+    const isSealed = state.sealedFor !== undefined
+    if (isSealed) this.#disks.merges.onSealed(state.descriptor, nowUs)
+    if (this.#disks.destroyedPeerOn(node.name, id) >= self && !isSealed) {
+      const message = `${node.name}: peer ${self} of region ${id} is running after it was destroyed`
+      this.violations.push({ invariant: 'region.tombstone', message, atUs: nowUs })
     }
     if (appliedIndex === 0 && peerOf(state.descriptor, self) === undefined) {
-      const sentence = `${node.name} has peer ${self} of region ${id} before that is a member`
-      this.findings.push({ promise: 'region.guest', sentence, atUs: nowUs })
+      const message = `${node.name} created peer ${self} of region ${id} before it became a member`
+      this.violations.push({ invariant: 'region.uninitialized-peer', message, atUs: nowUs })
     }
     if (serving && state.appliedTerm !== term) {
-      const sentence = `${node.name} serves region ${id} in term ${term}, and has applied entries of ${state.appliedTerm}`
-      this.findings.push({ promise: 'region.serving', sentence, atUs: nowUs })
+      const message = `${node.name} serves region ${id} in term ${term}, but its applied term is ${state.appliedTerm}`
+      this.violations.push({ invariant: 'region.serving', message, atUs: nowUs })
     }
     const name = `${node.name} ${id}`
     const same = this.#seen.get(name) === state.descriptor
@@ -86,40 +87,45 @@ export class RegionsAtWork {
     return !same
   }
 
-  #apart(node: WatchedNode, nowUs: number): void {
-    const here: RegionInspection['state'][] = []
+  #checkOverlap(node: ObservedNode, nowUs: number): void {
+    const peers: RegionInspection['state'][] = []
     for (const shard of node.shards) {
       for (const id of shard === undefined ? [] : this.#disks.ids()) {
         const region = shard && regionOn(shard, id)
-        if (region) here.push(region.state)
+        if (region) peers.push(region.state)
       }
     }
-    here.forEach((one, i) => {
-      const other = here.slice(i + 1).find((each) => shareKeys(each, one))
+    peers.forEach((one, i) => {
+      const other = peers.slice(i + 1).find((each) => shareKeys(each, one))
       if (other === undefined) return
-      const sentence = `${node.name} has ${told(one.descriptor)} and ${told(other.descriptor)}`
-      this.findings.push({ promise: 'region.overlap', sentence, atUs: nowUs })
+      const message = `${node.name} has overlapping peers: ${formatRegion(one.descriptor)} and ${formatRegion(other.descriptor)}`
+      this.violations.push({ invariant: 'region.overlap', message, atUs: nowUs })
     })
   }
 }
 
-/** A source and the target that took it in may: the one does nothing with them any more. */
+/** Whether two peers overlap. A merge source may overlap the target that absorbed it. */
 function shareKeys(one: RegionInspection['state'], other: RegionInspection['state']): boolean {
-  const merged = tookIn(one, other) || tookIn(other, one)
+  const merged = hasAbsorbed(one, other) || hasAbsorbed(other, one)
   const [a, b] = [one.descriptor, other.descriptor]
   return !merged && a.namespace === b.namespace && overlaps(a, b)
 }
 
-const tookIn = (target: RegionInspection['state'], source: RegionInspection['state']): boolean =>
+const hasAbsorbed = (
+  target: RegionInspection['state'],
+  source: RegionInspection['state'],
+): boolean =>
   source.sealedFor?.id === target.descriptor.id && target.absorbed?.id === source.descriptor.id
 
 const idOf = (group: string): number => Number(group.slice('region-'.length))
 
-/** What lies in memory, but for locks: a snapshot may bring some of later entries, and miss what those take away. */
+/**
+ * Hashes the in-memory state except for locks, which a snapshot can bring from beyond its index.
+ */
 function hashOf({ state }: RegionInspection): number {
   const { sessions, size, descriptor } = state
   const { version, confVer } = descriptor.epoch
-  const words = [sessions.size, size.rows, size.bytes, version, confVer, state.driverEpoch]
-  const stamps = [state.safePoint, state.maxCommitTs, sessions.evicted]
-  return words.reduce(mixWords, hashText(stamps.join()))
+  const values = [sessions.size, size.rows, size.bytes, version, confVer, state.driverEpoch]
+  const timestamps = [state.safePoint, state.maxCommitTs, sessions.evicted]
+  return values.reduce(mixWords, hashText(timestamps.join()))
 }

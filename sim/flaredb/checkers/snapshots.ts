@@ -1,79 +1,93 @@
 /**
- * Reads at a timestamp show exactly what the disks know of that moment. Scans give every key once, in order, and
- * all that is always there. Money: at every timestamp the accounts sum up to the same.
+ * Checks snapshot reads against the committed versions, the order and completeness of scans, the
+ * bank invariant, and the rejection of stale epochs.
  */
 
-import type { FlareCall, ReadCall, Seen } from '../workload/history.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { FlareCall, ObservedRow, ReadCall } from '../workload/history.ts'
 import { balanceIn, type KeySpace, OPENING_BALANCE } from '../workload/keys.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import type { Truth } from './version-observer.ts'
+import type { VersionObserver } from './version-observer.ts'
 
 export function checkSnapshots(
   calls: readonly FlareCall[],
   keys: KeySpace,
-  truth: Truth,
-): Finding[] {
-  const findings: Finding[] = []
+  versions: VersionObserver,
+): Violation[] {
+  const violations: Violation[] = []
   for (const call of calls) {
     if (call.type === 'txn') {
       const { start, reads, readKeys } = call
-      report(call, atStamp(start, readKeys, reads, truth), findings)
+      report(call, checkSnapshot(start, readKeys, reads, versions), violations)
     } else if ((call.type === 'get' || call.type === 'scan') && call.rows !== undefined) {
-      const asked = call.type === 'get' ? call.keys : truth.keys()
+      const requested = call.type === 'get' ? call.keys : versions.keys()
       const { at, rows } = call
-      if (at !== undefined) report(call, atStamp(at, asked, rows, truth), findings)
-      if (call.type === 'scan') report(call, scanned(call, rows, keys), findings)
+      if (at !== undefined) report(call, checkSnapshot(at, requested, rows, versions), violations)
+      if (call.type === 'scan') report(call, checkScan(call, rows, keys), violations)
     }
   }
-  return findings
+  return violations
 }
 
-/** At each moment at which any of them changed. */
-export function checkSums({ accounts }: KeySpace, truth: Truth): Finding[] {
+/** Checks that the total balance is unchanged at every commit timestamp. */
+export function checkBank({ accounts }: KeySpace, versions: VersionObserver): Violation[] {
   const total = accounts.length * OPENING_BALANCE
-  const moments = new Set(accounts.flatMap((key) => truth.of(key).map(({ commit }) => commit)))
-  for (const stamp of [...moments].sort((a, b) => (a < b ? -1 : 1))) {
-    const values = accounts.map((key) => truth.at(key, stamp)?.value ?? '0 ')
+  const commits = new Set(accounts.flatMap((key) => versions.of(key).map(({ commit }) => commit)))
+  for (const readTs of [...commits].sort((a, b) => (a < b ? -1 : 1))) {
+    const values = accounts.map((key) => versions.at(key, readTs)?.value ?? '0 ')
     const sum = values.reduce((all, value) => all + balanceIn(value), 0)
     if (sum === total) continue
-    const sentence = `at ${stamp} there is ${sum} in all accounts, not ${total}`
-    return [{ promise: 'flare.bank', sentence }]
+    const message = `the total balance at ${readTs} is ${sum}, expected ${total}`
+    return [{ invariant: 'flare.bank', message }]
   }
   return []
 }
 
-function atStamp(
+function checkSnapshot(
   at: bigint,
   keys: readonly string[],
-  rows: readonly Seen[],
-  truth: Truth,
+  rows: readonly ObservedRow[],
+  versions: VersionObserver,
 ): string | undefined {
   for (const key of keys) {
     const row = rows.find((each) => each.key === key)
-    const held = truth.at(key, at)
-    const version = held?.value === undefined ? undefined : held.commit
-    if (row?.version !== version || row?.value !== held?.value) {
-      const shown = row === undefined ? 'nothing' : `${row.value} of ${row.version}`
-      return `${key} at ${at} shows ${shown}, and is ${held?.value} of ${held?.commit}`
+    const expected = versions.at(key, at)
+    const version = expected?.value === undefined ? undefined : expected.commit
+    if (row?.version !== version || row?.value !== expected?.value) {
+      const actual = row === undefined ? 'nothing' : `${row.value} at ${row.version}`
+      return `reading ${key} at ${at} returned ${actual}, expected ${expected?.value} at ${expected?.commit}`
     }
   }
   return undefined
 }
 
-function scanned(call: ReadCall, rows: readonly Seen[], { body }: KeySpace): string | undefined {
+function checkScan(
+  call: ReadCall,
+  rows: readonly ObservedRow[],
+  { staticKeys }: KeySpace,
+): string | undefined {
   const names = rows.map(({ key }) => key)
   const ordered = call.reverse ? names.toReversed() : names
   const wrong = ordered.findIndex((key, i) => i > 0 && key <= (ordered[i - 1] as string))
-  if (wrong > 0) return `a scan shows ${ordered[wrong]} after ${ordered[wrong - 1]}`
-  const missing = body.find((key) => !names.includes(key))
-  return missing === undefined ? undefined : `a scan misses ${missing}, which is always there`
+  if (wrong > 0) return `a scan returned ${ordered[wrong]} after ${ordered[wrong - 1]}`
+  const missing = staticKeys.find((key) => !names.includes(key))
+  return missing === undefined ? undefined : `a scan missed the static key ${missing}`
 }
 
-function report(call: FlareCall, sentence: string | undefined, findings: Finding[]): void {
-  if (sentence === undefined) return
-  findings.push({
-    promise: 'flare.snapshot',
-    sentence: `${call.client}: ${sentence}`,
+function report(call: FlareCall, message: string | undefined, violations: Violation[]): void {
+  if (message === undefined) return
+  violations.push({
+    invariant: 'flare.snapshot',
+    message: `${call.client}: ${message}`,
     ...(call.returnUs === undefined ? {} : { atUs: call.returnUs }),
+  })
+}
+
+/** G4: a region rejects requests whose epoch was already stale when they were sent. */
+export function checkStale(calls: readonly FlareCall[]): Violation[] {
+  return calls.flatMap((call) => {
+    if (call.type !== 'stale' || !call.done) return []
+    const { region, version } = call
+    const message = `region ${region} accepted a write with stale epoch version ${version}`
+    return [{ invariant: 'region.G4', message, atUs: call.invokeUs }]
   })
 }

@@ -1,57 +1,63 @@
 /**
- * Judges what the timestamp oracles gave, over all nodes and leaders. T1: nobody got what another got. T2: who
- * asked after another was answered got more.
+ * Checks the timestamp oracle across all nodes and leaders. T1: timestamps are unique. T2: they
+ * increase in real-time order.
  */
 
-import type { Finding } from '../../engine/checkers/violation.ts'
+import type { Violation } from '../../engine/report.ts'
 
-export interface StampCall {
+export interface TimestampCall {
   readonly node: string
   readonly invokeUs: number
-  /** Undefined: no answer, or a refusal; what it may have taken nobody has. */
+  /** Undefined if the call failed or never returned. */
   returnUs: number | undefined
   first: bigint
   count: number
 }
 
-export function checkStamps(calls: readonly StampCall[]): Finding[] {
-  const answered = calls.filter(({ returnUs }) => returnUs !== undefined)
-  return [...sharedByTwo(answered), ...outOfOrder(answered)]
+export function checkTimestamps(calls: readonly TimestampCall[]): Violation[] {
+  const completed = calls.filter(({ returnUs }) => returnUs !== undefined)
+  return [...checkUnique(completed), ...checkOrder(completed)]
 }
 
-function sharedByTwo(answered: readonly StampCall[]): Finding[] {
-  const byFirst = answered.toSorted((a, b) => compare(a.first, b.first))
+function checkUnique(completed: readonly TimestampCall[]): Violation[] {
+  const byFirst = completed.toSorted((a, b) => compare(a.first, b.first))
   return byFirst.slice(1).flatMap((call, i) => {
-    const before = byFirst[i] as StampCall
+    const before = byFirst[i] as TimestampCall
     return before.first + BigInt(before.count) <= call.first
       ? []
-      : [finding('T1', `${told(before)} and ${told(call)} share timestamps`, call)]
+      : [violation('T1', `${formatCall(before)} overlaps ${formatCall(call)}`, call)]
   })
 }
 
-/** Walks answers and questions in the order of time, with the highest that anybody had by then. */
-function outOfOrder(answered: readonly StampCall[]): Finding[] {
-  const byReturn = answered.toSorted((a, b) => (a.returnUs ?? 0) - (b.returnUs ?? 0))
-  const findings: Finding[] = []
-  let highest: StampCall | undefined
+/** Compares each call with the highest timestamp returned before its invocation. */
+function checkOrder(completed: readonly TimestampCall[]): Violation[] {
+  const byReturn = completed.toSorted((a, b) => (a.returnUs ?? 0) - (b.returnUs ?? 0))
+  const violations: Violation[] = []
+  let highest: TimestampCall | undefined
   let next = 0
-  for (const call of answered.toSorted((a, b) => a.invokeUs - b.invokeUs)) {
+  for (const call of completed.toSorted((a, b) => a.invokeUs - b.invokeUs)) {
     for (; next < byReturn.length; next++) {
-      const earlier = byReturn[next] as StampCall
+      const earlier = byReturn[next] as TimestampCall
       if ((earlier.returnUs ?? 0) >= call.invokeUs) break
       if (highest === undefined || earlier.first > highest.first) highest = earlier
     }
     if (highest !== undefined && call.first <= highest.first) {
-      findings.push(finding('T2', `${told(call)} was asked for after ${told(highest)}`, call))
+      violations.push(
+        violation(
+          'T2',
+          `${formatCall(call)} was requested after ${formatCall(highest)} returned`,
+          call,
+        ),
+      )
     }
   }
-  return findings
+  return violations
 }
 
-const told = ({ node, first, count, invokeUs, returnUs }: StampCall): string =>
-  `${count} from ${first} of ${node} (${invokeUs} to ${returnUs} µs)`
+const formatCall = ({ node, first, count, invokeUs, returnUs }: TimestampCall): string =>
+  `${count} timestamps from ${first} on ${node} (${invokeUs} to ${returnUs} µs)`
 
-const finding = (promise: string, sentence: string, { returnUs }: StampCall): Finding =>
-  returnUs === undefined ? { promise, sentence } : { promise, sentence, atUs: returnUs }
+const violation = (invariant: string, message: string, { returnUs }: TimestampCall): Violation =>
+  returnUs === undefined ? { invariant, message } : { invariant, message, atUs: returnUs }
 
 const compare = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0)

@@ -1,6 +1,6 @@
 /**
- * What FlareDB holds, as its disks show it, without asking its actors: every version of every key that ever
- * landed anywhere. It was committed, and by the order of versions the past of each key is known.
+ * Reconstructs the committed versions of every FlareDB key from durable writes, without querying
+ * any actor, and checks that all disks agree on them.
  */
 
 import { versionOf } from '../../../src/actors/flaredb/rows/keyspace.ts'
@@ -8,26 +8,26 @@ import { readVersionRow } from '../../../src/actors/flaredb/rows/region.ts'
 import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
 import type { VersionRow } from '../../../src/core/flaredb/region/rows.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
+import type { Violation } from '../../engine/report.ts'
 
 const DATA = 0x64
 const VERSIONS = 0x77
-const ROOM_AT = 5
+const ROW_TYPE_OFFSET = 5
 
-/** A version that readers see: a put or a delete. */
-export interface Written {
+/** A committed put or delete. */
+export interface CommittedVersion {
   readonly commit: bigint
-  /** Undefined: the key was deleted. */
+  /** Undefined for a deletion. */
   readonly value: string | undefined
 }
 
-/** Keys of other namespaces than the first, which clients of all runs write to. */
-const ELSEWHERE = '\u0000'
+/** Prefixes the keys of namespaces other than the default one. */
+const OTHER_NAMESPACE = '\u0000'
 
 function nameOf(row: Uint8Array, key: string): string {
   const namespace = new DataView(row.buffer, row.byteOffset + 1, 4).getUint32(0)
-  return namespace === 1 ? key : `${ELSEWHERE}${namespace} ${key}`
+  return namespace === 1 ? key : `${OTHER_NAMESPACE}${namespace} ${key}`
 }
 
 interface SeenRow {
@@ -35,15 +35,15 @@ interface SeenRow {
   readonly disk: string
 }
 
-export class Truth {
-  readonly findings: Finding[] = []
+export class VersionObserver {
+  readonly violations: Violation[] = []
   readonly #rows = new Map<string, Map<bigint, SeenRow>>()
-  readonly #written = new Map<string, readonly Written[]>()
-  /** Of the first namespace. */
+  readonly #written = new Map<string, readonly CommittedVersion[]>()
+  /** The highest version in the default namespace. */
   newest = 0n
 
-  landed(disk: string, op: StoreOp, atUs: number): void {
-    if (op.type !== 'put' || op.key[0] !== DATA || op.key[ROOM_AT] !== VERSIONS) return
+  onDurable(disk: string, op: StoreOp, atUs: number): void {
+    if (op.type !== 'put' || op.key[0] !== DATA || op.key[ROW_TYPE_OFFSET] !== VERSIONS) return
     const { key, at } = versionOf(op.key)
     const name = nameOf(op.key, keyText(key))
     const versions = this.#rows.get(name) ?? new Map<bigint, SeenRow>()
@@ -51,21 +51,21 @@ export class Truth {
     const row = readVersionRow([op.key, op.value])
     const seen = versions.get(at)
     this.#written.delete(name)
-    if (at > this.newest && !name.startsWith(ELSEWHERE)) this.newest = at
+    if (at > this.newest && !name.startsWith(OTHER_NAMESPACE)) this.newest = at
     if (seen === undefined) versions.set(at, { row, disk })
-    else if (isShrunk(seen.row, row) || isSame(seen.row, row)) seen.row = row
-    else if (!isShrunk(row, seen.row)) {
-      const sentence = `${disk} has another version ${at} of ${name} than ${seen.disk}: ${told(row)}, not ${told(seen.row)}`
-      this.findings.push({ promise: 'region.replicas', sentence, atUs })
+    else if (isReduced(seen.row, row) || isSame(seen.row, row)) seen.row = row
+    else if (!isReduced(row, seen.row)) {
+      const message = `version ${at} of ${name} is ${formatRow(row)} on ${disk}, but ${formatRow(seen.row)} on ${seen.disk}`
+      this.violations.push({ invariant: 'region.replicas', message, atUs })
     }
   }
 
   keys(): readonly string[] {
-    return [...this.#rows.keys()].filter((name) => !name.startsWith(ELSEWHERE)).sort()
+    return [...this.#rows.keys()].filter((name) => !name.startsWith(OTHER_NAMESPACE)).sort()
   }
 
-  /** All that was ever written to a key, the oldest first. */
-  of(key: string): readonly Written[] {
+  /** Returns all versions of a key, oldest first. */
+  of(key: string): readonly CommittedVersion[] {
     let written = this.#written.get(key)
     if (written === undefined) {
       const rows = [...(this.#rows.get(key)?.values() ?? [])].map(({ row }) => row)
@@ -81,17 +81,20 @@ export class Truth {
     return written
   }
 
-  /** What a snapshot shows of a key. */
-  at(key: string, stamp: bigint): Written | undefined {
-    return this.of(key).findLast(({ commit }) => commit <= stamp)
+  /** Returns the version that a snapshot at `timestamp` sees. */
+  at(key: string, readTs: bigint): CommittedVersion | undefined {
+    return this.of(key).findLast(({ commit }) => commit <= readTs)
   }
 }
 
-/** Collection leaves of a superseded version that its transaction was committed; the other way round, a slow disk. */
-const isShrunk = (before: VersionRow, now: VersionRow): boolean =>
+/**
+ * Garbage collection reduces a superseded primary to its commit record. A slow disk can store the
+ * full row after another has stored the reduced one.
+ */
+const isReduced = (before: VersionRow, now: VersionRow): boolean =>
   before.kind === 'lock' && before.isPrimary && now.isPrimary && before.startTs === now.startTs
 
-/** A rollback at the very timestamp of a version is noted on it, and nothing else of it ever changes. */
+/** Ignores the rollback flag, the only field of a version that can change. */
 function isSame(a: VersionRow, b: VersionRow): boolean {
   return (
     a.kind === b.kind &&
@@ -102,5 +105,5 @@ function isSame(a: VersionRow, b: VersionRow): boolean {
   )
 }
 
-const told = ({ kind, startTs, isPrimary, expiryMs, value }: VersionRow): string =>
+const formatRow = ({ kind, startTs, isPrimary, expiryMs, value }: VersionRow): string =>
   `${kind} ${keyText(value)} from ${startTs}, ${isPrimary ? 'decisive, ' : ''}until ${expiryMs}`

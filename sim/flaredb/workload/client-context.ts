@@ -1,4 +1,4 @@
-/** What the parts of a client share: its connection, its one open call, its draws. */
+/** The interfaces between a FlareDB client, its operations and the run. */
 
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
@@ -9,43 +9,38 @@ import {
   type Timestamp,
   timestamp,
 } from '../../../src/core/flaredb/region/types.ts'
-import type { Shard } from '../../../src/runtime/shard.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
-import type { Kernel } from '../../engine/world/scheduler.ts'
-import type { Stream } from '../../engine/world/random.ts'
-import type { FlareCall, Seen } from './history.ts'
+import type { ShardTarget } from '../../engine/simulation.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import type { Scheduler } from '../../engine/world/scheduler.ts'
+import type { FaultyCaller } from './faulty-caller.ts'
+import type { FlareCall, ObservedRow } from './history.ts'
 import type { KeySpace } from './keys.ts'
-import type { FlareMix } from './mix.ts'
-import type { Mortal } from './faulty-caller.ts'
 
-/** A thread of a node. */
-export interface Entrance {
-  readonly node: string
-  readonly number: number
-  readonly shard: Shard
-}
-
-/** What all clients of a run share. */
-export interface FlareWorkplace {
-  readonly kernel: Kernel
+/** State shared by all clients of a run. */
+export interface FlareContext {
+  readonly scheduler: Scheduler
   readonly calls: FlareCall[]
   readonly keys: KeySpace
   readonly mix: FlareMix
-  /** Microseconds between an answer and the next call, about. */
-  readonly paceUs: number
-  /** Half of the answers to marked writes go unheard, and the write goes again within this; undefined: none. */
-  readonly unheardUs: number | undefined
-  /** Undefined: no node is up. */
-  enter(random: Stream): Entrance | undefined
-  /** Counts one more call; false once the run has had its share. */
-  mayCall(): boolean
-  /** Nobody calls now. */
-  silent(): boolean
+  /** Approximate think time between a response and the next call. */
+  readonly thinkTimeUs: number
+  /**
+   * If set, half of the responses to session writes are discarded and the write is retried within
+   * this time.
+   */
+  readonly lostResponseRetryUs: number | undefined
+  /** Returns undefined if no node is running. */
+  connect(random: RandomStream): ShardTarget | undefined
+  /** Consumes one operation from the run's budget. Returns false once the workload is over. */
+  takeOperation(): boolean
+  /** Whether the workload is paused. */
+  isIdle(): boolean
   readonly stale: {
-    /** A region and a version of its range that is over, and where it may be asked. */
-    region(random: Stream): StaleRegion | undefined
-    /** A peer that is gone from its store, as its leader knew it. */
-    peer(random: Stream): StalePeer | undefined
+    /** Returns a stale epoch of a region, and the node that currently serves the region. */
+    region(random: RandomStream): StaleRegion | undefined
+    /** Returns a destroyed peer with a descriptor that still lists it. */
+    peer(random: RandomStream): StalePeer | undefined
   }
 }
 
@@ -62,43 +57,87 @@ export interface StalePeer {
   readonly peer: PeerId
 }
 
-export interface Connection extends Entrance {
-  readonly external: Mortal
-  readonly calls: FlareRouter
+export interface Connection extends ShardTarget {
+  readonly external: FaultyCaller
+  readonly router: FlareRouter
 }
 
-export interface Desk {
-  readonly place: FlareWorkplace
-  readonly random: Stream
+export interface ClientHandle {
+  readonly context: FlareContext
+  readonly random: RandomStream
   readonly connection: Connection | undefined
-  /** The call that waits for an answer, if any. */
-  readonly open: FlareCall | undefined
-  /** How often the open call has gone again. */
+  /** The call that is waiting for a response. */
+  readonly pending: FlareCall | undefined
+  /** Number of retries of the pending call. */
   readonly retries: number
-  /** Versions as this client last saw them; 0: there was none. */
+  /** The last version that this client saw of each key, or 0 if the key did not exist. */
   readonly known: Map<string, bigint>
-  /** A value that nobody else writes. */
-  unique(): string
-  begun(): Pick<FlareCall, 'client' | 'node' | 'invokeUs' | 'returnUs'>
+  /** Returns a value that is unique within the run. */
+  uniqueValue(): string
+  newCall(): Pick<FlareCall, 'client' | 'node' | 'invokeUs' | 'returnUs'>
   begin(call: FlareCall): void
-  /** The open call goes again so when its connection is lost. */
-  retryBy(send: () => void): void
-  /** Its next call reads these, at once. */
-  lookNext(keys: readonly string[]): void
-  /** What is open has its answer, and another call follows at once. */
-  leaveOpen(): void
-  answered(told: Outcome<unknown>): void
+  /** Sets the function that resends the pending call after a reconnect. */
+  setRetry(send: () => void): void
+  /** Makes the next call an immediate read of these keys. */
+  readNext(keys: readonly string[]): void
+  /** Clears the pending call without scheduling the next, because the caller starts one itself. */
+  clearPending(): void
+  onResponse(result: Outcome<unknown>): void
   end(): void
-  later(delayUs: number): void
+  scheduleNext(delayUs: number): void
 }
 
 export const RECONNECT_US = 150_000
 
-export const stampOf = (at: bigint | undefined): Timestamp | undefined =>
+export const toTimestamp = (at: bigint | undefined): Timestamp | undefined =>
   at === undefined ? undefined : timestamp(at)
 
-export const seen = ({ key, value, version }: FoundRow): Seen => ({
+export const toObservedRow = ({ key, value, version }: FoundRow): ObservedRow => ({
   key: keyText(key),
   value: keyText(value),
   version,
 })
+
+/** Operation weights. Each seed disables a random subset of the operations. */
+export const FLARE_OPERATIONS = {
+  put: 16,
+  get: 12,
+  'compare-and-set': 8,
+  delete: 3,
+  'get-past': 4,
+  scan: 2,
+  'scan-past': 2,
+  sum: 4,
+  transfer: 14,
+  append: 14,
+  stamps: 3,
+  stale: 3,
+} as const
+
+export type FlareOperation = keyof typeof FLARE_OPERATIONS
+
+export interface FlareMix {
+  pick(random: RandomStream): FlareOperation
+  /** Returns the delay of a client's next request. */
+  delayMs(random: RandomStream): number
+}
+
+/** One in this many requests is delayed, or none for 0. */
+const DELAY_ONE_IN = [0, 0, 40, 12]
+const DELAYS_MS = [2, 5, 10, 30, 100, 400, 1500, 5000]
+
+const ALWAYS: readonly FlareOperation[] = ['put', 'get', 'transfer']
+
+export function generateFlareMix(random: RandomStream): FlareMix {
+  const table: FlareOperation[] = []
+  for (const [name, weight] of Object.entries(FLARE_OPERATIONS) as [FlareOperation, number][]) {
+    const disabled = random.below(7) === 0 && !ALWAYS.includes(name)
+    for (let i = 0; i < weight && !disabled; i++) table.push(name)
+  }
+  const oneIn = random.pick(DELAY_ONE_IN)
+  const late = (stream: RandomStream): boolean => oneIn > 0 && stream.below(oneIn) === 0
+  return {
+    pick: (stream) => stream.pick(table),
+    delayMs: (stream) => (late(stream) ? stream.pick(DELAYS_MS) : 0),
+  }
+}

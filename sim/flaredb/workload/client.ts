@@ -1,47 +1,52 @@
 /**
- * One client of FlareDB: one operation at a time on one node, through the same calls as the doors use. It may
- * die in the middle of any; then it comes back elsewhere, and knows nothing.
+ * A FlareDB client that issues one operation at a time through the same router as the API servers.
+ * It can crash in the middle of an operation, and then reconnects with a new router.
  */
 
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { hashText } from '../../engine/world/hash.ts'
-import type { Stream } from '../../engine/world/random.ts'
-import { type Connection, type Desk, type FlareWorkplace, RECONNECT_US } from './client-context.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import {
+  type ClientHandle,
+  type Connection,
+  type FlareContext,
+  RECONNECT_US,
+} from './client-context.ts'
+import { FaultyCaller } from './faulty-caller.ts'
 import type { FlareCall } from './history.ts'
-import { Mortal } from './faulty-caller.ts'
-import { PlainWrites } from './writes.ts'
 import { Reads } from './reads.ts'
-import { askStale } from './stale.ts'
+import { sendStaleRequest } from './stale.ts'
 import { Transactions } from './transactions.ts'
+import { Writes } from './writes.ts'
 
 const TIMEOUT_MS = 5000
 const RETRIES = 3
 
-export class FlareClient implements Desk {
+export class FlareClient implements ClientHandle {
   readonly name: string
-  readonly place: FlareWorkplace
-  readonly random: Stream
+  readonly context: FlareContext
+  readonly random: RandomStream
   readonly known = new Map<string, bigint>()
-  readonly #writes: PlainWrites
+  readonly #writes: Writes
   readonly #reads = new Reads(this)
   readonly #txns = new Transactions(this)
   #connection: Connection | undefined
   #open: FlareCall | undefined
-  /** What to do about the open call on another connection. */
+  /** Resends the pending call on a new connection. */
   #retry: (() => void) | undefined
   #retries = 0
-  /** What it wants to see next. */
+  /** Keys that the next call must read. */
   #look: readonly string[] | undefined
-  #made = 0
+  #sequence = 0
   #done = false
 
-  constructor(place: FlareWorkplace, random: Stream, number: number) {
+  constructor(context: FlareContext, random: RandomStream, number: number) {
     this.name = `c${number}`
-    this.place = place
+    this.context = context
     this.random = random
-    this.#writes = new PlainWrites(this, number % 2 === 0)
+    this.#writes = new Writes(this, number % 2 === 0)
   }
 
   get connection(): Connection | undefined {
@@ -52,59 +57,58 @@ export class FlareClient implements Desk {
     return this.#retries
   }
 
-  /** No more calls, and none open. */
+  /** True once the client has stopped and has no pending call. */
   get finished(): boolean {
     return this.#done && this.#open === undefined
   }
 
-  /** The call that waits for an answer, if any. */
-  get open(): FlareCall | undefined {
+  get pending(): FlareCall | undefined {
     return this.#open
   }
 
   start(): void {
-    this.later(this.random.below(50_000))
+    this.scheduleNext(this.random.below(50_000))
   }
 
-  /** The node, or one shard of it, died under this client. */
+  /** Called when a node, or one of its shards, has died. */
   connectionLost(node: string, shard: number | undefined): void {
-    const mine = this.#connection
-    if (mine === undefined || mine.node !== node) return
-    if (shard !== undefined && mine.number !== shard) return
-    this.#lose(mine)
+    const current = this.#connection
+    if (current === undefined || current.node !== node) return
+    if (shard !== undefined && current.number !== shard) return
+    this.#onConnectionLost(current)
   }
 
-  #lose(connection: Connection): void {
+  #onConnectionLost(connection: Connection): void {
     connection.external.kill()
     if (this.#connection !== connection) return
     this.#connection = undefined
     if (this.#open === undefined) return
     if (this.#retry === undefined) this.#open = undefined
-    this.later(RECONNECT_US)
+    this.scheduleNext(RECONNECT_US)
   }
 
-  later(delayUs: number): void {
+  scheduleNext(delayUs: number): void {
     const label = { node: this.name, kind: 'client' }
-    this.place.kernel.after(delayUs, label, () => this.#next())
+    this.context.scheduler.after(delayUs, label, () => this.#next())
   }
 
   #next(): void {
-    if (this.#connect() === undefined || (this.place.silent() && this.#open === undefined)) {
-      this.later(RECONNECT_US)
+    if (this.#connect() === undefined || (this.context.isIdle() && this.#open === undefined)) {
+      this.scheduleNext(RECONNECT_US)
       return
     }
     if (this.#open !== undefined) {
-      this.#again()
+      this.#resend()
       return
     }
-    if (!this.place.mayCall()) {
+    if (!this.context.takeOperation()) {
       this.#done = true
       return
     }
-    this.#act(this.#connection as Connection)
+    this.#runOperation(this.#connection as Connection)
   }
 
-  #again(): void {
+  #resend(): void {
     const retry = this.#retry
     if (retry === undefined) return
     if (this.#retries++ < RETRIES) retry()
@@ -112,118 +116,132 @@ export class FlareClient implements Desk {
   }
 
   #connect(): Connection | undefined {
-    if (this.#open === undefined && this.random.below(25) === 0) this.#leave()
+    if (this.#open === undefined && this.random.below(25) === 0) this.#disconnect()
     if (this.#connection !== undefined) return this.#connection
-    const entrance = this.place.enter(this.random)
-    if (entrance === undefined) return undefined
-    const lateMs = (): number => this.place.mix.lateMs(this.random)
-    const external = new Mortal(entrance.shard.external, () => this.#lose(connection), lateMs)
+    const target = this.context.connect(this.random)
+    if (target === undefined) return undefined
+    const lateMs = (): number => this.context.mix.delayMs(this.random)
+    const external = new FaultyCaller(
+      target.shard.external,
+      () => this.#onConnectionLost(connection),
+      lateMs,
+    )
     const calls = FlareRouter.create(external, {
-      node: nodeName(entrance.node),
+      node: nodeName(target.node),
       timeoutMs: TIMEOUT_MS,
     })
-    const connection: Connection = { ...entrance, external, calls }
+    const connection: Connection = { ...target, external, router: calls }
     this.#connection = connection
     return connection
   }
 
-  #leave(): void {
+  #disconnect(): void {
     this.#connection?.external.kill()
     this.#connection = undefined
   }
 
-  #act(at: Connection): void {
+  #runOperation(connection: Connection): void {
     const random = this.random
-    const { keys, mix } = this.place
-    if (random.below(20) === 0) at.external.dieAfter(random.between(1, 10))
-    const look = this.#look
+    const { keys, mix } = this.context
+    if (random.below(20) === 0) connection.external.dieAfter(random.between(1, 10))
+    const nextRead = this.#look
     this.#look = undefined
-    if (look !== undefined) {
-      this.#reads.get(at, look, undefined)
+    if (nextRead !== undefined) {
+      this.#reads.get(connection, nextRead, undefined)
       return
     }
-    const some = [...keys.registers, ...keys.accounts, ...keys.lists]
-    switch (mix.draw(random)) {
+    const allKeys = [...keys.registers, ...keys.accounts, ...keys.lists]
+    switch (mix.pick(random)) {
       case 'put':
-        this.#writes.write(random.pick(keys.registers), this.unique(), undefined)
+        this.#writes.write(random.pick(keys.registers), this.uniqueValue(), undefined)
         return
       case 'delete':
         this.#writes.write(random.pick(keys.registers), undefined, undefined)
         return
       case 'compare-and-set': {
         const key = random.pick(keys.registers)
-        this.#writes.write(key, this.unique(), this.known.get(key) ?? 0n)
+        this.#writes.write(key, this.uniqueValue(), this.known.get(key) ?? 0n)
         return
       }
       case 'get':
-        this.#reads.get(at, random.subset(random.below(2) === 0 ? some : keys.registers), undefined)
+        this.#reads.get(
+          connection,
+          random.subset(random.below(2) === 0 ? allKeys : keys.registers),
+          undefined,
+        )
         return
       case 'get-past':
-        this.#reads.stamped(at, (stamp) => this.#reads.get(at, random.subset(some), stamp))
+        this.#reads.withTimestamp(connection, (readTs) =>
+          this.#reads.get(connection, random.subset(allKeys), readTs),
+        )
         return
       case 'scan':
-        this.#reads.scan(at, undefined)
+        this.#reads.scan(connection, undefined)
         return
       case 'scan-past':
-        this.#reads.stamped(at, (stamp) => this.#reads.scan(at, stamp))
+        this.#reads.withTimestamp(connection, (readTs) => this.#reads.scan(connection, readTs))
         return
       case 'sum':
-        this.#reads.stamped(at, (stamp) => this.#reads.get(at, keys.accounts, stamp))
+        this.#reads.withTimestamp(connection, (readTs) =>
+          this.#reads.get(connection, keys.accounts, readTs),
+        )
         return
       case 'transfer':
-        this.#txns.transfer(at)
+        this.#txns.transfer(connection)
         return
       case 'append':
-        this.#txns.append(at)
+        this.#txns.append(connection)
         return
       case 'stamps':
-        this.#reads.stamps(at, random.between(1, 50), () => this.end())
+        this.#reads.timestamps(connection, random.between(1, 50), () => this.end())
         return
       case 'stale':
-        askStale(this, at)
+        sendStaleRequest(this, connection)
     }
   }
 
-  unique(): string {
-    return `${this.name}.${++this.#made}`
+  uniqueValue(): string {
+    return `${this.name}.${++this.#sequence}`
   }
 
-  begun(): Pick<FlareCall, 'client' | 'node' | 'invokeUs' | 'returnUs'> {
+  newCall(): Pick<FlareCall, 'client' | 'node' | 'invokeUs' | 'returnUs'> {
     const node = this.#connection?.node ?? ''
-    return { client: this.name, node, invokeUs: this.place.kernel.nowUs, returnUs: undefined }
+    return { client: this.name, node, invokeUs: this.context.scheduler.nowUs, returnUs: undefined }
   }
 
   begin(call: FlareCall): void {
     this.#open = call
     this.#retry = undefined
     this.#retries = 0
-    this.place.calls.push(call)
+    this.context.calls.push(call)
   }
 
-  retryBy(send: () => void): void {
+  setRetry(send: () => void): void {
     this.#retry = send
   }
 
-  lookNext(keys: readonly string[]): void {
+  readNext(keys: readonly string[]): void {
     this.#look = keys
   }
 
-  leaveOpen(): void {
+  clearPending(): void {
     this.#open = undefined
   }
 
-  answered(told: Outcome<unknown>): void {
-    const { kernel } = this.place
-    kernel.note(this.name, 'answered', told.ok ? 1 : hashText(told.problem.reason))
-    if (!told.ok && told.problem.reason === 'unavailable') this.#leave()
+  onResponse(result: Outcome<unknown>): void {
+    const { scheduler } = this.context
+    scheduler.note(this.name, 'answered', result.ok ? 1 : hashText(result.problem.reason))
+    if (!result.ok && result.problem.reason === 'unavailable') this.#disconnect()
     this.end()
   }
 
   end(): void {
     const call = this.#open
-    if (call !== undefined) call.returnUs = this.place.kernel.nowUs
+    if (call !== undefined) call.returnUs = this.context.scheduler.nowUs
     this.#open = undefined
     this.#retry = undefined
-    this.later(this.#look === undefined ? this.random.tailed(0, this.place.paceUs * 16) : 0)
+    this.scheduleNext(
+      this.#look === undefined ? this.random.tailed(0, this.context.thinkTimeUs * 16) : 0,
+    )
   }
 }

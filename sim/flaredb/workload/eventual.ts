@@ -1,53 +1,183 @@
-/** The eventual namespace of a run: made beside the other, used by clients of its own, judged for itself. */
+/** The workload on an eventual namespace, with its own clients and history. */
 
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import { checkConverged, unlike } from '../checkers/convergence.ts'
-import { checkEventualCalls } from '../checkers/eventual-calls.ts'
-import { EVENTUAL_NAMESPACE, EventualClient } from './eventual-client.ts'
-import type { EventualCall } from './eventual-history.ts'
+import { EMPTY } from '../../../src/base/bytes.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
+import { bytesOf } from '../../chainfire/workload/requests.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import type { Scheduler } from '../../engine/world/scheduler.ts'
 import type { World } from '../../engine/world/world.ts'
+import { checkConverged, checkEventualCalls, divergentRegions } from '../checkers/convergence.ts'
+import { toObservedRow } from './client-context.ts'
+import type { EventualCall, EventualReadCall, EventualWriteCall } from './history.ts'
 
-const AGAIN_US = 400_000
+/**
+ * A client of an eventual namespace. It sends each batch or read through a random node. A call that
+ * times out stays indeterminate in the history.
+ */
+
+export const EVENTUAL_NAMESPACE = 'loose'
+const CALL_TIMEOUT_US = 9_000_000
+const MAX_BATCH_OPS = 8
+
+export interface EventualContext {
+  readonly scheduler: Scheduler
+  readonly calls: EventualCall[]
+  readonly keys: readonly string[]
+  readonly thinkTimeUs: number
+  connect(): FlareRouter | undefined
+  takeOperation(): boolean
+}
+
+export class EventualClient {
+  readonly #place: EventualContext
+  readonly #random: RandomStream
+  readonly #name: string
+  readonly #known = new Map<string, bigint>()
+  #call: EventualCall | undefined
+  #sequence = 0
+  finished = false
+
+  constructor(context: EventualContext, random: RandomStream, number: number) {
+    this.#place = context
+    this.#random = random
+    this.#name = `e${number}`
+  }
+
+  start(): void {
+    this.#later(this.#random.below(50_000))
+  }
+
+  #next(): void {
+    const calls = this.#place.connect()
+    if (calls === undefined) this.#later(200_000)
+    else if (!this.#place.takeOperation()) this.finished = true
+    else if (this.#random.below(4) === 0) this.#read(calls)
+    else this.#write(calls)
+  }
+
+  #write(calls: FlareRouter): void {
+    const count = this.#random.below(3) === 0 ? this.#random.between(2, MAX_BATCH_OPS) : 1
+    const keys = [
+      ...new Set(Array.from({ length: count }, () => this.#random.pick(this.#place.keys))),
+    ]
+    const ops = keys.map((key) => ({
+      key,
+      value: this.#random.below(5) === 0 ? undefined : `${this.#name}.${++this.#sequence}`,
+    }))
+    const read = keys.map((key) => this.#known.get(key) ?? 0n)
+    const after = this.#random.below(2) === 0 ? undefined : highest(read)
+    const call: EventualWriteCall = { type: 'write', ops, after, parts: [], ...this.#begun() }
+    this.#begin(call)
+    const sent = ops.map(({ key, value }) => ({
+      key: bytesOf(key),
+      action: value === undefined ? ('delete' as const) : ('put' as const),
+      value: value === undefined ? EMPTY : bytesOf(value.padEnd(60)),
+      ttlMs: 0,
+    }))
+    const batch = {
+      ops: sent,
+      after: after === undefined ? undefined : timestamp(after),
+      checkExisting: false,
+    }
+    calls.rawBatch(EVENTUAL_NAMESPACE, batch, (result) => {
+      if (this.#call !== call) return
+      for (const part of result.ok ? result.value : []) {
+        if (part.outcome.type !== 'written') continue
+        const { version } = part.outcome
+        call.parts.push({ ops: part.ops, version })
+        for (const index of part.ops) this.#known.set(keys[index] as string, version)
+      }
+      this.#end(call)
+    })
+  }
+
+  #read(calls: FlareRouter): void {
+    const keys = this.#random.subset(this.#place.keys)
+    const call: EventualReadCall = { type: 'read', rows: undefined, ...this.#begun() }
+    this.#begin(call)
+    calls.rawGet(EVENTUAL_NAMESPACE, keys.map(bytesOf), (result) => {
+      if (this.#call !== call) return
+      if (result.ok) {
+        call.rows = result.value.map(toObservedRow)
+        for (const { key, version } of call.rows) this.#known.set(key, version)
+      }
+      this.#end(call)
+    })
+  }
+
+  #begun(): Pick<EventualCall, 'client' | 'invokeUs' | 'returnUs'> {
+    return { client: this.#name, invokeUs: this.#place.scheduler.nowUs, returnUs: undefined }
+  }
+
+  #begin(call: EventualCall): void {
+    this.#call = call
+    this.#place.calls.push(call)
+    this.#place.scheduler.after(CALL_TIMEOUT_US, { node: this.#name, kind: 'client' }, () => {
+      if (this.#call !== call) return
+      this.#call = undefined
+      this.#next()
+    })
+  }
+
+  #end(call: EventualCall): void {
+    call.returnUs = this.#place.scheduler.nowUs
+    this.#call = undefined
+    this.#later(this.#random.tailed(0, this.#place.thinkTimeUs * 16))
+  }
+
+  #later(delayUs: number): void {
+    this.#place.scheduler.after(delayUs, { node: this.#name, kind: 'client' }, () => this.#next())
+  }
+}
+
+function highest(values: readonly bigint[]): bigint {
+  let max = 0n
+  for (const value of values) if (value > max) max = value
+  return max
+}
+
+const RETRY_US = 400_000
 const CLIENTS = 4
 const KEYS = 60
 const OPERATIONS = 900
-/** So that calls and faults fill about the same span. */
-const PACE_US = 90_000
+/** Spreads the operations over the same window as the faults. */
+const THINK_TIME_US = 90_000
 
-export class EventualPart {
+export class EventualWorkload {
   readonly #world: World
   readonly #calls: () => FlareRouter | undefined
   readonly #history: EventualCall[] = []
   readonly #clients: EventualClient[] = []
-  #begun = 0
+  #issued = 0
   #stopped = false
-  made = false
+  created = false
 
-  constructor(world: World, calls: () => FlareRouter | undefined) {
+  constructor(world: World, router: () => FlareRouter | undefined) {
     this.#world = world
-    this.#calls = calls
-    const { kernel, randomness } = world
-    const place = {
-      kernel,
+    this.#calls = router
+    const { scheduler, randomness } = world
+    const context = {
+      scheduler,
       calls: this.#history,
       keys: Array.from({ length: KEYS }, (_, i) => `e${String(i).padStart(2, '0')}`),
-      paceUs: PACE_US,
-      enter: () => this.#calls(),
-      mayCall: () => !this.#stopped && this.#begun++ < OPERATIONS,
+      thinkTimeUs: THINK_TIME_US,
+      connect: () => this.#calls(),
+      takeOperation: () => !this.#stopped && this.#issued++ < OPERATIONS,
     }
     for (let i = 1; i <= CLIENTS; i++) {
-      this.#clients.push(new EventualClient(place, randomness.stream('eventual', `e${i}`), i))
+      this.#clients.push(new EventualClient(context, randomness.stream('eventual', `e${i}`), i))
     }
   }
 
-  /** Again until it is there: whoever was asked may die. */
-  make(): void {
-    if (this.made) return
-    this.#world.kernel.after(AGAIN_US, { node: '', kind: 'setup' }, () => this.make())
-    this.#calls()?.admin.createNamespace(EVENTUAL_NAMESPACE, 'eventual', (told) => {
-      if (this.made || (!told.ok && told.problem.reason !== 'exists')) return
-      this.made = true
+  /** Creates the namespace, retrying until it exists, and then starts the clients. */
+  start(): void {
+    if (this.created) return
+    this.#world.scheduler.after(RETRY_US, { node: '', kind: 'setup' }, () => this.start())
+    this.#calls()?.admin.createNamespace(EVENTUAL_NAMESPACE, 'eventual', (result) => {
+      if (this.created || (!result.ok && result.problem.reason !== 'exists')) return
+      this.created = true
       for (const client of this.#clients) client.start()
     })
   }
@@ -60,12 +190,14 @@ export class EventualPart {
     this.#stopped = true
   }
 
-  /** What still keeps it from being at rest. */
-  lacking(): readonly string[] {
-    return this.finished ? unlike(this.#world) : ['a client of the eventual namespace waits']
+  /** Returns the liveness conditions that are still unmet. */
+  unmet(): readonly string[] {
+    return this.finished
+      ? divergentRegions(this.#world)
+      : ['a client of the eventual namespace has not finished']
   }
 
-  judge(): Finding[] {
+  check(): Violation[] {
     const { flare } = this.#world
     if (flare === undefined) return []
     return [...checkEventualCalls(this.#history, flare.eventual), ...checkConverged(this.#world)]

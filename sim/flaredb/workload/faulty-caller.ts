@@ -14,7 +14,7 @@ import type {
   ResultOf,
 } from '../../../src/runtime/index.ts'
 
-export class Mortal implements ExternalCaller {
+export class FaultyCaller implements ExternalCaller {
   readonly #inner: ExternalCaller
   readonly #onCrash: () => void
   readonly #nextDelayMs: () => number

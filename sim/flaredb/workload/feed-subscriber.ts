@@ -1,128 +1,143 @@
 /**
- * One that follows all changes of the first namespace. When its stream ends, or is silent for long, it goes on through
- * another node from what was resolved; when that is too old, it begins anew. At times it is slow to take what it is told.
+ * A change feed subscriber on the default namespace. If its stream fails or stalls, it resumes from
+ * the resolved timestamp on a random node, or from the present if that timestamp is too old. It
+ * sometimes consumes slowly.
  */
 
 import type { WatchHandle, WatchUpdate } from '../../../src/api/flaredb/router/change-feed.ts'
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import type { Change } from '../../../src/core/flaredb/region/feed/types.ts'
+import type { Change } from '../../../src/core/flaredb/region/types.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
-import type { Kernel } from '../../engine/world/scheduler.ts'
-import type { Stream } from '../../engine/world/random.ts'
-import { seen, stampOf } from './client-context.ts'
-import type { Seen } from './history.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import type { Scheduler } from '../../engine/world/scheduler.ts'
+import { toObservedRow, toTimestamp } from './client-context.ts'
+import type { ObservedRow } from './history.ts'
 
-export interface ToldChange {
+export interface ReceivedChange {
   readonly key: string
-  /** Undefined: a delete. */
+  /** Undefined for a delete. */
   readonly value: string | undefined
   readonly version: bigint
-  readonly previous: Seen | undefined
-  /** What had been resolved before. */
+  readonly previous: ObservedRow | undefined
+  /** The resolved timestamp before this change arrived. */
   readonly after: bigint
 }
 
-/** What one stream told, in its order. */
-export interface Stretch {
-  readonly listener: string
-  /** With what keys were before. */
+/** The changes that one stream delivered, in order. */
+export interface StreamRecord {
+  readonly subscriber: string
+  /** Whether previous values were requested. */
   readonly previous: boolean
-  /** Changes above; 0: it has not begun. */
+  /** The stream covers changes after this timestamp. Zero until the first update. */
   since: bigint
-  /** All at or below was told. */
+  /** All changes at or below this timestamp have been delivered. */
   resolved: bigint
-  readonly told: ToldChange[]
+  readonly changes: ReceivedChange[]
 }
 
 const EVERY_MS = 400
-const SILENT_US = 9_000_000
-const AGAIN_US = 300_000
+const STALL_TIMEOUT_US = 9_000_000
+const RETRY_US = 300_000
 const SLOW_US = 600_000
 
-export class Listener {
-  readonly stretches: Stretch[] = []
-  readonly #kernel: Kernel
-  readonly #random: Stream
+export class FeedSubscriber {
+  readonly streams: StreamRecord[] = []
+  readonly #kernel: Scheduler
+  readonly #random: RandomStream
   readonly #name: string
   readonly #enter: () => FlareRouter | undefined
-  #watching: WatchHandle | undefined
+  #handle: WatchHandle | undefined
   #stopped = false
 
-  constructor(kernel: Kernel, random: Stream, name: string, enter: () => FlareRouter | undefined) {
-    this.#kernel = kernel
+  constructor(
+    scheduler: Scheduler,
+    random: RandomStream,
+    name: string,
+    connect: () => FlareRouter | undefined,
+  ) {
+    this.#kernel = scheduler
     this.#random = random
     this.#name = name
-    this.#enter = enter
+    this.#enter = connect
   }
 
   get resolved(): bigint {
-    return this.stretches.at(-1)?.resolved ?? 0n
+    return this.streams.at(-1)?.resolved ?? 0n
   }
 
   stop(): void {
     this.#stopped = true
-    this.#watching?.close()
+    this.#handle?.close()
   }
 
-  /** Without `since`, from now on. */
+  /** Opens a stream at `since`, or at the present. */
   open(since?: bigint): void {
     const previous = this.#random.below(2) === 0
-    const stretch = { listener: this.#name, previous, since: 0n, resolved: since ?? 0n, told: [] }
-    this.stretches.push(stretch)
-    this.#beware(stretch, 0)
-    const request = { from: EMPTY, to: EMPTY, since: stampOf(since), keysOnly: false, previous }
-    this.#watching = this.#enter()?.watch(
+    const stream = {
+      subscriber: this.#name,
+      previous,
+      since: 0n,
+      resolved: since ?? 0n,
+      changes: [],
+    }
+    this.streams.push(stream)
+    this.#watchForStall(stream, 0)
+    const request = { from: EMPTY, to: EMPTY, since: toTimestamp(since), keysOnly: false, previous }
+    this.#handle = this.#enter()?.watch(
       '',
       { ...request, everyMs: EVERY_MS, holdMs: 0 },
       {
-        onUpdate: (told) => this.#take(stretch, told),
-        onError: ({ reason }) => this.#goOn(stretch, reason === 'too-old'),
+        onUpdate: (result) => this.#onUpdate(stream, result),
+        onError: ({ reason }) => this.#reconnect(stream, reason === 'too-old'),
       },
     )
   }
 
-  #take(stretch: Stretch, { changes, resolved }: WatchUpdate): void {
-    if (!this.#hears(stretch)) return
-    const after = stretch.since === 0n ? 0n : stretch.resolved
-    stretch.since ||= resolved
-    stretch.resolved = resolved
-    stretch.told.push(...changes.map((change) => toldOf(change, after)))
-    this.#later(this.#random.tailed(0, SLOW_US), () => {
-      if (this.#hears(stretch)) this.#watching?.requestNext()
+  #onUpdate(stream: StreamRecord, { changes, resolved }: WatchUpdate): void {
+    if (!this.#isCurrent(stream)) return
+    const after = stream.since === 0n ? 0n : stream.resolved
+    stream.since ||= resolved
+    stream.resolved = resolved
+    stream.changes.push(...changes.map((change) => toReceivedChange(change, after)))
+    this.#after(this.#random.tailed(0, SLOW_US), () => {
+      if (this.#isCurrent(stream)) this.#handle?.requestNext()
     })
   }
 
-  /** Whoever was asked may have died without a word. */
-  #beware(stretch: Stretch, heard: bigint | number): void {
-    this.#later(SILENT_US, () => {
-      if (!this.#hears(stretch)) return
-      if (stretch.resolved === heard) this.#goOn(stretch, false)
-      else this.#beware(stretch, stretch.resolved)
+  /** Reconnects if the stream makes no progress, because its node may have died. */
+  #watchForStall(stream: StreamRecord, lastResolved: bigint | number): void {
+    this.#after(STALL_TIMEOUT_US, () => {
+      if (!this.#isCurrent(stream)) return
+      if (stream.resolved === lastResolved) this.#reconnect(stream, false)
+      else this.#watchForStall(stream, stream.resolved)
     })
   }
 
-  #goOn(stretch: Stretch, anew: boolean): void {
-    if (!this.#hears(stretch)) return
-    this.#watching?.close()
-    this.#later(AGAIN_US, () => {
-      if (this.#hears(stretch)) this.open(anew ? undefined : stretch.resolved || undefined)
+  #reconnect(stream: StreamRecord, fromPresent: boolean): void {
+    if (!this.#isCurrent(stream)) return
+    this.#handle?.close()
+    this.#after(RETRY_US, () => {
+      if (this.#isCurrent(stream)) this.open(fromPresent ? undefined : stream.resolved || undefined)
     })
   }
 
-  #hears(stretch: Stretch): boolean {
-    return !this.#stopped && this.stretches.at(-1) === stretch
+  #isCurrent(stream: StreamRecord): boolean {
+    return !this.#stopped && this.streams.at(-1) === stream
   }
 
-  #later(delayUs: number, run: () => void): void {
+  #after(delayUs: number, run: () => void): void {
     this.#kernel.after(delayUs, { node: this.#name, kind: 'listener' }, run)
   }
 }
 
-const toldOf = ({ key, action, value, version, previous }: Change, after: bigint): ToldChange => ({
+const toReceivedChange = (
+  { key, action, value, version, previous }: Change,
+  after: bigint,
+): ReceivedChange => ({
   key: keyText(key),
   value: action === 'put' ? keyText(value) : undefined,
   version,
-  previous: previous && seen(previous),
+  previous: previous && toObservedRow(previous),
   after,
 })

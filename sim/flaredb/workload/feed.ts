@@ -1,53 +1,55 @@
-/** Listeners to all changes, while clients write and everything breaks: in the end each has come up to the newest. */
+/**
+ * The change feed workload. After recovery, every subscriber must have resolved the latest version.
+ */
 
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import { checkFeed } from '../checkers/feed.ts'
-import type { Truth } from '../checkers/version-observer.ts'
-import { Listener } from './feed-subscriber.ts'
+import type { Violation } from '../../engine/report.ts'
 import type { World } from '../../engine/world/world.ts'
+import { checkFeed } from '../checkers/feed.ts'
+import type { VersionObserver } from '../checkers/version-observer.ts'
+import { FeedSubscriber } from './feed-subscriber.ts'
 
-export class FeedPart {
-  readonly #truth: () => Truth
-  readonly #listeners: readonly Listener[]
+export class FeedWorkload {
+  readonly #truth: () => VersionObserver
+  readonly #listeners: readonly FeedSubscriber[]
 
   constructor(
     world: World,
     calls: () => FlareRouter | undefined,
-    truth: () => Truth,
+    versions: () => VersionObserver,
     count: number,
   ) {
-    const { kernel, randomness } = world
-    this.#truth = truth
+    const { scheduler, randomness } = world
+    this.#truth = versions
     this.#listeners = Array.from({ length: count }, (_, i) => {
       const name = `l${i + 1}`
-      return new Listener(kernel, randomness.stream('listener', name), name, calls)
+      return new FeedSubscriber(scheduler, randomness.stream('listener', name), name, calls)
     })
   }
 
   start(): void {
-    for (const listener of this.#listeners) listener.open()
+    for (const subscriber of this.#listeners) subscriber.open()
   }
 
   stop(): void {
-    for (const listener of this.#listeners) listener.stop()
+    for (const subscriber of this.#listeners) subscriber.stop()
   }
 
-  /** What still keeps it from being at rest. */
-  lacking(): readonly string[] {
+  /** Returns the liveness conditions that are still unmet. */
+  unmet(): readonly string[] {
     const newest = this.#truth().newest
     return this.#listeners.every(({ resolved }) => resolved >= newest)
       ? []
-      : [`a listener has not come up to ${newest}`]
+      : [`a feed subscriber has not resolved ${newest}`]
   }
 
-  get told(): number {
-    const stretches = this.#listeners.flatMap((listener) => listener.stretches)
-    return stretches.reduce((sum, { told }) => sum + told.length, 0)
+  get receivedChanges(): number {
+    const streams = this.#listeners.flatMap((subscriber) => subscriber.streams)
+    return streams.reduce((sum, { changes: receivedChanges }) => sum + receivedChanges.length, 0)
   }
 
-  judge(): Finding[] {
-    const stretches = this.#listeners.flatMap((listener) => listener.stretches)
-    return checkFeed(stretches, this.#truth())
+  check(): Violation[] {
+    const streams = this.#listeners.flatMap((subscriber) => subscriber.streams)
+    return checkFeed(streams, this.#truth())
   }
 }

@@ -1,26 +1,30 @@
-/** What clients of FlareDB did and saw, with true times: the matter of its checks. Keys and values as text. */
+/**
+ * The histories of the FlareDB workloads: every call with its virtual times. Keys and values are
+ * text.
+ */
 
 import type { Problem } from '../../../src/api/flaredb/router/async-router.ts'
+import type { NamespaceMode } from '../../../src/core/flaredb/region/types.ts'
 
-interface Called {
+interface BaseCall {
   readonly client: string
   readonly node: string
   readonly invokeUs: number
-  /** Undefined while, or because, no answer came: a write may or may not have happened. */
+  /** Undefined if the call has not returned. Such a write may or may not have taken effect. */
   returnUs: number | undefined
 }
 
-export interface Seen {
+export interface ObservedRow {
   readonly key: string
   readonly value: string
   readonly version: bigint
 }
 
 /** A put or delete of one key. Values are unique in a run. */
-export interface WriteCall extends Called {
+export interface WriteCall extends BaseCall {
   readonly type: 'write'
   readonly key: string
-  /** Undefined: a delete. */
+  /** Undefined for a delete. */
   readonly value: string | undefined
   readonly expect: bigint | undefined
   outcome:
@@ -30,25 +34,24 @@ export interface WriteCall extends Called {
     | undefined
 }
 
-/** Of some keys, or a scan of everything, over all its pages. */
-export interface ReadCall extends Called {
+/** A multi-key get, or a scan of the entire namespace across all pages. */
+export interface ReadCall extends BaseCall {
   readonly type: 'get' | 'scan'
   readonly keys: readonly string[]
-  /** A snapshot; undefined: the newest. */
+  /** The snapshot timestamp. Undefined reads the latest values. */
   readonly at: bigint | undefined
   readonly reverse: boolean
-  rows: readonly Seen[] | undefined
+  rows: readonly ObservedRow[] | undefined
 }
 
-export interface TxnCall extends Called {
+export interface TxnCall extends BaseCall {
   readonly type: 'txn'
   start: bigint
   readonly work: 'append' | 'transfer'
-  readonly reads: Seen[]
-  /** Keys it read, also those that were not there. */
+  readonly reads: ObservedRow[]
+  /** All keys that were read, including missing ones. */
   readonly readKeys: string[]
   readonly writes: { readonly key: string; readonly value: string }[]
-  /** What it appended. */
   readonly appends: { readonly key: string; readonly element: string }[]
   outcome:
     | { readonly type: 'committed'; readonly commitTs: bigint }
@@ -57,24 +60,79 @@ export interface TxnCall extends Called {
     | undefined
 }
 
-export interface StampsCall extends Called {
+export interface TimestampsCall extends BaseCall {
   readonly type: 'stamps'
   first: bigint
   count: number
 }
 
-/** Asked of a region itself, under an epoch that is over: it must be refused. */
-export interface StaleCall extends Called {
+/** A request with a stale epoch, sent directly to a region. It must be rejected. */
+export interface StaleCall extends BaseCall {
   readonly type: 'stale'
   readonly region: number
   readonly version: number
   done: boolean
 }
 
-export type FlareCall = WriteCall | ReadCall | TxnCall | StampsCall | StaleCall
+export type FlareCall = WriteCall | ReadCall | TxnCall | TimestampsCall | StaleCall
 
-/** Nobody knows whether it happened. */
-export function isOpen(call: WriteCall | TxnCall): boolean {
+/** Whether the call may or may not have taken effect. */
+export function isIndeterminate(call: WriteCall | TxnCall): boolean {
   const { outcome } = call
   return outcome === undefined || ('reason' in outcome && outcome.reason === 'undetermined')
 }
+
+interface BaseEventualCall {
+  readonly client: string
+  readonly invokeUs: number
+  /** Undefined if the call has not returned. */
+  returnUs: number | undefined
+}
+
+export interface EventualWriteCall extends BaseEventualCall {
+  readonly type: 'write'
+  /** An undefined value is a delete. */
+  readonly ops: readonly { readonly key: string; readonly value: string | undefined }[]
+  /** The write must get a higher version than this. */
+  readonly after: bigint | undefined
+  /** The acknowledged sub-batches: their indexes in `ops` and their version. */
+  readonly parts: { readonly ops: readonly number[]; readonly version: bigint }[]
+}
+
+export interface EventualReadCall extends BaseEventualCall {
+  readonly type: 'read'
+  rows: readonly ObservedRow[] | undefined
+}
+
+export type EventualCall = EventualWriteCall | EventualReadCall
+
+interface BaseModeChangeCall {
+  readonly client: string
+  readonly key: string
+  readonly mode: NamespaceMode
+  readonly invokeUs: number
+  /** Undefined if the call has not returned. */
+  returnUs: number | undefined
+}
+
+export interface ModeChangeWrite extends BaseModeChangeCall {
+  readonly type: 'write'
+  /** Unique within the run. Undefined for a delete. */
+  readonly value: string | undefined
+  /** The expected version of a compare-and-set. */
+  readonly expect: bigint | undefined
+  /**
+   * `open`: indeterminate. `twice`: applied, and possibly applied again at a later version by a
+   * retry.
+   */
+  status: 'open' | 'done' | 'twice' | 'not-done'
+  version: bigint
+}
+
+export interface ModeChangeRead extends BaseModeChangeCall {
+  readonly type: 'read'
+  /** Undefined if the key did not exist. */
+  row: ObservedRow | undefined
+}
+
+export type ModeChangeCall = ModeChangeWrite | ModeChangeRead

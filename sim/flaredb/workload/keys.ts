@@ -1,44 +1,44 @@
-/** Which keys a run of FlareDB has: few of each kind, some that never change, so that regions have a body. */
+/** The keys and values of the FlareDB workload. */
 
 export interface KeySpace {
-  /** Money; its sum never changes. */
+  /** Bank accounts, whose total balance never changes. */
   readonly accounts: readonly string[]
   /** Lists that transactions append to. */
   readonly lists: readonly string[]
-  /** Written plainly. */
+  /** Keys for non-transactional writes. */
   readonly registers: readonly string[]
-  /** Written once, before all. */
-  readonly body: readonly string[]
+  /** Written once during setup, to make regions large enough to split. */
+  readonly staticKeys: readonly string[]
 }
 
 export const OPENING_BALANCE = 100
-const BODY_BYTES = 120
+const STATIC_VALUE_BYTES = 120
 
 const named = (letter: string, count: number, digits = 2): string[] =>
   Array.from({ length: count }, (_, i) => `${letter}${String(i).padStart(digits, '0')}`)
 
-/** First letters, bodies' between them. */
-const PLACES = ['a', 'd', 'k', 'p', 'u', 'z']
+/** Key prefixes that interleave with those of the static keys. */
+const PREFIXES = ['a', 'd', 'k', 'p', 'u', 'z']
 
 const spread = (kind: string, count: number): string[] =>
-  Array.from({ length: count }, (_, i) => `${PLACES[i % PLACES.length]}${kind}${i}`)
+  Array.from({ length: count }, (_, i) => `${PREFIXES[i % PREFIXES.length]}${kind}${i}`)
 
 /**
- * Of each kind some lie at every end of the namespace, and bodies between them: regions have keys of all kinds, and
- * few transactions find theirs in one region.
+ * Spreads each kind of key across the namespace, so that regions hold all kinds and most
+ * transactions span regions.
  */
 export function keySpace(keys: number): KeySpace {
   return {
     accounts: spread('a', keys),
     lists: spread('l', keys),
     registers: spread('r', keys),
-    body: ['b', 'f', 'm', 's', 'x'].flatMap((letter) => named(letter, 12, 3)),
+    staticKeys: ['b', 'f', 'm', 's', 'x'].flatMap((letter) => named(letter, 12, 3)),
   }
 }
 
-export const bodyOf = (key: string): string => `${key} `.padEnd(BODY_BYTES, key)
+export const staticValueOf = (key: string): string => `${key} `.padEnd(STATIC_VALUE_BYTES, key)
 
-/** A balance, and who left it: values are unique. */
+/** Includes the writer to make the value unique. */
 export const balanceValue = (balance: number, by: string): string => `${balance} ${by}`
 export const balanceIn = (value: string): number => Number(value.slice(0, value.indexOf(' ')))
 

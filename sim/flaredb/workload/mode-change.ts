@@ -1,71 +1,257 @@
 /**
- * A namespace that is turned from one mode to the other and back while clients use it and everything breaks. At the end
- * it has one mode, and every node shows the same, without anything that was acknowledged missing.
+ * The workload on a namespace that keeps switching between strong and eventual mode. After
+ * recovery, the last change must complete and a final read must see all acknowledged writes.
  */
 
+import type { Outcome, Problem } from '../../../src/api/flaredb/router/outcome.ts'
+import { RequestTrace } from '../../../src/api/flaredb/router/request-trace.ts'
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
-import type { NamespaceMode } from '../../../src/core/flaredb/region/types.ts'
-import type { Finding } from '../../engine/checkers/violation.ts'
-import { unlike } from '../checkers/convergence.ts'
-import { checkTurning } from '../checkers/mode-change.ts'
-import { seen } from './client-context.ts'
-import { TURNING_NAMESPACE, TurningClient } from './mode-change-client.ts'
-import type { TurningCall } from './turning-history.ts'
+import { EMPTY } from '../../../src/base/bytes.ts'
+import {
+  type FoundRow,
+  type NamespaceMode,
+  timestamp,
+} from '../../../src/core/flaredb/region/types.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
-import type { Stream } from '../../engine/world/random.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import type { Scheduler } from '../../engine/world/scheduler.ts'
 import type { World } from '../../engine/world/world.ts'
+import { divergentRegions } from '../checkers/convergence.ts'
+import { checkModeChanges } from '../checkers/mode-change.ts'
+import { toObservedRow } from './client-context.ts'
+import type { ModeChangeCall, ModeChangeRead, ModeChangeWrite } from './history.ts'
 
-const AGAIN_US = 400_000
-const CLIENTS = 4
-const KEYS = 40
-const OPERATIONS = 900
-/** So that calls and faults fill about the same span. */
-const PACE_US = 90_000
-/** Between an operator's wishes, at least. */
-const REST_US = 2_500_000
+/**
+ * A client of a namespace that changes its mode. It uses the API of the mode that it last observed,
+ * and switches on a `namespace-mode` error. A call that times out stays indeterminate in the
+ * history.
+ */
 
-export class TurningPart {
-  readonly #world: World
-  readonly #calls: () => FlareRouter | undefined
-  readonly #history: TurningCall[] = []
-  readonly #clients: TurningClient[] = []
-  readonly #keys = Array.from({ length: KEYS }, (_, i) => `turn${String(i).padStart(2, '0')}`)
-  readonly #random: Stream
-  #begun = 0
-  #stopped = false
-  #made = false
-  /** As the driver says when all is healed. */
-  #doing: string | undefined
-  #asking = false
-  #shown: TurningCall[] | undefined
+export const MODE_CHANGE_NAMESPACE = 'turning'
+const CALL_TIMEOUT_US = 9_000_000
+const CALL_MS = 5000
 
-  constructor(world: World, calls: () => FlareRouter | undefined) {
-    this.#world = world
-    this.#calls = calls
-    const { kernel, randomness } = world
-    this.#random = randomness.stream('turning', '')
-    const place = {
-      kernel,
-      calls: this.#history,
-      keys: this.#keys,
-      paceUs: PACE_US,
-      enter: () => this.#calls(),
-      mayCall: () => !this.#stopped && this.#begun++ < OPERATIONS,
+export interface ModeChangeContext {
+  readonly scheduler: Scheduler
+  readonly calls: ModeChangeCall[]
+  readonly keys: readonly string[]
+  readonly thinkTimeUs: number
+  connect(): FlareRouter | undefined
+  takeOperation(): boolean
+}
+
+/** The request trace field that counts the region requests of one call. */
+interface TraceFields {
+  readonly asked: number
+}
+
+export class ModeChangeClient {
+  readonly #place: ModeChangeContext
+  readonly #random: RandomStream
+  readonly #name: string
+  readonly #known = new Map<string, bigint>()
+  #mode: NamespaceMode = 'eventual'
+  #call: ModeChangeCall | undefined
+  #sequence = 0
+  finished = false
+
+  constructor(context: ModeChangeContext, random: RandomStream, number: number) {
+    this.#place = context
+    this.#random = random
+    this.#name = `t${number}`
+  }
+
+  start(): void {
+    this.#later(this.#random.below(50_000))
+  }
+
+  #next(): void {
+    const calls = this.#place.connect()
+    if (calls === undefined) this.#later(200_000)
+    else if (!this.#place.takeOperation()) this.finished = true
+    else if (this.#random.below(3) === 0) this.#read(calls)
+    else this.#write(calls)
+  }
+
+  #write(calls: FlareRouter): void {
+    const key = this.#random.pick(this.#place.keys)
+    const mode = this.#mode
+    const value = this.#random.below(5) === 0 ? undefined : `${this.#name}.${++this.#sequence}`
+    const compares = mode === 'strong' && this.#random.below(2) === 0
+    const expect = compares ? (this.#known.get(key) ?? 0n) : undefined
+    const call: ModeChangeWrite = {
+      type: 'write',
+      value,
+      expect,
+      status: 'open',
+      version: 0n,
+      ...this.#begun(key, mode),
     }
-    for (let i = 1; i <= CLIENTS; i++) {
-      this.#clients.push(new TurningClient(place, randomness.stream('turning', `t${i}`), i))
+    this.#begin(call)
+    const op = {
+      key: bytesOf(key),
+      action: value === undefined ? ('delete' as const) : ('put' as const),
+      value: value === undefined ? EMPTY : bytesOf(value),
+      ttlMs: 0,
+    }
+    const trace = new RequestTrace()
+    const router = calls.within(CALL_MS, trace)
+    if (mode === 'strong') this.#strong(router, call, op)
+    else {
+      const batch = { ops: [op], after: undefined, checkExisting: false }
+      router.rawBatch(MODE_CHANGE_NAMESPACE, batch, (result) => {
+        const outcome = result.ok ? result.value[0]?.outcome : undefined
+        if (outcome?.type === 'written') {
+          const { asked } = trace.fields() as TraceFields
+          this.#done(call, outcome.version, asked > 1)
+        } else this.#onFailed(call, result.ok ? outcome?.problem : result.problem)
+      })
     }
   }
 
-  /** Again until it is there: whoever was asked may die. */
-  make(): void {
-    if (this.#made) return
-    this.#soon(AGAIN_US, () => this.make())
-    this.#calls()?.admin.createNamespace(TURNING_NAMESPACE, 'eventual', (told) => {
-      if (this.#made || (!told.ok && told.problem.reason !== 'exists')) return
-      this.#made = true
+  #strong(
+    calls: FlareRouter,
+    call: ModeChangeWrite,
+    op: {
+      readonly key: Uint8Array
+      readonly action: 'put' | 'delete'
+      readonly value: Uint8Array
+      readonly ttlMs: number
+    },
+  ): void {
+    const expect = call.expect === undefined ? undefined : timestamp(call.expect)
+    calls.write(MODE_CHANGE_NAMESPACE, { ...op, expect }, undefined, (result) => {
+      if (!result.ok) this.#onFailed(call, result.problem)
+      else if (result.value.type === 'written') this.#done(call, result.value.version, false)
+      else {
+        this.#known.set(call.key, result.value.versions[0] ?? 0n)
+        this.#onFailed(call, undefined)
+      }
+    })
+  }
+
+  #read(calls: FlareRouter): void {
+    const key = this.#random.pick(this.#place.keys)
+    const call: ModeChangeRead = { type: 'read', row: undefined, ...this.#begun(key, this.#mode) }
+    this.#begin(call)
+    const onWritten = (result: Outcome<readonly FoundRow[]>): void => {
+      if (this.#call !== call) return
+      if (!result.ok) {
+        this.#onError(result.problem)
+        // A failed read constrains nothing, so drop it from the history.
+        this.#place.calls.splice(this.#place.calls.indexOf(call), 1)
+      } else {
+        const [row] = result.value
+        call.row = row && toObservedRow(row)
+        this.#known.set(key, row?.version ?? 0n)
+      }
+      this.#end(call)
+    }
+    const router = calls.within(CALL_MS)
+    if (call.mode === 'strong')
+      router.get(MODE_CHANGE_NAMESPACE, [bytesOf(key)], undefined, onWritten)
+    else router.rawGet(MODE_CHANGE_NAMESPACE, [bytesOf(key)], onWritten)
+  }
+
+  #done(call: ModeChangeWrite, version: bigint, twice: boolean): void {
+    if (this.#call !== call) return
+    call.status = twice ? 'twice' : 'done'
+    call.version = version
+    this.#known.set(call.key, version)
+    this.#end(call)
+  }
+
+  #onFailed(call: ModeChangeWrite, problem: Problem | undefined): void {
+    if (this.#call !== call) return
+    this.#onError(problem)
+    call.status = problem?.reason === 'undetermined' ? 'open' : 'not-done'
+    this.#end(call)
+  }
+
+  #onError(problem: Problem | undefined): void {
+    if (problem?.reason === 'namespace-mode') {
+      this.#mode = this.#mode === 'strong' ? 'eventual' : 'strong'
+    }
+  }
+
+  #begun(key: string, mode: NamespaceMode) {
+    const invokeUs = this.#place.scheduler.nowUs
+    return { client: this.#name, key, mode, invokeUs, returnUs: undefined }
+  }
+
+  #begin(call: ModeChangeCall): void {
+    this.#call = call
+    this.#place.calls.push(call)
+    this.#place.scheduler.after(CALL_TIMEOUT_US, { node: this.#name, kind: 'client' }, () => {
+      if (this.#call !== call) return
+      this.#call = undefined
+      this.#next()
+    })
+  }
+
+  #end(call: ModeChangeCall): void {
+    call.returnUs = this.#place.scheduler.nowUs
+    this.#call = undefined
+    this.#later(this.#random.tailed(0, this.#place.thinkTimeUs * 16))
+  }
+
+  #later(delayUs: number): void {
+    this.#place.scheduler.after(delayUs, { node: this.#name, kind: 'client' }, () => this.#next())
+  }
+}
+
+const RETRY_US = 400_000
+const CLIENTS = 4
+const KEYS = 40
+const OPERATIONS = 900
+/** Spreads the operations over the same window as the faults. */
+const THINK_TIME_US = 90_000
+/** Minimum interval between mode change requests. */
+const MIN_CHANGE_INTERVAL_US = 2_500_000
+
+export class ModeChangeWorkload {
+  readonly #world: World
+  readonly #calls: () => FlareRouter | undefined
+  readonly #history: ModeChangeCall[] = []
+  readonly #clients: ModeChangeClient[] = []
+  readonly #keys = Array.from({ length: KEYS }, (_, i) => `turn${String(i).padStart(2, '0')}`)
+  readonly #random: RandomStream
+  #issued = 0
+  #stopped = false
+  #created = false
+  /** The namespace's status as last reported by the placement driver. */
+  #lastStatus: string | undefined
+  #polling = false
+  #finalReads: ModeChangeCall[] | undefined
+
+  constructor(world: World, router: () => FlareRouter | undefined) {
+    this.#world = world
+    this.#calls = router
+    const { scheduler, randomness } = world
+    this.#random = randomness.stream('turning', '')
+    const context = {
+      scheduler,
+      calls: this.#history,
+      keys: this.#keys,
+      thinkTimeUs: THINK_TIME_US,
+      connect: () => this.#calls(),
+      takeOperation: () => !this.#stopped && this.#issued++ < OPERATIONS,
+    }
+    for (let i = 1; i <= CLIENTS; i++) {
+      this.#clients.push(new ModeChangeClient(context, randomness.stream('turning', `t${i}`), i))
+    }
+  }
+
+  /** Creates the namespace, retrying until it exists, and then starts the clients. */
+  start(): void {
+    if (this.#created) return
+    this.#schedule(RETRY_US, () => this.start())
+    this.#calls()?.admin.createNamespace(MODE_CHANGE_NAMESPACE, 'eventual', (result) => {
+      if (this.#created || (!result.ok && result.problem.reason !== 'exists')) return
+      this.#created = true
       for (const client of this.#clients) client.start()
-      this.#turn()
+      this.#requestChange()
     })
   }
 
@@ -77,72 +263,79 @@ export class TurningPart {
     this.#stopped = true
   }
 
-  /** What still keeps it from being at rest. */
-  lacking(): readonly string[] {
-    if (!this.finished) return ['a client of the turning namespace waits']
-    if (this.#shown !== undefined) return []
-    this.#look()
-    return [`the namespace that turns is still turning, or not shown: ${this.#doing}`]
+  /** Returns the liveness conditions that are still unmet. */
+  unmet(): readonly string[] {
+    if (!this.finished) return ['a client of the mode change workload has not finished']
+    if (this.#finalReads !== undefined) return []
+    this.#pollStatus()
+    return [`the mode change or the final read has not completed: ${this.#lastStatus}`]
   }
 
-  judge(): Finding[] {
-    return checkTurning([...this.#history, ...(this.#shown ?? [])])
+  check(): Violation[] {
+    return checkModeChanges([...this.#history, ...(this.#finalReads ?? [])])
   }
 
-  /** The other mode is wanted, or, if a change is under way, perhaps the one that it had. */
-  #turn(): void {
+  /** Requests the other mode, or sometimes reverts a change that is in progress. */
+  #requestChange(): void {
     if (this.#stopped) return
-    this.#soon(REST_US + this.#random.below(2 * REST_US), () => this.#turn())
-    this.#calls()?.admin.namespaces(TURNING_NAMESPACE, (told) => {
-      const view = told.ok ? told.value[0] : undefined
+    this.#schedule(MIN_CHANGE_INTERVAL_US + this.#random.below(2 * MIN_CHANGE_INTERVAL_US), () =>
+      this.#requestChange(),
+    )
+    this.#calls()?.admin.namespaces(MODE_CHANGE_NAMESPACE, (result) => {
+      const view = result.ok ? result.value[0] : undefined
       if (view === undefined || this.#stopped) return
       const { mode } = view.namespace
       const other = mode === 'strong' ? 'eventual' : 'strong'
-      const back = view.doing !== undefined && this.#random.below(3) === 0
-      if (view.doing === undefined || back) {
-        this.#calls()?.admin.turnNamespace(TURNING_NAMESPACE, back ? mode : other, () => {})
+      const revert = view.doing !== undefined && this.#random.below(3) === 0
+      if (view.doing === undefined || revert) {
+        this.#calls()?.admin.setNamespaceMode(
+          MODE_CHANGE_NAMESPACE,
+          revert ? mode : other,
+          () => {},
+        )
       }
     })
   }
 
-  /** When all is healed: the mode, then every key through some node. */
-  #look(): void {
-    if (this.#asking) return
-    this.#asking = true
-    this.#soon(AGAIN_US * 12, () => {
-      this.#asking = false
+  /** Starts the final read once no mode change is in progress. */
+  #pollStatus(): void {
+    if (this.#polling) return
+    this.#polling = true
+    this.#schedule(RETRY_US * 12, () => {
+      this.#polling = false
     })
-    this.#calls()?.admin.namespaces(TURNING_NAMESPACE, (told) => {
-      const view = told.ok ? told.value[0] : undefined
-      this.#doing = view?.doing ?? view?.namespace.mode
-      if (view !== undefined && view.doing === undefined) this.#show(view.namespace.mode)
+    this.#calls()?.admin.namespaces(MODE_CHANGE_NAMESPACE, (result) => {
+      const view = result.ok ? result.value[0] : undefined
+      this.#lastStatus = view?.doing ?? view?.namespace.mode
+      if (view !== undefined && view.doing === undefined) this.#readAll(view.namespace.mode)
     })
   }
 
-  #show(mode: NamespaceMode): void {
-    const calls = this.#calls()
-    const { kernel } = this.#world
-    const invokeUs = kernel.nowUs
+  #readAll(mode: NamespaceMode): void {
+    const router = this.#calls()
+    const { scheduler } = this.#world
+    const invokeUs = scheduler.nowUs
     const keys = this.#keys.map(bytesOf)
-    const done: Parameters<FlareRouter['rawGet']>[2] = (told) => {
-      if (!told.ok || this.#shown !== undefined) return
-      const rows = new Map(told.value.map(seen).map((row) => [row.key, row]))
-      // Of whatever mode: replicas have had the time to become the same.
-      this.#shown = this.#keys.map((key) => ({
+    const done: Parameters<FlareRouter['rawGet']>[2] = (result) => {
+      if (!result.ok || this.#finalReads !== undefined) return
+      const rows = new Map(result.value.map(toObservedRow).map((row) => [row.key, row]))
+      // Replicas have converged, so the result is checked as a strong read in either mode.
+      this.#finalReads = this.#keys.map((key) => ({
         type: 'read',
-        client: 'the end',
+        client: 'final read',
         key,
         mode: 'strong',
         invokeUs,
-        returnUs: kernel.nowUs,
+        returnUs: scheduler.nowUs,
         row: rows.get(key),
       }))
     }
-    if (mode === 'strong') calls?.get(TURNING_NAMESPACE, keys, undefined, done)
-    else if (unlike(this.#world).length === 0) calls?.rawGet(TURNING_NAMESPACE, keys, done)
+    if (mode === 'strong') router?.get(MODE_CHANGE_NAMESPACE, keys, undefined, done)
+    else if (divergentRegions(this.#world).length === 0)
+      router?.rawGet(MODE_CHANGE_NAMESPACE, keys, done)
   }
 
-  #soon(delayUs: number, run: () => void): void {
-    this.#world.kernel.after(delayUs, { node: '', kind: 'turning' }, run)
+  #schedule(delayUs: number, run: () => void): void {
+    this.#world.scheduler.after(delayUs, { node: '', kind: 'turning' }, run)
   }
 }

@@ -1,95 +1,95 @@
-/** Reads and scans of one client, of the newest and at a timestamp, and timestamps themselves. */
+/** A client's gets, scans and timestamp requests. */
 
 import type { ScanPage, TimestampRange } from '../../../src/api/flaredb/router/async-router.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
-import { type Connection, type Desk, seen, stampOf } from './client-context.ts'
-import type { ReadCall, Seen, StampsCall } from './history.ts'
+import { type ClientHandle, type Connection, toObservedRow, toTimestamp } from './client-context.ts'
+import type { ObservedRow, ReadCall, TimestampsCall } from './history.ts'
 
-const PAGE = 28
+const MAX_PAGE_ROWS = 28
 
 export class Reads {
-  readonly #desk: Desk
+  readonly #desk: ClientHandle
 
-  constructor(desk: Desk) {
-    this.#desk = desk
+  constructor(client: ClientHandle) {
+    this.#desk = client
   }
 
-  get(at: Connection, keys: readonly string[], stamp: bigint | undefined): void {
+  get(at: Connection, keys: readonly string[], readTs: bigint | undefined): void {
     const call: ReadCall = {
       type: 'get',
       keys,
-      at: stamp,
+      at: readTs,
       reverse: false,
       rows: undefined,
-      ...this.#desk.begun(),
+      ...this.#desk.newCall(),
     }
     this.#desk.begin(call)
-    at.calls.get('', keys.map(bytesOf), stampOf(stamp), (told) => {
-      if (this.#desk.open !== call) return
-      if (told.ok) {
-        call.rows = told.value.map(seen)
+    at.router.get('', keys.map(bytesOf), toTimestamp(readTs), (result) => {
+      if (this.#desk.pending !== call) return
+      if (result.ok) {
+        call.rows = result.value.map(toObservedRow)
         for (const { key, version } of call.rows) this.#desk.known.set(key, version)
       }
-      this.#desk.answered(told)
+      this.#desk.onResponse(result)
     })
   }
 
-  scan(at: Connection, stamp: bigint | undefined): void {
+  scan(at: Connection, readTs: bigint | undefined): void {
     const reverse = this.#desk.random.below(3) === 0
     const call: ReadCall = {
       type: 'scan',
       keys: [],
-      at: stamp,
+      at: readTs,
       reverse,
       rows: undefined,
-      ...this.#desk.begun(),
+      ...this.#desk.newCall(),
     }
     this.#desk.begin(call)
-    const rows: Seen[] = []
+    const rows: ObservedRow[] = []
     const page = (range: { from: Uint8Array; to: Uint8Array }): void => {
-      const limit = this.#desk.random.between(1, PAGE)
-      const request = { ...range, limit, reverse, keysOnly: false, at: stampOf(stamp) }
-      at.calls.scan('', request, (told: Outcome<ScanPage>) => {
-        if (this.#desk.open !== call) return
-        if (!told.ok) {
-          this.#desk.answered(told)
+      const limit = this.#desk.random.between(1, MAX_PAGE_ROWS)
+      const request = { ...range, limit, reverse, keysOnly: false, at: toTimestamp(readTs) }
+      at.router.scan('', request, (result: Outcome<ScanPage>) => {
+        if (this.#desk.pending !== call) return
+        if (!result.ok) {
+          this.#desk.onResponse(result)
           return
         }
-        rows.push(...unpackRows(told.value.rows).map(seen))
-        const { next } = told.value
+        rows.push(...unpackRows(result.value.rows).map(toObservedRow))
+        const { next } = result.value
         if (next !== undefined) {
           page(reverse ? { from: EMPTY, to: next } : { from: next, to: EMPTY })
           return
         }
         call.rows = rows
-        this.#desk.answered(told)
+        this.#desk.onResponse(result)
       })
     }
     page({ from: EMPTY, to: EMPTY })
   }
 
-  /** A timestamp first, then what is done at it. */
-  stamped(at: Connection, then: (stamp: bigint) => void): void {
-    this.stamps(at, 1, (stamp) => {
-      this.#desk.leaveOpen()
-      then(stamp)
+  /** Gets a timestamp and continues with a read at it. */
+  withTimestamp(at: Connection, then: (readTs: bigint) => void): void {
+    this.timestamps(at, 1, (readTs) => {
+      this.#desk.clearPending()
+      then(readTs)
     })
   }
 
-  stamps(at: Connection, count: number, then: (first: bigint) => void): void {
-    const call: StampsCall = { type: 'stamps', first: 0n, count, ...this.#desk.begun() }
+  timestamps(at: Connection, count: number, then: (first: bigint) => void): void {
+    const call: TimestampsCall = { type: 'stamps', first: 0n, count, ...this.#desk.newCall() }
     this.#desk.begin(call)
-    at.calls.stamps(count, (told: Outcome<TimestampRange>) => {
-      if (this.#desk.open !== call) return
-      if (!told.ok) {
-        this.#desk.answered(told)
+    at.router.getTimestamps(count, (result: Outcome<TimestampRange>) => {
+      if (this.#desk.pending !== call) return
+      if (!result.ok) {
+        this.#desk.onResponse(result)
         return
       }
-      call.first = told.value.first
-      call.returnUs = this.#desk.place.kernel.nowUs
+      call.first = result.value.first
+      call.returnUs = this.#desk.context.scheduler.nowUs
       then(call.first)
     })
   }

@@ -1,84 +1,85 @@
 /**
- * What must be there before clients come: the namespace, money in all accounts, the keys that never change. Each
- * step goes again until it is done; what is written is the same however often.
+ * Populates the default namespace with opening balances and static keys before the clients start.
+ * The steps are idempotent and retried until they succeed.
  */
 
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
-import { balanceValue, bodyOf, type KeySpace, OPENING_BALANCE } from './keys.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
-import type { Kernel } from '../../engine/world/scheduler.ts'
+import type { Scheduler } from '../../engine/world/scheduler.ts'
+import { balanceValue, type KeySpace, OPENING_BALANCE, staticValueOf } from './keys.ts'
 
-const AGAIN_US = 200_000
+const RETRY_US = 200_000
 
 export class Setup {
-  readonly #kernel: Kernel
+  readonly #kernel: Scheduler
   readonly #keys: KeySpace
   readonly #calls: () => FlareRouter | undefined
   #step = 0
   done = false
 
-  constructor(kernel: Kernel, keys: KeySpace, calls: () => FlareRouter | undefined) {
-    this.#kernel = kernel
+  constructor(scheduler: Scheduler, keys: KeySpace, router: () => FlareRouter | undefined) {
+    this.#kernel = scheduler
     this.#keys = keys
-    this.#calls = calls
+    this.#calls = router
   }
 
   run(): void {
-    const calls = this.#calls()
-    const number = ++this.#step
-    // Whoever was asked may die: then another is.
-    this.#soon(AGAIN_US * 25, () => number === this.#step && this.run())
-    if (calls === undefined) this.#soon(AGAIN_US, () => number === this.#step && this.run())
-    else this.#accounts(calls, number)
+    const router = this.#calls()
+    const attempt = ++this.#step
+    // Start over if there is no response, because the node may have died.
+    this.#schedule(RETRY_US * 25, () => attempt === this.#step && this.run())
+    if (router === undefined) this.#schedule(RETRY_US, () => attempt === this.#step && this.run())
+    else this.#accounts(router, attempt)
   }
 
-  #accounts(calls: FlareRouter, number: number): void {
-    this.#stamped(calls, number, (start) => {
+  #accounts(router: FlareRouter, attempt: number): void {
+    this.#withTimestamp(router, attempt, (start) => {
       const mutations = this.#keys.accounts.map((key) => ({
         namespace: '',
         key: bytesOf(key),
         action: 'insert' as const,
         value: bytesOf(balanceValue(OPENING_BALANCE, 'opening')),
       }))
-      calls.commit(timestamp(start), mutations, (told) => {
-        if (number !== this.#step) return
-        const there = told.ok && (told.value.type === 'committed' || told.value.reason === 'exists')
-        if (there) this.#body(calls, number)
-        else this.#again(number)
+      router.commit(timestamp(start), mutations, (result) => {
+        if (attempt !== this.#step) return
+        const written =
+          result.ok && (result.value.type === 'committed' || result.value.reason === 'exists')
+        if (written) this.#writeStaticKeys(router, attempt)
+        else this.#again(attempt)
       })
     })
   }
 
-  #body(calls: FlareRouter, number: number): void {
-    const ops = this.#keys.body.map((key) => ({
+  #writeStaticKeys(router: FlareRouter, attempt: number): void {
+    const ops = this.#keys.staticKeys.map((key) => ({
       key: bytesOf(key),
       action: 'put' as const,
-      value: bytesOf(bodyOf(key)),
+      value: bytesOf(staticValueOf(key)),
       ttlMs: 0,
       expect: undefined,
     }))
-    calls.batch('', ops, undefined, (told) => {
-      if (number !== this.#step) return
-      this.done = told.ok && told.value.every(({ outcome }) => outcome.type === 'written')
-      if (!this.done) this.#again(number)
+    router.batch('', ops, undefined, (result) => {
+      if (attempt !== this.#step) return
+      this.done = result.ok && result.value.every(({ outcome }) => outcome.type === 'written')
+      if (!this.done) this.#again(attempt)
       else this.#step++
     })
   }
 
-  #stamped(calls: FlareRouter, number: number, then: (start: bigint) => void): void {
-    calls.stamps(1, (told) => {
-      if (number !== this.#step) return
-      if (told.ok) then(told.value.first)
-      else this.#again(number)
+  #withTimestamp(router: FlareRouter, attempt: number, then: (start: bigint) => void): void {
+    router.getTimestamps(1, (result) => {
+      if (attempt !== this.#step) return
+      if (result.ok) then(result.value.first)
+      else this.#again(attempt)
     })
   }
 
-  #again(number: number): void {
-    this.#soon(AGAIN_US, () => number === this.#step && this.run())
+  #again(attempt: number): void {
+    this.#schedule(RETRY_US, () => attempt === this.#step && this.run())
   }
 
-  #soon(delayUs: number, run: () => void): void {
+  #schedule(delayUs: number, run: () => void): void {
     this.#kernel.after(delayUs, { node: '', kind: 'setup' }, run)
   }
 }

@@ -1,56 +1,64 @@
 /**
- * Asks as somebody would who slept for long: a region under an epoch that is over, as a router that slept through a
- * split; a store for a peer that is gone from it, as a leader that slept through its removal.
+ * Sends stale requests: a write with an old epoch, like a router that missed a split, or a request
+ * to create a destroyed peer, like a leader that missed its removal.
  */
 
 import { type RegionMessage, regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
 import { storeActor } from '../../../src/actors/flaredb/store/protocol.ts'
 import { must } from '../../../src/base/assert.ts'
-import { nodeName } from '../../../src/base/ids.ts'
+import { nodeName, peerId } from '../../../src/base/ids.ts'
 import { peerOf } from '../../../src/core/flaredb/region/descriptor.ts'
 import { regionId } from '../../../src/core/flaredb/region/types.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
-import type { Connection, Desk, StalePeer, StaleRegion } from './client-context.ts'
+import { keyText } from '../../engine/checkers/timeline.ts'
+import type { SimNode } from '../../engine/world/node.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import type { World } from '../../engine/world/world.ts'
+import type { ClientHandle, Connection, StalePeer, StaleRegion } from './client-context.ts'
 import type { StaleCall } from './history.ts'
 
-export function askStale(desk: Desk, at: Connection): void {
-  const { stale } = desk.place
-  const peer = desk.random.below(2) === 0 ? stale.peer(desk.random) : undefined
-  const region = peer === undefined ? stale.region(desk.random) : undefined
-  if (peer !== undefined) invite(desk, at, peer)
-  else if (region !== undefined) write(desk, at, region)
-  else desk.later(desk.random.below(desk.place.paceUs))
+export function sendStaleRequest(client: ClientHandle, connection: Connection): void {
+  const { stale } = client.context
+  const peer = client.random.below(2) === 0 ? stale.peer(client.random) : undefined
+  const region = peer === undefined ? stale.region(client.random) : undefined
+  if (peer !== undefined) recreatePeer(client, connection, peer)
+  else if (region !== undefined) write(client, connection, region)
+  else client.scheduleNext(client.random.below(client.context.thinkTimeUs))
 }
 
-/** It must not come to life again: that is watched at its store. */
-function invite(desk: Desk, at: Connection, { descriptor, peer }: StalePeer): void {
+/** The store must not recreate the peer, which the tombstone invariant checks. */
+function recreatePeer(
+  client: ClientHandle,
+  connection: Connection,
+  { descriptor, peer }: StalePeer,
+): void {
   const { id, epoch } = descriptor
   const call: StaleCall = {
     type: 'stale',
     region: id,
     version: epoch.version,
     done: false,
-    ...desk.begun(),
+    ...client.newCall(),
   }
-  desk.begin(call)
-  const store = must(peerOf(descriptor, peer), 'it was there').store
-  at.external.ask(
+  client.begin(call)
+  const store = must(peerOf(descriptor, peer), 'the stale descriptor must list the peer').store
+  connection.external.ask(
     storeActor.ref(store, store),
     { kind: 'create-peer', descriptor, peer },
     2000,
     () => {
-      if (desk.open === call) desk.end()
+      if (client.pending === call) client.end()
     },
   )
 }
 
-function write(desk: Desk, at: Connection, target: StaleRegion): void {
+function write(client: ClientHandle, connection: Connection, target: StaleRegion): void {
   const { region, version, confVer, node, key } = target
-  const call: StaleCall = { type: 'stale', region, version, done: false, ...desk.begun() }
-  desk.begin(call)
+  const call: StaleCall = { type: 'stale', region, version, done: false, ...client.newCall() }
+  client.begin(call)
   const message: RegionMessage<'write'> = {
     kind: 'write',
-    stamp: undefined,
+    timestamp: undefined,
     epoch: { version, confVer },
     command: {
       op: 'write',
@@ -58,7 +66,7 @@ function write(desk: Desk, at: Connection, target: StaleRegion): void {
         {
           key: bytesOf(key),
           action: 'put',
-          value: bytesOf(desk.unique()),
+          value: bytesOf(client.uniqueValue()),
           ttlMs: 0,
           expect: undefined,
         },
@@ -67,9 +75,55 @@ function write(desk: Desk, at: Connection, target: StaleRegion): void {
     },
   }
   const to = regionActor.ref(nodeName(node), String(regionId(region)))
-  at.external.ask(to, message, 2000, (result) => {
-    if (desk.open !== call) return
+  connection.external.ask(to, message, 2000, (result) => {
+    if (client.pending !== call) return
     call.done = result.ok
-    desk.end()
+    client.end()
   })
+}
+
+/** Picks stale region epochs and destroyed peers from the observed disk state. */
+export class StaleTargets {
+  readonly #world: World
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  region(random: RandomStream): StaleRegion | undefined {
+    const disks = this.#world.flare?.disks
+    const split = disks?.ids().filter((id) => disks.versionsOf(id).length > 1) ?? []
+    if (disks === undefined || split.length === 0) return undefined
+    const region = random.pick(split)
+    const old = random.pick(disks.versionsOf(region).slice(0, -1))
+    const node = this.#serving(region)
+    const newest = disks.newest(region)
+    if (node === undefined || newest === undefined) return undefined
+    const { version } = old.epoch
+    const { confVer } = newest.epoch
+    return { region, version, confVer, node: node.name, key: `${keyText(newest.from)}~stale` }
+  }
+
+  /** Returns a destroyed peer with a descriptor that still lists it. */
+  peer(random: RandomStream): StalePeer | undefined {
+    const disks = this.#world.flare?.disks
+    const destroyed = disks?.destroyedPeers() ?? []
+    if (disks === undefined || destroyed.length === 0) return undefined
+    const { disk, region, peer } = random.pick(destroyed)
+    const newest = disks.newest(region)
+    const incarnation = disks.incarnationOf(disk)
+    if (newest === undefined || incarnation === undefined) return undefined
+    const store = nodeName(disk)
+    const others = newest.peers.filter((it) => it.store !== store)
+    const learner = { peer: peerId(peer), store, incarnation, role: 'learner' } as const
+    return { descriptor: { ...newest, peers: [...others, learner] }, peer: learner.peer }
+  }
+
+  #serving(region: number): SimNode | undefined {
+    return this.#world.nodes.find((node) =>
+      this.#world
+        .regionsOn(node)
+        .some(({ serving, state }) => serving && state.descriptor.id === region),
+    )
+  }
 }

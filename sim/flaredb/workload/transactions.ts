@@ -1,29 +1,29 @@
-/** Transactions of one client: money between two accounts, elements behind lists. */
+/** A client's transactions: bank transfers and list appends. */
 
 import type { NamedMutation } from '../../../src/api/flaredb/router/async-router.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
-import { type Connection, type Desk, seen } from './client-context.ts'
+import { type ClientHandle, type Connection, toObservedRow } from './client-context.ts'
 import type { TxnCall } from './history.ts'
 import { balanceIn, balanceValue, elementsIn } from './keys.ts'
 
-const LONGEST_TXN_US = 6_000_000
+const MAX_TXN_US = 6_000_000
 
 export class Transactions {
-  readonly #desk: Desk
+  readonly #desk: ClientHandle
 
-  constructor(desk: Desk) {
-    this.#desk = desk
+  constructor(client: ClientHandle) {
+    this.#desk = client
   }
 
   transfer(at: Connection): void {
-    const { accounts } = this.#desk.place.keys
+    const { accounts } = this.#desk.context.keys
     const from = this.#desk.random.pick(accounts)
     const to = this.#desk.random.pick(accounts.filter((each) => each !== from))
     const amount = this.#desk.random.between(1, 10)
     this.#transact(at, 'transfer', [from, to], (call) => {
-      const by = this.#desk.unique()
+      const by = this.#desk.uniqueValue()
       const change = (key: string, sum: number): void => {
         const row = call.reads.find((each) => each.key === key)
         if (row === undefined) return
@@ -35,20 +35,20 @@ export class Transactions {
   }
 
   append(at: Connection): void {
-    const { lists } = this.#desk.place.keys
+    const { lists } = this.#desk.context.keys
     const touched = this.#desk.random.subset(lists).slice(0, 3)
     const appended = this.#desk.random.below(4) === 0 ? [] : this.#desk.random.subset(touched)
     this.#transact(at, 'append', touched, (call) => {
       for (const key of appended) {
         const row = call.reads.find((each) => each.key === key)
-        const element = this.#desk.unique()
+        const element = this.#desk.uniqueValue()
         call.appends.push({ key, element })
         call.writes.push({ key, value: [...elementsIn(row?.value), element].join() })
       }
     })
   }
 
-  /** Reads at its start, writes what `decide` makes of it, commits. */
+  /** Reads `keys` at the start timestamp, lets `decide` add writes to the call, and commits. */
   #transact(
     at: Connection,
     work: TxnCall['work'],
@@ -64,35 +64,35 @@ export class Transactions {
       writes: [],
       appends: [],
       outcome: undefined,
-      ...this.#desk.begun(),
+      ...this.#desk.newCall(),
     }
     this.#desk.begin(call)
-    at.calls.stamps(1, (drawn) => {
-      if (this.#desk.open !== call) return
-      if (!drawn.ok) {
-        this.#refused(call, drawn)
+    at.router.getTimestamps(1, (result) => {
+      if (this.#desk.pending !== call) return
+      if (!result.ok) {
+        this.#abort(call, result)
         return
       }
-      call.start = drawn.value.first
-      at.calls.get('', keys.map(bytesOf), drawn.value.first, (found) => {
-        if (this.#desk.open !== call) return
+      call.start = result.value.first
+      at.router.get('', keys.map(bytesOf), result.value.first, (found) => {
+        if (this.#desk.pending !== call) return
         if (!found.ok) {
-          this.#refused(call, found)
+          this.#abort(call, found)
           return
         }
-        call.reads.push(...found.value.map(seen))
+        call.reads.push(...found.value.map(toObservedRow))
         call.readKeys.push(...keys)
         decide(call)
-        // A client may think for long, while others take its locks for those of a dead one.
         this.#commit(at, call)
       })
     })
   }
 
   #commit(at: Connection, call: TxnCall): void {
-    const late = this.#desk.place.kernel.nowUs - call.invokeUs > LONGEST_TXN_US
+    const late = this.#desk.context.scheduler.nowUs - call.invokeUs > MAX_TXN_US
     if (call.writes.length === 0 || late) {
-      call.outcome = call.writes.length === 0 ? { type: 'committed', commitTs: call.start } : ABORTED
+      call.outcome =
+        call.writes.length === 0 ? { type: 'committed', commitTs: call.start } : ABORTED
       this.#desk.end()
       return
     }
@@ -104,25 +104,25 @@ export class Transactions {
         value: bytesOf(value),
       }),
     )
-    at.calls.commit(timestamp(call.start), mutations, (told) => {
-      if (this.#desk.open !== call) return
-      if (!told.ok) call.outcome = told.problem
-      else if (told.value.type === 'committed') this.#committed(call, told.value)
+    at.router.commit(timestamp(call.start), mutations, (result) => {
+      if (this.#desk.pending !== call) return
+      if (!result.ok) call.outcome = result.problem
+      else if (result.value.type === 'committed') this.#onCommitted(call, result.value)
       else call.outcome = ABORTED
-      this.#desk.answered(told)
+      this.#desk.onResponse(result)
     })
   }
 
-  /** Often it looks at once at what it has done. */
-  #committed(call: TxnCall, outcome: TxnCall['outcome']): void {
+  /** Half of the commits are followed by an immediate read of their keys. */
+  #onCommitted(call: TxnCall, outcome: TxnCall['outcome']): void {
     call.outcome = outcome
-    if (this.#desk.random.below(2) > 0) this.#desk.lookNext(call.writes.map(({ key }) => key))
+    if (this.#desk.random.below(2) > 0) this.#desk.readNext(call.writes.map(({ key }) => key))
   }
 
-  /** Before anything was written. */
-  #refused(call: TxnCall, told: Outcome<unknown>): void {
+  /** Aborts a transaction that failed before it wrote anything. */
+  #abort(call: TxnCall, result: Outcome<unknown>): void {
     call.outcome = ABORTED
-    this.#desk.answered(told)
+    this.#desk.onResponse(result)
   }
 }
 

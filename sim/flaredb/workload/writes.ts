@@ -1,4 +1,6 @@
-/** Puts, deletes and compare-and-swaps of one client, some of them marked by a session. */
+/**
+ * A client's puts, deletes and compare-and-sets. Some clients use a session to deduplicate retries.
+ */
 
 import type { Problem } from '../../../src/api/flaredb/router/outcome.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
@@ -8,21 +10,21 @@ import {
   timestamp,
 } from '../../../src/core/flaredb/region/types.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
-import { type Desk, RECONNECT_US } from './client-context.ts'
+import { type ClientHandle, RECONNECT_US } from './client-context.ts'
 import type { WriteCall } from './history.ts'
 
-export class PlainWrites {
-  readonly #desk: Desk
+export class Writes {
+  readonly #desk: ClientHandle
   readonly #marks: boolean
   #session: Timestamp | undefined
   #sequence = 0
 
-  constructor(desk: Desk, marks: boolean) {
-    this.#desk = desk
-    this.#marks = marks
+  constructor(client: ClientHandle, usesSession: boolean) {
+    this.#desk = client
+    this.#marks = usesSession
   }
 
-  /** A marked write whose answer is lost goes again, on whatever connection, under the same mark. */
+  /** With a session, a write whose response is lost is retried under the same sequence number. */
   write(key: string, value: string | undefined, expect: bigint | undefined): void {
     const call: WriteCall = {
       type: 'write',
@@ -30,7 +32,7 @@ export class PlainWrites {
       value,
       expect,
       outcome: undefined,
-      ...this.#desk.begun(),
+      ...this.#desk.newCall(),
     }
     this.#desk.begin(call)
     if (!this.#marks) {
@@ -44,17 +46,17 @@ export class PlainWrites {
       if (session === undefined) this.#openSession(send)
       else this.#send(call, { session, sequence, ackedBelow: sequence })
     }
-    this.#desk.retryBy(send)
+    this.#desk.setRetry(send)
     send()
   }
 
   #openSession(then: () => void): void {
-    this.#desk.connection?.calls.stamps(1, (drawn) => {
-      if (!drawn.ok) {
-        this.#desk.answered(drawn)
+    this.#desk.connection?.router.getTimestamps(1, (result) => {
+      if (!result.ok) {
+        this.#desk.onResponse(result)
         return
       }
-      this.#session = drawn.value.first
+      this.#session = result.value.first
       then()
     })
   }
@@ -68,36 +70,39 @@ export class PlainWrites {
       ttlMs: 0,
       expect: expect === undefined ? undefined : timestamp(expect),
     }
-    this.#desk.connection?.calls.write('', op, session, (told) => {
-      if (this.#desk.open !== call) return
-      if (told.ok && session !== undefined && this.#isUnheard()) return
-      if (told.ok && told.value.type === 'written') {
-        call.outcome = told.value
-        this.#desk.known.set(key, value === undefined ? 0n : told.value.version)
-      } else if (told.ok && told.value.type === 'mismatch') {
-        const found = told.value.versions[0] ?? 0n
+    this.#desk.connection?.router.write('', op, session, (result) => {
+      if (this.#desk.pending !== call) return
+      if (result.ok && session !== undefined && this.#dropResponse()) return
+      if (result.ok && result.value.type === 'written') {
+        call.outcome = result.value
+        this.#desk.known.set(key, value === undefined ? 0n : result.value.version)
+      } else if (result.ok && result.value.type === 'mismatch') {
+        const found = result.value.versions[0] ?? 0n
         call.outcome = { type: 'mismatch', found }
         this.#desk.known.set(key, found)
-      } else if (told.ok) {
+      } else if (result.ok) {
         return
-      } else if (session !== undefined && told.problem.reason === 'undetermined') {
-        this.#desk.later(RECONNECT_US)
+      } else if (session !== undefined && result.problem.reason === 'undetermined') {
+        this.#desk.scheduleNext(RECONNECT_US)
         return
       } else {
-        // Refused this time, but an earlier sending may have been heard.
-        call.outcome = this.#desk.retries > 0 ? OPEN : told.problem
+        // This attempt was rejected, but an earlier one may have been applied.
+        call.outcome = this.#desk.retries > 0 ? INDETERMINATE : result.problem
       }
-      this.#desk.answered(told)
+      this.#desk.onResponse(result)
     })
   }
 
-  /** As if the answer were lost. */
-  #isUnheard(): boolean {
-    const { place, random } = this.#desk
-    if (place.unheardUs === undefined || random.below(2) === 0) return false
-    this.#desk.later(random.below(place.unheardUs))
+  /** Randomly discards a response and schedules a retry. Returns whether it did. */
+  #dropResponse(): boolean {
+    const { context, random } = this.#desk
+    if (context.lostResponseRetryUs === undefined || random.below(2) === 0) return false
+    this.#desk.scheduleNext(random.below(context.lostResponseRetryUs))
     return true
   }
 }
 
-const OPEN: Problem = { reason: 'undetermined', text: 'an earlier sending was not answered' }
+const INDETERMINATE: Problem = {
+  reason: 'undetermined',
+  text: 'an earlier attempt got no response',
+}

@@ -2,19 +2,18 @@
  * The encoding of Chainfire's log entries. The node that receives a request encodes it once; the log, the links and
  * every follower carry the same bytes.
  *
- *     entry:   origin (24) | command, bundle or member note
- *     command: 1 | msgpack
- *     bundle:  3 | for each command: length (4) | command
- *     note:    255 | msgpack
+ *     entry:        origin (24) | command, batch or announcement
+ *     command:      1 | msgpack
+ *     batch:        3 | for each command: length (4) | command
+ *     announcement: 255 | msgpack
  *
  * Bytes that do not decode throw `MalformedMessage`. In a committed entry that means a bug or a damaged disk.
  */
 
-import { pack, unpackTrusted } from '../../base/msgpack.ts'
-import { ByteReader } from '../../base/byte-reader.ts'
-import { ByteWriter } from '../../base/byte-writer.ts'
+import { ByteReader, ByteWriter } from '../../base/binary.ts'
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import type { NodeName, PeerId } from '../../base/ids.ts'
+import { packShared, unpackTrusted } from '../../base/msgpack.ts'
 import { encodeChecked, MalformedMessage, type Schema, struct, text } from '../../base/schema.ts'
 import { Slab } from '../../base/slab.ts'
 import type { Command } from '../../core/chainfire/kv/types.ts'
@@ -23,9 +22,9 @@ import { peer } from '../raft-host/schemas.ts'
 import { command as shape } from './schemas.ts'
 
 const VERSION = 1
-const BUNDLE = 3
+const BATCH = 3
 /** Takes the place of the command's first byte in an entry that announces a member. */
-const NOTE = 0xff
+const ANNOUNCEMENT = 0xff
 const ORIGIN_BYTES = 24
 const LENGTH_BYTES = 4
 
@@ -34,11 +33,11 @@ const LENGTH_BYTES = 4
  */
 export interface Origin {
   readonly peer: number
-  readonly life: number
+  readonly generation: number
   readonly sequence: number
 }
 
-const noteShape: Schema<MemberNote> = struct({ peer, node, incarnation: text(64) })
+const announcementSchema: Schema<MemberAnnouncement> = struct({ peer, node, incarnation: text(64) })
 
 /** Separate slabs, because commands are short-lived and entries stay in the in-memory log. */
 const commands = new Slab()
@@ -46,44 +45,44 @@ const entries = new Slab()
 
 /** Throws `MalformedMessage` for a command that members could not decode, or that does not fit in a frame. */
 export function encodeCommand(command: Command): Bytes {
-  const packed = pack(encodeChecked(shape, command))
+  const packed = packShared(encodeChecked(shape, command))
   if (packed.byteLength >= MAX_ENTRY_BYTES) {
     throw new MalformedMessage('command', `shorter than ${MAX_ENTRY_BYTES} bytes`)
   }
-  const whole = commands.allocate(packed.byteLength + 1)
-  whole[0] = VERSION
-  whole.set(packed, 1)
-  return whole
+  const encoded = commands.allocate(packed.byteLength + 1)
+  encoded[0] = VERSION
+  encoded.set(packed, 1)
+  return encoded
 }
 
 /** Its keys and values are views of `bytes`, which must not change afterwards. */
 export function decodeCommand(bytes: Bytes): Command {
   if (bytes[0] !== VERSION) throw new MalformedMessage('version', `${VERSION}, not ${bytes[0]}`)
-  return shape.decode(unpacked(bytes.subarray(1)))
+  return shape.decode(unpack(bytes.subarray(1)))
 }
 
 /** Joins encoded commands so that they share one log entry. Each is applied separately, in order, at its own revision. */
-export function bundleOf(encoded: readonly Bytes[]): Bytes {
+export function encodeBatch(encoded: readonly Bytes[]): Bytes {
   let length = 1
   for (const command of encoded) length += LENGTH_BYTES + command.length
   const writer = new ByteWriter(new Uint8Array(length))
-  writer.byte(BUNDLE)
+  writer.byte(BATCH)
   for (const command of encoded) writer.sized(command)
   return writer.end()
 }
 
-export const isBundle = (bytes: Bytes): boolean => bytes[0] === BUNDLE
+export const isBatch = (bytes: Bytes): boolean => bytes[0] === BATCH
 
-/** Decodes a single command or a bundle. Keys and values are views of `bytes`. */
-export function commandsOf(bytes: Bytes): readonly Command[] {
-  if (!isBundle(bytes)) return [decodeCommand(bytes)]
+/** Decodes a single command or a batch. Keys and values are views of `bytes`. */
+export function decodeCommands(bytes: Bytes): readonly Command[] {
+  if (!isBatch(bytes)) return [decodeCommand(bytes)]
   const reader = new ByteReader(bytes, 1)
   const decoded: Command[] = []
   while (reader.remaining > 0) decoded.push(decodeCommand(reader.sized()))
   return decoded
 }
 
-function unpacked(bytes: Bytes): unknown {
+function unpack(bytes: Bytes): unknown {
   try {
     return unpackTrusted(bytes)
   } catch {
@@ -95,7 +94,7 @@ function unpacked(bytes: Bytes): unknown {
 export function entryData(origin: Origin, command: Bytes): Bytes {
   const data = entries.allocate(ORIGIN_BYTES + command.byteLength)
   putUint64(data, 0, origin.peer)
-  putUint64(data, 8, origin.life)
+  putUint64(data, 8, origin.generation)
   putUint64(data, 16, origin.sequence)
   data.set(command, ORIGIN_BYTES)
   return data
@@ -103,30 +102,30 @@ export function entryData(origin: Origin, command: Bytes): Bytes {
 
 export function originOf(data: Bytes): Origin {
   if (data.byteLength < ORIGIN_BYTES) throw new MalformedMessage('origin', `${ORIGIN_BYTES} bytes`)
-  return { peer: getUint64(data, 0), life: getUint64(data, 8), sequence: getUint64(data, 16) }
+  return { peer: getUint64(data, 0), generation: getUint64(data, 8), sequence: getUint64(data, 16) }
 }
 
 /** Returns the encoded command or batch of an entry. */
 export const commandIn = (data: Bytes): Bytes => data.subarray(ORIGIN_BYTES)
 
 /** A member announced through the log, before the configuration names it. */
-export interface MemberNote {
+export interface MemberAnnouncement {
   readonly peer: PeerId
   readonly node: NodeName
   readonly incarnation: string
 }
 
 /** Builds the data of an entry that announces a member. */
-export function noteData(note: MemberNote): Bytes {
-  const packed = pack(encodeChecked(noteShape, note))
+export function announcementData(announcement: MemberAnnouncement): Bytes {
+  const packed = packShared(encodeChecked(announcementSchema, announcement))
   const data = new Uint8Array(ORIGIN_BYTES + 1 + packed.byteLength)
-  data[ORIGIN_BYTES] = NOTE
+  data[ORIGIN_BYTES] = ANNOUNCEMENT
   data.set(packed, ORIGIN_BYTES + 1)
   return data
 }
 
 /** Returns undefined if the entry contains a command. */
-export function noteOf(data: Bytes): MemberNote | undefined {
-  if (data[ORIGIN_BYTES] !== NOTE) return undefined
-  return noteShape.decode(unpacked(data.subarray(ORIGIN_BYTES + 1)))
+export function announcementOf(data: Bytes): MemberAnnouncement | undefined {
+  if (data[ORIGIN_BYTES] !== ANNOUNCEMENT) return undefined
+  return announcementSchema.decode(unpack(data.subarray(ORIGIN_BYTES + 1)))
 }

@@ -46,7 +46,7 @@ export const header = struct({ revision: count, term: count })
 export type RevisionHeader = Infer<typeof header>
 
 /** Why a request was not served. With `leader-changed` or a timeout, a write may still take effect. */
-export const refusalReason = oneOf(
+export const rejectionReason = oneOf(
   'no-leader',
   'overloaded',
   'no-space',
@@ -56,10 +56,10 @@ export const refusalReason = oneOf(
   'timeout-leader-failed',
   'timeout-disconnected',
 )
-export type RefusalReason = Infer<typeof refusalReason>
+export type RejectionReason = Infer<typeof rejectionReason>
 
 export const key = bytes(MAX_FIELD_BYTES)
-export const value = bytes(MAX_FIELD_BYTES)
+const value = bytes(MAX_FIELD_BYTES)
 
 export const leaseOwner = text(4096)
 
@@ -179,7 +179,7 @@ export const txnResponse: Schema<TxnResponse> = recursive<TxnResponse>(MAX_TXN_D
   return struct({ succeeded: bool, responses: list(op, MAX_TXN_OPS) })
 })
 
-export const kvError = oneOf(
+const kvError = oneOf(
   'compacted',
   'future-revision',
   'lease-not-found',
@@ -202,10 +202,10 @@ export const commandResult: Schema<CommandResult> = union('op', {
 })
 
 export const kvFailure = union('type', {
-  refused: struct({ reason: refusalReason }),
+  refused: struct({ reason: rejectionReason }),
   /** The state machine evaluated the request and rejected it, as every member would. */
   failed: struct({ header, error: kvError }),
 })
 export type KvFailure = Infer<typeof kvFailure>
 
-export const refused = (reason: RefusalReason): KvFailure => ({ type: 'refused', reason })
+export const refused = (reason: RejectionReason): KvFailure => ({ type: 'refused', reason })

@@ -6,14 +6,13 @@
  *     writes: count (4) | each: flags (1) | length, key | length, value | if flagged: TTL (8), expected version (8), expiry (8)
  */
 
-import { ByteReader } from '../../base/byte-reader.ts'
-import { ByteWriter } from '../../base/byte-writer.ts'
+import { ByteReader, ByteWriter } from '../../base/binary.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { bytes, MalformedMessage, type Schema } from '../../base/schema.ts'
 import { Slab } from '../../base/slab.ts'
 import { type FoundRow, timestamp, type WriteOp } from '../../core/flaredb/region/types.ts'
 
-export interface ListLimits {
+interface ListLimits {
   readonly items: number
   readonly keyBytes: number
   readonly valueBytes: number
@@ -75,7 +74,10 @@ const bytesOf = <T extends Item>(codec: ItemCodec<T>, item: T): number =>
 
 function checkLimits<T extends Item>(item: T, { keyBytes, valueBytes }: ListLimits): T {
   if (item.key.length <= keyBytes && item.value.length <= valueBytes) return item
-  throw new MalformedMessage('', `a list with keys of at most ${keyBytes} bytes and values of at most ${valueBytes}`)
+  throw new MalformedMessage(
+    '',
+    `a list with keys of at most ${keyBytes} bytes and values of at most ${valueBytes}`,
+  )
 }
 
 const FOUND_ROW: ItemCodec<FoundRow> = {

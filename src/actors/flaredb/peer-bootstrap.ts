@@ -6,22 +6,20 @@
  */
 
 import { type GroupId, groupId, type PeerId } from '../../base/ids.ts'
-import { STRONG } from '../../core/flaredb/eventual/mode.ts'
-import { founded } from '../../core/flaredb/eventual/state.ts'
-import type { RegionMode } from '../../core/flaredb/eventual/types.ts'
-import type { ChildState, ReplicaMeta } from '../../core/flaredb/region/applied.ts'
-import { configurationOf } from '../../core/flaredb/region/peers.ts'
+import { bootstrapState, type RegionMode, STRONG } from '../../core/flaredb/eventual/types.ts'
+import { configurationOf } from '../../core/flaredb/region/descriptor.ts'
+import type { ChildState, ReplicaMeta } from '../../core/flaredb/region/replica-state.ts'
 import { INITIAL_LOG_INDEX } from '../../core/flaredb/region/split.ts'
 import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
 import type { RegionDescriptor, RegionId, RegionPeer } from '../../core/flaredb/region/types.ts'
 import type { Configuration } from '../../core/raft/types.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
-import { baseOp, hardStateOp } from '../../storage/raftlog.ts'
+import { baseOp, hardStateOp } from '../../storage/raft-log.ts'
 import type { StoreOp } from '../../storage/store.ts'
 import type { NodeActorOptions } from '../options.ts'
-import { putEventualState } from './rows/eventual-state.ts'
+import { putEventualState } from './rows/eventual.ts'
 import { replicaOps } from './rows/region.ts'
-import { peerMarkerOp } from './rows/region-marks.ts'
+import { peerMarkerOp } from './rows/store.ts'
 
 const EMPTY_CONFIGURATION: Configuration = {
   voters: [],
@@ -55,7 +53,7 @@ export function founderOps(
   const start = { state, sessions: [], configuration: configurationOf(descriptor.peers) }
   const ops = childOps(start, peer)
   if (mode.mode === 'strong') return ops
-  return [...ops, putEventualState(regionKeys(descriptor.id), founded(nowMs))]
+  return [...ops, putEventualState(regionKeys(descriptor.id), bootstrapState(nowMs))]
 }
 
 /** Creates a peer that gets its configuration, mode and data from the leader's snapshot. */
@@ -87,7 +85,11 @@ export function stateOps(
   meta: ReplicaMeta,
   sessions: ChildState['sessions'],
 ): readonly StoreOp[] {
-  return replicaOps(keys, { meta, descriptorChanged: true, sessions: { changed: sessions, evicted: [] } })
+  return replicaOps(keys, {
+    meta,
+    descriptorChanged: true,
+    sessions: { changed: sessions, evicted: [] },
+  })
 }
 
 const emptyState = (descriptor: RegionDescriptor, applied: number): ReplicaMeta => ({

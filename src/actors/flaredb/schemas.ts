@@ -16,26 +16,28 @@ import {
   union,
 } from '../../base/schema.ts'
 import type { EventualStatus, RegionMode } from '../../core/flaredb/eventual/types.ts'
-import type { Change, ChangesCursor, ChangesRequest } from '../../core/flaredb/region/feed/types.ts'
-import type { Quota, QuotaUsage } from '../../core/flaredb/region/quota.ts'
+import type { Quota, QuotaUsage } from '../../core/flaredb/region/limits.ts'
 import type {
+  Change,
+  ChangesCursor,
+  ChangesRequest,
+  CommandResult,
   FoundRow,
+  IdempotencyKey,
   Lock,
   Mutation,
   NamespaceId,
+  OperatorStep,
   PackedRows,
   QueryResult,
   RegionCommand,
   RegionDescriptor,
   RegionEpoch,
+  RegionError,
   RegionId,
-  OperatorStep,
   RegionPeer,
   RegionQuery,
-  RegionError,
-  CommandResult,
   RoutedRegion,
-  IdempotencyKey,
   SplitIds,
   Timestamp,
 } from '../../core/flaredb/region/types.ts'
@@ -173,7 +175,10 @@ const idempotencyKey: Schema<IdempotencyKey> = struct({
 })
 
 export const regionCommand: Schema<RegionCommand> = union('op', {
-  write: struct({ ops: packedWrites(PACKED_LIMITS), idempotencyKeys: list(idempotencyKey, MAX_ROWS) }),
+  write: struct({
+    ops: packedWrites(PACKED_LIMITS),
+    idempotencyKeys: list(idempotencyKey, MAX_ROWS),
+  }),
   'delete-range': struct({ from: key, to: key, limit: count }),
   prewrite: struct({
     startTs: timestamp,
@@ -191,7 +196,7 @@ export const regionCommand: Schema<RegionCommand> = union('op', {
     now: timestamp,
     readerTs: optional(timestamp),
   }),
-  'txn-alive': struct({ primary: key, startTs: timestamp, ttlMs: count }),
+  'txn-heartbeat': struct({ primary: key, startTs: timestamp, ttlMs: count }),
   collect: struct({ safePoint: timestamp, from: key, limit: count }),
 })
 
@@ -203,7 +208,7 @@ export const commandResult: Schema<CommandResult> = union('op', {
   committed: struct({}),
   'rolled-back': struct({}),
   collected: struct({ rows: count, next: optional(key) }),
-  'txn-is': struct({
+  'txn-status': struct({
     status: oneOf('alive', 'committed', 'rolled-back'),
     commitTs: optional(timestamp),
     ttlMs: count,
@@ -252,7 +257,7 @@ export const operatorStep: Schema<OperatorStep> = union('order', {
   'refuse-merge': struct({}),
   'rollback-merge': struct({}),
   mode: struct({
-    step: oneOf('seal', 'unseal', 'carry'),
+    step: oneOf('seal', 'unseal', 'convert'),
     mode: oneOf('strong', 'eventual'),
     modeEpoch: count,
     without: list(peer, MAX_PEERS),

@@ -3,16 +3,24 @@
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
-import { count, extensible, list, MalformedMessage, oneOf, optional, struct } from '../../base/schema.ts'
+import {
+  count,
+  extensible,
+  list,
+  MalformedMessage,
+  oneOf,
+  optional,
+  struct,
+} from '../../base/schema.ts'
 import type {
-  Change,
-  FoundingRecord,
+  BootstrapRecord,
   IdsRecord,
   MergedRecord,
   MergeRecord,
   MoveRecord,
   NamespaceRecord,
   SafePointRecord,
+  StateChange,
   StoreRecord,
 } from '../../core/flaredb/placement/records.ts'
 import { type RegionDescriptor, regionId } from '../../core/flaredb/region/types.ts'
@@ -64,7 +72,7 @@ const storeRecord: RecordCodec<StoreRecord> = recordCodec(
   struct({
     name: node,
     incarnation: name,
-    former: list(name, 16),
+    formerIncarnations: list(name, 16),
     state: storeState,
     labels: list(storeLabel, 16),
   }),
@@ -74,13 +82,15 @@ const namespaceRecord: RecordCodec<NamespaceRecord> = recordCodec(
     struct({
       namespace: extensible(namespace),
       quota,
-      change: optional(struct({ to: mode, epoch: count, phase: oneOf('seal', 'carry', 'unseal') })),
+      change: optional(
+        struct({ to: mode, epoch: count, phase: oneOf('seal', 'convert', 'unseal') }),
+      ),
     }),
   ),
 )
 const regionRecord: RecordCodec<RegionDescriptor> = recordCodec(descriptor)
-const foundingRecord: RecordCodec<FoundingRecord> = recordCodec(
-  struct({ descriptor, waits: list(node, 64) }),
+const bootstrapRecord: RecordCodec<BootstrapRecord> = recordCodec(
+  struct({ descriptor, pending: list(node, 64) }),
 )
 const moveRecord: RecordCodec<MoveRecord> = recordCodec(
   struct({
@@ -99,7 +109,7 @@ const mergeRecord: RecordCodec<MergeRecord> = recordCodec(
     rule: name,
     reason: description,
     sinceMs: count,
-    burial: optional(struct({ source: descriptor, waits: list(regionPeer, 64) })),
+    cleanup: optional(struct({ source: descriptor, pending: list(regionPeer, 64) })),
   }),
 )
 const mergedRecord: RecordCodec<MergedRecord> = recordCodec(struct({ namespace: namespaceId }))
@@ -107,7 +117,7 @@ const idsRecord: RecordCodec<IdsRecord> = recordCodec(struct({ next: count, next
 const safePointRecord: RecordCodec<SafePointRecord> = recordCodec(
   struct({
     safePoint: timestamp,
-    holds: list(struct({ service: name, at: timestamp, untilMs: count }), 4096),
+    services: list(struct({ service: name, at: timestamp, untilMs: count }), 4096),
   }),
 )
 
@@ -117,56 +127,56 @@ export interface DriverRow {
   readonly value: Bytes | undefined
 }
 
-export function encodeChange(change: Change): DriverRow {
-  switch (change.of) {
+export function encodeChange(change: StateChange): DriverRow {
+  switch (change.type) {
     case 'store':
-      return row(`store/${change.id}`, storeRecord, change.now)
+      return row(`store/${change.id}`, storeRecord, change.value)
     case 'namespace':
-      return row(`namespace/${change.id}`, namespaceRecord, change.now)
+      return row(`namespace/${change.id}`, namespaceRecord, change.value)
     case 'region':
-      return row(`region/${change.id}`, regionRecord, change.now)
-    case 'founding':
-      return row(`founding/${change.id}`, foundingRecord, change.now)
+      return row(`region/${change.id}`, regionRecord, change.value)
+    case 'bootstrap':
+      return row(`founding/${change.id}`, bootstrapRecord, change.value)
     case 'move':
-      return row(`move/${change.id}`, moveRecord, change.now)
+      return row(`move/${change.id}`, moveRecord, change.value)
     case 'merge':
-      return row(`merge/${change.id}`, mergeRecord, change.now)
+      return row(`merge/${change.id}`, mergeRecord, change.value)
     case 'merged':
-      return row(`merged/${change.id}`, mergedRecord, change.now)
+      return row(`merged/${change.id}`, mergedRecord, change.value)
     case 'ids':
-      return row('ids', idsRecord, change.now)
+      return row('ids', idsRecord, change.value)
     case 'safe-point':
-      return row('safe-point', safePointRecord, change.now)
+      return row('safe-point', safePointRecord, change.value)
   }
 }
 
 /** Returns undefined for rows that are not part of the cluster state. */
-export function decodeChange(key: string, value: Bytes): Change | undefined {
-  const [, of, id = ''] = key.split('/')
-  switch (of) {
+export function decodeChange(key: string, value: Bytes): StateChange | undefined {
+  const [, type, id = ''] = key.split('/')
+  switch (type) {
     case 'store':
-      return { of, id: nodeName(id), now: storeRecord.decode(value) }
+      return { type, id: nodeName(id), value: storeRecord.decode(value) }
     case 'namespace':
-      return { of, id, now: namespaceRecord.decode(value) }
+      return { type, id, value: namespaceRecord.decode(value) }
     case 'region':
-      return { of, id: regionId(Number(id)), now: regionRecord.decode(value) }
+      return { type, id: regionId(Number(id)), value: regionRecord.decode(value) }
     case 'founding':
-      return { of, id: regionId(Number(id)), now: foundingRecord.decode(value) }
+      return { type: 'bootstrap', id: regionId(Number(id)), value: bootstrapRecord.decode(value) }
     case 'move':
-      return { of, id: regionId(Number(id)), now: moveRecord.decode(value) }
+      return { type, id: regionId(Number(id)), value: moveRecord.decode(value) }
     case 'merge':
-      return { of, id: regionId(Number(id)), now: mergeRecord.decode(value) }
+      return { type, id: regionId(Number(id)), value: mergeRecord.decode(value) }
     case 'merged':
-      return { of, id: regionId(Number(id)), now: mergedRecord.decode(value) }
+      return { type, id: regionId(Number(id)), value: mergedRecord.decode(value) }
     case 'ids':
-      return { of, now: idsRecord.decode(value) }
+      return { type, value: idsRecord.decode(value) }
     case 'safe-point':
-      return { of, now: safePointRecord.decode(value) }
+      return { type, value: safePointRecord.decode(value) }
     default:
       return undefined
   }
 }
 
-function row<T>(key: string, shape: RecordCodec<T>, now: T | undefined): DriverRow {
-  return { key: `flare/${key}`, value: now === undefined ? undefined : shape.encode(now) }
+function row<T>(key: string, codec: RecordCodec<T>, value: T | undefined): DriverRow {
+  return { key: `flare/${key}`, value: value === undefined ? undefined : codec.encode(value) }
 }

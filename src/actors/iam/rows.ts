@@ -1,6 +1,6 @@
 /**
- * Where IAM's records lie in group `system`, and what the ledger itself writes: a head that moves with every change
- * that nodes follow, the last changes for those who follow, and the administrative chain.
+ * The layout of IAM's records in the system group, and the rows that accompany every change: the
+ * head, the change log and the chain of administrative changes.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
@@ -17,47 +17,41 @@ import {
   struct,
   text,
 } from '../../base/schema.ts'
-import {
-  beginningOf,
-  bodyOf,
-  type Head as ChainHead,
-  headOf,
-  nextLink,
-} from '../../core/iam/audit/chain.ts'
+import { bodyOf, type ChainHead, genesisOf, headOf, nextLink } from '../../core/iam/audit/chain.ts'
 
-/** `iam/<kind>/<id>`: policy, keys, revocations. Every node that decides holds all of it in memory. */
-export const FOLLOWED = { from: 'iam/', to: 'iam0' } as const
-/** `iam-kept/<kind>/<id>`: read when it is needed. */
-export const KEPT = { from: 'iam-kept/', to: 'iam-kept0' } as const
-/** `iam-audit/<number>`: one for each administrative change, as links of a hash chain. */
+/** `iam/<kind>/<id>`: policy, keys and revocations, which every node caches in memory. */
+export const CACHED_RECORDS = { from: 'iam/', to: 'iam0' } as const
+/** `iam-kept/<kind>/<id>`: records that are read on demand. */
+export const UNCACHED_RECORDS = { from: 'iam-kept/', to: 'iam-kept0' } as const
+/** `iam-audit/<number>`: the hash chain of administrative changes. */
 export const ADMIN_CHAIN = { from: 'iam-audit/', to: 'iam-audit0' } as const
-/** `iam-log/<number>`: the last changes of what is followed, each with its rows. */
+/** `iam-log/<number>`: recent changes of cached records, which nodes poll. */
 export const CHANGE_LOG = { from: 'iam-log/', to: 'iam-log0' } as const
-/** Written by each transaction that writes what is followed, so that these stand in one order. */
+/** Every change of a cached record updates this row, which orders the changes totally. */
 export const HEAD_KEY = 'iam/head'
-/** Who is further behind reads everything anew. */
-export const CHANGES_KEPT = 1_000
+/** A node that is further behind reloads all records. */
+const CHANGE_LOG_LENGTH = 1_000
 
-export const isFollowed = (key: string): boolean => key.startsWith(FOLLOWED.from)
+export const isCached = (key: string): boolean => key.startsWith(CACHED_RECORDS.from)
 
-/** Who changed something, from where and why, as the one who asks the ledger knows it. */
+/** The audit information of an administrative change. */
 export interface AdminNote {
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly atMs: number
-  /** `user/ada`. */
+  /** For example `user/ada`. */
   readonly actor: string
-  /** `iam:binding:create`. */
+  /** For example `iam:binding:create`. */
   readonly action: string
-  /** `binding/b1`. */
+  /** For example `binding/b1`. */
   readonly target: string
-  /** The address of the one who asked, or empty. */
+  /** The caller's address, or empty. */
   readonly source: string
-  /** In the words of the one who asked, or empty. */
+  /** The caller's justification, or empty. */
   readonly reason: string
 }
 
 export interface AdminRecord extends AdminNote {
-  /** From 1 on, without gaps. */
+  /** Consecutive, starting at 1. */
   readonly number: number
   readonly rows: readonly ChangedRow[]
 }
@@ -65,59 +59,62 @@ export interface AdminRecord extends AdminNote {
 export interface ChangedRow {
   readonly key: string
   readonly deleted: boolean
-  /** What stands there now, where that is no secret. */
-  readonly told: string | undefined
+  /** The new value as text, unless it is secret. */
+  readonly summary: string | undefined
 }
 
-export interface Head {
-  /** Of what is followed, so far. */
+export interface IamHead {
+  /** The number of the last change log entry. */
   readonly changes: number
-  /** Administrative records so far. */
+  /** The length of the administrative chain. */
   readonly records: number
-  /** Of the last of them: the next one names it. */
+  /** The hash of the administrative chain's last link. */
   readonly hash: Bytes
 }
 
-/** A key and what is to stand there; undefined: nothing. */
-export interface LedgerPut {
+/** Writes a row, or deletes it if `value` is undefined. */
+export interface RowWrite {
   readonly key: string
   readonly value: Bytes | undefined
-  /** The same for people, if the audit may have it. */
-  readonly told?: string
+  /** The value as text for the audit log. Omitted for secrets. */
+  readonly summary?: string
 }
 
-export const ROWS_MAX = 1_000
+const MAX_ROWS = 1_000
 /** Characters in the reason of an administrative change. */
-export const REASON_MAX = 1_024
-const ROW_KEY_MAX = 1_024
-/** Of what a row says: longer texts are cut. */
-const TOLD_MAX = 500
-const ROW_BYTES_MAX = 1 << 20
+export const MAX_REASON_LENGTH = 1_024
+const MAX_KEY_LENGTH = 1_024
+/** Longer summaries are truncated. */
+const MAX_SUMMARY_LENGTH = 500
+const MAX_ROW_BYTES = 1 << 20
 
-const headRecord: RecordCodec<Head> = recordCodec(
+const headRecord: RecordCodec<IamHead> = recordCodec(
   struct({ changes: count, records: count, hash: bytes(32) }),
 )
-/** What the first administrative record follows. */
-export const ADMIN_BEGINNING: ChainHead = beginningOf('admin', sha256)
-const NEVER: Head = { changes: 0, records: 0, hash: ADMIN_BEGINNING.hash }
-export const headIn = (value: Bytes | undefined): Head =>
-  value === undefined ? NEVER : headRecord.decode(value)
+export const ADMIN_GENESIS: ChainHead = genesisOf('admin', sha256)
+const INITIAL_HEAD: IamHead = { changes: 0, records: 0, hash: ADMIN_GENESIS.hash }
+export const decodeHead = (value: Bytes | undefined): IamHead =>
+  value === undefined ? INITIAL_HEAD : headRecord.decode(value)
 
-/** For those who judge it. Undefined: it is none. */
-export function readHead(value: Bytes | undefined): Head | undefined {
+/** Like `decodeHead`, but returns undefined for a corrupt row. */
+export function tryDecodeHead(value: Bytes | undefined): IamHead | undefined {
   try {
-    return headIn(value)
+    return decodeHead(value)
   } catch {
     return undefined
   }
 }
 
-export const changeRecord: RecordCodec<readonly LedgerPut[]> = recordCodec(
-  list(struct({ key: text(ROW_KEY_MAX), value: optional(bytes(ROW_BYTES_MAX)) }), ROWS_MAX),
+export const changeRecord: RecordCodec<readonly RowWrite[]> = recordCodec(
+  list(struct({ key: text(MAX_KEY_LENGTH), value: optional(bytes(MAX_ROW_BYTES)) }), MAX_ROWS),
 )
 
 const changedRow: Schema<ChangedRow> = extensible(
-  struct({ key: text(ROW_KEY_MAX), deleted: bool, told: optional(text(TOLD_MAX + 1)) }),
+  struct({
+    key: text(MAX_KEY_LENGTH),
+    deleted: bool,
+    summary: optional(text(MAX_SUMMARY_LENGTH + 1)),
+  }),
 )
 
 const adminRecord: RecordCodec<AdminRecord> = recordCodec(
@@ -126,53 +123,52 @@ const adminRecord: RecordCodec<AdminRecord> = recordCodec(
     atMs: count,
     actor: text(512),
     action: text(128),
-    target: text(ROW_KEY_MAX),
+    target: text(MAX_KEY_LENGTH),
     source: text(64),
-    reason: text(REASON_MAX),
-    rows: list(changedRow, ROWS_MAX),
+    reason: text(MAX_REASON_LENGTH),
+    rows: list(changedRow, MAX_ROWS),
   }),
 )
 
 export const adminKey = (number: number): string => numbered(ADMIN_CHAIN.from, number)
 export const changeKey = (number: number): string => numbered(CHANGE_LOG.from, number)
 
-/** Sorted as its number. */
+/** Zero-padded, so that keys sort numerically. */
 const numbered = (prefix: string, number: number): string =>
   `${prefix}${String(number).padStart(16, '0')}`
 
-/** What goes to disk with a change of rows that are followed, or that somebody is to answer for. */
-export function accompanying(
+/** The head, change log and audit rows to commit with `rows`. `before` is the current head row. */
+export function bookkeepingRows(
   before: Bytes | undefined,
-  rows: readonly LedgerPut[],
+  rows: readonly RowWrite[],
   note: AdminNote | undefined,
-): readonly LedgerPut[] {
-  const { changes, records, hash } = headIn(before)
-  const followed = rows.filter(({ key }) => isFollowed(key))
+): readonly RowWrite[] {
+  const { changes, records, hash } = decodeHead(before)
+  const cached = rows.filter(({ key }) => isCached(key))
   const link = note && linkOf({ seq: records, hash }, note, rows)
   const last = link === undefined ? { seq: records, hash } : headOf(link)
-  const head: Head = { changes: changes + 1, records: last.seq, hash: last.hash }
+  const head: IamHead = { changes: changes + 1, records: last.seq, hash: last.hash }
   return [
     { key: HEAD_KEY, value: headRecord.encode(head) },
-    { key: changeKey(head.changes), value: changeRecord.encode(followed) },
-    ...(head.changes > CHANGES_KEPT
-      ? [{ key: changeKey(head.changes - CHANGES_KEPT), value: undefined }]
+    { key: changeKey(head.changes), value: changeRecord.encode(cached) },
+    ...(head.changes > CHANGE_LOG_LENGTH
+      ? [{ key: changeKey(head.changes - CHANGE_LOG_LENGTH), value: undefined }]
       : []),
     ...(link === undefined ? [] : [{ key: adminKey(last.seq), value: link }]),
   ]
 }
 
-function linkOf(before: ChainHead, note: AdminNote, rows: readonly LedgerPut[]): Bytes {
-  const changed = rows.map(({ key, value, told }) => ({
+function linkOf(before: ChainHead, note: AdminNote, rows: readonly RowWrite[]): Bytes {
+  const changed = rows.map(({ key, value, summary }) => ({
     key,
     deleted: value === undefined,
-    told: told && cut(told),
+    summary: summary && truncate(summary),
   }))
   const record = { ...note, number: before.seq + 1, rows: changed }
   return nextLink(before, adminRecord.encode(record), sha256)
 }
 
-const cut = (told: string): string =>
-  told.length > TOLD_MAX ? `${told.slice(0, TOLD_MAX)}…` : told
+const truncate = (summary: string): string =>
+  summary.length > MAX_SUMMARY_LENGTH ? `${summary.slice(0, MAX_SUMMARY_LENGTH)}…` : summary
 
-/** As it lies in the chain. */
-export const adminRecordIn = (link: Bytes): AdminRecord => adminRecord.decode(bodyOf(link))
+export const decodeAdminRecord = (link: Bytes): AdminRecord => adminRecord.decode(bodyOf(link))

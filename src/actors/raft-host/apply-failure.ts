@@ -1,10 +1,10 @@
 /**
  * Reports a committed entry whose application threw. The error then restarts the actor, which discards the
- * half-changed state and everything it was about to write or answer. docs/recovery.md describes the repair.
+ * half-changed state and everything it was about to write or answer. docs/guides/recovery.md describes the repair.
  */
 
 import type { GroupId } from '../../base/ids.ts'
-import type { Log } from '../../base/ports/log.ts'
+import type { Log } from '../../base/ports.ts'
 import { RollingHash } from '../../base/rolling-hash.ts'
 import type { Entry } from '../../core/raft/types.ts'
 import { CorruptRecord } from '../../storage/record.ts'
@@ -37,6 +37,6 @@ export function reportApplyFailure(
   const command = kind === 'data' ? `plasma skip-entry -c CONFIG ${skip}` : undefined
   log.error(
     { group, index, term, kind, error: String(error), command },
-    'a committed entry cannot be applied; see docs/recovery.md',
+    'a committed entry cannot be applied; see docs/guides/recovery.md',
   )
 }

@@ -272,7 +272,7 @@ export class RaftHost<Header> {
         this.#reads.onConfirmed(effect.token, effect.index)
         this.#releaseReads()
         break
-      case 'read-refused':
+      case 'read-rejected':
         this.#reads.onRefused(effect.token)
         break
       case 'role-change':

@@ -5,8 +5,7 @@ import type { GroupId } from '../../base/ids.ts'
 import type { RaftMachine } from '../../core/raft/machine.ts'
 import type { HardState, RaftEffect, SnapshotMeta } from '../../core/raft/types.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
-import { type LogRows, RaftLogReader, readEntries } from '../../storage/log-rows.ts'
-import { readBase, readHardState } from '../../storage/raftlog.ts'
+import { type LogRows, RaftLogReader, readEntries, readBase, readHardState } from '../../storage/raft-log.ts'
 import { CorruptRecord } from '../../storage/record.ts'
 import { type Disk, scanRange } from './io.ts'
 import { installSnapshot, interruptedInstall } from './snapshot-install.ts'
@@ -58,7 +57,7 @@ export const escalateCorruption =
   (noun: string) =>
   (error: unknown, key: string): string | undefined =>
     error instanceof CorruptRecord
-      ? `${noun} ${key}: ${error.message}; start with --rejoin to come back empty`
+      ? `${noun} ${key}: ${error.message}; start with --rejoin to resynchronize from the other nodes`
       : undefined
 
 export class LogStore {

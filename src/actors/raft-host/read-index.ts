@@ -3,7 +3,7 @@
  * flushes share one round of heartbeats, and then wait until its index is applied.
  */
 
-import { ChurnMap } from '../../base/passing-map.ts'
+import { ChurnMap } from '../../base/churn-map.ts'
 
 export interface PendingRead {
   /** Monotonic time at which the read fails with `timeout`. */

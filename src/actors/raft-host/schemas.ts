@@ -14,7 +14,7 @@ import {
   text,
   union,
 } from '../../base/schema.ts'
-import { blockOf, entriesOf } from '../../core/raft/entry-block.ts'
+import { encodeEntries, decodeEntries } from '../../core/raft/entry-block.ts'
 import type { Configuration, Entry, RaftMessage, SnapshotMeta } from '../../core/raft/types.ts'
 
 /** An entry carries one command, and the API rejects requests above 1.5 MiB. */
@@ -37,7 +37,7 @@ function encodeBlock(entries: readonly Entry[]): Bytes {
   const last = cached.entries
   const isCached =
     entries.length === last.length && entries[0] === last[0] && entries.at(-1) === last.at(-1)
-  if (!isCached) cached = { entries, block: blockOf(entries) }
+  if (!isCached) cached = { entries, block: encodeEntries(entries) }
   return cached.block
 }
 
@@ -47,7 +47,7 @@ export const entries: Schema<readonly Entry[]> = {
   decode(tuple) {
     const expected = 'the index of a first entry and a block of entries'
     if (!Array.isArray(tuple) || tuple.length !== 2) throw new MalformedMessage('', expected)
-    const decoded = entriesOf(block.decode(tuple[1]), count.decode(tuple[0]))
+    const decoded = decodeEntries(block.decode(tuple[1]), count.decode(tuple[0]))
     if (decoded === undefined) throw new MalformedMessage('', expected)
     return decoded
   },
@@ -70,9 +70,9 @@ const common = { from: peer, to: peer, term: count }
 
 export const raftMessage: Schema<RaftMessage> = union('kind', {
   'pre-vote': struct({ ...common, lastIndex: count, lastTerm: count }),
-  'pre-vote-answer': struct({ ...common, granted: bool }),
+  'pre-vote-response': struct({ ...common, granted: bool }),
   vote: struct({ ...common, lastIndex: count, lastTerm: count, transfer: bool }),
-  'vote-answer': struct({ ...common, granted: bool }),
+  'vote-response': struct({ ...common, granted: bool }),
   append: struct({
     ...common,
     prevIndex: count,
@@ -80,7 +80,7 @@ export const raftMessage: Schema<RaftMessage> = union('kind', {
     commit: count,
     entries,
   }),
-  'append-answer': struct({
+  'append-response': struct({
     ...common,
     accepted: bool,
     index: count,
@@ -89,9 +89,9 @@ export const raftMessage: Schema<RaftMessage> = union('kind', {
   }),
   commit: struct({ ...common, commit: count }),
   heartbeat: struct({ ...common, commit: count, round: count, quiesce: bool }),
-  'heartbeat-answer': struct({ ...common, round: count }),
+  'heartbeat-response': struct({ ...common, round: count }),
   'read-index': struct({ ...common, id: count }),
-  'read-index-answer': struct({ ...common, id: count, index: count }),
+  'read-index-response': struct({ ...common, id: count, index: count }),
   'timeout-now': struct(common),
   'log-lost': struct(common),
 })

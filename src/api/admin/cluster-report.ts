@@ -1,6 +1,6 @@
 /**
- * `/cluster`: all nodes as the one that is asked sees them, for whoever looks at the cluster through one port. Members speak for
- * themselves; of the stores the placement driver tells. What is in it every node's `/status` and `/metrics` tell too.
+ * The `/cluster` report: the status of all members and stores, collected by the node that serves
+ * the request. It exposes nothing beyond each node's `/status` and `/metrics`.
  */
 
 import { type GroupStatus, groupActor } from '../../actors/chainfire/group/protocol.ts'
@@ -9,76 +9,85 @@ import type { StoreView } from '../../core/flaredb/placement/types.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 
-/** What the node that answers knows by itself. */
-export interface Asked {
+/** Describes the node that serves the request. */
+export interface ReportingNode {
   readonly cluster: string
   readonly node: NodeName
   readonly version: string
   readonly access: 'open' | 'iam'
-  /** Acknowledged writes may be lost with the machine. */
+  /** Writes are not synced, so a power failure may lose acknowledged ones. */
   readonly noSync: boolean
 }
 
-export interface ClusterReport extends Asked {
+export interface ClusterReport extends ReportingNode {
   readonly members: readonly MemberReport[]
-  /** Absent without FlareDB, and while nobody drives it. */
+  /** Absent if FlareDB is disabled or the placement driver is unavailable. */
   readonly stores?: readonly StoreReport[]
   readonly driver?: string
 }
 
 export interface MemberReport {
   readonly name: NodeName
-  /** None: it did not answer. */
+  /** Empty if the member did not reply. */
   readonly groups: readonly (GroupStatus & { readonly group: GroupId })[]
 }
 
 export type StoreReport = Pick<StoreView, 'name' | 'state' | 'contact' | 'load'>
 
-export interface ClusterParts {
-  readonly asked: Asked
-  readonly founders: readonly NodeName[]
-  /** Those that every cluster has: more are for tests, and may be hundreds. */
+export interface ClusterReportDeps {
+  readonly reporter: ReportingNode
+  readonly initialMembers: readonly NodeName[]
+  /** The built-in Raft groups. Test clusters may have hundreds more, which are not reported. */
   readonly groups: readonly GroupId[]
   readonly external: ExternalCaller
-  /** Absent where the cluster has none. */
+  /** Undefined if FlareDB is disabled. */
   readonly flare: AsyncFlareRouter | undefined
 }
 
-/** A busy machine may take its time; whoever looks at the page has twice as much. */
-const PATIENCE_MS = 2_500
-/** However many look, the nodes are asked once in so long. */
-const KEPT_MS = 500
+/** Half of the dashboard's own timeout. */
+const TIMEOUT_MS = 2_500
+/** Reports are cached, so that the load on the cluster does not grow with the number of viewers. */
+const CACHE_TTL_MS = 500
 
-export function clusterReport(parts: ClusterParts): () => Promise<ClusterReport> {
-  const { external } = parts
+export function clusterReport(deps: ClusterReportDeps): () => Promise<ClusterReport> {
+  const { external } = deps
   let last: { readonly atMs: number; readonly report: Promise<ClusterReport> } | undefined
   return () => {
     const atMs = external.nowMs()
-    if (last === undefined || atMs - last.atMs >= KEPT_MS) last = { atMs, report: look(parts) }
+    if (last === undefined || atMs - last.atMs >= CACHE_TTL_MS)
+      last = { atMs, report: collectReport(deps) }
     return last.report
   }
 }
 
-async function look(parts: ClusterParts): Promise<ClusterReport> {
-  const { asked, founders, flare } = parts
-  const [members, told] = await Promise.all([
-    Promise.all(founders.map((name) => memberOf(name, parts))),
-    flare?.within(PATIENCE_MS).stores(),
+async function collectReport(deps: ClusterReportDeps): Promise<ClusterReport> {
+  const { reporter, initialMembers, flare } = deps
+  const [members, result] = await Promise.all([
+    Promise.all(initialMembers.map((name) => memberOf(name, deps))),
+    flare?.within(TIMEOUT_MS).stores(),
   ])
-  if (!told?.ok) return { ...asked, members }
-  const { driver, stores } = told.value
-  const plain = ({ name, state, contact, load }: StoreView) => ({ name, state, contact, load })
-  return { ...asked, members, driver, stores: stores.map(plain) }
+  if (!result?.ok) return { ...reporter, members }
+  const { driver, stores } = result.value
+  const storeReport = ({ name, state, contact, load }: StoreView) => ({
+    name,
+    state,
+    contact,
+    load,
+  })
+  return { ...reporter, members, driver, stores: stores.map(storeReport) }
 }
 
-async function memberOf(name: NodeName, { groups, external }: ClusterParts): Promise<MemberReport> {
+async function memberOf(
+  name: NodeName,
+  { groups, external }: ClusterReportDeps,
+): Promise<MemberReport> {
   if (!external.isConnected(name)) return { name, groups: [] }
-  const told = await Promise.all(
+  const result = await Promise.all(
     groups.map(async (group) => {
       const member = groupActor.ref(name, group)
-      const status = await askAsync(external, member, { kind: 'status' }, PATIENCE_MS)
+      const status = await askAsync(external, member, { kind: 'status' }, TIMEOUT_MS)
       return status.ok ? [{ group, ...status.value }] : []
     }),
   )
-  return { name, groups: told.flat() }
+  return { name, groups: result.flat() }
 }

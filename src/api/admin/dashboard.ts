@@ -5,10 +5,8 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ownFile } from '../../node/config/own-files.ts'
-import { type Answer, onlyMethod, type Pages, text } from '../../rpc/http/page.ts'
 
-const DIRECTORY = ownFile('src/api/admin/dashboard')
+import { type HttpResponse, type HttpRoutes, onlyMethod, text } from '../../rpc/http.ts'
 
 /** Files served from installed packages. */
 const LIBRARIES: Readonly<Record<string, string>> = {
@@ -31,22 +29,22 @@ const HEADERS = {
   'referrer-policy': 'no-referrer',
 }
 
-export const DASHBOARD: Pages = {
-  '/dashboard': onlyMethod('GET', () => serveFile('index.html')),
+export const dashboardPages = (directory: string): HttpRoutes => ({
+  '/dashboard': onlyMethod('GET', () => serveFile(directory, 'index.html')),
   '/dashboard/': onlyMethod('GET', async ({ url }) => {
     const name = url.pathname.slice('/dashboard/'.length)
     return name === ''
       ? { ...text(308, ''), headers: { location: '../dashboard' } }
-      : serveFile(name)
+      : serveFile(directory, name)
   }),
-}
+})
 
-async function serveFile(name: string): Promise<Answer> {
+async function serveFile(directory: string, name: string): Promise<HttpResponse> {
   const [, extension = ''] = /^[a-z-]+\.([a-z]+)$/.exec(name) ?? []
   const type = CONTENT_TYPES[extension]
   if (type === undefined) return NOT_FOUND
   const library = LIBRARIES[name]
-  const path = library ? new URL(import.meta.resolve(library)) : join(DIRECTORY, name)
+  const path = library ? new URL(import.meta.resolve(library)) : join(directory, name)
   try {
     // Synchronous, so that pipelined requests cannot hold a descriptor each.
     const body = readFileSync(path, 'utf8')

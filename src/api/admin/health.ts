@@ -1,21 +1,25 @@
-/** What makes a node healthy, live and ready: etcd's checks, each a question to Chainfire. */
+/**
+ * `/health`, `/livez`, `/readyz`, `/ready` and `/version`, with etcd's checks and response formats.
+ */
 
+import type { Meter } from '../../base/ports.ts'
 import type { RangeRequest } from '../../core/chainfire/kv/types.ts'
+import { type HttpHandler, type HttpRoutes, onlyMethod, text } from '../../rpc/http.ts'
 import type { Chainfire, Outcome } from '../chainfire/router/chainfire.ts'
 
 export interface Check {
   readonly name: string
-  /** Why it fails; undefined when it passes. */
+  /** Resolves to the reason for a failure, or to undefined if the check passes. */
   run(): Promise<string | undefined>
 }
 
-export interface CheckResult {
+interface CheckResult {
   readonly name: string
   readonly failure: string | undefined
 }
 
 const KEY = new TextEncoder().encode('health')
-const LIGHT_READ: RangeRequest = {
+const PROBE_READ: RangeRequest = {
   key: KEY,
   rangeEnd: new Uint8Array(0),
   limit: 1,
@@ -31,7 +35,7 @@ const LIGHT_READ: RangeRequest = {
   serializable: false,
 }
 
-const TEXTS: Readonly<Record<string, string>> = {
+const ETCD_ERRORS: Readonly<Record<string, string>> = {
   'no-leader': 'etcdserver: no leader',
   overloaded: 'etcdserver: too many requests',
   'no-space': 'etcdserver: mvcc: database space exceeded',
@@ -42,15 +46,15 @@ const TEXTS: Readonly<Record<string, string>> = {
   'timeout-disconnected': 'etcdserver: request timed out, possibly due to connection lost',
 }
 
-/** Why a small read fails; undefined when it is answered. */
-export async function readFailure(
+/** Reads one key. Resolves to etcd's error message if that fails. */
+async function readFailure(
   chainfire: Chainfire,
   serializable: boolean,
 ): Promise<string | undefined> {
-  const outcome: Outcome<unknown> = await chainfire.range({ ...LIGHT_READ, serializable })
+  const outcome: Outcome<unknown> = await chainfire.range({ ...PROBE_READ, serializable })
   if (outcome.ok) return undefined
   const reason = 'unavailable' in outcome ? outcome.unavailable : outcome.error
-  return TEXTS[reason] ?? reason
+  return ETCD_ERRORS[reason] ?? reason
 }
 
 const serializableRead = (chainfire: Chainfire): Check => ({
@@ -58,10 +62,10 @@ const serializableRead = (chainfire: Chainfire): Check => ({
   run: () => readFailure(chainfire, true),
 })
 
-export const livezChecks = (chainfire: Chainfire): readonly Check[] => [serializableRead(chainfire)]
+const livezChecks = (chainfire: Chainfire): readonly Check[] => [serializableRead(chainfire)]
 
-export const readyzChecks = (chainfire: Chainfire): readonly Check[] => [
-  // Corruption is not looked for in the background: what reads a corrupt record fails by itself.
+const readyzChecks = (chainfire: Chainfire): readonly Check[] => [
+  // There is no background corruption check: a read of a corrupt record fails by itself.
   { name: 'data_corruption', run: async () => undefined },
   serializableRead(chainfire),
   { name: 'linearizable_read', run: () => readFailure(chainfire, false) },
@@ -74,11 +78,97 @@ export const readyzChecks = (chainfire: Chainfire): readonly Check[] => [
   },
 ]
 
-export function runChecks(checks: readonly Check[]): Promise<readonly CheckResult[]> {
+function runChecks(checks: readonly Check[]): Promise<readonly CheckResult[]> {
   return Promise.all(
     checks.map(async ({ name, run }) => {
       const failure = await run().catch((error: unknown) => String(error))
       return { name, failure }
     }),
   )
+}
+
+export interface Versions {
+  readonly etcdserver: string
+  readonly etcdcluster: string
+  readonly storage: string
+}
+
+export interface HealthDeps {
+  readonly chainfire: Chainfire
+  readonly versions: Versions
+  readonly meter: Meter
+  /** Fails while the node rejects writes for lack of disk space. */
+  readonly space?: Check
+  /** On a node that is only a FlareDB store, this replaces the Chainfire checks. */
+  readonly storeOnly?: Check | undefined
+  /** Additional checks for `/ready` only, so that etcd's endpoints stay compatible. */
+  readonly checks?: readonly Check[]
+}
+
+export function healthPages(deps: HealthDeps): HttpRoutes {
+  const { chainfire, versions, space, storeOnly, checks = [] } = deps
+  const readyz = [...(storeOnly ? [storeOnly] : readyzChecks(chainfire)), ...(space ? [space] : [])]
+  return {
+    '/health': onlyMethod('GET', healthPage(deps)),
+    ...checkPages('/livez', storeOnly ? [] : livezChecks(chainfire)),
+    ...checkPages('/readyz', readyz),
+    '/ready': onlyMethod('GET', checksPage([...readyz, ...checks])),
+    '/version': onlyMethod('GET', versionPage(chainfire, versions)),
+  }
+}
+
+function healthPage(deps: HealthDeps): HttpHandler {
+  const { meter } = deps
+  return async ({ url }) => {
+    const reason = await healthFailure(deps, url.searchParams)
+    meter.count(reason === '' ? 'etcd_server_health_success' : 'etcd_server_health_failures')
+    const body = JSON.stringify({ health: reason === '' ? 'true' : 'false', reason })
+    return reason === '' ? text(200, body) : text(503, `${body}\n`)
+  }
+}
+
+/** Checks the space alarm, the leader and a read, in etcd's order. Returns '' if all pass. */
+async function healthFailure(deps: HealthDeps, query: URLSearchParams): Promise<string> {
+  const { chainfire, space, storeOnly } = deps
+  const serializable = query.get('serializable') === 'true'
+  if (!query.getAll('exclude').includes('NOSPACE') && (await space?.run())) return 'ALARM NOSPACE'
+  if (storeOnly) return serializable ? '' : ((await storeOnly.run()) ?? '')
+  if (!serializable) {
+    const { leader } = await chainfire.status()
+    if (leader === undefined) return 'RAFT NO LEADER'
+  }
+  const failure = await readFailure(chainfire, serializable)
+  return failure === undefined ? '' : `RANGE ERROR:${failure}`
+}
+
+/** Serves all checks at `path`, and each one at `path/<name>`. */
+function checkPages(path: string, checks: readonly Check[]): HttpRoutes {
+  const single = checks.map((check) => [
+    `${path}/${check.name}`,
+    onlyMethod('GET', checksPage([check])),
+  ])
+  return { [path]: onlyMethod('GET', checksPage(checks)), ...Object.fromEntries(single) }
+}
+
+function checksPage(checks: readonly Check[]): HttpHandler {
+  return async ({ url }) => {
+    const excluded = new Set(url.searchParams.getAll('exclude'))
+    const results = await runChecks(checks.filter(({ name }) => !excluded.has(name)))
+    const lines = results.map(({ name, failure }) =>
+      failure === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`,
+    )
+    const failed = results.some(({ failure }) => failure !== undefined)
+    if (failed) return text(503, `${lines.join('')}\n`)
+    return text(200, url.searchParams.has('verbose') ? `${lines.join('')}ok\n` : 'ok\n')
+  }
+}
+
+/** As in etcd, the cluster version is undecided until the first entry is applied. */
+function versionPage(chainfire: Chainfire, versions: Versions): HttpHandler {
+  return async () => {
+    const { appliedIndex } = await chainfire.status()
+    const etcdcluster = appliedIndex === 0 ? 'not_decided' : versions.etcdcluster
+    const body = JSON.stringify({ ...versions, etcdcluster })
+    return { status: 200, type: 'application/json', body }
+  }
 }

@@ -4,7 +4,7 @@
  */
 
 import { collectDefaultMetrics, Registry } from 'prom-client'
-import { bucketBounds, type MetricsSnapshot } from '../../base/meter-book.ts'
+import { bucketBounds, type MetricsSnapshot } from '../../base/metrics-registry.ts'
 
 type MetricType = 'counter' | 'gauge' | 'histogram'
 

@@ -1,60 +1,60 @@
-/** The pages of a node: all on its HTTP port, the public ones on its client ports too. */
+/**
+ * A node's HTTP endpoints. The HTTP port serves all of them, and client ports serve the public
+ * ones.
+ */
 
 import type { RequestListener } from 'node:http'
-import type { Log } from '../../base/ports/log.ts'
-import { json, onlyMethod, type Page, type Pages, serve } from '../../rpc/http/page.ts'
-import { type Faults, faultsPage } from './faults-page.ts'
-import { type HealthPagesParts, healthPages } from './health-pages.ts'
+import type { Log } from '../../base/ports.ts'
+import { type HttpHandler, type HttpRoutes, json, onlyMethod, serve } from '../../rpc/http.ts'
+import { type Faults, faultsPage } from './faults.ts'
+import { type HealthDeps, healthPages } from './health.ts'
 
-export interface PublicPagesParts extends HealthPagesParts {
-  /** Prometheus' text; rejects when it cannot be had now. */
+export interface PublicPagesDeps extends HealthDeps {
+  /** Renders the metrics in the Prometheus text format. Rejects if they are unavailable. */
   readonly metrics: () => Promise<string>
   readonly log: Log
-  /** Lets those see a page with figures who may; absent: everybody. */
-  readonly guarded?: ((path: string, page: Page) => Page) | undefined
+  /** Adds access control to the metrics and reports. Without it they are open to everyone. */
+  readonly guarded?: ((path: string, page: HttpHandler) => HttpHandler) | undefined
 }
 
-export interface AdminPagesParts extends PublicPagesParts {
-  /** JSON for people and tools, by path: `/status`, `/cluster`. */
+export interface AdminPagesDeps extends PublicPagesDeps {
+  /** JSON reports by path, such as `/status` and `/cluster`. */
   readonly reports: Readonly<Record<string, () => Promise<object>>>
-  /** More pages by path, for tests and benches. */
-  readonly tools?: Pages
-  /** Only where the config allows faults. */
+  /** Additional pages by path, for tests and benchmarks. */
+  readonly tools?: HttpRoutes
+  /** Present if the configuration enables fault injection. */
   readonly faults?: Faults
 }
 
-/** `/health /livez /readyz /ready /version /metrics`. */
-export const publicPages = (parts: PublicPagesParts): RequestListener =>
-  serve(publicOnes(parts), parts.log)
+/** Serves the health checks, `/version` and `/metrics`. */
+export const publicPages = (deps: PublicPagesDeps): RequestListener =>
+  serve(publicPageTable(deps), deps.log)
 
-/** Those, and what is for the HTTP port alone. */
-export function adminPages(parts: AdminPagesParts): Pages {
-  const { guarded = everybody } = parts
-  const reports = Object.entries(parts.reports).map(([path, report]) => [
+/** Returns the public pages and those that only the HTTP port serves. */
+export function adminPages(deps: AdminPagesDeps): HttpRoutes {
+  const { guarded = unguarded } = deps
+  const reports = Object.entries(deps.reports).map(([path, report]) => [
     path,
     guarded(path, reportPage(report)),
   ])
-  const faults: Pages = parts.faults ? { '/debug/faults/': faultsPage(parts.faults) } : {}
-  return { ...publicOnes(parts), ...Object.fromEntries(reports), ...parts.tools, ...faults }
+  const faults: HttpRoutes = deps.faults ? { '/debug/faults/': faultsPage(deps.faults) } : {}
+  return { ...publicPageTable(deps), ...Object.fromEntries(reports), ...deps.tools, ...faults }
 }
 
-const publicOnes = (parts: PublicPagesParts): Pages => ({
-  ...healthPages(parts),
-  '/metrics': (parts.guarded ?? everybody)(
-    '/metrics',
-    onlyMethod('GET', metricsPage(parts.metrics)),
-  ),
+const publicPageTable = (deps: PublicPagesDeps): HttpRoutes => ({
+  ...healthPages(deps),
+  '/metrics': (deps.guarded ?? unguarded)('/metrics', onlyMethod('GET', metricsPage(deps.metrics))),
 })
 
-const everybody = (_path: string, page: Page): Page => page
+const unguarded = (_path: string, page: HttpHandler): HttpHandler => page
 
 const metricsPage =
-  (metrics: () => Promise<string>): Page =>
+  (metrics: () => Promise<string>): HttpHandler =>
   async () => ({
     status: 200,
     type: 'text/plain; version=0.0.4; charset=utf-8',
     body: await metrics(),
   })
 
-const reportPage = (report: () => Promise<object>): Page =>
+const reportPage = (report: () => Promise<object>): HttpHandler =>
   onlyMethod('GET', async () => json(200, await report()))

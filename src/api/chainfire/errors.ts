@@ -8,7 +8,7 @@ import type { Unavailable } from '../chainfire/router/chainfire.ts'
 
 const etcd = (code: CodeNumber, text: string): Status => new Status(code, `etcdserver: ${text}`)
 
-export const REFUSALS = {
+export const ETCD_ERRORS = {
   emptyKey: etcd(Code.INVALID_ARGUMENT, 'key is not provided'),
   keyNotFound: etcd(Code.INVALID_ARGUMENT, 'key not found'),
   valueProvided: etcd(Code.INVALID_ARGUMENT, 'value is provided'),
@@ -31,8 +31,8 @@ const KV_ERRORS: Readonly<Record<KvError, Status>> = {
   'future-revision': etcd(Code.OUT_OF_RANGE, 'mvcc: required revision is a future revision'),
   'lease-not-found': etcd(Code.NOT_FOUND, 'requested lease not found'),
   'lease-exists': etcd(Code.FAILED_PRECONDITION, 'lease already exists'),
-  'key-not-found': REFUSALS.keyNotFound,
-  'duplicate-key': REFUSALS.duplicateKey,
+  'key-not-found': ETCD_ERRORS.keyNotFound,
+  'duplicate-key': ETCD_ERRORS.duplicateKey,
   // Only the lease expirer can get this error.
   'stale-revoke': etcd(Code.UNAVAILABLE, 'leader changed'),
   // Reaches a client only if the lease changed during each of several attempts.
@@ -40,11 +40,11 @@ const KV_ERRORS: Readonly<Record<KvError, Status>> = {
 }
 
 const UNAVAILABLE: Readonly<Record<Unavailable, Status>> = {
-  'no-leader': REFUSALS.noLeader,
-  overloaded: REFUSALS.tooManyRequests,
+  'no-leader': ETCD_ERRORS.noLeader,
+  overloaded: ETCD_ERRORS.tooManyRequests,
   'no-space': etcd(Code.RESOURCE_EXHAUSTED, 'mvcc: database space exceeded'),
-  'too-large': REFUSALS.requestTooLarge,
-  stopping: REFUSALS.stopped,
+  'too-large': ETCD_ERRORS.requestTooLarge,
+  stopping: ETCD_ERRORS.stopped,
   'leader-changed': etcd(Code.UNAVAILABLE, 'leader changed'),
   timeout: etcd(Code.UNAVAILABLE, 'request timed out'),
   'timeout-leader-failed': etcd(

@@ -1,28 +1,127 @@
+/**
+ * `etcdserverpb.KV`: range, put, delete, transaction and compaction. Requests are validated with
+ * etcd's checks, in etcd's order.
+ */
+
 import { assert } from '../../base/assert.ts'
-import { checkTxn as checkTxnKeys } from '../../core/chainfire/kv/txn-check.ts'
-import { onlyReads } from '../../core/chainfire/kv/txn-scan.ts'
+import { isReadOnly } from '../../core/chainfire/kv/read-txn.ts'
 import type { Command, CommandResult } from '../../core/chainfire/kv/types.ts'
-import { type Method, service } from '../../rpc/grpc/service.ts'
-import { Status } from '../../rpc/grpc/status.ts'
-import { KVDefinition, type PutResponse } from '../../rpc/proto/etcdserverpb/kv.ts'
-import type { Chainfire, Outcome } from '../chainfire/router/chainfire.ts'
-import { checkDelete, checkPut, checkRange, checkSize, checkTxn } from './checks.ts'
-import { REFUSALS, statusOf } from './errors.ts'
-import { headerOf } from './header.ts'
-import { deleteRangeFrom, putFrom, rangeFrom, toNumber, txnFrom } from './kv-requests.ts'
+import { checkTxn as checkTxnKeys } from '../../core/chainfire/kv/validate.ts'
+import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
 import {
+  type Compare,
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  type DeleteRangeRequest,
+  KVDefinition,
+  type PutRequest,
+  type PutResponse,
+  type RangeRequest,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+  type RequestOp,
+  type TxnRequest,
+} from '../../rpc/proto/etcdserverpb/kv.ts'
+import { toNumber } from '../limits.ts'
+import type { EtcdServiceDeps } from './deps.ts'
+import { ETCD_ERRORS, statusOf } from './errors.ts'
+import {
+  deleteRangeFrom,
   deleteRangeResponseOf,
+  putFrom,
   putResponseOf,
+  rangeFrom,
   rangeResponseOf,
+  txnFrom,
   txnResponseOf,
-} from './kv-responses.ts'
+} from './kv-messages.ts'
 import { leaseAccess } from './lease-access.ts'
-import type { ServiceParts } from './services.ts'
+import { headerOf } from './membership.ts'
+import type { Chainfire, Outcome } from './router/chainfire.ts'
 
-export function kvService(parts: ServiceParts): readonly Method[] {
-  const { chainfire, membership, limits } = parts
+const SORT_ORDERS: ReadonlySet<number> = new Set(Object.values(RangeRequest_SortOrder))
+const SORT_TARGETS: ReadonlySet<number> = new Set(Object.values(RangeRequest_SortTarget))
+const COMPARE_RESULTS: ReadonlySet<number> = new Set(Object.values(Compare_CompareResult))
+const COMPARE_TARGETS: ReadonlySet<number> = new Set(Object.values(Compare_CompareTarget))
+/** etcd accepts such a compare, and may then run writes that it was meant to guard. */
+const UNKNOWN_COMPARE = new Status(
+  Code.INVALID_ARGUMENT,
+  'etcdserver: unknown compare result or target',
+)
+/** The overhead of a request in etcd's log entry, which counts toward its size limit. */
+const ENTRY_OVERHEAD_BYTES = 18
 
-  function putAnswer(outcome: Outcome<CommandResult> | Status): PutResponse | Status {
+type CheckResult = Status | undefined
+
+export function checkSize(call: Call, maxRequestBytes: number): CheckResult {
+  return call.requestBytes + ENTRY_OVERHEAD_BYTES > maxRequestBytes
+    ? ETCD_ERRORS.requestTooLarge
+    : undefined
+}
+
+function checkRange(request: RangeRequest): CheckResult {
+  if (request.key.length === 0) return ETCD_ERRORS.emptyKey
+  if (!SORT_ORDERS.has(request.sortOrder)) return ETCD_ERRORS.invalidSortOption
+  return SORT_TARGETS.has(request.sortTarget) ? undefined : ETCD_ERRORS.invalidSortOption
+}
+
+function checkPut(request: PutRequest): CheckResult {
+  if (request.key.length === 0) return ETCD_ERRORS.emptyKey
+  if (request.ignoreValue && request.value.length > 0) return ETCD_ERRORS.valueProvided
+  if (request.ignoreLease && request.lease !== 0n) return ETCD_ERRORS.leaseProvided
+  return undefined
+}
+
+function checkDelete(request: DeleteRangeRequest): CheckResult {
+  return request.key.length === 0 ? ETCD_ERRORS.emptyKey : undefined
+}
+
+/** `budget` bounds each list. Nested transactions get what the longest list leaves of it. */
+function checkTxn(request: TxnRequest, budget: number): CheckResult {
+  const { compare, success, failure } = request
+  const longest = Math.max(compare.length, success.length, failure.length)
+  if (longest > budget) return ETCD_ERRORS.tooManyOps
+  return (
+    firstError(compare, checkCompare) ??
+    firstError(success, (op) => checkOp(op, budget - longest)) ??
+    firstError(failure, (op) => checkOp(op, budget - longest))
+  )
+}
+
+function checkCompare(compare: Compare): CheckResult {
+  if (compare.key.length === 0) return ETCD_ERRORS.emptyKey
+  const isKnown = COMPARE_RESULTS.has(compare.result) && COMPARE_TARGETS.has(compare.target)
+  return isKnown ? undefined : UNKNOWN_COMPARE
+}
+
+function checkOp({ request }: RequestOp, budget: number): CheckResult {
+  switch (request?.$case) {
+    case 'requestRange':
+      return checkRange(request.value)
+    case 'requestPut':
+      return checkPut(request.value)
+    case 'requestDeleteRange':
+      return checkDelete(request.value)
+    case 'requestTxn':
+      return checkTxn(request.value, budget)
+    case undefined:
+      return ETCD_ERRORS.keyNotFound
+  }
+}
+
+function firstError<T>(items: readonly T[], check: (item: T) => CheckResult): CheckResult {
+  for (const item of items) {
+    const error = check(item)
+    if (error) return error
+  }
+  return undefined
+}
+
+export function kvService(deps: EtcdServiceDeps): readonly Method[] {
+  const { chainfire, membership, limits } = deps
+
+  function toPutResponse(outcome: Outcome<CommandResult> | Status): PutResponse | Status {
     const result = resultOf(outcome, 'put')
     if (result instanceof Status) return result
     return putResponseOf(headerOf(membership, result.header), result.value.response)
@@ -30,8 +129,8 @@ export function kvService(parts: ServiceParts): readonly Method[] {
 
   return service(KVDefinition, {
     async range(request) {
-      const refused = checkRange(request)
-      if (refused) return refused
+      const invalid = checkRange(request)
+      if (invalid) return invalid
       const outcome = await chainfire.range(rangeFrom(request))
       if (!outcome.ok) return statusOf(outcome)
       return rangeResponseOf(headerOf(membership, outcome.header), outcome.value)
@@ -39,36 +138,39 @@ export function kvService(parts: ServiceParts): readonly Method[] {
 
     // Not async: the suspended function would retain the value until the reply.
     put(request, call) {
-      const refused = checkPut(request) ?? checkSize(call, limits.maxRequestBytes)
-      if (refused) return Promise.resolve(refused)
+      const invalid = checkPut(request) ?? checkSize(call, limits.maxRequestBytes)
+      if (invalid) return Promise.resolve(invalid)
       if (request.lease !== 0n)
-        return leaseAccess(parts, call).put(putFrom(request)).then(putAnswer)
-      call.keepsNothing = true
-      return chainfire.write({ op: 'put', request: putFrom(request) }).then(putAnswer)
+        return leaseAccess(deps, call).put(putFrom(request)).then(toPutResponse)
+      call.releasesRequest = true
+      return chainfire.write({ op: 'put', request: putFrom(request) }).then(toPutResponse)
     },
 
     async deleteRange(request, call) {
-      const refused = checkDelete(request) ?? checkSize(call, limits.maxRequestBytes)
-      if (refused) return refused
-      const done = await chainfire.write({ op: 'delete-range', request: deleteRangeFrom(request) })
-      const result = resultOf(done, 'delete-range')
+      const invalid = checkDelete(request) ?? checkSize(call, limits.maxRequestBytes)
+      if (invalid) return invalid
+      const outcome = await chainfire.write({
+        op: 'delete-range',
+        request: deleteRangeFrom(request),
+      })
+      const result = resultOf(outcome, 'delete-range')
       if (result instanceof Status) return result
       return deleteRangeResponseOf(headerOf(membership, result.header), result.value.response)
     },
 
     async txn(request, call) {
-      const refused = checkTxn(request, limits.maxTxnOps)
-      if (refused) return refused
+      const invalid = checkTxn(request, limits.maxTxnOps)
+      if (invalid) return invalid
       const txn = txnFrom(request)
-      if (checkTxnKeys(txn, limits.maxTxnOps) === 'duplicate-key') return REFUSALS.duplicateKey
+      if (checkTxnKeys(txn, limits.maxTxnOps) === 'duplicate-key') return ETCD_ERRORS.duplicateKey
       const tooLarge = checkSize(call, limits.maxRequestBytes)
       if (tooLarge) return tooLarge
-      if (onlyReads(txn)) {
-        const read = await chainfire.view(txn)
+      if (isReadOnly(txn)) {
+        const read = await chainfire.readTxn(txn)
         if (!read.ok) return statusOf(read)
         return txnResponseOf(headerOf(membership, read.header), read.value)
       }
-      const result = resultOf(await leaseAccess(parts, call).txn(txn), 'txn')
+      const result = resultOf(await leaseAccess(deps, call).txn(txn), 'txn')
       if (result instanceof Status) return result
       return txnResponseOf(headerOf(membership, result.header), result.value.response)
     },
@@ -78,8 +180,8 @@ export function kvService(parts: ServiceParts): readonly Method[] {
       const result = resultOf(await chainfire.write({ op: 'compact', revision }), 'compact')
       if (result instanceof Status) return result
       if (request.physical) {
-        const scrubbed = await scrubbedBehind(chainfire, revision)
-        if (!scrubbed.ok) return statusOf(scrubbed)
+        const compacted = await waitForCompaction(chainfire, revision)
+        if (!compacted.ok) return statusOf(compacted)
       }
       return { header: headerOf(membership, result.header) }
     },
@@ -87,25 +189,28 @@ export function kvService(parts: ServiceParts): readonly Method[] {
 }
 
 /** Waits for the physical compaction without a timeout. The client has its own deadline. */
-async function scrubbedBehind(chainfire: Chainfire, revision: number): Promise<Outcome<undefined>> {
+async function waitForCompaction(
+  chainfire: Chainfire,
+  revision: number,
+): Promise<Outcome<undefined>> {
   for (;;) {
-    const outcome = await chainfire.scrubbed(revision)
-    const late = !outcome.ok && 'unavailable' in outcome && outcome.unavailable === 'timeout'
-    if (!late) return outcome
+    const outcome = await chainfire.waitForCompaction(revision)
+    const timedOut = !outcome.ok && 'unavailable' in outcome && outcome.unavailable === 'timeout'
+    if (!timedOut) return outcome
   }
 }
 
 type ResultOf<Op extends Command['op']> = Extract<CommandResult, { readonly op: Op }>
-type Done<Op extends Command['op']> = Extract<Outcome<ResultOf<Op>>, { readonly ok: true }>
+type Success<Op extends Command['op']> = Extract<Outcome<ResultOf<Op>>, { readonly ok: true }>
 
 /** Narrows an outcome to the result of `op`, or converts its failure to a status. */
 export function resultOf<Op extends Command['op']>(
   outcome: Outcome<CommandResult> | Status,
   op: Op,
-): Done<Op> | Status {
+): Success<Op> | Status {
   if (outcome instanceof Status) return outcome
   if (!outcome.ok) return statusOf(outcome)
   if (outcome.value.op === 'error') return statusOf(outcome.value)
   assert(outcome.value.op === op, `a ${op} command returned a ${outcome.value.op} result`)
-  return outcome as Done<Op>
+  return outcome as Success<Op>
 }

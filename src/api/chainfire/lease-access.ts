@@ -1,17 +1,19 @@
 /**
- * Lease operations on behalf of one call. With `access: iam` a lease is owned by the scopes in which its creator was
- * allowed to grant it, and using it takes the permission in each of them (docs/security.md). Its creator needs the
- * permission in only one scope: any tenant can bind it, and so become an owner, and then remove that binding.
+ * Lease operations on behalf of one call. With `access: iam` a lease is owned by the scopes in
+ * which its creator was allowed to grant it, and using it requires the permission in each of them
+ * (docs/internals/security.md). Its creator needs the permission in only one scope, because any
+ * tenant can bind the creator, become an owner, and then remove that binding.
  *
- * The owner is replicated state and can change between the check and the operation, because an ID can be granted again.
- * So every operation names the owner that it was authorized for, and Chainfire compares it atomically. The first attempt
- * assumes that the caller created the lease, which saves a lookup in the common case.
+ * The owner is replicated state and can change between the check and the operation, because an ID
+ * can be granted again. So every operation names the owner that it was authorized for, and
+ * Chainfire compares it atomically. The first attempt assumes that the caller created the lease,
+ * which saves a lookup in the common case.
  */
 
 import { hash } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { must } from '../../base/assert.ts'
-import { type Bytes, EMPTY, prefixEnd } from '../../base/bytes.ts'
+import { type Bytes, EMPTY, prefixEnd, keyText } from '../../base/bytes.ts'
 import type {
   CommandResult,
   LeaseGuard,
@@ -19,10 +21,10 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../../core/chainfire/kv/types.ts'
-import { spanContains, spanOf } from '../../core/chainfire/mvcc/key-span.ts'
-import { keyText } from '../../core/chainfire/mvcc/key-text.ts'
+import { spanContains, spanOf } from '../../core/chainfire/mvcc/keys.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { Scope } from '../../core/iam/types.ts'
+import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import type {
   Chainfire,
@@ -30,10 +32,9 @@ import type {
   ListedLease,
   Outcome,
 } from '../chainfire/router/chainfire.ts'
-import type { Caller } from '../gate/caller.ts'
-import type { Asking, Authorizer, Gate, Verdict } from '../gate/gate.ts'
-import { ALL, type Keys, type LeaseVerb, onKeys, onLease } from '../gate/rules/etcd.ts'
-import type { Wanted } from '../gate/rules/rule.ts'
+import { type Authorizer, type Caller, callerOf, type Gate } from '../gate/gate.ts'
+import { ALL_KEYS, type Keys, type LeaseVerb, onKeys, onLease } from '../gate/rules/chainfire.ts'
+import type { RequiredAccess } from '../gate/rules/rule.ts'
 import { statusOf } from './errors.ts'
 
 type Result<T> = Promise<Outcome<T> | Status>
@@ -51,7 +52,7 @@ export interface LeaseAccess {
 
 export function leaseAccess(
   { chainfire, gate }: { readonly chainfire: Chainfire; readonly gate: Gate },
-  call: Asking,
+  call: InterceptedCall,
 ): LeaseAccess {
   if (gate.authorizer !== undefined) return new OwnedLeases(chainfire, gate.authorizer, call)
   return {
@@ -66,10 +67,10 @@ export function leaseAccess(
 }
 
 /** Bounds the size of a lease record. */
-const OWNER_SCOPES_MAX = 16
-const ATTEMPTS = 4
+const MAX_OWNER_SCOPES = 16
+const MAX_ATTEMPTS = 4
 /** Authorization checks per turn of the event loop. */
-const SLICE = 1000
+const CHECKS_PER_TURN = 1000
 
 /**
  * Formats an owner as `acme/bank acme/shop|HASH`: the scopes, then the creator. Without scopes the
@@ -77,7 +78,7 @@ const SLICE = 1000
  * only of another tenant's.
  */
 function ownerOf(scopes: readonly Scope[], creator: string): string {
-  const names = (scopes.length > OWNER_SCOPES_MAX ? [] : scopes).map(({ org, project }) =>
+  const names = (scopes.length > MAX_OWNER_SCOPES ? [] : scopes).map(({ org, project }) =>
     [org, project].filter(Boolean).join('/'),
   )
   return `${names.sort().join(' ')}|${creator}`
@@ -90,10 +91,10 @@ const creatorOf = (caller: Caller): string =>
 class OwnedLeases implements LeaseAccess {
   readonly #chainfire: Chainfire
   readonly #authorizer: Authorizer
-  readonly #call: Asking
+  readonly #call: InterceptedCall
   #creatorHash: string | undefined
 
-  constructor(chainfire: Chainfire, authorizer: Authorizer, call: Asking) {
+  constructor(chainfire: Chainfire, authorizer: Authorizer, call: InterceptedCall) {
     this.#chainfire = chainfire
     this.#authorizer = authorizer
     this.#call = call
@@ -107,7 +108,7 @@ class OwnedLeases implements LeaseAccess {
 
   async revoke(id: bigint): Result<CommandResult> {
     for (let attempt = 1; ; attempt++) {
-      const deletesAll = this.#allows(onKeys('delete', ALL))
+      const deletesAll = this.#allows(onKeys('delete', ALL_KEYS))
       const found = await this.#lookUp('revoke', id, !deletesAll)
       if (found instanceof Status || !found.ok) return found
       const { ttl, owner, keys } = found.value
@@ -115,14 +116,14 @@ class OwnedLeases implements LeaseAccess {
       const deletable = deletesAll ? [rangeOf(EMPTY)] : await this.#rangesOver('delete', keys)
       if (deletable instanceof Status) return deletable
       const guard = { owner, deletable }
-      const done = await this.#chainfire.write({
+      const outcome = await this.#chainfire.write({
         op: 'lease-revoke',
         id,
         term: 0,
         granted: 0,
         guard,
       })
-      if (!leaseChanged(done) || attempt === ATTEMPTS) return done
+      if (!leaseChanged(outcome) || attempt === MAX_ATTEMPTS) return outcome
     }
   }
 
@@ -150,8 +151,12 @@ class OwnedLeases implements LeaseAccess {
     if (!all.ok) return all
     const value: ListedLease[] = []
     for (const [i, lease] of all.value.entries()) {
-      if (i % SLICE === SLICE - 1) await setImmediate()
-      if (this.#wanted('read', lease.id, lease.owner).every((it) => this.#allows(it)))
+      if (i % CHECKS_PER_TURN === CHECKS_PER_TURN - 1) await setImmediate()
+      if (
+        this.#permissionsFor('read', lease.id, lease.owner).every((permission) =>
+          this.#allows(permission),
+        )
+      )
         value.push(lease)
     }
     return { ...all, value }
@@ -159,10 +164,12 @@ class OwnedLeases implements LeaseAccess {
 
   /** Only transactions carry guards, so that the encoding of a plain put stays minimal. */
   async put(request: PutRequest): Result<CommandResult> {
-    const done = await this.txn({ compare: [], success: [{ op: 'put', request }], failure: [] })
-    if (done instanceof Status || !done.ok || done.value.op !== 'txn') return done
-    const [put] = done.value.response.responses
-    return put?.op === 'put' ? { ...done, value: { op: 'put', response: put.response } } : done
+    const outcome = await this.txn({ compare: [], success: [{ op: 'put', request }], failure: [] })
+    if (outcome instanceof Status || !outcome.ok || outcome.value.op !== 'txn') return outcome
+    const [put] = outcome.value.response.responses
+    return put?.op === 'put'
+      ? { ...outcome, value: { op: 'put', response: put.response } }
+      : outcome
   }
 
   async txn(request: TxnRequest): Result<CommandResult> {
@@ -173,8 +180,8 @@ class OwnedLeases implements LeaseAccess {
       guards.push({ id, owner })
     }
     for (let attempt = 1; ; attempt++) {
-      const done = await this.#chainfire.write({ op: 'txn', request, guards })
-      if (!leaseChanged(done) || attempt === ATTEMPTS) return done
+      const outcome = await this.#chainfire.write({ op: 'txn', request, guards })
+      if (!leaseChanged(outcome) || attempt === MAX_ATTEMPTS) return outcome
       for (const [i, { id }] of guards.entries()) {
         const found = await this.#lookUp('grant', id, false)
         if (found instanceof Status || !found.ok) return found
@@ -185,14 +192,15 @@ class OwnedLeases implements LeaseAccess {
 
   /** Returns the owner formed from the scopes in which the caller is allowed `verb`. */
   #ownScopes(verb: LeaseVerb, id: bigint): string | Status {
-    const wanted = onLease(verb, id)
-    const scopes = this.#authorizer.scopesOf(this.#call, wanted)
+    const required = onLease(verb, id)
+    const scopes = this.#authorizer.scopesOf(this.#call, required)
     return (
-      (scopes.length === 0 ? this.#require([wanted]) : undefined) ?? ownerOf(scopes, this.#creator)
+      (scopes.length === 0 ? this.#require([required]) : undefined) ??
+      ownerOf(scopes, this.#creator)
     )
   }
 
-  #wanted(verb: LeaseVerb, id: bigint, owner: string): readonly Wanted[] {
+  #permissionsFor(verb: LeaseVerb, id: bigint, owner: string): readonly RequiredAccess[] {
     const [scopes = '', creator] = owner.split('|')
     if (creator === this.#creator) return [{ ...onLease(verb, id), inAnyScope: true }]
     return scopes.split(' ').map((scope) => {
@@ -203,7 +211,7 @@ class OwnedLeases implements LeaseAccess {
 
   /** Computed on first use: most transactions name no lease. */
   get #creator(): string {
-    this.#creatorHash ??= creatorOf(must(this.#call.caller, 'an admitted call has a caller'))
+    this.#creatorHash ??= creatorOf(must(callerOf(this.#call), 'an admitted call has a caller'))
     return this.#creatorHash
   }
 
@@ -211,7 +219,7 @@ class OwnedLeases implements LeaseAccess {
   async #lookUp(verb: LeaseVerb, id: bigint, keys: boolean): Result<LeaseTimeToLive> {
     const found = await this.#chainfire.timeToLive(id, keys)
     if (!found.ok || found.value.ttl < 0) return found
-    return this.#require(this.#wanted(verb, id, found.value.owner)) ?? found
+    return this.#require(this.#permissionsFor(verb, id, found.value.owner)) ?? found
   }
 
   /**
@@ -221,7 +229,7 @@ class OwnedLeases implements LeaseAccess {
   async #rangesOver(verb: string, keys: readonly Bytes[]): Promise<readonly Keys[] | Status> {
     const ranges: Keys[] = []
     for (const [i, key] of keys.entries()) {
-      if (i % SLICE === SLICE - 1) await setImmediate()
+      if (i % CHECKS_PER_TURN === CHECKS_PER_TURN - 1) await setImmediate()
       const last = ranges.at(-1)
       if (last && spanContains(spanOf(last.key, last.rangeEnd), keyText(key))) continue
       const range = this.#widestRange(verb, key)
@@ -244,17 +252,17 @@ class OwnedLeases implements LeaseAccess {
     return widest
   }
 
-  #allows(wanted: Wanted): boolean {
-    return this.#authorizer.allows(this.#call, wanted)
+  #allows(required: RequiredAccess): boolean {
+    return this.#authorizer.allows(this.#call, required)
   }
 
-  #require(wanted: readonly Wanted[]): Verdict {
-    return this.#authorizer.require(this.#call, wanted)
+  #require(required: readonly RequiredAccess[]): Rejection {
+    return this.#authorizer.require(this.#call, required)
   }
 }
 
 const rangeOf = (prefix: Bytes): Keys =>
-  prefix.length === 0 ? ALL : { key: prefix, rangeEnd: prefixEnd(prefix) ?? ALL.rangeEnd }
+  prefix.length === 0 ? ALL_KEYS : { key: prefix, rangeEnd: prefixEnd(prefix) ?? ALL_KEYS.rangeEnd }
 
 const leaseChanged = (outcome: Outcome<CommandResult>): boolean =>
   'error' in outcome && outcome.error === 'lease-changed'

@@ -1,5 +1,10 @@
-import { exactBytes } from '../../base/bytes.ts'
-import { type Method, type StreamingHandler, service } from '../../rpc/grpc/service.ts'
+/**
+ * `etcdserverpb.Watch`. It converts requests and responses and passes on the client's flow control.
+ * Matching and ordering are in src/core/chainfire/watch.
+ */
+
+import { type Bytes, exactBytes } from '../../base/bytes.ts'
+import { encoderOf, type Method, type StreamingHandler, service } from '../../rpc/grpc/service.ts'
 import { Code, type CodeNumber } from '../../rpc/grpc/status.ts'
 import {
   type WatchCreateRequest,
@@ -8,10 +13,71 @@ import {
   type WatchResponse as WatchMessage,
   type WatchRequest,
 } from '../../rpc/proto/etcdserverpb/watch.ts'
-import type { WatchCreate, WatchResponse } from '../chainfire/router/chainfire.ts'
-import { toNumber } from './kv-requests.ts'
-import type { ServiceParts } from './services.ts'
-import { WatchFrames } from './watch-frames.ts'
+import { type Event, Event_EventType } from '../../rpc/proto/mvccpb/kv.ts'
+import { toNumber } from '../limits.ts'
+import type { EtcdServiceDeps } from './deps.ts'
+import { keyValueOf } from './kv-messages.ts'
+import { headerOf, type Membership } from './membership.ts'
+import type { WatchCreate, WatchEvent, WatchResponse } from './router/chainfire.ts'
+
+const encode = encoderOf(WatchDefinition.methods.watch)
+const MAX_CACHED_BYTES = 1 << 20
+
+/**
+ * Encodes watch responses. Thousands of streams may watch one key, so identical responses share a
+ * frame.
+ */
+class WatchFrames {
+  readonly #membership: Membership
+  /** The frames of the most recent events, by watch ID. */
+  readonly #frames = new Map<number, Bytes>()
+  #last: Pick<WatchResponse, 'header' | 'events'> | undefined
+  #bytes = 0
+
+  constructor(membership: Membership) {
+    this.#membership = membership
+  }
+
+  frameOf(response: WatchResponse): Bytes {
+    const { header, events, watchId, fragment } = response
+    if (events.length === 0 || fragment) return encode(messageOf(this.#membership, response))
+    if (events !== this.#last?.events || header !== this.#last.header) {
+      this.#frames.clear()
+      this.#bytes = 0
+      this.#last = response
+    }
+    const cached = this.#frames.get(watchId)
+    if (cached !== undefined) return cached
+    const frame = encode(messageOf(this.#membership, response))
+    this.#bytes += frame.length
+    if (this.#bytes <= MAX_CACHED_BYTES) this.#frames.set(watchId, frame)
+    return frame
+  }
+}
+
+function messageOf(membership: Membership, response: WatchResponse): WatchMessage {
+  // etcd sends revision 0 when it cancels a watcher because of compaction.
+  const compacted = response.canceled && response.compactRevision > 0
+  const { revision, term } = response.header
+  return {
+    header: headerOf(membership, { revision: compacted ? 0 : revision, term }),
+    watchId: BigInt(response.watchId),
+    created: response.created,
+    canceled: response.canceled,
+    compactRevision: BigInt(response.compactRevision),
+    cancelReason: response.cancelReason,
+    fragment: response.fragment,
+    events: response.events.map(eventOf),
+  }
+}
+
+function eventOf({ type, kv, prevKv }: WatchEvent): Event {
+  return {
+    type: type === 'put' ? Event_EventType.PUT : Event_EventType.DELETE,
+    kv: keyValueOf(kv),
+    prevKv: prevKv && keyValueOf(prevKv),
+  }
+}
 
 const ZERO_BYTE = Uint8Array.of(0)
 /** A larger ID would be rounded in the responses. */
@@ -32,7 +98,7 @@ class WatchPermissions {
   readonly #active = new Map<number, () => void>()
 
   /** Returns the response to send to the client. */
-  answered(response: WatchResponse): WatchResponse {
+  onResponse(response: WatchResponse): WatchResponse {
     const { created, canceled, watchId } = response
     const create = created ? this.pending.shift() : undefined
     if (create !== undefined) {
@@ -47,28 +113,28 @@ class WatchPermissions {
   }
 }
 
-export function watchService(parts: ServiceParts): readonly Method[] {
-  return service(WatchDefinition, { watch: parts.leaders.guarding(watchHandler(parts)) })
+export function watchService(deps: EtcdServiceDeps): readonly Method[] {
+  return service(WatchDefinition, { watch: deps.leaders.wrap(watchHandler(deps)) })
 }
 
 function watchHandler({
   chainfire,
   membership,
   limits,
-}: ServiceParts): StreamingHandler<WatchRequest, WatchMessage> {
+}: EtcdServiceDeps): StreamingHandler<WatchRequest, WatchMessage> {
   const frames = new WatchFrames(membership)
   return (call) => {
     /** Responses that were sent but still wait for the client's flow-control window. */
-    let waiting = 0
+    let unsent = 0
     const permissions = new WatchPermissions()
     const stream = chainfire.watch(limits.watchWindow, (response) => {
-      waiting++
-      if (call.sendFrame(frames.frameOf(permissions.answered(response)))) release()
+      unsent++
+      if (call.sendFrame(frames.frameOf(permissions.onResponse(response)))) release()
     })
     const release = (): void => {
-      const taken = waiting
-      waiting = 0
-      if (taken > 0) stream.consumed(taken)
+      const count = unsent
+      unsent = 0
+      if (count > 0) stream.consumed(count)
     }
     const reject = (request: WatchCreateRequest, cancelReason: string): void => {
       permissions.pending.push({ cancelReason })
@@ -95,7 +161,7 @@ function watchHandler({
       // A client that has half-closed the stream still receives events.
       halfClosed() {},
       drained: release,
-      gone: () => stream.close(),
+      aborted: () => stream.close(),
     }
   }
 }

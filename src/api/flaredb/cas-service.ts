@@ -6,21 +6,20 @@ import { type Method, service } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import { KvCasDefinition } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
-import { checkKey, checkLifetime, checkSession, checkWrites } from './checks.ts'
+import { invalid, routerFor, statusOf } from './calls.ts'
+import { listsOf, sessionOf } from './conversions.ts'
 import { get, scanPage } from './kv-service.ts'
-import { within } from './patience.ts'
-import { listsOf, sessionOf } from './shapes.ts'
-import { invalid, statusOf } from './statuses.ts'
+import { checkKey, checkLifetime, checkSession, checkWrites } from './validation.ts'
 
 export function casService(flare: AsyncFlareRouter): readonly Method[] {
   return service(KvCasDefinition, {
     async compareAndSwap({ namespace, key, value, expectedVersion, ttlMs, session }, call) {
-      const refused =
+      const error =
         checkWrites('writes', [{ key, value }], 1) ?? checkLifetime(ttlMs) ?? checkSession(session)
-      if (refused) return refused
+      if (error) return error
       const expect = timestamp(expectedVersion)
       const op: WriteOp = { key, action: 'put', value, ttlMs: Number(ttlMs), expect }
-      const written = await within(flare, call).write(namespace, op, sessionOf(session))
+      const written = await routerFor(flare, call).write(namespace, op, sessionOf(session))
       if (!written.ok) return statusOf(written.problem)
       return written.value.type === 'written'
         ? { success: true, currentVersion: 0n, newVersion: written.value.version }
@@ -28,9 +27,9 @@ export function casService(flare: AsyncFlareRouter): readonly Method[] {
     },
 
     async get({ namespace, key }, call) {
-      const told = await get(within(flare, call), { namespace, keys: [key], at: 0n })
-      if (told instanceof Status) return told
-      const row = told.rows[0]
+      const result = await get(routerFor(flare, call), { namespace, keys: [key], at: 0n })
+      if (result instanceof Status) return result
+      const row = result.rows[0]
       return row === undefined
         ? { found: false, value: EMPTY, version: 0n }
         : { found: true, value: row.value, version: row.version }
@@ -38,7 +37,7 @@ export function casService(flare: AsyncFlareRouter): readonly Method[] {
 
     async scan({ namespace, startKey, endKey, limit }, call) {
       const range = { namespace, startKey, endKey, limit }
-      const page = await scanPage(within(flare, call), {
+      const page = await scanPage(routerFor(flare, call), {
         ...range,
         reverse: false,
         keysOnly: false,
@@ -48,14 +47,14 @@ export function casService(flare: AsyncFlareRouter): readonly Method[] {
     },
 
     async delete({ namespace, key, expectedVersion, session }, call) {
-      const refused = checkKey(key) ?? checkSession(session)
-      if (refused) return refused
+      const error = checkKey(key) ?? checkSession(session)
+      if (error) return error
       if (expectedVersion === 0n) {
-        return invalid('expected_version is 0: give the version that the key has, or use Kv.Delete')
+        return invalid("expected_version is 0: pass the key's current version, or use Kv.Delete")
       }
       const expect = timestamp(expectedVersion)
       const op: WriteOp = { key, action: 'delete', value: EMPTY, ttlMs: 0, expect }
-      const written = await within(flare, call).write(namespace, op, sessionOf(session))
+      const written = await routerFor(flare, call).write(namespace, op, sessionOf(session))
       if (!written.ok) return statusOf(written.problem)
       return written.value.type === 'written'
         ? { success: true, currentVersion: 0n }

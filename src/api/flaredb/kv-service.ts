@@ -1,4 +1,4 @@
-/** `flaredb.v1.Kv`: all that strong namespaces can do with single keys, batches and ranges. */
+/** `flaredb.v1.Kv`: reads and writes of keys, batches and ranges in strong namespaces. */
 
 import { EMPTY } from '../../base/bytes.ts'
 import { type WriteOp as Op, timestamp } from '../../core/flaredb/region/types.ts'
@@ -17,9 +17,11 @@ import type {
   AsyncFlareRouter,
   Outcome,
   PartOutcome,
-  BatchPart as PartTold,
+  BatchPart as RouterBatchPart,
   ScanPage,
 } from '../flaredb/router/async-router.ts'
+import { invalid, routerFor, statusOf } from './calls.ts'
+import { lifetimeOf, optionalTimestamp, rowOf, sessionOf } from './conversions.ts'
 import {
   checkCount,
   checkKey,
@@ -29,73 +31,74 @@ import {
   checkRange,
   checkSession,
   checkWrites,
+  MAX_BATCH_OPS,
+  MAX_DELETE_RANGE_KEYS,
+  MAX_GET_KEYS,
   scanLimit,
-} from './checks.ts'
-import { BATCH_MAX, DELETE_RANGE_MAX, GET_MAX } from './limits.ts'
-import { within } from './patience.ts'
-import { atOf, lifetimeOf, rowOf, sessionOf } from './shapes.ts'
-import { invalid, statusOf } from './statuses.ts'
+} from './validation.ts'
 import { watchHandler } from './watch.ts'
 
 type Written = Outcome<Exclude<PartOutcome, { readonly type: 'failed' }>>
 
 export function kvService(flare: AsyncFlareRouter): readonly Method[] {
   return service(KvDefinition, {
-    get: (request, call) => get(within(flare, call), request),
-    scan: (request, call) => scan(within(flare, call), request),
+    get: (request, call) => get(routerFor(flare, call), request),
+    scan: (request, call) => scan(routerFor(flare, call), request),
 
     async put({ namespace, key, value, ttlMs, session }, call) {
-      const refused =
+      const error =
         checkWrites('writes', [{ key, value }], 1) ?? checkLifetime(ttlMs) ?? checkSession(session)
-      if (refused) return refused
+      if (error) return error
       const op: Op = { key, action: 'put', value, ttlMs: Number(ttlMs), expect: undefined }
-      return versionOf(await within(flare, call).write(namespace, op, sessionOf(session)))
+      return versionOf(await routerFor(flare, call).write(namespace, op, sessionOf(session)))
     },
 
     async delete({ namespace, key, session }, call) {
-      const refused = checkKey(key) ?? checkSession(session)
-      if (refused) return refused
+      const error = checkKey(key) ?? checkSession(session)
+      if (error) return error
       const op: Op = { key, action: 'delete', value: EMPTY, ttlMs: 0, expect: undefined }
-      return versionOf(await within(flare, call).write(namespace, op, sessionOf(session)))
+      return versionOf(await routerFor(flare, call).write(namespace, op, sessionOf(session)))
     },
 
-    async batch({ namespace, ops: wanted, session }, call) {
+    async batch({ namespace, ops: requested, session }, call) {
       const ops: Op[] = []
-      for (const each of wanted) {
-        const op = opOf(each)
-        if (op === undefined) return invalid('an operation neither puts nor deletes')
+      for (const message of requested) {
+        const op = opOf(message)
+        if (op === undefined) return invalid('an operation must be a put or a delete')
         ops.push(op)
       }
-      const refused =
-        checkWrites('operations', ops, BATCH_MAX) ?? checkLifetimes(wanted) ?? checkSession(session)
-      if (refused) return refused
-      const done = await within(flare, call).batch(namespace, ops, sessionOf(session))
-      return done.ok ? { parts: done.value.map(partOf) } : statusOf(done.problem)
+      const error =
+        checkWrites('operations', ops, MAX_BATCH_OPS) ??
+        checkLifetimes(requested) ??
+        checkSession(session)
+      if (error) return error
+      const result = await routerFor(flare, call).batch(namespace, ops, sessionOf(session))
+      return result.ok ? { parts: result.value.map(partOf) } : statusOf(result.problem)
     },
 
-    async deleteRange({ namespace, startKey, endKey, limit: wanted }, call) {
-      const limit = wanted === 0 ? DELETE_RANGE_MAX : wanted
-      const refused =
-        checkRange(startKey, endKey) ?? checkCount('keys to delete', limit, DELETE_RANGE_MAX)
-      if (refused) return refused
-      const done = await within(flare, call).deleteRange(
+    async deleteRange({ namespace, startKey, endKey, limit: requested }, call) {
+      const limit = requested === 0 ? MAX_DELETE_RANGE_KEYS : requested
+      const error =
+        checkRange(startKey, endKey) ?? checkCount('keys to delete', limit, MAX_DELETE_RANGE_KEYS)
+      if (error) return error
+      const result = await routerFor(flare, call).deleteRange(
         namespace,
         { from: startKey, to: endKey },
         limit,
       )
-      if (!done.ok) return statusOf(done.problem)
-      const { keys, next } = done.value
+      if (!result.ok) return statusOf(result.problem)
+      const { keys, next } = result.value
       return { deleted: BigInt(keys), hasMore: next !== undefined, nextKey: next ?? EMPTY }
     },
 
     async checksum({ namespace, startKey, endKey, at }, call) {
-      const refused = checkRange(startKey, endKey)
-      if (refused) return refused
+      const error = checkRange(startKey, endKey)
+      if (error) return error
       const range = { from: startKey, to: endKey }
-      const done = await within(flare, call).checksum(namespace, range, atOf(at))
-      if (!done.ok) return statusOf(done.problem)
-      const { rows, bytes, hash, at: summed } = done.value
-      return { rows: BigInt(rows), bytes: BigInt(bytes), hash, at: summed }
+      const result = await routerFor(flare, call).checksum(namespace, range, optionalTimestamp(at))
+      if (!result.ok) return statusOf(result.problem)
+      const { rows, bytes, hash, at: readAt } = result.value
+      return { rows: BigInt(rows), bytes: BigInt(bytes), hash, at: readAt }
     },
 
     watch: watchHandler(flare),
@@ -107,13 +110,13 @@ export async function get(
   request: GetRequest,
 ): Promise<GetResponse | Status> {
   const { namespace, keys, at } = request
-  const refused = checkCount('keys', keys.length, GET_MAX) ?? checkKeys(keys)
-  if (refused) return refused
-  const found = await flare.get(namespace, keys, atOf(at))
+  const error = checkCount('keys', keys.length, MAX_GET_KEYS) ?? checkKeys(keys)
+  if (error) return error
+  const found = await flare.get(namespace, keys, optionalTimestamp(at))
   return found.ok ? { rows: found.value.map(rowOf) } : statusOf(found.problem)
 }
 
-/** The rows go to the client as the regions have packed them. */
+/** Regions return rows in protobuf encoding, so they are passed on without being decoded. */
 export async function scan(
   flare: AsyncFlareRouter,
   request: ScanRequest,
@@ -132,14 +135,14 @@ export async function scanPage(
   const { namespace, startKey: from, endKey: to, reverse, keysOnly } = request
   const limit = scanLimit(request.limit)
   if (limit instanceof Status) return limit
-  const refused = checkRange(from, to)
-  if (refused) return refused
-  const range = { from, to, limit, reverse, keysOnly, at: atOf(request.at) }
+  const error = checkRange(from, to)
+  if (error) return error
+  const range = { from, to, limit, reverse, keysOnly, at: optionalTimestamp(request.at) }
   const page = await flare.scan(namespace, range)
   return page.ok ? page.value : statusOf(page.problem)
 }
 
-/** A write without an expectation meets no other version. */
+/** For unconditional writes, which cannot have a version mismatch. */
 function versionOf(written: Written): { readonly version: bigint } | Status {
   if (!written.ok) return statusOf(written.problem)
   return { version: written.value.type === 'written' ? written.value.version : 0n }
@@ -155,7 +158,7 @@ function opOf(op: WriteOp): Op | undefined {
   return { key, action: 'delete', value: EMPTY, ttlMs: 0, expect }
 }
 
-function partOf({ ops, outcome }: PartTold): BatchPart {
+function partOf({ ops, outcome }: RouterBatchPart): BatchPart {
   switch (outcome.type) {
     case 'written':
       return { ops, outcome: { $case: 'written', value: { version: outcome.version } } }

@@ -1,4 +1,7 @@
-/** `flaredb.v1.KvRaw`: eventual namespaces. A strong one is refused by name, so that nobody takes its writes for linearizable. */
+/**
+ * `flaredb.v1.KvRaw`: reads and writes in eventual namespaces. It rejects strong namespaces, so
+ * that a client always knows which consistency it gets.
+ */
 
 import { EMPTY } from '../../base/bytes.ts'
 import type { EventualOp } from '../../core/flaredb/eventual/types.ts'
@@ -11,6 +14,8 @@ import {
   type RawOp,
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { AsyncFlareRouter, EventualPart } from '../flaredb/router/async-router.ts'
+import { invalid, routerFor, statusOf } from './calls.ts'
+import { lifetimeOf, listsOf, optionalTimestamp, rowOf } from './conversions.ts'
 import {
   checkCount,
   checkKey,
@@ -19,12 +24,10 @@ import {
   checkLifetimes,
   checkRange,
   checkWrites,
+  MAX_BATCH_OPS,
+  MAX_GET_KEYS,
   scanLimit,
-} from './checks.ts'
-import { BATCH_MAX, GET_MAX } from './limits.ts'
-import { within } from './patience.ts'
-import { atOf, lifetimeOf, listsOf, rowOf } from './shapes.ts'
-import { invalid, statusOf } from './statuses.ts'
+} from './validation.ts'
 
 interface Written {
   readonly version: Timestamp
@@ -32,41 +35,41 @@ interface Written {
 }
 
 export function rawService(flare: AsyncFlareRouter): readonly Method[] {
-  const one = async (
+  const writeOne = async (
     namespace: string,
     op: EventualOp,
     after: bigint,
-    look: boolean,
+    checkExisting: boolean,
     call: Call,
   ): Promise<Written | Status> => {
-    const batch = { ops: [op], after: atOf(after), checkExisting: look }
-    const done = await within(flare, call).rawBatch(namespace, batch)
-    if (!done.ok) return statusOf(done.problem)
-    const { outcome } = done.value[0] as EventualPart
+    const batch = { ops: [op], after: optionalTimestamp(after), checkExisting }
+    const result = await routerFor(flare, call).rawBatch(namespace, batch)
+    if (!result.ok) return statusOf(result.problem)
+    const { outcome } = result.value[0] as EventualPart
     return outcome.type === 'written' ? outcome : statusOf(outcome.problem)
   }
   return service(KvRawDefinition, {
     async rawPut({ namespace, key, value, ttlMs, after }, call) {
-      const refused = checkWrites('writes', [{ key, value }], 1) ?? checkLifetime(ttlMs)
-      if (refused) return refused
+      const error = checkWrites('writes', [{ key, value }], 1) ?? checkLifetime(ttlMs)
+      if (error) return error
       const op: EventualOp = { key, action: 'put', value, ttlMs: Number(ttlMs) }
-      const done = await one(namespace, op, after, false, call)
-      return done instanceof Status ? done : { success: true, version: done.version }
+      const result = await writeOne(namespace, op, after, false, call)
+      return result instanceof Status ? result : { success: true, version: result.version }
     },
 
     async rawDelete({ namespace, key, after }, call) {
-      const refused = checkKey(key)
-      if (refused) return refused
+      const error = checkKey(key)
+      if (error) return error
       const op: EventualOp = { key, action: 'delete', value: EMPTY, ttlMs: 0 }
-      const done = await one(namespace, op, after, true, call)
-      if (done instanceof Status) return done
-      return { success: true, existed: done.existed[0] === true, version: done.version }
+      const result = await writeOne(namespace, op, after, true, call)
+      if (result instanceof Status) return result
+      return { success: true, existed: result.existed[0] === true, version: result.version }
     },
 
     async rawGet({ namespace, key }, call) {
-      const refused = checkKey(key)
-      if (refused) return refused
-      const found = await within(flare, call).rawGet(namespace, [key])
+      const error = checkKey(key)
+      if (error) return error
+      const found = await routerFor(flare, call).rawGet(namespace, [key])
       if (!found.ok) return statusOf(found.problem)
       const row = found.value[0]
       return row === undefined
@@ -75,30 +78,30 @@ export function rawService(flare: AsyncFlareRouter): readonly Method[] {
     },
 
     async rawBatchGet({ namespace, keys }, call) {
-      const refused = checkCount('keys', keys.length, GET_MAX) ?? checkKeys(keys)
-      if (refused) return refused
-      const found = await within(flare, call).rawGet(namespace, keys)
+      const error = checkCount('keys', keys.length, MAX_GET_KEYS) ?? checkKeys(keys)
+      if (error) return error
+      const found = await routerFor(flare, call).rawGet(namespace, keys)
       return found.ok ? { rows: found.value.map(rowOf) } : statusOf(found.problem)
     },
 
-    async rawScan({ namespace, startKey: from, endKey: to, reverse, keysOnly, ...asked }, call) {
-      const limit = scanLimit(asked.limit)
+    async rawScan({ namespace, startKey: from, endKey: to, reverse, keysOnly, ...params }, call) {
+      const limit = scanLimit(params.limit)
       if (limit instanceof Status) return limit
-      const refused = checkRange(from, to)
-      if (refused) return refused
+      const error = checkRange(from, to)
+      if (error) return error
       const request = { from, to, limit, reverse, keysOnly }
-      const page = await within(flare, call).rawScan(namespace, request)
+      const page = await routerFor(flare, call).rawScan(namespace, request)
       return page.ok ? listsOf(page.value) : statusOf(page.problem)
     },
 
-    async rawBatchWrite({ namespace, ops: wanted, after }, call) {
-      const ops = wanted.flatMap(opOf)
-      if (ops.length < wanted.length) return invalid('an operation neither puts nor deletes')
-      const refused = checkWrites('operations', ops, BATCH_MAX) ?? checkLifetimes(wanted)
-      if (refused) return refused
-      const batch = { ops, after: atOf(after), checkExisting: false }
-      const done = await within(flare, call).rawBatch(namespace, batch)
-      return done.ok ? { parts: done.value.map(partOf) } : statusOf(done.problem)
+    async rawBatchWrite({ namespace, ops: requested, after }, call) {
+      const ops = requested.flatMap(opOf)
+      if (ops.length < requested.length) return invalid('an operation must be a put or a delete')
+      const error = checkWrites('operations', ops, MAX_BATCH_OPS) ?? checkLifetimes(requested)
+      if (error) return error
+      const batch = { ops, after: optionalTimestamp(after), checkExisting: false }
+      const result = await routerFor(flare, call).rawBatch(namespace, batch)
+      return result.ok ? { parts: result.value.map(partOf) } : statusOf(result.problem)
     },
   })
 }

@@ -1,4 +1,6 @@
-/** `flaredb.v1.Txn`: snapshot isolation. The server keeps nothing of a transaction before its commit. */
+/**
+ * `flaredb.v1.Txn`: transactions with snapshot isolation. The server is stateless until the commit.
+ */
 
 import { EMPTY } from '../../base/bytes.ts'
 import { timestamp } from '../../core/flaredb/region/types.ts'
@@ -16,47 +18,45 @@ import type {
   CommitResult,
   NamedMutation,
 } from '../flaredb/router/async-router.ts'
-import { checkCount, checkEnum, checkWrites } from './checks.ts'
+import { invalid, routerFor, statusOf } from './calls.ts'
 import { get, scan } from './kv-service.ts'
-import { BATCH_MAX } from './limits.ts'
-import { within } from './patience.ts'
-import { invalid, statusOf } from './statuses.ts'
+import { checkCount, checkEnum, checkWrites, MAX_BATCH_OPS } from './validation.ts'
 
 export function txnService(flare: AsyncFlareRouter): readonly Method[] {
   return service(TxnDefinition, {
     async begin(_, call) {
-      const drawn = await within(flare, call).stamps(1)
-      return drawn.ok ? { start: drawn.value.first } : statusOf(drawn.problem)
+      const result = await routerFor(flare, call).getTimestamps(1)
+      return result.ok ? { start: result.value.first } : statusOf(result.problem)
     },
 
     async get(request, call) {
-      return request.at === 0n ? NO_START : get(within(flare, call), request)
+      return request.at === 0n ? NO_START : get(routerFor(flare, call), request)
     },
 
     async scan(request, call) {
-      return request.at === 0n ? NO_START : scan(within(flare, call), request)
+      return request.at === 0n ? NO_START : scan(routerFor(flare, call), request)
     },
 
-    async commit({ start, mutations: wanted }, call) {
+    async commit({ start, mutations: requested }, call) {
       if (start === 0n) return NO_START
-      for (const { action } of wanted) {
-        const unknown = checkEnum('action', action, Mutation_Action)
-        if (unknown) return unknown
+      for (const { action } of requested) {
+        const actionError = checkEnum('action', action, Mutation_Action)
+        if (actionError) return actionError
       }
-      const mutations = wanted.map(mutationOf)
-      const refused =
-        checkCount('mutations', mutations.length, BATCH_MAX) ?? checkMutations(mutations)
-      if (refused) return refused
-      const done = await within(flare, call).commit(timestamp(start), mutations)
-      if (!done.ok) return statusOf(done.problem)
-      return done.value.type === 'committed'
-        ? { committed: true, version: done.value.commitTs, aborted: undefined }
-        : { committed: false, version: 0n, aborted: abortedOf(done.value) }
+      const mutations = requested.map(mutationOf)
+      const error =
+        checkCount('mutations', mutations.length, MAX_BATCH_OPS) ?? checkMutations(mutations)
+      if (error) return error
+      const result = await routerFor(flare, call).commit(timestamp(start), mutations)
+      if (!result.ok) return statusOf(result.problem)
+      return result.value.type === 'committed'
+        ? { committed: true, version: result.value.commitTs, aborted: undefined }
+        : { committed: false, version: 0n, aborted: abortedOf(result.value) }
     },
   })
 }
 
-const NO_START = invalid('the start is 0: give that of the transaction, as Begin answered')
+const NO_START = invalid('the start timestamp is 0: pass the one that Begin returned')
 
 const ACTIONS = ['put', 'insert', 'delete', 'lock'] as const
 
@@ -67,23 +67,23 @@ const mutationOf = ({ namespace, key, action, value }: Mutation): NamedMutation 
 }
 
 function checkMutations(mutations: readonly NamedMutation[]): Status | undefined {
-  for (const own of Map.groupBy(mutations, ({ namespace }) =>
+  for (const writes of Map.groupBy(mutations, ({ namespace }) =>
     namespaceOrDefault(namespace),
   ).values()) {
-    const refused = checkWrites('mutations', own, BATCH_MAX)
-    if (refused) return refused
+    const error = checkWrites('mutations', writes, MAX_BATCH_OPS)
+    if (error) return error
   }
   return undefined
 }
 
 const abortedOf = ({
   reason,
-  text,
+  message,
   key,
   retryable,
 }: Extract<CommitResult, { readonly type: 'aborted' }>): Aborted => ({
   reason,
-  text,
+  text: message,
   key: key ?? EMPTY,
   again: retryable,
 })

@@ -1,12 +1,12 @@
-/** `Kv.Watch`: a stream of changes, at the client's pace. */
+/** `Kv.Watch`: a stream of changes with flow control. */
 
-import type { Change } from '../../core/flaredb/region/feed/types.ts'
+import type { Change } from '../../core/flaredb/region/types.ts'
 import type { StreamingCall, StreamingHandler } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import {
   Change_Action,
-  type Change as ChangeShape,
-  type WatchRequest as WatchAsked,
+  type Change as ChangeMessage,
+  type WatchRequest as WatchRequestMessage,
   type WatchResponse,
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type {
@@ -16,50 +16,50 @@ import type {
   WatchRequest,
   WatchUpdate,
 } from '../flaredb/router/async-router.ts'
-import { checkRange } from './checks.ts'
+import { invalid, statusOf } from './calls.ts'
+import { optionalTimestamp, rowOf } from './conversions.ts'
 import {
-  WATCH_HOLD_MS_MAX,
-  WATCH_PROGRESS_MS,
-  WATCH_PROGRESS_MS_MAX,
-  WATCH_PROGRESS_MS_MIN,
-} from './limits.ts'
-import { atOf, rowOf } from './shapes.ts'
-import { invalid, statusOf } from './statuses.ts'
+  checkRange,
+  DEFAULT_WATCH_PROGRESS_MS,
+  MAX_WATCH_HOLD_MS,
+  MAX_WATCH_PROGRESS_MS,
+  MIN_WATCH_PROGRESS_MS,
+} from './validation.ts'
 
 export const watchHandler =
-  (flare: AsyncFlareRouter): StreamingHandler<WatchAsked, WatchResponse> =>
+  (flare: AsyncFlareRouter): StreamingHandler<WatchRequestMessage, WatchResponse> =>
   (call) => {
-    const pace = new Pace(call)
+    const stream = new WatchStream(call)
     return {
-      message(asked) {
-        const request = requestOf(asked)
+      message(message) {
+        const request = requestOf(message)
         if (request instanceof Status) call.finish(request)
-        else pace.begun(flare.watch(asked.namespace, request, pace))
+        else stream.attach(flare.watch(message.namespace, request, stream))
       },
       halfClosed() {},
-      drained: () => pace.drained(),
-      gone: () => pace.gone(),
+      drained: () => stream.drained(),
+      aborted: () => stream.gone(),
     }
   }
 
-/** Asks for more when the client's window has taken what was sent. */
-class Pace implements WatchListener {
+/** Requests the next update once the client's flow-control window has accepted the previous one. */
+class WatchStream implements WatchListener {
   readonly #call: StreamingCall<WatchResponse>
   #watching: WatchHandle | undefined
-  /** The client took it before it was known whom to ask for more. */
-  #early = false
+  /** An update was sent before the watch handle was available. */
+  #wantsNext = false
 
   constructor(call: StreamingCall<WatchResponse>) {
     this.#call = call
   }
 
-  begun(watching: WatchHandle): void {
-    this.#watching = watching
-    if (this.#early) watching.requestNext()
+  attach(handle: WatchHandle): void {
+    this.#watching = handle
+    if (this.#wantsNext) handle.requestNext()
   }
 
   onUpdate({ changes, resolved }: WatchUpdate): void {
-    if (this.#call.send({ changes: changes.map(shapeOf), resolved })) this.drained()
+    if (this.#call.send({ changes: changes.map(changeOf), resolved })) this.drained()
   }
 
   onError(problem: Parameters<WatchListener['onError']>[0]): void {
@@ -67,7 +67,7 @@ class Pace implements WatchListener {
   }
 
   drained(): void {
-    if (this.#watching === undefined) this.#early = true
+    if (this.#watching === undefined) this.#wantsNext = true
     else this.#watching.requestNext()
   }
 
@@ -76,22 +76,22 @@ class Pace implements WatchListener {
   }
 }
 
-function requestOf(asked: WatchAsked): WatchRequest | Status {
-  const { startKey: from, endKey: to, keysOnly, previous, holdMs } = asked
-  const everyMs = asked.progressMs === 0 ? WATCH_PROGRESS_MS : asked.progressMs
-  if (everyMs < WATCH_PROGRESS_MS_MIN || everyMs > WATCH_PROGRESS_MS_MAX) {
-    const [least, most] = [WATCH_PROGRESS_MS_MIN, WATCH_PROGRESS_MS_MAX]
-    return invalid(`progress_ms is ${everyMs}; give ${least} to ${most}, or 0`)
+function requestOf(message: WatchRequestMessage): WatchRequest | Status {
+  const { startKey: from, endKey: to, keysOnly, previous, holdMs } = message
+  const everyMs = message.progressMs === 0 ? DEFAULT_WATCH_PROGRESS_MS : message.progressMs
+  if (everyMs < MIN_WATCH_PROGRESS_MS || everyMs > MAX_WATCH_PROGRESS_MS) {
+    const [min, max] = [MIN_WATCH_PROGRESS_MS, MAX_WATCH_PROGRESS_MS]
+    return invalid(`progress_ms is ${everyMs}; use ${min} to ${max}, or 0 for the default`)
   }
-  if (holdMs > WATCH_HOLD_MS_MAX) {
-    return invalid(`hold_ms is ${holdMs}; ${WATCH_HOLD_MS_MAX} at most`)
+  if (holdMs > MAX_WATCH_HOLD_MS) {
+    return invalid(`hold_ms is ${holdMs}; the limit is ${MAX_WATCH_HOLD_MS}`)
   }
-  const since = atOf(asked.since)
+  const since = optionalTimestamp(message.since)
   const request = { from, to, since, keysOnly, previous, everyMs, holdMs }
   return checkRange(from, to) ?? request
 }
 
-const shapeOf = ({ action, previous, expiryMs, ...change }: Change): ChangeShape => ({
+const changeOf = ({ action, previous, expiryMs, ...change }: Change): ChangeMessage => ({
   ...change,
   action: action === 'put' ? Change_Action.PUT : Change_Action.DELETE,
   expiresMs: BigInt(expiryMs),

@@ -1,30 +1,15 @@
 /**
- * Who may do what: asked about every request of every call once it is decoded, before its handler sees it;
- * on a stream, about each message. What decides is chosen by `access` in the config.
- *
- * Left to others: what can be told from a call's fields alone and holds for everybody (`Guard`), and proof of
- * who is at the other end of a connection (`tls`).
+ * The gate authenticates and authorizes every request message before its handler runs. The `access`
+ * setting selects the implementation: `OPEN_GATE` or `IamGate`.
  */
 
-import type { Scope } from '../../core/iam/types.ts'
-import type { Method } from '../../rpc/grpc/service.ts'
+import type { Permission, PrincipalRef, Scope } from '../../core/iam/types.ts'
+import type { InterceptedCall, MessageInterceptor, Rejection } from '../../rpc/grpc/interceptor.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
-import type { Caller, Proof } from './caller.ts'
-import type { Wanted } from './rules/rule.ts'
+import type { HeaderFields, Peer } from '../../rpc/transport.ts'
+import type { RequiredAccess } from './rules/rule.ts'
 
-/** A call, as the gate sees it. */
-export interface Asking extends Proof {
-  readonly method: Pick<Method, 'service' | 'name'>
-  /** Written by the gate, for the handler; undefined: nobody asked who it is. */
-  caller: Caller | undefined
-}
-
-export interface Gate {
-  /**
-   * `request` is decoded; its type is the method's. Undefined: it may. A status ends the call with it. While a promise is
-   * out, nothing else of the call goes on.
-   */
-  admit(call: Asking, request: unknown): Verdict | Promise<Verdict>
+export interface Gate extends MessageInterceptor {
   /** Absent with `access: open`. */
   readonly authorizer?: Authorizer
 }
@@ -32,11 +17,58 @@ export interface Gate {
 /** Further decisions for an admitted call, when its permissions depend on stored state. */
 export interface Authorizer {
   /** Decides and audits, as `admit` does. */
-  require(call: Asking, wanted: readonly Wanted[]): Verdict
+  require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection
   /** Decides without an audit record, to filter or to probe. False while the policy is unknown. */
-  allows(call: Asking, wanted: Wanted): boolean
+  allows(call: InterceptedCall, required: RequiredAccess): boolean
   /** The scopes of the caller's bindings in which `wanted` is allowed; only the system if it is allowed there. */
-  scopesOf(call: Asking, wanted: Wanted): readonly Scope[]
+  scopesOf(call: InterceptedCall, required: RequiredAccess): readonly Scope[]
 }
 
-export type Verdict = Status | undefined
+/** The identity that the gate attached to an admitted call. Undefined with `access: open`, and for anonymous methods. */
+export const callerOf = (call: { readonly caller: unknown }): Caller | undefined =>
+  call.caller as Caller | undefined
+
+/** The caller with its source address, as the checks against privilege escalation need it. */
+export function grantorOf(call: InterceptedCall): (Caller & { sourceIp: string }) | undefined {
+  const caller = callerOf(call)
+  return caller && { ...caller, sourceIp: call.peer.address }
+}
+
+/** An authenticated identity. */
+export interface Caller {
+  readonly principal: PrincipalRef
+  /**
+   * The permissions that the credential is restricted to, if any. It is the same object for the
+   * same credential, so that it is compiled only once.
+   */
+  readonly ceiling: readonly Permission[] | undefined
+  /** When the credential expires, in Unix milliseconds. */
+  readonly expiresMs: number
+  /** For an access token: when the key or session that it was issued for expires. */
+  readonly credentialExpiresMs?: number
+  /** For an access token that is not delegated: the ID of that key or session. */
+  readonly credentialId?: string | undefined
+  readonly method: 'token' | 'api-key' | 'certificate' | 'bootstrap'
+}
+
+/** The parts of a call that carry credentials. */
+export interface CallCredentials {
+  /** Request metadata, including `authorization` and `token`. */
+  readonly fields: HeaderFields
+  readonly peer: Peer
+}
+
+export interface Authenticator {
+  /**
+   * Returns a status if the credentials are missing or invalid. It is called for every message, so
+   * implementations cache what they verified. `established` is the caller that an open stream
+   * already authenticated as; its access token may have expired since.
+   */
+  authenticate(
+    credentials: CallCredentials,
+    established?: Caller,
+  ): Caller | Status | Promise<Caller | Status>
+}
+
+/** The gate for `access: open`, which allows everything. */
+export const OPEN_GATE: Gate = { admit: () => undefined }

@@ -1,44 +1,95 @@
 /**
- * `access: iam`: who asks must prove it, and each thing that a request wants must be allowed by the policy as this node
- * knows it. Without a policy that was confirmed lately nothing is allowed, and that is told apart from a refusal. Whoever is
- * allowed more than his share of calls is told to wait.
+ * The gate for `access: iam`. It authenticates the caller, checks each required permission against
+ * this node's copy of the policy, and applies the per-principal rate limit. If the policy is stale,
+ * calls fail with UNAVAILABLE rather than PERMISSION_DENIED.
  */
 
 import { must } from '../../base/assert.ts'
-import type { Meter } from '../../base/ports/meter.ts'
+import type { Meter } from '../../base/ports.ts'
 import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { decide } from '../../core/iam/decide.ts'
+import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
+import { formatId } from '../../core/iam/resource-id.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
-import { type Allowance, Spent } from '../../core/iam/spent.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
-import type { Asked, ResourceRef, Scope } from '../../core/iam/types.ts'
-import { writtenId } from '../../core/iam/written-id.ts'
+import type { AuthorizationRequest, ResourceRef, Scope } from '../../core/iam/types.ts'
+import type { InterceptedCall, InterceptedStream, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import type { ChangePoller } from '../iam/state/change-poller.ts'
-import type { Authenticator, Caller } from './caller.ts'
 import {
+  AUDIT_FULL,
+  authenticatedRecord,
   decisionRecord,
   type GateAudit,
-  NO_ROOM,
-  provenRecord,
-  strangerRecord,
-} from './decisions.ts'
-import type { Asking, Authorizer, Gate, Verdict } from './gate.ts'
+  unauthenticatedRecord,
+} from './audit-records.ts'
+import { type Authenticator, type Authorizer, type Caller, callerOf, type Gate } from './gate.ts'
 import { RULES } from './rules/all.ts'
-import { ANYBODY, type Wanted } from './rules/rule.ts'
-import { isStanding, StandingCalls } from './standing-calls.ts'
+import { ANONYMOUS, type RequiredAccess } from './rules/rule.ts'
+
+type OpenStream = InterceptedStream<RequiredAccess>
+
+export const isStream = (call: InterceptedCall): call is OpenStream => 'abort' in call
+
+const RECHECK_INTERVAL_MS = 1_000
+
+/**
+ * Reauthorizes open streams when the policy or a token changes, and every second to catch expiry. A
+ * stream that is no longer allowed is aborted.
+ */
+export class StreamReauthorizer {
+  readonly #judge: (
+    call: InterceptedCall,
+    required: readonly RequiredAccess[],
+  ) => Rejection | Promise<Rejection>
+  readonly #calls = new Set<OpenStream>()
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(
+    check: (
+      call: InterceptedCall,
+      required: readonly RequiredAccess[],
+    ) => Rejection | Promise<Rejection>,
+  ) {
+    this.#judge = check
+  }
+
+  track(call: OpenStream, required: readonly RequiredAccess[]): void {
+    call.granted = required
+    this.#calls.add(call)
+    this.#timer ??= setInterval(() => this.recheckAll(), RECHECK_INTERVAL_MS).unref()
+  }
+
+  recheckAll(): void {
+    for (const call of this.#calls) {
+      if (call.isClosed) this.#calls.delete(call)
+      else void this.#recheck(call, [call.granted, ...call.retained].flat())
+    }
+    if (this.#calls.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
+  }
+
+  async #recheck(call: OpenStream, required: readonly RequiredAccess[]): Promise<void> {
+    const rejection = await this.#judge(call, required)
+    if (rejection instanceof Status) call.abort(rejection)
+  }
+}
 
 export interface GatePolicy {
-  /** Undefined: unknown, or not confirmed for too long. */
+  /** Undefined if the policy is not loaded yet or is stale. */
   readonly snapshot: Snapshot | undefined
-  /** Where what the cluster keeps belongs: its org and project, or what projects have of a range that none has all of. */
-  located(resource: ResourceRef): Pick<Asked, 'resource' | 'parts'>
+  /**
+   * Resolves the org and project that own a resource. A key range that spans projects is split into
+   * parts.
+   */
+  locate(resource: ResourceRef): Pick<AuthorizationRequest, 'resource' | 'subranges'>
   readonly poller: Pick<ChangePoller, 'listen'>
 }
 
-const UNKNOWN_POLICY = new Status(
+const STALE_POLICY = new Status(
   Code.UNAVAILABLE,
-  'iam: unavailable: this node has not heard of the policy for too long: ask another one',
+  "iam: unavailable: this node's copy of the policy is stale; use another node",
 )
 const decisions = (outcome: string): string => `plasma_iam_decisions_total{outcome="${outcome}"}`
 const OUTCOMES: Partial<Record<CodeNumber, string>> = {
@@ -46,10 +97,13 @@ const OUTCOMES: Partial<Record<CodeNumber, string>> = {
   [Code.PERMISSION_DENIED]: decisions('denied'),
   [Code.UNAVAILABLE]: decisions('unavailable'),
 }
-const UNPROVEN = decisions('unproven')
+const UNAUTHENTICATED_OUTCOME = decisions('unproven')
 
-const NO_RULE = new Status(Code.PERMISSION_DENIED, 'iam: denied: nobody may call this method')
-/** As etcd says it: its clients compare the text. */
+const NO_RULE = new Status(
+  Code.PERMISSION_DENIED,
+  'iam: denied: this method has no authorization rule',
+)
+/** etcd clients compare this text. */
 const ETCD_DENIED = new Status(Code.PERMISSION_DENIED, 'etcdserver: permission denied')
 
 const TOO_MANY = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
@@ -57,12 +111,12 @@ const TOO_MANY = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many reque
 /** The kinds that a project owns through its resource patterns. No pattern moves a lease or the system into a project. */
 const OWNED_BY_PATTERN: ReadonlySet<string> = new Set(['key', 'namespace'])
 
-export interface IamGateParts {
+export interface IamGateDeps {
   readonly policy: GatePolicy
   readonly authenticator: Authenticator
   readonly audit: GateAudit
   readonly meter: Meter
-  /** Of one caller on this thread; 0: any number. */
+  /** The limit per principal on this thread; 0 is unlimited. */
   readonly callsPerSecond: number
 }
 
@@ -71,50 +125,54 @@ export class IamGate implements Gate, Authorizer {
   readonly #policy: GatePolicy
   readonly #authenticator: Authenticator
   readonly #meter: Meter
-  readonly #standing = new StandingCalls((call, wanted) => this.#ask(call, wanted, true))
+  readonly #streams = new StreamReauthorizer((call, required) => this.#check(call, required, true))
   readonly #audit: GateAudit
-  readonly #calls = new Spent()
-  readonly #allowance: Allowance
+  readonly #calls = new RateLimiter()
+  readonly #rateLimit: RateLimit
 
-  constructor({ policy, authenticator, audit, meter, callsPerSecond }: IamGateParts) {
+  constructor({ policy, authenticator, audit, meter, callsPerSecond }: IamGateDeps) {
     this.#policy = policy
     this.#meter = meter
     this.#authenticator = authenticator
-    policy.poller.listen({ onReload() {}, onRow() {}, onRevision: () => this.#standing.look() })
+    policy.poller.listen({
+      onReload() {},
+      onRow() {},
+      onRevision: () => this.#streams.recheckAll(),
+    })
     this.#audit = audit
-    this.#allowance = { most: callsPerSecond, eachMs: 1000 / callsPerSecond }
+    this.#rateLimit = { burst: callsPerSecond, intervalMs: 1000 / callsPerSecond }
   }
 
-  admit(call: Asking, request: unknown): Verdict | Promise<Verdict> {
+  admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> {
     const { method } = call
     const rule = RULES.get(`${method.service}/${method.name}`)
     if (rule === undefined) return NO_RULE
-    if (rule === ANYBODY) return undefined
-    const wanted = rule(request)
-    const beganMs = performance.now()
-    const verdict = this.#ask(call, wanted)
-    const answer = (status: Verdict): Verdict => {
-      const rejection = this.#counted(status, beganMs) ?? this.#limited(call)
-      if (rejection === undefined && isStanding(call)) this.#standing.admitted(call, wanted)
+    if (rule === ANONYMOUS) return undefined
+    const required = rule(request)
+    const startMs = performance.now()
+    const result = this.#check(call, required)
+    const complete = (status: Rejection): Rejection => {
+      const rejection = this.#recordMetrics(status, startMs) ?? this.#checkRateLimit(call)
+      if (rejection === undefined && isStream(call)) this.#streams.track(call, required)
       return rejection
     }
-    return verdict instanceof Promise ? verdict.then(answer) : answer(verdict)
+    return result instanceof Promise ? result.then(complete) : complete(result)
   }
 
-  require(call: Asking, wanted: readonly Wanted[]): Verdict {
-    return this.#judge(call, callerOf(call), wanted, false)
+  require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection {
+    return this.#authorize(call, admittedCaller(call), required, false)
   }
 
-  allows(call: Asking, wanted: Wanted): boolean {
+  allows(call: InterceptedCall, required: RequiredAccess): boolean {
     const { snapshot } = this.#policy
-    return snapshot !== undefined && decide(snapshot, this.#asked(call, wanted)).allowed
+    return snapshot !== undefined && decide(snapshot, this.#toRequest(call, required)).allowed
   }
 
-  scopesOf(call: Asking, { action, resource }: Wanted): readonly Scope[] {
+  scopesOf(call: InterceptedCall, { action, resource }: RequiredAccess): readonly Scope[] {
     if (this.allows(call, { action, resource })) return [{}]
     const scopes = new Map<string, Scope>()
-    for (const { scope } of this.#policy.snapshot?.rightsOf(callerOf(call).principal).allows ??
-      []) {
+    for (const { scope } of this.#policy.snapshot?.grantsOf(admittedCaller(call).principal)
+      .allows ?? []) {
       const { org, project } = scope
       if (org !== undefined)
         scopes.set(`${org}/${project ?? ''}`, { org, ...(project && { project }) })
@@ -124,80 +182,110 @@ export class IamGate implements Gate, Authorizer {
     )
   }
 
-  #asked(call: Asking, wanted: Wanted, nowMs = Date.now()): Asked {
-    const { principal, ceiling } = callerOf(call)
-    const { action, inAnyScope } = wanted
+  #toRequest(
+    call: InterceptedCall,
+    required: RequiredAccess,
+    nowMs = Date.now(),
+  ): AuthorizationRequest {
+    const { principal, ceiling } = admittedCaller(call)
+    const { action, inAnyScope } = required
     const resource = inAnyScope
-      ? { ...wanted.resource, ...this.scopesOf(call, wanted)[0] }
-      : wanted.resource
+      ? { ...required.resource, ...this.scopesOf(call, required)[0] }
+      : required.resource
     return {
       principal,
       action,
       context: { nowMs, sourceIp: call.peer.address },
-      ...(OWNED_BY_PATTERN.has(resource.kind) ? this.#policy.located(resource) : { resource }),
+      ...(OWNED_BY_PATTERN.has(resource.kind) ? this.#policy.locate(resource) : { resource }),
       ...(ceiling && { ceiling }),
     }
   }
 
-  #limited({ caller }: Asking): Verdict {
-    if (this.#allowance.most === 0 || caller === undefined) return undefined
+  #checkRateLimit(call: InterceptedCall): Rejection {
+    const caller = callerOf(call)
+    if (this.#rateLimit.burst === 0 || caller === undefined) return undefined
     const name = subjectOf(caller.principal)
     const nowMs = performance.now()
-    if (!this.#calls.isAll(name, this.#allowance, nowMs)) {
-      this.#calls.add(name, this.#allowance, nowMs)
+    if (!this.#calls.isExhausted(name, this.#rateLimit, nowMs)) {
+      this.#calls.add(name, this.#rateLimit, nowMs)
       return undefined
     }
     this.#meter.count('plasma_iam_calls_held_back_total')
     return TOO_MANY
   }
 
-  #counted(verdict: Verdict, beganMs: number): Verdict {
-    this.#meter.count(OUTCOMES[verdict?.code ?? Code.OK] ?? UNPROVEN)
-    this.#meter.observe('plasma_iam_decision_seconds', (performance.now() - beganMs) / 1000)
-    return verdict
+  #recordMetrics(result: Rejection, startMs: number): Rejection {
+    this.#meter.count(OUTCOMES[result?.code ?? Code.OK] ?? UNAUTHENTICATED_OUTCOME)
+    this.#meter.observe('plasma_iam_decision_seconds', (performance.now() - startMs) / 1000)
+    return result
   }
 
-  /** `again`: it was let in before. That it still may is no news for the audit; streams are looked at every second. */
-  #ask(call: Asking, wanted: readonly Wanted[], again = false): Verdict | Promise<Verdict> {
-    const caller = this.#authenticator.whoAsks(call, isStanding(call) ? call.caller : undefined)
-    const judge = (who: Caller | Status): Verdict =>
-      who instanceof Status ? this.#turnAway(call, who) : this.#judge(call, who, wanted, again)
-    return caller instanceof Promise ? caller.then(judge) : judge(caller)
+  /**
+   * `isRecheck` skips the audit record of an allowed call, because open streams are rechecked every
+   * second.
+   */
+  #check(
+    call: InterceptedCall,
+    required: readonly RequiredAccess[],
+    isRecheck = false,
+  ): Rejection | Promise<Rejection> {
+    const caller = this.#authenticator.authenticate(
+      call,
+      isStream(call) ? callerOf(call) : undefined,
+    )
+    const proceed = (identity: Caller | Status): Rejection =>
+      identity instanceof Status
+        ? this.#rejectUnauthenticated(call, identity)
+        : this.#authorize(call, identity, required, isRecheck)
+    return caller instanceof Promise ? caller.then(proceed) : proceed(caller)
   }
 
-  #judge(call: Asking, caller: Caller, wanted: readonly Wanted[], again: boolean): Verdict {
+  #authorize(
+    call: InterceptedCall,
+    caller: Caller,
+    required: readonly RequiredAccess[],
+    isRecheck: boolean,
+  ): Rejection {
     call.caller = caller
     const { snapshot } = this.#policy
-    if (snapshot === undefined) return UNKNOWN_POLICY
+    if (snapshot === undefined) return STALE_POLICY
     const nowMs = Date.now()
-    const noted = (record: () => AuditRecord): boolean => again || this.#audit.recordAllowed(record)
-    if (wanted.length === 0) {
-      return noted(() => provenRecord(call, caller, nowMs)) ? undefined : NO_ROOM
+    const audited = (record: () => AuditRecord): boolean =>
+      isRecheck || this.#audit.recordAllowed(record)
+    if (required.length === 0) {
+      return audited(() => authenticatedRecord(call, caller, nowMs)) ? undefined : AUDIT_FULL
     }
-    for (const each of wanted) {
-      const asked = this.#asked(call, each, nowMs)
-      const decision = decide(snapshot, asked)
+    for (const access of required) {
+      const query = this.#toRequest(call, access, nowMs)
+      const decision = decide(snapshot, query)
       if (!decision.allowed) {
-        this.#audit.recordDenied(decisionRecord(call, asked, decision))
-        return refusal(call, asked)
+        this.#audit.recordDenied(decisionRecord(call, query, decision))
+        return permissionDenied(call, query)
       }
-      if (!noted(() => decisionRecord(call, asked, decision))) return NO_ROOM
+      if (!audited(() => decisionRecord(call, query, decision))) return AUDIT_FULL
     }
     return undefined
   }
 
-  #turnAway(call: Asking, status: Status): Status {
-    this.#audit.recordDenied(strangerRecord(call, status, Date.now()))
+  #rejectUnauthenticated(call: InterceptedCall, status: Status): Status {
+    this.#audit.recordDenied(unauthenticatedRecord(call, status, Date.now()))
     return status
   }
 }
 
-const callerOf = ({ caller }: Asking): Caller => must(caller, 'an admitted call has a caller')
+const admittedCaller = (call: InterceptedCall): Caller =>
+  must(callerOf(call), 'an admitted call has a caller')
 
-/** What is refused is named, why is not: that is for those who may read the policy (`plasma iam explain`). */
-function refusal({ method }: Asking, { principal, action, resource }: Asked): Status {
+/**
+ * Names what was denied but not why: the reason is only for those who may read the policy (`plasma
+ * iam explain`).
+ */
+function permissionDenied(
+  { method }: InterceptedCall,
+  { principal, action, resource }: AuthorizationRequest,
+): Status {
   if (method.service.startsWith('etcdserverpb.')) return ETCD_DENIED
-  const what = `${resource.kind}/${writtenId(resource.kind, resource.id)}`
-  const text = `${principal.kind}/${principal.id} may not ${action} on ${what}`
+  const target = `${resource.kind}/${formatId(resource.kind, resource.id)}`
+  const text = `${principal.kind}/${principal.id} may not ${action} on ${target}`
   return new Status(Code.PERMISSION_DENIED, `iam: denied: ${text}`)
 }

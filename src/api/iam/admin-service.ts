@@ -1,7 +1,9 @@
-/** `iam.v1.IamAdmin`: the records that decide, read and changed. Who may do so, the gate has looked at. */
+/**
+ * `iam.v1.IamAdmin`: reads and changes policy records. The gate has already authorized each call.
+ */
 
 import type { AdminNote } from '../../actors/iam/rows.ts'
-import { BUILT_IN } from '../../core/iam/policy/built-in.ts'
+import { BUILT_IN_RECORDS } from '../../core/iam/policy/built-in-roles.ts'
 import type { Operation } from '../../core/iam/policy/change.ts'
 import { isRecordKind, type PolicyRecord } from '../../core/iam/policy/records.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
@@ -10,48 +12,58 @@ import {
   IamAdminDefinition,
   type Record as WireRecord,
 } from '../../rpc/proto/iam/v1/iam.ts'
-import { wantedBy } from '../gate/rules/iam.ts'
+import { callerOf, grantorOf } from '../gate/gate.ts'
+import { accessForOperation } from '../gate/rules/iam.ts'
+import { mapField } from './formats/fields.ts'
 import { wireRecord } from './formats/records.ts'
-import { eachIn } from './formats/shapes.ts'
-import { operationOf, refusalOf } from './operations.ts'
-import { pageOf } from './paging.ts'
+import {
+  catchInvalidField,
+  changeErrorStatus,
+  invalid,
+  noteOf,
+  pageOf,
+  parseOperation,
+  statusOf,
+} from './handler-support.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
-import { invalid, naming, statusOf } from './statuses.ts'
 
-const OPERATIONS_MAX = 200
-const REASON_MAX = 1_000
+const MAX_OPERATIONS = 200
+const MAX_REASON_LENGTH = 1_000
 
 export function adminService(policy: PolicyCache): readonly Method[] {
   return service(IamAdminDefinition, {
     async get({ kind, id }) {
-      if (!isRecordKind(kind)) return invalid('kind', `there is no kind ${JSON.stringify(kind)}`)
-      const known = await policy.newest()
-      if (!known.ok) return statusOf(known.problem)
-      const builtIn = kind === 'role' ? BUILT_IN.find((role) => role.id === id) : undefined
+      if (!isRecordKind(kind)) return invalid('kind', `unknown record kind ${JSON.stringify(kind)}`)
+      const refreshed = await policy.newest()
+      if (!refreshed.ok) return statusOf(refreshed.problem)
+      const builtIn = kind === 'role' ? BUILT_IN_RECORDS.find((role) => role.id === id) : undefined
       if (builtIn !== undefined) return wireRecord({ of: 'role', record: builtIn }, 0, true)
-      const entry = policy.book.entry(kind, id)
+      const entry = policy.records.entry(kind, id)
       if (entry === undefined) {
-        return statusOf({ reason: 'not-found', text: `there is no ${kind} ${id}`, field: 'id' })
+        return statusOf({ reason: 'not-found', text: `${kind} ${id} does not exist`, field: 'id' })
       }
       return wireRecord({ of: kind, record: entry.record } as PolicyRecord, entry.revision)
     },
 
     list: (request) =>
-      naming(async () => {
+      catchInvalidField(async () => {
         const { kind, within } = request
-        if (!isRecordKind(kind)) return invalid('kind', `there is no kind ${JSON.stringify(kind)}`)
+        if (!isRecordKind(kind))
+          return invalid('kind', `unknown record kind ${JSON.stringify(kind)}`)
         const { limit, after } = pageOf(request)
-        const known = await policy.newest()
-        if (!known.ok) return statusOf(known.problem)
+        const refreshed = await policy.newest()
+        if (!refreshed.ok) return statusOf(refreshed.problem)
         const prefix = within === '' ? '' : `${within}/`
         const records: WireRecord[] = []
         if (kind === 'role' && after === '' && within === '') {
-          records.push(...BUILT_IN.map((record) => wireRecord({ of: 'role', record }, 0, true)))
+          records.push(
+            ...BUILT_IN_RECORDS.map((record) => wireRecord({ of: 'role', record }, 0, true)),
+          )
         }
         let last = ''
         let count = 0
         let more = false
-        policy.book.walk(kind, after === '' ? prefix : `${after}\0`, ({ record, revision }) => {
+        policy.records.walk(kind, after === '' ? prefix : `${after}\0`, ({ record, revision }) => {
           if (!record.id.startsWith(prefix)) return false
           more = count === limit
           if (more) return false
@@ -63,53 +75,50 @@ export function adminService(policy: PolicyCache): readonly Method[] {
         return {
           records,
           nextPageToken: more ? last : '',
-          revision: BigInt(policy.book.revision),
+          revision: BigInt(policy.records.revision),
         }
       }),
 
     change: (request, call) =>
-      naming(async () => {
+      catchInvalidField(async () => {
         const { operations, reason } = request
-        if (operations.length === 0 || operations.length > OPERATIONS_MAX) {
-          return invalid('operations', `must be 1 to ${OPERATIONS_MAX}`)
+        if (operations.length === 0 || operations.length > MAX_OPERATIONS) {
+          return invalid('operations', `must have 1 to ${MAX_OPERATIONS} entries`)
         }
-        if (reason.length > REASON_MAX) return invalid('reason', `${REASON_MAX} characters at most`)
-        const asked = eachIn('operations', operations, operationOf)
-        const done = await policy.change({
-          operations: asked,
-          note: noteOf(request, asked, call),
-          by: call.caller && { ...call.caller, sourceIp: call.peer.address },
+        if (reason.length > MAX_REASON_LENGTH)
+          return invalid('reason', `must be at most ${MAX_REASON_LENGTH} characters`)
+        const parsed = mapField('operations', operations, parseOperation)
+        const outcome = await policy.change({
+          operations: parsed,
+          note: changeNoteOf(request, parsed, call),
+          by: grantorOf(call),
         })
-        if (!done.ok) return refusalOf(done)
-        const records = done.draft.changes.flatMap(({ now }) =>
-          now === undefined ? [] : [wireRecord(now, done.revision)],
+        if (!outcome.ok) return changeErrorStatus(outcome)
+        const records = outcome.draft.changes.flatMap(({ after }) =>
+          after === undefined ? [] : [wireRecord(after, outcome.revision)],
         )
-        return { records, revision: BigInt(done.revision) }
+        return { records, revision: BigInt(outcome.revision) }
       }),
   })
 }
 
-/** One operation is told as what it is; of many, how many. */
-function noteOf(
+/** A single operation is audited by its action and target, a batch by its size. */
+function changeNoteOf(
   { operations, reason }: ChangeRequest,
-  asked: readonly Operation[],
-  { caller, peer }: Call,
+  parsed: readonly Operation[],
+  call: Call,
 ): AdminNote {
-  const [wanted, ...more] = operations.flatMap(wantedBy)
-  const [only] = asked
-  const single = more.length === 0 && wanted !== undefined && only !== undefined
-  return {
-    atMs: Date.now(),
-    actor: caller === undefined ? 'anybody' : `${caller.principal.kind}/${caller.principal.id}`,
-    action: single ? wanted.action : 'iam:policy:change',
-    target: single ? nameOf(only) : `${asked.length} records`,
-    source: peer.address,
-    reason,
-  }
+  const [required, ...more] = operations.flatMap(accessForOperation)
+  const [only] = parsed
+  const note =
+    more.length === 0 && required !== undefined && only !== undefined
+      ? noteOf(required.action, targetOf(only), call)
+      : noteOf('iam:policy:change', `${parsed.length} records`, call)
+  return { ...note, reason }
 }
 
-/** `binding/acme/1f0c…`, also where the id was given here. */
-const nameOf = (operation: Operation): string =>
-  operation.does === 'delete'
+/** `kind/id`, including an ID that the server generated. */
+const targetOf = (operation: Operation): string =>
+  operation.type === 'delete'
     ? `${operation.of}/${operation.id}`
     : `${operation.record.of}/${operation.record.record.id}`

@@ -1,55 +1,63 @@
-/** `iam.v1.IamAudit`: who did what, read from the chains of the nodes. */
+/** `iam.v1.IamAudit`: queries the audit chains. */
 
 import { MAX_PAGE_RECORDS } from '../../actors/iam/audit/protocol.ts'
 import { nodeName } from '../../base/ids.ts'
-import type { Checkpoint } from '../../core/iam/audit/checkpoint.ts'
-import { ANY_RECORD, type AuditFilter } from '../../core/iam/audit/filter.ts'
-import type { AuditQuery } from '../../core/iam/audit/page.ts'
-import type { AuditKind, AuditOutcome, AuditRecord } from '../../core/iam/audit/record.ts'
-import { bad, good, type Outcome, type Problem } from '../../core/iam/outcome.ts'
+import type { Checkpoint } from '../../core/iam/audit/chain.ts'
+import {
+  ANY_RECORD,
+  type AuditFilter,
+  type AuditKind,
+  type AuditOutcome,
+  type AuditQuery,
+  type AuditRecord,
+} from '../../core/iam/audit/record.ts'
+import { failure, type Outcome, type Problem, success } from '../../core/iam/outcome.ts'
 import { ActionPattern, MalformedPolicy } from '../../core/iam/pattern.ts'
 import { type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import {
-  type AuditFilter as AskedFilter,
   type AuditChain,
   IamAuditDefinition,
   type ListAuditRequest,
-  type AuditRecord as ToldRecord,
+  type AuditFilter as WireFilter,
+  type AuditRecord as WireRecord,
 } from '../../rpc/proto/iam/v1/audit.ts'
-import { toNumber } from '../chainfire/kv-requests.ts'
+import { toNumber } from '../limits.ts'
+import { statusOf } from './handler-support.ts'
 import type { AuditClient } from './state/audit-client.ts'
-import { statusOf } from './statuses.ts'
 
-const USUAL = 100
-/** No node's chain. */
-const ADMIN = 'admin'
-const NAME_MAX = 256
-const NODE_NAME_MAX = 64
+const DEFAULT_LIMIT = 100
+/** The pseudo node name of the chain of administrative changes. */
+const ADMIN_NODE = 'admin'
+const MAX_PRINCIPAL_LENGTH = 256
+const MAX_NODE_NAME_LENGTH = 64
 const KINDS: readonly AuditKind[] = ['authn', 'authz', 'token', 'admin', 'audit']
 const OUTCOMES: readonly AuditOutcome[] = ['allowed', 'denied', 'failed']
 
 export function auditService(audit: AuditClient): readonly Method[] {
   /** A client would retry a misspelt name until its deadline if it were reported as unavailable. */
-  async function whyNot(node: string, problem: Problem): Promise<Problem> {
-    const known = await audit.chains()
-    if (!known.ok || known.value.some((it) => chainOf(it).node === node)) return problem
+  async function refineProblem(node: string, problem: Problem): Promise<Problem> {
+    const chains = await audit.chains()
+    if (!chains.ok || chains.value.some((checkpoint) => wireChain(checkpoint).node === node))
+      return problem
     return { reason: 'not-found', text: `no node named ${node} has an audit chain`, field: 'node' }
   }
 
   return service(IamAuditDefinition, {
     async listAudit(request) {
-      const read = readOf(request)
-      if (!read.ok) return statusOf(read.problem)
+      const query = parseQuery(request)
+      if (!query.ok) return statusOf(query.problem)
       const node = request.node === '' ? audit.node : nodeName(request.node)
-      const page = await (node === ADMIN
-        ? audit.readAdmin(read.value)
-        : audit.read(node, read.value))
+      const page = await (node === ADMIN_NODE
+        ? audit.readAdmin(query.value)
+        : audit.read(node, query.value))
       if (!page.ok)
-        return statusOf(node === ADMIN ? page.problem : await whyNot(node, page.problem))
+        return statusOf(
+          node === ADMIN_NODE ? page.problem : await refineProblem(node, page.problem),
+        )
       const { records, damaged, next = 0 } = page.value
       return {
-        records: records.map(([number, record]) => toldOf(number, record)),
+        records: records.map(([number, record]) => wireAuditRecord(number, record)),
         damaged: damaged.map(BigInt),
         next: BigInt(next),
         node,
@@ -57,41 +65,43 @@ export function auditService(audit: AuditClient): readonly Method[] {
     },
 
     async listChains(): Promise<{ chains: AuditChain[] } | Status> {
-      const told = await audit.chains()
-      if (!told.ok) return statusOf(told.problem)
-      return { chains: told.value.map(chainOf) }
+      const chains = await audit.chains()
+      if (!chains.ok) return statusOf(chains.problem)
+      return { chains: chains.value.map(wireChain) }
     },
   })
 }
 
-function readOf(request: ListAuditRequest): Outcome<AuditQuery> {
+function parseQuery(request: ListAuditRequest): Outcome<AuditQuery> {
   const { filter, newestFirst, from, limit } = request
-  const asked = filter === undefined ? good(ANY_RECORD) : filterOf(filter)
-  if (!asked.ok) return asked
-  if (request.node.length > NODE_NAME_MAX) return bad('invalid', 'no name is so long', 'node')
-  if (limit > MAX_PAGE_RECORDS) return bad('invalid', `${MAX_PAGE_RECORDS} at most`, 'limit')
-  return good({
-    filter: asked.value,
+  const parsed = filter === undefined ? success(ANY_RECORD) : parseFilter(filter)
+  if (!parsed.ok) return parsed
+  if (request.node.length > MAX_NODE_NAME_LENGTH) return failure('invalid', 'is too long', 'node')
+  if (limit > MAX_PAGE_RECORDS)
+    return failure('invalid', `must be at most ${MAX_PAGE_RECORDS}`, 'limit')
+  return success({
+    filter: parsed.value,
     order: newestFirst ? 'newest' : 'oldest',
     from: from === 0n ? undefined : toNumber(from),
-    limit: limit === 0 ? USUAL : limit,
+    limit: limit === 0 ? DEFAULT_LIMIT : limit,
   })
 }
 
-function filterOf(asked: AskedFilter): Outcome<AuditFilter> {
-  const { fromMs, toMs, principal, action } = asked
-  const kind = KINDS.find((each) => each === asked.kind)
-  const outcome = OUTCOMES.find((each) => each === asked.outcome)
-  if (kind === undefined && asked.kind !== '') {
-    return bad('invalid', `one of ${KINDS.join(', ')}`, 'filter.kind')
+function parseFilter(filter: WireFilter): Outcome<AuditFilter> {
+  const { fromMs, toMs, principal, action } = filter
+  const kind = KINDS.find((each) => each === filter.kind)
+  const outcome = OUTCOMES.find((each) => each === filter.outcome)
+  if (kind === undefined && filter.kind !== '') {
+    return failure('invalid', `must be one of ${KINDS.join(', ')}`, 'filter.kind')
   }
-  if (outcome === undefined && asked.outcome !== '') {
-    return bad('invalid', `one of ${OUTCOMES.join(', ')}`, 'filter.outcome')
+  if (outcome === undefined && filter.outcome !== '') {
+    return failure('invalid', `must be one of ${OUTCOMES.join(', ')}`, 'filter.outcome')
   }
-  if (principal.length > NAME_MAX) return bad('invalid', 'no name is so long', 'filter.principal')
-  const wrong = action === '' ? undefined : whyNoPattern(action)
-  if (wrong !== undefined) return bad('invalid', wrong, 'filter.action')
-  return good({
+  if (principal.length > MAX_PRINCIPAL_LENGTH)
+    return failure('invalid', 'is too long', 'filter.principal')
+  const patternError = action === '' ? undefined : validateActionPattern(action)
+  if (patternError !== undefined) return failure('invalid', patternError, 'filter.action')
+  return success({
     fromMs: fromMs === 0n ? undefined : toNumber(fromMs),
     toMs: toMs === 0n ? undefined : toNumber(toMs),
     kind,
@@ -101,7 +111,7 @@ function filterOf(asked: AskedFilter): Outcome<AuditFilter> {
   })
 }
 
-function whyNoPattern(action: string): string | undefined {
+function validateActionPattern(action: string): string | undefined {
   try {
     new ActionPattern(action)
     return undefined
@@ -111,7 +121,7 @@ function whyNoPattern(action: string): string | undefined {
   }
 }
 
-function toldOf(number: number, record: AuditRecord): ToldRecord {
+function wireAuditRecord(number: number, record: AuditRecord): WireRecord {
   const { principal, resource, details } = record
   return {
     number: BigInt(number),
@@ -135,7 +145,7 @@ function toldOf(number: number, record: AuditRecord): ToldRecord {
   }
 }
 
-function chainOf({ chain, seq, atMs }: Checkpoint): AuditChain {
+function wireChain({ chain, seq, atMs }: Checkpoint): AuditChain {
   const [node = '', incarnation = ''] = chain.split('/')
   return { node, incarnation, signed: BigInt(seq), signedMs: BigInt(atMs) }
 }

@@ -1,4 +1,4 @@
-/** `iam.v1.IamAuthz`: decisions, one or many, explained, the other way round, and as they would be. */
+/** `iam.v1.IamAuthz`: authorization decisions, explanations, reverse queries and simulation. */
 
 import { decide } from '../../core/iam/decide.ts'
 import { explain } from '../../core/iam/explain.ts'
@@ -6,69 +6,127 @@ import type { Outcome } from '../../core/iam/outcome.ts'
 import { Tenancy } from '../../core/iam/policy/tenancy.ts'
 import { whatCan, whoCan } from '../../core/iam/reverse.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
-import type { Asked } from '../../core/iam/types.ts'
-import { type Method, service } from '../../rpc/grpc/service.ts'
+import type { AuthorizationRequest } from '../../core/iam/types.ts'
+import {
+  type Method,
+  type StreamingCall,
+  type StreamingHandler,
+  service,
+} from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
-import { type Consistency, IamAuthzDefinition } from '../../rpc/proto/iam/v1/iam.ts'
-import { toNumber } from '../chainfire/kv-requests.ts'
-import { wantedBy } from '../gate/rules/iam.ts'
-import { SYSTEM_ITSELF } from '../gate/rules/rule.ts'
-import { answerOf, explanationOf, heldOf } from './answers.ts'
-import { eachIn, wirePrincipal } from './formats/shapes.ts'
-import { operationOf, refusalOf } from './operations.ts'
-import { pageOf } from './paging.ts'
-import { Asker, aboutWhom, contextOf, isSelf, NOT_ABOUT_OTHERS, placeOf } from './questions.ts'
+import {
+  type Consistency,
+  IamAuthzDefinition,
+  type WatchPolicyRequest,
+  type WatchPolicyResponse,
+} from '../../rpc/proto/iam/v1/iam.ts'
+import { grantorOf } from '../gate/gate.ts'
+import { accessForOperation } from '../gate/rules/iam.ts'
+import { SYSTEM_RESOURCE } from '../gate/rules/rule.ts'
+import { toNumber } from '../limits.ts'
+import {
+  contextOf,
+  isSelf,
+  parseTarget,
+  QUERY_DENIED,
+  RequestParser,
+  subjectOfRequest,
+  wireDecision,
+  wireExplanation,
+  wireHeldPermission,
+} from './authz-requests.ts'
+import { mapField, wirePrincipal } from './formats/fields.ts'
+import {
+  catchInvalidField,
+  changeErrorStatus,
+  invalid,
+  pageOf,
+  parseOperation,
+  statusOf,
+} from './handler-support.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
-import { invalid, naming, statusOf } from './statuses.ts'
-import { watchPolicy } from './watch-policy.ts'
 
-const BATCH_MAX = 1_000
+type WatchCall = StreamingCall<WatchPolicyResponse>
+
+/** Streams the current policy revision and each later one. */
+function watchPolicy(
+  policy: PolicyCache,
+): StreamingHandler<WatchPolicyRequest, WatchPolicyResponse> {
+  /** A slow stream skips to the newest revision once it has drained. */
+  const calls = new Map<WatchCall, { sent: bigint; slow: boolean }>()
+  const notify = (): void => {
+    const revision = BigInt(policy.records.revision)
+    for (const [call, stream] of calls) {
+      if (stream.slow || stream.sent === revision) continue
+      stream.sent = revision
+      stream.slow = !call.send({ revision })
+    }
+  }
+  policy.poller.listen({ onReload() {}, onRow() {}, onRevision: notify })
+  return (call) => ({
+    message() {
+      calls.set(call, { sent: -1n, slow: false })
+      void policy.newest().then(notify)
+    },
+    halfClosed() {},
+    drained() {
+      const stream = calls.get(call)
+      if (stream === undefined) return
+      stream.slow = false
+      notify()
+    },
+    aborted: () => calls.delete(call),
+  })
+}
+
+const MAX_BATCH = 1_000
 
 export function authzService(policy: PolicyCache): readonly Method[] {
   return service(IamAuthzDefinition, {
     authorize: (request, call) =>
-      naming(async () => {
+      catchInvalidField(async () => {
         const snapshot = await snapshotFor(policy, request.consistency)
         if (snapshot instanceof Status) return snapshot
-        const asked = new Asker(call, snapshot, policy).asked(request)
-        return asked instanceof Status ? asked : answerOf(decide(snapshot, asked))
+        const parsed = new RequestParser(call, snapshot, policy).parse(request)
+        return parsed instanceof Status ? parsed : wireDecision(decide(snapshot, parsed))
       }),
 
     batchAuthorize: ({ requests, consistency }, call) =>
-      naming(async () => {
-        if (requests.length > BATCH_MAX) return invalid('requests', `${BATCH_MAX} at most`)
+      catchInvalidField(async () => {
+        if (requests.length > MAX_BATCH)
+          return invalid('requests', `must have at most ${MAX_BATCH} entries`)
         const snapshot = await snapshotFor(policy, consistency)
         if (snapshot instanceof Status) return snapshot
-        const asked = new Asker(call, snapshot, policy).all('requests', requests)
-        if (asked instanceof Status) return asked
+        const parsed = new RequestParser(call, snapshot, policy).parseAll('requests', requests)
+        if (parsed instanceof Status) return parsed
         const revision = BigInt(snapshot.revision)
-        return { responses: asked.map((each) => answerOf(decide(snapshot, each), revision)) }
+        return { responses: parsed.map((each) => wireDecision(decide(snapshot, each), revision)) }
       }),
 
     explain: (request, call) =>
-      naming(async () => {
+      catchInvalidField(async () => {
         const snapshot = await snapshotFor(policy, request.consistency)
         if (snapshot instanceof Status) return snapshot
-        const asker = new Asker(call, snapshot, policy)
-        const asked = asker.asked(request)
-        // Which rules there are is for those to know who look after them.
-        if (asked instanceof Status || !asker.mayAsk(asked)) return NOT_ABOUT_OTHERS
-        return explanationOf(explain(snapshot, asked))
+        const parser = new RequestParser(call, snapshot, policy)
+        const parsed = parser.parse(request)
+        // An explanation reveals rules, so even one about the caller needs `iam:decision:ask`.
+        if (parsed instanceof Status || !parser.mayQuery(parsed)) return QUERY_DENIED
+        return wireExplanation(explain(snapshot, parsed))
       }),
 
     whoCan: (request, call) =>
-      naming(async () => {
+      catchInvalidField(async () => {
         const page = pageOf(request)
         const snapshot = await snapshotFor(policy, request.consistency)
         if (snapshot instanceof Status) return snapshot
-        const place = placeOf(request.resource, policy)
-        if (!new Asker(call, snapshot, policy).mayAsk(place)) return NOT_ABOUT_OTHERS
-        const asked = {
+        const target = parseTarget(request.resource, policy)
+        if (!new RequestParser(call, snapshot, policy).mayQuery(target)) return QUERY_DENIED
+        const parsed = {
           action: request.action,
-          ...place,
+          ...target,
           context: contextOf(request.context, call),
         }
-        const { principals, next = '' } = whoCan(snapshot, asked, page)
+        const { principals, next = '' } = whoCan(snapshot, parsed, page)
         return {
           principals: principals.map(wirePrincipal),
           nextPageToken: next,
@@ -77,49 +135,50 @@ export function authzService(policy: PolicyCache): readonly Method[] {
       }),
 
     whatCan: (request, call) =>
-      naming(async () => {
+      catchInvalidField(async () => {
         const page = pageOf(request)
         const snapshot = await snapshotFor(policy, request.consistency)
         if (snapshot instanceof Status) return snapshot
-        const principal = aboutWhom(request.principal, call)
-        const place = placeOf(request.resource, policy)
-        const asker = new Asker(call, snapshot, policy)
-        if (!isSelf(principal, call) && !asker.mayAsk(place)) return NOT_ABOUT_OTHERS
-        const told = whatCan(snapshot, principal, place.resource, Date.now(), page)
+        const principal = subjectOfRequest(request.principal, call)
+        const target = parseTarget(request.resource, policy)
+        const parser = new RequestParser(call, snapshot, policy)
+        if (!isSelf(principal, call) && !parser.mayQuery(target)) return QUERY_DENIED
+        const result = whatCan(snapshot, principal, target.resource, Date.now(), page)
         return {
-          held: told.held.map(heldOf),
-          guardrails: [...told.guardrails],
-          nextPageToken: told.next ?? '',
+          held: result.held.map(wireHeldPermission),
+          guardrails: [...result.guardrails],
+          nextPageToken: result.next ?? '',
           revision: BigInt(snapshot.revision),
         }
       }),
 
     simulate: ({ operations, questions }, call) =>
-      naming(async () => {
-        if (questions.length > BATCH_MAX) return invalid('questions', `${BATCH_MAX} at most`)
-        const now = await snapshotFor(policy, { atLeast: 0n, full: true })
-        if (now instanceof Status) return now
-        // What a change would run into tells of others' records.
-        const places = operations.flatMap(wantedBy)
-        const asking = places.length > 0 ? places : [{ resource: SYSTEM_ITSELF }]
-        const asker = new Asker(call, now, policy)
-        if (!asking.every((place) => asker.mayAsk(place))) return NOT_ABOUT_OTHERS
-        const tried = policy.validate(
-          eachIn('operations', operations, operationOf),
-          call.caller && { ...call.caller, sourceIp: call.peer.address },
+      catchInvalidField(async () => {
+        if (questions.length > MAX_BATCH)
+          return invalid('questions', `must have at most ${MAX_BATCH} entries`)
+        const current = await snapshotFor(policy, { atLeast: 0n, full: true })
+        if (current instanceof Status) return current
+        // Validation errors can reveal other principals' records.
+        const targets = operations.flatMap(accessForOperation)
+        const required = targets.length > 0 ? targets : [{ resource: SYSTEM_RESOURCE }]
+        const parser = new RequestParser(call, current, policy)
+        if (!required.every((target) => parser.mayQuery(target))) return QUERY_DENIED
+        const validated = policy.validate(
+          mapField('operations', operations, parseOperation),
+          grantorOf(call),
           Date.now(),
         )
-        if (!tried.ok) return refusalOf(tried)
-        const then = policy.book.after(tried.draft)
-        const before = asker.all('questions', questions)
+        if (!validated.ok) return changeErrorStatus(validated)
+        const simulated = policy.records.preview(validated.draft)
+        const before = parser.parseAll('questions', questions)
         if (before instanceof Status) return before
-        // The change may give keys to another project.
-        const tenancy = new Tenancy(tried.draft.all('project'))
-        const after = new Asker(call, now, tenancy).all('questions', questions)
+        // The change may move keys to another project.
+        const tenancy = new Tenancy(validated.draft.all('project'))
+        const after = new RequestParser(call, current, tenancy).parseAll('questions', questions)
         if (after instanceof Status) return after
-        const answers = before.map((each, at) => ({
-          before: answerOf(decide(now, each)),
-          after: answerOf(decide(then, after[at] as Asked)),
+        const answers = before.map((each, index) => ({
+          before: wireDecision(decide(current, each)),
+          after: wireDecision(decide(simulated, after[index] as AuthorizationRequest)),
         }))
         return { answers }
       }),
@@ -128,7 +187,7 @@ export function authzService(policy: PolicyCache): readonly Method[] {
   })
 }
 
-/** As new as the caller wants it. */
+/** Returns a snapshot with the requested consistency. */
 async function snapshotFor(
   policy: PolicyCache,
   consistency: Consistency | undefined,

@@ -1,123 +1,190 @@
 /**
- * `iam.v1.IamCredentials`: API keys, key pairs and outside issuers. Whether the caller may, the gate has looked; that he
- * makes himself no way to more than he has is looked at here.
+ * `iam.v1.IamCredentials`: API keys, key pairs and external issuers. The gate authorizes each call;
+ * this service also checks for privilege escalation.
  */
 
-import { good, type Outcome } from '../../core/iam/outcome.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { type Outcome, success } from '../../core/iam/outcome.ts'
+import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import {
   checkIssuer,
   checkNewCredential,
   checkRevocation,
-  type Presented,
+  type PresentedCredential,
 } from '../../core/iam/policy/credentials.ts'
-import type { Giver } from '../../core/iam/policy/holding.ts'
-import type { Records } from '../../core/iam/policy/policy.ts'
+import type { Grantor } from '../../core/iam/policy/escalation.ts'
+import type { RecordSource } from '../../core/iam/policy/record-source.ts'
+import { parseSubject, subjectOf } from '../../core/iam/token/claims.ts'
+import type { CredentialRecord, IssuerRecord } from '../../core/iam/token/records.ts'
+import { parseScope } from '../../core/iam/token/scope.ts'
+import type { PrincipalRef } from '../../core/iam/types.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import {
   type CreateCredentialRequest,
+  type Credential,
   IamCredentialsDefinition,
+  type Issuer,
 } from '../../rpc/proto/iam/v1/token.ts'
-import type { Caller } from '../gate/caller.ts'
-import {
-  credentialOf,
-  issuerIn,
-  issuerOf,
-  noteOf,
-  publicKeyIn,
-  scopeIn,
-  subjectIn,
-} from './credential-requests.ts'
-import { timeOf } from './formats/shapes.ts'
+import { type Caller, callerOf } from '../gate/gate.ts'
+import { InvalidField, timeOf } from './formats/fields.ts'
+import { keyIdOf } from './formats/tokens/keys.ts'
+import { catchInvalidField, noteOf, statusOf } from './handler-support.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
-import { naming, statusOf } from './statuses.ts'
-import type { Created, Credentials } from './tokens/credentials.ts'
-import type { TokenOffice } from './tokens/office.ts'
+import type { TokenComponents } from './tokens/components.ts'
+import type { CreatedCredential, Credentials } from './tokens/credentials.ts'
 
-export function credentialService(office: TokenOffice, policy: PolicyCache): readonly Method[] {
-  const { credentials, issuers, revoker } = office
-  const mayRevoke = (principal: string, action: string, call: Call) =>
-    permitted(call, policy, (records, giver) =>
-      checkRevocation(records, giver, subjectIn(principal), action),
+function parsePrincipalField(text: string): PrincipalRef {
+  const principal = parseSubject(text)
+  if (principal !== undefined) return principal
+  throw new InvalidField('principal', 'must be KIND/ID, such as service-account/ci')
+}
+
+function parseScopeField(scope: string): string {
+  try {
+    if (scope !== '') parseScope(scope)
+    return scope
+  } catch (error) {
+    if (error instanceof MalformedPolicy) throw new InvalidField('scope', error.message)
+    throw error
+  }
+}
+
+const KEY_BYTES = 32
+
+/** The key ID is the key's thumbprint, so its owner can compute it. */
+async function parsePublicKey(
+  bytes: Bytes,
+): Promise<{ readonly kid: string; readonly bytes: Bytes } | undefined> {
+  if (bytes.length === 0) return undefined
+  if (bytes.length !== KEY_BYTES) {
+    throw new InvalidField('public_key', `must be the ${KEY_BYTES} bytes of an Ed25519 key`)
+  }
+  return { kid: await keyIdOf(bytes), bytes: new Uint8Array(bytes) }
+}
+
+const wireCredential = ([id, record]: readonly [string, CredentialRecord]): Credential => ({
+  id,
+  principal: subjectOf(record.principal),
+  kind: record.kind,
+  label: record.label,
+  scope: record.scope,
+  createdMs: BigInt(record.createdMs),
+  expiresMs: BigInt(record.expiresMs),
+})
+
+function parseIssuer({ id, subjectClaim, ...issuer }: Issuer): IssuerRecord {
+  if (!/^[a-z0-9-]{1,32}$/.test(id)) {
+    throw new InvalidField('id', 'must be 1 to 32 lowercase letters, digits and dashes')
+  }
+  if (!URL.canParse(issuer.issuer)) {
+    throw new InvalidField('issuer', 'must be the URL in the iss claim of its tokens')
+  }
+  if (issuer.audience === '')
+    throw new InvalidField('audience', 'must be the client ID registered with the issuer')
+  const invalidOrigin = issuer.origins.find((origin) => !isOrigin(origin))
+  if (invalidOrigin !== undefined) {
+    throw new InvalidField(
+      'origins',
+      `${invalidOrigin} is not an origin such as https://login.corp:8443`,
+    )
+  }
+  return { ...issuer, subjectClaim: subjectClaim || 'sub' }
+}
+
+const isOrigin = (text: string): boolean => URL.canParse(text) && new URL(text).origin === text
+
+const wireIssuer = ([id, record]: readonly [string, IssuerRecord]): Issuer => ({
+  id,
+  ...record,
+})
+
+export function credentialService(tokens: TokenComponents, policy: PolicyCache): readonly Method[] {
+  const { credentials, issuers, revoker } = tokens
+  const checkMayRevoke = (principal: string, action: string, call: Call) =>
+    checkCaller(call, policy, (records, grantor) =>
+      checkRevocation(records, grantor, parsePrincipalField(principal), action),
     )
   return service(IamCredentialsDefinition, {
     createCredential: (request, call) =>
-      naming(async () => {
-        const created = await create(request, call, office, policy)
+      catchInvalidField(async () => {
+        const created = await create(request, call, tokens, policy)
         if (!created.ok) return statusOf(created.problem)
         return { id: created.value.id, secret: created.value.secret ?? '' }
       }),
 
     listCredentials: ({ principal }) =>
-      naming(async () => {
-        const known = await policy.newest()
-        if (!known.ok) return statusOf(known.problem)
-        return { credentials: credentials.of(subjectIn(principal)).map(credentialOf) }
+      catchInvalidField(async () => {
+        const refreshed = await policy.newest()
+        if (!refreshed.ok) return statusOf(refreshed.problem)
+        return { credentials: credentials.list(parsePrincipalField(principal)).map(wireCredential) }
       }),
 
     deleteCredential: ({ principal, id }, call) =>
-      naming(async () => {
-        const may = await mayRevoke(principal, 'iam:credential:delete', call)
-        if (!may.ok) return statusOf(may.problem)
+      catchInvalidField(async () => {
+        const checked = await checkMayRevoke(principal, 'iam:credential:delete', call)
+        if (!checked.ok) return statusOf(checked.problem)
         const note = noteOf('iam:credential:delete', principal, call)
-        return empty(await credentials.remove(subjectIn(principal), id, note))
+        return toEmptyResponse(await credentials.remove(parsePrincipalField(principal), id, note))
       }),
 
     revokeAll: ({ principal }, call) =>
-      naming(async () => {
-        const may = await mayRevoke(principal, 'iam:token:revoke-all', call)
-        if (!may.ok) return statusOf(may.problem)
+      catchInvalidField(async () => {
+        const checked = await checkMayRevoke(principal, 'iam:token:revoke-all', call)
+        if (!checked.ok) return statusOf(checked.problem)
         const note = noteOf('iam:token:revoke-all', principal, call)
-        return empty(await revoker.cut(subjectIn(principal), note))
+        return toEmptyResponse(await revoker.revokeAll(parsePrincipalField(principal), note))
       }),
 
     putIssuer: (request, call) =>
-      naming(async () => {
-        const may = await permitted(call, policy, (records, giver) =>
-          checkIssuer(records, giver, request.id),
+      catchInvalidField(async () => {
+        const checked = await checkCaller(call, policy, (records, grantor) =>
+          checkIssuer(records, grantor, request.id),
         )
-        if (!may.ok) return statusOf(may.problem)
+        if (!checked.ok) return statusOf(checked.problem)
         const note = noteOf('iam:issuer:update', `issuer/${request.id}`, call)
-        return empty(await issuers.put(request.id, issuerIn(request), note))
+        return toEmptyResponse(await issuers.put(request.id, parseIssuer(request), note))
       }),
 
     async listIssuers() {
-      const known = await policy.newest()
-      return known.ok ? { issuers: issuers.all.map(issuerOf) } : statusOf(known.problem)
+      const refreshed = await policy.newest()
+      return refreshed.ok ? { issuers: issuers.all.map(wireIssuer) } : statusOf(refreshed.problem)
     },
 
     async deleteIssuer({ id }, call) {
-      return empty(await issuers.remove(id, noteOf('iam:issuer:delete', `issuer/${id}`, call)))
+      return toEmptyResponse(
+        await issuers.remove(id, noteOf('iam:issuer:delete', `issuer/${id}`, call)),
+      )
     },
   })
 }
 
-const empty = (outcome: Outcome<undefined>): Status | Record<string, never> =>
+const toEmptyResponse = (outcome: Outcome<undefined>): Status | Record<string, never> =>
   outcome.ok ? {} : statusOf(outcome.problem)
 
 async function create(
   { principal: subject, label, ...request }: CreateCredentialRequest,
   call: Call,
-  { credentials }: TokenOffice,
+  { credentials }: TokenComponents,
   policy: PolicyCache,
-): Promise<Outcome<Created>> {
-  const principal = subjectIn(subject)
-  const scope = scopeIn(request.scope)
-  const publicKey = await publicKeyIn(request.publicKey)
-  const wanted = { principal, scope, expiresMs: timeOf('expires_ms', request.expiresMs) }
-  const held = await permitted(call, policy, (records, giver) =>
-    checkNewCredential(records, giver, wanted, presentedBy(giver, credentials)),
+): Promise<Outcome<CreatedCredential>> {
+  const principal = parsePrincipalField(subject)
+  const scope = parseScopeField(request.scope)
+  const publicKey = await parsePublicKey(request.publicKey)
+  const requested = { principal, scope, expiresMs: timeOf('expires_ms', request.expiresMs) }
+  const checked = await checkCaller(call, policy, (records, grantor) =>
+    checkNewCredential(records, grantor, requested, presentedBy(grantor, credentials)),
   )
-  if (!held.ok) return held
+  if (!checked.ok) return checked
   const note = noteOf('iam:credential:create', subject, call)
-  const times = { createdMs: note.atMs, expiresMs: wanted.expiresMs }
+  const times = { createdMs: note.atMs, expiresMs: requested.expiresMs }
   return credentials.create({ principal, scope, label, publicKey, ...times }, note)
 }
 
-function presentedBy(caller: Caller, credentials: Credentials): Presented {
+function presentedBy(caller: Caller, credentials: Credentials): PresentedCredential {
   const { principal, method, credentialId, credentialExpiresMs, expiresMs } = caller
   const isSession =
-    credentialId !== undefined && !credentials.of(principal).some(([id]) => id === credentialId)
+    credentialId !== undefined && !credentials.list(principal).some(([id]) => id === credentialId)
   return {
     untilMs: credentialExpiresMs ?? expiresMs,
     isRenewable: isSession || method === 'certificate',
@@ -125,19 +192,20 @@ function presentedBy(caller: Caller, credentials: Credentials): Presented {
 }
 
 /** Runs a check of the caller against the newest policy. With `access: open` there is no caller to check. */
-async function permitted(
-  { caller, peer }: Call,
+async function checkCaller(
+  call: Call,
   policy: PolicyCache,
-  check: (records: Records, giver: Giver & Caller) => Outcome<undefined>,
+  check: (records: RecordSource, grantor: Grantor & Caller) => Outcome<undefined>,
 ): Promise<Outcome<undefined>> {
-  const known = await policy.newest()
-  if (!known.ok) return known
-  if (caller === undefined) return good(undefined)
-  const { book } = policy
-  return check(book, {
+  const refreshed = await policy.newest()
+  if (!refreshed.ok) return refreshed
+  const caller = callerOf(call)
+  if (caller === undefined) return success(undefined)
+  const { records } = policy
+  return check(records, {
     ...caller,
-    snapshot: book.snapshot,
+    snapshot: records.snapshot,
     nowMs: Date.now(),
-    sourceIp: peer.address,
+    sourceIp: call.peer.address,
   })
 }

@@ -1,4 +1,4 @@
-/** IAM's services, in the order of their file. */
+/** Assembles IAM's gRPC services. */
 
 import type { Method } from '../../rpc/grpc/service.ts'
 import { adminService } from './admin-service.ts'
@@ -8,19 +8,19 @@ import { credentialService } from './credential-service.ts'
 import type { AuditClient } from './state/audit-client.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 import { tokenService } from './token-service.ts'
-import type { TokenOffice } from './tokens/office.ts'
+import type { TokenComponents } from './tokens/components.ts'
 
-export interface IamParts {
+export interface IamDeps {
   readonly policy: PolicyCache
-  readonly tokens: TokenOffice
-  /** Absent where everybody may do everything. */
+  readonly tokens: TokenComponents
+  /** Absent with `access: open`. */
   readonly audit?: AuditClient | undefined
 }
 
-export const iamServices = (parts: IamParts): readonly (readonly Method[])[] => [
-  authzService(parts.policy),
-  adminService(parts.policy),
-  tokenService(parts.tokens),
-  credentialService(parts.tokens, parts.policy),
-  ...(parts.audit === undefined ? [] : [auditService(parts.audit)]),
+export const iamServices = (deps: IamDeps): readonly (readonly Method[])[] => [
+  authzService(deps.policy),
+  adminService(deps.policy),
+  tokenService(deps.tokens),
+  credentialService(deps.tokens, deps.policy),
+  ...(deps.audit === undefined ? [] : [auditService(deps.audit)]),
 ]

@@ -1,33 +1,35 @@
-/** `iam.v1.IamToken`: a window of the desk where tokens are given out, for whoever speaks gRPC. */
+/** `iam.v1.IamToken`: the gRPC interface of the token service. */
 
-import { bad, type Outcome } from '../../core/iam/outcome.ts'
+import { failure, type Outcome } from '../../core/iam/outcome.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
-import { scopeOf } from '../../core/iam/token/scope.ts'
+import { formatScope } from '../../core/iam/token/scope.ts'
 import { type Method, service } from '../../rpc/grpc/service.ts'
 import {
   IamTokenDefinition,
   type IssueTokenRequest,
   type IssueTokenResponse,
 } from '../../rpc/proto/iam/v1/token.ts'
-import { statusOf } from './statuses.ts'
-import type { Grant } from './tokens/desk.ts'
-import type { Shown } from './tokens/noted-desk.ts'
-import type { TokenOffice } from './tokens/office.ts'
+import { callerOf } from '../gate/gate.ts'
+import { statusOf } from './handler-support.ts'
+import type { ClientCredential } from './tokens/audited-service.ts'
+import type { TokenComponents } from './tokens/components.ts'
+import type { TokenGrant } from './tokens/service.ts'
 
-export function tokenService(office: TokenOffice): readonly Method[] {
+export function tokenService(tokens: TokenComponents): readonly Method[] {
   return service(IamTokenDefinition, {
     async issueToken(request, { peer }) {
-      const grant = await grantOf(request, office, peer.address)
-      return grant.ok ? answerOf(grant.value) : statusOf(grant.problem)
+      const grant = await issue(request, tokens, peer.address)
+      return grant.ok ? wireGrant(grant.value) : statusOf(grant.problem)
     },
 
     async revokeToken({ token }, { peer }) {
-      const revoked = await office.deskFor(peer.address).revoke(token)
+      const revoked = await tokens.serviceFor(peer.address).revoke(token)
       return revoked.ok ? {} : statusOf(revoked.problem)
     },
 
-    async whoAmI(_request, { caller }) {
-      const { issuer } = office
+    async whoAmI(_request, call) {
+      const caller = callerOf(call)
+      const { issuer } = tokens
       if (caller === undefined) {
         return { principal: '', method: 'none', expiresMs: 0n, scope: '', issuer }
       }
@@ -36,41 +38,41 @@ export function tokenService(office: TokenOffice): readonly Method[] {
         principal: subjectOf(principal),
         method,
         expiresMs: Number.isFinite(expiresMs) ? BigInt(expiresMs) : 0n,
-        scope: scopeOf(ceiling),
+        scope: formatScope(ceiling),
         issuer,
       }
     },
   })
 }
 
-async function grantOf(
+async function issue(
   { proof, scope }: IssueTokenRequest,
-  office: TokenOffice,
+  tokens: TokenComponents,
   source: string,
-): Promise<Outcome<Grant>> {
-  const { guests } = office
-  const desk = office.deskFor(source)
-  const forClient = async (shown: Shown): Promise<Outcome<Grant>> => {
-    const client = await desk.client(shown)
-    return client.ok ? desk.forClient(client.value, scope) : client
+): Promise<Outcome<TokenGrant>> {
+  const { federation } = tokens
+  const service = tokens.serviceFor(source)
+  const issueForCredential = async (credential: ClientCredential): Promise<Outcome<TokenGrant>> => {
+    const client = await service.authenticate(credential)
+    return client.ok ? service.issueForClient(client.value, scope) : client
   }
   switch (proof?.$case) {
     case 'secret':
-      return forClient({ secret: proof.value })
+      return issueForCredential({ secret: proof.value })
     case 'assertion':
-      return forClient({ assertion: proof.value })
+      return issueForCredential({ assertion: proof.value })
     case 'refreshToken':
-      return desk.refresh(proof.value, scope)
+      return service.refresh(proof.value, scope)
     case 'outsideToken': {
-      const guest = await guests.known(proof.value)
-      return guest.ok ? desk.forGuest(guest.value, scope) : guest
+      const principal = await federation.authenticate(proof.value)
+      return principal.ok ? service.issueForFederated(principal.value, scope) : principal
     }
     case undefined:
-      return bad('invalid', 'is missing: say who you are', 'proof')
+      return failure('invalid', 'is required', 'proof')
   }
 }
 
-const answerOf = ({ access, refresh }: Grant): IssueTokenResponse => ({
+const wireGrant = ({ access, refresh }: TokenGrant): IssueTokenResponse => ({
   accessToken: access.token,
   expiresInSeconds: access.seconds,
   refreshToken: refresh ?? '',

@@ -2,7 +2,7 @@
 
 import { pipeline } from 'node:stream'
 import { CsvError, parse } from 'csv-parse'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { chunksOf, inputError, LINE_BYTES_MAX, type Position } from './input.ts'
 
 export interface CsvRecord {
@@ -22,13 +22,13 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   CSV_MAX_RECORD_SIZE: `a field has more than ${LINE_BYTES_MAX} bytes; is a quote left open?`,
 }
 
-/** Skips empty lines. Throws `NodeRefused`. */
+/** Skips empty lines. Throws `NodeError`. */
 export async function* csvRecords(
   file: string,
   separator: string,
 ): AsyncGenerator<CsvRecord, void, void> {
   if (!/^[^"\r\n]+$/.test(separator)) {
-    throw new NodeRefused('--separator must not be empty, a quote or a line break')
+    throw new NodeError('--separator must not be empty, a quote or a line break')
   }
   // Lines are counted here, because the parser counts a quoted CRLF as two.
   let line = 1

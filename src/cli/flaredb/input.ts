@@ -2,7 +2,7 @@
 
 import { createReadStream } from 'node:fs'
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../client/flaredb/index.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 
 /** Fits the longest key and value with every byte escaped as `\u0000`. */
 export const LINE_BYTES_MAX = 8 * 1024 * 1024
@@ -13,8 +13,8 @@ export interface Position {
   readonly line: number
 }
 
-export const inputError = ({ file, line }: Position, text: string): NodeRefused =>
-  new NodeRefused(`${file === '-' ? '' : `${file}: `}line ${line}: ${text}`)
+export const inputError = ({ file, line }: Position, text: string): NodeError =>
+  new NodeError(`${file === '-' ? '' : `${file}: `}line ${line}: ${text}`)
 
 export function checkSizes(at: Position, key: Uint8Array, value: Uint8Array | undefined): void {
   if (key.length === 0 || key.length > MAX_KEY_BYTES) {
@@ -37,8 +37,8 @@ export async function* chunksOf(file: string): AsyncGenerator<Buffer, void, void
       head = undefined
     }
   } catch (error) {
-    if (error instanceof NodeRefused) throw error
-    throw new NodeRefused(`cannot read ${file}: ${(error as Error).message}`)
+    if (error instanceof NodeError) throw error
+    throw new NodeError(`cannot read ${file}: ${(error as Error).message}`)
   }
   if (head !== undefined) yield stripBom(file, head)
 }

@@ -2,7 +2,7 @@
 
 import { jsonMembers } from '../../base/json-members.ts'
 import { MAX_EXPIRY_MS } from '../../client/flaredb/index.ts'
-import type { NodeRefused } from '../../node/refused.ts'
+import type { NodeError } from '../../node/error.ts'
 import { parseTime } from '../flags.ts'
 import { decodeUtf8 } from '../output.ts'
 import { checkSizes, chunksOf, inputError, LINE_BYTES_MAX, type Position } from './input.ts'
@@ -10,7 +10,7 @@ import { checkSizes, chunksOf, inputError, LINE_BYTES_MAX, type Position } from 
 const LF = 0x0a
 const ENTRY_FIELDS = ['key', 'key64', 'value', 'value64']
 
-/** Skips blank lines. `fields` are allowed besides the key and the value. Throws `NodeRefused`. */
+/** Skips blank lines. `fields` are allowed besides the key and the value. Throws `NodeError`. */
 export async function* jsonLines(
   file: string,
   fields: readonly string[],
@@ -70,7 +70,7 @@ function membersOf(at: Position, text: string, allowed: readonly string[]): Map<
   return members
 }
 
-/** Every method throws `NodeRefused` with the position. */
+/** Every method throws `NodeError` with the position. */
 export class JsonLine {
   readonly at: Position
   /** The file offset of the end of this line. */
@@ -91,7 +91,7 @@ export class JsonLine {
     checkSizes(at, key, this.value)
   }
 
-  error(text: string): NodeRefused {
+  error(text: string): NodeError {
     return inputError(this.at, text)
   }
 

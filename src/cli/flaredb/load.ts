@@ -3,7 +3,7 @@
 import { pipeline } from 'node:stream/promises'
 import type { Command } from 'commander'
 import { type BatchOp, FlareError, Undetermined } from '../../client/flaredb/index.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { parseCount, parseUint64 } from '../flags.ts'
 import { EXIT, note } from '../output.ts'
 import { writePrivateFile } from '../private-file.ts'
@@ -186,7 +186,7 @@ async function exportAll({ db, keyspace, out, options }: Session, file: string) 
     else await writePrivateFile(file, lines())
   } catch (error) {
     if (!(error instanceof Error && 'syscall' in error)) throw error
-    throw new NodeRefused(`cannot write ${file}: ${error.message}`)
+    throw new NodeError(`cannot write ${file}: ${error.message}`)
   } finally {
     progress.stop()
   }

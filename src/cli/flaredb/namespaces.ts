@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import type { ModeName, NamespaceInfo } from '../../client/flaredb/index.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { parseSize, parseUint64 } from '../flags.ts'
 import { EXIT, formatSize, note } from '../output.ts'
 import { type Session, withSession } from './run.ts'
@@ -86,7 +86,7 @@ async function pollNamespace(
 ): Promise<NamespaceInfo> {
   for (let lastStatus = ''; ; ) {
     const [info] = await db.admin.namespaces(name)
-    if (info === undefined) throw new NodeRefused(`namespace ${name} was dropped`)
+    if (info === undefined) throw new NodeError(`namespace ${name} was dropped`)
     if (info.doing === '' || !wait) return info
     if (info.doing !== lastStatus && !out.json) note(info.doing)
     lastStatus = info.doing

@@ -5,7 +5,7 @@
 
 import { statSync } from 'node:fs'
 import type { Row } from '../../client/flaredb/index.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { expiryField, field } from '../output.ts'
 import { type CsvRecord, csvRecords } from './csv.ts'
 import { checkSizes, inputError } from './input.ts'
@@ -28,18 +28,18 @@ export interface CsvColumns {
 export function formatOf(file: string, given: string | undefined): Format {
   if (given !== undefined) {
     if (given === 'csv' || given === 'jsonl') return given
-    throw new NodeRefused(`invalid --format ${given}; expected csv or jsonl`)
+    throw new NodeError(`invalid --format ${given}; expected csv or jsonl`)
   }
   if (/\.csv$/i.test(file)) return 'csv'
   if (/\.(jsonl|ndjson|json)$/i.test(file)) return 'jsonl'
-  throw new NodeRefused(`cannot infer the format of ${file}; use --format csv or jsonl`)
+  throw new NodeError(`cannot infer the format of ${file}; use --format csv or jsonl`)
 }
 
 /** Undefined for standard input. */
 export function bytesOfFile(file: string): number | undefined {
   if (file === '-') return undefined
   const found = statSync(file, { throwIfNoEntry: false })
-  if (found === undefined) throw new NodeRefused(`file ${file} not found`)
+  if (found === undefined) throw new NodeError(`file ${file} not found`)
   return found.size
 }
 

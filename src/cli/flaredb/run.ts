@@ -11,7 +11,7 @@ import {
   type Namespace,
   VersionMismatch,
 } from '../../client/flaredb/index.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { credentialsOf } from '../credentials.ts'
 import {
   type ConnectionFlags,
@@ -95,7 +95,7 @@ export const withSession =
 
 /** Prints an expected error and returns its exit code. Rethrows any other error. */
 function reportError(error: unknown, out: Output): number {
-  if (error instanceof NodeRefused) {
+  if (error instanceof NodeError) {
     out.error('invalid', error.message)
     return EXIT.refused
   }

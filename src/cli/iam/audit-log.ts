@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import type { PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { type AuditQuery, type AuditRecord, auditRecords } from '../../client/iam/client.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { parseTime } from '../flags.ts'
 import { EXIT } from '../output.ts'
 import type { ClusterFlags } from './run.ts'
@@ -96,7 +96,7 @@ function timeOf(flag: string, text: string): bigint {
   const ago = Number(count) * (UNITS[unit] ?? 0) * 1000
   const ms = count === undefined ? parseTime(text) : Date.now() - ago
   if (Number.isNaN(ms)) {
-    throw new NodeRefused(
+    throw new NodeError(
       `${flag} ${text} is not a valid time, such as 2026-11-24T12:00Z, 90m, 12h or 7d`,
     )
   }

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
-import { type DiskVerdict, verifyAudits } from '../../node/audit-disks.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { type DiskAuditResult, verifyAudits } from '../../node/verify-audit.ts'
+import { NodeError } from '../../node/error.ts'
 import { EXIT, jsonOf, Output } from '../output.ts'
 import { type AuditFlags, type NodeRecord, readAuditLog, withAuditFlags } from './audit-log.ts'
 import { type IamSession, withClusterFlags, withIamSession } from './run.ts'
@@ -48,7 +48,7 @@ const COLUMNS = [
 async function list({ client, out }: IamSession, flags: ListFlags): Promise<void> {
   const limit = Number(flags.limit)
   if (!Number.isInteger(limit) || limit < 1)
-    throw new NodeRefused(`--limit ${flags.limit} is not a positive integer`)
+    throw new NodeError(`--limit ${flags.limit} is not a positive integer`)
   const found: NodeRecord[] = []
   for await (const each of readAuditLog(client, flags, { newest: limit })) found.push(each)
   found.sort((a, b) => Number(b.record.atMs - a.record.atMs))
@@ -100,7 +100,7 @@ async function verify(
   if (results.some(({ found }) => found > 0)) process.exitCode = EXIT.damaged
 }
 
-function printVerification(result: DiskVerdict, out: Output): void {
+function printVerification(result: DiskAuditResult, out: Output): void {
   const { node, chain, first, last, records, findings, found, damage } = result
   const status = found === 0 ? colors.green('intact') : colors.red(`${found} findings`)
   const range = records === 0 ? 'no records' : `records ${first} to ${last}`

@@ -16,25 +16,25 @@ import { type Explanation, explain } from '../../core/iam/explain.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import { type WhatCan, type WhoCan, whatCan, whoCan } from '../../core/iam/reverse.ts'
 import { Snapshot } from '../../core/iam/snapshot.ts'
-import type { Asked, Decision, PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
-import { comparable } from '../../core/iam/written-id.ts'
+import type { AuthorizationRequest, Decision, PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
+import { parseResource } from '../../core/iam/resource-id.ts'
 import { loadPolicy } from '../../node/config/policy-file.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 
 const PAGE_SIZE = 1_000
 
 export interface Authorizer {
-  decide(request: Asked): Promise<Decision>
-  explain(request: Asked): Promise<Explanation>
+  decide(request: AuthorizationRequest): Promise<Decision>
+  explain(request: AuthorizationRequest): Promise<Explanation>
   /** Returns one page. `after` is the previous page's `next`. */
-  whoCan(request: Omit<Asked, 'principal'>, after: string): Promise<WhoCan>
+  whoCan(request: Omit<AuthorizationRequest, 'principal'>, after: string): Promise<WhoCan>
   /** Returns all pages. */
   whatCan(principal: PrincipalRef, at: ResourceRef, nowMs: number): Promise<WhatCan>
 }
 
-const normalize = <T extends Pick<Asked, 'resource'>>(request: T): T => ({
+const normalize = <T extends Pick<AuthorizationRequest, 'resource'>>(request: T): T => ({
   ...request,
-  resource: comparable(request.resource),
+  resource: parseResource(request.resource),
 })
 
 export function fileAuthorizer(policy: string): Authorizer {
@@ -45,7 +45,7 @@ export function fileAuthorizer(policy: string): Authorizer {
     whoCan: async (request, after) =>
       whoCan(snapshot, normalize(request), { after, limit: PAGE_SIZE }),
     whatCan: async (principal, at, nowMs) =>
-      whatCan(snapshot, principal, comparable(at), nowMs, { limit: Number.POSITIVE_INFINITY }),
+      whatCan(snapshot, principal, parseResource(at), nowMs, { limit: Number.POSITIVE_INFINITY }),
   }
 }
 
@@ -85,7 +85,7 @@ function snapshotOf(policy: string): Snapshot {
     }
     return snapshot
   } catch (error) {
-    if (error instanceof MalformedPolicy) throw new NodeRefused(`${policy}: ${error.message}`)
+    if (error instanceof MalformedPolicy) throw new NodeError(`${policy}: ${error.message}`)
     throw error
   }
 }

@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import type { Scope } from '../../core/iam/types.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { parseTime } from '../flags.ts'
 import { resourceOf } from './query-flags.ts'
 import {
@@ -41,7 +41,7 @@ async function bind(
 ): Promise<void> {
   const expiresAt = until === undefined ? undefined : parseTime(until)
   if (expiresAt !== undefined && !(expiresAt > 0)) {
-    throw new NodeRefused(`--until ${until} is not a time after 1970, such as 2026-12-24T12:00Z`)
+    throw new NodeError(`--until ${until} is not a time after 1970, such as 2026-12-24T12:00Z`)
   }
   const binding = {
     id,
@@ -60,7 +60,7 @@ function parseScope(text: string | undefined): Scope {
   const [org, project, ...more] = text?.split('/') ?? []
   // An empty name would widen the binding to the org or to the system.
   if (more.length > 0 || org === '' || project === '')
-    throw new NodeRefused(`--at ${text} is not a valid scope, such as acme or acme/shop`)
+    throw new NodeError(`--at ${text} is not a valid scope, such as acme or acme/shop`)
   return { ...(org !== undefined && { org }), ...(project !== undefined && { project }) }
 }
 

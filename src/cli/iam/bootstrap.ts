@@ -5,7 +5,7 @@
 
 import type { Command } from 'commander'
 import { loadConfig } from '../../node/config/load.ts'
-import { askForRecovery } from '../../node/recovery.ts'
+import { requestRecovery } from '../../node/recovery.ts'
 import { collect } from '../flags.ts'
 import { withClusterFlags, withIamSession } from './run.ts'
 
@@ -56,7 +56,7 @@ export function addRecoverCommand(iam: Command): void {
     .option('--set <key=value>', 'override a config key (repeatable)', collect)
     .action(({ config: file, reason, set = [] }) => {
       const config = loadConfig({ file, environment: process.env, sets: set })
-      console.log(askForRecovery(config, reason))
+      console.log(requestRecovery(config, reason))
       console.error('start the node; the key is then valid for one hour')
     })
 }

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
-import type { Considered } from '../../core/iam/explain.ts'
+import type { ConsideredRule } from '../../core/iam/explain.ts'
 import type { WhoCan } from '../../core/iam/reverse.ts'
 import type { PrincipalRef, Scope } from '../../core/iam/types.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
@@ -19,7 +19,7 @@ import { contextOf, type QueryFlags, resourceOf, withQueryFlags } from './query-
 import { addRecordCommands } from './records.ts'
 import { withClusterFlags, withIamSession } from './run.ts'
 
-/** The exit code for a denied request. See docs/cli.md. */
+/** The exit code for a denied request. See docs/reference/cli.md. */
 const NOT_ALLOWED = 7
 
 export function addIamCommands(iam: Command): void {
@@ -103,7 +103,7 @@ async function explain(
   if (!allowed) process.exitCode = NOT_ALLOWED
 }
 
-function rowOf(each: Considered, decided: string | undefined): readonly string[] {
+function rowOf(each: ConsideredRule, decided: string | undefined): readonly string[] {
   const { rule, kind, scope, principal, role, verdict, missing } = each
   const note = missing.length > 0 ? `${verdict}, unknown: ${missing.join(', ')}` : verdict
   return [

@@ -1,7 +1,7 @@
 /** `plasma iam issuer`: manages trusted external OpenID Connect issuers. */
 
 import type { Command } from 'commander'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { collect } from '../flags.ts'
 import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './run.ts'
 
@@ -43,7 +43,7 @@ async function put(
   const required = new Map<string, string[]>()
   for (const pair of require) {
     const at = pair.indexOf('=')
-    if (at < 1) throw new NodeRefused(`invalid --require ${pair}; expected claim=value`)
+    if (at < 1) throw new NodeError(`invalid --require ${pair}; expected claim=value`)
     const name = pair.slice(0, at)
     required.set(name, [...(required.get(name) ?? []), pair.slice(at + 1)])
   }

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import { newKeyFile, publicKeyOf } from '../../client/iam/key-file.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { parseNumber } from '../flags.ts'
 import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './run.ts'
 
@@ -64,7 +64,7 @@ function writeNew(file: string, text: string): void {
   try {
     writeFileSync(file, text, { mode: 0o600, flag: 'wx' })
   } catch (error) {
-    throw new NodeRefused(
+    throw new NodeError(
       `cannot write ${file} (${error instanceof Error ? error.message : error})`,
     )
   }

@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import { signAssertion } from '../../client/iam/key-file.ts'
 import type { IssueTokenRequest } from '../../client/iam/tokens.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { Output } from '../output.ts'
 import { tokenOf } from '../token.ts'
 import { loadLogin, saveLogin } from './login-file.ts'
@@ -103,14 +103,14 @@ async function proofOf(flags: LoginFlags): Promise<IssueTokenRequest['proof']> {
     }
     return { $case: 'outsideToken', value: await loginWithBrowser(request, show) }
   }
-  throw new NodeRefused('specify one of --key-file, --secret-file, --id-token-file and --issuer')
+  throw new NodeError('specify one of --key-file, --secret-file, --id-token-file and --issuer')
 }
 
 function readSecret(file: string): string {
   try {
     return readFileSync(file === '-' ? 0 : file, 'utf8').trim()
   } catch (error) {
-    throw new NodeRefused(`cannot read ${file} (${error instanceof Error ? error.message : error})`)
+    throw new NodeError(`cannot read ${file} (${error instanceof Error ? error.message : error})`)
   }
 }
 
@@ -139,7 +139,7 @@ async function whoAmI({ client, out }: IamSession): Promise<void> {
 async function printToken(flags: ClusterFlags): Promise<void> {
   await reportFailures(new Output(flags.json === true, false), async () => {
     const token = await tokenOf(flags)
-    if (token === undefined) throw new NodeRefused('not logged in; run `plasma iam login`')
+    if (token === undefined) throw new NodeError('not logged in; run `plasma iam login`')
     console.log(token)
   })
 }

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import * as openid from 'openid-client'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 
 const LOGIN_TIMEOUT_MS = 300_000
 
@@ -51,11 +51,11 @@ export async function loginWithBrowser(
       await redirect,
       checks,
     )
-    if (token === undefined) throw new NodeRefused(`${issuer} returned no ID token`)
+    if (token === undefined) throw new NodeError(`${issuer} returned no ID token`)
     return token
   } catch (error) {
-    if (error instanceof NodeRefused) throw error
-    throw new NodeRefused(
+    if (error instanceof NodeError) throw error
+    throw new NodeError(
       `login at ${issuer} failed: ${error instanceof Error ? error.message : error}`,
     )
   } finally {
@@ -70,13 +70,13 @@ const LOOPBACK = ['127.0.0.1', 'localhost', '[::1]']
 async function listen(server: Server, redirectUri: string): Promise<string> {
   const url = URL.parse(redirectUri)
   if (url?.protocol !== 'http:' || !LOOPBACK.includes(url.hostname)) {
-    throw new NodeRefused(
+    throw new NodeError(
       `--redirect-uri ${redirectUri} must be a loopback URL, such as http://localhost:8000/callback`,
     )
   }
   server.listen(Number(url.port), url.hostname === '[::1]' ? '::1' : '127.0.0.1')
   await once(server, 'listening').catch(({ code }: NodeJS.ErrnoException) => {
-    throw new NodeRefused(
+    throw new NodeError(
       `cannot listen at ${redirectUri} (${code}); free the port, or use another`,
     )
   })
@@ -86,7 +86,7 @@ async function listen(server: Server, redirectUri: string): Promise<string> {
 
 async function discover({ issuer, client, secret }: BrowserLogin): Promise<openid.Configuration> {
   const url = URL.canParse(issuer) ? new URL(issuer) : undefined
-  if (url === undefined) throw new NodeRefused(`${issuer} is not a valid URL`)
+  if (url === undefined) throw new NodeError(`${issuer} is not a valid URL`)
   // Plain HTTP is allowed on loopback only.
   const isLoopback = LOOPBACK.includes(url.hostname)
   const options = isLoopback ? { execute: [openid.allowInsecureRequests] } : {}
@@ -95,7 +95,7 @@ async function discover({ issuer, client, secret }: BrowserLogin): Promise<openi
     return await openid.discovery(url, client, undefined, authentication, options)
   } catch (error) {
     const why = error instanceof Error ? error.message : error
-    throw new NodeRefused(`OIDC discovery at ${issuer} failed: ${why}`)
+    throw new NodeError(`OIDC discovery at ${issuer} failed: ${why}`)
   }
 }
 
@@ -103,7 +103,7 @@ async function discover({ issuer, client, secret }: BrowserLogin): Promise<openi
 function awaitRedirect(server: Server, callbackUrl: string): Promise<URL> {
   return new Promise((done, fail) => {
     const timer = setTimeout(
-      () => fail(new NodeRefused('timed out waiting for the browser login')),
+      () => fail(new NodeError('timed out waiting for the browser login')),
       LOGIN_TIMEOUT_MS,
     )
     server.on('request', (request, response) => {

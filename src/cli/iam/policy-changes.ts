@@ -9,9 +9,9 @@ import { CallFailed } from '../../client/failure.ts'
 import type { AuditRecord, Change } from '../../client/iam/client.ts'
 import { type Proposal, Simulation } from '../../client/iam/simulation.ts'
 import { isRecordKind, type PolicyRecord, recordsOf } from '../../core/iam/policy/records.ts'
-import type { Asked } from '../../core/iam/types.ts'
+import type { AuthorizationRequest } from '../../core/iam/types.ts'
 import { loadPolicy, parsePrincipal } from '../../node/config/policy-file.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { collect } from '../flags.ts'
 import { type AuditFlags, readAuditLog, withAuditFlags } from './audit-log.ts'
 import {
@@ -27,7 +27,7 @@ interface SimulateFlags extends AuditFlags {
 }
 
 interface Replayed {
-  readonly request: Asked
+  readonly request: AuthorizationRequest
   /** Occurrences in the audit log. */
   times: number
 }
@@ -110,10 +110,10 @@ function proposalOf(file: string | undefined, removed: readonly string[]): Propo
     const slash = text.indexOf('/')
     const [kind, id] = [text.slice(0, Math.max(0, slash)), text.slice(slash + 1)]
     if (isRecordKind(kind) && id !== '') return { kind, id }
-    throw new NodeRefused(`invalid --rm ${text}; expected kind/id, such as binding/acme/ada`)
+    throw new NodeError(`invalid --rm ${text}; expected kind/id, such as binding/acme/ada`)
   })
   if (put.length + remove.length > 0) return { put, remove }
-  throw new NodeRefused('specify a policy file or --rm')
+  throw new NodeError('specify a policy file or --rm')
 }
 
 /** Merges identical requests. Each is replayed at the time of its last occurrence. */
@@ -122,7 +122,7 @@ function addRecord(decisions: Map<string, Replayed>, record: AuditRecord): void 
   if (principal === '') return
   const name = JSON.stringify([principal, action, resource, end, org, project, source])
   const slash = resource.indexOf('/')
-  const request: Asked = {
+  const request: AuthorizationRequest = {
     principal: parsePrincipal(principal),
     action,
     resource: {

@@ -3,8 +3,8 @@
 import type { Command } from 'commander'
 import { afterPrefix } from '../../core/iam/pattern.ts'
 import type { RequestContext, ResourceRef, Scalar } from '../../core/iam/types.ts'
-import { idOf, writtenId } from '../../core/iam/written-id.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { parseId, formatId } from '../../core/iam/resource-id.ts'
+import { NodeError } from '../../node/error.ts'
 import { collect, parseTime } from '../flags.ts'
 
 export interface QueryFlags {
@@ -41,11 +41,11 @@ export function resourceOf(text: string, flags: QueryFlags): ResourceRef {
   const [kind, id] = [text.slice(0, Math.max(0, slash)), text.slice(slash + 1)]
   const end = flags.prefix === true ? endOf(kind, id) : flags.end
   if (kind === '' || (id === '' && end === undefined)) {
-    throw new NodeRefused(`invalid resource ${text}; expected kind/id, such as vm/web-1`)
+    throw new NodeError(`invalid resource ${text}; expected kind/id, such as vm/web-1`)
   }
   const { org, project, owner, label = [] } = flags
   if (project !== undefined && org === undefined) {
-    throw new NodeRefused('--project requires --org')
+    throw new NodeError('--project requires --org')
   }
   return {
     kind,
@@ -60,12 +60,12 @@ export function resourceOf(text: string, flags: QueryFlags): ResourceRef {
 
 /** The first id after all ids with this prefix. */
 const endOf = (kind: string, id: string): string =>
-  writtenId(kind, afterPrefix(kind, idOf(kind, id)) ?? '')
+  formatId(kind, afterPrefix(kind, parseId(kind, id)) ?? '')
 
 export function contextOf({ ip, at, attribute = [] }: QueryFlags): RequestContext {
   const nowMs = at === undefined ? Date.now() : parseTime(at)
   if (Number.isNaN(nowMs))
-    throw new NodeRefused(`--at ${at} is not a valid time, such as 2026-11-24T12:00Z`)
+    throw new NodeError(`--at ${at} is not a valid time, such as 2026-11-24T12:00Z`)
   const attributes = Object.fromEntries(
     attribute.map(pairOf).map(([name, value]): [string, Scalar] => [name, scalarOf(value)]),
   )
@@ -74,7 +74,7 @@ export function contextOf({ ip, at, attribute = [] }: QueryFlags): RequestContex
 
 function pairOf(text: string): [string, string] {
   const at = text.indexOf('=')
-  if (at < 1) throw new NodeRefused(`invalid argument ${text}; expected name=value`)
+  if (at < 1) throw new NodeError(`invalid argument ${text}; expected name=value`)
   return [text.slice(0, at), text.slice(at + 1)]
 }
 

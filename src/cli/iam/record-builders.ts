@@ -11,7 +11,7 @@ import {
   type RecordTypes,
 } from '../../core/iam/policy/records.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { collect } from '../flags.ts'
 
 export interface RecordFlags {
@@ -110,7 +110,7 @@ const guardrail: RecordBuilder<'guardrail'> = {
   defaults: (id) => ({ id, kind: 'deny', scope: homeOf(id), permissions: [] }),
   fromFlags: ({ forbid, only, on: resources = ['*'] }) => {
     if (forbid !== undefined && only !== undefined)
-      throw new NodeRefused('--forbid and --only are mutually exclusive; create two guardrails')
+      throw new NodeError('--forbid and --only are mutually exclusive; create two guardrails')
     const actions = forbid ?? only
     if (actions === undefined) return {}
     return { kind: only ? 'ceiling' : 'deny', permissions: [{ actions, resources }] }

@@ -5,7 +5,7 @@ import { connect, type PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { type KeyFile, signAssertion } from '../../client/iam/key-file.ts'
 import type { IssueTokenRequest, IssueTokenResponse } from '../../client/iam/tokens.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { credentialsOf } from '../credentials.ts'
 import { type ConnectionFlags, parseEndpoints } from '../flags.ts'
 import { type Login, loadLogin, saveLogin } from './login-file.ts'
@@ -23,14 +23,14 @@ export async function currentAccessToken(flags: ConnectionFlags): Promise<string
   if (login === undefined || Date.now() < login.expiresMs - RENEWAL_MARGIN_MS)
     return login?.accessToken
   const proof = await proofOf(login)
-  if (proof === undefined) throw new NodeRefused('the login has expired; run `plasma iam login`')
+  if (proof === undefined) throw new NodeError('the login has expired; run `plasma iam login`')
   const anonymous = connectAnonymously(flags)
   try {
     const issued = await anonymous.tokens.issue({ proof, scope: '' })
     return storeTokens(flags.endpoints, issued, login.keyFile).accessToken
   } catch (error) {
     if (!(error instanceof CallFailed) || error.outcome !== 'refused') throw error
-    throw new NodeRefused(`the login has expired (${error.message}); run \`plasma iam login\``)
+    throw new NodeError(`the login has expired (${error.message}); run \`plasma iam login\``)
   } finally {
     anonymous.close()
   }
@@ -49,7 +49,7 @@ export function readKeyFile(file: string): KeyFile {
     return JSON.parse(readFileSync(file, 'utf8')) as KeyFile
   } catch (error) {
     const why = error instanceof Error ? error.message : error
-    throw new NodeRefused(
+    throw new NodeError(
       `${file} is not a valid key file (${why}); create one with \`plasma iam key create\``,
     )
   }

@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import { connect } from '../../client/connect.ts'
 import { connect as connectFlare } from '../../client/flaredb/index.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { credentialsOf, withCredentialFlags } from '../credentials.ts'
 import { type ConnectionFlags, parseEndpoints, withTokenFlag } from '../flags.ts'
 import { Output } from '../output.ts'
@@ -86,7 +86,7 @@ function servicesIn(only = SERVICES.join()): readonly Service[] {
   return only.split(',').map((text) => {
     const service = SERVICES.find((each) => each === text.trim())
     if (service !== undefined) return service
-    throw new NodeRefused(
+    throw new NodeError(
       `unknown service ${text} in --only; expected one of ${SERVICES.join(', ')}`,
     )
   })

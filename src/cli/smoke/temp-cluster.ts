@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { claimPort } from '../../node/ports.ts'
-import { NodeRefused } from '../../node/refused.ts'
+import { NodeError } from '../../node/error.ts'
 import { initCluster } from '../init.ts'
 import { type ConfiguredNode, loadNodeConfigs } from '../node-configs.ts'
 import { type NodeProcess, startNode } from '../up.ts'
@@ -40,7 +40,7 @@ export class TempCluster {
       if (await cluster.#hasPorts()) return cluster
       await cluster.stop()
     }
-    throw new NodeRefused('cannot find free ports for three nodes')
+    throw new NodeError('cannot find free ports for three nodes')
   }
 
   async start(): Promise<void> {

@@ -1,6 +1,6 @@
 /** The `plasma/flare` package export. */
 
-export { MAX_EXPIRY_MS } from '../../core/flaredb/region/expiry.ts'
+export { MAX_EXPIRY_MS } from '../../core/flaredb/region/timestamps.ts'
 export { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../core/flaredb/region/limits.ts'
 export type {
   DigestResponse,

@@ -4,7 +4,7 @@
  * node serves any key, and only the client's configured endpoints are used.
  */
 
-import { LEADER_TOLD, ROUTES_WANTED } from '../../api/flaredb/formats/routes.ts'
+import { LEADER_HINT, LEADER_HINT_REQUEST } from '../../api/flaredb/formats/leader-hint.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import { RouteCache } from '../../core/flaredb/region/route-cache.ts'
@@ -46,9 +46,9 @@ export class Routes {
     const first = this.#leaderOf(target)
     return {
       preferred: first,
-      fields: { [ROUTES_WANTED]: '1' },
+      fields: { [LEADER_HINT_REQUEST]: '1' },
       onMetadata: (fields) => {
-        const hint = fields.get(LEADER_TOLD)[0]
+        const hint = fields.get(LEADER_HINT)[0]
         if (typeof hint === 'string') this.#onLeaderHint(target.namespace, hint)
       },
       onUnreachable: () => this.#onUnreachable(first as string),

@@ -6,10 +6,10 @@ import {
   principalOf,
   scopeOf,
   wirePrincipal,
-} from '../../api/iam/formats/shapes.ts'
-import type { Considered, Explanation } from '../../core/iam/explain.ts'
+} from '../../api/iam/formats/fields.ts'
+import type { ConsideredRule, Explanation } from '../../core/iam/explain.ts'
 import type { WhatCan } from '../../core/iam/reverse.ts'
-import type { Asked, Decision, Reason, RequestContext, ResourceRef } from '../../core/iam/types.ts'
+import type { AuthorizationRequest, Decision, DecisionReason, RequestContext, ResourceRef } from '../../core/iam/types.ts'
 import * as wire from '../../rpc/proto/iam/v1/iam.ts'
 
 /** The decision reflects every change acknowledged before the request. */
@@ -20,7 +20,7 @@ export const authorizeRequest = ({
   action,
   resource,
   context,
-}: Asked): wire.AuthorizeRequest => ({
+}: AuthorizationRequest): wire.AuthorizeRequest => ({
   principal: wirePrincipal(principal),
   action,
   resource: wireResource(resource),
@@ -29,7 +29,7 @@ export const authorizeRequest = ({
 })
 
 export const whatCanRequest = (
-  principal: Asked['principal'],
+  principal: AuthorizationRequest['principal'],
   resource: ResourceRef,
 ): wire.WhatCanRequest => ({
   principal: wirePrincipal(principal),
@@ -59,7 +59,7 @@ const nonEmpty = (text: string): string | undefined => (text === '' ? undefined 
 
 export const decisionOf = (response: wire.AuthorizeResponse): Decision => ({
   allowed: response.allowed,
-  reason: response.allowed ? 'allowed' : (response.reason as Reason),
+  reason: response.allowed ? 'allowed' : (response.reason as DecisionReason),
   rule: nonEmpty(response.matchedBinding),
   role: nonEmpty(response.matchedRole),
   revision: Number(response.revision),
@@ -71,13 +71,13 @@ export const explanationOf = (response: wire.ExplainResponse): Explanation => ({
   changes: response.changes,
 })
 
-const consideredOf = (response: wire.ConsideredRule): Considered => ({
+const consideredOf = (response: wire.ConsideredRule): ConsideredRule => ({
   rule: response.rule,
-  kind: response.kind as Considered['kind'],
+  kind: response.kind as ConsideredRule['kind'],
   scope: scopeOf(response.scope),
   principal: response.principal && principalOf(response.principal),
   role: nonEmpty(response.role),
-  verdict: response.verdict as Considered['verdict'],
+  verdict: response.verdict as ConsideredRule['verdict'],
   missing: response.missing,
 })
 

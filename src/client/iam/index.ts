@@ -3,7 +3,7 @@
  * Local decisions are not audited, and a snapshot does not follow later changes.
  */
 
-import { PolicyBook } from '../../core/iam/policy/book.ts'
+import { PolicyStore } from '../../core/iam/policy/store.ts'
 import { RECORD_KINDS } from '../../core/iam/policy/records.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import type { Iam } from './client.ts'
@@ -11,7 +11,7 @@ import type { Iam } from './client.ts'
 export { decide } from '../../core/iam/decide.ts'
 export { type Explanation, explain } from '../../core/iam/explain.ts'
 export { Snapshot } from '../../core/iam/snapshot.ts'
-export type { Asked, Decision, Policy, PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
+export type { AuthorizationRequest, Decision, Policy, PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
 
 const TRIES = 10
 
@@ -19,11 +19,11 @@ const TRIES = 10
 export async function policyOf(iam: Iam): Promise<Snapshot> {
   for (let tries = 0; tries < TRIES; tries++) {
     const revision = await revisionOf(iam)
-    const store = new PolicyBook()
+    const store = new PolicyStore()
     for (const kind of RECORD_KINDS) {
       for await (const stored of iam.records(kind)) store.put(stored.record, stored.revision)
     }
-    store.reached(revision)
+    store.advanceTo(revision)
     if ((await revisionOf(iam)) === revision) return store.snapshot
   }
   throw new Error(`the policy changed during each of ${TRIES} attempts to read it`)

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { SKEW_SECONDS, signJwt } from '../../api/iam/formats/tokens/jwt.ts'
-import { newOwnKey, openOwnKey } from '../../api/iam/formats/tokens/signing-key.ts'
+import { newPlainKeyPair, importKeyPair } from '../../api/iam/formats/tokens/keys.ts'
 
 export interface KeyFile {
   /** Such as `service-account/ci`. */
@@ -18,7 +18,7 @@ export interface KeyFile {
 export const newKeyFile = async (principal: string, issuer: string): Promise<KeyFile> => ({
   principal,
   issuer,
-  ...(await newOwnKey((length) => crypto.getRandomValues(new Uint8Array(length)))),
+  ...(await newPlainKeyPair((length) => crypto.getRandomValues(new Uint8Array(length)))),
 })
 
 export const publicKeyOf = ({ x }: KeyFile): Uint8Array =>
@@ -30,5 +30,5 @@ export async function signAssertion(file: KeyFile): Promise<string> {
   const iat = Math.floor(Date.now() / 1000) - SKEW_SECONDS / 2
   const { principal, issuer: aud } = file
   const claims = { iss: principal, sub: principal, aud, iat, exp: iat + 60, jti: randomUUID() }
-  return signJwt(claims, 'JWT', await openOwnKey(file))
+  return signJwt(claims, 'JWT', await importKeyPair(file))
 }

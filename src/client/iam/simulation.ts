@@ -2,7 +2,7 @@
 
 import { wireRecord } from '../../api/iam/formats/records.ts'
 import type { PolicyRecord, RecordKind } from '../../core/iam/policy/records.ts'
-import type { Asked } from '../../core/iam/types.ts'
+import type { AuthorizationRequest } from '../../core/iam/types.ts'
 import type { Operation, SimulatedAnswer } from '../../rpc/proto/iam/v1/iam.ts'
 import { CallFailed } from '../failure.ts'
 import type { Iam } from './client.ts'
@@ -39,7 +39,7 @@ export class Simulation {
   }
 
   /** Returns results in request order. The proposal is validated even if there are no requests. */
-  async evaluate(requests: readonly Asked[]): Promise<readonly SimulatedAnswer[]> {
+  async evaluate(requests: readonly AuthorizationRequest[]): Promise<readonly SimulatedAnswer[]> {
     const results: SimulatedAnswer[] = []
     for (let offset = 0; offset === 0 || offset < requests.length; offset += MAX_REQUESTS) {
       const questions = requests.slice(offset, offset + MAX_REQUESTS).map(authorizeRequest)

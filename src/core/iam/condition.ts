@@ -1,32 +1,252 @@
 /**
- * Conditions, compiled once into closures. A test of a key that is not known is *unknown*, and so is what depends on
- * it (Kleene's logic): an allow whose condition is unknown does not hold, a deny does. So what is missing never opens.
- *
- * Total: no loops, no functions, a bound on size and depth. Nothing here reads a clock: time is part of the question.
+ * Compiles conditions into closures, using Kleene's three-valued logic. A test of a missing key is
+ * `unknown`. An allow with an unknown condition does not apply and a deny does, so missing context
+ * never grants access. Size and depth are bounded, and the time comes from the request.
  */
 
-import { keyReader, type Read } from './keys.ts'
+import { isInNetwork, parseIp, parseIpNetwork } from '../../base/ip.ts'
 import { MalformedPolicy } from './pattern.ts'
-import { compileTest } from './tests.ts'
-import type { Asked, Condition } from './types.ts'
+import { formatId } from './resource-id.ts'
+import type {
+  AuthorizationRequest,
+  Condition,
+  ConditionTest,
+  PrincipalRef,
+  Scalar,
+} from './types.ts'
+
+export type KeyReader = (request: AuthorizationRequest) => Scalar | undefined
+
+const FIXED_KEYS: Readonly<Record<string, KeyReader>> = {
+  'principal.id': ({ principal }) => principal.id,
+  'principal.kind': ({ principal }) => principal.kind,
+  'resource.kind': ({ resource }) => resource.kind,
+  // A range has no single ID.
+  'resource.id': ({ resource: { kind, id, end } }) =>
+    end === undefined ? formatId(kind, id) : undefined,
+  'resource.org': ({ resource }) => resource.org,
+  'resource.project': ({ resource }) => resource.project,
+  'resource.owner': ({ resource }) => resource.owner,
+  'request.time': ({ context }) => context.nowMs,
+  'request.ip': ({ context }) => context.sourceIp,
+}
+
+const ownProperty = <T>(
+  record: Readonly<Record<string, T>> | undefined,
+  name: string,
+): T | undefined => (record !== undefined && Object.hasOwn(record, name) ? record[name] : undefined)
+
+const KEY_PREFIXES: readonly [
+  prefix: string,
+  read: (request: AuthorizationRequest, name: string) => Scalar | undefined,
+][] = [
+  ['resource.label.', ({ resource }, name) => ownProperty(resource.labels, name)],
+  ['resource.attribute.', ({ resource }, name) => ownProperty(resource.attributes, name)],
+  ['request.attribute.', ({ context }, name) => ownProperty(context.attributes, name)],
+]
+
+function keyReader(key: string): KeyReader {
+  if (Object.hasOwn(FIXED_KEYS, key)) return FIXED_KEYS[key] as KeyReader
+  for (const [prefix, read] of KEY_PREFIXES) {
+    if (!key.startsWith(prefix) || key.length === prefix.length) continue
+    const name = key.slice(prefix.length)
+    return (request) => read(request, name)
+  }
+  const known = [...Object.keys(FIXED_KEYS), ...KEY_PREFIXES.map(([prefix]) => `${prefix}NAME`)]
+  throw new MalformedPolicy(
+    `unknown condition key ${JSON.stringify(key)}; expected one of ${known.join(', ')}`,
+  )
+}
+
+/**
+ * Compiles a string with variables such as `${principal.id}`. It yields undefined if one is
+ * missing.
+ */
+function compileTemplate(text: string): (request: AuthorizationRequest) => string | undefined {
+  const parts: (string | KeyReader)[] = []
+  let from = 0
+  for (let start = text.indexOf('${'); start >= 0; start = text.indexOf('${', from)) {
+    const end = text.indexOf('}', start)
+    if (end < 0) throw new MalformedPolicy(`${JSON.stringify(text)} has an unterminated variable`)
+    parts.push(text.slice(from, start), keyReader(text.slice(start + 2, end)))
+    from = end + 1
+  }
+  if (parts.length === 0) return () => text
+  parts.push(text.slice(from))
+  return (request) => {
+    let result = ''
+    for (const part of parts) {
+      const value = typeof part === 'string' ? part : part(request)
+      if (value === undefined) return undefined
+      result += String(value)
+    }
+    return result
+  }
+}
+
+const MAX_VALUES = 256
+const DAY_MINUTES = 1_440
+const MINUTE_MS = 60_000
+
+const toTruth = (holds: boolean): Truth => (holds ? 'true' : 'false')
+
+/** Compiles one comparison. A value of the wrong type yields `unknown`. */
+function compileTest(test: ConditionTest, read: KeyReader): CompiledCondition {
+  switch (test.is) {
+    case 'string-equals':
+    case 'string-in':
+      return compareStrings(test.of, read, (value, text) => value === text)
+    case 'string-like':
+      return compareStrings(test.of, read, matchesGlob)
+    case 'number-equals':
+      return compareNumbers(read, checkFinite(test.of), (value, of) => value === of)
+    case 'number-below':
+    case 'date-before':
+      return compareNumbers(read, checkFinite(test.of), (value, of) => value < of)
+    case 'number-above':
+    case 'date-after':
+      return compareNumbers(read, checkFinite(test.of), (value, of) => value > of)
+    case 'ip-in':
+      return compareAddresses(test.of, read)
+    case 'bool':
+      return (request) => {
+        const value = read(request)
+        return typeof value === 'boolean' ? toTruth(value === test.of) : 'unknown'
+      }
+    case 'exists':
+      return (request) => toTruth((read(request) !== undefined) === test.of)
+    case 'time-of-day':
+      return timeOfDay(test.of)
+    default:
+      throw new MalformedPolicy(
+        `unknown condition operator ${JSON.stringify((test as ConditionTest).is)}`,
+      )
+  }
+}
+
+/** True if any operand matches; otherwise unknown if an operand has a missing variable. */
+function compareStrings(
+  of: readonly string[],
+  read: KeyReader,
+  matches: (value: string, text: string) => boolean,
+): CompiledCondition {
+  const readers = checkValueCount(of).map(compileTemplate)
+  return (request) => {
+    const value = read(request)
+    if (typeof value !== 'string') return 'unknown'
+    let found: Truth = 'false'
+    for (const reader of readers) {
+      const text = reader(request)
+      if (text === undefined) found = 'unknown'
+      else if (matches(value, text)) return 'true'
+    }
+    return found
+  }
+}
+
+function compareNumbers(
+  read: KeyReader,
+  of: number,
+  matches: (value: number, of: number) => boolean,
+): CompiledCondition {
+  return (request) => {
+    const value = read(request)
+    return typeof value === 'number' ? toTruth(matches(value, of)) : 'unknown'
+  }
+}
+
+function compareAddresses(of: readonly string[], read: KeyReader): CompiledCondition {
+  const networks = checkValueCount(of).map((text) => {
+    const network = parseIpNetwork(text)
+    if (network !== undefined) return network
+    throw new MalformedPolicy(
+      `${JSON.stringify(text)} is not a valid network; use a form like 10.0.0.0/8 or fd00::/8`,
+    )
+  })
+  return (request) => {
+    const value = read(request)
+    const address = typeof value === 'string' ? parseIp(value) : undefined
+    if (address === undefined) return 'unknown'
+    return toTruth(networks.some((network) => isInNetwork(address, network)))
+  }
+}
+
+function timeOfDay({
+  from,
+  to,
+  east,
+}: {
+  from: number
+  to: number
+  east: number
+}): CompiledCondition {
+  const inDay = (minute: number): boolean =>
+    Number.isInteger(minute) && minute >= 0 && minute <= DAY_MINUTES
+  if (!inDay(from) || !inDay(to) || !Number.isInteger(east) || Math.abs(east) >= DAY_MINUTES) {
+    throw new MalformedPolicy(
+      'a time of day must be 0 to 1440 minutes, and its offset less than a day east or west of UTC',
+    )
+  }
+  return ({ context }) => {
+    const minutes = Math.floor(context.nowMs / MINUTE_MS) + east
+    const minute = ((minutes % DAY_MINUTES) + DAY_MINUTES) % DAY_MINUTES
+    return toTruth(from <= to ? minute >= from && minute < to : minute >= from || minute < to)
+  }
+}
+
+/**
+ * Glob matching with `*` and `?`. It backtracks only to the last star, so it takes O(n × m) time.
+ */
+export function matchesGlob(value: string, pattern: string): boolean {
+  let offset = 0
+  let p = 0
+  let star = -1
+  let resume = 0
+  while (offset < value.length) {
+    if (p < pattern.length && pattern[p] === '*') {
+      star = p++
+      resume = offset
+    } else if (p < pattern.length && (pattern[p] === '?' || pattern[p] === value[offset])) {
+      p++
+      offset++
+    } else if (star >= 0) {
+      p = star + 1
+      offset = ++resume
+    } else return false
+  }
+  while (pattern[p] === '*') p++
+  return p === pattern.length
+}
+
+function checkValueCount<T>(of: readonly T[]): readonly T[] {
+  if (of.length === 0 || of.length > MAX_VALUES) {
+    throw new MalformedPolicy(`a test must have 1 to ${MAX_VALUES} values`)
+  }
+  return of
+}
+
+function checkFinite(of: number): number {
+  if (!Number.isFinite(of)) throw new MalformedPolicy(`${of} is not a finite number`)
+  return of
+}
 
 export type Truth = 'true' | 'false' | 'unknown'
 
-export type CompiledCondition = (asked: Asked) => Truth
+export type CompiledCondition = (request: AuthorizationRequest) => Truth
 
-const NODES_MAX = 256
-const DEPTH_MAX = 16
+const MAX_NODES = 256
+const MAX_DEPTH = 16
 
 export function compileCondition(condition: Condition): CompiledCondition {
   const size = { nodes: 0 }
   return compile(condition, 1, size)
 }
 
-/** Of many bindings most have one of a few conditions: equal ones are compiled once. */
-export class Conditions {
+/** Compiles equal conditions once, since many bindings share a few conditions. */
+export class ConditionCache {
   readonly #compiled = new Map<string, CompiledCondition>()
 
-  compiled(condition: Condition | undefined): CompiledCondition | undefined {
+  compile(condition: Condition | undefined): CompiledCondition | undefined {
     if (condition === undefined) return undefined
     const text = JSON.stringify(condition)
     let compiled = this.#compiled.get(text)
@@ -40,43 +260,72 @@ export class Conditions {
 
 function compile(condition: Condition, depth: number, size: { nodes: number }): CompiledCondition {
   size.nodes++
-  if (size.nodes > NODES_MAX || depth > DEPTH_MAX) {
-    throw new MalformedPolicy(`a condition has at most ${NODES_MAX} parts, ${DEPTH_MAX} deep`)
+  if (size.nodes > MAX_NODES || depth > MAX_DEPTH) {
+    throw new MalformedPolicy(
+      `a condition may have at most ${MAX_NODES} nodes and a depth of ${MAX_DEPTH}`,
+    )
   }
-  const below = (each: Condition): CompiledCondition => compile(each, depth + 1, size)
-  if ('all' in condition) return every(condition.all.map(below), 'false', 'true')
-  if ('any' in condition) return every(condition.any.map(below), 'true', 'false')
+  const compileChild = (each: Condition): CompiledCondition => compile(each, depth + 1, size)
+  if ('all' in condition) return combine(condition.all.map(compileChild), 'false', 'true')
+  if ('any' in condition) return combine(condition.any.map(compileChild), 'true', 'false')
   if ('not' in condition) {
-    const inner = below(condition.not)
-    return (asked) => NOT[inner(asked)]
+    const inner = compileChild(condition.not)
+    return (request) => NOT[inner(request)]
   }
-  return compileTest(condition, keyReader(condition.key) as Read)
+  return compileTest(condition, keyReader(condition.key))
 }
 
 const NOT: Readonly<Record<Truth, Truth>> = { true: 'false', false: 'true', unknown: 'unknown' }
 
-/** One that decides is enough; else unknown, if any is. */
-function every(
-  parts: readonly CompiledCondition[],
-  decides: Truth,
+/** Returns `decisive` if any operand does, else `unknown` if any operand does, else `otherwise`. */
+function combine(
+  operands: readonly CompiledCondition[],
+  decisive: Truth,
   otherwise: Truth,
 ): CompiledCondition {
-  return (asked) => {
+  return (request) => {
     let truth = otherwise
-    for (const part of parts) {
-      const found = part(asked)
-      if (found === decides) return decides
-      if (found === 'unknown') truth = 'unknown'
+    for (const operand of operands) {
+      const result = operand(request)
+      if (result === decisive) return decisive
+      if (result === 'unknown') truth = 'unknown'
     }
     return truth
   }
 }
 
-/** The keys that a condition reads and that the question does not have. */
-export function missingKeys(condition: Condition, asked: Asked): readonly string[] {
-  if ('all' in condition) return condition.all.flatMap((each) => missingKeys(each, asked))
-  if ('any' in condition) return condition.any.flatMap((each) => missingKeys(each, asked))
-  if ('not' in condition) return missingKeys(condition.not, asked)
+/** The keys that a condition reads and the request lacks. */
+export function missingKeys(
+  condition: Condition,
+  request: AuthorizationRequest,
+): readonly string[] {
+  if ('all' in condition) return condition.all.flatMap((each) => missingKeys(each, request))
+  if ('any' in condition) return condition.any.flatMap((each) => missingKeys(each, request))
+  if ('not' in condition) return missingKeys(condition.not, request)
   if (condition.is === 'exists') return []
-  return keyReader(condition.key)(asked) === undefined ? [condition.key] : []
+  return keyReader(condition.key)(request) === undefined ? [condition.key] : []
+}
+
+const isOfPrincipal = ({ key }: ConditionTest): boolean => key.startsWith('principal.')
+
+export function testsPrincipal(condition: Condition): boolean {
+  if ('all' in condition) return condition.all.some(testsPrincipal)
+  if ('any' in condition) return condition.any.some(testsPrincipal)
+  return 'not' in condition ? testsPrincipal(condition.not) : isOfPrincipal(condition)
+}
+
+/** `true` or `false` if that is the result for every request of the principal, at any time; otherwise `unknown`. */
+export function evaluateForPrincipal(condition: Condition, principal: PrincipalRef): Truth {
+  const request = { principal, action: '', resource: { kind: '', id: '' }, context: { nowMs: 0 } }
+  return compileCondition(withoutRequest(condition))(request)
+}
+
+const UNKNOWN: ConditionTest = { key: 'request.attribute.unknown', is: 'bool', of: true }
+
+function withoutRequest(condition: Condition): Condition {
+  if ('all' in condition) return { all: condition.all.map(withoutRequest) }
+  if ('any' in condition) return { any: condition.any.map(withoutRequest) }
+  if ('not' in condition) return { not: withoutRequest(condition.not) }
+  const hasVariable = JSON.stringify(condition.of).includes('${')
+  return isOfPrincipal(condition) && !hasVariable ? condition : UNKNOWN
 }

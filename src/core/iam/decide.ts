@@ -1,80 +1,88 @@
 /**
- * May this principal do this to that? In this order, and the first that speaks decides:
+ * Evaluates an authorization request. The first step that applies decides:
  *
- * 1. a guardrail, from the system down, that forbids it;
- * 2. a binding that denies it, to the principal or one of its groups, from the resource up;
- * 3. the token's ceiling, if it does not reach so far;
- * 4. a binding that allows it, from the resource up;
- * 5. nothing did: refused.
+ * 1. A guardrail forbids it (checked from the system down to the resource).
+ * 2. A deny binding of the principal or one of its groups matches.
+ * 3. It is outside the token's scope.
+ * 4. An allow binding matches (checked from the resource up to the system).
+ * 5. Otherwise it is denied by default.
  *
- * So a deny wins wherever it stands, and what is not granted is refused. Of a range of keys, all must be allowed and nothing
- * forbidden. A decision is an object that was ready before.
- *
- * One exception: for IAM's own actions, steps 1 and 2 skip what a lower level imposed (`levels.ts`).
+ * A key range is allowed only if every key in it is. For IAM's own actions, steps 1 and 2 skip
+ * restrictions that a lower administrative level imposed (see `restrictions.ts`).
  */
 
-import { isIamAction } from './levels.ts'
-import { markPath, newMarks } from './mark.ts'
 import { isAction, isResource } from './pattern.ts'
-import { deniesOn, guardrailsOn } from './range.ts'
-import { type CompiledGuardrail, type Grant, Permissions } from './rule.ts'
-import type { Place } from './scope-tree.ts'
+import { applicableDenies, applicableGuardrails, isIamAction } from './restrictions.ts'
+import { type CompiledGuardrail, type Grant, PermissionSet } from './rules.ts'
+import { hashScopePath, newScopeHashes } from './scope-hash.ts'
+import type { ScopeNode } from './scope-tree.ts'
 import type { Snapshot } from './snapshot.ts'
-import type { Asked, Decision, Permission } from './types.ts'
+import type { AuthorizationRequest, Decision, Permission } from './types.ts'
 
-/** Used by one decision at a time: nothing in one waits. */
-const guarded: Place[] = []
-const marks = newMarks()
+/** Scratch space that avoids allocation. Safe to share because `decide` is synchronous. */
+const scratchPath: ScopeNode[] = []
+const scratchHashes = newScopeHashes()
 
-export function decide(snapshot: Snapshot, asked: Asked): Decision {
-  if (!isAction(asked.action) || !isResource(asked.resource)) return snapshot.malformed
-  const isRange = asked.resource.end !== undefined
-  // The fast path knows neither ranges nor exemptions.
-  let rail = isRange ? forbiddingPart(snapshot, asked) : forbidding(snapshot, asked)
-  if (rail !== undefined && !isRange && isIamAction(asked.action)) {
-    rail = forbiddingPart(snapshot, asked)
+export function decide(snapshot: Snapshot, request: AuthorizationRequest): Decision {
+  if (!isAction(request.action) || !isResource(request.resource)) return snapshot.malformed
+  const isRange = request.resource.end !== undefined
+  // The fast path handles neither ranges nor exemptions.
+  let guardrail = isRange ? findGuardrailSlow(snapshot, request) : findGuardrail(snapshot, request)
+  if (guardrail !== undefined && !isRange && isIamAction(request.action)) {
+    guardrail = findGuardrailSlow(snapshot, request)
   }
-  if (rail !== undefined) return rail.decision(snapshot.revision)
-  const { rows, revision } = snapshot
-  const held = snapshot.rowsOf(asked.principal)
-  markPath(asked.resource, marks)
-  let deny = isRange ? denyingPart(snapshot, asked) : rows.fitting(held, 'deny', marks, asked)
-  if (deny !== undefined && !isRange && isIamAction(asked.action))
-    deny = denyingPart(snapshot, asked)
+  if (guardrail !== undefined) return guardrail.decision(snapshot.revision)
+  const { table, revision } = snapshot
+  const rowOffset = snapshot.offsetOf(request.principal)
+  hashScopePath(request.resource, scratchHashes)
+  let deny = isRange
+    ? findDenySlow(snapshot, request)
+    : table.findMatch(rowOffset, 'deny', scratchHashes, request)
+  if (deny !== undefined && !isRange && isIamAction(request.action))
+    deny = findDenySlow(snapshot, request)
   if (deny !== undefined) return deny.decision(revision)
-  if (asked.ceiling !== undefined && !ceilingOf(asked.ceiling).fit(asked, false)) {
+  if (request.ceiling !== undefined && !compileCeiling(request.ceiling).matches(request, false)) {
     return snapshot.tokenCeiling
   }
-  const allow = rows.fitting(held, 'allow', marks, asked)
+  const allow = table.findMatch(rowOffset, 'allow', scratchHashes, request)
   return allow?.decision(revision) ?? snapshot.noPermission
 }
 
-const forbiddingPart = (snapshot: Snapshot, asked: Asked): CompiledGuardrail | undefined =>
-  guardrailsOn(snapshot, asked).find(({ rule, asked: about }) => rule.forbids(about))?.rule
+const findGuardrailSlow = (
+  snapshot: Snapshot,
+  request: AuthorizationRequest,
+): CompiledGuardrail | undefined =>
+  applicableGuardrails(snapshot, request).find(({ rule, request: narrowed }) =>
+    rule.forbids(narrowed),
+  )?.rule
 
-const denyingPart = (snapshot: Snapshot, asked: Asked): Grant | undefined =>
-  deniesOn(snapshot, asked).find(({ rule, asked: about }) => rule.fits(about))?.rule
+const findDenySlow = (snapshot: Snapshot, request: AuthorizationRequest): Grant | undefined =>
+  applicableDenies(snapshot, request).find(({ rule, request: narrowed }) => rule.matches(narrowed))
+    ?.rule
 
-function forbidding(snapshot: Snapshot, asked: Asked): CompiledGuardrail | undefined {
-  if (snapshot.guarded.isEmpty) return undefined
-  snapshot.guarded.path(asked.resource, guarded)
-  for (let i = 0; i < guarded.length; i++) {
-    const { guardrails } = guarded[i] as Place
+function findGuardrail(
+  snapshot: Snapshot,
+  request: AuthorizationRequest,
+): CompiledGuardrail | undefined {
+  if (snapshot.guardrailTree.isEmpty) return undefined
+  snapshot.guardrailTree.path(request.resource, scratchPath)
+  for (let i = 0; i < scratchPath.length; i++) {
+    const { guardrails } = scratchPath[i] as ScopeNode
     for (let j = 0; j < guardrails.length; j++) {
-      const rail = guardrails[j] as CompiledGuardrail
-      if (rail.forbids(asked)) return rail
+      const guardrail = guardrails[j] as CompiledGuardrail
+      if (guardrail.forbids(request)) return guardrail
     }
   }
   return undefined
 }
 
-/** Of a token that is used again and again. */
-const ceilings = new WeakMap<readonly Permission[], Permissions>()
+/** Compiled token scopes, reused across requests. */
+const ceilings = new WeakMap<readonly Permission[], PermissionSet>()
 
-export function ceilingOf(ceiling: readonly Permission[]): Permissions {
+export function compileCeiling(ceiling: readonly Permission[]): PermissionSet {
   let compiled = ceilings.get(ceiling)
   if (compiled === undefined) {
-    compiled = new Permissions(ceiling)
+    compiled = new PermissionSet(ceiling)
     ceilings.set(ceiling, compiled)
   }
   return compiled

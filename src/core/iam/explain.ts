@@ -1,77 +1,97 @@
-/** Every rule that was looked at for a decision, what each said and why, which one decided, and what would change it. */
+/**
+ * Explains a decision: the rules considered, how each matched, and what would change the result.
+ */
 
 import { missingKeys } from './condition.ts'
-import { ceilingOf, decide } from './decide.ts'
-import { type Concerned, deniesOn, guardrailsOn } from './range.ts'
-import { grantsAbove } from './rights.ts'
+import { compileCeiling, decide } from './decide.ts'
+import { grantsAbove } from './grants.ts'
+import { formatId } from './resource-id.ts'
+import { type ApplicableRule, applicableDenies, applicableGuardrails } from './restrictions.ts'
 import {
   type CompiledGuardrail,
   type CompiledPermission,
+  conditionHolds,
   type Grant,
-  holds,
-  type Permissions,
-  reaches,
-} from './rule.ts'
+  matchesResource,
+  type PermissionSet,
+} from './rules.ts'
 import type { Snapshot } from './snapshot.ts'
-import type { Asked, Condition, Decision, PrincipalRef, ResourceRef, Scope } from './types.ts'
-import { writtenId } from './written-id.ts'
+import type {
+  AuthorizationRequest,
+  Condition,
+  Decision,
+  PrincipalRef,
+  ResourceRef,
+  Scope,
+} from './types.ts'
 
-/** Why a rule did not fit, the nearest miss of its permissions; `fits` if it did. */
-export type Verdict = 'fits' | 'action' | 'resource' | 'condition' | 'expired'
+/** `fits` if the rule matched; otherwise the reason why its closest permission did not. */
+export type MatchResult = 'fits' | 'action' | 'resource' | 'condition' | 'expired'
 
-export interface Considered {
+export interface ConsideredRule {
   readonly rule: string
   readonly kind: 'guardrail-deny' | 'guardrail-ceiling' | 'deny' | 'allow' | 'token-ceiling'
   readonly scope: Scope
-  /** Whom a binding names: the principal, or a group that it is in. */
+  /** The binding's principal, which may be a group. */
   readonly principal: PrincipalRef | undefined
   readonly role: string | undefined
-  readonly verdict: Verdict
-  /** Keys that its conditions read and the question does not have. */
+  readonly verdict: MatchResult
+  /** Condition keys that the request lacks. */
   readonly missing: readonly string[]
 }
 
 export interface Explanation {
   readonly decision: Decision
-  /** In the order in which they count. */
-  readonly considered: readonly Considered[]
-  /** A sentence for each way to another answer. */
+  /** In evaluation order. */
+  readonly considered: readonly ConsideredRule[]
+  /** Human-readable changes that would alter the decision. */
   readonly changes: readonly string[]
 }
 
-const PARTS_TOLD = 10
+const MAX_LISTED_SUBRANGES = 10
 
-export function explain(snapshot: Snapshot, asked: Asked): Explanation {
-  const decision = decide(snapshot, asked)
+export function explain(snapshot: Snapshot, request: AuthorizationRequest): Explanation {
+  const decision = decide(snapshot, request)
   if (decision.reason === 'malformed') return { decision, considered: [], changes: [] }
-  const { allows } = snapshot.rightsOf(asked.principal)
+  const { allows } = snapshot.grantsOf(request.principal)
   const considered = [
-    ...onceEach(guardrailsOn(snapshot, asked).map(guardrailOn)),
-    ...onceEach(deniesOn(snapshot, asked).map(({ rule, asked: about }) => grantOn(rule, about))),
-    ...ceilingAt(asked),
-    ...grantsAbove(allows, asked.resource).map((grant) => grantOn(grant, asked)),
+    ...deduplicate(applicableGuardrails(snapshot, request).map(considerGuardrail)),
+    ...deduplicate(
+      applicableDenies(snapshot, request).map(({ rule, request: narrowed }) =>
+        considerGrant(rule, narrowed),
+      ),
+    ),
+    ...considerCeiling(request),
+    ...grantsAbove(allows, request.resource).map((grant) => considerGrant(grant, request)),
   ]
-  const changes = [...changesOf(decision, considered, asked), ...allowedParts(snapshot, asked)]
+  const changes = [
+    ...suggestChanges(decision, considered, request),
+    ...describeAllowedSubranges(snapshot, request),
+  ]
   return { decision, considered, changes }
 }
 
-/** Of a range that lies in several projects and is refused: what they have of it may be allowed by itself. */
-function allowedParts(snapshot: Snapshot, { parts, ...asked }: Asked): string[] {
-  const alone = (resource: ResourceRef): boolean => decide(snapshot, { ...asked, resource }).allowed
-  if (parts === undefined || decide(snapshot, { ...asked, parts }).allowed) return []
-  const allowed = parts().filter(alone)
-  const told = allowed.slice(0, PARTS_TOLD).map((part) => {
+/** For a denied range that spans projects, lists the subranges that would be allowed separately. */
+function describeAllowedSubranges(
+  snapshot: Snapshot,
+  { subranges, ...request }: AuthorizationRequest,
+): string[] {
+  const isAllowed = (resource: ResourceRef): boolean =>
+    decide(snapshot, { ...request, resource }).allowed
+  if (subranges === undefined || decide(snapshot, { ...request, subranges }).allowed) return []
+  const allowed = subranges().filter(isAllowed)
+  const lines = allowed.slice(0, MAX_LISTED_SUBRANGES).map((part) => {
     const { kind, id, end, org, project } = part
-    const to = end === undefined ? '' : ` up to ${writtenId(kind, end) || 'the end'}`
-    return `${kind}/${writtenId(kind, id)}${to} alone, which project ${org}/${project} has, is allowed`
+    const to = end === undefined ? '' : ` up to ${formatId(kind, end) || 'the end'}`
+    return `${kind}/${formatId(kind, id)}${to} in project ${org}/${project} is allowed on its own`
   })
-  const more = allowed.length - told.length
-  return more > 0 ? [...told, `and so are parts of ${more} more projects`] : told
+  const more = allowed.length - lines.length
+  return more > 0 ? [...lines, `subranges in ${more} more projects are also allowed`] : lines
 }
 
-/** A rule may hold for several parts of a range: what it forbids of them counts. */
-function onceEach(considered: readonly Considered[]): readonly Considered[] {
-  const byRule = new Map<string, Considered>()
+/** A rule may apply to several subranges. Keeps one entry per rule, preferring one that forbids. */
+function deduplicate(considered: readonly ConsideredRule[]): readonly ConsideredRule[] {
+  const byRule = new Map<string, ConsideredRule>()
   for (const each of considered) {
     const forbids = (each.verdict === 'fits') !== (each.kind === 'guardrail-ceiling')
     if (forbids || !byRule.has(each.rule)) byRule.set(each.rule, each)
@@ -79,7 +99,7 @@ function onceEach(considered: readonly Considered[]): readonly Considered[] {
   return [...byRule.values()]
 }
 
-function guardrailOn({ rule, asked }: Concerned<CompiledGuardrail>): Considered {
+function considerGuardrail({ rule, request }: ApplicableRule<CompiledGuardrail>): ConsideredRule {
   const { guardrail, permissions } = rule
   return {
     rule: guardrail.id,
@@ -87,101 +107,110 @@ function guardrailOn({ rule, asked }: Concerned<CompiledGuardrail>): Considered 
     scope: guardrail.scope,
     principal: undefined,
     role: undefined,
-    ...judge(permissions, undefined, asked, guardrail.kind === 'deny'),
+    ...matchPermissions(permissions, undefined, request, guardrail.kind === 'deny'),
   }
 }
 
-function grantOn(grant: Grant, asked: Asked): Considered {
+function considerGrant(grant: Grant, request: AuthorizationRequest): ConsideredRule {
   const { binding, role } = grant
   const denies = binding.effect === 'deny'
-  const judged = judge(role.permissions, binding.condition, asked, denies)
+  const match = matchPermissions(role.permissions, binding.condition, request, denies)
   return {
     rule: binding.id,
     kind: binding.effect,
     scope: binding.scope,
     principal: binding.principal,
     role: role.name,
-    ...judged,
-    verdict: verdictOfGrant(grant, judged.verdict, asked),
+    ...match,
+    verdict: matchGrant(grant, match.verdict, request),
   }
 }
 
-function verdictOfGrant(grant: Grant, ofRole: Verdict, asked: Asked): Verdict {
-  if (grant.isOver(asked.context.nowMs)) return 'expired'
-  return ofRole === 'fits' && !grant.fits(asked) ? 'condition' : ofRole
+function matchGrant(grant: Grant, ofRole: MatchResult, request: AuthorizationRequest): MatchResult {
+  if (grant.isExpired(request.context.nowMs)) return 'expired'
+  return ofRole === 'fits' && !grant.matches(request) ? 'condition' : ofRole
 }
 
-function ceilingAt(asked: Asked): Considered[] {
-  if (asked.ceiling === undefined) return []
+function considerCeiling(request: AuthorizationRequest): ConsideredRule[] {
+  if (request.ceiling === undefined) return []
   return [
     {
       rule: 'token',
       kind: 'token-ceiling',
       scope: {},
-      principal: asked.principal,
+      principal: request.principal,
       role: undefined,
-      ...judge(ceilingOf(asked.ceiling), undefined, asked, false),
+      ...matchPermissions(compileCeiling(request.ceiling), undefined, request, false),
     },
   ]
 }
 
-const NEAREST: readonly Verdict[] = ['fits', 'condition', 'resource', 'action']
+const CLOSEST_FIRST: readonly MatchResult[] = ['fits', 'condition', 'resource', 'action']
 
-function judge(
-  permissions: Permissions,
+function matchPermissions(
+  permissions: PermissionSet,
   outer: Condition | undefined,
-  asked: Asked,
+  request: AuthorizationRequest,
   unknown: boolean,
-): Pick<Considered, 'verdict' | 'missing'> {
-  const verdicts = permissions.all.map((permission) => verdictOf(permission, asked, unknown))
-  const verdict = NEAREST.find((each) => verdicts.includes(each)) ?? 'action'
-  const conditions = permissions.of(asked.action).flatMap(({ source }) => source.condition ?? [])
+): Pick<ConsideredRule, 'verdict' | 'missing'> {
+  const results = permissions.all.map((permission) => matchPermission(permission, request, unknown))
+  const verdict = CLOSEST_FIRST.find((each) => results.includes(each)) ?? 'action'
+  const conditions = permissions
+    .forAction(request.action)
+    .flatMap(({ source }) => source.condition ?? [])
   const missing = [...conditions, ...(outer ? [outer] : [])].flatMap((condition) =>
-    missingKeys(condition, asked),
+    missingKeys(condition, request),
   )
   return { verdict, missing: [...new Set(missing)] }
 }
 
-function verdictOf(permission: CompiledPermission, asked: Asked, unknown: boolean): Verdict {
-  if (!permission.actions.some((pattern) => pattern.fits(asked.action))) return 'action'
-  if (!reaches(permission, asked, unknown)) return 'resource'
-  return holds(permission.condition, asked, unknown) ? 'fits' : 'condition'
+function matchPermission(
+  permission: CompiledPermission,
+  request: AuthorizationRequest,
+  unknown: boolean,
+): MatchResult {
+  if (!permission.actions.some((pattern) => pattern.matches(request.action))) return 'action'
+  if (!matchesResource(permission, request, unknown)) return 'resource'
+  return conditionHolds(permission.condition, request, unknown) ? 'fits' : 'condition'
 }
 
-function changesOf(
+function suggestChanges(
   decision: Decision,
-  considered: readonly Considered[],
-  { action, principal, parts }: Asked,
+  considered: readonly ConsideredRule[],
+  { action, principal, subranges }: AuthorizationRequest,
 ): string[] {
-  const where = parts === undefined ? '' : ' at the system, since no project has all of this range'
-  const of = (kind: Considered['kind']): readonly Considered[] =>
+  const where =
+    subranges === undefined ? '' : ' at system scope, because no project owns the entire range'
+  const of = (kind: ConsideredRule['kind']): readonly ConsideredRule[] =>
     considered.filter((each) => each.kind === kind)
-  const fitting = (kind: Considered['kind']): readonly Considered[] =>
+  const matching = (kind: ConsideredRule['kind']): readonly ConsideredRule[] =>
     of(kind).filter(({ verdict }) => verdict === 'fits')
   if (decision.allowed) {
-    return fitting('allow').length === 1
-      ? [`without binding ${decision.rule} it would be refused`]
-      : [`${fitting('allow').length} bindings allow it: each would do`]
+    return matching('allow').length === 1
+      ? [`without binding ${decision.rule} it would be denied`]
+      : [`${matching('allow').length} bindings allow it independently`]
   }
   const changes = [
-    ...fitting('guardrail-deny').map(({ rule }) => `guardrail ${rule} must no longer forbid it`),
+    ...matching('guardrail-deny').map(({ rule }) => `guardrail ${rule} must no longer forbid it`),
     ...of('guardrail-ceiling')
       .filter(({ verdict }) => verdict !== 'fits')
-      .map(({ rule }) => `guardrail ${rule} must let it through`),
-    ...fitting('deny').map(({ rule }) => `binding ${rule} must no longer deny it`),
+      .map(({ rule }) => `guardrail ${rule} must permit it`),
+    ...matching('deny').map(({ rule }) => `binding ${rule} must no longer deny it`),
     ...of('token-ceiling')
       .filter(({ verdict }) => verdict !== 'fits')
-      .map(() => `the token must reach as far as ${action}`),
+      .map(() => `the token's scope must include ${action}`),
   ]
-  if (fitting('allow').length > 0) return changes
-  const near = of('allow').filter(({ verdict }) => verdict === 'condition' || verdict === 'expired')
+  if (matching('allow').length > 0) return changes
+  const nearMisses = of('allow').filter(
+    ({ verdict }) => verdict === 'condition' || verdict === 'expired',
+  )
   return [
     ...changes,
-    ...near.map(({ rule, verdict, missing }) =>
+    ...nearMisses.map(({ rule, verdict, missing }) =>
       verdict === 'expired'
-        ? `binding ${rule} must last longer`
-        : `the condition of binding ${rule} must hold${missing.length > 0 ? `; not known: ${missing.join(', ')}` : ''}`,
+        ? `binding ${rule} has expired and must be extended`
+        : `the condition of binding ${rule} must hold${missing.length > 0 ? `; missing keys: ${missing.join(', ')}` : ''}`,
     ),
-    `a binding must allow ${action} to ${principal.kind} ${principal.id} or a group of it${where}`,
+    `a binding must allow ${action} to ${principal.kind} ${principal.id} or one of its groups${where}`,
   ]
 }

@@ -1,4 +1,4 @@
-/** What calls of IAM end in. They never throw: what may go wrong is a problem with a reason. */
+/** The result type of IAM operations, which return expected failures instead of throwing them. */
 
 export type Outcome<T> =
   | { readonly ok: true; readonly value: T }
@@ -6,34 +6,31 @@ export type Outcome<T> =
 
 export type Done<T> = (outcome: Outcome<T>) => void
 
-/** Only after `undetermined` a change may have been made; after all others it certainly was not. */
+/** Only `undetermined` leaves open whether a change was applied. */
 export type ProblemReason =
-  /** Nobody who could do it was reached in time. */
   | 'unavailable'
   | 'undetermined'
-  /** Somebody else changed the same things meanwhile. */
+  /** A concurrent change modified the same records. */
   | 'conflict'
-  /** The one who asks may not. */
   | 'denied'
-  /** Later the same may be allowed. */
+  /** The caller is rate limited. */
   | 'too-often'
   | 'invalid'
   | 'not-found'
   | 'exists'
-  /** What is there forbids it: it is in use, or the last of its sort. */
+  /** Other records depend on the target, or it is the last administrator. */
   | 'in-use'
 
 export interface Problem {
   readonly reason: ProblemReason
-  /** A sentence for people: what, where, how to mend. */
   readonly text: string
-  /** Of the request, like `binding.principal.id`. */
+  /** The offending request field, such as `binding.principal.id`. */
   readonly field?: string
 }
 
-export const good = <T>(value: T): Outcome<T> => ({ ok: true, value })
+export const success = <T>(value: T): Outcome<T> => ({ ok: true, value })
 
-export const bad = (reason: ProblemReason, text: string, field?: string): Outcome<never> => ({
+export const failure = (reason: ProblemReason, text: string, field?: string): Outcome<never> => ({
   ok: false,
   problem: field === undefined ? { reason, text } : { reason, text, field },
 })

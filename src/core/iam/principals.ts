@@ -1,32 +1,32 @@
 /**
- * Principals as small numbers, and which groups each belongs to, through groups in groups. A circle of groups makes
- * their members belong to all of them, and ends.
+ * Interns principals as small integers and tracks transitive group membership. Cycles are
+ * tolerated.
  */
 
 import type { Group, PrincipalKind, PrincipalRef } from './types.ts'
 
-/** Groups within groups beyond this count for nothing. */
-export const GROUP_DEPTH_MAX = 16
+/** Deeper nesting is ignored. */
+export const MAX_GROUP_DEPTH = 16
 
-/** Grows only: a number means the same in all that came of one another. */
-interface Numbers {
+/** Append-only and shared between copies, so a number means the same in all of them. */
+interface Numbering {
   readonly ids: Map<PrincipalKind, Map<string, number>>
   readonly refs: PrincipalRef[]
 }
 
-/** By principal; none where nothing was ever said. */
+/** Adjacency lists, indexed by principal number. */
 type Edges = (readonly number[] | undefined)[]
 
 const NONE: readonly number[] = []
 
-export class Principals {
-  readonly #numbers: Numbers
-  /** The groups that name a principal as a member. */
+export class PrincipalIndex {
+  readonly #numbers: Numbering
+  /** The groups that directly contain each principal. */
   readonly #groups: Edges
   readonly #members: Edges
 
   constructor(
-    numbers: Numbers = { ids: new Map(), refs: [] },
+    numbers: Numbering = { ids: new Map(), refs: [] },
     groups: Edges = [],
     members: Edges = [],
   ) {
@@ -35,34 +35,34 @@ export class Principals {
     this.#members = members
   }
 
-  /** To be filled otherwise, while this one stays as it is. */
-  copy(): Principals {
-    return new Principals(this.#numbers, this.#groups.slice(), this.#members.slice())
+  /** A copy whose memberships can change independently. */
+  copy(): PrincipalIndex {
+    return new PrincipalIndex(this.#numbers, this.#groups.slice(), this.#members.slice())
   }
 
-  /** The same, but nobody else will know whom it learns of. */
-  apart(): Principals {
+  /** A copy with private numbering, so that the principals it interns do not leak into this one. */
+  fork(): PrincipalIndex {
     const { ids, refs } = this.#numbers
     const own = new Map([...ids].map(([kind, ofKind]) => [kind, new Map(ofKind)]))
-    return new Principals({ ids: own, refs: refs.slice() }, this.#groups, this.#members)
+    return new PrincipalIndex({ ids: own, refs: refs.slice() }, this.#groups, this.#members)
   }
 
-  /** Gives a group these members, before anybody asks; tells who came into it and who left. */
-  fill({ id, members }: Group): readonly number[] {
-    const group = this.add({ kind: 'group', id })
+  /** Replaces a group's members, before the index is in use. Returns those that joined or left. */
+  setMembers({ id, members }: Group): readonly number[] {
+    const group = this.intern({ kind: 'group', id })
     const before = new Set(this.#members[group])
-    const now = new Set(members.map((member) => this.add(member)))
-    const left = [...before].filter((member) => !now.has(member))
-    const joined = [...now].filter((member) => !before.has(member))
+    const after = new Set(members.map((member) => this.intern(member)))
+    const left = [...before].filter((member) => !after.has(member))
+    const joined = [...after].filter((member) => !before.has(member))
     for (const member of left) {
       this.#groups[member] = this.#groupsOf(member).filter((each) => each !== group)
     }
     for (const member of joined) this.#groups[member] = [...this.#groupsOf(member), group]
-    this.#members[group] = [...now]
+    this.#members[group] = [...after]
     return [...left, ...joined]
   }
 
-  add(ref: PrincipalRef): number {
+  intern(ref: PrincipalRef): number {
     const known = this.find(ref)
     if (known !== undefined) return known
     const { ids, refs } = this.#numbers
@@ -81,14 +81,14 @@ export class Principals {
     return this.#numbers.refs[number] as PrincipalRef
   }
 
-  /** Itself, then every group that it is in. */
+  /** The principal, followed by all groups that contain it. */
   withGroups(number: number): readonly number[] {
-    return reach(number, this.#groups)
+    return reachable(number, this.#groups)
   }
 
-  /** Those who are in a group, groups in between and itself among them. */
-  within(number: number): readonly number[] {
-    return reach(number, this.#members)
+  /** The group, followed by all of its transitive members. */
+  withMembers(number: number): readonly number[] {
+    return reachable(number, this.#members)
   }
 
   #groupsOf(member: number): readonly number[] {
@@ -96,18 +96,18 @@ export class Principals {
   }
 }
 
-export function principalsIn(groups: readonly Group[]): Principals {
-  const principals = new Principals()
-  for (const group of groups) principals.fill(group)
+export function indexGroups(groups: readonly Group[]): PrincipalIndex {
+  const principals = new PrincipalIndex()
+  for (const group of groups) principals.setMembers(group)
   return principals
 }
 
-/** Breadth first, each once. */
-function reach(from: number, edges: Edges): readonly number[] {
+/** Breadth-first search. */
+function reachable(from: number, edges: Edges): readonly number[] {
   if (!edges[from]?.length) return [from]
   const seen = new Set([from])
   let layer = [from]
-  for (let depth = 0; depth < GROUP_DEPTH_MAX && layer.length > 0; depth++) {
+  for (let depth = 0; depth < MAX_GROUP_DEPTH && layer.length > 0; depth++) {
     const next: number[] = []
     for (const each of layer) {
       for (const to of edges[each] ?? NONE) {

@@ -1,18 +1,18 @@
 /**
- * The questions the other way round: who may do this, and what may that one do. Complete, in pages, in an order that is
- * the same on every node, so that another one may answer for the next page. A page looks at a bounded number of principals and
- * says where to go on, though it may have found nobody.
+ * Reverse queries: who can perform an action, and what a principal can do. Results are paginated in
+ * an order that is the same on every node. A page does bounded work, so it may be empty although
+ * more results follow.
  */
 
 import { decide } from './decide.ts'
-import { isWithin } from './mark.ts'
-import { depthOf, LOWEST } from './rights.ts'
-import type { Grant } from './rule.ts'
-import type { Place } from './scope-tree.ts'
+import { depthOf, MAX_SCOPE_DEPTH } from './grants.ts'
+import type { Grant } from './rules.ts'
+import { isInScope } from './scope-hash.ts'
+import type { ScopeNode } from './scope-tree.ts'
 import type { Snapshot } from './snapshot.ts'
-import { principalIn, subjectOf } from './token/claims.ts'
+import { parseSubject, subjectOf } from './token/claims.ts'
 import type {
-  Asked,
+  AuthorizationRequest,
   Condition,
   Effect,
   Permission,
@@ -21,113 +21,118 @@ import type {
   Scope,
 } from './types.ts'
 
-/** Decisions in one page; of a range of which projects have parts, each counts as more: so many parts as one more. */
-export const LOOKED_MAX = 10_000
-const PARTS_A_LOOK = 100
+/** A decision about a range counts once more for every `SUBRANGES_PER_DECISION` subranges. */
+const MAX_DECISIONS_PER_PAGE = 10_000
+const SUBRANGES_PER_DECISION = 100
 
 export interface Page {
-  /** `next` of the page before; none: this is the first. */
+  /** The previous page's `next`. */
   readonly after?: string
   readonly limit: number
 }
 
 export interface WhoCan {
   readonly principals: readonly PrincipalRef[]
-  /** Behind what the next page begins; undefined: that was all. */
+  /** Undefined on the last page. */
   readonly next: string | undefined
 }
 
-/** Everybody but groups, as the question's condition keys are: those of who asks are not known for others. */
+/** Lists the principals, other than groups, for which the request would be allowed. */
 export function whoCan(
   snapshot: Snapshot,
-  asked: Omit<Asked, 'principal' | 'ceiling'>,
+  request: Omit<AuthorizationRequest, 'principal' | 'ceiling'>,
   { after = '', limit }: Page,
 ): WhoCan {
   const principals: PrincipalRef[] = []
-  const weight = 1 + (asked.parts?.().length ?? 0) / PARTS_A_LOOK
-  let looked = 0
+  const weight = 1 + (request.subranges?.().length ?? 0) / SUBRANGES_PER_DECISION
+  let decisions = 0
   let next = after
-  for (const name of firstBehind(after, namesAt(snapshot, asked.resource), LOOKED_MAX + 1)) {
-    if (looked >= LOOKED_MAX || principals.length === limit) return { principals, next }
+  for (const name of smallestAfter(
+    after,
+    candidateNames(snapshot, request.resource),
+    MAX_DECISIONS_PER_PAGE + 1,
+  )) {
+    if (decisions >= MAX_DECISIONS_PER_PAGE || principals.length === limit)
+      return { principals, next }
     next = name
-    looked += weight
-    const principal = principalIn(name) as PrincipalRef
-    if (decide(snapshot, { ...asked, principal }).allowed) principals.push(principal)
+    decisions += weight
+    const principal = parseSubject(name) as PrincipalRef
+    if (decide(snapshot, { ...request, principal }).allowed) principals.push(principal)
   }
   return { principals, next: undefined }
 }
 
-function* namesAt(snapshot: Snapshot, resource: ResourceRef): Iterable<string> {
-  for (const number of snapshot.concernedAt(resource)) {
+function* candidateNames(snapshot: Snapshot, resource: ResourceRef): Iterable<string> {
+  for (const number of snapshot.principalsBoundAt(resource)) {
     const principal = snapshot.principals.ref(number)
     if (principal.kind !== 'group') yield subjectOf(principal)
   }
 }
 
-/** So many in their order, without putting all of them in order. */
-function firstBehind(after: string, names: Iterable<string>, most: number): readonly string[] {
+/** The smallest `limit` names after `after`, without sorting all of them. */
+function smallestAfter(after: string, names: Iterable<string>, limit: number): readonly string[] {
   let found: string[] = []
   let last: string | undefined
   for (const name of names) {
     if (name <= after || (last !== undefined && name > last)) continue
     found.push(name)
-    if (found.length < 2 * most) continue
-    found = found.sort().slice(0, most)
+    if (found.length < 2 * limit) continue
+    found = found.sort().slice(0, limit)
     last = found.at(-1)
   }
-  return found.sort().slice(0, most)
+  return found.sort().slice(0, limit)
 }
 
-/** One permission that a principal has, or is denied, somewhere on the way to a place. */
-export interface Held {
+/** A permission that a binding allows or denies to a principal. */
+export interface HeldPermission {
   readonly binding: string
   readonly effect: Effect
   readonly scope: Scope
   readonly role: string
   readonly permission: Permission
-  /** Besides the permission's own. */
+  /** The binding's condition, which applies in addition to the permission's. */
   readonly condition: Condition | undefined
 }
 
 export interface WhatCan {
-  /** A page ends with all that the binding gives by which it is full. */
-  readonly held: readonly Held[]
-  /** Guardrails on the way: they bound all of it. */
+  /** May exceed the limit, because a binding is never split across pages. */
+  readonly held: readonly HeldPermission[]
+  /** The guardrails that apply at the resource. */
   readonly guardrails: readonly string[]
   readonly next: string | undefined
 }
 
-/** Of bindings that are not over; from the place up to the system, denies first. */
+/** Lists the permissions of unexpired bindings: denies first, each from the resource up. */
 export function whatCan(
   snapshot: Snapshot,
   principal: PrincipalRef,
-  at: ResourceRef,
+  resource: ResourceRef,
   nowMs: number,
   { after = '', limit }: Page,
 ): WhatCan {
-  const path: Place[] = []
-  snapshot.guarded.path(at, path)
-  const guardrails = path.flatMap((place) => place.guardrails.map(({ guardrail }) => guardrail.id))
-  const { allows, denies } = snapshot.rightsOf(principal)
+  const path: ScopeNode[] = []
+  snapshot.guardrailTree.path(resource, path)
+  const guardrails = path.flatMap((node) => node.guardrails.map(({ guardrail }) => guardrail.id))
+  const { allows, denies } = snapshot.grantsOf(principal)
   const grants = [...denies, ...allows]
-    .filter((grant) => isWithin(at, grant.scope) && !grant.isOver(nowMs))
+    .filter((grant) => isInScope(resource, grant.scope) && !grant.isExpired(nowMs))
     .map((grant) => ({ grant, rank: rankOf(grant) }))
     .filter(({ rank }) => rank > after)
     .sort((a, b) => (a.rank < b.rank ? -1 : 1))
-  const held: Held[] = []
+  const held: HeldPermission[] = []
   let next = after
   for (const { grant, rank } of grants) {
     if (held.length >= limit) return { held, guardrails, next }
-    held.push(...heldBy(grant))
+    held.push(...permissionsOf(grant))
     next = rank
   }
   return { held, guardrails, next: undefined }
 }
 
 const rankOf = ({ denies, scope, binding }: Grant): string =>
-  `${denies ? 0 : 1}${LOWEST - depthOf(scope)}${binding.id}`
+  `${denies ? 0 : 1}${MAX_SCOPE_DEPTH - depthOf(scope)}${binding.id}`
 
-const heldBy = ({ binding, role }: Grant): readonly Held[] =>
+const permissionsOf = ({ binding, role }: Grant): readonly HeldPermission[] =>
   role.permissions.all.map(({ source }) => ({
     binding: binding.id,
     effect: binding.effect,

@@ -1,97 +1,94 @@
-/** System, orgs, projects, resources as places, and the guardrails of each. Found by names, without making any. */
+/** Indexes guardrails by the scope hierarchy: system, org, project and resource. */
 
 import { isBefore, MalformedPolicy } from './pattern.ts'
-import type { CompiledGuardrail } from './rule.ts'
+import { parseId } from './resource-id.ts'
+import type { CompiledGuardrail } from './rules.ts'
 import type { ResourceRef, Scope } from './types.ts'
-import { idOf } from './written-id.ts'
 
-export class Place {
+export class ScopeNode {
   readonly guardrails: CompiledGuardrail[] = []
-  readonly #below = new Map<string, Place>()
-  readonly #resources = new Map<string, Map<string, Place>>()
+  readonly #children = new Map<string, ScopeNode>()
+  readonly #resources = new Map<string, Map<string, ScopeNode>>()
 
-  below(name: string): Place | undefined {
-    return this.#below.get(name)
+  child(name: string): ScopeNode | undefined {
+    return this.#children.get(name)
   }
 
-  resource({ kind, id }: { readonly kind: string; readonly id: string }): Place | undefined {
+  resource({ kind, id }: { readonly kind: string; readonly id: string }): ScopeNode | undefined {
     return this.#resources.get(kind)?.get(id)
   }
 
-  /** Whether no guardrail can stand below. */
-  get isLowest(): boolean {
-    return this.#below.size === 0 && this.#resources.size === 0
+  get isLeaf(): boolean {
+    return this.#children.size === 0 && this.#resources.size === 0
   }
 
-  /** Places of single resources in a range. */
-  resourcesIn({ kind, id: from, end = '' }: ResourceRef): readonly Place[] {
+  /** The nodes of single resources inside a range. */
+  resourcesIn({ kind, id: from, end = '' }: ResourceRef): readonly ScopeNode[] {
     const ofKind = [...(this.#resources.get(kind) ?? [])]
-    return ofKind.flatMap(([id, place]) => (from <= id && isBefore(id, end) ? [place] : []))
+    return ofKind.flatMap(([id, node]) => (from <= id && isBefore(id, end) ? [node] : []))
   }
 
-  makeBelow(name: string): Place {
-    const place = this.#below.get(name) ?? new Place()
-    this.#below.set(name, place)
-    return place
+  ensureChild(name: string): ScopeNode {
+    const node = this.#children.get(name) ?? new ScopeNode()
+    this.#children.set(name, node)
+    return node
   }
 
-  makeResource({ kind, id: written }: NonNullable<Scope['resource']>): Place {
-    const id = idOf(kind, written)
-    const ofKind = this.#resources.get(kind) ?? new Map<string, Place>()
+  ensureResource({ kind, id: text }: NonNullable<Scope['resource']>): ScopeNode {
+    const id = parseId(kind, text)
+    const ofKind = this.#resources.get(kind) ?? new Map<string, ScopeNode>()
     this.#resources.set(kind, ofKind)
-    const place = ofKind.get(id) ?? new Place()
-    ofKind.set(id, place)
-    return place
+    const node = ofKind.get(id) ?? new ScopeNode()
+    ofKind.set(id, node)
+    return node
   }
 }
 
-export function checkScope({ org, project }: Scope): void {
+export function checkScopeSyntax({ org, project }: Scope): void {
   if (project !== undefined && org === undefined) {
-    throw new MalformedPolicy(`project ${project} stands in no org; name that too`)
+    throw new MalformedPolicy(`project ${project} needs an org`)
   }
 }
 
 export class ScopeTree {
-  readonly system = new Place()
+  readonly system = new ScopeNode()
 
-  /** No guardrail stands anywhere. */
   get isEmpty(): boolean {
-    return this.system.isLowest && this.system.guardrails.length === 0
+    return this.system.isLeaf && this.system.guardrails.length === 0
   }
 
-  /** The place of a record's scope. */
-  make(scope: Scope): Place {
-    checkScope(scope)
+  ensure(scope: Scope): ScopeNode {
+    checkScopeSyntax(scope)
     const { org, project, resource } = scope
-    let place = this.system
-    if (org !== undefined) place = place.makeBelow(org)
-    if (project !== undefined) place = place.makeBelow(project)
-    return resource === undefined ? place : place.makeResource(resource)
+    let node = this.system
+    if (org !== undefined) node = node.ensureChild(org)
+    if (project !== undefined) node = node.ensureChild(project)
+    return resource === undefined ? node : node.ensureResource(resource)
   }
 
-  /** From the system down to the resource, as far as records speak of them. */
-  path(resource: ResourceRef, into: Place[]): void {
+  /** Writes the existing nodes from the system down to the resource into `into`. */
+  path(resource: ResourceRef, into: ScopeNode[]): void {
     into.length = 0
     into.push(this.system)
-    let place = this.system
+    let node = this.system
     const { org, project } = resource
     if (org !== undefined) {
-      const found = place.below(org)
+      const found = node.child(org)
       if (found === undefined) return
       into.push(found)
-      place = found
+      node = found
       if (project !== undefined) {
-        const inside = place.below(project)
+        const inside = node.child(project)
         if (inside === undefined) return
         into.push(inside)
-        place = inside
+        node = inside
       }
     }
     if (resource.end !== undefined) {
-      into.push(...place.resourcesIn(resource))
+      into.push(...node.resourcesIn(resource))
       return
     }
-    const own = place.resource(resource)
-    if (own !== undefined) into.push(own)
+    const leaf = node.resource(resource)
+    if (leaf !== undefined) into.push(leaf)
   }
 }

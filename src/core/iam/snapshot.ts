@@ -1,48 +1,43 @@
-/**
- * A policy at one revision, compiled and never changed: what every decision is made by. A new revision makes another
- * one and the old one goes on until nobody asks it.
- *
- * A binding of a role that is not there grants and denies nothing, and is counted in `dangling`.
- */
+/** An immutable, compiled policy at one revision. Every decision is made against a snapshot. */
 
-import { Conditions } from './condition.ts'
+import { ConditionCache } from './condition.ts'
+import { type EffectiveGrants, GrantIndex, type GrantTable, NO_ROWS } from './grants.ts'
 import { MalformedPolicy } from './pattern.ts'
-import { type Principals, principalsIn } from './principals.ts'
-import { type Rights, RightsBook } from './rights.ts'
-import { NO_ROWS, type Rows } from './rows.ts'
-import { CompiledGuardrail, CompiledRole, Grant } from './rule.ts'
-import { checkScope, ScopeTree } from './scope-tree.ts'
+import { indexGroups, type PrincipalIndex } from './principals.ts'
+import { CompiledGuardrail, CompiledRole, Grant } from './rules.ts'
+import { checkScopeSyntax, ScopeTree } from './scope-tree.ts'
 import type {
   Binding,
   Decision,
+  DecisionReason,
   Group,
   Guardrail,
   Policy,
   PrincipalRef,
-  Reason,
   ResourceRef,
   Role,
 } from './types.ts'
 
-/** What snapshots of one policy may have in common. */
-interface Parts {
-  readonly principals: Principals
+/** The compiled state, which successive snapshots share where it is unchanged. */
+interface CompiledPolicy {
+  readonly principals: PrincipalIndex
   readonly roles: ReadonlyMap<string, CompiledRole>
-  readonly guarded: ScopeTree
-  readonly rights: RightsBook
+  readonly guardrailTree: ScopeTree
+  readonly index: GrantIndex
   readonly dangling: readonly string[]
 }
 
-/** What changed since a snapshot. */
-export interface News {
-  /** Bindings as they were. One that changed is in both, and so is each of a role that came or went. */
-  readonly gone: readonly Binding[]
-  readonly come: readonly Binding[]
-  /** With the members that they have now; without any: they are gone. */
+export interface PolicyDelta {
+  /**
+   * The old values. A binding is in both lists if it changed, or its role was created or deleted.
+   */
+  readonly removed: readonly Binding[]
+  readonly added: readonly Binding[]
+  /** With their new members. A deleted group has none. */
   readonly groups: readonly Group[]
-  /** Undefined: it is gone. */
+  /** Undefined for a deleted role. */
   readonly roles: ReadonlyMap<string, Role | undefined>
-  /** All that there are now; undefined: none of them changed. */
+  /** The complete new list, or undefined if no guardrail changed. */
   readonly guardrails: readonly Guardrail[] | undefined
 }
 
@@ -51,155 +46,171 @@ export class Snapshot {
   readonly noPermission: Decision
   readonly tokenCeiling: Decision
   readonly malformed: Decision
-  readonly #parts: Parts
+  readonly #compiled: CompiledPolicy
   readonly #withGroups = (principal: number) => this.principals.withGroups(principal)
 
   /** Throws `MalformedPolicy`, naming the record. */
   constructor(policy: Policy)
-  constructor(policy: Pick<Policy, 'revision'>, parts: Parts)
-  constructor(policy: Pick<Policy, 'revision'>, parts: Parts = compiled(policy as Policy)) {
+  constructor(policy: Pick<Policy, 'revision'>, compiled: CompiledPolicy)
+  constructor(
+    policy: Pick<Policy, 'revision'>,
+    compiled: CompiledPolicy = compilePolicy(policy as Policy),
+  ) {
     const { revision } = policy
     this.revision = revision
-    this.#parts = parts
-    this.noPermission = refusal('no-permission', revision)
-    this.tokenCeiling = refusal('token-ceiling', revision)
-    this.malformed = refusal('malformed', revision)
+    this.#compiled = compiled
+    this.noPermission = createDenial('no-permission', revision)
+    this.tokenCeiling = createDenial('token-ceiling', revision)
+    this.malformed = createDenial('malformed', revision)
   }
 
-  get principals(): Principals {
-    return this.#parts.principals
+  get principals(): PrincipalIndex {
+    return this.#compiled.principals
   }
 
-  /** Where guardrails stand. */
-  get guarded(): ScopeTree {
-    return this.#parts.guarded
+  get guardrailTree(): ScopeTree {
+    return this.#compiled.guardrailTree
   }
 
-  /** Bindings whose role is not there. */
+  /** Bindings whose role does not exist. They have no effect. */
   get dangling(): readonly string[] {
-    return this.#parts.dangling
+    return this.#compiled.dangling
   }
 
   hasRole(name: string): boolean {
-    return this.#parts.roles.has(name)
+    return this.#compiled.roles.has(name)
   }
 
-  get rows(): Rows {
-    return this.#parts.rights.rows
+  get table(): GrantTable {
+    return this.#compiled.index.table
   }
 
-  /** The policy after some changes: all else is taken over as it is. */
-  next(revision: number, news?: News): Snapshot {
-    if (news === undefined) return new Snapshot({ revision }, this.#parts)
-    const before = this.#parts
-    const principals = news.groups.length === 0 ? before.principals : before.principals.copy()
-    const moved = news.groups.flatMap((group) => principals.fill(group))
-    const roles = news.roles.size === 0 ? before.roles : rolesAfter(before.roles, news.roles)
-    const guarded = news.guardrails === undefined ? before.guarded : guardedBy(news.guardrails)
-    const gone = new Set(news.gone.map(({ id }) => id))
+  /** Returns the snapshot after `delta`, sharing everything unchanged. */
+  next(revision: number, delta?: PolicyDelta): Snapshot {
+    if (delta === undefined) return new Snapshot({ revision }, this.#compiled)
+    const before = this.#compiled
+    const principals = delta.groups.length === 0 ? before.principals : before.principals.copy()
+    const moved = delta.groups.flatMap((group) => principals.setMembers(group))
+    const roles = delta.roles.size === 0 ? before.roles : rolesAfter(before.roles, delta.roles)
+    const guardrailTree =
+      delta.guardrails === undefined ? before.guardrailTree : buildGuardrailTree(delta.guardrails)
+    const removedIds = new Set(delta.removed.map(({ id }) => id))
     const changed = new Map<number, Grant[]>()
-    const ownOf = (principal: number): Grant[] => {
+    const directGrants = (principal: number): Grant[] => {
       const known = changed.get(principal)
       if (known !== undefined) return known
-      const kept = before.rights.ownOf(principal).filter(({ binding }) => !gone.has(binding.id))
-      const own = kept.map((grant) => grant.by(roles.get(grant.role.name) ?? grant.role))
-      changed.set(principal, own)
-      return own
+      const kept = before.index
+        .directGrants(principal)
+        .filter(({ binding }) => !removedIds.has(binding.id))
+      const grants = kept.map((grant) => grant.withRole(roles.get(grant.role.name) ?? grant.role))
+      changed.set(principal, grants)
+      return grants
     }
-    for (const principal of before.rights.boundTo(news.roles)) ownOf(principal)
-    for (const { principal } of news.gone) ownOf(principals.add(principal))
-    const dangling = before.dangling.filter((id) => !gone.has(id))
-    bind(news.come, { principals, roles }, dangling, (number, grant) => ownOf(number).push(grant))
-    const within = (principal: number) => principals.within(principal)
-    const concerned = [...changed.keys(), ...moved].flatMap(within)
-    const rights = before.rights.with(changed, concerned)
-    return new Snapshot({ revision }, { principals, roles, guarded, rights, dangling })
+    for (const principal of before.index.boundTo(delta.roles)) directGrants(principal)
+    for (const { principal } of delta.removed) directGrants(principals.intern(principal))
+    const dangling = before.dangling.filter((id) => !removedIds.has(id))
+    compileBindings(delta.added, { principals, roles }, dangling, (number, grant) =>
+      directGrants(number).push(grant),
+    )
+    const withMembers = (principal: number) => principals.withMembers(principal)
+    const affected = [...changed.keys(), ...moved].flatMap(withMembers)
+    const rights = before.index.with(changed, affected)
+    return new Snapshot({ revision }, { principals, roles, guardrailTree, index: rights, dangling })
   }
 
-  /** The same, for what may never come to be: whom that names is forgotten with it. */
-  apart(): Snapshot {
-    return new Snapshot(this, { ...this.#parts, principals: this.principals.apart() })
+  /** A copy for simulating changes. Principals that it interns do not leak into this snapshot. */
+  fork(): Snapshot {
+    return new Snapshot(this, { ...this.#compiled, principals: this.principals.fork() })
   }
 
-  rightsOf(principal: PrincipalRef): Rights {
+  grantsOf(principal: PrincipalRef): EffectiveGrants {
     const number = this.principals.find(principal)
-    return this.#parts.rights.of(number === undefined ? [] : this.#withGroups(number))
+    return this.#compiled.index.of(number === undefined ? [] : this.#withGroups(number))
   }
 
-  /** Where its rows begin among `rows`. */
-  rowsOf(principal: PrincipalRef): number {
+  /** The offset of the principal's rows in `table`. */
+  offsetOf(principal: PrincipalRef): number {
     const number = this.principals.find(principal)
-    return number === undefined ? NO_ROWS : this.#parts.rights.rowsOf(number, this.#withGroups)
+    return number === undefined ? NO_ROWS : this.#compiled.index.offsetOf(number, this.#withGroups)
   }
 
-  /** Everybody whom a binding at the resource or above it names, and who is in a group that one names. */
-  concernedAt(resource: ResourceRef): ReadonlySet<number> {
-    const concerned = new Set<number>()
-    for (const principal of this.#parts.rights.grantedAbove(resource)) {
-      for (const each of this.principals.within(principal)) concerned.add(each)
+  /** The principals bound at the resource or above it, directly or through a group. */
+  principalsBoundAt(resource: ResourceRef): ReadonlySet<number> {
+    const affected = new Set<number>()
+    for (const principal of this.#compiled.index.grantedAbove(resource)) {
+      for (const each of this.principals.withMembers(principal)) affected.add(each)
     }
-    return concerned
+    return affected
   }
 }
 
-function compiled(policy: Policy): Parts {
-  const principals = principalsIn(policy.groups)
+function compilePolicy(policy: Policy): CompiledPolicy {
+  const principals = indexGroups(policy.groups)
   const roles = new Map(policy.roles.map((role) => [role.name, compiledRole(role)]))
-  const rights = new RightsBook()
+  const rights = new GrantIndex()
   const dangling: string[] = []
-  bind(policy.bindings, { principals, roles }, dangling, (number, grant) =>
+  compileBindings(policy.bindings, { principals, roles }, dangling, (number, grant) =>
     rights.add(number, grant),
   )
-  return { principals, roles, guarded: guardedBy(policy.guardrails), rights, dangling }
+  return {
+    principals,
+    roles,
+    guardrailTree: buildGuardrailTree(policy.guardrails),
+    index: rights,
+    dangling,
+  }
 }
 
 const compiledRole = (role: Role): CompiledRole =>
-  naming(`role ${role.name}`, () => new CompiledRole(role))
+  withRecordName(`role ${role.name}`, () => new CompiledRole(role))
 
-function rolesAfter(before: Parts['roles'], news: News['roles']): Parts['roles'] {
+function rolesAfter(
+  before: CompiledPolicy['roles'],
+  delta: PolicyDelta['roles'],
+): CompiledPolicy['roles'] {
   const roles = new Map(before)
-  for (const [name, role] of news) {
+  for (const [name, role] of delta) {
     if (role === undefined) roles.delete(name)
     else roles.set(name, compiledRole(role))
   }
   return roles
 }
 
-function guardedBy(guardrails: readonly Guardrail[]): ScopeTree {
-  const guarded = new ScopeTree()
+function buildGuardrailTree(guardrails: readonly Guardrail[]): ScopeTree {
+  const guardrailTree = new ScopeTree()
   for (const guardrail of guardrails) {
-    naming(`guardrail ${guardrail.id}`, () => {
-      guarded.make(guardrail.scope).guardrails.push(new CompiledGuardrail(guardrail))
+    withRecordName(`guardrail ${guardrail.id}`, () => {
+      guardrailTree.ensure(guardrail.scope).guardrails.push(new CompiledGuardrail(guardrail))
     })
   }
-  return guarded
+  return guardrailTree
 }
 
-function bind(
+function compileBindings(
   bindings: readonly Binding[],
-  { principals, roles }: Pick<Parts, 'principals' | 'roles'>,
+  { principals, roles }: Pick<CompiledPolicy, 'principals' | 'roles'>,
   dangling: string[],
   grant: (principal: number, grant: Grant) => void,
 ): void {
-  const conditions = new Conditions()
+  const conditions = new ConditionCache()
   for (const binding of bindings) {
     const role = roles.get(binding.role)
     if (role === undefined) {
       dangling.push(binding.id)
       continue
     }
-    naming(`binding ${binding.id}`, () => {
-      checkScope(binding.scope)
-      const condition = conditions.compiled(binding.condition)
-      grant(principals.add(binding.principal), new Grant(binding, role, condition))
+    withRecordName(`binding ${binding.id}`, () => {
+      checkScopeSyntax(binding.scope)
+      const condition = conditions.compile(binding.condition)
+      grant(principals.intern(binding.principal), new Grant(binding, role, condition))
     })
   }
 }
 
-const refusal = (reason: Reason, revision: number): Decision =>
+const createDenial = (reason: DecisionReason, revision: number): Decision =>
   Object.freeze({ allowed: false, reason, rule: undefined, role: undefined, revision })
 
-function naming<T>(record: string, compile: () => T): T {
+function withRecordName<T>(record: string, compile: () => T): T {
   try {
     return compile()
   } catch (error) {

@@ -1,17 +1,18 @@
 /**
- * The vocabulary of authorization: who asks, what for, and the records that decide. Plain data. What a policy means
- * stands in docs/iam.md; the order of its rules in `decide.ts`.
+ * The data model of authorization: principals, resources, requests, policies and decisions.
+ * docs/reference/iam.md defines their meaning, and `decide.ts` the evaluation order.
  */
 
-export type PrincipalKind = 'user' | 'service-account' | 'group' | 'federated'
+export const PRINCIPAL_KINDS = ['user', 'service-account', 'group', 'federated'] as const
+export type PrincipalKind = (typeof PRINCIPAL_KINDS)[number]
 
-/** Ids are never used again: a deleted principal's bindings belong to nobody. */
+/** IDs are never reused. */
 export interface PrincipalRef {
   readonly kind: PrincipalKind
   readonly id: string
 }
 
-/** Where something lies: nothing named is the system; a project is never named without its org. */
+/** A node of the resource hierarchy. The empty scope is the system. `project` requires `org`. */
 export interface Scope {
   readonly org?: string
   readonly project?: string
@@ -20,11 +21,11 @@ export interface Scope {
 
 export type Scalar = string | number | boolean
 
-/** What is asked for. Its org and project are those of the stored thing, never what a caller says of it. */
+/** The target of a request. `org` and `project` must come from whatever stores the resource. */
 export interface ResourceRef {
   readonly kind: string
   readonly id: string
-  /** Of a range of keys: `id` is its first, this the first behind it; empty: without end. */
+  /** Makes this the key range from `id` up to but excluding `end`. Empty means unbounded. */
   readonly end?: string
   readonly org?: string
   readonly project?: string
@@ -33,30 +34,29 @@ export interface ResourceRef {
   readonly attributes?: Readonly<Record<string, Scalar>>
 }
 
-/** What is known of a request; each value from who can know it. Absent: nobody does. */
 export interface RequestContext {
   readonly nowMs: number
   readonly sourceIp?: string
   readonly attributes?: Readonly<Record<string, Scalar>>
 }
 
-export interface Asked {
+export interface AuthorizationRequest {
   readonly principal: PrincipalRef
   /** `service:resource:verb`. */
   readonly action: string
   readonly resource: ResourceRef
   readonly context: RequestContext
-  /** Of a range that no project has all of: what each has of it. Called only if something there could forbid it. */
-  readonly parts?: () => readonly ResourceRef[]
-  /** What the caller's token was narrowed to; undefined: nothing but the principal's own rights bounds it. */
+  /** For a range that no single project owns: lazily computes the subranges that projects own. */
+  readonly subranges?: () => readonly ResourceRef[]
+  /** The scope of the caller's token. If absent, only the principal's permissions apply. */
   readonly ceiling?: readonly Permission[]
 }
 
-/** A pattern each of actions and of resources; both must fit, and the condition hold. */
+/** Matches a request if an action pattern and a resource pattern match and the condition holds. */
 export interface Permission {
-  /** `compute:instances:*`; a star stands for one part, a last one for the rest. */
+  /** For example `compute:instances:*`. */
   readonly actions: readonly string[]
-  /** `kind/id`, `kind/beginning*`, `kind/*` or `*`. */
+  /** `kind/id`, `kind/prefix*`, `kind/*` or `*`. */
   readonly resources: readonly string[]
   readonly condition?: Condition
 }
@@ -68,20 +68,20 @@ export interface Role {
 
 export type Effect = 'allow' | 'deny'
 
-/** Of a deny binding, a guardrail or a disabled account. The server sets it and ignores it in requests. */
-export interface Imposed {
+/** The owner of a deny binding, guardrail or account suspension. Only the server sets it. */
+export interface Ownership {
   /** The level of the administrator who wrote it, if that is above the record's own scope. */
   readonly imposedBy?: 'system' | 'org'
 }
 
-export interface Binding extends Imposed {
+export interface Binding extends Ownership {
   readonly id: string
   readonly principal: PrincipalRef
   readonly role: string
   readonly scope: Scope
   readonly effect: Effect
   readonly condition?: Condition
-  /** Milliseconds since 1970; from then on it is none. */
+  /** Unix time in milliseconds. */
   readonly expiresAt?: number
   /** Set only by bootstrap and `iam recover`. The binding outranks every restriction and can grant beyond its expiry. */
   readonly breakGlass?: true
@@ -92,8 +92,10 @@ export interface Group {
   readonly members: readonly PrincipalRef[]
 }
 
-/** What nobody below a scope may do, whatever is bound there: `deny` forbids what fits, `ceiling` all else. */
-export interface Guardrail extends Imposed {
+/**
+ * Limits all bindings in a scope. `deny` forbids what matches; `ceiling` forbids everything else.
+ */
+export interface Guardrail extends Ownership {
   readonly id: string
   readonly scope: Scope
   readonly kind: 'deny' | 'ceiling'
@@ -109,56 +111,58 @@ export interface Policy {
   readonly guardrails: readonly Guardrail[]
 }
 
-/** A tree that always ends in an answer. A key that is not known makes its test unknown: see `condition.ts`. */
+/** Evaluated with three-valued logic; see `condition.ts`. */
 export type Condition =
   | { readonly all: readonly Condition[] }
   | { readonly any: readonly Condition[] }
   | { readonly not: Condition }
-  | Test
+  | ConditionTest
 
 /** `key` names a value of the request: `principal.id`, `resource.label.env`, `request.ip`, … */
-export type Test =
+export type ConditionTest =
   | {
       readonly key: string
       readonly is: 'string-equals' | 'string-in'
       readonly of: readonly string[]
     }
-  /** `*` stands for any text, `?` for one character. */
+  /** `*` matches any text and `?` one character. */
   | { readonly key: string; readonly is: 'string-like'; readonly of: readonly string[] }
   | {
       readonly key: string
       readonly is: 'number-equals' | 'number-below' | 'number-above'
       readonly of: number
     }
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   | { readonly key: string; readonly is: 'date-before' | 'date-after'; readonly of: number }
   /** `10.0.0.0/8`, `fd00::/8`, or one address. */
   | { readonly key: string; readonly is: 'ip-in'; readonly of: readonly string[] }
   | { readonly key: string; readonly is: 'bool'; readonly of: boolean }
   | { readonly key: string; readonly is: 'exists'; readonly of: boolean }
-  /** Minutes of a day, in a zone so many minutes east of Greenwich; the end may lie before the beginning. */
+  /**
+   * Minutes since midnight, in a zone `east` minutes ahead of UTC. The interval may wrap around.
+   */
   | {
       readonly key: 'request.time'
       readonly is: 'time-of-day'
       readonly of: { readonly from: number; readonly to: number; readonly east: number }
     }
 
-export type Reason =
+export type DecisionReason =
   | 'allowed'
   | 'guardrail'
   | 'denied'
   | 'token-ceiling'
   | 'no-permission'
-  /** The question itself is no question: an action or a resource that cannot be. */
+  /** The request's action or resource is syntactically invalid. */
   | 'malformed'
 
-/** One object for each rule that can decide: a decision makes none. */
+/** Decisions are cached per rule and revision, so evaluation does not allocate. */
 export interface Decision {
   readonly allowed: boolean
-  readonly reason: Reason
-  /** Of the rule that decided: a binding, or a guardrail. */
+  readonly reason: DecisionReason
+  /** The ID of the deciding binding or guardrail. */
   readonly rule: string | undefined
   readonly role: string | undefined
-  /** Of the policy it was made by. */
+  /** The policy revision. */
   readonly revision: number
 }

@@ -1,6 +1,6 @@
 /**
  * Decides which peers a node links with, bootstraps or joins the cluster, and finds out when this node is the one
- * that is misconfigured. See docs/cluster-identity.md.
+ * that is misconfigured. See docs/guides/cluster-identity.md.
  *
  * Two nodes are linked only if both have the same cluster ID and settings, so no message crosses between
  * clusters. A peer can make a node exit only while that node is starting: an established node rejects the peer.
@@ -51,7 +51,7 @@ export interface AdmissionOptions {
 export const ESTABLISHED_MS = 10_000
 /** The link to a dead process ends within 3.5 s. One that outlasts this belongs to a live process. */
 const DUPLICATE_MS = 6000
-/** Time to find the own cluster when another one with the same node names answers first. */
+/** Time for a node to find its own cluster if another with the same node names responds first. */
 const OUTVOTED_MS = 2000
 /** A peer that has not repeated its handshake for this long no longer counts as present. */
 const PRESENT_MS = 5000
@@ -72,14 +72,14 @@ export class PeerAdmission {
   readonly #disagreeing = new Set<string>()
   /** For a sole member: peers of another cluster whose members are those of `configuredMembers`. */
   readonly #configuredCluster = new Set<string>()
-  /** By peer: the other process that it knows under this node's name, and since when. */
+  /** By peer: the other process with this node's name that it is linked with, and since when. */
   readonly #rivals = new Map<string, { readonly start: string; readonly sinceMs: number }>()
   #cluster: ClusterIdentity | undefined
   #running = false
   #established = false
   #majoritySinceMs: number | undefined
   #outvotedSinceMs: number | undefined
-  /** Until then another process of this name goes first. */
+  /** Until this time, another process with the same name has priority. */
   #yieldsUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(options: AdmissionOptions) {
@@ -125,9 +125,12 @@ export class PeerAdmission {
     return config.members.filter((name) => name !== self.name && !this.#present(name, nowMs))
   }
 
-  /** Judges a peer that has proved the cluster secret. May bootstrap or join the cluster. */
+  /**
+   * Decides on a peer that has proved knowledge of the cluster secret. May bootstrap or join the
+   * cluster.
+   */
   meet(peer: NodeProfile, nowMs: number): Decision {
-    const split = this.#secondHistory(peer)
+    const split = this.#checkSoleMember(peer)
     if (split !== undefined) return split
     const decision = this.#decide(peer, nowMs)
     if (decision.type === 'exit' && this.#isEstablished(nowMs)) return reject(decision.reason)
@@ -153,10 +156,11 @@ export class PeerAdmission {
   }
 
   /**
-   * A sole member needs no peer, so it would serve its own data beside the other nodes of an edited `cluster.nodes`.
-   * One of them keeps it from starting. Once it serves, only a cluster that matches its config and has a quorum ends it.
+   * Detects a sole member whose `cluster.nodes` was edited to list nodes of another cluster; it
+   * would serve divergent data next to them. One such peer prevents it from starting. Once it runs,
+   * it exits only for a quorum that matches its config.
    */
-  #secondHistory(peer: NodeProfile): Decision | undefined {
+  #checkSoleMember(peer: NodeProfile): Decision | undefined {
     const { configuredMembers, self } = this.#options
     const configured = peer.name !== self.name && configuredMembers.includes(peer.name)
     const foreign = this.#otherCluster(peer)
@@ -169,20 +173,20 @@ export class PeerAdmission {
     }
     return {
       type: 'exit',
-      reason: `${foreign.what}; editing cluster.nodes does not merge clusters, so set it back to [${self.name}], or ${foreign.fix}`,
+      reason: `${foreign.problem}; editing cluster.nodes does not merge clusters, so set it back to [${self.name}], or ${foreign.fix}`,
     }
   }
 
   #decide(peer: NodeProfile, nowMs: number): Decision {
-    if (peer.name === this.#options.self.name) return this.#sameName(peer, nowMs)
+    if (peer.name === this.#options.self.name) return this.#checkSameName(peer, nowMs)
     const disagreement = this.#disagreement(peer)
-    if (disagreement !== undefined) return this.#disagree(peer, disagreement, nowMs)
+    if (disagreement !== undefined) return this.#resolveDisagreement(peer, disagreement, nowMs)
     this.#disagreeing.delete(peer.name)
     const holder = this.#linked.get(peer.name)
     if (holder !== undefined && isRival(holder, peer)) {
-      return reject(`another process named ${peer.name} is connected${at(holder)}`)
+      return reject(`another process named ${peer.name} is connected${addressSuffix(holder)}`)
     }
-    const fault = this.#duplicate(peer, nowMs) ?? this.#outdated(peer, nowMs)
+    const fault = this.#checkDuplicate(peer, nowMs) ?? this.#checkOutdated(peer, nowMs)
     if (fault !== undefined) return fault
     if (nowMs < this.#yieldsUntilMs && this.#linked.size === 0 && !this.#isEstablished(nowMs)) {
       return wait(`another process named ${this.#options.self.name} is starting`)
@@ -191,15 +195,16 @@ export class PeerAdmission {
     return peer.cluster === undefined ? wait(`${peer.name} has not joined yet`) : ACCEPT
   }
 
-  #sameName(peer: NodeProfile, nowMs: number): Decision {
-    // Being established in another cluster says nothing about this one. Its members decide, if it has any.
+  #checkSameName(peer: NodeProfile, nowMs: number): Decision {
+    // Being established in another cluster is irrelevant here, unless this node has no other member
+    // to decide.
     const unrelated = this.#otherCluster(peer) !== undefined && !this.isSoleMember
     const senior = peer.established || (peer.cluster !== undefined && this.#cluster === undefined)
     if (senior && !unrelated) return duplicate(peer)
-    // Otherwise each of two equals could win a part of the peers.
+    // Break the tie, or each process could link with some of the peers.
     const { self, listed } = this.#options
-    const goesFirst = peer.listed === listed ? peer.start < self.start : peer.listed
-    if (goesFirst && peer.cluster?.id === this.#cluster?.id)
+    const hasPriority = peer.listed === listed ? peer.start < self.start : peer.listed
+    if (hasPriority && peer.cluster?.id === this.#cluster?.id)
       this.#yieldsUntilMs = nowMs + PRESENT_MS
     return reject(`another process is also named ${peer.name}`)
   }
@@ -208,12 +213,12 @@ export class PeerAdmission {
     const ours = this.#cluster
     if (ours === undefined || cluster === undefined || ours.id === cluster.id) return undefined
     return {
-      what: `this node's data directory belongs to cluster ${ours.id}, but ${name} belongs to cluster ${cluster.id}`,
+      problem: `this node's data directory belongs to cluster ${ours.id}, but ${name} belongs to cluster ${cluster.id}`,
       fix: "set data to this node's own directory, correct links.bootstrap, or start with --rejoin to join that cluster empty",
     }
   }
 
-  /** Why this node and the peer are not of one cluster, and what to do if this node is at fault. */
+  /** Why this node and the peer cannot be in one cluster, and the fix if this node is at fault. */
   #disagreement(peer: NodeProfile): Disagreement | undefined {
     const foreign = this.#otherCluster(peer)
     if (foreign !== undefined) return foreign
@@ -225,15 +230,18 @@ export class PeerAdmission {
       key === 'cluster.nodes' && peer.cluster !== undefined
         ? `editing it does not change the members of an existing cluster, so set it to ${theirs}`
         : `set it to ${theirs}${ours === undefined ? '' : ' and start with --update-settings'}`
-    return { what: `${key} is ${difference.ours} on this node, but ${theirs} on ${peer.name}`, fix }
+    return {
+      problem: `${key} is ${difference.ours} on this node, but ${theirs} on ${peer.name}`,
+      fix,
+    }
   }
 
   /** An empty node yields to an initialized one. Between equals, the one that a majority disagrees with exits. */
-  #disagree(peer: NodeProfile, { what, fix }: Disagreement, nowMs: number): Decision {
+  #resolveDisagreement(peer: NodeProfile, { problem, fix }: Disagreement, nowMs: number): Decision {
     const { configuredMembers, self } = this.#options
-    const exit: Decision = { type: 'exit', reason: `${what}; ${fix}` }
+    const exit: Decision = { type: 'exit', reason: `${problem}; ${fix}` }
     this.#met.delete(peer.name)
-    if (peer.cluster === undefined && this.#cluster !== undefined) return reject(what)
+    if (peer.cluster === undefined && this.#cluster !== undefined) return reject(problem)
     if (peer.cluster !== undefined && this.#cluster === undefined) return exit
     // It would bootstrap alone, although the peer expects to bootstrap with it.
     const expected = [self, peer].every(({ name }) => peer.config.members.includes(name))
@@ -241,16 +249,16 @@ export class PeerAdmission {
     if (configuredMembers.includes(peer.name)) this.#disagreeing.add(peer.name)
     if (this.#disagreeing.size < majorityOf(configuredMembers) || this.#linked.size > 0) {
       this.#outvotedSinceMs = undefined
-      return reject(what)
+      return reject(problem)
     }
     this.#outvotedSinceMs ??= nowMs
-    return nowMs - this.#outvotedSinceMs >= OUTVOTED_MS ? exit : reject(what)
+    return nowMs - this.#outvotedSinceMs >= OUTVOTED_MS ? exit : reject(problem)
   }
 
-  /** The peer is linked with another process of this name: one that has just died, or the real one. */
-  #duplicate(peer: NodeProfile, nowMs: number): Decision | undefined {
+  /** Handles a peer that is linked with another process of this name, which may have just died. */
+  #checkDuplicate(peer: NodeProfile, nowMs: number): Decision | undefined {
     const { self } = this.#options
-    const rival = peer.linked.find((it) => it.name === self.name && isRival(it, self))
+    const rival = peer.linked.find((member) => member.name === self.name && isRival(member, self))
     if (rival === undefined) {
       this.#rivals.delete(peer.name)
       return undefined
@@ -262,17 +270,20 @@ export class PeerAdmission {
     return wait(`${peer.name} is still connected to another process named ${self.name}`)
   }
 
-  /** The peer knows a start on this directory that the directory does not list: this is an older copy. */
-  #outdated(peer: NodeProfile, nowMs: number): Decision | undefined {
+  /**
+   * Detects an outdated copy of the data directory: the peer has seen a start that the directory
+   * does not list.
+   */
+  #checkOutdated(peer: NodeProfile, nowMs: number): Decision | undefined {
     const { self, starts } = this.#options
     const last = peer.lastStarts.find(({ incarnation }) => incarnation === self.incarnation)
-    // For an established node it was the other copy that went astray.
+    // If this node is established, the other copy is the stray one.
     if (last === undefined || starts.has(last.start) || this.#isEstablished(nowMs)) return undefined
     return {
       type: 'exit',
       reason:
         `the data directory is an outdated copy: ${peer.name} has seen ${self.name} run on a newer one, whose votes ` +
-        'and writes are missing here; put the newer directory back, or start with --rejoin to come back empty',
+        'and writes are missing here; put the newer directory back, or start with --rejoin to resynchronize from the other nodes',
     }
   }
 
@@ -282,7 +293,9 @@ export class PeerAdmission {
     if (peer.cluster !== undefined) return this.#join(peer, peer.cluster, nowMs)
     // All members must be present and empty: an absent one may hold the data of an existing cluster.
     const profiles = config.members.slice(1).map((name) => this.#present(name, nowMs))
-    const empty = profiles.flatMap((it) => (it && !it.cluster ? [it.incarnation] : []))
+    const empty = profiles.flatMap((member) =>
+      member && !member.cluster ? [member.incarnation] : [],
+    )
     const first = config.members[0] === self.name && !rejoin && !this.isSoleMember
     if (first && empty.length === profiles.length) this.#bootstrap([self.incarnation, ...empty])
     return wait('the cluster is being bootstrapped')
@@ -293,14 +306,16 @@ export class PeerAdmission {
     const expected = cluster.incarnations[config.members.indexOf(self.name)]
     if (rejoin) {
       // Without a majority the rejoin could not complete, and the old data may be what the cluster needs.
-      const up = config.members.filter((it) => this.#present(it, nowMs)?.cluster?.id === cluster.id)
+      const up = config.members.filter(
+        (member) => this.#present(member, nowMs)?.cluster?.id === cluster.id,
+      )
       if (up.length < majorityOf(config.members)) return wait('--rejoin needs a majority')
     } else if (expected !== undefined && expected !== self.incarnation) {
       return {
         type: 'exit',
         reason:
           `the data directory is empty, but ${peer.name} knows ${self.name} by another data directory; ` +
-          'set data to that directory, or start with --rejoin to come back empty if it is lost',
+          'set data to that directory, or start with --rejoin to resynchronize from the other nodes if it is lost',
       }
     }
     this.#adopt(cluster)
@@ -337,20 +352,22 @@ export class PeerAdmission {
 }
 
 interface Disagreement {
-  readonly what: string
+  readonly problem: string
   readonly fix: string
 }
 
-/** Two processes of one name that may both be alive. Two at one address cannot. */
+/**
+ * Whether two processes with one name may both be alive, which is impossible at the same address.
+ */
 function isRival(a: NodeProcess, b: NodeProcess): boolean {
   return a.start !== b.start && (a.address === '' || a.address !== b.address)
 }
 
-const at = ({ address }: NodeProcess): string => (address === '' ? '' : ` at ${address}`)
+const addressSuffix = ({ address }: NodeProcess): string => (address === '' ? '' : ` at ${address}`)
 
 function duplicate(other: NodeProcess): Decision {
   return {
     type: 'exit',
-    reason: `a node named ${other.name} is already running${at(other)}; give this node a name and a data directory of its own, or stop the other one first`,
+    reason: `a node named ${other.name} is already running${addressSuffix(other)}; give this node a name and a data directory of its own, or stop the other one first`,
   }
 }

@@ -1,4 +1,4 @@
-/** What identifies a cluster, and what a node tells its peers about itself in the link handshake. */
+/** The identity of a cluster, and the node profile that is exchanged in the link handshake. */
 
 /** A config key and its value as text, such as `['access', 'iam']`. */
 export type Setting = readonly [key: string, value: string]
@@ -33,7 +33,7 @@ export interface NodeProcess extends NodeStart {
   readonly address: string
 }
 
-/** What two nodes exchange before they are linked. */
+/** Exchanged by two nodes before they are linked. */
 export interface NodeProfile extends NodeProcess {
   readonly config: ClusterConfig
   /** Undefined until the node has bootstrapped or joined a cluster. */
@@ -50,7 +50,7 @@ export interface NodeProfile extends NodeProcess {
   readonly lastStarts: readonly NodeStart[]
 }
 
-/** The initial members as an unordered set, in the order from which their Raft IDs follow. */
+/** The canonical order of the initial members, which determines their Raft IDs. */
 export const sortedMembers = (names: readonly string[]): string[] => names.toSorted()
 
 export const majorityOf = (members: readonly string[]): number => Math.floor(members.length / 2) + 1

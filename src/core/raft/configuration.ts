@@ -1,12 +1,12 @@
 /**
- * Who belongs to a group: questions about a configuration, its bytes in the log, and the history of
- * those that a log still holds. A peer acts on the latest one in its log, committed or not (4.1).
+ * Group configurations: their encoding, their history in a log, and changes to them. A peer uses
+ * the latest configuration in its log, whether or not it is committed (4.1).
  */
 
 import { assert, must } from '../../base/assert.ts'
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import { type PeerId, peerId } from '../../base/ids.ts'
-import type { Configuration } from './types.ts'
+import type { ChangeRejection, Configuration, MembershipChange, MembershipStep } from './types.ts'
 
 export const EMPTY_CONFIGURATION: Configuration = {
   voters: [],
@@ -30,7 +30,7 @@ export const isVoter = (c: Configuration, peer: PeerId): boolean =>
 export const isMember = (c: Configuration, peer: PeerId): boolean =>
   isVoter(c, peer) || c.learners.includes(peer)
 
-/** Everyone in it, once, ascending. */
+/** All voters and learners, ascending and without duplicates. */
 export const membersOf = (c: Configuration): PeerId[] =>
   ascending(new Set([...c.voters, ...c.outgoing, ...c.learners]))
 
@@ -45,94 +45,154 @@ const equalPeers = (a: readonly PeerId[], b: readonly PeerId[]): boolean =>
 
 const LAYOUT_VERSION = 1
 
-/** Version, auto-leave, then three lists: a 16-bit count and 64-bit ids each, all big-endian. */
+/**
+ * Layout: version, auto-leave, then three lists of a 16-bit count and 64-bit IDs, all big-endian.
+ */
 export function encodeConfiguration(configuration: Configuration): Bytes {
   const lists = [configuration.voters, configuration.outgoing, configuration.learners]
   const bytes = new Uint8Array(2 + lists.reduce((size, list) => size + 2 + 8 * list.length, 0))
   bytes[0] = LAYOUT_VERSION
   bytes[1] = configuration.autoLeave ? 1 : 0
-  let at = 2
+  let offset = 2
   for (const list of lists) {
     assert(list.length <= 0xffff, 'a configuration has at most 65535 peers in a list')
-    bytes[at] = list.length >> 8
-    bytes[at + 1] = list.length & 0xff
-    at += 2
+    bytes[offset] = list.length >> 8
+    bytes[offset + 1] = list.length & 0xff
+    offset += 2
     for (const peer of list) {
-      putUint64(bytes, at, peer)
-      at += 8
+      putUint64(bytes, offset, peer)
+      offset += 8
     }
   }
   return bytes
 }
 
-/**
- * Reads what `encodeConfiguration` wrote. Anything else is an assertion: log records are
- * checksummed.
- */
+/** Invalid input fails an assertion, because log records are checksummed. */
 export function decodeConfiguration(bytes: Bytes): Configuration {
   assert(bytes[0] === LAYOUT_VERSION, 'a configuration entry has an unknown layout')
-  let at = 2
+  let offset = 2
   const list = (): PeerId[] => {
-    assert(at + 2 <= bytes.length, 'a configuration entry is cut short')
-    const count = ((bytes[at] as number) << 8) | (bytes[at + 1] as number)
-    at += 2
-    assert(at + 8 * count <= bytes.length, 'a configuration entry is cut short')
+    assert(offset + 2 <= bytes.length, 'a configuration entry is truncated')
+    const count = ((bytes[offset] as number) << 8) | (bytes[offset + 1] as number)
+    offset += 2
+    assert(offset + 8 * count <= bytes.length, 'a configuration entry is truncated')
     const peers: PeerId[] = []
-    for (let i = 0; i < count; i++, at += 8) peers.push(peerId(getUint64(bytes, at)))
+    for (let i = 0; i < count; i++, offset += 8) peers.push(peerId(getUint64(bytes, offset)))
     return peers
   }
   const voters = list()
   const outgoing = list()
   const learners = list()
-  assert(at === bytes.length, 'a configuration entry has bytes left over')
+  assert(offset === bytes.length, 'a configuration entry has trailing bytes')
   return { voters, outgoing, learners, autoLeave: bytes[1] === 1 }
 }
 
-export interface PlacedConfiguration {
+export interface IndexedConfiguration {
   readonly index: number
   readonly configuration: Configuration
 }
 
-/** The configurations of one log, ascending by index; the first is in force at the log's base. */
+/**
+ * The configurations in a log, by ascending index. The first is the one in effect at the log base.
+ */
 export class ConfigurationHistory {
-  #placed: PlacedConfiguration[]
+  #history: IndexedConfiguration[]
 
-  constructor(base: PlacedConfiguration) {
-    this.#placed = [base]
+  constructor(base: IndexedConfiguration) {
+    this.#history = [base]
   }
 
-  get current(): PlacedConfiguration {
-    return must(this.#placed.at(-1), 'a log always has a configuration')
+  get current(): IndexedConfiguration {
+    return must(this.#history.at(-1), 'a log always has a configuration')
   }
 
-  /** All of them, for the audit. */
-  get all(): readonly PlacedConfiguration[] {
-    return this.#placed
+  /** For invariant checks. */
+  get all(): readonly IndexedConfiguration[] {
+    return this.#history
   }
 
-  /** The one in force at an index at or above the log's base. */
+  /** The configuration in effect at `index`, which must not be below the log base. */
   at(index: number): Configuration {
-    const placed = this.#placed.findLast((candidate) => candidate.index <= index)
-    return must(placed, `no configuration is known at index ${index}`).configuration
+    const found = this.#history.findLast((candidate) => candidate.index <= index)
+    return must(found, `no configuration is known at index ${index}`).configuration
   }
 
   append(index: number, configuration: Configuration): void {
     assert(index > this.current.index, 'configurations are appended in order')
-    this.#placed.push({ index, configuration })
+    this.#history.push({ index, configuration })
   }
 
-  /** Undoes those at `index` and above. */
+  /** Reverts the configurations at or after `index`. */
   truncateFrom(index: number): void {
-    while (this.#placed.length > 1 && this.current.index >= index) this.#placed.pop()
+    while (this.#history.length > 1 && this.current.index >= index) this.#history.pop()
   }
 
-  /** Forgets what is only needed below the new base. */
+  /** Drops the configurations that were superseded at or before `index`. */
   compactTo(index: number): void {
-    const keep = this.#placed.findLastIndex((candidate) => candidate.index <= index)
-    if (keep > 0) this.#placed.splice(0, keep)
+    const keep = this.#history.findLastIndex((candidate) => candidate.index <= index)
+    if (keep > 0) this.#history.splice(0, keep)
   }
 
-  reset(base: PlacedConfiguration): void {
-    this.#placed = [base]
+  reset(base: IndexedConfiguration): void {
+    this.#history = [base]
   }
 }
+
+export type ChangeResult =
+  | { readonly ok: true; readonly configuration: Configuration }
+  | { readonly ok: false; readonly reason: ChangeRejection }
+
+/**
+ * Computes the configuration that results from a change. Adding or removing one voter takes a
+ * single step (4.1); larger changes go through a joint configuration (4.3).
+ */
+export function nextConfiguration(current: Configuration, change: MembershipChange): ChangeResult {
+  if (change.type === 'leave-joint') {
+    return isJoint(current) ? accepted(leaveJoint(current)) : rejected('not-joint')
+  }
+  if (isJoint(current)) return rejected('already-joint')
+  if (hasDuplicatePeer(change.steps)) return rejected('nothing-to-change')
+
+  const target = applySteps(current, change.steps)
+  if (target.voters.length === 0) return rejected('no-voters')
+  if (equalConfigurations(current, target)) return rejected('nothing-to-change')
+  if (changedVoters(current, target) <= 1 && !change.explicitLeave) return accepted(target)
+  return accepted({
+    ...target,
+    outgoing: current.voters,
+    autoLeave: !change.explicitLeave,
+  })
+}
+
+export function leaveJoint(joint: Configuration): Configuration {
+  return { ...joint, outgoing: [], autoLeave: false }
+}
+
+function applySteps(current: Configuration, steps: readonly MembershipStep[]): Configuration {
+  const voters = new Set<PeerId>(current.voters)
+  const learners = new Set<PeerId>(current.learners)
+  for (const step of steps) {
+    voters.delete(step.peer)
+    learners.delete(step.peer)
+    if (step.type === 'add-voter') voters.add(step.peer)
+    if (step.type === 'add-learner') learners.add(step.peer)
+  }
+  return {
+    voters: ascending(voters),
+    outgoing: [],
+    learners: ascending(learners),
+    autoLeave: false,
+  }
+}
+
+function changedVoters(before: Configuration, after: Configuration): number {
+  const added = after.voters.filter((peer) => !before.voters.includes(peer)).length
+  const removed = before.voters.filter((peer) => !after.voters.includes(peer)).length
+  return added + removed
+}
+
+const hasDuplicatePeer = (steps: readonly MembershipStep[]): boolean =>
+  new Set(steps.map((step) => step.peer)).size !== steps.length
+
+const accepted = (configuration: Configuration): ChangeResult => ({ ok: true, configuration })
+const rejected = (reason: ChangeRejection): ChangeResult => ({ ok: false, reason })

@@ -1,7 +1,4 @@
-/**
- * The state of one Raft peer, shared by the files that each know one of its concerns, and the few
- * changes that all of them make: sending, marking, moving the commit index, appending, truncating.
- */
+/** The state of one Raft peer, and the transitions that all roles share. */
 
 import { assert } from '../../base/assert.ts'
 import type { PeerId } from '../../base/ids.ts'
@@ -12,9 +9,7 @@ import {
   isMember,
   isVoter,
 } from './configuration.ts'
-import { Durability } from './durability.ts'
 import { entryBytes, RaftLog } from './log.ts'
-import type { RaftMessage } from './messages.ts'
 import type { Progress } from './progress.ts'
 import { ForwardedReads, type ReadRounds } from './read-index.ts'
 import type {
@@ -24,41 +19,40 @@ import type {
   RaftConfig,
   RaftEffect,
   RaftMark,
+  RaftMessage,
   RestoredState,
   Role,
   SnapshotMeta,
 } from './types.ts'
+import { Unstable } from './unstable.ts'
 
-/** What only a leader has, for one term. */
+/** State that exists only on a leader, for one term. */
 export interface Leadership {
-  /**
-   * Index of the empty entry that opened the term; until it is committed, older ones are not
-   * counted.
-   */
-  readonly start: number
+  /** The index of the term's initial no-op. Older entries commit only together with it (3.6.2). */
+  readonly noopIndex: number
   readonly progress: Map<PeerId, Progress>
   readonly reads: ReadRounds
   transferee: PeerId | undefined
   uncommittedBytes: number
-  /** Something a commit depends on has changed. */
-  recount: boolean
+  /** The commit index must be recomputed at the end of the turn. */
+  commitDirty: boolean
 }
 
-/** What only a candidate or pre-candidate has. */
+/** State that exists only on a candidate or pre-candidate. */
 export interface Campaign {
   readonly votes: Map<PeerId, boolean>
-  /** At the old leader's wish. */
+  /** The campaign was started by a leadership transfer. */
   readonly transfer: boolean
 }
 
 type MessageBody<M> = M extends RaftMessage ? Omit<M, 'from' | 'to' | 'term'> : never
 
-export class Core {
+export class RaftCore {
   readonly config: RaftConfig
   readonly self: PeerId
   readonly log: RaftLog
   readonly configurations: ConfigurationHistory
-  readonly durability: Durability
+  readonly unstable: Unstable
   readonly forwarded: ForwardedReads
   readonly down = new Set<PeerId>()
 
@@ -70,26 +64,26 @@ export class Core {
   campaign: Campaign | undefined
 
   commit: number
-  /** Done, as told by `applied`. */
+  /** The last index reported by an `applied` input. */
   applied: number
-  /** Handed out by the last `apply`. */
+  /** The last index passed to an `apply` effect. */
   applying: number
 
   /**
-   * Ticks since the leader was heard (follower), the campaign began, or the quorum was checked
+   * Ticks since the last leader contact (follower), campaign start (candidate) or quorum check
    * (leader).
    */
-  elapsed = 0
-  timeout = 0
+  electionElapsed = 0
+  electionTimeout = 0
   heartbeatElapsed = 0
-  /** Ticks without anything to do, on a leader. */
+  /** Consecutive ticks in which the leader had no work. */
   idleTicks = 0
   quiescent = false
-  /** A snapshot accepted and not installed yet; appends are ignored meanwhile. */
+  /** A snapshot that is accepted but not installed yet. Appends are ignored meanwhile. */
   installing: SnapshotMeta | undefined
   installAnnounced = false
-  /** Highest index to acknowledge to the leader at the end of this turn. */
-  acknowledge: number | undefined
+  /** The index to acknowledge to the leader at the end of this turn. */
+  pendingAck: number | undefined
 
   effects: RaftEffect[] = []
   #random: number
@@ -111,12 +105,12 @@ export class Core {
     this.commit = Math.max(hardState.commit, base.index, applied)
     this.applied = Math.max(applied, base.index)
     this.applying = this.applied
-    assert(this.commit <= this.log.lastIndex, 'what is committed must be in the log')
-    assert(this.log.lastTerm <= this.term, 'the term on disk must cover the log')
-    this.durability = new Durability(this.log.lastIndex, hardState)
+    assert(this.commit <= this.log.lastIndex, 'the commit index is within the log')
+    assert(this.log.lastTerm <= this.term, "the stored term is at least the last entry's term")
+    this.unstable = new Unstable(this.log.lastIndex, hardState)
     this.log.evict(this.applied, config.tailBytes)
     this.forwarded = new ForwardedReads(this.random(0x8000_0000))
-    this.resetElection()
+    this.resetElectionTimer()
   }
 
   get configuration(): Configuration {
@@ -132,15 +126,15 @@ export class Core {
   }
 
   /**
-   * Whether this peer may lead. One that an uncommitted configuration removes still may: it can be
-   * the only one whose log is long enough to commit it (4.2.2).
+   * Whether this peer may become leader. A voter whose removal is uncommitted still may, because it
+   * can be the only one whose log is recent enough to commit the removal (4.2.2).
    */
   get isEligible(): boolean {
     const { index } = this.configurations.current
-    return this.isVoter || (index > this.commit && isVoter(this.#before(index), this.self))
+    return this.isVoter || (index > this.commit && isVoter(this.#configurationBefore(index), this.self))
   }
 
-  #before(index: number): Configuration {
+  #configurationBefore(index: number): Configuration {
     return this.configurations.at(Math.max(index - 1, this.log.baseIndex))
   }
 
@@ -149,20 +143,20 @@ export class Core {
   }
 
   /**
-   * A leader was heard within the shortest election timeout, so nobody else is wanted (4.2.3); unless it is known
-   * to be down: a quiet one is not heard, but listened for.
+   * Whether the leader made contact within the minimum election timeout (4.2.3). A quiescent leader
+   * sends no heartbeats, so the failure detector is consulted too.
    */
   get hasLiveLeader(): boolean {
-    const { leader, elapsed, config } = this
-    return leader !== undefined && !this.down.has(leader) && elapsed < config.electionTicks
+    const { leader, electionElapsed, config } = this
+    return leader !== undefined && !this.down.has(leader) && electionElapsed < config.electionTicks
   }
 
-  /** Whether a peer that has the log up to `match` must first catch up before others wait for it. */
+  /** Whether a peer with this match index lags too much for the group to depend on it. */
   isFarBehind(match: number): boolean {
     return match + this.config.promoteLag < this.commit
   }
 
-  /** A whole number, 0 <= n < bound: xorshift, seeded by the config. */
+  /** Returns an integer in [0, bound), using xorshift32. */
   random(bound: number): number {
     let x = this.#random
     x ^= x << 13
@@ -176,9 +170,9 @@ export class Core {
     return ++this.#lastToken
   }
 
-  resetElection(): void {
-    this.elapsed = 0
-    this.timeout = this.config.electionTicks + this.random(this.config.electionTicks)
+  resetElectionTimer(): void {
+    this.electionElapsed = 0
+    this.electionTimeout = this.config.electionTicks + this.random(this.config.electionTicks)
   }
 
   emit(effect: RaftEffect): void {
@@ -189,18 +183,15 @@ export class Core {
     this.effects.push({ type: 'mark', name })
   }
 
-  /** Sends, held back until this turn's batch has landed. */
+  /** Sends a message once this turn's writes are durable. */
   send(to: PeerId, body: MessageBody<RaftMessage>, term = this.term): void {
     this.#send(to, body, term, false)
   }
 
-  /**
-   * Sends at once: a leader's appends and heartbeats, answers to those, pre-vote requests. While
-   * this peer's term or vote is not on disk even these are held.
-   */
+  /** Sends without waiting for the disk, unless the current term or vote is not durable yet. */
   sendNow(to: PeerId, body: MessageBody<RaftMessage>, term = this.term): void {
-    const { durability } = this
-    this.#send(to, body, term, durability.term === this.term && durability.vote === this.vote)
+    const { unstable } = this
+    this.#send(to, body, term, unstable.term === this.term && unstable.vote === this.vote)
   }
 
   #send(to: PeerId, body: MessageBody<RaftMessage>, term: number, now: boolean): void {
@@ -208,15 +199,15 @@ export class Core {
     this.effects.push({ type: 'send', to, message, now })
   }
 
-  /** Everything up to `index` is committed; what is here of it may be applied. Never goes back. */
+  /** Advances the commit index to `index`, but not past the end of the log. */
   commitTo(index: number): void {
     const target = Math.min(index, this.log.lastIndex)
     if (target <= this.commit) return
-    if (this.leadership) this.#uncount(this.leadership, target)
+    if (this.leadership) this.#reduceUncommittedBytes(this.leadership, target)
     this.commit = target
   }
 
-  #uncount(leadership: Leadership, target: number): void {
+  #reduceUncommittedBytes(leadership: Leadership, target: number): void {
     for (let index = this.commit + 1; index <= target; index++) {
       const entry = this.log.get(index)
       if (entry) leadership.uncommittedBytes -= entryBytes(entry)
@@ -224,9 +215,9 @@ export class Core {
   }
 
   append(entry: Entry): void {
-    const before = this.configuration
+    const previous = this.configuration
     this.#append(entry)
-    if (entry.kind === 'config') this.#markChange(before, this.configuration)
+    if (entry.kind === 'config') this.#markChange(previous, this.configuration)
   }
 
   #append(entry: Entry): void {
@@ -236,19 +227,57 @@ export class Core {
     }
   }
 
-  #markChange(before: Configuration, after: Configuration): void {
-    if (!isJoint(before) && isJoint(after)) this.mark('raft.joint-entered')
-    if (isJoint(before) && !isJoint(after)) this.mark('raft.joint-left')
-    const promoted = before.learners.some((peer) => after.voters.includes(peer))
+  #markChange(previous: Configuration, after: Configuration): void {
+    if (!isJoint(previous) && isJoint(after)) this.mark('raft.joint-entered')
+    if (isJoint(previous) && !isJoint(after)) this.mark('raft.joint-left')
+    const promoted = previous.learners.some((peer) => after.voters.includes(peer))
     if (promoted) this.mark('raft.learner-promoted')
   }
 
-  /** Drops the log from `index` on, because the leader has other entries there. */
+  /** Removes the entries at and after `index`, which conflict with the leader's log. */
   truncateFrom(index: number): void {
     assert(index > this.commit, 'a committed entry is never replaced')
     this.log.truncateFrom(index)
     this.configurations.truncateFrom(index)
-    this.durability.truncatedFrom(index)
+    this.unstable.truncatedFrom(index)
     this.mark('raft.conflict-truncated')
   }
+}
+
+/**
+ * Becomes a follower of `leader`, which may be unknown. A new term clears the vote. Pending reads
+ * are rejected.
+ */
+export function becomeFollower(core: RaftCore, term: number, leader: PeerId | undefined): void {
+  assert(term >= core.term, 'the term never decreases')
+  if (term > core.term) {
+    core.term = term
+    core.vote = undefined
+  }
+  rejectReads(core)
+  core.role = 'follower'
+  core.leader = leader
+  core.leadership = undefined
+  core.campaign = undefined
+  core.pendingAck = undefined
+  core.resetElectionTimer()
+}
+
+/** Rejects all pending reads, both the leader's and the forwarded ones. */
+export function rejectReads(core: RaftCore): void {
+  for (const reader of core.leadership?.reads.abandon() ?? []) {
+    if (reader.origin === 'local') core.emit({ type: 'read-rejected', token: reader.token })
+  }
+  rejectForwardedReads(core, core.forwarded.abandon())
+}
+
+export function rejectForwardedReads(core: RaftCore, tokens: readonly number[]): void {
+  for (const token of tokens) core.emit({ type: 'read-rejected', token })
+}
+
+/** Records a message from the term's leader, which resets the election timer. */
+export function recordLeaderContact(core: RaftCore, leader: PeerId): void {
+  assert(core.leader === undefined || core.leader === leader, 'a term has one leader')
+  core.leader = leader
+  core.electionElapsed = 0
 }

@@ -1,51 +1,45 @@
-/**
- * What a follower does: takes the leader's entries, replacing what conflicts, and gives up waiting
- * for a leader that is not heard. Answers that speak of entries leave once those are on disk.
- */
+/** The follower's side of log replication. Entries are acknowledged only once they are durable. */
 
 import type { PeerId } from '../../base/ids.ts'
-import type { Core } from './core.ts'
-import { campaign, campaignCarefully, mayCampaign } from './election.ts'
+import { becomeFollower, type RaftCore, recordLeaderContact, rejectForwardedReads } from './core.ts'
+import { campaign, mayCampaign, preCampaign } from './election.ts'
+import { becomeQuiescent } from './quiescence.ts'
 import type {
   Append,
   Commit,
   Heartbeat,
   RaftMessage,
-  ReadIndexAnswer,
+  ReadIndexResponse,
   TimeoutNow,
-} from './messages.ts'
-import { fallQuiet } from './quiescence.ts'
-import { becomeFollower, heedLeader, refuseForwarded } from './roles.ts'
+} from './types.ts'
 
-/** Ticks after which a forwarded read is asked for again. */
+/** Ticks after which a forwarded ReadIndex request is sent again. */
 const READ_RETRY_TICKS = 4
 
-/** A tick of any peer that does not lead. */
-export function tickFollower(core: Core): void {
-  const { retry, refused } = core.forwarded.tick(READ_RETRY_TICKS, core.config.electionTicks)
-  refuseForwarded(core, refused)
+/** Ticks a peer in any role other than leader. */
+export function tickFollower(core: RaftCore): void {
+  const { retry, expired } = core.forwarded.tick(READ_RETRY_TICKS, core.config.electionTicks)
+  rejectForwardedReads(core, expired)
   if (core.leader !== undefined) {
     for (const id of retry) core.send(core.leader, { kind: 'read-index', id })
   }
-  if (++core.elapsed < core.timeout) return
-  // A learner cannot campaign, but it must stop reporting a leader that it no longer hears.
-  if (core.isEligible) campaignCarefully(core)
+  if (++core.electionElapsed < core.electionTimeout) return
+  // A learner cannot campaign, but it must stop reporting a leader that has gone silent.
+  if (core.isEligible) preCampaign(core)
   else if (core.leader !== undefined && !core.installing) becomeFollower(core, core.term, undefined)
 }
 
-export function onAppend(core: Core, append: Append): void {
-  heedLeader(core, append.from)
+export function onAppend(core: RaftCore, append: Append): void {
+  recordLeaderContact(core, append.from)
   if (core.installing) return
   const { prevIndex, prevTerm } = append
   if (prevIndex < core.commit) acknowledge(core, core.commit)
-  else if (core.log.matches(prevIndex, prevTerm)) takeEntries(core, append)
-  else refuse(core, append)
+  else if (core.log.matches(prevIndex, prevTerm)) appendEntries(core, append)
+  else rejectAppend(core, append)
 }
 
-/**
- * Skips what is here already; from the first difference on, the leader's entries take its place.
- */
-function takeEntries(core: Core, append: Append): void {
+/** Skips entries that are already present, and replaces the log from the first conflict on. */
+function appendEntries(core: RaftCore, append: Append): void {
   const { log } = core
   for (const entry of append.entries) {
     if (log.matches(entry.index, entry.term)) continue
@@ -57,38 +51,42 @@ function takeEntries(core: Core, append: Append): void {
   acknowledge(core, lastIndex)
 }
 
-/** Appends of one turn are acknowledged together. */
-function acknowledge(core: Core, index: number): void {
-  core.acknowledge = Math.max(core.acknowledge ?? 0, index)
+/** One response acknowledges all appends of a turn. */
+function acknowledge(core: RaftCore, index: number): void {
+  core.pendingAck = Math.max(core.pendingAck ?? 0, index)
 }
 
-/** Names where the logs may still agree, so that the leader skips a term at a time (3.5). */
-function refuse(core: Core, append: Append): void {
+/** The hint lets the leader skip an entire conflicting term per probe (3.5). */
+function rejectAppend(core: RaftCore, append: Append): void {
   const { prevIndex, prevTerm, from } = append
-  const hintIndex = core.log.lastIndexAtMost(prevIndex, prevTerm)
+  const hintIndex = core.log.findConflictByTerm(prevIndex, prevTerm)
   const hintTerm = core.log.termAt(hintIndex) ?? 0
-  const answer = { accepted: false, index: prevIndex, hintIndex, hintTerm }
-  core.send(from, { kind: 'append-answer', ...answer })
+  const response = { accepted: false, index: prevIndex, hintIndex, hintTerm }
+  core.send(from, { kind: 'append-response', ...response })
 }
 
-export function onHeartbeat(core: Core, heartbeat: Heartbeat): void {
-  heedLeader(core, heartbeat.from)
+export function onHeartbeat(core: RaftCore, heartbeat: Heartbeat): void {
+  recordLeaderContact(core, heartbeat.from)
   commitAcknowledged(core, heartbeat.from, heartbeat.commit)
-  core.sendNow(heartbeat.from, { kind: 'heartbeat-answer', round: heartbeat.round })
-  const settled = core.commit === heartbeat.commit && core.commit === core.log.lastIndex
-  // The failure detector does not report a peer twice: nothing would wake this one if the leader died.
+  core.sendNow(heartbeat.from, { kind: 'heartbeat-response', round: heartbeat.round })
+  const upToDate = core.commit === heartbeat.commit && core.commit === core.log.lastIndex
+  // The failure detector reports a peer only once, so nothing would wake this one if the leader
+  // died.
   const monitored = !core.down.has(heartbeat.from)
-  const idle = settled && core.forwarded.isIdle && !core.installing
-  if (heartbeat.quiesce && idle && monitored) fallQuiet(core)
+  const idle = upToDate && core.forwarded.isIdle && !core.installing
+  if (heartbeat.quiesce && idle && monitored) becomeQuiescent(core)
 }
 
-export function onCommit(core: Core, message: Commit): void {
-  heedLeader(core, message.from)
+export function onCommit(core: RaftCore, message: Commit): void {
+  recordLeaderContact(core, message.from)
   commitAcknowledged(core, message.from, message.commit)
 }
 
-/** The leader sends no commit index beyond what this follower has acknowledged, so the log must reach it. */
-function commitAcknowledged(core: Core, leader: PeerId, commit: number): void {
+/**
+ * The leader sends no commit index above what this follower has acknowledged, so a shorter log has
+ * lost entries.
+ */
+function commitAcknowledged(core: RaftCore, leader: PeerId, commit: number): void {
   if (commit <= core.log.lastIndex) {
     core.commitTo(commit)
     return
@@ -97,21 +95,21 @@ function commitAcknowledged(core: Core, leader: PeerId, commit: number): void {
   core.sendNow(leader, { kind: 'log-lost' })
 }
 
-export function onReadIndexAnswer(core: Core, answer: ReadIndexAnswer): void {
-  for (const token of core.forwarded.answered(answer.id)) {
-    core.emit({ type: 'read-state', token, index: answer.index })
+export function onReadIndexResponse(core: RaftCore, response: ReadIndexResponse): void {
+  for (const token of core.forwarded.complete(response.id)) {
+    core.emit({ type: 'read-state', token, index: response.index })
   }
 }
 
-/** The leader wants this peer in its place: no pre-vote, and voters will not mind their leader. */
-export function onTimeoutNow(core: Core, _message: TimeoutNow): void {
+/** Leadership transfer (3.10): campaigns without a pre-vote, and overrides leader stickiness. */
+export function onTimeoutNow(core: RaftCore, _message: TimeoutNow): void {
   if (mayCampaign(core)) campaign(core, true)
 }
 
-/** A candidate hears from the leader of its own term: the election is over. */
-export function concede<M extends RaftMessage>(
-  handle: (core: Core, message: M) => void,
-): (core: Core, message: M) => void {
+/** Wraps a handler so that a candidate first steps down, because its term already has a leader. */
+export function asFollower<M extends RaftMessage>(
+  handle: (core: RaftCore, message: M) => void,
+): (core: RaftCore, message: M) => void {
   return (core, message) => {
     becomeFollower(core, core.term, message.from)
     handle(core, message)

@@ -1,26 +1,62 @@
 /**
- * The log as one peer knows it: the terms of everything above the base, and the entries of a tail
- * in memory. Promises O(1) append and look-up in the tail, and that no entry is ever copied. What
- * is on disk, and fetching what has left the tail, is others' business.
+ * The in-memory view of a peer's log: the terms of all entries after the base, and the most recent
+ * entries themselves (the tail). Appending and reading the tail take constant time and copy no
+ * entry. Older entries are read from disk with a `fetch-log` effect.
  */
 
 import { assert, must } from '../../base/assert.ts'
 import { EMPTY } from '../../base/bytes.ts'
-import { LogWeight } from './log-weight.ts'
 import type { Entry } from './types.ts'
 
-/** Consecutive entries of one term, from `from` to the next run or the log's end. */
+interface SizeSample {
+  readonly index: number
+  /** The cumulative size of the log up to `index`, from an arbitrary origin. */
+  readonly bytes: number
+}
+
+const SAMPLE_INTERVAL_BYTES = 1024 * 1024
+
+/** Estimates the size of any suffix of the log to within 1 MiB, without keeping per-entry sizes. */
+export class LogSize {
+  #bytes = 0
+  /** Ascending, about 1 MiB apart. */
+  readonly #samples: SizeSample[] = []
+
+  appended(index: number, bytes: number): void {
+    this.#bytes += bytes
+    const sampled = this.#samples.at(-1)?.bytes ?? 0
+    if (this.#bytes - sampled >= SAMPLE_INTERVAL_BYTES)
+      this.#samples.push({ index, bytes: this.#bytes })
+  }
+
+  truncatedFrom(index: number, bytes: number): void {
+    this.#bytes -= bytes
+    while ((this.#samples.at(-1)?.index ?? 0) >= index) this.#samples.pop()
+  }
+
+  compactedTo(index: number): void {
+    const kept = this.#samples.findIndex((sample) => sample.index > index)
+    this.#samples.splice(0, kept < 0 ? this.#samples.length : kept)
+  }
+
+  /** The last sampled index that is followed by more than `bytes` of log, or 0. */
+  lastBeyond(bytes: number): number {
+    return this.#samples.findLast((sample) => this.#bytes - sample.bytes > bytes)?.index ?? 0
+  }
+}
+
+/** Consecutive entries of one term, from `from` to the next run or the end of the log. */
 interface TermRun {
   readonly from: number
   readonly term: number
 }
 
-/** Stands where an entry has left the tail, until the array is cut. */
-const GONE: Entry = { term: 0, index: 0, kind: 'noop', data: EMPTY }
-/** Dead slots kept in front of the tail before the array is cut. */
-const SLACK = 1024
+/** Fills the slot of an evicted entry until the array is shrunk. */
+const EVICTED: Entry = { term: 0, index: 0, kind: 'noop', data: EMPTY }
+/** The array is shrunk only when it has this many evicted slots. */
+const MIN_EVICTED_SLOTS = 1024
 
-/** What an entry weighs in every budget: its data and about what surrounds it. */
+/** The size of an entry for all limits: its data plus an estimate of the overhead. */
 export const entryBytes = (entry: Entry): number => entry.data.length + 32
 
 export function entriesBytes(entries: readonly Entry[]): number {
@@ -34,7 +70,7 @@ export class RaftLog {
   baseTerm: number
   lastIndex: number
   lastTerm: number
-  readonly weight = new LogWeight()
+  readonly size = new LogSize()
   #runs: TermRun[] = []
   #tail: Entry[] = []
   #head = 0
@@ -47,7 +83,7 @@ export class RaftLog {
     this.lastTerm = baseTerm
   }
 
-  /** Index of the first entry in memory; `lastIndex + 1` when there is none. */
+  /** The index of the first entry in memory, or `lastIndex + 1` if there is none. */
   get tailFirst(): number {
     return this.lastIndex + 1 - (this.#tail.length - this.#head)
   }
@@ -56,7 +92,7 @@ export class RaftLog {
     return this.#tailBytes
   }
 
-  /** The term at an index from the base to the end; undefined outside. */
+  /** Undefined unless `index` is between the base and the last index. */
   termAt(index: number): number | undefined {
     if (index === this.baseIndex) return this.baseTerm
     if (index < this.baseIndex || index > this.lastIndex) return undefined
@@ -71,60 +107,61 @@ export class RaftLog {
     return this.termAt(index) === term
   }
 
-  /** Whether a log ending so is at least as up to date as this one (3.6.1). */
+  /** Whether a log with this last entry is at least as up to date as this one (3.6.1). */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex)
   }
 
   /**
-   * The largest index, at most `index`, whose term is at most `term`: where logs may still agree.
+   * The largest index at or below `index` whose term is at most `term`, like etcd/raft's function
+   * of this name.
    */
-  lastIndexAtMost(index: number, term: number): number {
-    let at = Math.min(index, this.lastIndex)
+  findConflictByTerm(index: number, term: number): number {
+    let candidate = Math.min(index, this.lastIndex)
     for (let i = this.#runs.length - 1; i >= 0; i--) {
       const run = this.#runs[i] as TermRun
-      if (run.from > at) continue
-      if (run.term <= term) return at
-      at = run.from - 1
+      if (run.from > candidate) continue
+      if (run.term <= term) return candidate
+      candidate = run.from - 1
     }
-    return Math.min(at, this.baseIndex)
+    return Math.min(candidate, this.baseIndex)
   }
 
   append(entry: Entry): void {
     assert(entry.index === this.lastIndex + 1, 'entries are appended without a gap')
-    assert(entry.term >= this.lastTerm, 'terms never go back in a log')
+    assert(entry.term >= this.lastTerm, 'terms never decrease within a log')
     if (entry.term !== this.lastTerm || this.#runs.length === 0) {
       this.#runs.push({ from: entry.index, term: entry.term })
     }
     this.#tail.push(entry)
     this.#tailBytes += entryBytes(entry)
-    this.weight.appended(entry.index, entryBytes(entry))
+    this.size.appended(entry.index, entryBytes(entry))
     this.lastIndex = entry.index
     this.lastTerm = entry.term
   }
 
-  /** Drops the entries at `index` and above, all of which are in the tail. */
+  /** Removes the entries at and after `index`, which must be in the tail. */
   truncateFrom(index: number): void {
     assert(index >= this.tailFirst && index <= this.lastIndex, 'only the tail is ever truncated')
     const before = this.#tailBytes
     while (this.lastIndex >= index) {
-      this.#tailBytes -= entryBytes(must(this.#tail.pop(), 'the tail holds what is truncated'))
+      this.#tailBytes -= entryBytes(must(this.#tail.pop(), 'truncated entries are in the tail'))
       this.lastIndex--
     }
-    this.weight.truncatedFrom(index, before - this.#tailBytes)
+    this.size.truncatedFrom(index, before - this.#tailBytes)
     while (this.#runs.length > 0 && (this.#runs.at(-1) as TermRun).from >= index) this.#runs.pop()
     this.lastTerm = this.#runs.at(-1)?.term ?? this.baseTerm
   }
 
-  /** One entry, if it is in memory. */
+  /** Undefined if the entry is not in memory. */
   get(index: number): Entry | undefined {
     const first = this.tailFirst
     return index < first ? undefined : this.#tail[this.#head + index - first]
   }
 
   /**
-   * Entries from..to, as far as both limits allow but at least one; undefined when `from` has left
-   * the tail. Empty when `from` is beyond `to`.
+   * Returns entries `from` to `to` inclusive, within both limits but at least one unless `from >
+   * to`. Returns undefined if `from` has been evicted.
    */
   slice(from: number, to: number, maxBytes: number, maxEntries: number): Entry[] | undefined {
     const first = this.tailFirst
@@ -141,28 +178,28 @@ export class RaftLog {
     return this.#tail.slice(start, end)
   }
 
-  /** Lets entries up to `index` leave memory, oldest first, until the tail is within its budget. */
+  /** Evicts entries up to `index`, oldest first, until the tail fits in `budget` bytes. */
   evict(index: number, budget: number): void {
-    while (this.#tailBytes > budget && this.tailFirst <= index) this.#forgetFirst()
-    this.#cut()
+    while (this.#tailBytes > budget && this.tailFirst <= index) this.#evictFirst()
+    this.#shrink()
   }
 
-  /** Makes `index` the base: everything up to it is gone from the log. */
+  /** Discards the entries up to `index`, which becomes the base. */
   compactTo(index: number): void {
-    const term = must(this.termAt(index), 'only what the log holds can become its base')
-    while (this.tailFirst <= index && this.#head < this.#tail.length) this.#forgetFirst()
-    this.#cut()
+    const term = must(this.termAt(index), 'the new base is within the log')
+    while (this.tailFirst <= index && this.#head < this.#tail.length) this.#evictFirst()
+    this.#shrink()
     const keep = this.#runs.findLastIndex((run) => run.from <= index + 1)
     if (keep > 0) this.#runs.splice(0, keep)
     if (index === this.lastIndex) this.#runs.length = 0
-    this.weight.compactedTo(index)
+    this.size.compactedTo(index)
     this.baseIndex = index
     this.baseTerm = term
   }
 
-  /** Empties the log behind a snapshot. */
+  /** Replaces the log with an empty one that starts after a snapshot. */
   reset(baseIndex: number, baseTerm: number): void {
-    this.weight.compactedTo(this.lastIndex)
+    this.size.compactedTo(this.lastIndex)
     this.baseIndex = baseIndex
     this.baseTerm = baseTerm
     this.lastIndex = baseIndex
@@ -173,13 +210,13 @@ export class RaftLog {
     this.#tailBytes = 0
   }
 
-  #forgetFirst(): void {
+  #evictFirst(): void {
     this.#tailBytes -= entryBytes(this.#tail[this.#head] as Entry)
-    this.#tail[this.#head++] = GONE
+    this.#tail[this.#head++] = EVICTED
   }
 
-  #cut(): void {
-    if (this.#head < SLACK || this.#head * 2 < this.#tail.length) return
+  #shrink(): void {
+    if (this.#head < MIN_EVICTED_SLOTS || this.#head * 2 < this.#tail.length) return
     this.#tail.splice(0, this.#head)
     this.#head = 0
   }

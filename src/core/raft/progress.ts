@@ -1,33 +1,28 @@
 /**
- * What a leader believes about one follower, and how much it may send it.
+ * The leader's view of one follower, and its flow control, as in etcd/raft's `tracker.Progress`.
  *
- *           accepted
- *   probe ──────────────▶ replicate
- *    ▲  ◀─────────────────    │
- *    │     refused, lost      │ what it needs next was cut away
- *    │                        ▼ (from probe, too)
- *    └─────────────────── snapshot ─▶ replicate, when it says that it has it
- *       sent, failed
+ * - `probe`: the end of the follower's log is unknown. One append is sent per response or heartbeat
+ *   response. An accepted append leads to `replicate`.
+ * - `replicate`: appends are pipelined up to the inflight limits. A rejection or a lost connection
+ *   leads to `probe`.
+ * - `snapshot`: the next entry has been compacted, and appends pause until a snapshot is sent or
+ *   fails.
  *
- * `match` is proven in this term and never falls; `next` is a guess above it. Probing sends one
- * append and waits for an answer (or a heartbeat's); replicating pipelines as far as the window goes,
- * in appends and in bytes: what is more than a link holds would be lost; in `snapshot` nothing is
- * appended.
+ * `match` is confirmed in this term and never decreases. `next` is an estimate above it.
  */
 
 import { assert } from '../../base/assert.ts'
 import type { PeerId } from '../../base/ids.ts'
-import type { RaftConfig } from './config.ts'
-import type { FollowerStatus } from './types.ts'
+import type { FollowerStatus, RaftConfig } from './types.ts'
 
-/** How much may be under way to a follower. */
-export type Window = Pick<RaftConfig, 'maxAppendBytes' | 'maxInflight' | 'maxInflightBytes'>
+export type InflightLimits = Pick<RaftConfig, 'maxAppendBytes' | 'maxInflight' | 'maxInflightBytes'>
 
 /**
- * Window and appends are so many times their size for a follower that takes such a window within a tick: no heartbeat waits
- * long behind that. With the narrow one, which is for slow lines, a follower that fell behind under load stays behind.
+ * The byte limits grow by this factor for a follower that acknowledges the larger window within one
+ * tick, so heartbeats are not delayed much. The default limits suit slow networks, but would not
+ * let a follower catch up under load.
  */
-const WIDE = 2
+const FAST_FOLLOWER_SCALE = 2
 
 interface Inflight {
   readonly lastIndex: number
@@ -39,104 +34,107 @@ export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
   match = 0
   next: number
-  /** Heard from since the last check of the quorum. */
+  /** The follower has responded since the last quorum check. */
   active: boolean
-  /** Probing, and the one append of it is under way. */
-  probing = false
-  /** Highest commit index sent to this follower. */
-  commitTold = 0
-  /** Latest read round it confirmed. */
+  /** A probe is in flight. */
+  probeSent = false
+  /** The highest commit index sent to this follower. */
+  sentCommit = 0
+  /** The latest read round that it has acknowledged. */
   round = 0
-  /** The fetch from disk under way for it. */
+  /** The pending `fetch-log` effect for this follower. */
   fetching: { readonly token: number; readonly from: number } | undefined
-  /** The appends under way, their last indexes ascending. */
-  #inflight: Inflight[] = []
+  /** Unacknowledged appends, oldest first. */
+  #inflights: Inflight[] = []
   #inflightBytes = 0
-  /** Since the last tick. */
+  /** Bytes acknowledged since the last tick. */
   #acceptedBytes = 0
-  #width = 1
-  readonly #window: Window
+  #scale = 1
+  readonly #limits: InflightLimits
 
-  constructor(peer: PeerId, next: number, active: boolean, window: Window) {
+  constructor(peer: PeerId, next: number, active: boolean, limits: InflightLimits) {
     this.peer = peer
     this.next = next
     this.active = active
-    this.#window = window
+    this.#limits = limits
   }
 
   get inflight(): number {
-    return this.#inflight.length
+    return this.#inflights.length
   }
 
-  /** Whether nothing more may be appended for now. */
+  /** Whether flow control forbids another append. */
   get paused(): boolean {
     if (this.state === 'snapshot') return true
-    if (this.state === 'probe') return this.probing
-    return this.#inflight.length >= this.#window.maxInflight || this.#room <= 0
+    if (this.state === 'probe') return this.probeSent
+    return this.#inflights.length >= this.#limits.maxInflight || this.#freeBytes <= 0
   }
 
-  /** Of entries in the next append. A wide one stays within the window. */
+  /** The size limit of the next append. It exceeds `maxAppendBytes` only within the window. */
   get appendBytes(): number {
-    const { maxAppendBytes } = this.#window
-    return Math.max(maxAppendBytes, Math.min(maxAppendBytes * this.#width, this.#room))
+    const { maxAppendBytes } = this.#limits
+    return Math.max(maxAppendBytes, Math.min(maxAppendBytes * this.#scale, this.#freeBytes))
   }
 
-  get #room(): number {
-    return this.#window.maxInflightBytes * this.#width - this.#inflightBytes
+  get #freeBytes(): number {
+    return this.#limits.maxInflightBytes * this.#scale - this.#inflightBytes
   }
 
   tick(): void {
-    this.#width = this.#acceptedBytes >= this.#window.maxInflightBytes * WIDE ? WIDE : 1
+    this.#scale =
+      this.#acceptedBytes >= this.#limits.maxInflightBytes * FAST_FOLLOWER_SCALE
+        ? FAST_FOLLOWER_SCALE
+        : 1
     this.#acceptedBytes = 0
   }
 
   becomeProbe(next: number): void {
     this.state = 'probe'
     this.next = Math.max(next, this.match + 1)
-    this.probing = false
-    this.#nothingUnderWay()
+    this.probeSent = false
+    this.#resetInflights()
   }
 
   becomeReplicate(): void {
     this.state = 'replicate'
     this.next = this.match + 1
-    this.probing = false
-    this.#nothingUnderWay()
+    this.probeSent = false
+    this.#resetInflights()
   }
 
   becomeSnapshot(): void {
     this.state = 'snapshot'
-    this.#nothingUnderWay()
+    this.#resetInflights()
   }
 
-  #nothingUnderWay(): void {
+  #resetInflights(): void {
     this.fetching = undefined
-    this.#inflight.length = 0
+    this.#inflights.length = 0
     this.#inflightBytes = 0
   }
 
-  /** An append ending at `lastIndex` (`next - 1` if empty) is on its way. */
-  sent(lastIndex: number, bytes: number): void {
+  /** Records a sent append. For an empty one, `lastIndex` is `next - 1`. */
+  onSent(lastIndex: number, bytes: number): void {
     if (this.state === 'probe') {
-      this.probing = true
+      this.probeSent = true
     } else if (lastIndex >= this.next) {
-      assert(!this.paused, 'nothing is appended beyond the window')
-      this.#inflight.push({ lastIndex, bytes })
+      assert(!this.paused, 'no append is sent while paused')
+      this.#inflights.push({ lastIndex, bytes })
       this.#inflightBytes += bytes
       this.next = lastIndex + 1
     }
   }
 
-  /** Everything up to `index` is on the follower's disk. Tells whether that was news. */
-  accepted(index: number): boolean {
+  /** Records that the follower has persisted up to `index`. Returns whether `match` advanced. */
+  maybeUpdate(index: number): boolean {
     let done = 0
-    for (const { lastIndex, bytes } of this.#inflight) {
+    for (const { lastIndex, bytes } of this.#inflights) {
       if (lastIndex > index) break
       this.#inflightBytes -= bytes
       this.#acceptedBytes += bytes
       done++
     }
-    if (done > 0) this.#inflight.splice(0, done)
+    if (done > 0) this.#inflights.splice(0, done)
     if (index <= this.match) return false
     this.match = index
     this.next = Math.max(this.next, index + 1)
@@ -144,20 +142,20 @@ export class Progress {
   }
 
   /**
-   * The append after `prevIndex` found no match; the logs may agree at `hint`. Tells whether that
-   * is news: an answer to an older append is not.
+   * Handles the rejection of the append after `prevIndex`; the logs may match at `hint`. Returns
+   * false if the response is stale.
    */
-  refused(prevIndex: number, hint: number): boolean {
+  maybeDecrement(prevIndex: number, hint: number): boolean {
     if (this.state === 'snapshot' || prevIndex <= this.match) return false
     if (this.state === 'probe' && prevIndex !== this.next - 1) return false
     this.becomeProbe(this.state === 'replicate' ? this.match + 1 : Math.min(prevIndex, hint + 1))
     return true
   }
 
-  /** A heartbeat was answered: what waited for a lost message may go on. */
-  heardFrom(): void {
+  /** Allows another probe, in case the previous one was lost. */
+  onHeartbeatResponse(): void {
     this.active = true
-    this.probing = false
+    this.probeSent = false
   }
 
   status(down: boolean): FollowerStatus {

@@ -1,18 +1,17 @@
 /**
- * Quiet groups: a leader with nothing to do, whose reachable followers have everything, tells them
- * so and stops ticking; they stop too. Any input with meaning wakes a peer. A peer known to be
- * down does not keep the group awake, as long as a quorum is reachable.
+ * Quiescence: an idle group stops ticking, like TiKV's hibernating regions. The leader announces it
+ * once all live followers are up to date and form a quorum with it. Any input that creates work
+ * wakes a peer.
  */
 
 import type { PeerId } from '../../base/ids.ts'
-import type { Core, Leadership } from './core.ts'
-import type { RaftMessage } from './messages.ts'
+import type { Leadership, RaftCore } from './core.ts'
 import { isQuorum } from './quorum.ts'
 import { broadcastHeartbeat } from './replication.ts'
-import type { RaftInput } from './types.ts'
+import type { RaftInput, RaftMessage } from './types.ts'
 
-/** Called at each tick of a leader; true when the group has just gone quiet. */
-export function tryQuiesce(core: Core, leadership: Leadership): boolean {
+/** Called on each leader tick. Returns true if the group has just quiesced. */
+export function tryQuiesce(core: RaftCore, leadership: Leadership): boolean {
   const { quiesceTicks } = core.config
   if (quiesceTicks === 0 || !isIdle(core, leadership)) {
     core.idleTicks = 0
@@ -20,12 +19,12 @@ export function tryQuiesce(core: Core, leadership: Leadership): boolean {
   }
   if (++core.idleTicks < quiesceTicks) return false
   broadcastHeartbeat(core, leadership, true)
-  fallQuiet(core)
+  becomeQuiescent(core)
   core.mark('raft.quiesced')
   return true
 }
 
-function isIdle(core: Core, leadership: Leadership): boolean {
+function isIdle(core: RaftCore, leadership: Leadership): boolean {
   const { lastIndex } = core.log
   const settled = core.commit === lastIndex && core.applied === lastIndex
   if (!settled || leadership.transferee !== undefined || !leadership.reads.isIdle) return false
@@ -37,29 +36,29 @@ function isIdle(core: Core, leadership: Leadership): boolean {
 }
 
 /** Whether the peers not known to be down form a quorum; `lost` counts as down. */
-function reachesQuorum(core: Core, lost?: PeerId): boolean {
+function reachesQuorum(core: RaftCore, lost?: PeerId): boolean {
   const isUp = (peer: PeerId): boolean => peer !== lost && !core.down.has(peer)
   return isQuorum(core.configuration, (peer) => peer === core.self || isUp(peer))
 }
 
-export function fallQuiet(core: Core): void {
+export function becomeQuiescent(core: RaftCore): void {
   if (core.quiescent) return
   core.quiescent = true
   core.emit({ type: 'quiesce' })
 }
 
 /**
- * Wakes a quiet peer. A leader says so at once, and gives every peer that is not known to be down
- * a full period to be heard from.
+ * Resumes ticking. A leader sends heartbeats at once, and gives live peers a full election timeout
+ * to respond.
  */
-export function wake(core: Core): void {
+export function wake(core: RaftCore): void {
   core.idleTicks = 0
   if (!core.quiescent) return
   core.quiescent = false
   core.emit({ type: 'wake' })
   const { leadership } = core
   if (!leadership) return
-  core.elapsed = 0
+  core.electionElapsed = 0
   for (const progress of leadership.progress.values()) {
     progress.active = !core.down.has(progress.peer)
   }
@@ -67,23 +66,22 @@ export function wake(core: Core): void {
 }
 
 /**
- * Wakes a quiet peer if the input gives it something to do. A follower then sees that its leader
- * is up.
+ * Wakes a quiescent peer if the input creates work. A follower then sends a response to wake its
+ * leader too.
  */
-export function stir(core: Core, input: RaftInput): void {
-  if (!core.quiescent || !stirs(core, input)) return
+export function wakeIfNeeded(core: RaftCore, input: RaftInput): void {
+  if (!core.quiescent || !inputWakes(core, input)) return
   wake(core)
   const fromLeader = input.type === 'message' && input.message.from === core.leader
   if (core.role === 'follower' && core.leader !== undefined && !fromLeader) {
-    core.acknowledge = core.commit
+    core.pendingAck = core.commit
   }
 }
 
-/** Whether an input gives a quiet peer something to do. */
-function stirs(core: Core, input: RaftInput): boolean {
+function inputWakes(core: RaftCore, input: RaftInput): boolean {
   switch (input.type) {
     case 'message':
-      return messageStirs(core, input.message)
+      return messageWakes(core, input.message)
     case 'read-index':
     case 'snapshot-received':
     case 'wake':
@@ -98,9 +96,9 @@ function stirs(core: Core, input: RaftInput): boolean {
   }
 }
 
-/** The heartbeat that quiets a peer does not wake it, nor does the answer to it wake the leader. */
-function messageStirs(core: Core, message: RaftMessage): boolean {
+/** The quiescing heartbeat and its response wake neither side. */
+function messageWakes(core: RaftCore, message: RaftMessage): boolean {
   if (message.term !== core.term) return true
   if (message.kind === 'heartbeat') return !message.quiesce
-  return message.kind !== 'heartbeat-answer'
+  return message.kind !== 'heartbeat-response'
 }

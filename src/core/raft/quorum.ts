@@ -1,19 +1,15 @@
-/**
- * Majorities, simple and joint (4.3): pure arithmetic over a configuration. Learners never count.
- */
+/** Quorum arithmetic for simple and joint configurations (4.3). Learners never count. */
 
 import type { PeerId } from '../../base/ids.ts'
 import type { Configuration } from './types.ts'
 
 export type VoteResult = 'won' | 'lost' | 'pending'
 
-/** Votes needed among this many voters. */
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1
 
 /**
- * The highest value that a quorum has reached: of each majority the best value common to all of
- * it, and of the two the lower. Without voters: Infinity, which never limits the other half of a
- * joint quorum.
+ * The highest value, such as a match index, that a quorum has reached. An empty voter set yields
+ * Infinity, so it does not constrain a joint quorum.
  */
 export function quorumValue(
   configuration: Configuration,
@@ -31,7 +27,7 @@ function majorityValue(voters: readonly PeerId[], reached: (peer: PeerId) => num
   return values[majority(voters.length) - 1] as number
 }
 
-/** What an election has come to. A voter that has not answered is absent from `votes`. */
+/** `voteOf` returns undefined for a voter that has not responded. */
 export function tallyVotes(
   configuration: Configuration,
   voteOf: (peer: PeerId) => boolean | undefined,
@@ -50,17 +46,20 @@ function tallyMajority(
   if (voters.length === 0) return 'won'
   const needed = majority(voters.length)
   let granted = 0
-  let open = 0
+  let missing = 0
   for (const voter of voters) {
     const vote = voteOf(voter)
-    if (vote === undefined) open++
+    if (vote === undefined) missing++
     else if (vote) granted++
   }
   if (granted >= needed) return 'won'
-  return granted + open >= needed ? 'pending' : 'lost'
+  return granted + missing >= needed ? 'pending' : 'lost'
 }
 
-/** Whether the voters for which `holds` is true make a quorum. */
-export function isQuorum(configuration: Configuration, holds: (peer: PeerId) => boolean): boolean {
-  return tallyVotes(configuration, holds) === 'won'
+/** Whether the voters that satisfy `predicate` form a quorum. */
+export function isQuorum(
+  configuration: Configuration,
+  predicate: (peer: PeerId) => boolean,
+): boolean {
+  return tallyVotes(configuration, predicate) === 'won'
 }

@@ -1,16 +1,17 @@
 /**
- * Linearizable reads without a log entry (6.4). `ReadRounds` is the leader's side: the reads of a
- * turn share one round of heartbeats, and are served at the commit index noted when the round
- * began, once a quorum has answered it. `ForwardedReads` is the follower's: the reads of a turn go
- * to the leader as one.
+ * ReadIndex: linearizable reads without a log entry (6.4).
+ *
+ * On the leader (`ReadRounds`), the reads of a turn share one round of heartbeats. Once a quorum
+ * has acknowledged the round, they are served at the commit index from its start. A follower
+ * (`ForwardedReads`) forwards the reads of a turn as one request.
  */
 
 import type { PeerId } from '../../base/ids.ts'
 
-/** Who waits: a read of this peer, or one forwarded by a follower under its own number. */
+/** A local read, or a request forwarded by a follower. */
 export type Reader =
-  | { readonly at: 'here'; readonly token: number }
-  | { readonly at: 'peer'; readonly peer: PeerId; readonly id: number }
+  | { readonly origin: 'local'; readonly token: number }
+  | { readonly origin: 'peer'; readonly peer: PeerId; readonly id: number }
 
 interface Round {
   readonly round: number
@@ -19,7 +20,7 @@ interface Round {
 }
 
 export class ReadRounds {
-  /** The latest round begun. */
+  /** The number of the most recently started round. */
   latest = 0
   #waiting: Reader[] = []
   #rounds: Round[] = []
@@ -32,8 +33,8 @@ export class ReadRounds {
     return this.#waiting.length > 0
   }
 
-  /** Rounds not confirmed yet, ascending; for the audit. */
-  get underWay(): readonly Round[] {
+  /** Unconfirmed rounds, oldest first. For invariant checks. */
+  get unconfirmed(): readonly Round[] {
     return this.#rounds
   }
 
@@ -41,7 +42,7 @@ export class ReadRounds {
     this.#waiting.push(reader)
   }
 
-  /** Begins a round for all who wait: from now on only answers to it count for them. */
+  /** Starts a round for the waiting reads. Responses to earlier rounds do not confirm them. */
   begin(commit: number): void {
     this.#rounds.push({ round: ++this.latest, index: commit, readers: this.#waiting })
     this.#waiting = []
@@ -54,7 +55,7 @@ export class ReadRounds {
     return done === 0 ? [] : this.#rounds.splice(0, done)
   }
 
-  /** Everyone still unserved, when leadership ends. */
+  /** Removes and returns all pending reads, when leadership ends. */
   abandon(): readonly Reader[] {
     const readers = [...this.#rounds.flatMap((round) => round.readers), ...this.#waiting]
     this.#rounds = []
@@ -74,7 +75,10 @@ export class ForwardedReads {
   #sent: Forwarded[] = []
   #lastId: number
 
-  /** `firstId` should differ between lives, so that an answer to an older life is nobody's. */
+  /**
+   * `firstId` should differ between restarts, so that a response to an earlier generation matches
+   * no request.
+   */
   constructor(firstId: number) {
     this.#lastId = firstId
   }
@@ -87,8 +91,10 @@ export class ForwardedReads {
     this.#waiting.push(token)
   }
 
-  /** Puts all who wait under one number to be asked for; undefined when there are none. */
-  bundle(): number | undefined {
+  /**
+   * Groups the waiting reads into one request and returns its ID, or undefined if there are none.
+   */
+  takeBatch(): number | undefined {
     if (this.#waiting.length === 0) return undefined
     const id = ++this.#lastId
     this.#sent.push({ id, tokens: this.#waiting, ticks: 0 })
@@ -96,22 +102,22 @@ export class ForwardedReads {
     return id
   }
 
-  answered(id: number): readonly number[] {
-    const at = this.#sent.findIndex((sent) => sent.id === id)
-    return at < 0 ? [] : (this.#sent.splice(at, 1)[0] as Forwarded).tokens
+  complete(id: number): readonly number[] {
+    const position = this.#sent.findIndex((sent) => sent.id === id)
+    return position < 0 ? [] : (this.#sent.splice(position, 1)[0] as Forwarded).tokens
   }
 
-  /** One tick: what to ask again, and which reads have waited too long. */
-  tick(retryTicks: number, limitTicks: number): { retry: number[]; refused: readonly number[] } {
-    const refused: number[] = []
+  /** Returns the request IDs to send again and the tokens of the reads that timed out. */
+  tick(retryTicks: number, limitTicks: number): { retry: number[]; expired: readonly number[] } {
+    const expired: number[] = []
     const retry: number[] = []
     for (const sent of this.#sent) {
       sent.ticks++
-      if (sent.ticks >= limitTicks) refused.push(...sent.tokens)
+      if (sent.ticks >= limitTicks) expired.push(...sent.tokens)
       else if (sent.ticks % retryTicks === 0) retry.push(sent.id)
     }
     this.#sent = this.#sent.filter((sent) => sent.ticks < limitTicks)
-    return { retry, refused }
+    return { retry, expired }
   }
 
   abandon(): readonly number[] {

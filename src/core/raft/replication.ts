@@ -1,28 +1,27 @@
 /**
- * How a leader's log reaches its followers: pipelined appends within each follower's window,
- * entries fetched from disk for those far behind, snapshots for those behind the log's base,
- * heartbeats for all.
+ * The leader's side of log replication: pipelined appends, disk fetches for lagging followers,
+ * snapshots for those behind the log base, and heartbeats.
  */
 
-import type { Core, Leadership } from './core.ts'
+import type { Leadership, RaftCore } from './core.ts'
 import { entriesBytes } from './log.ts'
 import type { Progress } from './progress.ts'
 import type { Entry } from './types.ts'
 
 /** Sends a follower the entries that fit its window, or else a new commit index. */
-export function replicate(core: Core, progress: Progress): void {
+export function replicate(core: RaftCore, progress: Progress): void {
   let sent = false
   while (mayAppend(core, progress) && appendNext(core, progress)) sent = true
-  if (!sent && progress.state === 'replicate') tellCommit(core, progress)
+  if (!sent && progress.state === 'replicate') sendCommit(core, progress)
 }
 
-function mayAppend(core: Core, progress: Progress): boolean {
+function mayAppend(core: RaftCore, progress: Progress): boolean {
   if (progress.paused || progress.fetching) return false
   return progress.state === 'probe' || progress.next <= core.log.lastIndex
 }
 
-/** One append from `next` on; false if its entries must come from disk, or from a snapshot. */
-function appendNext(core: Core, progress: Progress): boolean {
+/** Sends one append. Returns false if a disk fetch or a snapshot is needed instead. */
+function appendNext(core: RaftCore, progress: Progress): boolean {
   const { log } = core
   if (progress.next <= log.baseIndex) {
     requestSnapshot(core, progress)
@@ -39,33 +38,33 @@ function appendNext(core: Core, progress: Progress): boolean {
 }
 
 /**
- * An empty append shows a follower that lost something that there is a gap. If the gap is no
- * longer in the log, only starting over helps.
+ * Sends an empty append, which the follower rejects if an earlier one was lost. Falls back to
+ * probing if the log has been compacted past `next`.
  */
-export function nudge(core: Core, progress: Progress): void {
+export function sendEmptyAppend(core: RaftCore, progress: Progress): void {
   if (progress.state !== 'replicate') return
   if (progress.next > core.log.baseIndex) sendAppend(core, progress, [])
   else progress.becomeProbe(progress.match + 1)
 }
 
-function sendAppend(core: Core, progress: Progress, entries: readonly Entry[]): void {
+function sendAppend(core: RaftCore, progress: Progress, entries: readonly Entry[]): void {
   const prevIndex = progress.next - 1
   const prevTerm = core.log.termAt(prevIndex) as number
   const { commit } = core
   core.sendNow(progress.peer, { kind: 'append', prevIndex, prevTerm, commit, entries })
   const lastIndex = prevIndex + entries.length
-  progress.sent(lastIndex, entriesBytes(entries))
-  progress.commitTold = Math.max(progress.commitTold, Math.min(commit, lastIndex))
+  progress.onSent(lastIndex, entriesBytes(entries))
+  progress.sentCommit = Math.max(progress.sentCommit, Math.min(commit, lastIndex))
 }
 
-function tellCommit(core: Core, progress: Progress): void {
+function sendCommit(core: RaftCore, progress: Progress): void {
   const commit = Math.min(progress.match, core.commit)
-  if (commit <= progress.commitTold) return
-  progress.commitTold = commit
+  if (commit <= progress.sentCommit) return
+  progress.sentCommit = commit
   core.sendNow(progress.peer, { kind: 'commit', commit })
 }
 
-function fetch(core: Core, progress: Progress): void {
+function fetch(core: RaftCore, progress: Progress): void {
   const token = core.nextToken()
   const from = progress.next
   progress.fetching = { token, from }
@@ -73,11 +72,9 @@ function fetch(core: Core, progress: Progress): void {
   core.emit({ type: 'fetch-log', token, from, to, maxBytes: progress.appendBytes })
 }
 
-/**
- * Entries came from disk for the follower that this token was drawn for, if it still wants them.
- */
-export function fetched(
-  core: Core,
+/** Sends fetched entries to the follower that they were requested for, if it still needs them. */
+export function onLogFetched(
+  core: RaftCore,
   leadership: Leadership,
   token: number,
   entries: readonly Entry[],
@@ -93,25 +90,25 @@ export function fetched(
   }
 }
 
-/** A follower that was not heard from of late gets none: it could not take it. */
-function requestSnapshot(core: Core, progress: Progress): void {
+/** Postponed for a follower that has not responded recently, since the transfer would fail. */
+function requestSnapshot(core: RaftCore, progress: Progress): void {
   if (!progress.active || core.down.has(progress.peer)) {
     progress.becomeProbe(progress.next)
-    progress.probing = true
+    progress.probeSent = true
     return
   }
   progress.becomeSnapshot()
   core.emit({ type: 'send-snapshot', to: progress.peer, atLeastIndex: core.log.baseIndex })
 }
 
-/** To all followers; a quieting one only to those who are there and have everything. */
-export function broadcastHeartbeat(core: Core, leadership: Leadership, quiesce: boolean): void {
+/** A quiescing heartbeat skips the followers that are down. */
+export function broadcastHeartbeat(core: RaftCore, leadership: Leadership, quiesce: boolean): void {
   core.heartbeatElapsed = 0
   const round = leadership.reads.latest
   for (const progress of leadership.progress.values()) {
     if (quiesce && core.down.has(progress.peer)) continue
     const commit = Math.min(progress.match, core.commit)
-    progress.commitTold = Math.max(progress.commitTold, commit)
+    progress.sentCommit = Math.max(progress.sentCommit, commit)
     core.sendNow(progress.peer, { kind: 'heartbeat', commit, round, quiesce })
   }
 }

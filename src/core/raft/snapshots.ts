@@ -1,28 +1,26 @@
 /**
- * Snapshots and compaction (5): cutting the log behind what is applied and on disk, sending a
- * snapshot to a follower who needs what was cut, and starting over from one. The bytes travel
- * outside the machine.
+ * Log compaction and snapshots (chapter 5). The machine handles only snapshot metadata; its host
+ * transfers the data.
  */
 
 import { must } from '../../base/assert.ts'
 import type { PeerId } from '../../base/ids.ts'
-import type { Core } from './core.ts'
-import { becomeFollower, heedLeader } from './roles.ts'
+import { becomeFollower, type RaftCore, recordLeaderContact } from './core.ts'
 import type { SnapshotMeta } from './types.ts'
 
-/** The position and configuration at an index that the log still knows. */
-export function snapshotAt(core: Core, index: number): SnapshotMeta {
+/** `index` must not have been compacted. */
+export function snapshotAt(core: RaftCore, index: number): SnapshotMeta {
   const term = must(core.log.termAt(index), `index ${index} is not in the log`)
   return { index, term, configuration: core.configurations.at(index) }
 }
 
-/** Cuts the log behind `index`, but for what slow followers may still ask for. */
-export function compact(core: Core, index: number): void {
+/** Compacts the log up to `index`, except for the entries retained for slow followers. */
+export function compact(core: RaftCore, index: number): void {
   if (core.installing) return
   const applied = Math.min(index, core.applied)
   const { catchUpEntries, catchUpBytes } = core.config
-  const kept = Math.max(applied - catchUpEntries, core.log.weight.lastBeyond(catchUpBytes))
-  const to = Math.min(applied, kept, notNeeded(core))
+  const kept = Math.max(applied - catchUpEntries, core.log.size.lastBeyond(catchUpBytes))
+  const to = Math.min(applied, kept, compactionLimit(core))
   const from = core.log.baseIndex + 1
   if (to < from) return
   const base = snapshotAt(core, to)
@@ -32,36 +30,39 @@ export function compact(core: Core, index: number): void {
 }
 
 /**
- * What no follower that is up still needs, unless too much would be kept for it: one that was cut off while
- * it follows, or takes a snapshot, would need the next one as soon as it has this.
+ * The highest index that no live follower needs, within `maxBehindBytes`. Compacting further would
+ * make a follower that is catching up need one snapshot after another.
  */
-function notNeeded(core: Core): number {
+function compactionLimit(core: RaftCore): number {
   let needed = core.log.lastIndex
   for (const { peer, match } of core.leadership?.progress.values() ?? []) {
     if (!core.down.has(peer)) needed = Math.min(needed, match)
   }
-  return Math.max(needed, core.log.weight.lastBeyond(core.config.maxBehindBytes))
+  return Math.max(needed, core.log.size.lastBeyond(core.config.maxBehindBytes))
 }
 
-/** The follower confirms by itself what it installed; until then it is probed for it. */
-export function onSnapshotSent(core: Core, to: PeerId, index: number): void {
+/** The follower acknowledges the snapshot after installing it. Until then it is probed. */
+export function onSnapshotSent(core: RaftCore, to: PeerId, index: number): void {
   const progress = core.leadership?.progress.get(to)
   if (progress?.state !== 'snapshot') return
   progress.becomeProbe(index + 1)
-  progress.probing = true
+  progress.probeSent = true
 }
 
-/** Tried again once the follower is heard from. */
-export function onSnapshotFailed(core: Core, to: PeerId): void {
+/** The snapshot is retried when the follower next responds. */
+export function onSnapshotFailed(core: RaftCore, to: PeerId): void {
   const progress = core.leadership?.progress.get(to)
   if (progress?.state !== 'snapshot') return
   progress.becomeProbe(progress.match + 1)
-  progress.probing = true
+  progress.probeSent = true
 }
 
-/** A snapshot speaks for its sender like an append: it is taken only if it brings something new. */
+/**
+ * A snapshot counts as leader contact, like an append. It is installed only if it is ahead of the
+ * log.
+ */
 export function onSnapshotReceived(
-  core: Core,
+  core: RaftCore,
   from: PeerId,
   term: number,
   snapshot: SnapshotMeta,
@@ -71,11 +72,11 @@ export function onSnapshotReceived(
     return
   }
   if (term > core.term || core.role !== 'follower') becomeFollower(core, term, from)
-  heedLeader(core, from)
+  recordLeaderContact(core, from)
   const known = core.log.matches(snapshot.index, snapshot.term)
   if (known) core.commitTo(snapshot.index)
   if (known || snapshot.index <= core.commit) {
-    core.acknowledge = Math.max(core.acknowledge ?? 0, core.commit)
+    core.pendingAck = Math.max(core.pendingAck ?? 0, core.commit)
     core.emit({ type: 'snapshot-unused', snapshot })
     return
   }
@@ -83,17 +84,17 @@ export function onSnapshotReceived(
   core.installAnnounced = false
 }
 
-/** Data, base and applied index are on disk: the peer goes on from there. */
-export function onSnapshotInstalled(core: Core, index: number): void {
-  const snapshot = must(core.installing, 'a snapshot is installed because this peer asked for it')
+/** Resumes from a snapshot whose data, log base and applied index are durable. */
+export function onSnapshotInstalled(core: RaftCore, index: number): void {
+  const snapshot = must(core.installing, 'a snapshot installation is in progress')
   if (snapshot.index !== index) return
   core.installing = undefined
   core.log.reset(snapshot.index, snapshot.term)
   core.configurations.reset({ index, configuration: snapshot.configuration })
-  core.durability.reset(index)
+  core.unstable.reset(index)
   core.commit = index
   core.applied = index
   core.applying = index
-  core.acknowledge = core.leader === undefined ? undefined : index
+  core.pendingAck = core.leader === undefined ? undefined : index
   core.mark('raft.snapshot-installed')
 }

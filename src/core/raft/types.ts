@@ -1,32 +1,83 @@
 /**
- * What the Raft machine is told, what it wants done, and what it may be asked: everything a caller
- * needs.
+ * The interface of the Raft machine: its state, inputs, effects, messages and settings.
  *
- * The machine is pure. It gets inputs (`step`) and requests (`propose`, `change`, `transfer`),
- * changes only itself, and hands out effects once a turn (`take`). It has no clock (time is a
- * count of ticks), no randomness (a seed), no I/O. Sections named are those of Ongaro's thesis.
- * docs/raft.md explains it all.
+ * The machine is pure. Time is a count of ticks, randomness comes from a seed, and I/O is requested
+ * through effects. Section numbers in this directory refer to Ongaro's dissertation, "Consensus:
+ * Bridging Theory and Practice".
  */
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { PeerId } from '../../base/ids.ts'
-import { RAFT_DEFAULTS, type RaftConfig } from './config.ts'
-import type { RaftMessage } from './messages.ts'
 
-/** Re-exported so that callers name one place. */
-export { RAFT_DEFAULTS, type RaftConfig, type RaftMessage }
+/** The settings of one peer. Sizes are in bytes and times in ticks. */
+export interface RaftConfig {
+  readonly self: PeerId
+  /**
+   * An integer that seeds election timeouts. It should differ between peers and between restarts.
+   */
+  readonly seed: number
+  /** The election timeout is random in [electionTicks, 2 * electionTicks). */
+  readonly electionTicks: number
+  readonly heartbeatTicks: number
+  /** The maximum size of the entries in one append. A larger entry is sent alone. */
+  readonly maxAppendBytes: number
+  /** The maximum number of unacknowledged appends per follower. */
+  readonly maxInflight: number
+  /**
+   * The maximum of unacknowledged bytes per follower. This and `maxAppendBytes` double for a fast
+   * follower.
+   */
+  readonly maxInflightBytes: number
+  /** The leader rejects proposals while this much is uncommitted. */
+  readonly maxUncommittedBytes: number
+  /** Limits of one `apply` effect, which always has at least one entry. */
+  readonly maxApplyBytes: number
+  readonly maxApplyEntries: number
+  /** Applied entries cached in memory for lagging followers. Older ones are fetched from disk. */
+  readonly tailBytes: number
+  /** Compaction retains this many entries for slow followers, up to `catchUpBytes`. */
+  readonly catchUpEntries: number
+  readonly catchUpBytes: number
+  /** Compaction waits for a live follower unless it lags by more than about this much. */
+  readonly maxBehindBytes: number
+  /** Idle ticks after which a leader quiesces the group. 0 disables quiescence. */
+  readonly quiesceTicks: number
+  /** A peer that lags by more entries than this can be neither promoted nor a transferee. */
+  readonly promoteLag: number
+}
 
-// ------------------------------------------------------------------------------------------- state
+export const RAFT_DEFAULTS: Omit<RaftConfig, 'self' | 'seed'> = {
+  electionTicks: 10,
+  heartbeatTicks: 1,
+  maxAppendBytes: 256 * 1024,
+  maxInflight: 256,
+  maxInflightBytes: 512 * 1024,
+  maxUncommittedBytes: 64 * 1024 * 1024,
+  maxApplyBytes: 192 * 1024,
+  maxApplyEntries: 128,
+  tailBytes: 4 * 1024 * 1024,
+  catchUpEntries: 5000,
+  catchUpBytes: 16 * 1024 * 1024,
+  maxBehindBytes: 64 * 1024 * 1024,
+  quiesceTicks: 20,
+  promoteLag: 1000,
+}
 
 export interface Entry {
   readonly term: number
   readonly index: number
-  /** `noop`: a new leader's first (6.4). `config`: `data` is `encodeConfiguration(...)`. */
+  /**
+   * A `noop` starts a leader's term (6.4). The data of a `config` entry comes from
+   * `encodeConfiguration`.
+   */
   readonly kind: 'noop' | 'data' | 'config'
   readonly data: Bytes
 }
 
-/** What must survive a crash besides the log. `commit` is only a hint that speeds up recovery. */
+/**
+ * The state that must survive a crash, besides the log. `commit` is only a hint that speeds up
+ * recovery.
+ */
 export interface HardState {
   readonly term: number
   readonly vote: PeerId | undefined
@@ -34,21 +85,21 @@ export interface HardState {
 }
 
 /**
- * Who belongs to a group. Joint (4.3) while `outgoing` is not empty: then a majority of `voters`
- * and a majority of `outgoing` are both needed. A peer in `outgoing` and `learners` votes until
- * the joint configuration is left, then is a learner. Ids ascend in each list.
+ * The members of a group, with ascending IDs in each list. While `outgoing` is not empty the
+ * configuration is joint (4.3), and a quorum needs majorities of both `voters` and `outgoing`. A
+ * peer in both `outgoing` and `learners` votes until the joint configuration ends.
  */
 export interface Configuration {
   readonly voters: readonly PeerId[]
   readonly outgoing: readonly PeerId[]
   readonly learners: readonly PeerId[]
-  /** The leader leaves the joint configuration by itself once it is committed. */
+  /** The leader leaves the joint configuration automatically once it is committed. */
   readonly autoLeave: boolean
 }
 
 /**
- * A position in the log, and the configuration in force at it: the base of a log, the head of a
- * snapshot.
+ * A log position and the configuration in effect there. It describes a snapshot or the base of a
+ * log.
  */
 export interface SnapshotMeta {
   readonly index: number
@@ -57,16 +108,16 @@ export interface SnapshotMeta {
 }
 
 /**
- * What a peer starts from. A founder: term 0, no vote, `base` at index 0 and term 0 with the
- * founders' configuration. A peer that waits to be added: the same with an empty configuration.
+ * The state that a peer starts from. A new peer has term 0 and a base at index 0, whose
+ * configuration lists the initial members, or is empty if the peer waits to be added.
  */
 export interface RestoredState {
   readonly hardState: HardState
-  /** What the log's first entry follows; everything up to it is applied. */
+  /** The position before the first entry. Everything up to it is applied. */
   readonly base: SnapshotMeta
-  /** The whole log after `base`, without a gap. */
+  /** All entries after `base`. */
   readonly entries: readonly Entry[]
-  /** Highest index whose effect on the data is on disk. */
+  /** The highest index whose application is durable. */
   readonly applied: number
 }
 
@@ -80,18 +131,17 @@ export interface RaftStatus {
   readonly leader: PeerId | undefined
   readonly commit: number
   readonly applied: number
-  /** Highest index known to be on this peer's disk. */
+  /** The highest index that is durable on this peer. */
   readonly persisted: number
-  /** Index of the first entry still in the log. */
+  /** The first index that has not been compacted. */
   readonly firstIndex: number
   readonly lastIndex: number
   readonly lastTerm: number
   readonly configuration: Configuration
-  /** This peer is in the configuration, but has no vote. */
   readonly learner: boolean
   readonly quiescent: boolean
   readonly transferringTo: PeerId | undefined
-  /** On the leader, one per other peer of the configuration; elsewhere empty. */
+  /** Empty except on the leader. */
   readonly followers: readonly FollowerStatus[]
 }
 
@@ -100,56 +150,49 @@ export interface FollowerStatus {
   readonly match: number
   readonly next: number
   readonly state: 'probe' | 'replicate' | 'snapshot'
-  /** Heard from since the last check of the quorum. */
+  /** The follower has responded since the last quorum check. */
   readonly active: boolean
-  /** As told by `peer-down` and `peer-up`. */
+  /** Set by `peer-down` and cleared by `peer-up`. */
   readonly down: boolean
 }
 
-// ------------------------------------------------------------------------------------------ inputs
-
 export type RaftInput =
-  /** `diskWaitTicks`: how long the write in flight has been waiting for this peer's disk; 0 if omitted. */
+  /** `diskWaitTicks` is the age of this peer's write in flight; 0 if omitted. */
   | { readonly type: 'tick'; readonly diskWaitTicks?: number }
   | { readonly type: 'message'; readonly message: RaftMessage }
-  /** Wants a `read-state` (or `read-refused`) with this token. */
+  /** Results in a `read-state` or `read-rejected` effect with this token. */
   | { readonly type: 'read-index'; readonly token: number }
-  /** The batch that carried the `persist` effect of this number has landed. In order. */
+  /** The `persist` effect with this number is durable. Must be reported in order. */
   | { readonly type: 'persisted'; readonly batch: number }
-  /** The last `apply` effect is done up to this index (in memory; disk may be behind). */
+  /** The last `apply` effect is done up to this index, though not necessarily durable. */
   | { readonly type: 'applied'; readonly index: number }
-  /**
-   * Answers `fetch-log`: entries from its `from` on, as many as the bytes allow; empty if they are
-   * gone.
-   */
+  /** The result of `fetch-log`. Empty if the entries have been compacted. */
   | { readonly type: 'log-fetched'; readonly token: number; readonly entries: readonly Entry[] }
-  /** Answers `send-snapshot`: all of it was sent, and this is its index. */
+  /** The result of `send-snapshot`, with the index of the snapshot that was sent. */
   | { readonly type: 'snapshot-sent'; readonly to: PeerId; readonly index: number }
   | { readonly type: 'snapshot-failed'; readonly to: PeerId }
-  /** A whole, checked snapshot came from `from`, which led in `term`. */
+  /** A complete, verified snapshot arrived from the leader of `term`. */
   | {
       readonly type: 'snapshot-received'
       readonly from: PeerId
       readonly term: number
       readonly snapshot: SnapshotMeta
     }
-  /** Answers `install-snapshot`: data, log base and applied index have landed. */
+  /** The result of `install-snapshot`: the data, log base and applied index are durable. */
   | { readonly type: 'snapshot-installed'; readonly index: number }
-  /** Effects up to this index are on disk: the log may be cut there, less the catch-up tail. */
+  /** The state machine is durable up to this index, so the log may be compacted. */
   | { readonly type: 'compact'; readonly index: number }
   | { readonly type: 'peer-up'; readonly peer: PeerId }
   | { readonly type: 'peer-down'; readonly peer: PeerId }
-  /** Something happened that a quiet group should look at (a node fell silent). */
+  /** Ends quiescence, for example because a node has restarted. */
   | { readonly type: 'wake' }
   /** Campaign now, as if the election timeout had passed. */
   | { readonly type: 'campaign' }
 
-// ----------------------------------------------------------------------------------------- effects
-
 export type RaftEffect =
   /**
-   * Write all of it in this turn's batch, and give `persisted` once that has landed. First delete
-   * the entries of `truncate` (both ends inclusive), then put `entries`.
+   * In this turn's batch, delete the inclusive range `truncate`, then write the rest. Report
+   * `persisted` when it is durable.
    */
   | {
       readonly type: 'persist'
@@ -158,7 +201,7 @@ export type RaftEffect =
       readonly truncate: { readonly from: number; readonly to: number } | undefined
       readonly entries: readonly Entry[]
     }
-  /** `now`: may leave before this turn's batch has landed; otherwise it must not. */
+  /** Unless `now` is set, the message must wait until this turn's batch is durable. */
   | {
       readonly type: 'send'
       readonly to: PeerId
@@ -166,18 +209,15 @@ export type RaftEffect =
       readonly now: boolean
     }
   /**
-   * Committed and on this peer's disk: apply in order, then give `applied`. At most one is under
-   * way.
+   * Apply these committed, durable entries in order, then report `applied`. At most one is
+   * outstanding.
    */
   | { readonly type: 'apply'; readonly entries: readonly Entry[] }
-  /** The read of this token is linearizable once `index` is applied. */
+  /** The read with this token is linearizable once `index` is applied. */
   | { readonly type: 'read-state'; readonly token: number; readonly index: number }
-  /** The read was not served: leader lost, unknown or silent. It may be asked again. */
-  | { readonly type: 'read-refused'; readonly token: number }
-  /**
-   * Read entries from..to (inclusive) from disk, stopping after `maxBytes` but not before one
-   * entry.
-   */
+  /** The leader is unknown, has changed or did not respond. The read may be retried. */
+  | { readonly type: 'read-rejected'; readonly token: number }
+  /** Read entries `from` to `to` inclusive from disk: at least one, and at most `maxBytes`. */
   | {
       readonly type: 'fetch-log'
       readonly token: number
@@ -185,19 +225,18 @@ export type RaftEffect =
       readonly to: number
       readonly maxBytes: number
     }
-  /**
-   * Stream a snapshot of the applied state at this index or later; then `snapshot-sent` or
-   * `-failed`.
-   */
+  /** Send a snapshot at this index or later, then report `snapshot-sent` or `snapshot-failed`. */
   | { readonly type: 'send-snapshot'; readonly to: PeerId; readonly atLeastIndex: number }
   /**
-   * Replace data by the received snapshot, and log and base by its head, then give `snapshot-
-   * installed`. A crash on the way must come back either before it all or behind it all.
+   * Replace the data and the log with the received snapshot, then report `snapshot-installed`. This
+   * must be atomic across a crash.
    */
   | { readonly type: 'install-snapshot'; readonly snapshot: SnapshotMeta }
-  /** The received snapshot is of no use (older than what is here): drop it. */
+  /** Discard the received snapshot. */
   | { readonly type: 'snapshot-unused'; readonly snapshot: SnapshotMeta }
-  /** Delete entries from..to (inclusive) and record `base`, in one batch. May be lazy. */
+  /**
+   * Atomically delete entries `from` to `to` inclusive and record `base`. The write may be lazy.
+   */
   | {
       readonly type: 'compact-log'
       readonly base: SnapshotMeta
@@ -211,8 +250,8 @@ export type RaftEffect =
       readonly leader: PeerId | undefined
     }
   /**
-   * In force from the moment it is in the log (4.1); `committed` says whether it can still be
-   * undone.
+   * A configuration takes effect when it is appended (4.1). It can be reverted until it is
+   * `committed`.
    */
   | {
       readonly type: 'config-changed'
@@ -238,8 +277,6 @@ export type RaftMark =
   | 'raft.leader-transferred'
   | 'raft.quiesced'
 
-// ---------------------------------------------------------------------------------------- requests
-
 export type ProposeOutcome =
   | { readonly ok: true; readonly term: number; readonly index: number }
   | {
@@ -256,8 +293,8 @@ export interface MembershipStep {
 
 export type MembershipChange =
   /**
-   * More than one change of voters goes through a joint configuration, left by itself unless
-   * `explicitLeave`.
+   * Changing several voters uses a joint configuration, which ends automatically unless
+   * `explicitLeave` is set.
    */
   | {
       readonly type: 'change'
@@ -266,7 +303,7 @@ export type MembershipChange =
     }
   | { readonly type: 'leave-joint' }
 
-export type ChangeRefusal =
+export type ChangeRejection =
   | 'not-leader'
   | 'transferring'
   /** An earlier change, or this leader's first entry, is not committed yet (4.1). */
@@ -274,7 +311,7 @@ export type ChangeRefusal =
   | 'already-joint'
   | 'not-joint'
   | 'no-voters'
-  /** A peer is named twice, or is not in the configuration, or nothing would change. */
+  /** A peer is listed twice, or the configuration would stay the same. */
   | 'nothing-to-change'
   | 'learner-behind'
 
@@ -282,7 +319,7 @@ export type ChangeOutcome =
   | { readonly ok: true; readonly term: number; readonly index: number }
   | {
       readonly ok: false
-      readonly reason: ChangeRefusal
+      readonly reason: ChangeRejection
       readonly leader: PeerId | undefined
     }
 
@@ -294,26 +331,138 @@ export type TransferOutcome =
       readonly leader: PeerId | undefined
     }
 
-/** The machine (`new RaftMachine(config, restored)` in machine.ts). */
+/** Implemented by `RaftMachine`. */
 export interface Raft {
-  /** Takes one input. Cheap: what it causes is gathered until `take`. */
+  /** Processes one input. Its effects are buffered until `take`. */
   step(input: RaftInput): void
   /**
-   * Proposes one entry of kind `data`; kept, not copied. Many in one turn share a persist and an
+   * Proposes a `data` entry, without copying it. The proposals of a turn share one write and one
    * append.
    */
   propose(data: Bytes): ProposeOutcome
   change(change: MembershipChange): ChangeOutcome
   transfer(to: PeerId): TransferOutcome
   /**
-   * The effects of all steps since the last call, to be interpreted in order. Once a turn, or
-   * oftener.
+   * Returns the effects since the last call, to be executed in order. Call it at least once per
+   * turn.
    */
   take(): readonly RaftEffect[]
-  /**
-   * The head of a snapshot of the state after applying `index`, which is applied and not
-   * compacted.
-   */
+  /** The metadata of a snapshot at `index`, which must be applied and not compacted. */
   snapshotAt(index: number): SnapshotMeta
   status(): RaftStatus
 }
+
+/** The fields of every message between peers. Any message may be lost: senders retry. */
+interface MessageHeader {
+  readonly from: PeerId
+  readonly to: PeerId
+  /**
+   * The sender's term. In a pre-vote and its granted response, the term of the proposed election.
+   */
+  readonly term: number
+}
+
+export interface PreVote extends MessageHeader {
+  readonly kind: 'pre-vote'
+  readonly lastIndex: number
+  readonly lastTerm: number
+}
+
+export interface PreVoteResponse extends MessageHeader {
+  readonly kind: 'pre-vote-response'
+  readonly granted: boolean
+}
+
+export interface Vote extends MessageHeader {
+  readonly kind: 'vote'
+  readonly lastIndex: number
+  readonly lastTerm: number
+  /** Part of a leadership transfer (3.10), so it overrides leader stickiness. */
+  readonly transfer: boolean
+}
+
+export interface VoteResponse extends MessageHeader {
+  readonly kind: 'vote-response'
+  readonly granted: boolean
+}
+
+export interface Append extends MessageHeader {
+  readonly kind: 'append'
+  readonly prevIndex: number
+  readonly prevTerm: number
+  readonly commit: number
+  /** Consecutive from `prevIndex + 1`. May be empty. */
+  readonly entries: readonly Entry[]
+}
+
+export interface AppendResponse extends MessageHeader {
+  readonly kind: 'append-response'
+  readonly accepted: boolean
+  /** If accepted, the highest index known to match. If rejected, the request's `prevIndex`. */
+  readonly index: number
+  /** If rejected, the last entry at which the logs may match. Otherwise 0. */
+  readonly hintIndex: number
+  readonly hintTerm: number
+}
+
+/** Advances a follower's commit index when there is nothing to append. It has no response. */
+export interface Commit extends MessageHeader {
+  readonly kind: 'commit'
+  /** At most the follower's match index. */
+  readonly commit: number
+}
+
+export interface Heartbeat extends MessageHeader {
+  readonly kind: 'heartbeat'
+  /** At most the follower's match index. */
+  readonly commit: number
+  /** The leader's latest read round (6.4). The response echoes it. */
+  readonly round: number
+  /** The leader is quiescing, and the follower may do so too. */
+  readonly quiesce: boolean
+}
+
+export interface HeartbeatResponse extends MessageHeader {
+  readonly kind: 'heartbeat-response'
+  readonly round: number
+}
+
+/**
+ * The follower's log ends before an index that it acknowledged in this term, for example because
+ * its volume was restored from a snapshot. The leader resets its progress.
+ */
+export interface LogLost extends MessageHeader {
+  readonly kind: 'log-lost'
+}
+
+/** Requests one read index for all reads of a follower's turn. */
+export interface ReadIndexRequest extends MessageHeader {
+  readonly kind: 'read-index'
+  readonly id: number
+}
+
+export interface ReadIndexResponse extends MessageHeader {
+  readonly kind: 'read-index-response'
+  readonly id: number
+  readonly index: number
+}
+
+/** Makes the transferee campaign immediately (3.10). */
+export interface TimeoutNow extends MessageHeader {
+  readonly kind: 'timeout-now'
+}
+
+export type RaftMessage =
+  | PreVote
+  | PreVoteResponse
+  | Vote
+  | VoteResponse
+  | Append
+  | AppendResponse
+  | Commit
+  | Heartbeat
+  | HeartbeatResponse
+  | LogLost
+  | ReadIndexRequest
+  | ReadIndexResponse
+  | TimeoutNow

@@ -5,7 +5,7 @@
 
 import { lookup } from 'node:dns/promises'
 import { isIPv4 } from 'node:net'
-import type { Log } from '../../base/ports/log.ts'
+import type { Log } from '../../base/ports.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 
 /** Resolves a name to its IPv4 and IPv6 addresses. Rejects if there are none. */

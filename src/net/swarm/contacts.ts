@@ -1,7 +1,7 @@
 /** The known peers and their redial schedule. A disconnected peer is redialed indefinitely with jittered backoff. */
 
 import type { NodeName } from '../../base/ids.ts'
-import type { Random } from '../../base/ports/random.ts'
+import type { Random } from '../../base/ports.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 
 /** A known peer and its possible addresses. */

@@ -3,7 +3,7 @@
  * Members at other addresses are found in the cluster's private DHT, under a topic derived from the secret.
  */
 
-import type { Random } from '../../base/ports/random.ts'
+import type { Random } from '../../base/ports.ts'
 import type { Contact } from './contacts.ts'
 import type { Discovery, Endpoint, Swarm } from './hyperswarm-types.ts'
 

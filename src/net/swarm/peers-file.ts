@@ -7,7 +7,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
 import { tryUpdateFile } from '../../base/best-effort.ts'
 import type { NodeName } from '../../base/ids.ts'
-import { type Log, NOOP_LOG } from '../../base/ports/log.ts'
+import { type Log, NOOP_LOG } from '../../base/ports.ts'
 import type { RememberedPeer, RememberedPeers } from './swarm-options.ts'
 
 /** Reads the file and drops former members from it. `save` writes only if the content has changed. */

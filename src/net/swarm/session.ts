@@ -7,7 +7,7 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import type { Clock } from '../../base/ports/clock.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { LinkLane, PeerIdentity } from '../link.ts'
 import { type Decision, HANDSHAKE_TIMEOUT_MS } from './handshake.ts'
 import { IDLE_TIMEOUT_MS, type Lane } from './lane.ts'

@@ -1,6 +1,6 @@
 /**
  * `Links` over hyperswarm. Each member listens on one UDP port, discovers the others through the bootstrap addresses
- * or the cluster's topic, and keeps one link to each. See docs/links.md.
+ * or the cluster's topic, and keeps one link to each. See docs/internals/links.md.
  *
  * A peer rejected for its secret, cluster or identity is logged and redialed after 5 s, without a link event.
  */

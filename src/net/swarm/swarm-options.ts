@@ -2,9 +2,7 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import type { Clock } from '../../base/ports/clock.ts'
-import type { Log } from '../../base/ports/log.ts'
-import type { Random } from '../../base/ports/random.ts'
+import type { Clock, Log, Random } from '../../base/ports.ts'
 import type { LinkEvents, PeerIdentity } from '../link.ts'
 import type { Lookup } from './bootstrap-addresses.ts'
 import type { RejectionCause, VersionRange } from './handshake.ts'

@@ -146,7 +146,9 @@ const limits = z
       ),
     bulkLevelZeroFiles: integer(1, 12)
       .default(7)
-      .describe('Number of LevelDB level-0 files at which scrubs and incoming snapshots pause'),
+      .describe(
+        'Number of LevelDB level-0 files at which key compaction and incoming snapshots pause',
+      ),
     snapshotChunkBytes: integer(1024, 2 * MIB)
       .default(MIB / 8)
       .describe('Approximate size of a snapshot chunk, in bytes'),

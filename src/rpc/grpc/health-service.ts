@@ -1,6 +1,7 @@
 /**
- * `grpc.health.v1.Health`. The server as a whole serves from the moment its port is open; services that are named
- * here are asked whether they do. None serves while the node rejects writes for lack of disk space.
+ * `grpc.health.v1.Health`. The server itself (the empty name) is SERVING once its port is open;
+ * named services run their check. All are NOT_SERVING while the node rejects writes for lack of
+ * disk space.
  */
 
 import {
@@ -10,22 +11,22 @@ import {
 import { type Method, type StreamingCall, service } from './service.ts'
 import { Code, Status } from './status.ts'
 
-/** Whether a service serves, by its name. */
-export type Checks = ReadonlyMap<string, () => Promise<boolean>>
+/** Health checks by service name. */
+export type HealthChecks = ReadonlyMap<string, () => Promise<boolean>>
 
-interface Told {
+interface HealthResponse {
   readonly status: Serving
 }
 
 const UNKNOWN_SERVICE = new Status(Code.NOT_FOUND, 'unknown service')
-/** How often those who watch a service are told anew, if it changed. */
-const LOOK_EVERY_MS = 5000
+/** How often a watched service is checked. Only changes are sent. */
+const WATCH_INTERVAL_MS = 5000
 
 export function healthService(
-  checks: Checks,
+  checks: HealthChecks,
   hasSpace = async (): Promise<boolean> => true,
 ): readonly Method[] {
-  const look = async (name: string): Promise<Serving> => {
+  const statusOf = async (name: string): Promise<Serving> => {
     const check = name === '' ? async () => true : checks.get(name)
     if (check === undefined) return Serving.SERVICE_UNKNOWN
     return (await hasSpace()) && (await check()) ? Serving.SERVING : Serving.NOT_SERVING
@@ -33,50 +34,50 @@ export function healthService(
 
   return service(HealthDefinition, {
     async check({ service: name }) {
-      const status = await look(name)
+      const status = await statusOf(name)
       return status === Serving.SERVICE_UNKNOWN ? UNKNOWN_SERVICE : { status }
     },
 
     watch: (call) => {
-      const watcher = new Watcher(call, look)
+      const watcher = new Watcher(call, statusOf)
       return {
         message: ({ service: name }) => watcher.watch(name),
         halfClosed() {},
         drained() {},
-        gone: () => watcher.stop(),
+        aborted: () => watcher.stop(),
       }
     },
   })
 }
 
 class Watcher {
-  readonly #call: StreamingCall<Told>
-  readonly #look: (name: string) => Promise<Serving>
+  readonly #call: StreamingCall<HealthResponse>
+  readonly #statusOf: (name: string) => Promise<Serving>
   #timer: NodeJS.Timeout | undefined
-  #told: Serving | undefined
-  #gone = false
+  #lastSent: Serving | undefined
+  #stopped = false
 
-  constructor(call: StreamingCall<Told>, look: (name: string) => Promise<Serving>) {
+  constructor(call: StreamingCall<HealthResponse>, statusOf: (name: string) => Promise<Serving>) {
     this.#call = call
-    this.#look = look
+    this.#statusOf = statusOf
   }
 
   watch(name: string): void {
-    void this.#tell(name)
+    void this.#poll(name)
   }
 
   stop(): void {
-    this.#gone = true
+    this.#stopped = true
     clearTimeout(this.#timer)
   }
 
-  async #tell(name: string): Promise<void> {
-    const status = await this.#look(name)
-    if (this.#gone) return
-    if (status !== this.#told) this.#call.send({ status })
-    this.#told = status
+  async #poll(name: string): Promise<void> {
+    const status = await this.#statusOf(name)
+    if (this.#stopped) return
+    if (status !== this.#lastSent) this.#call.send({ status })
+    this.#lastSent = status
     if (status === Serving.SERVICE_UNKNOWN) return
     clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => void this.#tell(name), LOOK_EVERY_MS)
+    this.#timer = setTimeout(() => void this.#poll(name), WATCH_INTERVAL_MS)
   }
 }

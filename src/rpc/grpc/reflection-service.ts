@@ -1,4 +1,7 @@
-/** `grpc.reflection.v1.ServerReflection`: tools ask which services there are, and for their descriptors. */
+/**
+ * `grpc.reflection.v1.ServerReflection`: lists services and their descriptors for tools such as
+ * grpcurl.
+ */
 
 import { DESCRIPTORS } from '../proto/descriptors.ts'
 import {
@@ -9,7 +12,7 @@ import {
 import { type Method, service } from './service.ts'
 import { Code, type CodeNumber } from './status.ts'
 
-type Answer = ServerReflectionResponse['messageResponse']
+type Response = ServerReflectionResponse['messageResponse']
 type File = (typeof DESCRIPTORS)[number]
 
 const FILES: ReadonlyMap<string, File> = new Map(DESCRIPTORS.map((file) => [file.name, file]))
@@ -17,44 +20,44 @@ const BY_SYMBOL: ReadonlyMap<string, File> = new Map(
   DESCRIPTORS.flatMap((file) => file.symbols.map((symbol) => [symbol, file] as const)),
 )
 
-/** `services`: the names of all that the server offers. */
+/** `services` are the full names of the server's services. */
 export function reflectionService(services: readonly string[]): readonly Method[] {
   return service(ServerReflectionDefinition, {
     serverReflectionInfo: (call) => ({
       message(request) {
-        const messageResponse = answerTo(request, services)
+        const messageResponse = respond(request, services)
         call.send({ validHost: request.host, originalRequest: request, messageResponse })
       },
       halfClosed: () => call.finish(),
       drained() {},
-      gone() {},
+      aborted() {},
     }),
   })
 }
 
-function answerTo(
+function respond(
   { messageRequest }: ServerReflectionRequest,
   services: readonly string[],
-): Answer {
+): Response {
   switch (messageRequest?.$case) {
     case 'listServices': {
       const value = { service: services.map((name) => ({ name })) }
       return { $case: 'listServicesResponse', value }
     }
     case 'fileByFilename':
-      return filesFrom(FILES.get(messageRequest.value), messageRequest.value)
+      return fileResponse(FILES.get(messageRequest.value), messageRequest.value)
     case 'fileContainingSymbol':
-      return filesFrom(BY_SYMBOL.get(messageRequest.value), messageRequest.value)
+      return fileResponse(BY_SYMBOL.get(messageRequest.value), messageRequest.value)
     case 'fileContainingExtension':
     case 'allExtensionNumbersOfType':
-      return failed(Code.NOT_FOUND, 'there are no extensions here')
+      return errorResponse(Code.NOT_FOUND, 'this server has no extensions')
     case undefined:
-      return failed(Code.INVALID_ARGUMENT, 'the request asks for nothing that is known here')
+      return errorResponse(Code.INVALID_ARGUMENT, 'unknown reflection request')
   }
 }
 
-function filesFrom(file: File | undefined, wanted: string): Answer {
-  if (file === undefined) return failed(Code.NOT_FOUND, `${wanted} is not defined here`)
+function fileResponse(file: File | undefined, requested: string): Response {
+  if (file === undefined) return errorResponse(Code.NOT_FOUND, `${requested} is not defined`)
   const fileDescriptorProto = [...withImports(file)].map(({ base64 }) =>
     Uint8Array.from(Buffer.from(base64, 'base64')),
   )
@@ -70,7 +73,7 @@ function withImports(file: File, seen = new Set<File>()): ReadonlySet<File> {
   return seen
 }
 
-const failed = (errorCode: CodeNumber, errorMessage: string): Answer => ({
+const errorResponse = (errorCode: CodeNumber, errorMessage: string): Response => ({
   $case: 'errorResponse',
   value: { errorCode, errorMessage },
 })

@@ -1,17 +1,18 @@
 /**
- * What a service is to the gRPC layer: a generated definition and a handler for each method it offers. A
- * method without a handler answers UNIMPLEMENTED by its name.
+ * Binds handlers to a generated service definition. A method without a handler returns
+ * UNIMPLEMENTED.
  */
 
-import type { Caller } from '../../api/gate/caller.ts'
 import type { Bytes } from '../../base/bytes.ts'
-import type { Peer } from '../peer.ts'
 import { decodeMessage } from '../protobuf.ts'
-import type { Fields } from '../transport.ts'
-import { MessageWriter } from './message-writer.ts'
+import type { HeaderFields, Peer } from '../transport.ts'
+import { MessageWriter } from './framing.ts'
 import { Code, Status } from './status.ts'
 
-/** The codec that the generator makes of a message; its own writer is never used here. */
+/**
+ * The generated codec of a message. It is always used with `MessageWriter` instead of its default
+ * writer.
+ */
 export interface MessageType<T> {
   encode(message: T, writer?: never): unknown
   decode(bytes: Uint8Array): T
@@ -32,33 +33,36 @@ export interface ServiceDefinition {
   readonly methods: Readonly<Record<string, MethodDefinition>>
 }
 
-/** What a call met on its way, as far as somebody writes it down. */
-export interface CallStory {
-  /** Undefined: it was of none that there is. */
+/** Diagnostics that a handler collects during a call, for the slow log and metrics. */
+export interface CallTrace {
+  /** Undefined if the call named no existing namespace. */
   readonly namespace: string | undefined
-  /** For the log: no keys, no values. */
+  /** Log fields. They never contain keys or values. */
   fields(): object
-  /** What the client is told beside an answer. */
-  readonly metadata?: Fields | undefined
+  /** Added to the response headers. */
+  readonly metadata?: HeaderFields | undefined
 }
 
-/** What a handler may know of its call. */
+/** A unary call as its handler sees it. */
 export interface Call {
-  readonly method: Pick<Method, 'service' | 'name'>
-  /** Begun by a handler that has one to tell. */
-  story: CallStory | undefined
-  /** Set by a handler, at once, after whose answer no view of the request is left: its memory is used again. */
-  keepsNothing?: boolean
-  /** Metadata and the protocol's own fields, lower case. */
-  readonly fields: Fields
+  readonly method: MethodName
+  /** Set by handlers that trace their calls. */
+  story: CallTrace | undefined
+  /**
+   * A handler sets this synchronously if it keeps no view of the request after responding. The
+   * buffer is then reused.
+   */
+  releasesRequest?: boolean
+  /** Request metadata and pseudo-header fields. */
+  readonly fields: HeaderFields
   readonly peer: Peer
-  /** Undefined where everybody may do everything. */
-  readonly caller: Caller | undefined
-  /** Size of the request's message, as it came. */
+  /** Set by the `MessageInterceptor`. */
+  readonly caller: unknown
+  /** The encoded size of the request message. */
   readonly requestBytes: number
 }
 
-/** An answer with fields that are encoded already: they go first, as they are. */
+/** A response with some fields already encoded. They are written first, unchanged. */
 export class PartlyEncoded<Response> {
   readonly fields: readonly Bytes[]
   readonly rest: Response
@@ -69,42 +73,52 @@ export class PartlyEncoded<Response> {
   }
 }
 
-/** Never rejects for what a client did; a rejection is a bug and becomes UNKNOWN with its text. */
+/** Returns a `Status` for client errors. A rejected promise is a bug and becomes UNKNOWN. */
 export type UnaryHandler<Request, Response> = (
   request: Request,
   call: Call,
 ) => Promise<Response | PartlyEncoded<Response> | Status>
 
 export interface StreamingCall<Response> {
-  readonly method: Pick<Method, 'service' | 'name'>
-  readonly fields: Fields
+  readonly method: MethodName
+  readonly fields: HeaderFields
   readonly peer: Peer
-  /** Known from the first message on; undefined where everybody may do everything. */
-  readonly caller: Caller | undefined
-  /** False: the client is slow; send no more until `drained`. */
+  /** Set by the `MessageInterceptor` from the first message on. */
+  readonly caller: unknown
+  /** Returns false under backpressure: wait for `drained`. */
   send(message: Response): boolean
-  /** The same for a message that `encoderOf` has put in its frame, because many are to hear it. */
+  /**
+   * Like `send`, for a message framed by `encoderOf`, so that many calls can share one encoding.
+   */
   sendFrame(frame: Bytes): boolean
-  /** While held, no message comes; what the client sends fills its window and then waits there. */
+  /**
+   * Suspends or resumes the delivery of messages. While suspended, flow control stops the client.
+   */
   hold(on: boolean): void
   /**
    * Keeps the current message's permissions under review until the returned function is called: the stream ends if
    * the caller loses them. Without it, only the latest message is reviewed.
    */
   retain(): () => void
-  /** Ends the call, with OK unless a status says otherwise. Later calls do nothing. */
+  /** Ends the call, by default with OK. Later calls do nothing. */
   finish(status?: Status): void
 }
 
-/** Who listens to a streaming call. `gone` comes last, if the call ended without `finish`. */
+/**
+ * Receives the events of a streaming call. `aborted` is the last event, unless the handler called
+ * `finish`.
+ */
 export interface StreamingListener<Request> {
   message(request: Request): void
-  /** The gate rejected this message. Returns true if the listener answers it and the stream stays open. */
+  /**
+   * The interceptor rejected this message. Returns true if the listener responds to it and the
+   * stream stays open.
+   */
   rejected?(request: Request, status: Status): boolean
-  /** The client sends no more. */
+  /** The client sends no more messages. */
   halfClosed(): void
   drained(): void
-  gone(): void
+  aborted(): void
 }
 
 export type StreamingHandler<Request, Response> = (
@@ -124,15 +138,18 @@ export type HandlersOf<D extends ServiceDefinition> = {
   readonly [Name in keyof D['methods']]?: HandlerOf<D['methods'][Name]>
 }
 
-/** A method ready to be called, its metric names spelled out once. */
-export interface Method {
+export interface MethodName {
   readonly service: string
   readonly name: string
+}
+
+/** A method bound to its handler, with precomputed metric names. */
+export interface Method extends MethodName {
   readonly labels: string
-  /** The counter of its calls. */
-  readonly started: string
+  /** The name of the counter of started calls. */
+  readonly startedMetric: string
   decode(bytes: Bytes): unknown
-  /** The message in a gRPC frame. */
+  /** Encodes a response as a length-prefixed message. */
   encode(message: unknown): Bytes
   readonly run:
     | { readonly type: 'unary'; readonly handler: UnaryHandler<unknown, unknown> }
@@ -150,20 +167,20 @@ export function service<D extends ServiceDefinition>(
       service: definition.fullName,
       name: method.name,
       labels,
-      started: `grpc_server_started_total{${labels}}`,
+      startedMetric: `grpc_server_started_total{${labels}}`,
       decode: (bytes) => decodeMessage(method.requestType, bytes),
       encode: encoderOf(method),
-      run: runOf(method, handlers[key as keyof D['methods']]),
+      run: bindHandler(method, handlers[key as keyof D['methods']]),
     }
   })
 }
 
-/** One message at a time is encoded on a thread, so one writer serves all. */
+/** Encoding is synchronous, so one writer per thread is enough. */
 const writer = new MessageWriter()
 
 type Encode = (message: unknown, into: MessageWriter) => unknown
 
-/** The message in a gRPC frame. */
+/** Encodes a response as a length-prefixed message. */
 export function encoderOf({ responseType }: MethodDefinition): (message: unknown) => Bytes {
   const encode = responseType.encode as unknown as Encode
   return (message) => {
@@ -175,7 +192,7 @@ export function encoderOf({ responseType }: MethodDefinition): (message: unknown
   }
 }
 
-function runOf(method: MethodDefinition, handler: unknown): Method['run'] {
+function bindHandler(method: MethodDefinition, handler: unknown): Method['run'] {
   if (handler === undefined) {
     const text = `method ${method.name} not implemented`
     return { type: 'absent', status: new Status(Code.UNIMPLEMENTED, text) }

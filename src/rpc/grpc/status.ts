@@ -1,6 +1,6 @@
-/** How a call ended: gRPC's codes, and the fields that carry them. */
+/** gRPC status codes, and their encoding in trailers. */
 
-import type { Fields } from '../transport.ts'
+import type { HeaderFields } from '../transport.ts'
 
 export const Code = {
   OK: 0,
@@ -24,20 +24,20 @@ export const Code = {
 
 export type CodeNumber = (typeof Code)[keyof typeof Code]
 
-/** The end of a call other than success. A value, not an error: it is returned, never thrown. */
+/** The outcome of a failed call. It is returned, never thrown. */
 export class Status {
   readonly code: CodeNumber
   readonly message: string
-  #trailers: Fields | undefined
-  #headersAlone: Fields | undefined
+  #trailers: HeaderFields | undefined
+  #headersAlone: HeaderFields | undefined
 
   constructor(code: CodeNumber, message: string) {
     this.code = code
-    this.message = shortened(message)
+    this.message = truncate(message)
   }
 
-  /** After headers were sent. */
-  trailers(): Fields {
+  /** For a call whose headers were already sent. */
+  trailers(): HeaderFields {
     this.#trailers ??= {
       'grpc-status': String(this.code),
       'grpc-message': percentEncode(this.message),
@@ -45,26 +45,33 @@ export class Status {
     return this.#trailers
   }
 
-  /** The whole answer, when nothing was sent before. */
-  headersAlone(): Fields {
-    this.#headersAlone ??= { ...HEADERS, ...this.trailers() }
+  /** The Trailers-Only response, for a call that has sent nothing. */
+  trailersOnly(): HeaderFields {
+    this.#headersAlone ??= { ...RESPONSE_HEADERS, ...this.trailers() }
     return this.#headersAlone
   }
 }
 
 /** Clients drop a response with more than 8 KiB of metadata, and with it the status. */
-const ENCODED_TEXT_MAX = 4096
+const MAX_ENCODED_MESSAGE_BYTES = 4096
 
-/** A text is long because it quotes the request: its start and end say what is wrong. */
-function shortened(text: string): string {
-  const fits = text.length <= ENCODED_TEXT_MAX && percentEncode(text).length <= ENCODED_TEXT_MAX
+/**
+ * Long messages quote the request. Their start and end describe the error, so the middle is cut.
+ */
+function truncate(text: string): string {
+  const fits =
+    text.length <= MAX_ENCODED_MESSAGE_BYTES &&
+    percentEncode(text).length <= MAX_ENCODED_MESSAGE_BYTES
   return fits ? text : `${text.slice(0, 250)}...${text.slice(-200)}`.toWellFormed()
 }
 
-export const HEADERS: Fields = { ':status': '200', 'content-type': 'application/grpc' }
-export const OK_TRAILERS: Fields = { 'grpc-status': '0', 'grpc-message': '' }
+export const RESPONSE_HEADERS: HeaderFields = {
+  ':status': '200',
+  'content-type': 'application/grpc',
+}
+export const OK_TRAILERS: HeaderFields = { 'grpc-status': '0', 'grpc-message': '' }
 
-/** Bytes outside the printable ones, and the percent sign, as %XX of UTF-8. */
+/** Encodes `grpc-message`: the percent sign and UTF-8 bytes outside printable ASCII become %XX. */
 export function percentEncode(text: string): string {
   if (/^[ -$&-~]*$/.test(text)) return text
   let encoded = ''

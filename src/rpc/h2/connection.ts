@@ -1,112 +1,178 @@
 /**
- * One HTTP/2 connection: frames in, streams of them, frames out. Whatever the peer does against the
- * protocol ends this connection with the code that RFC 9113 names, and nothing else. Numbers are its sections.
+ * The server side of an HTTP/2 connection. Protocol violations end the stream or the connection
+ * with the error code that RFC 9113 specifies. Numbers in comments are its sections.
  */
 
 import type { Socket } from 'node:net'
 import type { Bytes } from '../../base/bytes.ts'
 import { NumberMap } from '../../base/number-map.ts'
-import { SocketPeer } from '../peer.ts'
-import type { DoorOptions, Fields, Gone, OpenStream } from '../transport.ts'
-import { ClosedStreams } from './closed-streams.ts'
-import { FloodGuard } from './flood-guard.ts'
-import { type Frame, FrameReader } from './frame-reader.ts'
-import { type Carrier, FrameStream, STREAM_WINDOW } from './frame-stream.ts'
 import {
-  answerFrames,
+  type AbortReason,
+  type HeaderFields,
+  SocketPeer,
+  type StreamHandler,
+  type TransportOptions,
+} from '../transport.ts'
+import {
   ConnectionError,
   ErrorCode,
   Flag,
-  FRAME_MAX,
+  type Frame,
+  FrameReader,
   FrameType,
   frame,
   goawayFrame,
+  MAX_FRAME_BYTES,
+  MAX_WINDOW,
+  parseSettings,
   resetFrame,
+  responseFrames,
   Setting,
   settingsFrame,
-  settingsIn,
-  WINDOW_MAX,
-  windowFrame,
+  windowUpdateFrame,
 } from './frames.ts'
-import { HeaderReader } from './header-reader.ts'
-import { Outbox } from './outbox.ts'
-import { Pulse } from './pulse.ts'
+import { HpackDecoder } from './hpack.ts'
+import { Keepalive } from './keepalive.ts'
 import { isRequest, isTrailers } from './request-fields.ts'
+import { Http2Stream, STREAM_WINDOW, type StreamConnection } from './stream.ts'
+import { WriteBuffer } from './write-buffer.ts'
 
-const FIRST_WINDOW = 65_535
+const MAX_CLOSED_STREAMS = 128
+
+/**
+ * The most recently closed streams. Frames may still be in flight for a stream that the server
+ * reset; on any other closed stream they are an error (5.1).
+ */
+export class ClosedStreams {
+  /** Stream IDs, negated if the server reset the stream. */
+  readonly #ring = new Int32Array(MAX_CLOSED_STREAMS)
+  #next = 0
+
+  add(id: number, resetLocally: boolean): void {
+    this.#ring[this.#next] = resetLocally ? -id : id
+    this.#next = (this.#next + 1) % MAX_CLOSED_STREAMS
+  }
+
+  resetLocally(id: number): boolean {
+    return this.#ring.includes(-id)
+  }
+
+  has(id: number): boolean {
+    return this.#ring.includes(id)
+  }
+}
+
+const FLOOD_BURST = 10_000
+const FLOOD_TOKENS_PER_SECOND = 1_000
+/** A peer may update both the stream and the connection window for each DATA frame. */
+const FLOOD_TOKENS_PER_DATA_FRAME = 2
+
+/**
+ * A token bucket for frames that cause work without making progress: resets, settings, priorities,
+ * empty DATA and window updates. It stops floods such as Rapid Reset (CVE-2023-44487).
+ */
+export class FloodGuard {
+  #tokens = FLOOD_BURST
+  #lastMs = 0
+
+  /** Takes a token. Returns false if there is none. */
+  allows(nowMs: number): boolean {
+    const earned = ((nowMs - this.#lastMs) / 1000) * FLOOD_TOKENS_PER_SECOND
+    this.#tokens = Math.min(FLOOD_BURST, this.#tokens + earned) - 1
+    this.#lastMs = nowMs
+    return this.#tokens >= 0
+  }
+
+  dataSent(): void {
+    this.#tokens += FLOOD_TOKENS_PER_DATA_FRAME
+  }
+}
+
+const DEFAULT_WINDOW = 65_535
 const CONNECTION_WINDOW = 4 << 20
-/** Sent at once of one byte string, so that a long one does not fill the socket's queue. */
-const CHUNK_MAX = 256 * 1024
-const NOTHING = Buffer.alloc(0)
-/** How long a peer that broke the protocol may take to hear of it. */
-const GOODBYE_MS = 1_000
+/**
+ * The most that one call queues from a buffer, so that a large message does not fill the socket's
+ * queue.
+ */
+const MAX_CHUNK_BYTES = 256 * 1024
+const EMPTY = Buffer.alloc(0)
+/**
+ * How long the connection stays open after a connection error, so that the peer can read the
+ * GOAWAY.
+ */
+const LINGER_MS = 1_000
 
-export class Connection implements Carrier {
+export class Connection implements StreamConnection {
   readonly peer: SocketPeer
   readonly #socket: Socket
-  readonly #options: DoorOptions
-  readonly #open: OpenStream
+  readonly #options: TransportOptions
+  readonly #open: StreamHandler
   readonly #whenOver: () => void
-  readonly #out: Outbox
+  readonly #out: WriteBuffer
   readonly #reader: FrameReader
-  readonly #fields = new HeaderReader()
-  readonly #streams = new NumberMap<FrameStream>()
-  readonly #pulse: Pulse
+  readonly #decoder = new HpackDecoder()
+  readonly #streams = new NumberMap<Http2Stream>()
+  readonly #keepalive: Keepalive
   readonly #floods = new FloodGuard()
-  readonly #closed = new ClosedStreams()
-  #goodbye: NodeJS.Timeout | undefined
+  readonly #closedStreams = new ClosedStreams()
+  #lingerTimer: NodeJS.Timeout | undefined
   #lastStream = 0
-  #sendWindow = FIRST_WINDOW
-  #streamWindow = FIRST_WINDOW
-  #uncredited = 0
+  #sendWindow = DEFAULT_WINDOW
+  #streamWindow = DEFAULT_WINDOW
+  #unacknowledgedBytes = 0
   #closing = false
-  #over = false
+  #destroyed = false
 
-  /** Takes the socket over, with whatever was read from it put back. */
-  constructor(socket: Socket, options: DoorOptions, open: OpenStream, whenOver: () => void) {
-    this.#whenOver = whenOver
+  /** Takes over the socket. Bytes already read from it must have been put back. */
+  constructor(
+    socket: Socket,
+    options: TransportOptions,
+    onStream: StreamHandler,
+    onClosed: () => void,
+  ) {
+    this.#whenOver = onClosed
     this.#socket = socket
     this.peer = new SocketPeer(socket)
     this.#options = options
-    this.#open = open
-    this.#out = new Outbox(socket, () => this.#flushAll())
-    this.#reader = new FrameReader((frame) => this.#take(frame))
-    this.#pulse = new Pulse({
+    this.#open = onStream
+    this.#out = new WriteBuffer(socket, () => this.#flushAll())
+    this.#reader = new FrameReader((frame) => this.#onFrame(frame))
+    this.#keepalive = new Keepalive({
       options,
       put: (frame) => this.#out.put(frame),
-      lost: () => this.cut(),
+      onTimeout: () => this.destroy(),
     })
     socket.on('end', () => socket.end())
     socket.on('error', () => {})
-    socket.on('close', () => this.#lost())
+    socket.on('close', () => this.#onSocketClosed())
     socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.resume()
-    this.#greet()
+    this.#sendPreface()
   }
 
   get writable(): boolean {
     return this.#out.writable
   }
 
-  /** Takes no new streams; ends when those under way have (6.8). */
+  /** Shuts down gracefully: refuses new streams and closes when the open ones have ended (6.8). */
   close(): void {
     this.#closing = true
     this.#out.put(goawayFrame(this.#lastStream, ErrorCode.none))
     this.#endIfIdle()
   }
 
-  /** At once: it counts no more when this returns. */
-  cut(): void {
+  /** Closes immediately. `onClosed` has been called when this returns. */
+  destroy(): void {
     this.#socket.destroy()
-    this.#lost()
+    this.#onSocketClosed()
   }
 
-  headers(stream: number, block: Bytes, end: boolean): void {
+  writeHeaders(stream: number, block: Bytes, end: boolean): void {
     let flags: number = end ? Flag.endStream : 0
     let type: number = FrameType.headers
     let from = 0
     do {
-      const part = block.subarray(from, from + FRAME_MAX)
+      const part = block.subarray(from, from + MAX_FRAME_BYTES)
       from += part.length
       if (from === block.length) flags |= Flag.endHeaders
       this.#out.put(frame(type, flags, stream, part))
@@ -115,61 +181,67 @@ export class Connection implements Carrier {
     } while (from < block.length)
   }
 
-  data(stream: number, bytes: Bytes, from: number, room: number): number {
+  writeData(stream: number, bytes: Bytes, from: number, streamWindow: number): number {
     if (!this.#out.writable) return 0
-    const length = Math.max(0, Math.min(bytes.length - from, room, this.#sendWindow, CHUNK_MAX))
-    for (let sent = 0; sent < length; sent += FRAME_MAX) {
-      const end = Math.min(sent + FRAME_MAX, length)
-      const whole = end - sent === bytes.length
-      this.#out.putData(stream, whole ? bytes : bytes.subarray(from + sent, from + end))
+    const length = Math.max(
+      0,
+      Math.min(bytes.length - from, streamWindow, this.#sendWindow, MAX_CHUNK_BYTES),
+    )
+    for (let sent = 0; sent < length; sent += MAX_FRAME_BYTES) {
+      const end = Math.min(sent + MAX_FRAME_BYTES, length)
+      const isEntireBuffer = end - sent === bytes.length
+      this.#out.putData(stream, isEntireBuffer ? bytes : bytes.subarray(from + sent, from + end))
     }
     this.#sendWindow -= length
-    // As etcd's server has it: each piece that goes out makes the pings around it welcome.
+    // As in etcd's server, every write of data resets the ping strikes.
     if (length > 0) {
-      this.sent()
+      this.onSent()
       this.#floods.dataSent()
     }
     return length
   }
 
-  /** A whole answer in one piece; false if it does not fit the window or the frames. */
-  answer(stream: number, headers: Bytes, bytes: Bytes, trailers: Bytes): boolean {
-    const fits = bytes.length <= this.#sendWindow && bytes.length <= FRAME_MAX
-    if (!fits || headers.length + trailers.length > FRAME_MAX) return false
+  /**
+   * Sends a complete response in one buffer. Returns false if it exceeds the window or the frame
+   * size.
+   */
+  writeResponse(stream: number, headers: Bytes, bytes: Bytes, trailers: Bytes): boolean {
+    const fits = bytes.length <= this.#sendWindow && bytes.length <= MAX_FRAME_BYTES
+    if (!fits || headers.length + trailers.length > MAX_FRAME_BYTES) return false
     this.#sendWindow -= bytes.length
     this.#floods.dataSent()
-    this.#out.put(answerFrames(stream, headers, bytes, trailers))
+    this.#out.put(responseFrames(stream, headers, bytes, trailers))
     return true
   }
 
-  credit(stream: number, bytes: number): void {
-    this.#out.put(windowFrame(stream, bytes))
+  writeWindowUpdate(stream: number, bytes: number): void {
+    this.#out.put(windowUpdateFrame(stream, bytes))
   }
 
-  ended(stream: FrameStream): void {
-    // A peer still sending is told that nobody reads (8.1).
+  onStreamEnded(stream: Http2Stream): void {
+    // Stop a peer that is still sending its request (8.1).
     if (!stream.requestEnded) this.#out.put(resetFrame(stream.id, ErrorCode.none))
-    this.#forget(stream, !stream.requestEnded)
+    this.#removeStream(stream, !stream.requestEnded)
   }
 
-  reset(stream: FrameStream, code: number): void {
+  reset(stream: Http2Stream, code: number): void {
     if (!this.#streams.has(stream.id)) return
     this.#out.put(resetFrame(stream.id, code))
-    this.#forget(stream, true)
+    this.#removeStream(stream, true)
   }
 
-  sent(): void {
-    this.#pulse.sent()
+  onSent(): void {
+    this.#keepalive.onSent()
   }
 
-  #greet(): void {
+  #sendPreface(): void {
     this.#out.put(
       settingsFrame([
         [Setting.maxStreams, this.#options.maxConcurrentStreams],
         [Setting.initialWindow, STREAM_WINDOW],
       ]),
     )
-    this.#out.put(windowFrame(0, CONNECTION_WINDOW - FIRST_WINDOW))
+    this.#out.put(windowUpdateFrame(0, CONNECTION_WINDOW - DEFAULT_WINDOW))
   }
 
   #read(chunk: Buffer): void {
@@ -181,191 +253,192 @@ export class Connection implements Carrier {
     }
   }
 
-  #take(frame: Frame): void {
+  #onFrame(frame: Frame): void {
     switch (frame.type) {
       case FrameType.data:
-        this.#data(frame)
+        this.#onData(frame)
         return
       case FrameType.headers:
-        this.#headers(frame)
+        this.#onHeaders(frame)
         return
       case FrameType.reset:
-        this.#reset(frame)
+        this.#onReset(frame)
         return
       case FrameType.settings:
-        this.#mayFlood()
-        if ((frame.flags & Flag.ack) === 0) this.#settings(frame.payload)
+        this.#checkFlood()
+        if ((frame.flags & Flag.ack) === 0) this.#onSettings(frame.payload)
         return
       case FrameType.ping:
-        this.#pulse.take(frame.flags, frame.payload, this.#streams.size > 0)
+        this.#keepalive.onPing(frame.flags, frame.payload, this.#streams.size > 0)
         return
-      case FrameType.window:
-        this.#mayFlood()
-        this.#widen(frame)
+      case FrameType.windowUpdate:
+        this.#checkFlood()
+        this.#onWindowUpdate(frame)
         return
       default:
-        this.#mayFlood()
+        this.#checkFlood()
     }
   }
 
-  /** 6.1, and for the windows 6.9.1. */
-  #data({ stream: id, flags, payload, length }: Frame): void {
-    this.#uncredited += length
-    if (this.#uncredited > CONNECTION_WINDOW) {
-      throw new ConnectionError(ErrorCode.flowControl, 'beyond the window')
+  /** Sections 6.1 and 6.9.1. */
+  #onData({ stream: id, flags, payload, length }: Frame): void {
+    this.#unacknowledgedBytes += length
+    if (this.#unacknowledgedBytes > CONNECTION_WINDOW) {
+      throw new ConnectionError(ErrorCode.flowControl, 'connection flow-control window exceeded')
     }
-    if (this.#uncredited * 2 >= CONNECTION_WINDOW) {
-      this.#out.put(windowFrame(0, this.#uncredited))
-      this.#uncredited = 0
+    if (this.#unacknowledgedBytes * 2 >= CONNECTION_WINDOW) {
+      this.#out.put(windowUpdateFrame(0, this.#unacknowledgedBytes))
+      this.#unacknowledgedBytes = 0
     }
-    this.#mustHaveBegun(id)
+    this.#checkNotIdle(id)
     const end = (flags & Flag.endStream) !== 0
-    if (payload.length === 0 && !end) this.#mayFlood()
+    if (payload.length === 0 && !end) this.#checkFlood()
     const stream = this.#streams.get(id)
     if (stream === undefined) {
-      if (!this.#closed.resetHere(id)) this.#refuse(id, ErrorCode.streamClosed)
-    } else if (stream.requestEnded) this.#broken(stream, ErrorCode.streamClosed)
-    else if (!stream.isAsLongAsTold(payload.length, end)) this.#broken(stream, ErrorCode.protocol)
+      if (!this.#closedStreams.resetLocally(id)) this.#sendReset(id, ErrorCode.streamClosed)
+    } else if (stream.requestEnded) this.#streamError(stream, ErrorCode.streamClosed)
+    else if (!stream.checkContentLength(payload.length, end))
+      this.#streamError(stream, ErrorCode.protocol)
     else {
-      stream.arrived(payload, length)
-      if (end) stream.finished()
+      stream.onData(payload, length)
+      if (end) stream.onEndStream()
     }
   }
 
-  #headers({ stream: id, flags, payload }: Frame): void {
-    const fields = this.#fields.read(payload)
+  #onHeaders({ stream: id, flags, payload }: Frame): void {
+    const fields = this.#decoder.read(payload)
     const end = (flags & Flag.endStream) !== 0
     const known = this.#streams.get(id)
-    if (known !== undefined) this.#trailers(known, fields, end)
+    if (known !== undefined) this.#onTrailers(known, fields, end)
     else if (id % 2 === 0)
-      throw new ConnectionError(ErrorCode.protocol, 'a stream of the wrong side')
-    else if (id <= this.#lastStream) this.#belated(id)
-    else this.#begin(id, fields, end)
+      throw new ConnectionError(ErrorCode.protocol, 'client stream IDs must be odd')
+    else if (id <= this.#lastStream) this.#onClosedStreamHeaders(id)
+    else this.#openStream(id, fields, end)
   }
 
-  /** 5.1.1, 5.1.2. */
-  #begin(id: number, fields: Fields | undefined, end: boolean): void {
+  /** Sections 5.1.1 and 5.1.2. */
+  #openStream(id: number, fields: HeaderFields | undefined, end: boolean): void {
     this.#lastStream = id
-    const crowded = this.#streams.size >= this.#options.maxConcurrentStreams
-    if (this.#closing || crowded) {
-      this.#refuse(id, ErrorCode.refused)
+    const atLimit = this.#streams.size >= this.#options.maxConcurrentStreams
+    if (this.#closing || atLimit) {
+      this.#sendReset(id, ErrorCode.refused)
       return
     }
     if (fields === undefined || !isRequest(fields)) {
-      this.#refuse(id, ErrorCode.protocol)
+      this.#sendReset(id, ErrorCode.protocol)
       return
     }
-    const stream = new FrameStream(id, fields, this, this.#streamWindow)
-    if (!stream.isAsLongAsTold(0, end)) {
-      this.#refuse(id, ErrorCode.protocol)
+    const stream = new Http2Stream(id, fields, this, this.#streamWindow)
+    if (!stream.checkContentLength(0, end)) {
+      this.#sendReset(id, ErrorCode.protocol)
       return
     }
     this.#streams.set(id, stream)
     stream.requestEnded = end
     stream.receiver = this.#open(stream)
-    if (end) stream.finished()
+    if (end) stream.onEndStream()
   }
 
-  /** A second block of a stream (8.1). */
-  #trailers(stream: FrameStream, fields: Fields | undefined, end: boolean): void {
-    if (stream.requestEnded) this.#broken(stream, ErrorCode.streamClosed)
+  /** A second field block on a stream (8.1). */
+  #onTrailers(stream: Http2Stream, fields: HeaderFields | undefined, end: boolean): void {
+    if (stream.requestEnded) this.#streamError(stream, ErrorCode.streamClosed)
     else if (
       !end ||
       fields === undefined ||
       !isTrailers(fields) ||
-      !stream.isAsLongAsTold(0, true)
+      !stream.checkContentLength(0, true)
     ) {
-      this.#broken(stream, ErrorCode.protocol)
-    } else stream.finished()
+      this.#streamError(stream, ErrorCode.protocol)
+    } else stream.onEndStream()
   }
 
-  /** A block of a stream that is over (5.1), or that was left out (5.1.1). */
-  #belated(id: number): void {
-    if (this.#closed.resetHere(id)) return
-    const code = this.#closed.has(id) ? ErrorCode.streamClosed : ErrorCode.protocol
-    throw new ConnectionError(code, `stream ${id} is over`)
+  /** HEADERS on a stream that is closed (5.1) or whose ID was skipped (5.1.1). */
+  #onClosedStreamHeaders(id: number): void {
+    if (this.#closedStreams.resetLocally(id)) return
+    const code = this.#closedStreams.has(id) ? ErrorCode.streamClosed : ErrorCode.protocol
+    throw new ConnectionError(code, `stream ${id} is closed`)
   }
 
-  #reset({ stream: id }: Frame): void {
-    this.#mustHaveBegun(id)
-    this.#mayFlood()
+  #onReset({ stream: id }: Frame): void {
+    this.#checkNotIdle(id)
+    this.#checkFlood()
     const stream = this.#streams.get(id)
     if (stream === undefined) return
-    this.#forget(stream, false)
-    stream.gone('reset-by-peer')
+    this.#removeStream(stream, false)
+    stream.abort('reset-by-peer')
   }
 
-  #settings(payload: Buffer): void {
-    for (const [name, value] of settingsIn(payload)) {
-      if (name === Setting.initialWindow) this.#setWindow(value)
+  #onSettings(payload: Buffer): void {
+    for (const [name, value] of parseSettings(payload)) {
+      if (name === Setting.initialWindow) this.#setInitialWindow(value)
     }
-    this.#out.put(frame(FrameType.settings, Flag.ack, 0, NOTHING))
+    this.#out.put(frame(FrameType.settings, Flag.ack, 0, EMPTY))
   }
 
-  /** 6.9.2. */
-  #setWindow(value: number): void {
+  /** Section 6.9.2. */
+  #setInitialWindow(value: number): void {
     const change = value - this.#streamWindow
     this.#streamWindow = value
     for (const stream of this.#streams.values()) {
-      if (value > WINDOW_MAX || !stream.widen(change)) throw tooWide()
+      if (value > MAX_WINDOW || !stream.updateWindow(change)) throw windowOverflow()
     }
-    if (value > WINDOW_MAX) throw tooWide()
+    if (value > MAX_WINDOW) throw windowOverflow()
     this.#flushAll()
   }
 
-  /** 6.9. */
-  #widen({ stream: id, payload }: Frame): void {
-    const by = payload.readUInt32BE(0) & WINDOW_MAX
+  /** Section 6.9. */
+  #onWindowUpdate({ stream: id, payload }: Frame): void {
+    const increment = payload.readUInt32BE(0) & MAX_WINDOW
     if (id === 0) {
-      this.#sendWindow += by
-      if (by === 0) throw new ConnectionError(ErrorCode.protocol, 'a window widened by nothing')
-      if (this.#sendWindow > WINDOW_MAX) throw tooWide()
+      this.#sendWindow += increment
+      if (increment === 0) throw new ConnectionError(ErrorCode.protocol, 'window increment of 0')
+      if (this.#sendWindow > MAX_WINDOW) throw windowOverflow()
       this.#flushAll()
       return
     }
-    this.#mustHaveBegun(id)
+    this.#checkNotIdle(id)
     const stream = this.#streams.get(id)
     if (stream === undefined) return
-    if (by === 0) this.#broken(stream, ErrorCode.protocol)
-    else if (stream.widen(by)) stream.flush()
-    else this.#broken(stream, ErrorCode.flowControl)
+    if (increment === 0) this.#streamError(stream, ErrorCode.protocol)
+    else if (stream.updateWindow(increment)) stream.flush()
+    else this.#streamError(stream, ErrorCode.flowControl)
   }
 
   #flushAll(): void {
-    // The oldest first: else one that others always overtake might never be answered.
+    // Oldest first, so that newer streams cannot starve an old one.
     for (const stream of this.#streams.values().sort((a, b) => a.id - b.id)) stream.flush()
   }
 
-  #mustHaveBegun(id: number): void {
+  #checkNotIdle(id: number): void {
     if (id > this.#lastStream || id % 2 === 0) {
-      throw new ConnectionError(ErrorCode.protocol, `stream ${id} has not begun`)
+      throw new ConnectionError(ErrorCode.protocol, `stream ${id} is idle`)
     }
   }
 
-  /** The peer broke the rules of one stream (5.4.2). */
-  #broken(stream: FrameStream, code: number): void {
-    this.#refuse(stream.id, code)
+  /** Handles a stream error (5.4.2). */
+  #streamError(stream: Http2Stream, code: number): void {
+    this.#sendReset(stream.id, code)
     this.#streams.delete(stream.id)
-    stream.gone('reset-by-peer')
+    stream.abort('reset-by-peer')
     this.#endIfIdle()
   }
 
-  /** Resets a stream that nobody here has. */
-  #refuse(id: number, code: number): void {
-    this.#mayFlood()
+  /** Sends RST_STREAM because of what the peer sent. */
+  #sendReset(id: number, code: number): void {
+    this.#checkFlood()
     this.#out.put(resetFrame(id, code))
-    this.#closed.add(id, true)
+    this.#closedStreams.add(id, true)
   }
 
-  /** The peer had this end do something for nothing. */
-  #mayFlood(): void {
+  /** Accounts for a frame that causes work without making progress. */
+  #checkFlood(): void {
     if (this.#floods.allows(performance.now())) return
-    throw new ConnectionError(ErrorCode.calmDown, 'too many frames that bring nothing')
+    throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too many control frames')
   }
 
-  #forget(stream: FrameStream, resetHere: boolean): void {
+  #removeStream(stream: Http2Stream, resetLocally: boolean): void {
     this.#streams.delete(stream.id)
-    this.#closed.add(stream.id, resetHere)
+    this.#closedStreams.add(stream.id, resetLocally)
     this.#endIfIdle()
   }
 
@@ -379,22 +452,23 @@ export class Connection implements Carrier {
     this.#out.put(goawayFrame(this.#lastStream, code, text))
     this.#out.flush()
     this.#socket.end()
-    // What is still coming is taken and dropped: bytes that nobody read would make TCP drop the goodbye.
-    this.#goodbye = setTimeout(() => this.cut(), GOODBYE_MS).unref()
+    // Keep reading and discarding: closing with unread data sends a TCP RST, which could drop the
+    // GOAWAY.
+    this.#lingerTimer = setTimeout(() => this.destroy(), LINGER_MS).unref()
   }
 
-  #lost(): void {
-    if (this.#over) return
-    this.#over = true
-    this.#pulse.stop()
-    clearTimeout(this.#goodbye)
-    const why: Gone = this.#closing ? 'closing' : 'connection-lost'
+  #onSocketClosed(): void {
+    if (this.#destroyed) return
+    this.#destroyed = true
+    this.#keepalive.stop()
+    clearTimeout(this.#lingerTimer)
+    const reason: AbortReason = this.#closing ? 'closing' : 'connection-lost'
     const streams = this.#streams.values()
     this.#streams.clear()
-    for (const stream of streams) stream.gone(why)
+    for (const stream of streams) stream.abort(reason)
     this.#whenOver()
   }
 }
 
-const tooWide = (): ConnectionError =>
-  new ConnectionError(ErrorCode.flowControl, 'a window too wide')
+const windowOverflow = (): ConnectionError =>
+  new ConnectionError(ErrorCode.flowControl, 'flow-control window overflow')

@@ -1,15 +1,17 @@
 /**
- * What HTTP asks of the fields of a request and of its trailers (RFC 9113, section 8). Whoever breaks it has
- * sent a malformed request, which costs him the stream.
+ * Validates request headers and trailers. A malformed request is a stream error. Numbers are
+ * sections of RFC 9113.
  */
 
-import type { Fields } from '../transport.ts'
-import type { Field } from './static-table.ts'
+import type { HeaderFields } from '../transport.ts'
 
-/** 8.3.1; no other pseudo field may come from a client. */
+/** `invalid` is set if the field has characters that HTTP forbids. */
+export type Field = readonly [name: string, value: string, invalid?: true]
+
+/** The only pseudo-header fields that a request may have (8.3.1). */
 const PSEUDO = new Set([':method', ':scheme', ':path', ':authority'])
-/** 8.2.2: they speak of a connection of HTTP/1.1, and a proxy may be fooled by them. */
-const OF_CONNECTION = new Set([
+/** Connection-specific fields are forbidden, because they enable request smuggling (8.2.2). */
+const CONNECTION_SPECIFIC = new Set([
   'connection',
   'keep-alive',
   'proxy-connection',
@@ -19,37 +21,37 @@ const OF_CONNECTION = new Set([
 const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/
 const BAD_VALUE = /[\0\r\n]|^[ \t]|[ \t]$/
 
-/** 8.2.1. Looked at once, when a field is read; the table keeps the verdict. */
-export const isFlawed = (name: string, value: string): boolean =>
+/** Section 8.2.1. Checked once when a field is decoded; the dynamic table stores the result. */
+export const hasInvalidCharacters = (name: string, value: string): boolean =>
   !NAME.test(name) || BAD_VALUE.test(value)
 
-/** Fields by their name; undefined if HTTP forbids one of them, or its place. */
-export function fieldsOf(found: readonly Field[]): Fields | undefined {
+/** Indexes fields by name. Returns undefined if one is forbidden or out of order. */
+export function collectFields(decoded: readonly Field[]): HeaderFields | undefined {
   const fields: Record<string, string> = {}
-  let plain = false
-  for (const [name, value, flawed] of found) {
-    const before = fields[name]
-    if (flawed === true || !isInPlace(name, value, plain, before)) return undefined
-    plain ||= !name.startsWith(':')
-    // 8.2.3: crumbs of a cookie.
+  let sawRegular = false
+  for (const [name, value, invalid] of decoded) {
+    const previous = fields[name]
+    if (invalid === true || !isAllowed(name, value, sawRegular, previous)) return undefined
+    sawRegular ||= !name.startsWith(':')
+    // Cookies have their own separator (8.2.3).
     fields[name] =
-      before === undefined ? value : `${before}${name === 'cookie' ? '; ' : ', '}${value}`
+      previous === undefined ? value : `${previous}${name === 'cookie' ? '; ' : ', '}${value}`
   }
   return fields
 }
 
-function isInPlace(
+function isAllowed(
   name: string,
   value: string,
-  behindPlain: boolean,
-  before: string | undefined,
+  afterRegular: boolean,
+  previous: string | undefined,
 ): boolean {
-  if (name.startsWith(':')) return PSEUDO.has(name) && !behindPlain && before === undefined
-  return !OF_CONNECTION.has(name) && (name !== 'te' || value === 'trailers')
+  if (name.startsWith(':')) return PSEUDO.has(name) && !afterRegular && previous === undefined
+  return !CONNECTION_SPECIFIC.has(name) && (name !== 'te' || value === 'trailers')
 }
 
-/** 8.3.1, and 8.5 for CONNECT. */
-export function isRequest(fields: Fields): boolean {
+/** Section 8.3.1, and 8.5 for CONNECT. */
+export function isRequest(fields: HeaderFields): boolean {
   const { ':method': method, ':scheme': scheme, ':path': path } = fields
   if (method === 'CONNECT') {
     return scheme === undefined && path === undefined && fields[':authority'] !== undefined
@@ -57,15 +59,17 @@ export function isRequest(fields: Fields): boolean {
   return method !== undefined && scheme !== undefined && path !== undefined && path !== ''
 }
 
-/** 8.1: no pseudo field among them, and those come first. */
-export function isTrailers(fields: Fields): boolean {
+/**
+ * Trailers have no pseudo-header fields (8.1). Those come first, so checking one name is enough.
+ */
+export function isTrailers(fields: HeaderFields): boolean {
   for (const name in fields) return !name.startsWith(':')
   return true
 }
 
-/** 8.1.1: how long the body is to be; undefined if nothing is said of it, NaN if it is no length. */
-export function lengthOf(fields: Fields): number | undefined {
-  const given = fields['content-length']
-  if (given === undefined) return undefined
-  return /^\d{1,15}$/.test(given) ? Number(given) : Number.NaN
+/** Returns undefined if the field is absent, and NaN if it is invalid (8.1.1). */
+export function contentLength(fields: HeaderFields): number | undefined {
+  const value = fields['content-length']
+  if (value === undefined) return undefined
+  return /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN
 }

@@ -1,26 +1,269 @@
 /**
- * Nodes on one thread, for tests: every shard of every node takes its turns from one queue, in the order
- * in which they were asked for. Time moves when it is told to; links and shards carry tuples at once.
- *
- * It leaves out: faults, delays, lost writes. Those are the simulator's.
+ * Runs several nodes on one thread, for tests. All shards take their turns from one FIFO queue,
+ * time advances only on request, and messages arrive without delay. For delays and disk faults, use
+ * the simulator.
  */
 
+import { assert } from '../../base/assert.ts'
 import type { NodeName } from '../../base/ids.ts'
+import {
+  type Clock,
+  type Log,
+  type Meter,
+  NOOP_LOG,
+  NOOP_METER,
+  type Random,
+} from '../../base/ports.ts'
 import type { Store } from '../../storage/store.ts'
-import type { ShardProgram } from '../shard.ts'
-import { InlineNode, type InlineNodeOptions } from './inline-node.ts'
-import { ManualClock } from './manual-clock.ts'
+import type { ExternalCaller } from '../external.ts'
+import type { ActorEvent, Host } from '../host.ts'
+import { hashKey } from '../placement.ts'
+import { Shard, type ShardProgram } from '../shard.ts'
 
-/** How tasks get to run: when the test says so, or by themselves soon. */
+/** Deterministic random numbers (splitmix32). */
+export class SeededRandom implements Random {
+  #state: number
+
+  constructor(seed: number) {
+    this.#state = seed >>> 0
+  }
+
+  below(bound: number): number {
+    this.#state = (this.#state + 0x9e3779b9) >>> 0
+    let mixed = this.#state ^ (this.#state >>> 16)
+    mixed = Math.imul(mixed, 0x21f0aaad)
+    mixed ^= mixed >>> 15
+    mixed = Math.imul(mixed, 0x735a2d97)
+    return ((mixed ^ (mixed >>> 15)) >>> 0) % bound
+  }
+}
+
+export interface InlineNodeOptions {
+  readonly random?: Random
+  readonly log?: Log
+  readonly meter?: Meter
+  /** The offset of this node's wall clock, in milliseconds. */
+  skewMs?(): number
+  onMark?(name: string): void
+  onEvent?(event: ActorEvent): void
+}
+
+/** Thrown where a real node would exit its process. */
+export class NodeExited extends Error {
+  override readonly name = 'NodeExited'
+}
+
+/** One node of an `InlineWorld`. Each of its shards has its own host. */
+export class InlineNode {
+  readonly name: NodeName
+  readonly workers: number
+  readonly store: Store
+  readonly events: ActorEvent[] = []
+  /** Empty unless the node has had a fatal error. */
+  fatalReason = ''
+  /** Set when its store completes no writes, so that time advances without waiting for it. */
+  diskStalled = false
+  readonly #world: InlineWorld
+  readonly #program: ShardProgram
+  readonly #options: InlineNodeOptions
+  readonly #random: Random
+  readonly #shards: InlineShard[] = []
+
+  constructor(
+    world: InlineWorld,
+    name: NodeName,
+    workers: number,
+    store: Store,
+    program: ShardProgram,
+    options: InlineNodeOptions,
+  ) {
+    this.#world = world
+    this.name = name
+    this.workers = workers
+    this.store = store
+    this.#program = program
+    this.#options = options
+    this.#random = options.random ?? new SeededRandom(hashKey(name))
+    for (let shard = 0; shard <= workers; shard++) this.#shards.push(this.#createShard(shard))
+  }
+
+  start(): void {
+    for (const { shard } of this.#shards) shard.start()
+  }
+
+  shard(number: number): Shard {
+    return this.#getShard(number).shard
+  }
+
+  external(number: number): ExternalCaller {
+    return this.shard(number).external
+  }
+
+  get idle(): boolean {
+    return this.diskStalled || this.#shards.every(({ shard }) => shard.ended || shard.idle)
+  }
+
+  get ended(): boolean {
+    return this.#shards.every(({ shard }) => shard.ended)
+  }
+
+  /** Kills one shard and starts a new one on the same store. */
+  crashShard(number: number): void {
+    this.#getShard(number).shard.kill()
+    const shard = this.#createShard(number)
+    this.#shards[number] = shard
+    shard.shard.start()
+  }
+
+  /** Kills all shards. */
+  crash(): void {
+    for (const { shard } of this.#shards) shard.kill()
+  }
+
+  /** Stops gracefully, worker shards first. */
+  async stop(): Promise<void> {
+    for (const { shard } of this.#shards.toReversed()) {
+      let drained = false
+      shard.drain(() => {
+        drained = true
+      })
+      while (!drained) await this.#world.settled()
+    }
+  }
+
+  deliver(shard: number, tuples: readonly unknown[], peer?: NodeName): void {
+    this.#shards[shard]?.shard.receive(tuples, peer)
+  }
+
+  wakeTimes(): number[] {
+    return this.#shards.flatMap(({ shard, wakeAt }) =>
+      shard.ended || wakeAt === undefined ? [] : [wakeAt],
+    )
+  }
+
+  wakeDue(): void {
+    const nowMs = this.#world.clock.monotonicMs()
+    for (const entry of this.#shards) {
+      if (entry.wakeAt === undefined || entry.wakeAt > nowMs) continue
+      entry.wakeAt = undefined
+      entry.host.wake()
+    }
+  }
+
+  #getShard(number: number): InlineShard {
+    const shard = this.#shards[number]
+    if (shard === undefined) throw new Error(`${this.name} has no shard ${number}`)
+    return shard
+  }
+
+  #createShard(number: number): InlineShard {
+    const timer: { wakeAt: number | undefined } = { wakeAt: undefined }
+    let scheduled = false
+    const wake = (): void => {
+      if (scheduled) return
+      scheduled = true
+      this.#world.defer(() => {
+        scheduled = false
+        this.#guard(() => shard.turn())
+      })
+    }
+    const host = this.#createHost(number, wake, (timeMs) => {
+      timer.wakeAt = timeMs
+    })
+    const shard = new Shard(host, this.#program)
+    return Object.assign(timer, { host, shard })
+  }
+
+  #createHost(number: number, wake: () => void, wakeAt: (ms: number) => void): Host {
+    const world = this.#world
+    const { name, workers, store } = this
+    return {
+      node: name,
+      shard: number,
+      workers,
+      clock: {
+        monotonicMs: () => world.clock.monotonicMs(),
+        wallMs: () => world.clock.wallMs() + (this.#options.skewMs?.() ?? 0),
+      },
+      random: this.#random,
+      store,
+      log: this.#options.log ?? NOOP_LOG,
+      meter: this.#options.meter ?? NOOP_METER,
+      stopwatchUs: () => world.clock.monotonicMs() * 1000,
+      wake,
+      wakeAt,
+      post: (shard, tuples) => world.defer(() => this.deliver(shard, tuples)),
+      transmit: (posts) => {
+        for (const { to, shard, envelopes } of posts) {
+          world.defer(() => world.reachableNode(name, to)?.deliver(shard, envelopes, name))
+        }
+      },
+      shardsOf: (node) => world.reachableNode(name, node)?.workers,
+      report: (event) => {
+        this.events.push(event)
+        this.#options.onEvent?.(event)
+      },
+      mark: (mark) => this.#options.onMark?.(mark),
+      fatal: (reason) => {
+        this.fatalReason = reason
+        this.crash()
+        throw new NodeExited(reason)
+      },
+    }
+  }
+
+  #guard(run: () => void): void {
+    try {
+      run()
+    } catch (error) {
+      if (!(error instanceof NodeExited)) throw error
+    }
+  }
+}
+
+interface InlineShard {
+  readonly host: Host
+  readonly shard: Shard
+  wakeAt: number | undefined
+}
+
+export class ManualClock implements Clock {
+  #nowMs = 1
+  #wallOffsetMs: number
+
+  constructor(wallMs = 1_700_000_000_000) {
+    this.#wallOffsetMs = wallMs
+  }
+
+  monotonicMs(): number {
+    return this.#nowMs
+  }
+
+  wallMs(): number {
+    return this.#nowMs + this.#wallOffsetMs
+  }
+
+  advanceTo(monotonicMs: number): void {
+    assert(monotonicMs >= this.#nowMs, 'monotonic time never decreases')
+    this.#nowMs = monotonicMs
+  }
+
+  /** Steps the wall clock only. */
+  jumpWall(byMs: number): void {
+    this.#wallOffsetMs += byMs
+  }
+}
+
+/** Whether queued tasks run only when the test steps them, or automatically. */
 export type Drive = 'manual' | 'microtask'
 
-const STEPS_MAX = 1_000_000
+const MAX_STEPS = 1_000_000
 
 export class InlineWorld {
   readonly clock: ManualClock
   readonly #drive: Drive
   readonly #nodes = new Map<NodeName, InlineNode>()
-  readonly #cuts = new Set<string>()
+  readonly #blockedLinks = new Set<string>()
   #tasks: (() => void)[] = []
   #scheduled = false
 
@@ -29,7 +272,7 @@ export class InlineWorld {
     this.clock = clock
   }
 
-  /** Adds a node and starts it. A node of the same name takes the place of the one before. */
+  /** Starts a node, replacing any node of the same name. */
   add(
     name: NodeName,
     workers: number,
@@ -44,17 +287,19 @@ export class InlineWorld {
     return node
   }
 
-  /** The node as another one reaches it now. */
+  /** Returns the node `to`, unless it is down or partitioned from `from`. */
   reachableNode(from: NodeName, to: NodeName): InlineNode | undefined {
     const node = this.#nodes.get(to)
-    return node === undefined || node.ended || this.#cuts.has(`${from}>${to}`) ? undefined : node
+    return node === undefined || node.ended || this.#blockedLinks.has(`${from}>${to}`)
+      ? undefined
+      : node
   }
 
-  /** Takes the link between two nodes away, both ways, or gives it back. */
-  partition(a: NodeName, b: NodeName, isCut = true): void {
-    for (const way of [`${a}>${b}`, `${b}>${a}`]) {
-      if (isCut) this.#cuts.add(way)
-      else this.#cuts.delete(way)
+  /** Blocks or restores the link between two nodes, in both directions. */
+  partition(a: NodeName, b: NodeName, blocked = true): void {
+    for (const link of [`${a}>${b}`, `${b}>${a}`]) {
+      if (blocked) this.#blockedLinks.add(link)
+      else this.#blockedLinks.delete(link)
     }
   }
 
@@ -69,31 +314,31 @@ export class InlineWorld {
     })
   }
 
-  /** Runs one task; false if there was none. */
+  /** Runs one task. Returns false if none was queued. */
   step(): boolean {
     const task = this.#tasks.shift()
     task?.()
     return task !== undefined
   }
 
-  /** Runs until nothing is queued. What the store has not answered yet is not waited for. */
+  /** Runs tasks until the queue is empty, without waiting for the store. */
   settle(): void {
     for (let steps = 0; this.step(); steps++) {
-      if (steps === STEPS_MAX) throw new Error('the actors never come to rest')
+      if (steps === MAX_STEPS) throw new Error('the actors never become idle')
     }
   }
 
-  /** Runs until nothing is queued and every shard is idle, with the store's answers. */
+  /** Runs tasks and waits for the store until every shard is idle. */
   async settled(): Promise<void> {
-    for (let quiet = 0; quiet < 2; ) {
+    for (let idleRounds = 0; idleRounds < 2; ) {
       this.settle()
       await new Promise((resolve) => setImmediate(resolve))
       const idle = this.#tasks.length === 0 && [...this.#nodes.values()].every((node) => node.idle)
-      quiet = idle ? quiet + 1 : 0
+      idleRounds = idle ? idleRounds + 1 : 0
     }
   }
 
-  /** Lets time pass, stopping wherever a shard asked to be woken. */
+  /** Advances the clock, running each timer at its deadline. */
   async advance(ms: number): Promise<void> {
     const end = this.clock.monotonicMs() + ms
     for (;;) {

@@ -1,17 +1,107 @@
 /**
- * Keeps one worker shard alive: a thread that died is replaced, with a growing delay, by one whose
- * actors come back from disk; one that dies too often ends the node; one that hangs is logged.
+ * Supervises one worker shard. A crashed thread is replaced with exponential backoff, and its
+ * actors recover from disk. Too many crashes stop the node. An unresponsive thread is only logged.
  */
 
+import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import { Piscina } from 'piscina'
-import type { Log } from '../../base/ports/log.ts'
+import type { Log } from '../../base/ports.ts'
 import type { RestartPolicy } from '../actor.ts'
 import { RestartWindow } from '../restart-window.ts'
-import type { WorkerTask } from './parts.ts'
-import { FATAL_EXIT, type ControlResponse, type ToMain, type ToWorker } from './protocol.ts'
-import { WorkerLife } from './worker-life.ts'
+import type { WorkerTask } from './deps.ts'
+import { type ControlResponse, FATAL_EXIT, type ToMain, type ToWorker } from './protocol.ts'
 
-/** The module that a worker loads and the function in it that runs a shard (`runWorkerShard`). */
+export type WorkerEnd =
+  | { readonly type: 'stopped' }
+  | { readonly type: 'crashed'; readonly reason: string }
+
+type Pending = (response: ControlResponse) => void
+
+/** The main thread's handle on one worker thread, from its start to its exit. */
+export class WorkerHandle {
+  /** Resolves when the shard serves clients, or when the thread ends. */
+  readonly ready: Promise<void>
+  /** Resolves when the task has finished or the thread has exited. */
+  readonly ended: Promise<WorkerEnd>
+  readonly #main: MessagePort
+  readonly #pending = new Map<number, Pending>()
+  readonly #onMessage: (message: ToMain) => void
+  #lastRequest = 0
+  #isReady = false
+  #resolveReady: () => void = () => {}
+
+  constructor(pool: Piscina, task: Omit<WorkerTask, 'main'>, onMessage: (message: ToMain) => void) {
+    const { port1, port2 } = new MessageChannel()
+    this.#main = port1
+    this.#onMessage = onMessage
+    this.ready = new Promise((resolve) => {
+      this.#resolveReady = resolve
+    })
+    port1.on('message', (message: ToMain) => this.#dispatch(message))
+    this.ended = this.#run(pool, { ...task, main: port2 })
+  }
+
+  get isReady(): boolean {
+    return this.#isReady
+  }
+
+  send(message: ToWorker, transfer: readonly (MessagePort | ArrayBuffer)[] = []): void {
+    this.#main.postMessage(message, transfer)
+  }
+
+  /** Never rejects. If the worker ends first, the result is an error response. */
+  request(name: string, data: unknown): Promise<ControlResponse> {
+    const id = ++this.#lastRequest
+    return new Promise((resolve) => {
+      this.#pending.set(id, resolve)
+      this.send({ type: 'request', id, name, data })
+    })
+  }
+
+  async #run(pool: Piscina, task: WorkerTask): Promise<WorkerEnd> {
+    // The pool has exactly one thread, and replaces it only after a failure.
+    const thread = pool.threads[0]
+    const transferList = [task.main, ...task.mesh.map((channel) => channel.port)]
+    let end: WorkerEnd = { type: 'stopped' }
+    try {
+      await pool.run(task, { transferList })
+    } catch (error) {
+      // Another thread may run the shard only after this one has exited.
+      await thread?.terminate()
+      end = { type: 'crashed', reason: (error as Error).message }
+    }
+    this.#drainPort()
+    this.#main.close()
+    for (const resolve of this.#pending.values()) resolve({ ok: false, reason: 'the shard ended' })
+    this.#pending.clear()
+    this.#resolveReady()
+    return end
+  }
+
+  /** Messages that the worker sent before it exited may still be queued. */
+  #drainPort(): void {
+    for (;;) {
+      const queued = receiveMessageOnPort(this.#main)
+      if (queued === undefined) return
+      this.#dispatch(queued.message as ToMain)
+    }
+  }
+
+  #dispatch(message: ToMain): void {
+    if (message.type === 'ready') {
+      this.#isReady = true
+      this.#resolveReady()
+    }
+    if (message.type !== 'response') {
+      this.#onMessage(message)
+      return
+    }
+    this.#pending.get(message.id)?.(message.response)
+    this.#pending.delete(message.id)
+  }
+}
+
+/** The module that a worker loads, and its export that calls `runWorkerShard`. */
 export interface WorkerModule {
   readonly filename: string
   readonly name: string
@@ -22,155 +112,155 @@ export interface ResourceLimits {
   readonly maxYoungGenerationSizeMb?: number
 }
 
-export interface ShardSupervisorParts {
+export interface ShardSupervisorOptions {
   readonly shard: number
   readonly module: WorkerModule
   readonly resourceLimits: ResourceLimits | undefined
   readonly restart: RestartPolicy
   readonly watchdogMs: number
   readonly log: Log
-  /** A new task, with new roads to all others. */
-  makeTask(): Omit<WorkerTask, 'main'>
-  hear(message: ToMain): void
-  /** The thread is gone: what it held is free. */
-  died(reason: string): void
+  /** Called for each new thread. */
+  createTask(): Omit<WorkerTask, 'main'>
+  onMessage(message: ToMain): void
+  /** The thread has crashed and will be replaced. */
+  onCrash(reason: string): void
   fatal(reason: string): void
 }
 
 export class ShardSupervisor {
-  readonly #parts: ShardSupervisorParts
+  readonly #options: ShardSupervisorOptions
   readonly #window: RestartWindow
   readonly #pool: Piscina
-  #life: WorkerLife | undefined
+  #worker: WorkerHandle | undefined
   #stopping = false
-  #heardMs = 0
+  #lastMessageMs = 0
   #hung = false
-  /** It has said why it ends the node. */
+  /** A fatal error has already been reported. */
   #fatal = false
   #watchdog: NodeJS.Timeout | undefined
   #backoff: NodeJS.Timeout | undefined
-  /** Threads that died so far, or had to be killed. */
+  /** The number of threads that crashed or had to be terminated. */
   crashes = 0
 
-  constructor(parts: ShardSupervisorParts) {
-    this.#parts = parts
-    this.#window = new RestartWindow(parts.restart)
+  constructor(options: ShardSupervisorOptions) {
+    this.#options = options
+    this.#window = new RestartWindow(options.restart)
     this.#pool = new Piscina({
-      ...parts.module,
+      ...options.module,
       minThreads: 1,
       maxThreads: 1,
       idleTimeout: Number.POSITIVE_INFINITY,
       concurrentTasksPerWorker: 1,
       atomics: 'disabled',
       recordTiming: false,
-      ...(parts.resourceLimits === undefined
+      ...(options.resourceLimits === undefined
         ? undefined
-        : { resourceLimits: parts.resourceLimits }),
+        : { resourceLimits: options.resourceLimits }),
     })
-    // Without a listener an error of an idle thread would end the process.
-    this.#pool.on('error', (error) => this.#cannotLoad((error as Error).message))
+    // Without a listener, an error in an idle thread would end the process.
+    this.#pool.on('error', (error) => this.#handleLoadFailure((error as Error).message))
   }
 
-  /** Resolves when the shard's first life is ready. */
+  /** Resolves when the first thread is ready. */
   start(): Promise<void> {
-    const life = this.#begin()
-    this.#watchdog = setInterval(() => this.#watch(), Math.max(50, this.#parts.watchdogMs / 5))
+    const worker = this.#spawn()
+    this.#watchdog = setInterval(() => this.#watch(), Math.max(50, this.#options.watchdogMs / 5))
     this.#watchdog.unref()
-    return life.ready
+    return worker.ready
   }
 
-  /** Whether a thread carries the shard now, or is about to. */
+  /** Whether a thread is running or starting. */
   get running(): boolean {
-    return this.#life !== undefined
+    return this.#worker !== undefined
   }
 
-  tell(message: ToWorker, transfer: readonly ArrayBuffer[] = []): void {
-    this.#life?.tell(message, transfer)
+  send(message: ToWorker, transfer: readonly ArrayBuffer[] = []): void {
+    this.#worker?.send(message, transfer)
   }
 
-  /** Gives a shard that began meanwhile its new road. */
-  connect(message: ToWorker & { type: 'road' }): void {
-    this.#life?.tell(message, [message.port])
+  /** Passes the worker a channel to a shard that started after it. */
+  connect(message: ToWorker & { type: 'channel' }): void {
+    this.#worker?.send(message, [message.port])
   }
 
   async request(name: string, data: unknown): Promise<ControlResponse> {
-    const life = this.#life
-    if (life === undefined) return { ok: false, reason: 'the shard is down' }
-    return life.request(name, data)
+    const worker = this.#worker
+    if (worker === undefined) return { ok: false, reason: 'the shard is down' }
+    return worker.request(name, data)
   }
 
-  /** Drains the shard and ends its thread; one that does not answer in time is killed. */
+  /** Drains the shard and ends its thread, by force after `timeoutMs`. */
   async stop(timeoutMs: number): Promise<void> {
     this.#stopping = true
     clearInterval(this.#watchdog)
     clearTimeout(this.#backoff)
-    const life = this.#life
-    if (life !== undefined) {
-      void life.request('stop', undefined)
+    const worker = this.#worker
+    if (worker !== undefined) {
+      void worker.request('stop', undefined)
       const late = new Promise<'late'>((resolve) => setTimeout(resolve, timeoutMs, 'late').unref())
-      if ((await Promise.race([life.ended, late])) === 'late') {
+      if ((await Promise.race([worker.ended, late])) === 'late') {
         this.crashes++
-        this.#parts.log.error({ shard: this.#parts.shard }, 'a shard did not stop in time')
+        this.#options.log.error({ shard: this.#options.shard }, 'shard did not stop in time')
       }
     }
     await this.#pool.destroy()
   }
 
-  #begin(): WorkerLife {
-    this.#heardMs = performance.now()
-    const life = new WorkerLife(this.#pool, this.#parts.makeTask(), (message) => {
-      this.#heardMs = performance.now()
+  #spawn(): WorkerHandle {
+    this.#lastMessageMs = performance.now()
+    const worker = new WorkerHandle(this.#pool, this.#options.createTask(), (message) => {
+      this.#lastMessageMs = performance.now()
       this.#fatal ||= message.type === 'fatal'
-      this.#parts.hear(message)
+      this.#options.onMessage(message)
     })
-    this.#life = life
-    void life.ended.then((end) => {
-      this.#life = undefined
-      if (end.type === 'crashed' && !this.#stopping) this.#crashed(end.reason)
+    this.#worker = worker
+    void worker.ended.then((end) => {
+      this.#worker = undefined
+      if (end.type === 'crashed' && !this.#stopping) this.#handleCrash(end.reason)
     })
-    return life
+    return worker
   }
 
-  #crashed(reason: string): void {
-    const { shard, log } = this.#parts
+  #handleCrash(reason: string): void {
+    const { shard, log } = this.#options
     this.crashes++
     if (this.#fatal) return
     if (reason.endsWith(`code: ${FATAL_EXIT}`)) {
-      this.#parts.fatal(`shard ${shard} ended the node without a last word`)
+      this.#options.fatal(`shard ${shard} exited with a fatal error but reported no reason`)
       return
     }
     const delay = this.#window.next(performance.now())
     if (delay === 'failed') {
-      this.#parts.fatal(`shard ${shard} crashed too often, last by: ${reason}`)
+      this.#options.fatal(`shard ${shard} crashed too often; last error: ${reason}`)
       return
     }
-    log.error({ shard, reason, delay }, 'a shard crashed, another thread takes its place')
-    this.#parts.died(reason)
+    log.error({ shard, reason, delay }, 'shard crashed; restarting it')
+    this.#options.onCrash(reason)
     this.#backoff = setTimeout(() => {
-      // The pool gives up on a module that fails while it loads.
-      if (this.#pool.threads.length === 0) this.#cannotLoad(reason)
-      else this.#begin()
+      // The pool does not replace a thread whose module failed to load.
+      if (this.#pool.threads.length === 0) this.#handleLoadFailure(reason)
+      else this.#spawn()
     }, delay)
   }
 
-  #cannotLoad(reason: string): void {
+  #handleLoadFailure(reason: string): void {
     if (this.#stopping || this.#fatal) return
     this.#fatal = true
-    // A task that no thread will ever take is refused by this.
+    // This rejects the queued task, which no thread would ever run.
     void this.#pool.destroy()
-    this.#parts.fatal(`shard ${this.#parts.shard} cannot load: ${reason}`)
+    this.#options.fatal(`shard ${this.#options.shard} cannot load: ${reason}`)
   }
 
-  /** Asks for a sign of life; nothing heard for long means that a turn does not end. */
+  /** Pings the worker. A long silence means that a turn is not finishing. */
   #watch(): void {
-    const { shard, log, watchdogMs } = this.#parts
-    // Loading the module takes its time.
-    if (this.#life?.isReady !== true) return
-    const silentMs = Math.round(performance.now() - this.#heardMs)
+    const { shard, log, watchdogMs } = this.#options
+    // Loading the module can be slow.
+    if (this.#worker?.isReady !== true) return
+    const silentMs = Math.round(performance.now() - this.#lastMessageMs)
     const hung = silentMs > watchdogMs
-    if (hung && !this.#hung) log.error({ shard, silentMs }, 'a shard does not answer')
-    if (!hung && this.#hung) log.info({ shard }, 'a shard answers again')
+    if (hung && !this.#hung) log.error({ shard, silentMs }, 'shard is unresponsive')
+    if (!hung && this.#hung) log.info({ shard }, 'shard is responsive again')
     this.#hung = hung
-    this.#life.tell({ type: 'ping' })
+    this.#worker.send({ type: 'ping' })
   }
 }

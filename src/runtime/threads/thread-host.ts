@@ -1,19 +1,20 @@
 /**
- * The real host of a shard: turns that follow each other by `setImmediate`, so that sockets, ports and the disk get theirs
- * in between; one timer for the next time anything is due; other shards over the mesh; links over `carry`.
+ * The production `Host`, and the lifecycle of a shard on a thread. Consecutive turns are separated
+ * by `setImmediate`, so that I/O callbacks run in between.
  */
 
+import type { MessagePort } from 'node:worker_threads'
+import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import type { Log } from '../../base/ports/log.ts'
-import type { Meter } from '../../base/ports/meter.ts'
+import type { Log, Meter } from '../../base/ports.ts'
 import type { Store } from '../../storage/store.ts'
-import type { ActorEvent, Host, LinkPost } from '../host.ts'
-import type { Mesh } from './mesh.ts'
-import type { FrameCodec } from './parts.ts'
-import type { LinkFrame } from './protocol.ts'
-import { SYSTEM_CLOCK, SYSTEM_RANDOM } from './real-clock.ts'
+import type { ActorEvent, Host, LinkMessages } from '../host.ts'
+import { Shard } from '../shard.ts'
+import type { CloseServers, FrameCodec, ShardDeps, StoreHandle } from './deps.ts'
+import type { ControlServer, LinkFrame } from './protocol.ts'
+import { SYSTEM_CLOCK, SYSTEM_RANDOM } from './system.ts'
 
-export interface ThreadHostParts {
+export interface ThreadHostOptions {
   readonly node: NodeName
   readonly shard: number
   readonly workers: number
@@ -22,19 +23,19 @@ export interface ThreadHostParts {
   readonly meter: Meter
   readonly frames: FrameCodec
   readonly mesh: Mesh
-  /** Connected peers and their numbers of workers; kept up to date by whoever made it. */
+  /** The connected peers and their numbers of worker shards. The owner keeps it up to date. */
   readonly peers: ReadonlyMap<NodeName, number>
-  /** Puts frames on their links, in order. */
-  carry(frames: readonly LinkFrame[]): void
+  /** Sends frames over their links, in order. */
+  sendFrames(frames: readonly LinkFrame[]): void
   report(event: ActorEvent): void
   fatal(reason: string): never
 }
 
 /**
- * Whoever has waited so long for input since its last turn has nothing to gather: it takes the next as soon as it is woken.
- * Time spent at the doors is no rest.
+ * If the event loop has been idle this long since the last turn, there is little to batch, so the
+ * next turn starts immediately.
  */
-const RESTED_MS = 0.1
+const IDLE_THRESHOLD_MS = 0.1
 
 export class ThreadHost implements Host {
   readonly node: NodeName
@@ -45,25 +46,25 @@ export class ThreadHost implements Host {
   readonly store: Store
   readonly log: Log
   readonly meter: Meter
-  readonly #parts: ThreadHostParts
+  readonly #options: ThreadHostOptions
   #turn: () => void = () => {}
-  #awake = false
-  /** How long this thread had waited for input, in all, at its last turn. */
+  #turnScheduled = false
+  /** The event loop's total idle time at the start of the last turn. */
   #idleMs = 0
   #timer: NodeJS.Timeout | undefined
   #timerAt = Number.POSITIVE_INFINITY
 
-  constructor(parts: ThreadHostParts) {
-    this.node = parts.node
-    this.shard = parts.shard
-    this.workers = parts.workers
-    this.store = parts.store
-    this.log = parts.log
-    this.meter = parts.meter
-    this.#parts = parts
+  constructor(options: ThreadHostOptions) {
+    this.node = options.node
+    this.shard = options.shard
+    this.workers = options.workers
+    this.store = options.store
+    this.log = options.log
+    this.meter = options.meter
+    this.#options = options
   }
 
-  /** The shard's own turn, once there is a shard. */
+  /** Sets the function that runs a turn. */
   attach(turn: () => void): void {
     this.#turn = turn
   }
@@ -73,20 +74,21 @@ export class ThreadHost implements Host {
   }
 
   wake(): void {
-    if (this.#awake) return
-    this.#awake = true
-    if (performance.nodeTiming.idleTime - this.#idleMs > RESTED_MS) process.nextTick(this.#begin)
-    else setImmediate(this.#begin)
+    if (this.#turnScheduled) return
+    this.#turnScheduled = true
+    if (performance.nodeTiming.idleTime - this.#idleMs > IDLE_THRESHOLD_MS)
+      process.nextTick(this.#runTurn)
+    else setImmediate(this.#runTurn)
   }
 
-  readonly #begin = (): void => {
-    this.#awake = false
+  readonly #runTurn = (): void => {
+    this.#turnScheduled = false
     this.#idleMs = performance.nodeTiming.idleTime
     this.#turn()
   }
 
   wakeAt(monotonicMs: number): void {
-    // A later time waits for the earlier one to come: one turn for nothing is cheaper than a new timer.
+    // Keep an earlier timer: one empty turn is cheaper than replacing it.
     if (monotonicMs >= this.#timerAt) return
     clearTimeout(this.#timer)
     this.#timerAt = monotonicMs
@@ -98,42 +100,153 @@ export class ThreadHost implements Host {
   }
 
   post(shard: number, envelopes: readonly unknown[]): void {
-    this.#parts.mesh.post(shard, envelopes)
+    this.#options.mesh.post(shard, envelopes)
   }
 
-  /** At once: the links are at work while the turn's batch is handed to the disk. */
-  transmit(posts: readonly LinkPost[]): void {
-    const leaving: LinkFrame[] = []
+  /** Sends immediately, so that the network works in parallel with the disk. */
+  transmit(posts: readonly LinkMessages[]): void {
+    const frames: LinkFrame[] = []
     for (const { to, shard, lane, envelopes } of posts) {
       try {
-        for (const frame of this.#parts.frames.encodeFrames(shard, lane, envelopes)) {
-          leaving.push({ to, lane, frame })
+        for (const frame of this.#options.frames.encodeFrames(shard, lane, envelopes)) {
+          frames.push({ to, lane, frame })
         }
       } catch (error) {
-        this.log.error({ to, error: (error as Error).message }, 'messages have no frame')
+        this.log.error(
+          { to, error: (error as Error).message },
+          'cannot encode messages into frames',
+        )
       }
     }
-    if (leaving.length > 0) this.#parts.carry(leaving)
+    if (frames.length > 0) this.#options.sendFrames(frames)
   }
 
   shardsOf(node: NodeName): number | undefined {
-    return this.#parts.peers.get(node)
+    return this.#options.peers.get(node)
   }
 
   report(event: ActorEvent): void {
-    this.#parts.report(event)
+    this.#options.report(event)
   }
 
-  /** Marks are for the simulator. */
+  /** Only the simulator records coverage marks. */
   mark(): void {}
 
   fatal(reason: string): never {
-    return this.#parts.fatal(reason)
+    return this.#options.fatal(reason)
   }
 
-  /** Nothing wakes the shard any more. */
+  /** Stops scheduling turns. */
   close(): void {
     clearTimeout(this.#timer)
     this.#turn = () => {}
+  }
+}
+
+/**
+ * The message channels from one shard to the other shards of its node. The messages of a turn are
+ * posted as one packed buffer, which is several times cheaper than structured clone.
+ */
+export class Mesh {
+  readonly #ports = new Map<number, MessagePort>()
+  readonly #frames: FrameCodec
+  readonly #onMessages: (tuples: readonly unknown[]) => void
+  /** Batches dropped because the target shard was not running. */
+  lostBatches = 0
+
+  constructor(frames: FrameCodec, onMessages: (tuples: readonly unknown[]) => void) {
+    this.#frames = frames
+    this.#onMessages = onMessages
+  }
+
+  /** Replaces any earlier channel to this shard. */
+  connect(shard: number, port: MessagePort): void {
+    this.#ports.get(shard)?.close()
+    this.#ports.set(shard, port)
+    port.on('message', (post: Bytes) => this.#onMessages(this.#frames.decodePost(post)))
+    port.on('close', () => {
+      if (this.#ports.get(shard) === port) this.#ports.delete(shard)
+    })
+  }
+
+  post(shard: number, tuples: readonly unknown[]): void {
+    const port = this.#ports.get(shard)
+    if (port === undefined) {
+      this.lostBatches++
+      return
+    }
+    const post = this.#frames.encodePost(tuples)
+    port.postMessage(post, [post.buffer as ArrayBuffer])
+  }
+
+  close(): void {
+    for (const port of this.#ports.values()) port.close()
+    this.#ports.clear()
+  }
+}
+
+export type RunnerOptions = Pick<
+  ThreadHostOptions,
+  'node' | 'shard' | 'workers' | 'peers' | 'sendFrames' | 'report' | 'fatal'
+>
+
+/**
+ * A shard on the current thread with its store handle, host and servers, which it starts and stops
+ * in order.
+ */
+export class ShardRunner {
+  readonly shard: Shard
+  readonly #deps: ShardDeps
+  readonly #host: ThreadHost
+  readonly #store: StoreHandle
+  readonly #mesh: Mesh
+  #closeServers: CloseServers | undefined
+
+  /** Nothing runs before `start`. */
+  constructor(deps: ShardDeps, options: RunnerOptions, store: StoreHandle, mesh: Mesh) {
+    this.#deps = deps
+    this.#store = store
+    this.#mesh = mesh
+    const { log, meter, frames } = deps
+    this.#host = new ThreadHost({ ...options, store: store.store, log, meter, frames, mesh })
+    this.shard = new Shard(this.#host, deps.program)
+    this.#host.attach(() => this.shard.turn())
+  }
+
+  start(): void {
+    this.shard.start()
+  }
+
+  /** Opens the servers. This is the last step of startup. */
+  async openServers(control: ControlServer): Promise<void> {
+    const { shard } = this
+    const { log, meter, controlHandlers = {} } = this.#deps
+    for (const [name, handler] of Object.entries(controlHandlers)) control.serve(name, handler)
+    this.#closeServers = await this.#deps.onReady?.({
+      shard,
+      external: shard.external,
+      host: this.#host,
+      log,
+      meter,
+      serve: (name, handler) => control.serve(name, handler),
+    })
+  }
+
+  async closeServers(): Promise<void> {
+    const close = this.#closeServers
+    this.#closeServers = undefined
+    await close?.()
+  }
+
+  /** Handles all queued inputs, waits for their writes, and stops the actors. */
+  async drain(): Promise<void> {
+    await this.closeServers()
+    await new Promise<void>((resolve) => this.shard.drain(resolve))
+    this.#host.close()
+    this.#mesh.close()
+  }
+
+  closeStore(): Promise<void> {
+    return this.#store.close()
   }
 }

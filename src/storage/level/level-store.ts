@@ -38,7 +38,7 @@ export interface LevelStoreOptions {
 }
 
 export class StoreOpenError extends Error {
-  override readonly name = 'StoreUnusable'
+  override readonly name = 'StoreOpenError'
 }
 
 type Database = ClassicLevel<Bytes, Bytes>
@@ -73,9 +73,7 @@ export class LevelStore implements Store {
   }
 
   commit(ops: readonly StoreOp[], done: Callback<void>): void {
-    this.#database
-      .batch(ops.map(toLevelOp), { sync: this.#sync })
-      .then(() => done(undefined), done)
+    this.#database.batch(ops.map(toLevelOp), { sync: this.#sync }).then(() => done(undefined), done)
   }
 
   get(key: Bytes): Bytes | undefined {
@@ -87,7 +85,7 @@ export class LevelStore implements Store {
   }
 
   scan(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
-    this.#page(range, limit).then((readPage) => done(undefined, readPage), done)
+    this.#readPage(range, limit).then((readPage) => done(undefined, readPage), done)
   }
 
   compact(range: KeyRange, done: Callback<void>): void {
@@ -133,7 +131,7 @@ export class LevelStore implements Store {
     await this.#database.compactRange(MAX_KEY, MAX_KEY)
   }
 
-  async #page(range: KeyRange, limit: PageLimit): Promise<Page> {
+  async #readPage(range: KeyRange, limit: PageLimit): Promise<Page> {
     const iterator = this.#database.iterator({
       gte: range.from,
       lt: range.to,

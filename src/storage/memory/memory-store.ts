@@ -9,16 +9,16 @@ import { OrderedRows } from './ordered-rows.ts'
 
 export class MemoryStore implements Store {
   readonly #rows = new OrderedRows()
-  readonly #later: (task: () => void) => void
+  readonly #defer: (task: () => void) => void
 
   /** `defer` must run its tasks in order. */
   constructor(defer: (task: () => void) => void = queueMicrotask) {
-    this.#later = defer
+    this.#defer = defer
   }
 
   commit(ops: readonly StoreOp[], done: Callback<void>): void {
     const copies = ops.map(copyOp)
-    this.#later(() => {
+    this.#defer(() => {
       this.#rows.apply(copies)
       done(undefined)
     })
@@ -29,7 +29,7 @@ export class MemoryStore implements Store {
   }
 
   getMany(keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void {
-    this.#later(() =>
+    this.#defer(() =>
       done(
         undefined,
         keys.map((key) => this.#rows.get(key)),
@@ -38,11 +38,11 @@ export class MemoryStore implements Store {
   }
 
   scan(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
-    this.#later(() => done(undefined, this.#rows.page(range, limit)))
+    this.#defer(() => done(undefined, this.#rows.page(range, limit)))
   }
 
   compact(_range: KeyRange, done: Callback<void>): void {
-    this.#later(() => done(undefined))
+    this.#defer(() => done(undefined))
   }
 
   stats(): StoreStats {

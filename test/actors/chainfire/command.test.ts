@@ -1,14 +1,16 @@
+/** Encoding of commands, batches and log entries. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import {
-  bundleOf,
   commandIn,
-  commandsOf,
   decodeCommand,
+  decodeCommands,
+  encodeBatch,
   encodeCommand,
   entryData,
-  isBundle,
+  isBatch,
   originOf,
 } from '../../../src/actors/chainfire/command.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
@@ -72,12 +74,12 @@ const COMMANDS: readonly Command[] = [
   { op: 'lease-checkpoint', term: 3, remaining: [{ id: 5n, granted: 4, seconds: 40 }] },
 ]
 
-test('every command comes back from its bytes as it was', () => {
+test('every command round-trips', () => {
   for (const command of COMMANDS) assert.deepEqual(decodeCommand(encodeCommand(command)), command)
 })
 
-test('an entry carries its origin in front of the command', () => {
-  const origin = { peer: 3, life: 2 ** 40, sequence: 77 }
+test('an entry contains its origin followed by the command', () => {
+  const origin = { peer: 3, generation: 2 ** 40, sequence: 77 }
   for (const command of COMMANDS) {
     const data = entryData(origin, encodeCommand(command))
     assert.deepEqual(originOf(data), origin)
@@ -85,20 +87,20 @@ test('an entry carries its origin in front of the command', () => {
   }
 })
 
-test('a bundle gives back its commands in their order; cut short it is refused', () => {
-  const bundle = bundleOf(COMMANDS.map(encodeCommand))
-  assert.deepEqual(commandsOf(bundle), COMMANDS)
-  const data = entryData({ peer: 3, life: 1, sequence: 2 }, bundle)
-  assert.ok(isBundle(commandIn(data)))
-  assert.deepEqual(commandsOf(commandIn(data)), COMMANDS)
+test('a batch decodes to its commands in order, and a truncated one is rejected', () => {
+  const batch = encodeBatch(COMMANDS.map(encodeCommand))
+  assert.deepEqual(decodeCommands(batch), COMMANDS)
+  const data = entryData({ peer: 3, generation: 1, sequence: 2 }, batch)
+  assert.ok(isBatch(commandIn(data)))
+  assert.deepEqual(decodeCommands(commandIn(data)), COMMANDS)
   const [first] = COMMANDS
-  assert.deepEqual(commandsOf(encodeCommand(first as Command)), [first])
-  for (const length of [2, 5, 6, bundle.length - 1]) {
-    assert.throws(() => commandsOf(bundle.subarray(0, length)), MalformedMessage)
+  assert.deepEqual(decodeCommands(encodeCommand(first as Command)), [first])
+  for (const length of [2, 5, 6, batch.length - 1]) {
+    assert.throws(() => decodeCommands(batch.subarray(0, length)), MalformedMessage)
   }
 })
 
-test('bytes of an unknown version, or cut short, are refused by name', () => {
+test('an unknown version or truncated input throws MalformedMessage', () => {
   for (const command of COMMANDS) {
     const good = encodeCommand(command)
     assert.throws(() => decodeCommand(Uint8Array.of(9, ...good.subarray(1))), /version must be 1/)
@@ -109,7 +111,7 @@ test('bytes of an unknown version, or cut short, are refused by name', () => {
   assert.throws(() => originOf(new Uint8Array(23)), /origin must be 24 bytes/)
 })
 
-test('random bytes never decode by accident into anything but a command', () => {
+test('random bytes either decode to a valid command or are rejected', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (junk) => {
       try {

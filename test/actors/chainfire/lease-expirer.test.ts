@@ -13,19 +13,21 @@ import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
 import { put, range, text } from '../../support/requests.ts'
 
 async function withLease(ttl: number, watchKind = (definition: ActorDefinition) => definition) {
-  const cluster = new InlineCluster({ nodes: 3, watchKind })
+  const cluster = new InlineCluster({ nodes: 3, wrapActor: watchKind })
   const leader = await cluster.leader()
-  const granted = await cluster.answer(
-    cluster.face(leader).write({ op: 'lease-grant', id: 7n, ttl }),
+  const granted = await cluster.resolve(
+    cluster.router(leader).write({ op: 'lease-grant', id: 7n, ttl }),
   )
   assert.ok(granted.ok, inspect(granted))
-  const attached = await cluster.answer(cluster.face(leader).write(put('held', 'x', { lease: 7n })))
+  const attached = await cluster.resolve(
+    cluster.router(leader).write(put('held', 'x', { lease: 7n })),
+  )
   assert.ok(attached.ok)
   return { cluster, leader }
 }
 
 async function exists(cluster: InlineCluster, at: NodeName): Promise<boolean> {
-  const outcome = await cluster.answer(cluster.face(at).range(range('held')))
+  const outcome = await cluster.resolve(cluster.router(at).range(range('held')))
   assert.ok(outcome.ok)
   return outcome.value.count === 1
 }
@@ -43,12 +45,12 @@ test('keep-alives through a follower renew a lease, and return TTL 0 after it ex
   const follower = cluster.names.find((name) => name !== leader) as NodeName
   for (let i = 0; i < 4; i++) {
     await cluster.world.advance(2000)
-    const renewed = await cluster.answer(cluster.face(follower).keepAlive(7n))
+    const renewed = await cluster.resolve(cluster.router(follower).keepAlive(7n))
     assert.ok(renewed.ok && renewed.value.ttl === 3, inspect(renewed))
   }
   assert.ok(await exists(cluster, follower))
   await cluster.world.advance(6000)
-  const late = await cluster.answer(cluster.face(follower).keepAlive(7n))
+  const late = await cluster.resolve(cluster.router(follower).keepAlive(7n))
   assert.ok(late.ok && late.value.ttl === 0, inspect(late))
 })
 
@@ -56,15 +58,15 @@ test('time-to-live counts down and lists the keys on every node', async () => {
   const { cluster } = await withLease(60)
   await cluster.world.advance(10_000)
   for (const name of cluster.names) {
-    const left = await cluster.answer(cluster.face(name).timeToLive(7n, true))
-    assert.ok(left.ok, inspect(left))
-    assert.equal(left.value.grantedTtl, 60)
-    assert.ok(left.value.ttl >= 48 && left.value.ttl <= 51, `${left.value.ttl} s left`)
-    assert.deepEqual(left.value.keys.map(text), ['held'])
-    const leases = await cluster.answer(cluster.face(name).leases())
+    const lease = await cluster.resolve(cluster.router(name).timeToLive(7n, true))
+    assert.ok(lease.ok, inspect(lease))
+    assert.equal(lease.value.grantedTtl, 60)
+    assert.ok(lease.value.ttl >= 48 && lease.value.ttl <= 51, `${lease.value.ttl} s left`)
+    assert.deepEqual(lease.value.keys.map(text), ['held'])
+    const leases = await cluster.resolve(cluster.router(name).leases())
     assert.ok(leases.ok)
     assert.deepEqual(leases.value, [{ id: 7n, owner: '' }])
-    const unknown = await cluster.answer(cluster.face(name).timeToLive(8n, true))
+    const unknown = await cluster.resolve(cluster.router(name).timeToLive(8n, true))
     assert.ok(unknown.ok && unknown.value.ttl === -1)
   }
 })
@@ -86,7 +88,7 @@ test('a leader change restarts the full TTL of every lease', async () => {
 test('a partitioned leader serves no keep-alive', async () => {
   const { cluster, leader } = await withLease(30)
   for (const name of cluster.names) if (name !== leader) cluster.world.partition(leader, name)
-  const answer = await cluster.answer(cluster.face(leader).keepAlive(7n))
+  const answer = await cluster.resolve(cluster.router(leader).keepAlive(7n))
   assert.ok(!answer.ok, inspect(answer))
 })
 
@@ -94,7 +96,7 @@ test('a restarted expirer reloads the leases from its group', async () => {
   const { cluster, leader } = await withLease(3)
   assert.ok(cluster.node(leader).shard(1).throwNext('lease-expirer', CHAINFIRE))
   await cluster.world.advance(2000)
-  const renewed = await cluster.answer(cluster.face(leader).keepAlive(7n))
+  const renewed = await cluster.resolve(cluster.router(leader).keepAlive(7n))
   assert.ok(renewed.ok && renewed.value.ttl === 3, inspect(renewed))
   await cluster.world.advance(8000)
   assert.equal(await exists(cluster, leader), false)
@@ -134,9 +136,9 @@ class DelayedRevokes {
 test('a delayed revoke does not delete a newer lease with the same ID', async () => {
   const revokes = new DelayedRevokes()
   const { cluster, leader } = await withLease(2, revokes.intercept)
-  const chainfire = cluster.face(leader)
+  const chainfire = cluster.router(leader)
   const write = async (command: Command) => {
-    const outcome = await cluster.answer(chainfire.write(command))
+    const outcome = await cluster.resolve(chainfire.write(command))
     assert.ok(outcome.ok, inspect(outcome))
   }
   while (revokes.delayed.length === 0) await cluster.world.advance(500)

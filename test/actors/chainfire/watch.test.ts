@@ -12,7 +12,7 @@ async function startCluster(nodes = 3) {
   const cluster = new InlineCluster({ nodes })
   const leader = await cluster.leader()
   const write = async (key: string, value: string) => {
-    const outcome = await cluster.answer(cluster.face(leader).write(put(key, value)))
+    const outcome = await cluster.resolve(cluster.router(leader).write(put(key, value)))
     assert.ok(outcome.ok, inspect(outcome))
   }
   return { cluster, leader, write }
@@ -25,7 +25,7 @@ test("a watch on any node receives the leader's writes in order", async () => {
   const { cluster, write } = await startCluster()
   for (const name of cluster.names) {
     const responses: WatchResponse[] = []
-    const stream = cluster.face(name).watch(100, (response) => responses.push(response))
+    const stream = cluster.router(name).watch(100, (response) => responses.push(response))
     stream.create(watchFrom(`from-${name}`, 0))
     await cluster.world.advance(20)
     assert.ok(responses[0]?.created)
@@ -44,7 +44,7 @@ test('a watch from an earlier revision replays history and then continues live',
   for (const value of ['a', 'b', 'c']) await write('k', value)
   const follower = cluster.names.find((name) => name !== leader) as NodeName
   const responses: WatchResponse[] = []
-  const stream = cluster.face(follower).watch(100, (response) => responses.push(response))
+  const stream = cluster.router(follower).watch(100, (response) => responses.push(response))
   stream.create(watchFrom('k', 3, { prevKv: true }))
   await cluster.world.advance(200)
   await write('k', 'd')
@@ -60,9 +60,9 @@ test('a watch from an earlier revision replays history and then continues live',
 test('a watch from a compacted revision is canceled with the compact revision', async () => {
   const { cluster, leader, write } = await startCluster(1)
   for (const value of ['a', 'b', 'c', 'd']) await write('k', value)
-  await cluster.answer(cluster.face(leader).write({ op: 'compact', revision: 4 }))
+  await cluster.resolve(cluster.router(leader).write({ op: 'compact', revision: 4 }))
   const responses: WatchResponse[] = []
-  const stream = cluster.face(leader).watch(100, (response) => responses.push(response))
+  const stream = cluster.router(leader).watch(100, (response) => responses.push(response))
   stream.create(watchFrom('k', 2))
   await cluster.world.advance(200)
   assert.deepEqual(
@@ -78,7 +78,7 @@ test('no event is lost or duplicated when the group or the hub restarts', async 
   for (const kind of ['raft-group', 'watch-hub'] as const) {
     const { cluster, leader, write } = await startCluster(1)
     const responses: WatchResponse[] = []
-    const stream = cluster.face(leader).watch(1000, (response) => responses.push(response))
+    const stream = cluster.router(leader).watch(1000, (response) => responses.push(response))
     stream.create({ ...watchFrom('a', 2), rangeEnd: bytes('z') })
     const values: string[] = []
     for (let i = 0; i < 12; i++) {
@@ -103,7 +103,7 @@ test("streams resume after their messages overflow the server's mailbox", async 
   const { cluster, leader, write } = await startCluster(1)
   const received = Array.from({ length: 6000 }, () => [] as WatchResponse[])
   const streams = received.map((responses) =>
-    cluster.face(leader).watch(10, (response) => responses.push(response)),
+    cluster.router(leader).watch(10, (response) => responses.push(response)),
   )
   for (const stream of streams) stream.create(watchFrom('k', 0))
   await cluster.world.advance(3000)
@@ -123,7 +123,7 @@ test('a stream keeps its full window across repeated server restarts', async () 
   const { cluster, leader, write } = await startCluster(1)
   const watchers = 10
   const received: string[] = []
-  const stream = cluster.face(leader).watch(4, (response) => {
+  const stream = cluster.router(leader).watch(4, (response) => {
     received.push(...eventsOf([response]))
     // A slow consumer.
     cluster

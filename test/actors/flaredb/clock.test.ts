@@ -49,7 +49,12 @@ class Scenario {
 
   async put(node: NodeName, key: string, ttlMs: number): Promise<void> {
     if (this.#mode === 'eventual') await this.cluster.writeAt(node, [[key, 'v']], { ttlMs })
-    else await this.cluster.write({ op: 'write', ops: [{ ...put(key, 'v'), ttlMs }], idempotencyKeys: [] })
+    else
+      await this.cluster.write({
+        op: 'write',
+        ops: [{ ...put(key, 'v'), ttlMs }],
+        idempotencyKeys: [],
+      })
   }
 
   async expect(key: string, value: string | undefined): Promise<void> {

@@ -10,10 +10,10 @@ const rows = packedRows(LIMITS)
 const writes = packedWrites(LIMITS)
 const key = fc.uint8Array({ maxLength: LIMITS.keyBytes })
 const value = fc.uint8Array({ maxLength: LIMITS.valueBytes })
-const stamp = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map(timestamp)
+const ts = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map(timestamp)
 
 const row: fc.Arbitrary<FoundRow> = fc.record(
-  { key, value, version: stamp, expiryMs: fc.maxSafeNat() },
+  { key, value, version: ts, expiryMs: fc.maxSafeNat() },
   { noNullPrototype: true },
 )
 const write: fc.Arbitrary<WriteOp> = fc.record(
@@ -22,7 +22,7 @@ const write: fc.Arbitrary<WriteOp> = fc.record(
     action: fc.constantFrom('put' as const, 'delete' as const),
     value,
     ttlMs: fc.nat(),
-    expect: fc.option(stamp, { nil: undefined }),
+    expect: fc.option(ts, { nil: undefined }),
     expiryMs: fc.integer({ min: 1 }),
   },
   { noNullPrototype: true, requiredKeys: ['key', 'action', 'value', 'ttlMs', 'expect'] },
@@ -33,7 +33,7 @@ const bytesOf = (tuple: unknown): Uint8Array => {
   return tuple
 }
 
-test('packed lists come back as they were', () => {
+test('packed lists round-trip', () => {
   fc.assert(
     fc.property(fc.array(row), fc.array(write), (someRows, someWrites) => {
       assert.deepEqual(rows.decode(rows.encode(someRows)), someRows)
@@ -42,7 +42,7 @@ test('packed lists come back as they were', () => {
   )
 })
 
-test('a packed list that is cut, goes on or has strange flags is malformed', () => {
+test('a packed list is malformed if truncated, extended or with unknown flags', () => {
   const sample: WriteOp = {
     key: Uint8Array.of(1),
     action: 'put',
@@ -50,18 +50,22 @@ test('a packed list that is cut, goes on or has strange flags is malformed', () 
     ttlMs: 5,
     expect: timestamp(7n),
   }
-  const whole = bytesOf(writes.encode([sample]))
-  for (let end = 0; end < whole.length; end++) {
-    assert.throws(() => writes.decode(whole.slice(0, end)), MalformedMessage, `cut at ${end}`)
+  const encodedSample = bytesOf(writes.encode([sample]))
+  for (let end = 0; end < encodedSample.length; end++) {
+    assert.throws(
+      () => writes.decode(encodedSample.slice(0, end)),
+      MalformedMessage,
+      `truncated at ${end}`,
+    )
   }
-  assert.throws(() => writes.decode(Uint8Array.of(...whole, 0)), MalformedMessage)
-  const strange = whole.slice()
-  strange[4] = 0x80
-  assert.throws(() => writes.decode(strange), MalformedMessage)
+  assert.throws(() => writes.decode(Uint8Array.of(...encodedSample, 0)), MalformedMessage)
+  const badFlags = encodedSample.slice()
+  badFlags[4] = 0x80
+  assert.throws(() => writes.decode(badFlags), MalformedMessage)
   assert.throws(() => writes.decode([]), MalformedMessage)
 })
 
-test('a packed list keeps to its limits', () => {
+test('decoding a packed list enforces its limits', () => {
   const wide = { key: new Uint8Array(LIMITS.keyBytes + 1), value: new Uint8Array(0) }
   const long = { key: new Uint8Array(0), value: new Uint8Array(LIMITS.valueBytes + 1) }
   for (const item of [wide, long]) {
@@ -76,7 +80,7 @@ test('a packed list keeps to its limits', () => {
   }
   const many = rows.encode(new Array(LIMITS.items + 1).fill(one))
   assert.throws(() => rows.decode(many), MalformedMessage)
-  const claims = bytesOf(rows.encode([one])).slice()
-  claims[3] = 2
-  assert.throws(() => rows.decode(claims), MalformedMessage)
+  const badCount = bytesOf(rows.encode([one])).slice()
+  badCount[3] = 2
+  assert.throws(() => rows.decode(badCount), MalformedMessage)
 })

@@ -5,27 +5,32 @@ import { beforeEach, describe, it } from 'node:test'
 import { inspect } from 'node:util'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { deleteOf, putOf } from '../../../src/actors/chainfire/system/requests.ts'
-import { AuditCheck } from '../../../src/actors/iam/audit/audit-check.ts'
 import { auditActor } from '../../../src/actors/iam/audit/protocol.ts'
 import { linkKey, linkRange } from '../../../src/actors/iam/audit/rows.ts'
-import { checkpointShape, nodeChainKey } from '../../../src/actors/iam/audit/schemas.ts'
+import { checkpointCodec, nodeChainKey } from '../../../src/actors/iam/audit/schemas.ts'
+import { NodeChainVerifier } from '../../../src/actors/iam/audit/verify.ts'
 import {
   ADMIN_CHAIN,
   type AdminNote,
-  accompanying,
   adminKey,
+  bookkeepingRows,
   HEAD_KEY,
 } from '../../../src/actors/iam/rows.ts'
 import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
-import { nodeName } from '../../../src/base/ids.ts'
 import { createSigner } from '../../../src/base/crypto.ts'
+import { nodeName } from '../../../src/base/ids.ts'
 import type { RequestOp } from '../../../src/core/chainfire/kv/types.ts'
-import type { Checkpoint } from '../../../src/core/iam/audit/checkpoint.ts'
-import { ANY_RECORD, type AuditFilter } from '../../../src/core/iam/audit/filter.ts'
-import type { AuditPage, AuditQuery } from '../../../src/core/iam/audit/page.ts'
-import { type AuditRecord, PLAIN_RECORD } from '../../../src/core/iam/audit/record.ts'
-import type { ChainVerdict } from '../../../src/core/iam/audit/verify.ts'
-import { good } from '../../../src/core/iam/outcome.ts'
+import type { Checkpoint } from '../../../src/core/iam/audit/chain.ts'
+import {
+  ANY_RECORD,
+  type AuditFilter,
+  type AuditPage,
+  type AuditQuery,
+  type AuditRecord,
+  RECORD_DEFAULTS,
+} from '../../../src/core/iam/audit/record.ts'
+import type { ChainReport } from '../../../src/core/iam/audit/verify.ts'
+import { success } from '../../../src/core/iam/outcome.ts'
 import type { Page, StoreOp } from '../../../src/storage/store.ts'
 import { RegionCluster, type RegionClusterOptions } from '../../support/region-cluster.ts'
 import { bytes, range } from '../../support/requests.ts'
@@ -49,7 +54,7 @@ const NOTE: AdminNote = {
 }
 
 const denial = (at: number, id: string): AuditRecord => ({
-  ...PLAIN_RECORD,
+  ...RECORD_DEFAULTS,
   atMs: at,
   untilMs: at,
   kind: 'authz',
@@ -88,19 +93,19 @@ class AuditCluster {
   /** The node's checkpoint in the system group. */
   async published(node = N1): Promise<Checkpoint | undefined> {
     const key = nodeChainKey(`${node}/${node}-first`)
-    const other = this.cluster.face(nodeName('n2'), SYSTEM)
-    const outcome = await this.cluster.answer(other.range(range(key)))
+    const other = this.cluster.router(nodeName('n2'), SYSTEM)
+    const outcome = await this.cluster.resolve(other.range(range(key)))
     assert.ok(outcome.ok)
     const [found] = outcome.value.kvs
-    return found && checkpointShape.decode(found.value)
+    return found && checkpointCodec.decode(found.value)
   }
 
   /** Verifies the chain on disk against its local and published checkpoints. */
-  async verify(node = N1): Promise<ChainVerdict> {
+  async verify(node = N1): Promise<ChainReport> {
     const { store } = this.cluster.node(node)
     const { publicKey } = createSigner(AUDITED.signingSeed)
     const published = await this.published(node)
-    const check = new AuditCheck(
+    const check = new NodeChainVerifier(
       { chain: `${node}/${node}-first`, publicKey },
       (key) => store.get(key),
       published === undefined ? [] : [published],
@@ -108,12 +113,12 @@ class AuditCluster {
     const page = await new Promise<Page | undefined>((resolve) =>
       store.scan(linkRange(1, 1e9), { rows: 1e6, bytes: 1e9 }, (_, found) => resolve(found)),
     )
-    check.take(page?.rows ?? [])
-    return check.close()
+    check.add(page?.rows ?? [])
+    return check.finish()
   }
 }
 
-const faultsOf = ({ findings }: ChainVerdict): string[] =>
+const faultsOf = ({ findings }: ChainReport): string[] =>
   findings.map(({ fault, seq, to }) => `${fault} ${seq}${to === seq ? '' : `-${to}`}`)
 
 describe("a node's audit log", () => {
@@ -196,16 +201,16 @@ describe("a node's audit log", () => {
       const store = new RecordStore(cluster.node(N1).external(1), options)
       for (const id of ['a', 'b', 'c']) {
         const rows = [{ key: `iam/test/${id}`, value: bytes(id) }]
-        const changed = store.change([], () => good({ rows, note: NOTE, value: undefined }))
-        assert.ok((await cluster.answer(changed)).ok)
+        const changed = store.change([], () => success({ rows, note: NOTE, value: undefined }))
+        assert.ok((await cluster.resolve(changed)).ok)
       }
       await cluster.until(() => signed() === 3, 'three changes are signed')
     })
     /** Acts as an attacker with write access to the system group. */
     const tamper = async (...success: readonly RequestOp[]): Promise<void> => {
       const request = { compare: [], success, failure: [] }
-      const chainfire = audit.cluster.face(N1, SYSTEM)
-      assert.ok((await audit.cluster.answer(chainfire.write({ op: 'txn', request }))).ok)
+      const chainfire = audit.cluster.router(N1, SYSTEM)
+      assert.ok((await audit.cluster.resolve(chainfire.write({ op: 'txn', request }))).ok)
       await audit.cluster.world.advance(5_000)
     }
     const failures = async (): Promise<unknown> => {
@@ -218,7 +223,7 @@ describe("a node's audit log", () => {
     ]
 
     it('is reported if it is rewritten with a matching head', async () => {
-      const forged = accompanying(undefined, [], { ...NOTE, actor: 'nobody' })
+      const forged = bookkeepingRows(undefined, [], { ...NOTE, actor: 'nobody' })
       await tamper(
         ...forged.flatMap(({ key, value }) => (value === undefined ? [] : putOf(key, value))),
       )

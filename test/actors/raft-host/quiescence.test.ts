@@ -16,7 +16,7 @@ async function quiescentCluster(nodes: number, workers = 1) {
 }
 
 async function write(cluster: InlineCluster, node: NodeName) {
-  const outcome = await cluster.answer(cluster.face(node).write(put('k', 'v')))
+  const outcome = await cluster.resolve(cluster.router(node).write(put('k', 'v')))
   assert.ok(outcome.ok, inspect(outcome))
 }
 

@@ -23,7 +23,7 @@ async function startCluster(nodes = 3, workers = 0) {
 }
 
 async function write(cluster: InlineCluster, node: NodeName, command = put('k', 'v')) {
-  const outcome = await cluster.answer(cluster.face(node).write(command))
+  const outcome = await cluster.resolve(cluster.router(node).write(command))
   assert.ok(outcome.ok, inspect(outcome))
 }
 
@@ -36,12 +36,12 @@ async function grant(cluster: InlineCluster, node: NodeName): Promise<void> {
 async function renew(cluster: InlineCluster, node: NodeName, forMs: number): Promise<void> {
   let pending = false
   for (let ms = 0; ms < forMs; ms += RENEW_MS) {
-    void cluster.face(node).write(put('tick', 'v'))
+    void cluster.router(node).write(put('tick', 'v'))
     await cluster.world.advance(RENEW_MS)
     if (pending) continue
     pending = true
     void cluster
-      .face(node)
+      .router(node)
       .keepAlive(7n)
       .then(() => {
         pending = false
@@ -50,7 +50,7 @@ async function renew(cluster: InlineCluster, node: NodeName, forMs: number): Pro
 }
 
 async function isHeld(cluster: InlineCluster, node: NodeName): Promise<boolean> {
-  const outcome = await cluster.answer(cluster.face(node).range(range('held')))
+  const outcome = await cluster.resolve(cluster.router(node).range(range('held')))
   assert.ok(outcome.ok, inspect(outcome))
   return outcome.value.count === 1
 }
@@ -77,7 +77,7 @@ test('K1 a lease renewed through a follower whose disk stalls survives', async (
   const { cluster, leader, others } = await startCluster()
   await grant(cluster, leader)
   cluster.stallDisk(others[0])
-  void cluster.face(leader).write(put('k', 'v'))
+  void cluster.router(leader).write(put('k', 'v'))
   await renew(cluster, others[0], 8000)
   assert.ok(await isHeld(cluster, leader))
   assert.equal((await cluster.status(leader)).role, 'leader')
@@ -122,12 +122,12 @@ test('K1 a pause of the process does not count against a lease', async () => {
 test('K1 a renewal forwarded to a leader that no longer answers goes to its successor', async () => {
   const { cluster, leader, others } = await startCluster()
   await grant(cluster, leader)
-  const renewed = cluster.face(others[0]).keepAlive(7n)
+  const renewed = cluster.router(others[0]).keepAlive(7n)
   // The request is lost in transit: the link is up when it is sent.
   cluster.node(leader).deliver = () => {}
   await cluster.world.advance(10)
   cluster.crash(leader)
-  const outcome = await cluster.answer(renewed)
+  const outcome = await cluster.resolve(renewed)
   assert.ok(outcome.ok && outcome.value.ttl === TTL, inspect(outcome))
 })
 
@@ -147,7 +147,7 @@ test('K1 an idle leader is replaced when a write of another group stalls its sha
   const other = cluster.names.find((name) => name !== leader) as NodeName
   await cluster.world.advance(5000)
   cluster.stallDisk(leader)
-  void cluster.face(other, SYSTEM).write(put('k', 'v'))
+  void cluster.router(other, SYSTEM).write(put('k', 'v'))
   await cluster.world.advance(5000)
   assert.notEqual((await cluster.status(other)).leader, leader)
   assert.equal(await isHeld(cluster, other), false)
@@ -161,7 +161,7 @@ for (const stalled of ['region', 'oracle']) {
     const victim = stalled === 'region' ? region : await cluster.leader(20_000, SYSTEM)
     const other = cluster.names.find((name) => name !== victim) as NodeName
     cluster.stallDisk(victim)
-    void cluster.face(other, SYSTEM).write(put('k', 'v'))
+    void cluster.router(other, SYSTEM).write(put('k', 'v'))
     await cluster.world.advance(6000)
     assert.notEqual(await cluster.serving(), victim)
     assert.notEqual((await cluster.status(other, SYSTEM)).leader, victim)

@@ -19,13 +19,12 @@ import {
   MetricHistory,
   parseMetrics,
 } from '../../../src/api/admin/dashboard/metrics.js'
-import { DASHBOARD } from '../../../src/api/admin/dashboard.ts'
+import { dashboardPages } from '../../../src/api/admin/dashboard.ts'
 import { nodeName } from '../../../src/base/ids.ts'
-import { NOOP_LOG } from '../../../src/base/ports/log.ts'
-import { serve } from '../../../src/rpc/http/page.ts'
+import { NOOP_LOG } from '../../../src/base/ports.ts'
+import { serve } from '../../../src/rpc/http.ts'
 import { Listener } from '../../../src/rpc/listener.ts'
-import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
-import { letTimePass } from '../../support/passing-time.ts'
+import { autoAdvanceTime, CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const FILES = join(ROOT, 'src/api/admin/dashboard')
@@ -33,13 +32,13 @@ const FILES = join(ROOT, 'src/api/admin/dashboard')
 describe('dashboard files', () => {
   let server: Listener
   before(async () => {
-    const pages = serve(DASHBOARD, NOOP_LOG)
+    const pages = serve(dashboardPages(FILES), NOOP_LOG)
     server = await Listener.open({
       host: '127.0.0.1',
       port: 0,
       reusePort: false,
       tls: undefined,
-      pages,
+      httpHandler: pages,
     })
   })
   after(() => server.close(0))
@@ -93,13 +92,13 @@ describe('dashboard data', () => {
     await cluster.leader(20_000, SYSTEM)
     const reporter = cluster.names.find((name) => name !== first) ?? first
     const report = clusterReport({
-      asked: { cluster: 'demo', node: reporter, version: '1', access: 'open', noSync: false },
-      founders: cluster.names,
+      reporter: { cluster: 'demo', node: reporter, version: '1', access: 'open', noSync: false },
+      initialMembers: cluster.names,
       groups: [CHAINFIRE, SYSTEM],
       external: cluster.node(reporter).external(1),
       flare: undefined,
     })
-    const time = letTimePass(cluster)
+    const time = autoAdvanceTime(cluster)
     const healthy = await report()
     assert.deepEqual(
       healthy.members.map(({ name, groups }) => [name, groups.map(({ group }) => group)]),

@@ -1,23 +1,26 @@
-/** The HTTP pages as probes, dashboards and tools see them (etcd 3.6's /health, /livez, /readyz, /version, /metrics). */
+/** The HTTP endpoints, which follow etcd 3.6: /health, /livez, /readyz, /version and /metrics. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
-import type { Faults } from '../../../src/api/admin/faults-page.ts'
-import { HELP, type NodeFigures, readingsOf } from '../../../src/api/admin/figures.ts'
+import type { Faults } from '../../../src/api/admin/faults.ts'
 import { MetricText } from '../../../src/api/admin/metric-text.ts'
-import { type AdminPagesParts, adminPages } from '../../../src/api/admin/pages.ts'
+import { HELP, type NodeStats, readingsOf } from '../../../src/api/admin/metrics.ts'
+import { type AdminPagesDeps, adminPages } from '../../../src/api/admin/pages.ts'
 import type { Chainfire, GroupStatus } from '../../../src/api/chainfire/router/chainfire.ts'
-import { MetricsRegistry } from '../../../src/base/meter-book.ts'
-import { NOOP_LOG } from '../../../src/base/ports/log.ts'
-import { serve } from '../../../src/rpc/http/page.ts'
+import { MetricsRegistry } from '../../../src/base/metrics-registry.ts'
+import { NOOP_LOG } from '../../../src/base/ports.ts'
+import { serve } from '../../../src/rpc/http.ts'
 import { Listener } from '../../../src/rpc/listener.ts'
-import { InlineCluster } from '../../support/inline-cluster.ts'
-import { letTimePass } from '../../support/passing-time.ts'
-import { type RunningInline, runInline } from '../../support/running-inline.ts'
+import {
+  autoAdvanceTime,
+  InlineCluster,
+  type RunningInline,
+  runInline,
+} from '../../support/inline-cluster.ts'
 
 const VERSIONS = { etcdserver: '3.6.5', etcdcluster: '3.6.0', storage: '3.6.0' }
 
-async function figures(chainfire: Chainfire, book: MetricsRegistry): Promise<NodeFigures> {
+async function nodeStats(chainfire: Chainfire, meter: MetricsRegistry): Promise<NodeStats> {
   const status: GroupStatus = await chainfire.status()
   return {
     node: 'n1',
@@ -41,36 +44,42 @@ async function figures(chainfire: Chainfire, book: MetricsRegistry): Promise<Nod
       },
     ],
     links: [{ name: 'n2', connected: true, sentBytes: 11, receivedBytes: 12, droppedFrames: 1 }],
-    meters: book.snapshot(),
+    meters: meter.snapshot(),
   }
 }
 
 function openPages(
   chainfire: Chainfire,
-  book: MetricsRegistry,
-  more: Partial<AdminPagesParts> = {},
+  meter: MetricsRegistry,
+  more: Partial<AdminPagesDeps> = {},
 ): Promise<Listener> {
-  const metrics = new MetricText(async () => readingsOf(await figures(chainfire, book)), HELP)
+  const metrics = new MetricText(async () => readingsOf(await nodeStats(chainfire, meter)), HELP)
   const table = adminPages({
     chainfire,
     versions: VERSIONS,
-    meter: book,
+    meter,
     metrics: () => metrics.render(),
     log: NOOP_LOG,
     reports: { '/status': async () => ({ node: 'n1', id: 7n }) },
     ...more,
   })
   const pages = serve(table, NOOP_LOG)
-  return Listener.open({ host: '127.0.0.1', port: 0, reusePort: false, tls: undefined, pages })
+  return Listener.open({
+    host: '127.0.0.1',
+    port: 0,
+    reusePort: false,
+    tls: undefined,
+    httpHandler: pages,
+  })
 }
 
 describe('the pages of a healthy node', () => {
-  const book = new MetricsRegistry()
+  const meter = new MetricsRegistry()
   let node: RunningInline
   let server: Listener
   before(async () => {
     node = await runInline()
-    server = await openPages(node.chainfire, book)
+    server = await openPages(node.chainfire, meter)
   })
   after(async () => {
     await server.close(0)
@@ -81,10 +90,12 @@ describe('the pages of a healthy node', () => {
     return [response.status, await response.text()]
   }
 
-  it('/health says so with a string, and counts', async () => {
+  it('/health reports "true" as a string, and counts successes', async () => {
     assert.deepEqual(await get('/health'), [200, '{"health":"true","reason":""}'])
     assert.deepEqual(await get('/health?serializable=true'), [200, '{"health":"true","reason":""}'])
-    assert.ok(book.snapshot().counters.some(([name, n]) => name.endsWith('health_success') && n >= 2))
+    assert.ok(
+      meter.snapshot().counters.some(([name, n]) => name.endsWith('health_success') && n >= 2),
+    )
   })
 
   it('only GET is allowed', async () => {
@@ -94,7 +105,7 @@ describe('the pages of a healthy node', () => {
     assert.equal(await response.text(), 'Method Not Allowed\n')
   })
 
-  it('/livez and /readyz: short, verbose, single, excluded', async () => {
+  it('/livez and /readyz support verbose output, single checks and exclusions', async () => {
     assert.deepEqual(await get('/livez'), [200, 'ok\n'])
     assert.deepEqual(await get('/livez?verbose'), [200, '[+]serializable_read ok\nok\n'])
     assert.deepEqual(await get('/livez/serializable_read?verbose'), [
@@ -111,19 +122,19 @@ describe('the pages of a healthy node', () => {
     assert.deepEqual(await get('/readyz/nothing'), [404, '404 page not found\n'])
   })
 
-  it('/version names server, cluster and storage', async () => {
+  it('/version reports the server, cluster and storage versions', async () => {
     assert.deepEqual(await get('/version'), [
       200,
       '{"etcdserver":"3.6.5","etcdcluster":"3.6.0","storage":"3.6.0"}',
     ])
   })
 
-  it('/metrics has etcd’s names, our own, and the process’s', async () => {
-    book.count('grpc_server_started_total{grpc_service="etcdserverpb.KV",grpc_method="Put"}', 3)
-    book.observe('plasma_turn_seconds', 0.003)
-    book.observe('plasma_batch_seconds', 0.003)
-    book.count('plasma_leader_changes_total{group="chainfire"}', 2)
-    book.count('plasma_leader_changes_total{group="g1"}', 5)
+  it('/metrics has etcd, Plasma and process metrics', async () => {
+    meter.count('grpc_server_started_total{grpc_service="etcdserverpb.KV",grpc_method="Put"}', 3)
+    meter.observe('plasma_turn_seconds', 0.003)
+    meter.observe('plasma_batch_seconds', 0.003)
+    meter.count('plasma_leader_changes_total{group="chainfire"}', 2)
+    meter.count('plasma_leader_changes_total{group="g1"}', 5)
     const [status, body] = await get('/metrics')
     assert.equal(status, 200)
     const lines = new Set(body.split('\n'))
@@ -151,24 +162,24 @@ describe('the pages of a healthy node', () => {
     assert.match(body, /^process_cpu_seconds_total /m)
   })
 
-  it('reports are JSON, ids as text', async () => {
+  it('reports are JSON, with 64-bit IDs as strings', async () => {
     assert.deepEqual(await get('/status'), [200, '{"node":"n1","id":"7"}\n'])
   })
 
-  it('there are no fault pages where faults are not allowed', async () => {
+  it('fault injection is not served unless it is enabled', async () => {
     const [status] = await get('/debug/faults/crash-shard', { method: 'POST' })
     assert.equal(status, 404)
   })
 })
 
 describe('the pages of a node without a leader', () => {
-  it('unready and unhealthy, but alive, and said why', async (context: TestContext) => {
+  it('report it as live but neither ready nor healthy, with the reason', async (context: TestContext) => {
     const cluster = new InlineCluster({ nodes: 3 })
     const last = await cluster.leader()
     for (const name of cluster.names) if (name !== last) cluster.crash(name)
     while ((await cluster.status(last)).leader !== undefined) await cluster.world.advance(100)
-    const time = letTimePass(cluster)
-    const server = await openPages(cluster.face(last), new MetricsRegistry())
+    const time = autoAdvanceTime(cluster)
+    const server = await openPages(cluster.router(last), new MetricsRegistry())
     context.after(async () => {
       await server.close(0)
       await time.stop()
@@ -190,7 +201,7 @@ describe('the pages of a node without a leader', () => {
 })
 
 describe('fault pages', () => {
-  it('pass wishes on, and name what is wrong with one', async () => {
+  it('inject the requested fault, and reject invalid parameters', async () => {
     const done: unknown[] = []
     const note =
       (name: string) =>
@@ -206,10 +217,10 @@ describe('fault pages', () => {
     }
     const node = await runInline()
     const server = await openPages(node.chainfire, new MetricsRegistry(), { faults })
-    const post = async (path: string, wish: unknown): Promise<[number, string]> => {
+    const post = async (path: string, params: unknown): Promise<[number, string]> => {
       const response = await fetch(`http://127.0.0.1:${server.port}/debug/faults/${path}`, {
         method: 'POST',
-        body: JSON.stringify(wish),
+        body: JSON.stringify(params),
       })
       return [response.status, await response.text()]
     }

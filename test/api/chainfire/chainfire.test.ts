@@ -1,7 +1,7 @@
-/** What stands behind the doors keeps the contract of its interface, however many threads it has. */
+/** Runs the contract tests of the `Chainfire` interface with and without a worker thread. */
 
 import { chainfireContract } from '../../contracts/chainfire.ts'
-import { runInline } from '../../support/running-inline.ts'
+import { runInline } from '../../support/inline-cluster.ts'
 
 chainfireContract('a node with one worker', () => runInline(1))
-chainfireContract('a node on one thread', () => runInline(0))
+chainfireContract('a single-threaded node', () => runInline(0))

@@ -1,11 +1,14 @@
-/** etcd's services beside KV: leases, watches, status, members, what is refused by name, what is counted. */
+/**
+ * etcd's services other than KV: leases, watches, status, members, unimplemented methods and
+ * request metrics.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { status } from '@grpc/grpc-js'
-import { memberId } from '../../../src/api/chainfire/ids.ts'
+import { memberId } from '../../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../../src/api/chainfire/router/chainfire.ts'
-import { MetricsRegistry } from '../../../src/base/meter-book.ts'
+import { MetricsRegistry } from '../../../src/base/metrics-registry.ts'
 import { AuthDefinition } from '../../../src/rpc/proto/etcdserverpb/auth.ts'
 import { ClusterDefinition } from '../../../src/rpc/proto/etcdserverpb/cluster.ts'
 import type { PutRequest } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
@@ -19,38 +22,42 @@ import { HealthDefinition } from '../../../src/rpc/proto/grpc/health/v1/health.t
 import { LockDefinition } from '../../../src/rpc/proto/v3lockpb/v3lock.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
 import { bytes, KV, kv, NONE, putOf, rangeOf } from '../../support/kv-requests.ts'
-import { openDoorOver, type RunningDoor, runDoor } from '../../support/running-door.ts'
+import { openServerOn, type RunningServer, startServer } from '../../support/client-server.ts'
 
-describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
-  let door: RunningDoor
+describe('etcd services other than KV on one node', { timeout: 30_000 }, () => {
+  let server: RunningServer
   let caller: GrpcCaller
   before(async () => {
-    door = await runDoor()
-    caller = new GrpcCaller(door.endpoint)
+    server = await startServer()
+    caller = new GrpcCaller(server.endpoint)
   })
   after(async () => {
     caller.close()
-    await door.close()
+    await server.close()
   })
-  const refused = async (call: Promise<unknown>, code: number, details: string) =>
+  const assertFails = async (call: Promise<unknown>, code: number, details: string) =>
     assert.deepEqual(await caller.failure(call), { code, details })
   const put = (request: PutRequest) => caller.call(KV, kv.put, request)
 
-  it('leases: ids, raised and refused times', async () => {
+  it('a lease grant assigns IDs, raises short TTLs and rejects excessive ones', async () => {
     const { fullName, methods } = LeaseDefinition
     const grant = (TTL: bigint, ID = 0n) => caller.call(fullName, methods.leaseGrant, { TTL, ID })
     const short = await grant(-5n)
     assert.equal(short.TTL, 2n)
     assert.ok(short.ID > 0n)
-    await refused(grant(9_000_000_001n), status.OUT_OF_RANGE, 'etcdserver: too large lease TTL')
+    await assertFails(grant(9_000_000_001n), status.OUT_OF_RANGE, 'etcdserver: too large lease TTL')
     await grant(100n, 77n)
-    await refused(grant(100n, 77n), status.FAILED_PRECONDITION, 'etcdserver: lease already exists')
-    await refused(
+    await assertFails(
+      grant(100n, 77n),
+      status.FAILED_PRECONDITION,
+      'etcdserver: lease already exists',
+    )
+    await assertFails(
       put(putOf('leased', '', { lease: 78n })),
       status.NOT_FOUND,
       'etcdserver: requested lease not found',
     )
-    await refused(
+    await assertFails(
       caller.call(fullName, methods.leaseRevoke, { ID: 78n }),
       status.NOT_FOUND,
       'etcdserver: requested lease not found',
@@ -59,13 +66,13 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
     assert.deepEqual([absent.TTL, absent.grantedTTL, absent.ID], [-1n, 0n, 78n])
   })
 
-  it('keep-alives are answered one by one, in order; half-closing ends the stream', async () => {
+  it('keep-alives get one response each, in order, and half-closing ends the stream', async () => {
     const { fullName, methods } = LeaseDefinition
     const stream = caller.stream(fullName, methods.leaseKeepAlive)
     for (const ID of [77n, 5n, 77n]) stream.write({ ID })
     stream.end()
     const seen: LeaseKeepAliveResponse[] = []
-    for await (const answer of stream) seen.push(answer)
+    for await (const response of stream) seen.push(response)
     assert.deepEqual(
       seen.map(({ ID, TTL }) => [ID, TTL]),
       [
@@ -76,14 +83,14 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
     )
   })
 
-  it('K1 a keep-alive stream outlasts an election', async (context: TestContext) => {
+  it('K1 a keep-alive stream survives an election', async (context: TestContext) => {
     const failures = ['leader-changed', 'no-leader', 'no-leader'] as const
     let calls = 0
     const keepAlive: Chainfire['keepAlive'] = async (id) => {
       const unavailable = failures[calls++]
-      return unavailable ? { ok: false, unavailable } : door.chainfire.keepAlive(id)
+      return unavailable ? { ok: false, unavailable } : server.chainfire.keepAlive(id)
     }
-    const electing = await openDoorOver({ ...door.chainfire, keepAlive })
+    const electing = await openServerOn({ ...server.chainfire, keepAlive })
     const other = new GrpcCaller(`127.0.0.1:${electing.port}`)
     context.after(async () => {
       other.close()
@@ -98,7 +105,7 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
     assert.deepEqual(ttls, [100n])
   })
 
-  it('a watch survives its client’s half-close, and passes cancels by id', async () => {
+  it('a watch survives a half-close, and can be canceled by ID', async () => {
     const { fullName, methods } = WatchDefinition
     const stream = caller.stream(fullName, methods.watch)
     stream.on('error', () => {})
@@ -145,13 +152,13 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
     stream.cancel()
   })
 
-  it('status, alarms, members, authentication, health', async () => {
+  it('status, alarms, members, authentication and health respond as in etcd', async () => {
     const { fullName, methods } = MaintenanceDefinition
-    const told = await caller.call(fullName, methods.status, {})
-    assert.equal(told.version, '3.6.5')
-    assert.equal(told.leader, memberId('demo', 'n1'))
-    assert.deepEqual([told.errors, told.dbSize, told.dbSizeInUse], [[], 4096n, 1024n])
-    assert.ok(told.raftIndex >= told.raftAppliedIndex && told.raftAppliedIndex > 0n)
+    const report = await caller.call(fullName, methods.status, {})
+    assert.equal(report.version, '3.6.5')
+    assert.equal(report.leader, memberId('demo', 'n1'))
+    assert.deepEqual([report.errors, report.dbSize, report.dbSizeInUse], [[], 4096n, 1024n])
+    assert.ok(report.raftIndex >= report.raftAppliedIndex && report.raftAppliedIndex > 0n)
     const alarms = await caller.call(fullName, methods.alarm, {
       action: 0,
       memberID: 0n,
@@ -171,7 +178,7 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
 
     const auth = AuthDefinition.methods
     const login = { name: 'root', password: 'x' }
-    await refused(
+    await assertFails(
       caller.call(AuthDefinition.fullName, auth.authenticate, login),
       status.FAILED_PRECONDITION,
       'etcdserver: authentication is not enabled',
@@ -182,17 +189,17 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
     const health = HealthDefinition.methods.check
     const check = (service: string) => caller.call(HealthDefinition.fullName, health, { service })
     assert.equal((await check('')).status, 1)
-    await refused(check('nobody'), status.NOT_FOUND, 'unknown service')
+    await assertFails(check('unknown'), status.NOT_FOUND, 'unknown service')
   })
 
-  it('what is not offered is named', async () => {
+  it('the error for an unimplemented method names it', async () => {
     const { fullName, methods } = MaintenanceDefinition
-    await refused(
+    await assertFails(
       caller.call(fullName, methods.defragment, {}),
       status.UNIMPLEMENTED,
       'method Defragment not implemented',
     )
-    await refused(
+    await assertFails(
       caller.call(LockDefinition.fullName, LockDefinition.methods.lock, { name: NONE, lease: 0n }),
       status.UNIMPLEMENTED,
       'method Lock not implemented',
@@ -212,9 +219,9 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
     }
   })
 
-  it('counts calls by kind and by what clients say of themselves', async (context: TestContext) => {
+  it('calls are counted by type and client API version', async (context: TestContext) => {
     const meter = new MetricsRegistry()
-    const counting = await openDoorOver(door.chainfire, { meter })
+    const counting = await openServerOn(server.chainfire, { meter })
     const other = new GrpcCaller(`127.0.0.1:${counting.port}`)
     context.after(async () => {
       other.close()
@@ -236,7 +243,7 @@ describe('etcd services beside KV, over one node', { timeout: 30_000 }, () => {
       )?.[1]
     assert.equal(of('3.5'), 2)
     assert.equal(of('9.0'), 1)
-    assert.equal(seen.length, 32, 'a client cannot make as many counters as it likes')
+    assert.equal(seen.length, 32, 'the number of client API version labels is bounded')
     assert.equal(
       seen.reduce((sum, [, by]) => sum + by, 0),
       44,

@@ -1,9 +1,12 @@
-/** etcd's services over a node: checks and their order, codes and texts, headers, metadata (etcd 3.6). */
+/**
+ * etcd's services on one node: validation order, status codes and messages, headers and metadata
+ * (etcd 3.6).
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { status } from '@grpc/grpc-js'
-import { memberId } from '../../../src/api/chainfire/ids.ts'
+import { memberId } from '../../../src/api/chainfire/membership.ts'
 import type { Unavailable } from '../../../src/api/chainfire/router/chainfire.ts'
 import {
   type Compare,
@@ -15,26 +18,25 @@ import {
 } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
 import { WatchDefinition } from '../../../src/rpc/proto/etcdserverpb/watch.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
-import { InlineCluster } from '../../support/inline-cluster.ts'
+import { autoAdvanceTime, InlineCluster } from '../../support/inline-cluster.ts'
 import { bytes, KV, kv, NONE, nested, putOf, putOp, rangeOf } from '../../support/kv-requests.ts'
-import { letTimePass } from '../../support/passing-time.ts'
-import { MEMBERSHIP, openDoorOver, type RunningDoor, runDoor } from '../../support/running-door.ts'
+import { MEMBERSHIP, openServerOn, type RunningServer, startServer } from '../../support/client-server.ts'
 
-describe('etcd services over one node', { timeout: 30_000 }, () => {
-  let door: RunningDoor
+describe('etcd services on one node', { timeout: 30_000 }, () => {
+  let server: RunningServer
   let caller: GrpcCaller
   before(async () => {
-    door = await runDoor()
-    caller = new GrpcCaller(door.endpoint)
+    server = await startServer()
+    caller = new GrpcCaller(server.endpoint)
   })
   after(async () => {
     caller.close()
-    await door.close()
+    await server.close()
   })
-  const refused = async (call: Promise<unknown>, code: number, details: string) =>
+  const assertFails = async (call: Promise<unknown>, code: number, details: string) =>
     assert.deepEqual(await caller.failure(call), { code, details })
-  const invalid = (call: Promise<unknown>, text: string) =>
-    refused(call, status.INVALID_ARGUMENT, `etcdserver: ${text}`)
+  const assertInvalid = (call: Promise<unknown>, text: string) =>
+    assertFails(call, status.INVALID_ARGUMENT, `etcdserver: ${text}`)
   const put = (request: PutRequest) => caller.call(KV, kv.put, request)
   const range = (request: RangeRequest) => caller.call(KV, kv.range, request)
   const txn = (
@@ -43,7 +45,7 @@ describe('etcd services over one node', { timeout: 30_000 }, () => {
     compare: readonly Compare[] = [],
   ) => caller.call(KV, kv.txn, { compare, success, failure })
 
-  it('puts and gets, with a header that names cluster and member', async () => {
+  it('put and range responses have the cluster and member IDs in their header', async () => {
     const { header } = await put(putOf('a', '1'))
     assert.deepEqual(
       [header?.clusterId, header?.memberId, header?.revision],
@@ -53,28 +55,28 @@ describe('etcd services over one node', { timeout: 30_000 }, () => {
     assert.deepEqual([kvs[0]?.modRevision, count, more], [2n, 1n, false])
   })
 
-  it('refuses malformed reads and writes, in etcd’s order', async () => {
-    await invalid(range(rangeOf('', { sortOrder: 9 as never })), 'key is not provided')
-    await invalid(range(rangeOf('a', { sortOrder: 9 as never })), 'invalid sort option')
-    await invalid(range(rangeOf('a', { sortTarget: 9 as never })), 'invalid sort option')
-    await invalid(put(putOf('', 'x', { ignoreValue: true })), 'key is not provided')
-    await invalid(put(putOf('a', 'x', { ignoreValue: true })), 'value is provided')
-    await invalid(put(putOf('a', '', { ignoreLease: true, lease: 1n })), 'lease is provided')
-    await invalid(put(putOf('none', '', { ignoreValue: true })), 'key not found')
-    const doom = { key: NONE, rangeEnd: NONE, prevKv: false }
-    await invalid(caller.call(KV, kv.deleteRange, doom), 'key is not provided')
+  it('invalid reads and writes are rejected in etcd’s order', async () => {
+    await assertInvalid(range(rangeOf('', { sortOrder: 9 as never })), 'key is not provided')
+    await assertInvalid(range(rangeOf('a', { sortOrder: 9 as never })), 'invalid sort option')
+    await assertInvalid(range(rangeOf('a', { sortTarget: 9 as never })), 'invalid sort option')
+    await assertInvalid(put(putOf('', 'x', { ignoreValue: true })), 'key is not provided')
+    await assertInvalid(put(putOf('a', 'x', { ignoreValue: true })), 'value is provided')
+    await assertInvalid(put(putOf('a', '', { ignoreLease: true, lease: 1n })), 'lease is provided')
+    await assertInvalid(put(putOf('none', '', { ignoreValue: true })), 'key not found')
+    const emptyDelete = { key: NONE, rangeEnd: NONE, prevKv: false }
+    await assertInvalid(caller.call(KV, kv.deleteRange, emptyDelete), 'key is not provided')
   })
 
-  it('refuses malformed transactions, in etcd’s order', async () => {
+  it('invalid transactions are rejected in etcd’s order', async () => {
     const many = Array.from({ length: 129 }, (_, i) => putOp(putOf(`k${i}`, '')))
-    await invalid(txn(many), 'too many operations in txn request')
-    await invalid(txn([putOp(putOf('', ''))]), 'key is not provided')
-    await invalid(txn([{ request: undefined }]), 'key not found')
-    await invalid(
+    await assertInvalid(txn(many), 'too many operations in txn request')
+    await assertInvalid(txn([putOp(putOf('', ''))]), 'key is not provided')
+    await assertInvalid(txn([{ request: undefined }]), 'key not found')
+    await assertInvalid(
       txn([putOp(putOf('x', '')), putOp(putOf('x', ''))]),
       'duplicate key given in txn request',
     )
-    await invalid(
+    await assertInvalid(
       txn([putOp(putOf('x', '')), nested([putOp(putOf('x', ''))])]),
       'duplicate key given in txn request',
     )
@@ -85,13 +87,13 @@ describe('etcd services over one node', { timeout: 30_000 }, () => {
       target: Target.MOD,
       targetUnion: undefined,
     }
-    await invalid(txn([], [], [compare]), 'key is not provided')
+    await assertInvalid(txn([], [], [compare]), 'key is not provided')
     const full = Array.from({ length: 127 }, (_, i) => putOp(putOf(`k${i}`, '')))
     const inner = nested([putOp(putOf('y', '')), putOp(putOf('z', ''))])
-    await invalid(txn([...full, inner]), 'too many operations in txn request')
+    await assertInvalid(txn([...full, inner]), 'too many operations in txn request')
   })
 
-  it('a comparison without an operand compares with nothing', async () => {
+  it('a compare without an operand compares with the zero value', async () => {
     const compare: Compare = {
       key: bytes('never'),
       rangeEnd: NONE,
@@ -99,34 +101,34 @@ describe('etcd services over one node', { timeout: 30_000 }, () => {
       target: Target.CREATE,
       targetUnion: undefined,
     }
-    const answer = await txn([putOp(putOf('t', '1'))], [], [compare])
-    assert.equal(answer.succeeded, true)
-    const response = answer.responses[0]?.response
+    const result = await txn([putOp(putOf('t', '1'))], [], [compare])
+    assert.equal(result.succeeded, true)
+    const response = result.responses[0]?.response
     assert.ok(response?.$case === 'responsePut')
     const nestedHeader = response.value.header
-    assert.equal(nestedHeader?.revision, answer.header?.revision)
+    assert.equal(nestedHeader?.revision, result.header?.revision)
     assert.deepEqual([nestedHeader?.clusterId, nestedHeader?.memberId], [0n, 0n])
   })
 
-  it('revisions outside the store’s history', async () => {
+  it('future and compacted revisions are rejected', async () => {
     const future = range(rangeOf('a', { revision: 1n << 62n }))
-    await refused(
+    await assertFails(
       future,
       status.OUT_OF_RANGE,
       'etcdserver: mvcc: required revision is a future revision',
     )
     const { header } = await put(putOf('a', '2'))
     await caller.call(KV, kv.compact, { revision: header?.revision ?? 0n, physical: true })
-    await refused(
+    await assertFails(
       range(rangeOf('a', { revision: 1n })),
       status.OUT_OF_RANGE,
       'etcdserver: mvcc: required revision has been compacted',
     )
   })
 
-  it('X11 a transaction that only reads is not in the log', async () => {
+  it('X11 a read-only transaction bypasses the log', async () => {
     await caller.call(KV, kv.put, putOf('seen', '1'))
-    const before = await door.chainfire.status()
+    const before = await server.chainfire.status()
     const read: RequestOp = { request: { $case: 'requestRange', value: rangeOf('seen') } }
     const compare: Compare = {
       result: Is.GREATER,
@@ -141,26 +143,26 @@ describe('etcd services over one node', { timeout: 30_000 }, () => {
     assert.ok(first?.response?.$case === 'responseRange')
     assert.equal(first.response.value.header?.revision, seen.header?.revision)
     assert.equal(new TextDecoder().decode(first.response.value.kvs[0]?.value), '1')
-    assert.equal((await door.chainfire.status()).lastIndex, before.lastIndex)
+    assert.equal((await server.chainfire.status()).lastIndex, before.lastIndex)
     await caller.call(KV, kv.txn, { compare: [], success: [nested([read])], failure: [] })
-    assert.equal((await door.chainfire.status()).lastIndex, before.lastIndex + 1)
+    assert.equal((await server.chainfire.status()).lastIndex, before.lastIndex + 1)
     const late = { ...rangeOf('seen'), revision: 1n << 40n }
-    const refusal: RequestOp = { request: { $case: 'requestRange', value: late } }
-    await refused(
-      caller.call(KV, kv.txn, { compare: [], success: [refusal], failure: [] }),
+    const futureRead: RequestOp = { request: { $case: 'requestRange', value: late } }
+    await assertFails(
+      caller.call(KV, kv.txn, { compare: [], success: [futureRead], failure: [] }),
       status.OUT_OF_RANGE,
       'etcdserver: mvcc: required revision is a future revision',
     )
   })
 
-  it('K16 a physical compaction is answered once its scrub is done, however long that takes', async (context: TestContext) => {
-    const asked: number[] = []
-    const slow = await openDoorOver({
-      ...door.chainfire,
-      scrubbed: async (revision) => {
-        asked.push(revision)
-        if (asked.length < 3) return { ok: false, unavailable: 'timeout' }
-        return door.chainfire.scrubbed(revision)
+  it('K16 a physical compaction responds only when it has finished, without a timeout', async (context: TestContext) => {
+    const requested: number[] = []
+    const slow = await openServerOn({
+      ...server.chainfire,
+      waitForCompaction: async (revision) => {
+        requested.push(revision)
+        if (requested.length < 3) return { ok: false, unavailable: 'timeout' }
+        return server.chainfire.waitForCompaction(revision)
       },
     })
     const other = new GrpcCaller(`127.0.0.1:${slow.port}`)
@@ -168,16 +170,16 @@ describe('etcd services over one node', { timeout: 30_000 }, () => {
       other.close()
       await slow.close()
     })
-    const { header } = await other.call(KV, kv.put, putOf('scrubbed', '1'))
+    const { header } = await other.call(KV, kv.put, putOf('compacted', '1'))
     const revision = header?.revision ?? 0n
     await other.call(KV, kv.compact, { revision, physical: true })
-    assert.deepEqual(asked, [Number(revision), Number(revision), Number(revision)])
-    const next = await other.call(KV, kv.put, putOf('scrubbed', '2'))
+    assert.deepEqual(requested, [Number(revision), Number(revision), Number(revision)])
+    const next = await other.call(KV, kv.put, putOf('compacted', '2'))
     await other.call(KV, kv.compact, { revision: next.header?.revision ?? 0n, physical: false })
-    assert.equal(asked.length, 3)
+    assert.equal(requested.length, 3)
   })
 
-  it('T9 N2 what is not answered says why, in etcd’s words', async () => {
+  it('T9 N2 requests that cannot be served fail with etcd’s messages', async () => {
     const cases: readonly (readonly [Unavailable, number, string])[] = [
       ['timeout', status.UNAVAILABLE, 'request timed out'],
       [
@@ -195,8 +197,8 @@ describe('etcd services over one node', { timeout: 30_000 }, () => {
       ['no-space', status.RESOURCE_EXHAUSTED, 'mvcc: database space exceeded'],
     ]
     let next: Unavailable = 'timeout'
-    const failing = await openDoorOver({
-      ...door.chainfire,
+    const failing = await openServerOn({
+      ...server.chainfire,
       write: async () => ({ ok: false, unavailable: next }),
     })
     const other = new GrpcCaller(`127.0.0.1:${failing.port}`)
@@ -211,36 +213,36 @@ describe('etcd services over one node', { timeout: 30_000 }, () => {
     await failing.close()
   })
 
-  it('requests between the limit and the transport’s limit, and above', async () => {
+  it('oversized requests are rejected by the service or, above its limit, by the transport', async () => {
     const big = (size: number) => put(putOf('big', 'x'.repeat(size)))
     await big(1_572_864 - 64)
-    await invalid(big(1_572_864), 'request is too large')
+    await assertInvalid(big(1_572_864), 'request is too large')
     const over = 1_572_864 + 512 * 1024
     const { code, details } = await caller.failure(big(over))
     assert.equal(code, status.RESOURCE_EXHAUSTED)
     assert.match(details, /^grpc: received message larger than max \(\d+ vs\. 2097152\)$/)
   })
-  it('the same port answers HTTP/1.1', async () => {
-    const response = await fetch(`http://${door.endpoint}/health`)
+  it('the same port serves HTTP/1.1', async () => {
+    const response = await fetch(`http://${server.endpoint}/health`)
     assert.equal(await response.text(), 'a page\n')
   })
 
-  it('with a leader, insisting on one changes nothing', async () => {
+  it('require-leader has no effect while there is a leader', async () => {
     const { kvs } = await caller.call(KV, kv.range, rangeOf('a'), { hasleader: 'true' })
     assert.equal(kvs.length, 1)
   })
 })
 
 describe('etcd services without a leader', { timeout: 30_000 }, () => {
-  it('clients that insist on a leader are told at once, open streams after a while', async (context: TestContext) => {
+  it('require-leader calls fail immediately, and open streams fail after a delay', async (context: TestContext) => {
     const cluster = new InlineCluster({ nodes: 3 })
     const leader = await cluster.leader()
-    const time = letTimePass(cluster)
-    const door = await openDoorOver(cluster.face(leader))
-    const caller = new GrpcCaller(`127.0.0.1:${door.port}`)
+    const time = autoAdvanceTime(cluster)
+    const server = await openServerOn(cluster.router(leader))
+    const caller = new GrpcCaller(`127.0.0.1:${server.port}`)
     context.after(async () => {
       caller.close()
-      await door.close()
+      await server.close()
       await time.stop()
     })
     const stream = caller.stream(WatchDefinition.fullName, WatchDefinition.methods.watch, {
@@ -253,10 +255,10 @@ describe('etcd services without a leader', { timeout: 30_000 }, () => {
     for (const name of cluster.names) if (name !== leader) cluster.crash(name)
     const { code, details } = await ended
     assert.deepEqual([code, details], [status.UNAVAILABLE, 'etcdserver: no leader'])
-    const insisting = caller.call(KV, kv.range, rangeOf('a', { serializable: true }), {
+    const requiringLeader = caller.call(KV, kv.range, rangeOf('a', { serializable: true }), {
       hasleader: 'true',
     })
-    assert.deepEqual(await caller.failure(insisting), {
+    assert.deepEqual(await caller.failure(requiringLeader), {
       code: status.UNAVAILABLE,
       details: 'etcdserver: no leader',
     })
@@ -266,11 +268,11 @@ describe('etcd services without a leader', { timeout: 30_000 }, () => {
 })
 
 describe('several threads on one port', () => {
-  it('listen side by side when they say so, and not otherwise', async () => {
-    const first = await runDoor({ reusePort: true })
-    const second = await runDoor({ reusePort: true, port: first.port })
+  it('share the port only if that is enabled', async () => {
+    const first = await startServer({ reusePort: true })
+    const second = await startServer({ reusePort: true, port: first.port })
     assert.equal(second.port, first.port)
-    await assert.rejects(runDoor({ port: first.port }), { code: 'EADDRINUSE' })
+    await assert.rejects(startServer({ port: first.port }), { code: 'EADDRINUSE' })
     await first.close()
     await second.close()
   })

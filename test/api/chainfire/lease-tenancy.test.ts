@@ -7,7 +7,7 @@ import type { Command } from '../../../src/core/chainfire/kv/types.ts'
 import { KVDefinition, PutRequest, type RequestOp } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
 import { LeaseDefinition } from '../../../src/rpc/proto/etcdserverpb/lease.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
-import type { GuardedDoor } from '../../support/guarded-door.ts'
+import type { IamServer } from '../../support/iam-server.ts'
 import { account, binding, project, role, user } from '../../support/policy-requests.ts'
 import { inProject, runTwoTenants } from '../../support/two-tenants.ts'
 
@@ -15,7 +15,7 @@ const DENIED = /PERMISSION_DENIED/
 const LEASE = LeaseDefinition.methods
 
 describe('leases with IAM', { timeout: 120_000 }, () => {
-  let node: GuardedDoor
+  let node: IamServer
   let grpc: GrpcCaller
   before(async () => {
     node = await runTwoTenants(
@@ -83,7 +83,7 @@ describe('leases with IAM', { timeout: 120_000 }, () => {
           fields,
         )
       },
-      /** The TTLs of these leases, renewed over one stream. */
+      /** Renews the leases over one stream and returns their TTLs. */
       async renew(...ids: readonly bigint[]): Promise<bigint[]> {
         const stream = grpc.stream(lease, LEASE.leaseKeepAlive, fields)
         const ttls: bigint[] = []
@@ -155,14 +155,14 @@ describe('leases with IAM', { timeout: 120_000 }, () => {
     await as('crowded').revoke(id)
   })
 
-  it('a missing lease gets the answers of etcd', async () => {
+  it('a missing lease produces the same responses as in etcd', async () => {
     await assert.rejects(shop.put('shop/x', { lease: 404n }), /requested lease not found/)
     await assert.rejects(shop.revoke(404n), /requested lease not found/)
     assert.equal((await shop.read(404n, true)).TTL, -1n)
     assert.deepEqual(await shop.renew(404n), [0n])
   })
 
-  it('a viewer only reads, and a principal without a role does nothing', async () => {
+  it('a viewer can only read, and a principal without a role has no access', async () => {
     const id = await shop.grant()
     assert.equal((await as('viewer').read(id)).grantedTTL, 600n)
     await assert.rejects(as('nobody').lists(id), DENIED)
@@ -173,7 +173,7 @@ describe('leases with IAM', { timeout: 120_000 }, () => {
     }
   })
 
-  it('a lease gives no rights on keys', async () => {
+  it('a lease grants no permissions on keys', async () => {
     const id = await shop.grant()
     await as('restricted').put('shop/secret', {})
     await assert.rejects(as('restricted').put('shop/secret', { lease: id }), DENIED)

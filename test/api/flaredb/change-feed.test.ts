@@ -10,8 +10,12 @@ import type {
 } from '../../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
-import type { Change } from '../../../src/core/flaredb/region/feed/types.ts'
-import { namespaceId, regionId, type Timestamp } from '../../../src/core/flaredb/region/types.ts'
+import {
+  type Change,
+  namespaceId,
+  regionId,
+  type Timestamp,
+} from '../../../src/core/flaredb/region/types.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
 import { key, text } from '../../support/scripted-regions.ts'
 
@@ -73,15 +77,15 @@ class Listener {
     await this.until(() => this.changes.length >= changes, `${changes} changes: ${this.shown}`)
   }
 
-  async resolvedTo(stamp: Timestamp): Promise<void> {
-    await this.until(() => (this.resolved ?? 0n) >= stamp, 'the resolved timestamp advances')
+  async resolvedTo(target: Timestamp): Promise<void> {
+    await this.until(() => (this.resolved ?? 0n) >= target, 'the resolved timestamp advances')
   }
 }
 
 test('a feed delivers every change in its range, from now or from a timestamp', async () => {
   const world = new FlareWorld()
   await world.put('a', '0')
-  const since = await world.stamp()
+  const since = await world.timestamp()
   await world.put('a', '1')
   const past = new Listener(world, { since, previous: true })
   await past.received(1)
@@ -99,7 +103,7 @@ test('a feed delivers every change in its range, from now or from a timestamp', 
   assert.deepEqual(past.shown, ['a=1', ...written, 'a=', 'c=elsewhere'])
   const before = past.changes.map(({ previous }) => previous && text(previous.value))
   assert.deepEqual(before, ['0', '1', ...world.cluster.names, undefined])
-  const later = await world.stamp()
+  const later = await world.timestamp()
   await past.resolvedTo(later)
   assert.equal(past.changes.length, 6)
 })
@@ -120,7 +124,7 @@ test('a feed misses nothing across a split and a leader crash', async () => {
   const [, doomed, other] = world.cluster.names as [NodeName, NodeName, NodeName]
   if ((await world.cluster.serving(regionId(1))) !== doomed) {
     const transfer = { action: 'transfer', to: doomed } as const
-    await world.value(world.flare().actOnRegion(regionId(1), transfer))
+    await world.value(world.flare().addOperator(regionId(1), transfer))
     const led = () => world.cluster.peer(doomed)?.status.serving === true
     await world.cluster.until(led, 'the leadership is transferred')
   }
@@ -143,7 +147,7 @@ test('a transaction is resolved atomically, and a long one does not stall the fe
   await world.split('m')
   const listener = new Listener(world)
   await listener.until(() => listener.resolved !== undefined, 'the feed starts')
-  const start = await world.stamp()
+  const start = await world.timestamp()
   const done = await world.commit(start, [mutationOf('a', '1'), mutationOf('z', '1')])
   assert.ok(done.type === 'committed')
   await listener.resolvedTo(done.commitTs)
@@ -152,7 +156,7 @@ test('a transaction is resolved atomically, and a long one does not stall the fe
     listener.changes.map(({ version }) => version),
     [done.commitTs, done.commitTs],
   )
-  const liveStart = await world.stamp()
+  const liveStart = await world.timestamp()
   const locked = await world.cluster.write(
     {
       op: 'prewrite',
@@ -168,7 +172,7 @@ test('a transaction is resolved atomically, and a long one does not stall the fe
   assert.equal(locked.op, 'prewritten')
   await world.put('c', 'meanwhile')
   await listener.received(3)
-  const now = await world.stamp()
+  const now = await world.timestamp()
   await listener.resolvedTo(now)
   assert.equal(listener.shown.at(-1), 'c=meanwhile')
 })
@@ -193,9 +197,9 @@ test('a listener gets no response until it requests one', async () => {
 
 test('a feed fails if it starts below the safe point or its range is empty', async () => {
   const world = new FlareWorld()
-  const old = await world.stamp()
+  const old = await world.timestamp()
   await world.put('a', '0')
-  const safePoint = await world.stamp()
+  const safePoint = await world.timestamp()
   await world.put('a', '1')
   const leader = await world.cluster.serving()
   const external = world.cluster.node(leader).external(1)
@@ -219,7 +223,7 @@ test('a region drops its change buffer and quiesces after the last feed closes',
   const listener = new Listener(world)
   await listener.until(() => listener.resolved !== undefined, 'the feed starts')
   const leader = await world.cluster.serving()
-  const ring = () => world.cluster.peer(leader)?.ring
+  const ring = () => world.cluster.peer(leader)?.changeBuffer
   await listener.until(() => ring() !== undefined, 'changes are kept')
   listener.close()
   const isQuiescent = () => world.cluster.peer(leader)?.status.quiescent === true

@@ -48,14 +48,14 @@ class ModeWorld extends FlareWorld {
       const { regions } = await this.value(this.flare().regions(NS, regionId(0), 10))
       if (regions.length === 2) return
       const id = regions[0]?.descriptor.id ?? regionId(0)
-      await this.outcome(this.flare().actOnRegion(id, { action: 'split', keys: [key(at)] }))
+      await this.outcome(this.flare().addOperator(id, { action: 'split', keys: [key(at)] }))
       await this.cluster.world.advance(500)
     }
     assert.fail('the region is not split')
   }
 
   async startModeChange(mode: NamespaceMode, node?: NodeName): Promise<void> {
-    await this.value(this.flare(node).turnNamespace(NS, mode))
+    await this.value(this.flare(node).setNamespaceMode(NS, mode))
   }
 
   async progress(node?: NodeName): Promise<string | undefined> {
@@ -204,7 +204,7 @@ test('a store that was down during the conversion and a split catches up', async
 test('a transaction that overlaps a change to eventual stays atomic', async () => {
   const world = new ModeWorld()
   await world.create('strong')
-  const start = await world.stamp()
+  const start = await world.timestamp()
   const mutations = [
     { ...mutationOf('p', '1'), namespace: NS },
     { ...mutationOf('s', '1'), namespace: '' },

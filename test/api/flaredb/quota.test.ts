@@ -20,13 +20,13 @@ const settle = (world: FlareWorld) => world.cluster.world.advance(4000)
 async function full(): Promise<FlareWorld> {
   const world = new FlareWorld()
   await world.put('first', '1')
-  await world.value(world.flare().limitNamespace('', { bytes: 16 * KIB, keys: undefined }))
+  await world.value(world.flare().setNamespaceQuota('', { bytes: 16 * KIB, keys: undefined }))
   await settle(world)
   for (let i = 0; i < 40; i++) {
     const result = await world.outcome(world.flare().write('', putOf(`k${i}`, BIG), undefined))
     if (!result.ok) return world
   }
-  return assert.fail('40 KiB fitted into 16')
+  return assert.fail('the 16 KiB quota accepted 40 KiB')
 }
 
 test('a region exceeds the quota by at most one write, and the error says how to raise it', async () => {
@@ -47,9 +47,9 @@ test('a full namespace accepts deletes, also in transactions, and aborts other t
   const batch = await world.value(world.flare().batch('', [delOf('k1'), delOf('k2')], undefined))
   assert.equal(batch[0]?.outcome.type, 'written')
   const gone = { ...mutationOf('k3', ''), action: 'delete' as const, value: EMPTY }
-  assert.equal((await world.commit(await world.stamp(), [gone])).type, 'committed')
+  assert.equal((await world.commit(await world.timestamp(), [gone])).type, 'committed')
   const result = await world.outcome(
-    world.flare().commit(await world.stamp(), [mutationOf('k4', 'new')]),
+    world.flare().commit(await world.timestamp(), [mutationOf('k4', 'new')]),
   )
   assert.match(JSON.stringify(result), /has reached its limit of 16384 bytes/)
   const range = { from: EMPTY, to: EMPTY }
@@ -61,12 +61,12 @@ test('raising or removing a quota allows writes again, and other namespaces are 
   await world.value(world.flare().createNamespace('other', 'strong'))
   await world.value(world.flare().write('other', putOf('a', BIG), undefined))
   const raised = await world.value(
-    world.flare().limitNamespace('', { bytes: 24 * KIB, keys: undefined }),
+    world.flare().setNamespaceQuota('', { bytes: 24 * KIB, keys: undefined }),
   )
   assert.deepEqual(raised.quota, { bytes: 24 * KIB, keys: 0 })
   await settle(world)
   await world.put('raised', BIG)
-  await world.value(world.flare().limitNamespace('', { bytes: 0, keys: undefined }))
+  await world.value(world.flare().setNamespaceQuota('', { bytes: 0, keys: undefined }))
   await settle(world)
   for (let i = 0; i < 30; i++) await world.put(`free${i}`, BIG)
 })
@@ -75,7 +75,7 @@ test('the quota covers all regions together, and a new leader enforces it', asyn
   const world = new FlareWorld()
   for (const name of ['a', 'b', 'y', 'z']) await world.put(name, BIG)
   await world.split('m')
-  await world.value(world.flare().limitNamespace('', { bytes: 0, keys: 4 }))
+  await world.value(world.flare().setNamespaceQuota('', { bytes: 0, keys: 4 }))
   await settle(world)
   const tryWrite = async (name: string) =>
     textOf(await world.outcome(world.flare().write('', putOf(name, ''), undefined)))

@@ -42,7 +42,7 @@ test('every node reads what any node wrote, across a split and a leader crash', 
 
 test('a transaction over two regions is atomic', async () => {
   const world = await splitWorld()
-  const [start, other] = [await world.stamp(), await world.stamp()]
+  const [start, other] = [await world.timestamp(), await world.timestamp()]
   const done = await world.commit(start, [mutationOf('a', '2'), mutationOf('z', '2')])
   assert.equal(done.type, 'committed')
   assert.deepEqual(await world.read(['a', 'z']), ['2', '2'])
@@ -54,7 +54,7 @@ test('a transaction over two regions is atomic', async () => {
 
 test('readers bypass the locks of a dead client, and a writer resolves them once they expire', async () => {
   const world = await splitWorld()
-  const start = await world.stamp()
+  const start = await world.timestamp()
   const mutation = (name: string) =>
     ({ key: key(name), action: 'put', value: key('dead') }) as const
   const prewrite = (name: string): RegionCommand => ({
@@ -103,11 +103,11 @@ test('readers bypass the locks of a dead client, and a writer resolves them once
 
 test('only one of two conflicting transactions commits', async () => {
   const world = await splitWorld()
-  const [one, two] = [await world.stamp(), await world.stamp()]
+  const [one, two] = [await world.timestamp(), await world.timestamp()]
   const commits = [one, two].map((start) =>
     world.flare().commit(start, [mutationOf('a', `${start}`), mutationOf('z', `${start}`)]),
   )
-  const outcomes = await world.cluster.answer(Promise.all(commits))
+  const outcomes = await world.cluster.resolve(Promise.all(commits))
   const committed = outcomes.filter((result) => result.ok && result.value.type === 'committed')
   assert.equal(committed.length, 1, inspect(outcomes))
   const values = await world.read(['a', 'z'])
@@ -117,7 +117,7 @@ test('only one of two conflicting transactions commits', async () => {
 test('a future timestamp is rejected in every call, and writes continue', async () => {
   const world = new FlareWorld()
   await world.put('a', '1')
-  const future = timestamp((await world.stamp()) + 10n ** 12n)
+  const future = timestamp((await world.timestamp()) + 10n ** 12n)
   const flare = world.flare()
   const scan = { from: EMPTY, to: EMPTY, limit: 1, reverse: false, keysOnly: false, at: future }
   const session = { session: future, sequence: 1, ackedBelow: 0 }
@@ -133,5 +133,5 @@ test('a future timestamp is rejected in every call, and writes continue', async 
     assert.equal(result.ok ? 'done' : result.problem.reason, 'invalid', inspect(result))
   }
   await world.put('a', '3')
-  assert.deepEqual(await world.read(['a'], await world.stamp()), ['3'])
+  assert.deepEqual(await world.read(['a'], await world.timestamp()), ['3'])
 })

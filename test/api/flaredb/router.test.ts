@@ -288,7 +288,7 @@ test('timestamp requests that arrive during a round trip share the next one', ()
   const { cluster, calls } = world()
   const ranges: [bigint, number][] = []
   for (let i = 1; i <= 4; i++) {
-    calls.stamps(i, (outcome) => {
+    calls.getTimestamps(i, (outcome) => {
       if (outcome.ok) ranges.push([outcome.value.first, outcome.value.count])
     })
   }

@@ -23,14 +23,14 @@ test('the safe point stops below a lock in any region, and advances once the loc
   await world.split('m')
   const { regions } = await world.value(world.flare().regions('', regionId(0), 10))
   const region = regions.find(({ descriptor }) => containsKey(descriptor, key('a')))?.descriptor.id
-  const passes = async (stamp: Timestamp): Promise<void> => {
-    for (let i = 0; i < 8 && (await world.safePoint()) <= stamp; i++)
+  const passes = async (target: Timestamp): Promise<void> => {
+    for (let i = 0; i < 8 && (await world.safePoint()) <= target; i++)
       await cluster.world.advance(10_000)
-    assert.ok((await world.safePoint()) > stamp, 'the safe point did not advance')
+    assert.ok((await world.safePoint()) > target, 'the safe point did not advance')
   }
-  await passes(await world.stamp())
+  await passes(await world.timestamp())
 
-  const start = await world.stamp()
+  const start = await world.timestamp()
   const keys = [key('a')]
   const lock: RegionCommand = {
     op: 'prewrite',

@@ -3,18 +3,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
-import { TIMESTAMPS_BULK_WAITING_MAX } from '../../../src/api/flaredb/limits.ts'
-import { TimestampRequests } from '../../../src/api/flaredb/timestamp-requests.ts'
+import { TimestampRequests } from '../../../src/api/flaredb/admin-service.ts'
+import { MAX_PENDING_BULK_REQUESTS } from '../../../src/api/flaredb/validation.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { MAX_STAMPS } from '../../../src/core/flaredb/oracle/oracle.ts'
+import { MAX_TIMESTAMPS_PER_REQUEST } from '../../../src/core/flaredb/oracle/allocator.ts'
 import type { SafePointRecord } from '../../../src/core/flaredb/placement/records.ts'
 import {
-  advanced,
-  HOLD_MS_MAX,
-  HOLDS_MAX,
-  held,
+  advanceSafePoint,
+  MAX_GC_DELAY_MS,
+  MAX_SERVICE_SAFE_POINTS,
+  updateServiceSafePoint,
 } from '../../../src/core/flaredb/placement/safe-point.ts'
-import { composeTs, MAX_TS, NO_TS, physicalMs } from '../../../src/core/flaredb/region/timestamps.ts'
+import {
+  composeTs,
+  MAX_TS,
+  NO_TS,
+  physicalMs,
+} from '../../../src/core/flaredb/region/timestamps.ts'
 import { type RegionCommand, regionId } from '../../../src/core/flaredb/region/types.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
 import { key } from '../../support/scripted-regions.ts'
@@ -23,31 +28,32 @@ test('a flood of the largest requests does not move the oracle faster than time'
   const world = new FlareWorld()
   const { cluster } = world
   const external = cluster.node(cluster.names[0] as never).external(1)
-  const first = await world.stamp()
+  const first = await world.timestamp()
   const beganMs = external.nowMs()
   const flood = cluster.names.flatMap((node) =>
-    Array.from({ length: 100 }, () => world.flare(node).stamps(MAX_STAMPS)),
+    Array.from({ length: 100 }, () => world.flare(node).getTimestamps(MAX_TIMESTAMPS_PER_REQUEST)),
   )
-  const answers = await cluster.answer(Promise.all(flood), 60_000)
+  const answers = await cluster.resolve(Promise.all(flood), 60_000)
   assert.ok(answers.every(({ ok }) => ok))
-  const aheadMs = physicalMs(await world.stamp()) - physicalMs(first) - (external.nowMs() - beganMs)
+  const aheadMs =
+    physicalMs(await world.timestamp()) - physicalMs(first) - (external.nowMs() - beganMs)
   assert.ok(aheadMs < 100, `${aheadMs} ms ahead`)
 })
 
 test('a single timestamp does not wait behind bulk requests, and their queue is bounded', async () => {
   const world = new FlareWorld()
-  await world.stamp()
+  await world.timestamp()
   const requests = new TimestampRequests()
   let served = 0
-  const bulk = Array.from({ length: TIMESTAMPS_BULK_WAITING_MAX + 5 }, async () => {
-    if ((await requests.draw(world.flare(), MAX_STAMPS)).ok) served++
+  const bulk = Array.from({ length: MAX_PENDING_BULK_REQUESTS + 5 }, async () => {
+    if ((await requests.allocate(world.flare(), MAX_TIMESTAMPS_PER_REQUEST)).ok) served++
   })
   await world.cluster.world.advance(100)
   const before = served
-  const single = requests.draw(world.flare(), 1).then(() => served - before)
-  assert.ok((await world.cluster.answer(single)) <= 2)
-  await world.cluster.answer(Promise.all(bulk), 60_000)
-  assert.equal(served, TIMESTAMPS_BULK_WAITING_MAX)
+  const single = requests.allocate(world.flare(), 1).then(() => served - before)
+  assert.ok((await world.cluster.resolve(single)) <= 2)
+  await world.cluster.resolve(Promise.all(bulk), 60_000)
+  assert.equal(served, MAX_PENDING_BULK_REQUESTS)
 })
 
 test('timestamps from the future are rejected wherever a client can give one', async () => {
@@ -55,7 +61,7 @@ test('timestamps from the future are rejected wherever a client can give one', a
   const flare = world.flare()
   await world.put('a', '1')
   await world.value(flare.createNamespace('cache', 'eventual'))
-  const at = composeTs(physicalMs(await world.stamp()) + 600_000, 0)
+  const at = composeTs(physicalMs(await world.timestamp()) + 600_000, 0)
   const range = { from: EMPTY, to: EMPTY }
   const watched = new Promise((ended) => {
     const request = {
@@ -78,29 +84,35 @@ test('timestamps from the future are rejected wherever a client can give one', a
     flare.write('', putOf('a', '2'), { session: at, sequence: 1, ackedBelow: 0 }),
     flare.rawBatch('cache', { ops, after: at, checkExisting: false }),
   ]
-  for (const answer of await world.cluster.answer(Promise.all(answers), 60_000)) {
+  for (const answer of await world.cluster.resolve(Promise.all(answers), 60_000)) {
     assert.match(JSON.stringify(answer), /"reason":"invalid"/)
   }
-  assert.ok((await world.stamp()) < at)
+  assert.ok((await world.timestamp()) < at)
 })
 
 test('a hold that never advances delays the safe point by one hour at most', () => {
-  const holds = [{ service: 'stuck', at: composeTs(1000, 0), untilMs: Number.MAX_SAFE_INTEGER }]
+  const services = [{ service: 'stuck', at: composeTs(1000, 0), untilMs: Number.MAX_SAFE_INTEGER }]
   const at = (nowMs: number) =>
-    advanced({ safePoint: NO_TS, holds }, composeTs(nowMs, 0), { keepMs: 500, oldestLock: MAX_TS })
-  assert.equal(physicalMs(at(HOLD_MS_MAX).safePoint), 1000)
-  assert.equal(physicalMs(at(3 * HOLD_MS_MAX).safePoint), 2 * HOLD_MS_MAX - 500)
+    advanceSafePoint({ safePoint: NO_TS, services }, composeTs(nowMs, 0), {
+      keepMs: 500,
+      oldestLock: MAX_TS,
+    })
+  assert.equal(physicalMs(at(MAX_GC_DELAY_MS).safePoint), 1000)
+  assert.equal(physicalMs(at(3 * MAX_GC_DELAY_MS).safePoint), 2 * MAX_GC_DELAY_MS - 500)
 })
 
 test('a hold counts however many others there are', () => {
-  let record: SafePointRecord | undefined = { safePoint: NO_TS, holds: [] }
-  for (let i = 0; i < HOLDS_MAX + 10; i++) {
-    const isVictim = i === HOLDS_MAX + 5
+  let record: SafePointRecord | undefined = { safePoint: NO_TS, services: [] }
+  for (let i = 0; i < MAX_SERVICE_SAFE_POINTS + 10; i++) {
+    const isVictim = i === MAX_SERVICE_SAFE_POINTS + 5
     const hold = { at: composeTs(isVictim ? 10 : 20, 0), untilMs: isVictim ? 900 : 100 }
-    record = record && held(record, { service: `watch/${i}`, ...hold })
+    record = record && updateServiceSafePoint(record, { service: `watch/${i}`, ...hold })
   }
-  assert.equal(record?.holds.length, HOLDS_MAX + 1)
-  const { safePoint } = advanced(record, composeTs(500, 0), { keepMs: 0, oldestLock: MAX_TS })
+  assert.equal(record?.services.length, MAX_SERVICE_SAFE_POINTS + 1)
+  const { safePoint } = advanceSafePoint(record, composeTs(500, 0), {
+    keepMs: 0,
+    oldestLock: MAX_TS,
+  })
   assert.equal(physicalMs(safePoint), 10)
 })
 
@@ -111,7 +123,7 @@ test('a lock whose primary key was in a dropped namespace does not stop the safe
   await world.put('a', '1')
   const { regions } = await world.value(world.flare().regions('', regionId(0), 1))
   const doomed = await world.value(world.flare().createNamespace('doomed', 'strong'))
-  const start = await world.stamp()
+  const start = await world.timestamp()
   const lock: RegionCommand = {
     op: 'prewrite',
     startTs: start,
@@ -136,7 +148,7 @@ test("an acknowledged transaction survives the drop of its primary key's namespa
   await world.put('a', '1')
   await world.value(flare.createNamespace('doomed', 'strong'))
   const mutations = [{ ...mutationOf('p', '1'), namespace: 'doomed' }, mutationOf('a', '2')]
-  await world.value(flare.commit(await world.stamp(), mutations))
+  await world.value(flare.commit(await world.timestamp(), mutations))
   await world.value(flare.dropNamespace('doomed', false))
   assert.deepEqual(await world.read(['a']), ['2'])
 })

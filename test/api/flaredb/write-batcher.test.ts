@@ -90,8 +90,8 @@ test('writes that arrive during a round share the next round and its timestamp',
   fixture.advance(1000)
   assert.deepEqual(fixture.commands, ['b', 'cde', 'y'])
   assert.deepEqual(fixture.statuses('b', 'c', 'd', 'e', 'y'), Array(5).fill('written'))
-  const stamps = fixture.cluster.requests.filter(({ message }) => message.kind === 'get-timestamps')
-  assert.equal(stamps.length, 2)
+  const calls = fixture.cluster.requests.filter(({ message }) => message.kind === 'get-timestamps')
+  assert.equal(calls.length, 2)
 })
 
 test('two writes of one key are sent in separate commands', () => {
@@ -155,7 +155,7 @@ test('rounds do not overlap while all regions are slow', () => {
   assert.deepEqual(fixture.commands, ['b', 'y', 'c'])
 })
 
-test('writes with session marks are combined only with each other', () => {
+test('writes with idempotency keys are combined only with each other', () => {
   const fixture = new Fixture()
   fixture.marked('b')
   fixture.write('c')
@@ -165,7 +165,7 @@ test('writes with session marks are combined only with each other', () => {
   assert.deepEqual(fixture.statuses('b', 'c', 'd'), Array(3).fill('written'))
 })
 
-test('writes with session marks are resent one by one after a lost reply', () => {
+test('writes with idempotency keys are resent one by one after a lost reply', () => {
   const fixture = new Fixture()
   let lost = 0
   fixture.cluster.intercept = (to) =>

@@ -14,10 +14,10 @@ import { MAX_ENTRY_BYTES } from '../../../src/net/frame.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
 import { key, ttlMs, value } from '../../core/flaredb/region/arbitraries.ts'
 import { del, mutation, prewrite, put, write } from '../../core/flaredb/region/commands.ts'
-import { RegionBed } from '../../core/flaredb/region/region-bed.ts'
+import { RegionFixture } from '../../core/flaredb/region/region-fixture.ts'
 import { ErrorLog } from '../../support/error-log.ts'
 import { FlareWorld, mutationOf } from '../../support/flare-world.ts'
-import { FIRST, RegionCluster, refusalOf } from '../../support/region-cluster.ts'
+import { FIRST, RegionCluster, rejectionOf } from '../../support/region-cluster.ts'
 
 const ops = fc.uniqueArray(
   fc.record({ key, value, ttlMs, action: fc.constantFrom('put', 'put', 'delete') }),
@@ -51,7 +51,7 @@ async function perform(flare: AsyncFlareRouter, request: Call): Promise<unknown>
     case 'raw':
       return flare.rawBatch('', { ops: request.ops, after: undefined, checkExisting: true })
     case 'commit': {
-      const start = await flare.stamps(1)
+      const start = await flare.getTimestamps(1)
       const mutations = request.ops.map(({ key, value, action }) => ({
         namespace: '',
         key,
@@ -63,13 +63,13 @@ async function perform(flare: AsyncFlareRouter, request: Call): Promise<unknown>
     case 'delete':
       return flare.deleteRange('', request, 100)
     case 'split':
-      return flare.actOnRegion(idAt(request.region), { action: 'split', keys: request.keys })
+      return flare.addOperator(idAt(request.region), { action: 'split', keys: request.keys })
     case 'merge':
-      return flare.actOnRegion(idAt(request.region), { action: 'merge', into: idAt(request.into) })
+      return flare.addOperator(idAt(request.region), { action: 'merge', into: idAt(request.into) })
     case 'transfer':
-      return flare.actOnRegion(idAt(request.region), { action: 'transfer', to: request.to })
+      return flare.addOperator(idAt(request.region), { action: 'transfer', to: request.to })
     case 'mode':
-      return flare.turnNamespace('default', request.mode)
+      return flare.setNamespaceMode('default', request.mode)
   }
 }
 
@@ -84,7 +84,7 @@ test('P1 no mix of writes, splits, merges and mode changes makes an actor throw'
       await world.put('a', '1')
       for (const calls of all) {
         const done = calls.map(([at, request]) => perform(world.flare(at).within(500), request))
-        await world.cluster.answer(Promise.all(done))
+        await world.cluster.resolve(Promise.all(done))
         await world.cluster.world.advance(500)
       }
       // A new driver reads all records that its predecessor stored.
@@ -103,7 +103,10 @@ test('P2 a transaction with a long primary key is locked in entries that fit in 
   await world.put('a', '1')
   await world.split('m')
   const others = Array.from({ length: 600 }, (_, i) => mutationOf(`z${i}`, 'v'))
-  const done = await world.commit(await world.stamp(), [mutationOf(longKey('a'), 'v'), ...others])
+  const done = await world.commit(await world.timestamp(), [
+    mutationOf(longKey('a'), 'v'),
+    ...others,
+  ])
   assert.equal(done.type, 'committed', inspect(done))
   assert.deepEqual(await world.read(['z599']), ['v'])
 })
@@ -116,16 +119,16 @@ test('P2 a region rejects a command whose entry would not fit in a frame', async
   const mutations = Array.from({ length: 600 }, (_, i) => mutation(`z${i}`, 'v'))
   const command = prewrite(written.version, longKey('a'), mutations)
   const answer = await cluster.tryWrite(await cluster.serving(), command)
-  assert.deepEqual(refusalOf(answer), { reason: 'too-large' })
+  assert.deepEqual(rejectionOf(answer), { reason: 'too-large' })
   await cluster.put('z0', 'not locked')
 })
 
 test('P2 garbage collection of long keys proceeds in entries that fit in a frame', () => {
-  const fixture = new RegionBed()
+  const fixture = new RegionFixture()
   for (let i = 0; i < 300; i++) {
     for (const op of [put(longKey(`${i}`), 'v'), del(longKey(`${i}`))]) fixture.result(write([op]))
   }
-  const safePoint = fixture.oracle.draw()
+  const safePoint = fixture.oracle.next()
   for (let from: Uint8Array | undefined = EMPTY; from !== undefined; ) {
     const ticket = fixture.submit({ op: 'collect', safePoint, from, limit: 1000 })
     while (fixture.reads.length > 0) fixture.step(0)
@@ -154,7 +157,7 @@ test('P1 a peer is not added while announcements that would displace its own are
       const message = { kind: 'order', driverEpoch: 1, epoch, order } as const
       return askAsync(external, regionActor.ref(leader, String(FIRST)), message, 5000)
     })
-    return cluster.answer(Promise.all(asks))
+    return cluster.resolve(Promise.all(asks))
   }
   // Both are announced, and only the last is added.
   await addAtOnce(20, 21)

@@ -1,17 +1,17 @@
-/** What the gate of a guarded node does beyond the policy: who calls too often waits; what goes on is no news. */
+/** `IamGate`: the rate limit, and the auditing of open streams. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import type { Asking } from '../../../src/api/gate/gate.ts'
 import { IamGate } from '../../../src/api/gate/iam-gate.ts'
 import type { RecordListener } from '../../../src/api/iam/state/change-poller.ts'
-import { NOOP_METER } from '../../../src/base/ports/meter.ts'
-import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in.ts'
+import { NOOP_METER } from '../../../src/base/ports.ts'
+import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in-roles.ts'
 import { Snapshot } from '../../../src/core/iam/snapshot.ts'
 import type { ResourceRef } from '../../../src/core/iam/types.ts'
+import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
 import { RangeRequest } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
-import { believing } from '../../support/guarded-door.ts'
+import { trustingAuthenticator } from '../../support/iam-server.ts'
 
 const bindings = ['ada', 'bob'].map((id) => ({
   id,
@@ -24,51 +24,51 @@ const records = { revision: 1, roles: BUILT_IN_ROLES, groups: [], bindings, guar
 const snapshot = new Snapshot(records)
 
 const located = (resource: ResourceRef) => ({ resource })
-const askedBy = (who: string): Asking => {
+const callBy = (who: string): InterceptedCall => {
   const method = { service: 'etcdserverpb.KV', name: 'Range' }
   const fields = { authorization: `Bearer ${who}` }
-  return { method, fields, peer: { address: '10.0.0.1' } } as unknown as Asking
+  return { method, fields, peer: { address: '10.0.0.1' } } as unknown as InterceptedCall
 }
 const RANGE = RangeRequest.decode(Uint8Array.of(10, 1, 97))
 
-it('a caller has so many calls a second, whatever others do; without a limit any number', () => {
+it('the rate limit applies per principal, and 0 disables it', () => {
   const gateWith = (callsPerSecond: number): IamGate =>
     new IamGate({
-      policy: { snapshot, located, poller: { listen() {} } },
-      authenticator: believing,
+      policy: { snapshot, locate: located, poller: { listen() {} } },
+      authenticator: trustingAuthenticator,
       audit: { recordAllowed: () => true, recordDenied() {} },
       meter: NOOP_METER,
       callsPerSecond,
     })
   const narrow = gateWith(1)
-  assert.equal(narrow.admit(askedBy('ada'), RANGE), undefined)
-  assert.match(JSON.stringify(narrow.admit(askedBy('ada'), RANGE)), /too many requests/)
-  assert.equal(narrow.admit(askedBy('bob'), RANGE), undefined)
+  assert.equal(narrow.admit(callBy('ada'), RANGE), undefined)
+  assert.match(JSON.stringify(narrow.admit(callBy('ada'), RANGE)), /too many requests/)
+  assert.equal(narrow.admit(callBy('bob'), RANGE), undefined)
   const wide = gateWith(0)
-  for (let i = 0; i < 100; i++) assert.equal(wide.admit(askedBy('ada'), RANGE), undefined)
+  for (let i = 0; i < 100; i++) assert.equal(wide.admit(callBy('ada'), RANGE), undefined)
 })
 
-it('a stream that goes on is on record once, and once more when it may not any more', async () => {
-  const noted: string[] = []
+it('an open stream is audited once when admitted and once when it loses its permission', async () => {
+  const audited: string[] = []
   const listeners: RecordListener[] = []
   const poller = { listen: (listener: RecordListener) => void listeners.push(listener) }
-  const policy = { snapshot, located, poller }
+  const policy = { snapshot, locate: located, poller }
   const gate = new IamGate({
     policy,
-    authenticator: believing,
+    authenticator: trustingAuthenticator,
     audit: {
-      recordAllowed: () => noted.push('allowed') > 0,
-      recordDenied: () => void noted.push('denied'),
+      recordAllowed: () => audited.push('allowed') > 0,
+      recordDenied: () => void audited.push('denied'),
     },
     meter: NOOP_METER,
     callsPerSecond: 0,
   })
   const stream = {
-    ...askedBy('ada'),
-    isOver: false,
+    ...callBy('ada'),
+    isClosed: false,
     retained: [],
-    refuse() {
-      this.isOver = true
+    abort() {
+      this.isClosed = true
     },
   }
   assert.equal(gate.admit(stream, RANGE), undefined)
@@ -78,8 +78,8 @@ it('a stream that goes on is on record once, and once more when it may not any m
   }
   await changed()
   await changed()
-  assert.deepEqual([stream.isOver, noted], [false, ['allowed']])
+  assert.deepEqual([stream.isClosed, audited], [false, ['allowed']])
   policy.snapshot = new Snapshot({ ...records, bindings: [] })
   await changed()
-  assert.deepEqual([stream.isOver, noted], [true, ['allowed', 'denied']])
+  assert.deepEqual([stream.isClosed, audited], [true, ['allowed', 'denied']])
 })

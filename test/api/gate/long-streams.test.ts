@@ -21,9 +21,9 @@ import { KvDefinition, WatchRequest } from '../../../src/rpc/proto/flaredb/v1/fl
 import { IamAuthzDefinition } from '../../../src/rpc/proto/iam/v1/iam.ts'
 import { TestCertificates } from '../../support/certificates.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
-import { type GuardedDoor, runAuthenticated } from '../../support/guarded-door.ts'
+import { type IamServer, startAuthenticatingServer } from '../../support/iam-server.ts'
 import { account, binding, changeOf, creating, role, user } from '../../support/policy-requests.ts'
-import { MovedClock, must, NOTE } from '../../support/token-world.ts'
+import { ManualClock, NOTE, unwrap } from '../../support/token-cluster.ts'
 
 const HOUR_MS = 3_600_000
 const INVALID = { code: status.UNAUTHENTICATED, details: 'etcdserver: invalid auth token' }
@@ -55,8 +55,8 @@ const create = (key: string) => {
 }
 
 describe('a long-lived stream', { timeout: 300_000 }, () => {
-  const clock = new MovedClock()
-  let door: GuardedDoor
+  const clock = new ManualClock()
+  let server: IamServer
   let grpc: GrpcCaller
   let root: PlasmaClient
   let count = 0
@@ -73,21 +73,21 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
       createdMs: clock.wallMs(),
       expiresMs,
     }
-    return must(await door.tokens.credentials.create({ ...wanted, publicKey }, note()))
+    return unwrap(await server.tokens.credentials.create({ ...wanted, publicKey }, note()))
   }
   before(async () => {
     clock.wall = Date.now()
-    door = await runAuthenticated(
+    server = await startAuthenticatingServer(
       clock,
       account('root'),
       binding('root', user('root'), 'SystemAdmin'),
     )
-    grpc = new GrpcCaller(door.endpoint)
-    root = door.as((await credential('root')).secret)
+    grpc = new GrpcCaller(server.endpoint)
+    root = server.as((await credential('root')).secret)
   })
   after(() => {
     grpc.close()
-    return door.close()
+    return server.close()
   })
 
   async function newUser(): Promise<string> {
@@ -104,7 +104,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     })
     const bound = binding(rule.record.id, user(id), rule.record.id, {}, 'deny')
     await root.iam.change(changeOf(creating(rule), creating(bound)))
-    await door.policy.newest()
+    await server.policy.newest()
   }
   /** Logs in as etcd's clients do. */
   async function login(name: string, password = ''): Promise<string> {
@@ -120,9 +120,9 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
   }
   /** Advances the clock, and changes the policy so that every stream is checked. */
   async function pass(ms: number): Promise<void> {
-    clock.pass(ms)
+    clock.advance(ms)
     await newUser()
-    await door.policy.newest()
+    await server.policy.newest()
   }
 
   it('a token is bounded by its expiring key when it creates keys, but not by its session', async () => {
@@ -132,7 +132,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     )
     await root.iam.change(changeOf(creating(account('spare'))))
     const createKey = (token = '') =>
-      door.as(token).tokens.createCredential({
+      server.as(token).tokens.createCredential({
         principal: 'user/spare',
         label: '',
         scope: '',
@@ -143,14 +143,16 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     await assert.rejects(createKey(expiring.secret), /must be at most/)
     await assert.rejects(createKey(await login(id, expiring.secret)), /must be at most/)
     await createKey(await login(id, (await credential(id)).secret))
-    await createKey(must(await door.tokens.desk.forGuest(user(id), '')).access.token)
+    await createKey(
+      unwrap(await server.tokens.service.issueForFederated(user(id), '')).access.token,
+    )
   })
 
   it('R1 continues on every streaming method after its token expires, until its API key is removed', async () => {
     const id = await newUser()
     const key = await credential(id)
     const token = await login(id, key.secret)
-    const lease = await door.as(token).lease.grant(3_600)
+    const lease = await server.as(token).lease.grant(3_600)
     const watch = await watching(token)
     const renewals = reading(
       grpc.stream(LeaseDefinition.fullName, LeaseDefinition.methods.leaseKeepAlive, { token }),
@@ -177,11 +179,11 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     const early = await Promise.race([...ends, pass(0).then(() => 'open')])
     assert.equal(early, 'open')
 
-    must(await door.tokens.credentials.remove(user(id), key.id, note()))
+    unwrap(await server.tokens.credentials.remove(user(id), key.id, note()))
     await Promise.all(ends)
   })
 
-  /** Each returns a token, and what ends its streams. Two hours pass in between. */
+  /** Each returns a token and a function that ends its streams, which is called two hours later. */
   const ENDS: Record<string, (id: string) => Promise<[string, () => Promise<unknown>]>> = {
     'its API key expires': async (id) => {
       const { secret } = await credential(id, clock.wallMs() + 3 * HOUR_MS)
@@ -192,7 +194,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
       return [await login(id, await login(id, secret)), () => pass(HOUR_MS)]
     },
     'its key pair is removed': async (id) => {
-      const file = await newKeyFile(`user/${id}`, door.tokens.issuer)
+      const file = await newKeyFile(`user/${id}`, server.tokens.issuer)
       await credential(id, 0, { kid: file.kid, bytes: publicKeyOf(file) })
       const date = mock.method(Date, 'now', clock.wallMs)
       const assertion = signAssertion(file)
@@ -201,22 +203,24 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
         proof: { $case: 'assertion', value: await assertion },
         scope: '',
       })
-      return [accessToken, () => door.tokens.credentials.remove(user(id), file.kid, note())]
+      return [accessToken, () => server.tokens.credentials.remove(user(id), file.kid, note())]
     },
     'its expired token is revoked': async (id) => {
       const token = await login(id, (await credential(id)).secret)
       return [token, () => root.tokens.revoke(token)]
     },
-    'everything of its principal is revoked': async (id) => {
+    'all tokens of its principal are revoked': async (id) => {
       const token = await login(id, (await credential(id)).secret)
-      return [token, () => door.tokens.revoker.cut(user(id), note())]
+      return [token, () => server.tokens.revoker.revokeAll(user(id), note())]
     },
     'its session is logged out': async (id) => {
-      const { access, refresh = '' } = must(await door.tokens.desk.forGuest(user(id), ''))
+      const { access, refresh = '' } = unwrap(
+        await server.tokens.service.issueForFederated(user(id), ''),
+      )
       return [access.token, () => root.tokens.revoke(refresh)]
     },
     'its session expires': async (id) => {
-      const { access } = must(await door.tokens.desk.forGuest(user(id), ''))
+      const { access } = unwrap(await server.tokens.service.issueForFederated(user(id), ''))
       return [access.token, () => pass(SESSION_MS)]
     },
   }
@@ -234,8 +238,12 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
   it('R2 ends with a delegated token', async () => {
     const [id, actor] = [await newUser(), await newUser()]
     const token = await login(id, (await credential(id)).secret)
-    const client = must(await door.tokens.proof.bySecret((await credential(actor)).secret ?? ''))
-    const grant = must(await door.tokens.desk.exchange(client, token, { scope: '', audience: '' }))
+    const client = unwrap(
+      await server.tokens.clients.bySecret((await credential(actor)).secret ?? ''),
+    )
+    const grant = unwrap(
+      await server.tokens.service.exchange(client, token, { scope: '', audience: '' }),
+    )
     const watch = await watching(grant.access.token)
     await pass(HOUR_MS)
     await assert.rejects(watch.end(), INVALID)
@@ -251,7 +259,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     const { wall } = clock
     const accepted = [-1_000, 1_000].map((ms) => {
       clock.wall = certificate.validToDate.getTime() + ms
-      return !(door.tokens.authenticator.whoAsks(proof) instanceof Status)
+      return !(server.tokens.authenticator.authenticate(proof) instanceof Status)
     })
     clock.wall = wall
     assert.deepEqual(accepted, [true, false])
@@ -283,7 +291,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     const id = await newUser()
     await deny(id, 'secret')
     let { secret } = await credential(id)
-    const client = connect({ endpoints: [door.endpoint], token: () => login(id, secret) })
+    const client = connect({ endpoints: [server.endpoint], token: () => login(id, secret) })
     try {
       await client.kv.put('a', '1')
       await pass(HOUR_MS)
@@ -304,12 +312,12 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     const directory = mkdtempSync(join(tmpdir(), 'plasma-login-'))
     t.after(() => rmSync(directory, { recursive: true }))
     process.env.XDG_CONFIG_HOME = directory
-    const { access, refresh = '' } = must(
-      await door.tokens.desk.forGuest(user(await newUser()), ''),
+    const { access, refresh = '' } = unwrap(
+      await server.tokens.service.issueForFederated(user(await newUser()), ''),
     )
     const login = { accessToken: access.token, refreshToken: refresh, keyFile: '' }
-    saveLogin(door.endpoint, { ...login, expiresMs: Date.now() + HOUR_MS / 4 })
-    const source = (await renewedTokenOf({ endpoints: door.endpoint })) as () => Promise<string>
+    saveLogin(server.endpoint, { ...login, expiresMs: Date.now() + HOUR_MS / 4 })
+    const source = (await renewedTokenOf({ endpoints: server.endpoint })) as () => Promise<string>
     assert.equal(await source(), access.token)
     const { now } = Date
     t.mock.method(Date, 'now', () => now() + HOUR_MS)

@@ -1,24 +1,24 @@
-/** Every data and admin call has the owner and the permission that docs/security.md records, and keeps tenants apart. */
+/** Every data and admin call has the owner and the permission that docs/internals/security.md records, and keeps tenants apart. */
 
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import type { Asking } from '../../../src/api/gate/gate.ts'
 import { RULES } from '../../../src/api/gate/rules/all.ts'
-import { ANYBODY } from '../../../src/api/gate/rules/rule.ts'
+import { ANONYMOUS } from '../../../src/api/gate/rules/rule.ts'
+import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
 import type { ServiceDefinition } from '../../../src/rpc/grpc/service.ts'
 import { Code } from '../../../src/rpc/grpc/status.ts'
 import { AdminDefinition } from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
-import type { GuardedDoor } from '../../support/guarded-door.ts'
-import { FIGURE_PAGES, PUBLIC_PAGES } from '../../support/http-routes.ts'
+import { MONITORING_PAGES, PUBLIC_PAGES } from '../../support/http-routes.ts'
+import type { IamServer } from '../../support/iam-server.ts'
 import { account, binding, project, role, user } from '../../support/policy-requests.ts'
 import { RPCS } from '../../support/rpcs.ts'
 import { inProject, runTwoTenants } from '../../support/two-tenants.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
-const PAGE = readFileSync(join(ROOT, 'docs/security.md'), 'utf8')
+const PAGE = readFileSync(join(ROOT, 'docs/internals/security.md'), 'utf8')
 const SECTION = PAGE.split(/^## /m).find((it) => it.startsWith('Data objects and routes')) ?? ''
 const DATA_RPCS = RPCS.filter((rpc) => !rpc.startsWith('iam.'))
 
@@ -40,7 +40,7 @@ for (const file of globSync('src/rpc/proto/**/*.ts', { cwd: ROOT })) {
   }
 }
 
-/** A request of this method that names what project shop owns, in whichever fields the method has. */
+/** Builds a request for resources of project shop, setting the fields of every method. */
 function requestOf(rpc: string, more: object = {}): object {
   const keys = { key: Buffer.from('shop/a'), rangeEnd: Buffer.alloc(0) }
   return {
@@ -55,26 +55,28 @@ function requestOf(rpc: string, more: object = {}): object {
   }
 }
 
-it('docs/security.md records every call and route, with what the gate requires', () => {
+it('docs/internals/security.md records every call and route, with what the gate requires', () => {
   assert.deepEqual([...RECORDED.keys()].sort(), [...DATA_RPCS].sort())
   for (const [rpc, { owner, requires }] of RECORDED) {
     const rule = RULES.get(rpc)
     assert.ok(rule !== undefined, `${rpc} has no rule`)
-    assert.equal(rule === ANYBODY, requires === 'no authentication', rpc)
-    if (rule === ANYBODY) continue
-    const wanted = rule(requestOf(rpc))
-    assert.equal(wanted.length === 0, requires.startsWith('any principal'), rpc)
-    for (const { action, resource } of wanted) {
+    assert.equal(rule === ANONYMOUS, requires === 'no authentication', rpc)
+    if (rule === ANONYMOUS) continue
+    const required = rule(requestOf(rpc))
+    assert.equal(required.length === 0, requires.startsWith('any principal'), rpc)
+    for (const { action, resource } of required) {
       assert.ok(requires.includes(`\`${action}\``), `${rpc} requires ${action}`)
       assert.equal(resource.kind, owner, rpc)
     }
   }
-  const pages = [...FIGURE_PAGES, ...Object.keys(PUBLIC_PAGES)].filter((it) => !/oauth/.test(it))
+  const pages = [...MONITORING_PAGES, ...Object.keys(PUBLIC_PAGES)].filter(
+    (it) => !/oauth/.test(it),
+  )
   for (const path of pages) assert.ok(SECTION.includes(`\`/${path.split('/')[1]}\``), path)
 })
 
 describe('two tenants', { timeout: 120_000 }, () => {
-  let node: GuardedDoor
+  let node: IamServer
   let grpc: GrpcCaller
   before(async () => {
     node = await runTwoTenants(
@@ -95,9 +97,13 @@ describe('two tenants', { timeout: 120_000 }, () => {
     const [service, name] = rpc.split('/')
     const fields = { authorization: `Bearer ${who}` }
     const call = { method: { service, name }, fields, peer: { address: '10.0.0.1' } }
-    const verdict = await node.gate.admit(call as unknown as Asking, requestOf(rpc, more))
-    if (verdict !== undefined) assert.equal(verdict.code, Code.PERMISSION_DENIED, verdict.message)
-    return verdict === undefined
+    const rejection = await node.gate.admit(
+      call as unknown as InterceptedCall,
+      requestOf(rpc, more),
+    )
+    if (rejection !== undefined)
+      assert.equal(rejection.code, Code.PERMISSION_DENIED, rejection.message)
+    return rejection === undefined
   }
 
   it("no call reaches another tenant's objects or the system's", async () => {
@@ -134,11 +140,11 @@ describe('two tenants', { timeout: 120_000 }, () => {
   const as = (who: string) => ({ authorization: `Bearer ${who}` })
 
   it('only the system takes timestamps in bulk', async () => {
-    const draw = (who: string, count: number) =>
+    const reserve = (who: string, count: number) =>
       grpc.call(fullName, methods.timestamps, { count }, as(who))
-    await draw('nobody', 1024)
-    await assert.rejects(draw('acme-admin', 1025), /may not flare:timestamp:reserve/)
-    await Promise.all([draw('root', 2 ** 20), draw('root', 2 ** 20)])
+    await reserve('nobody', 1024)
+    await assert.rejects(reserve('acme-admin', 1025), /may not flare:timestamp:reserve/)
+    await Promise.all([reserve('root', 2 ** 20), reserve('root', 2 ** 20)])
   })
 
   it('a tenant cannot remove the limits of its namespace', async () => {

@@ -1,30 +1,30 @@
-/** Two tenants on one cluster, from nothing, each step over gRPC and as JSON over HTTP: what the original's acceptance tests were. */
+/** Sets up two tenants on an empty cluster, once over gRPC and once over the REST API. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { type GuardedDoor, runGuarded } from '../../support/guarded-door.ts'
+import { type IamServer, startIamServer } from '../../support/iam-server.ts'
 import { account, binding, org, project, role, user } from '../../support/policy-requests.ts'
-import { overGrpc, overHttp, type TenantDoor } from '../../support/tenant-doors.ts'
+import { overGrpc, overHttp, type TenantClient } from '../../support/tenant-clients.ts'
 
 const ACME = { org: 'acme' }
 const SHOP = { org: 'acme', project: 'shop' }
 
-for (const [way, open] of Object.entries({ gRPC: overGrpc, HTTP: overHttp })) {
-  describe(`tenants over ${way}`, { timeout: 600_000 }, () => {
-    let door: GuardedDoor
-    let iam: TenantDoor
+for (const [protocol, open] of Object.entries({ gRPC: overGrpc, HTTP: overHttp })) {
+  describe(`tenants over ${protocol}`, { timeout: 600_000 }, () => {
+    let server: IamServer
+    let iam: TenantClient
     before(async () => {
-      door = await runGuarded(account('root'), binding('root', user('root'), 'SystemAdmin'))
-      iam = await open(door)
+      server = await startIamServer(account('root'), binding('root', user('root'), 'SystemAdmin'))
+      iam = await open(server)
     })
     after(async () => {
       iam.close()
-      await door.close()
+      await server.close()
     })
 
     const may = (who: string, action: string): Promise<boolean> => iam.may('root', who, action)
 
-    it('are set up by the one who administers the system, and then by their own', async () => {
+    it('are created by the system administrator, then managed by their own administrators', async () => {
       await iam.create(
         'root',
         org('acme'),
@@ -41,7 +41,7 @@ for (const [way, open] of Object.entries({ gRPC: overGrpc, HTTP: overHttp })) {
       )
     })
 
-    it('do not reach each other', async () => {
+    it('are isolated from each other', async () => {
       assert.equal(await may('eve', 'compute:vm:start'), false)
       const inside = binding('acme/eve', user('eve'), 'OrgAdmin', ACME)
       await assert.rejects(
@@ -49,22 +49,22 @@ for (const [way, open] of Object.entries({ gRPC: overGrpc, HTTP: overHttp })) {
         /may not iam:binding:create on binding\/acme\/eve/,
       )
       await assert.rejects(iam.project('eve', 'acme/shop'), /may not iam:project:get/)
-      await assert.rejects(door.as('eve').kv.get('shop/1'), /permission denied/)
+      await assert.rejects(server.as('eve').kv.get('shop/1'), /permission denied/)
     })
 
     it('have projects with admins and members', async () => {
       assert.equal(await may('ada', 'iam:binding:create'), true)
       assert.equal(await may('bob', 'iam:binding:create'), false)
-      await door.as('bob').kv.put('shop/1', 'tea')
+      await server.as('bob').kv.put('shop/1', 'tea')
     })
 
-    it('inherit what holds above: from the system to the org to the project', async () => {
+    it('inherit bindings from the system to the org to the project', async () => {
       for (const who of ['root', 'olga', 'ada'])
         assert.equal(await may(who, 'compute:vm:start'), true)
       assert.equal(await may('sam', 'compute:vm:start'), false)
     })
 
-    it('make roles of their own, and bindings add up', async () => {
+    it('define their own roles, and combine bindings', async () => {
       const storage = { actions: ['storage:bucket:*'], resources: ['*'] }
       await iam.create(
         'olga',

@@ -1,11 +1,11 @@
-/** Built-in roles may call what their titles say. */
+/** Access of the built-in roles to the audit API. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { AUDIT_RULES } from '../../../src/api/gate/rules/audit.ts'
-import { ANYBODY } from '../../../src/api/gate/rules/rule.ts'
+import { AUDIT_RULES } from '../../../src/api/gate/rules/iam.ts'
+import { ANONYMOUS } from '../../../src/api/gate/rules/rule.ts'
 import { decide } from '../../../src/core/iam/decide.ts'
-import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in.ts'
+import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in-roles.ts'
 import { Snapshot } from '../../../src/core/iam/snapshot.ts'
 
 const principal = { kind: 'user', id: 'ada' } as const
@@ -16,15 +16,15 @@ function mayReadAudit(role: string): boolean {
   const snapshot = new Snapshot({ ...records, roles: BUILT_IN_ROLES })
   return AUDIT_RULES.every(
     ([, rule]) =>
-      rule !== ANYBODY &&
-      rule({}).every((wanted) => {
-        const asked = { ...wanted, principal, context: { nowMs: 1 } }
-        return decide(snapshot, asked).allowed
+      rule !== ANONYMOUS &&
+      rule({}).every((required) => {
+        const request = { ...required, principal, context: { nowMs: 1 } }
+        return decide(snapshot, request).allowed
       }),
   )
 }
 
-it('SystemAuditor and SecurityAdmin may read the audit, an auditor of an org may not', () => {
+it('SystemAuditor and SecurityAdmin may read the audit log, but OrgAuditor may not', () => {
   assert.deepEqual(['SystemAuditor', 'SecurityAdmin', 'OrgAuditor'].map(mayReadAudit), [
     true,
     true,

@@ -1,4 +1,6 @@
-/** A client port behind the policy: Chainfire by keys, administration, decisions; and streams whose right ends. */
+/**
+ * IAM over gRPC: key authorization, administration, decisions, and streams that lose a permission.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -9,16 +11,16 @@ import { authorizeRequest, decisionOf } from '../../../src/client/iam/convert.ts
 import { decide, policyOf } from '../../../src/client/iam/index.ts'
 import type { PolicyRecord } from '../../../src/core/iam/policy/records.ts'
 import type { AuthorizeResponse } from '../../../src/rpc/proto/iam/v1/iam.ts'
-import { type GuardedDoor, runGuarded } from '../../support/guarded-door.ts'
+import { type IamServer, startIamServer } from '../../support/iam-server.ts'
 import {
   account,
+  authorizeRequestOf,
   binding,
   changeOf,
   creating,
   deleting,
   org,
   project,
-  questionOf,
   role,
   user,
 } from '../../support/policy-requests.ts'
@@ -29,11 +31,11 @@ const SHOP = { org: 'acme', project: 'shop' }
 type BindingOf = Extract<PolicyRecord, { readonly of: 'binding' }>
 const PAGE = { pageSize: 0, pageToken: '' }
 
-describe('a client port behind the policy', { timeout: 600_000 }, () => {
-  let door: GuardedDoor
+describe('a client port with IAM', { timeout: 600_000 }, () => {
+  let node: IamServer
   let [root, ada, bob, eve]: PlasmaClient[] = []
   before(async () => {
-    door = await runGuarded(
+    node = await startIamServer(
       org('acme'),
       project('acme/shop', 'key/shop/*'),
       ...['root', 'ada', 'bob', 'eve'].map(account),
@@ -41,21 +43,21 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
       binding('acme/shop/ada', user('ada'), 'ProjectMember', SHOP),
       binding('acme/bob', user('bob'), 'ProjectViewer', ACME),
     )
-    ;[root, ada, bob, eve] = ['root', 'ada', 'bob', 'eve'].map((id) => door.as(id))
+    ;[root, ada, bob, eve] = ['root', 'ada', 'bob', 'eve'].map((id) => node.as(id))
   })
-  after(() => door.close())
+  after(() => node.close())
   const denied = { message: 'etcdserver: permission denied' }
 
-  it('refuses every call without a proof', async () => {
-    await assert.rejects(door.as().kv.get('shop/1'), { message: 'who is it?' })
+  it('rejects unauthenticated calls', async () => {
+    await assert.rejects(node.as().kv.get('shop/1'), { message: 'who is it?' })
   })
 
-  it('lets a project use its keys, and read them who may read in its org', async () => {
+  it('lets project members write its keys and org viewers read them', async () => {
     await ada?.kv.put('shop/1', 'tea')
     assert.equal((await bob?.kv.get('shop/', { prefix: true }))?.count, 1)
     await assert.rejects(bob?.kv.put('shop/1', 'milk') as Promise<unknown>, denied)
     await assert.rejects(eve?.kv.get('shop/1') as Promise<unknown>, denied)
-    // A range that reaches beyond is refused as a whole, and so is a transaction for one of its parts.
+    // One forbidden key denies the entire range or transaction.
     await assert.rejects(ada?.kv.get('s', { prefix: true }) as Promise<unknown>, denied)
     await assert.rejects(
       ada?.kv.txn({
@@ -67,80 +69,90 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     )
   })
 
-  it('security 16: answers everybody about himself, and about others who may ask', async () => {
+  it('security 16: answers requests about the caller, and about others only with iam:decision:ask', async () => {
     const shop = { kind: 'key', id: 'shop/1', orgId: 'acme', projectId: 'shop' }
-    const own = await ada?.iam.authorize(questionOf(undefined, 'chainfire:kv:write', shop))
+    const own = await ada?.iam.authorize(authorizeRequestOf(undefined, 'chainfire:kv:write', shop))
     assert.deepEqual([own?.allowed, own?.matchedRole], [true, 'ProjectMember'])
-    const about = questionOf(user('ada'), 'chainfire:kv:write', shop)
+    const about = authorizeRequestOf(user('ada'), 'chainfire:kv:write', shop)
     await assert.rejects(eve?.iam.authorize(about) as Promise<unknown>, /iam:decision:ask/)
     assert.equal((await root?.iam.authorize(about))?.allowed, true)
-    const told = await root?.iam.explain(questionOf(user('eve'), 'chainfire:kv:write', shop))
-    assert.equal(told?.decision?.reason, 'no-permission')
+    const response = await root?.iam.explain(
+      authorizeRequestOf(user('eve'), 'chainfire:kv:write', shop),
+    )
+    assert.equal(response?.decision?.reason, 'no-permission')
   })
 
-  it('security 4: believes the time and address that somebody tells of himself only from who may ask about others', async () => {
+  it('security 4: trusts a client-supplied context only with iam:decision:ask', async () => {
     const condition = { key: 'request.ip', is: 'ip-in', of: ['203.0.113.0/24'] } as const
     const { record, of } = binding('office', user('eve'), 'ProjectViewer') as BindingOf
     await root?.iam.create({ of, record: { ...record, condition } })
-    const question = questionOf(user('eve'), 'chainfire:kv:read', { kind: 'key', id: 'a' })
+    const request = authorizeRequestOf(user('eve'), 'chainfire:kv:read', { kind: 'key', id: 'a' })
     const context = { timestamp: 0n, httpMethod: '', requestPath: '', metadata: {} }
-    const told = { ...question, context: { ...context, sourceIp: '203.0.113.9' } }
-    assert.equal((await eve?.iam.authorize(told))?.allowed, false)
-    assert.equal((await root?.iam.authorize(told))?.allowed, true)
+    const response = { ...request, context: { ...context, sourceIp: '203.0.113.9' } }
+    assert.equal((await eve?.iam.authorize(response))?.allowed, false)
+    assert.equal((await root?.iam.authorize(response))?.allowed, true)
     await root?.iam.remove('binding', 'office')
   })
 
-  it('security 17: says the same of what another tenant has and of what there is not', async () => {
-    const heard = async (id: string): Promise<string> => {
-      const asked = eve?.iam.get({ kind: 'project', id }) as Promise<unknown>
-      const [ended] = await Promise.allSettled([asked])
+  it("security 17: gives the same error for another tenant's record and a missing one", async () => {
+    const errorFor = async (id: string): Promise<string> => {
+      const request = eve?.iam.get({ kind: 'project', id }) as Promise<unknown>
+      const [ended] = await Promise.allSettled([request])
       assert.equal(ended.status, 'rejected')
       return String((ended as PromiseRejectedResult).reason.message).replaceAll(id, 'IT')
     }
-    assert.equal(await heard('acme/shop'), await heard('acme/none'))
-    assert.equal(await heard('acme/shop'), await heard('none/none'))
+    assert.equal(await errorFor('acme/shop'), await errorFor('acme/none'))
+    assert.equal(await errorFor('acme/shop'), await errorFor('none/none'))
   })
 
-  it('gives its policy to programs that decide themselves, as it does', async () => {
+  it('exports a policy with which clients reach the same decisions', async () => {
     const snapshot = await policyOf(root?.iam as Iam)
     const vm = { kind: 'vm', id: 'web', org: 'acme', project: 'shop' }
     for (const id of ['root', 'ada', 'bob', 'eve']) {
       for (const action of ['compute:vm:start', 'chainfire:kv:read']) {
-        const asked = { principal: user(id), action, resource: vm, context: { nowMs: Date.now() } }
-        const told = decisionOf(
-          (await root?.iam.authorize(authorizeRequest(asked))) as AuthorizeResponse,
+        const request = {
+          principal: user(id),
+          action,
+          resource: vm,
+          context: { nowMs: Date.now() },
+        }
+        const response = decisionOf(
+          (await root?.iam.authorize(authorizeRequest(request))) as AuthorizeResponse,
         )
-        assert.deepEqual(decide(snapshot, asked), told)
+        assert.deepEqual(decide(snapshot, request), response)
       }
     }
     await assert.rejects(policyOf(eve?.iam as Iam), /may not iam:org:list/)
   })
 
-  it('security 23: answers so many questions at once and no more, and who can only to who may ask', async () => {
+  it('security 23: limits batch and page sizes, and requires iam:decision:ask for whoCan', async () => {
     const key = { kind: 'key', id: 'shop/1', orgId: 'acme', projectId: 'shop' }
-    const question = questionOf(undefined, 'chainfire:kv:read', key)
-    const many = new Array(1_001).fill(question)
+    const request = authorizeRequestOf(undefined, 'chainfire:kv:read', key)
+    const many = new Array(1_001).fill(request)
     await assert.rejects(
       root?.iam.batchAuthorize(many) as Promise<unknown>,
-      /requests: 1000 at most/,
+      /requests: must have at most 1000 entries/,
     )
     const ranges = new Array(21).fill(
-      questionOf(undefined, 'chainfire:kv:read', { kind: 'key', id: '', end: '' }),
+      authorizeRequestOf(undefined, 'chainfire:kv:read', { kind: 'key', id: '', end: '' }),
     )
     await assert.rejects(
       eve?.iam.batchAuthorize(ranges) as Promise<unknown>,
-      /requests: 20 about ranges at most/,
+      /requests: must have at most 20 requests about ranges/,
     )
     assert.equal((await eve?.iam.batchAuthorize(ranges.slice(1)))?.length, 20)
-    const whoCan = { ...question, pageSize: 1, pageToken: '' }
+    const whoCan = { ...request, pageSize: 1, pageToken: '' }
     await assert.rejects(eve?.iam.whoCan(whoCan) as Promise<unknown>, /iam:decision:ask/)
     const first = await root?.iam.whoCan(whoCan)
     assert.deepEqual([first?.principals.length, first?.nextPageToken === ''], [1, false])
     const greedy = { ...whoCan, pageSize: 1_001 }
-    await assert.rejects(root?.iam.whoCan(greedy) as Promise<unknown>, /page_size: 1000 at most/)
+    await assert.rejects(
+      root?.iam.whoCan(greedy) as Promise<unknown>,
+      /page_size: must be at most 1000/,
+    )
   })
 
-  it('security 29: shows nothing of what IAM keeps to clients of the stores, whatever they may do', async () => {
+  it("security 29: hides IAM's records from key-value clients", async () => {
     await root?.kv.put('mine', '1')
     const all = await root?.kv.get('', { prefix: true })
     const keys = all?.kvs.map(({ key }) => new TextDecoder().decode(key)) ?? []
@@ -151,9 +163,9 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     )
   })
 
-  it('security 17: decides by where the records have a key, whatever a question says, and about ranges as the gate does', async () => {
+  it('security 17: takes key ownership from the policy, not from the request', async () => {
     const read = (id: string, more = {}) =>
-      questionOf(undefined, 'chainfire:kv:read', { kind: 'key', id, ...more })
+      authorizeRequestOf(undefined, 'chainfire:kv:read', { kind: 'key', id, ...more })
     assert.equal((await ada?.iam.authorize(read('shop/1')))?.allowed, true)
     assert.equal((await ada?.iam.authorize(read('shop/', { end: 'shop0' })))?.allowed, true)
     assert.equal((await ada?.iam.authorize(read('s', { end: 't' })))?.allowed, false)
@@ -164,15 +176,15 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     await assert.rejects(ada?.kv.get('bär/1') as Promise<unknown>, denied)
     assert.equal((await bob?.kv.get('bär/1'))?.count, 1)
     const all = { kind: 'key', id: '', end: '' }
-    const about = questionOf(user('bob'), 'chainfire:kv:read', all)
+    const about = authorizeRequestOf(user('bob'), 'chainfire:kv:read', all)
     const { changes } = (await root?.iam.explain(about)) ?? { changes: [] }
     assert.match(
       changes.join('\n'),
-      /^key\/bär\/ up to bär0 alone, which project acme\/bar has, is allowed$/m,
+      /^key\/bär\/ up to bär0 in project acme\/bar is allowed on its own$/m,
     )
   })
 
-  it('security 17: tells nobody of tenants whose keys he claims for a project of his own', async () => {
+  it("security 17: reveals nothing to a caller who claims other tenants' keys for its project", async () => {
     const own = { org: 'stall', project: 'own' }
     await root?.iam.change(
       changeOf(
@@ -183,17 +195,25 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     )
     const claimed = { kind: 'key', orgId: 'stall', projectId: 'own' }
     for (const place of [{ id: '', end: '' }, { id: 'nobodys' }]) {
-      const about = questionOf(user('bob'), 'chainfire:kv:read', { ...claimed, ...place })
+      const about = authorizeRequestOf(user('bob'), 'chainfire:kv:read', { ...claimed, ...place })
       await assert.rejects(eve?.iam.explain(about) as Promise<unknown>, /iam:decision:ask/)
       await assert.rejects(eve?.iam.authorize(about) as Promise<unknown>, /iam:decision:ask/)
-      const herself = questionOf(undefined, 'chainfire:kv:read', { ...claimed, ...place })
-      assert.equal((await eve?.iam.authorize(herself))?.allowed, false, 'as the gate decides')
+      const herself = authorizeRequestOf(undefined, 'chainfire:kv:read', { ...claimed, ...place })
+      assert.equal(
+        (await eve?.iam.authorize(herself))?.allowed,
+        false,
+        'the gate would deny it too',
+      )
     }
     await root?.iam.remove('binding', 'stall/own/eve')
   })
 
-  it('security 17: tells of a range who may ask about all of it', async () => {
-    const about = questionOf(user('bob'), 'chainfire:kv:read', { kind: 'key', id: '', end: '' })
+  it('security 17: explains a range only with iam:decision:ask on all of it', async () => {
+    const about = authorizeRequestOf(user('bob'), 'chainfire:kv:read', {
+      kind: 'key',
+      id: '',
+      end: '',
+    })
     await root?.iam.create(binding('auditor', user('eve'), 'SystemAuditor'))
     assert.equal((await eve?.iam.explain(about))?.decision?.allowed, false)
     await root?.iam.create(binding('acme/shop/hush', user('eve'), 'SystemAuditor', SHOP, 'deny'))
@@ -202,7 +222,7 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     await root?.iam.remove('binding', 'auditor')
   })
 
-  it('administers: pages, revisions, and errors that name the field', async () => {
+  it('paginates lists and names the invalid field in errors', async () => {
     await root?.iam.change(
       changeOf(...['a', 'b', 'c'].map((id) => creating(account(`acme/${id}`)))),
     )
@@ -221,7 +241,7 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     )
     const wrong = changeOf(creating(binding('acme/x', user('nobody'), 'OrgMember', ACME)))
     await assert.rejects(root?.iam.change(wrong) as Promise<unknown>, {
-      message: 'iam: invalid: operations[0].principal: there is no user nobody',
+      message: 'iam: invalid: operations[0].principal: user nobody does not exist or is disabled',
     })
     await assert.rejects(
       eve?.iam.change(wrong) as Promise<unknown>,
@@ -229,31 +249,33 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     )
   })
 
-  it('simulates a change, and changes nothing', async () => {
+  it('simulates a change without applying it', async () => {
     const shop = { kind: 'key', id: 'shop/1', orgId: 'acme', projectId: 'shop' }
-    const told = await root?.iam.simulate({
+    const response = await root?.iam.simulate({
       operations: changeOf(deleting('binding', 'acme/shop/ada')).operations,
-      questions: [questionOf(user('ada'), 'chainfire:kv:write', shop)],
+      questions: [authorizeRequestOf(user('ada'), 'chainfire:kv:write', shop)],
     })
-    const [answer] = told?.answers ?? []
+    const [answer] = response?.answers ?? []
     assert.deepEqual([answer?.before?.allowed, answer?.after?.allowed], [true, false])
     await ada?.kv.put('shop/1', 'still')
   })
 
-  it('simulates with the keys that a project would have', async () => {
+  it('simulates changes of key ownership', async () => {
     const records = [
       project('acme/tea', 'key/tea/*'),
       binding('acme/tea/eve', user('eve'), 'ProjectMember', { org: 'acme', project: 'tea' }),
     ]
-    const told = await root?.iam.simulate({
+    const response = await root?.iam.simulate({
       operations: changeOf(...records.map(creating)).operations,
-      questions: [questionOf(user('eve'), 'chainfire:kv:write', { kind: 'key', id: 'tea/1' })],
+      questions: [
+        authorizeRequestOf(user('eve'), 'chainfire:kv:write', { kind: 'key', id: 'tea/1' }),
+      ],
     })
-    const [answer] = told?.answers ?? []
+    const [answer] = response?.answers ?? []
     assert.deepEqual([answer?.before?.allowed, answer?.after?.allowed], [false, true])
   })
 
-  it('simulates for those alone who may ask about the places of the change', async () => {
+  it('simulates only with iam:decision:ask on the changed records', async () => {
     const probe = changeOf(deleting('binding', 'acme/shop/ada')).operations
     for (const operations of [probe, []]) {
       for (const client of [eve, bob]) {
@@ -264,7 +286,7 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     }
   })
 
-  it('a deny on a part of a range stops all of it', async () => {
+  it('denies a range if part of it is denied', async () => {
     const mute = role('acme/blind', { actions: ['chainfire:kv:read'], resources: ['key/shop/x/*'] })
     const deny = binding('acme/shop/blind', user('bob'), 'acme/blind', SHOP, 'deny')
     await root?.iam.change(changeOf(creating(mute), creating(deny)))
@@ -273,7 +295,7 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     await root?.iam.change(changeOf(deleting('binding', 'acme/shop/blind')))
   })
 
-  it('security 31: ends a watch when its right is taken away', async () => {
+  it('security 31: ends a watch when its permission is revoked', async () => {
     const batches = (ada as PlasmaClient).watch('shop/', { prefix: true })
     assert.equal((await batches.next()).value?.created, true)
     await ada?.kv.put('shop/1', 'seen')
@@ -294,7 +316,7 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
       binding('acme/any/mal', user('mal'), 'ProjectAdmin', { org: 'acme', project: 'any' }),
     ]
     await root?.iam.change(changeOf(...records.map(creating)))
-    const { iam } = door.as('mal')
+    const { iam } = node.as('mal')
     await assert.rejects(iam.list({ kind: 'org', within: '', ...PAGE }), /may not/)
     await assert.rejects(iam.list({ kind: 'project', within: 'acme', ...PAGE }), /may not/)
     await iam.list({ kind: 'project', within: 'any', ...PAGE })
@@ -311,7 +333,7 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
       binding('acme/sso', { kind: 'federated', id: 'corp#boss' }, 'OrgAdmin', ACME),
     ]
     await root?.iam.change(changeOf(...records.map(creating)))
-    const { tokens } = door.as('pia')
+    const { tokens } = node.as('pia')
     const principal = `user/${boss.id}`
     await assert.rejects(tokens.revokeAll(principal), /administers the org/)
     await assert.rejects(tokens.deleteCredential({ principal, id: 'x' }), /administers the org/)
@@ -325,7 +347,7 @@ describe('a client port behind the policy', { timeout: 600_000 }, () => {
     await assert.rejects(tokens.putIssuer({ ...issuer, id: 'corp' }), /users of issuer corp/)
   })
 
-  it('has a rule for every method that there is', () => {
+  it('has an authorization rule for every method', () => {
     assert.deepEqual(
       RPCS.filter((name) => !RULES.has(name)),
       [],

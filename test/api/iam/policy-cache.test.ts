@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { putOf } from '../../../src/actors/chainfire/system/requests.ts'
-import { accompanying, HEAD_KEY } from '../../../src/actors/iam/rows.ts'
-import { Backoff } from '../../../src/api/flaredb/router/backoff.ts'
+import { bookkeepingRows, HEAD_KEY } from '../../../src/actors/iam/rows.ts'
+import { Backoff } from '../../../src/api/backoff.ts'
 import {
-  type Grantor,
+  type ChangeAuthor,
   PolicyCache,
   type PolicyOutcome,
 } from '../../../src/api/iam/state/policy-cache.ts'
@@ -38,7 +38,7 @@ const binding = (id: string, name: string, role: string, scope: Scope = {}): Pol
   of: 'binding',
   record: { id, principal: user(name), role, scope, effect: 'allow' },
 })
-const create = (record: PolicyRecord): Operation => ({ does: 'create', record })
+const create = (record: PolicyRecord): Operation => ({ type: 'create', record })
 
 describe('the policy cache', () => {
   const cluster = new RegionCluster({ nodes: 3 })
@@ -47,9 +47,9 @@ describe('the policy cache', () => {
   const on = (node: NodeName): PolicyCache => caches.get(node) as PolicyCache
   const change = (
     operations: readonly Operation[],
-    by?: Grantor,
+    by?: ChangeAuthor,
     node = store,
-  ): Promise<PolicyOutcome> => cluster.answer(on(node).change({ operations, note, by }))
+  ): Promise<PolicyOutcome> => cluster.resolve(on(node).change({ operations, note, by }))
   const may = (node: NodeName, name: string): boolean | undefined => {
     const { snapshot } = on(node)
     const resource = { kind: 'vm', id: 'web', org: 'acme' }
@@ -88,9 +88,9 @@ describe('the policy cache', () => {
     await cluster.world.advance(500)
     for (const node of caches.keys()) {
       assert.deepEqual([may(node, 'ada'), may(node, 'eve'), may(node, 'bob')], [true, true, false])
-      assert.equal(on(node).book.revision, outcome.revision)
+      assert.equal(on(node).records.revision, outcome.revision)
     }
-    const deleted = await change([{ does: 'delete', of: 'binding', id: 'acme/b1', revision: 0 }])
+    const deleted = await change([{ type: 'delete', of: 'binding', id: 'acme/b1', revision: 0 }])
     assert.ok(deleted.ok)
     await cluster.world.advance(500)
     for (const node of caches.keys()) assert.equal(may(node, 'eve'), false)
@@ -108,7 +108,7 @@ describe('the policy cache', () => {
     await change([create(binding('b2', 'eve', 'SystemAdmin'))])
     const deletes = await Promise.all(
       ['b1', 'b2'].map((id, i) =>
-        change([{ does: 'delete', of: 'binding', id, revision: 0 }], undefined, nodes[i]),
+        change([{ type: 'delete', of: 'binding', id, revision: 0 }], undefined, nodes[i]),
       ),
     )
     assert.deepEqual(
@@ -123,7 +123,7 @@ describe('the policy cache', () => {
       const outcome = await change([create(account(id)), create(binding(id, id, 'SystemAdmin'))])
       assert.ok(outcome.ok)
       const known = new Promise<boolean>((done) => on(second).poller.awaitNextPoll(done))
-      assert.equal(await cluster.answer(known), true)
+      assert.equal(await cluster.resolve(known), true)
       assert.equal(may(second, id), true)
     }
   })
@@ -144,10 +144,10 @@ describe('the policy cache', () => {
         reading = false
       },
     })
-    const found = await cluster.answer(store.read([HEAD_KEY]))
+    const found = await cluster.resolve(store.read([HEAD_KEY]))
     assert.ok(found.ok)
     // Advance the head without a change log entry, as if the log had been trimmed.
-    const head = accompanying(found.value.get(HEAD_KEY)?.value, [], undefined).filter(
+    const head = bookkeepingRows(found.value.get(HEAD_KEY)?.value, [], undefined).filter(
       ({ key }) => key === HEAD_KEY,
     )
     const group = new SystemGroupClient(cluster.node(second).external(1), {
@@ -156,7 +156,7 @@ describe('the policy cache', () => {
     })
     const ops = head.map(({ key, value }) => putOf(key, value as Bytes))
     const attempt = new Backoff(cluster.node(second).external(1), 5_000)
-    await cluster.answer(new Promise((done) => group.write([], ops, attempt, done)))
+    await cluster.resolve(new Promise((done) => group.write([], ops, attempt, done)))
     await cluster.world.advance(1_000)
     assert.ok(decisions.length > 0, 'the records were reloaded')
     assert.ok(decisions.every((allowed) => allowed === true))

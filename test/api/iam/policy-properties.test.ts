@@ -5,21 +5,25 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import fc from 'fast-check'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
-import type { LedgerPut } from '../../../src/actors/iam/rows.ts'
-import { tokenRow } from '../../../src/api/iam/formats/tokens/records.ts'
+import type { RowWrite } from '../../../src/actors/iam/rows.ts'
+import { encodeTokenChange } from '../../../src/api/iam/formats/tokens/records.ts'
 import { PolicyCache, type PolicyOutcome } from '../../../src/api/iam/state/policy-cache.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { decide } from '../../../src/core/iam/decide.ts'
-import { good, type Outcome } from '../../../src/core/iam/outcome.ts'
+import { type Outcome, success } from '../../../src/core/iam/outcome.ts'
 import type { Operation } from '../../../src/core/iam/policy/change.ts'
-import { type PolicyRecord, prefixOf, RECORD_KINDS } from '../../../src/core/iam/policy/records.ts'
+import {
+  idPrefixOf,
+  type PolicyRecord,
+  RECORD_KINDS,
+} from '../../../src/core/iam/policy/records.ts'
 import * as arbitrary from '../../core/iam/policies.ts'
 import { account, binding, org, project, role, user } from '../../support/policy-requests.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
 
 const N1 = nodeName('n1')
 const note = { atMs: 1, actor: 'user/root', action: 'x', target: '', source: '', reason: '' }
-const create = (record: PolicyRecord): Operation => ({ does: 'create', record })
+const create = (record: PolicyRecord): Operation => ({ type: 'create', record })
 
 async function start() {
   const cluster = new RegionCluster({ nodes: 1 })
@@ -28,7 +32,7 @@ async function start() {
   const open = () => new PolicyCache(cluster.node(N1).external(1), options)
   const cache = open()
   const change = (operations: readonly Operation[]): Promise<PolicyOutcome> =>
-    cluster.answer(cache.change({ operations, note, by: undefined }))
+    cluster.resolve(cache.change({ operations, note, by: undefined }))
   const revision = async () => (await cluster.status(N1, SYSTEM)).revision
   return { cluster, cache, open, change, revision }
 }
@@ -51,17 +55,17 @@ const record: fc.Arbitrary<PolicyRecord> = fc.oneof(
     ),
   fc.tuple(fc.constantFrom('r1', 'r2'), arbitrary.permission).map((args) => role(...args)),
   arbitrary.binding.map(
-    (it): PolicyRecord => ({ of: 'binding', record: { ...it, id: `${prefixOf(it.scope)}b` } }),
+    (it): PolicyRecord => ({ of: 'binding', record: { ...it, id: `${idPrefixOf(it.scope)}b` } }),
   ),
   arbitrary.guardrail.map(
-    (it): PolicyRecord => ({ of: 'guardrail', record: { ...it, id: `${prefixOf(it.scope)}d` } }),
+    (it): PolicyRecord => ({ of: 'guardrail', record: { ...it, id: `${idPrefixOf(it.scope)}d` } }),
   ),
 )
 
 const operation: fc.Arbitrary<Operation> = fc.oneof(
   record.map(create),
-  record.map((record): Operation => ({ does: 'update', record, revision: 0 })),
-  record.map(({ of, record: { id } }): Operation => ({ does: 'delete', of, id, revision: 0 })),
+  record.map((record): Operation => ({ type: 'update', record, revision: 0 })),
+  record.map(({ of, record: { id } }): Operation => ({ type: 'delete', of, id, revision: 0 })),
 )
 
 const FIRST = [
@@ -72,7 +76,7 @@ const FIRST = [
   binding('root', user('root'), 'SystemAdmin'),
 ]
 
-const recordsOf = ({ book }: PolicyCache) => RECORD_KINDS.map((kind) => book.all(kind))
+const recordsOf = ({ records }: PolicyCache) => RECORD_KINDS.map((kind) => records.all(kind))
 
 test('P1 no change of the policy throws, a rejected one changes nothing, and a new node loads the same', async () => {
   const changes = fc.array(fc.array(operation, { minLength: 1, maxLength: 3 }), {
@@ -80,7 +84,7 @@ test('P1 no change of the policy throws, a rejected one changes nothing, and a n
     maxLength: 60,
   })
   await fc.assert(
-    fc.asyncProperty(changes, fc.array(arbitrary.asked), async (all, requests) => {
+    fc.asyncProperty(changes, fc.array(arbitrary.anyRequest), async (all, requests) => {
       const { cluster, cache, open, change, revision } = await start()
       assert.ok((await change(FIRST.map(create))).ok)
       for (const operations of all) {
@@ -90,10 +94,12 @@ test('P1 no change of the policy throws, a rejected one changes nothing, and a n
         assert.ok(cache.snapshot)
       }
       const loaded = open()
-      await cluster.answer(loaded.newest())
+      await cluster.resolve(loaded.newest())
       assert.deepEqual(recordsOf(loaded), recordsOf(cache))
-      for (const asked of requests) {
-        const [one, other] = [loaded, cache].map(({ book }) => decide(book.snapshot, asked).allowed)
+      for (const request of requests) {
+        const [one, other] = [loaded, cache].map(
+          ({ records }) => decide(records.snapshot, request).allowed,
+        )
         assert.equal(one, other)
       }
     }),
@@ -109,8 +115,8 @@ test('P2 a change that nodes could not read back is rejected, and later ones pro
     assert.ok(!outcome.ok && outcome.problem.reason === 'invalid', inspect(outcome, { depth: 1 }))
     assert.match(outcome.problem.text, text)
   }
-  const write = (rows: () => readonly LedgerPut[]) =>
-    cluster.answer(cache.store.change([], () => good({ rows: rows(), value: undefined, note })))
+  const write = (rows: () => readonly RowWrite[]) =>
+    cluster.resolve(cache.store.change([], () => success({ rows: rows(), value: undefined, note })))
 
   const resource = { kind: 'vm', id: 'x'.repeat(1_100_000) }
   const huge = binding('acme/web/b', user('ada'), 'r1', { org: 'acme', project: 'web', resource })
@@ -118,11 +124,11 @@ test('P2 a change that nodes could not read back is rejected, and later ones pro
 
   const now = { untilMs: 1 }
   rejected(
-    await write(() => [tokenRow({ of: 'cut', id: 'x'.repeat(1100), now })]),
+    await write(() => [encodeTokenChange({ of: 'cut', id: 'x'.repeat(1100), record: now })]),
     /key must be text/,
   )
   rejected(
-    await write(() => [tokenRow({ of: 'cut', id: 'x', now: { untilMs: 2 ** 60 } })]),
+    await write(() => [encodeTokenChange({ of: 'cut', id: 'x', record: { untilMs: 2 ** 60 } })]),
     /untilMs/,
   )
   const value = new Uint8Array(1_000_000)

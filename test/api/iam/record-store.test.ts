@@ -6,13 +6,13 @@ import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import {
   ADMIN_CHAIN,
   type AdminNote,
-  adminRecordIn,
+  decodeAdminRecord,
+  decodeHead,
   HEAD_KEY,
-  headIn,
 } from '../../../src/actors/iam/rows.ts'
 import { type PlanMutation, RecordStore } from '../../../src/api/iam/state/record-store.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
-import { bad, good, type Outcome } from '../../../src/core/iam/outcome.ts'
+import { failure, type Outcome, success } from '../../../src/core/iam/outcome.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
 import { bytes, text } from '../../support/requests.ts'
 
@@ -32,7 +32,7 @@ describe('the IAM record store', () => {
   const storeAt = (node: NodeName, timeoutMs = 8_000): RecordStore =>
     new RecordStore(cluster.node(node).external(1), { node, founders: cluster.names, timeoutMs })
   const succeed = async <T>(call: Promise<Outcome<T>>): Promise<T> => {
-    const outcome = await cluster.answer(call)
+    const outcome = await cluster.resolve(call)
     assert.ok(outcome.ok, outcome.ok ? '' : outcome.problem.text)
     return outcome.value
   }
@@ -41,11 +41,11 @@ describe('the IAM record store', () => {
     (key: string, noted = note): PlanMutation<number> =>
     (found) => {
       const value = Number(text(found.get(key)?.value ?? bytes('0'))) + 1
-      return good({ rows: [{ key, value: bytes(String(value)) }], note: noted, value })
+      return success({ rows: [{ key, value: bytes(String(value)) }], note: noted, value })
     }
   const records = async () => {
     const { rows } = await succeed(storeAt(nonMember).page(ALL))
-    return rows.map(({ value }) => adminRecordIn(value))
+    return rows.map(({ value }) => decodeAdminRecord(value))
   }
 
   before(async () => {
@@ -73,7 +73,7 @@ describe('the IAM record store', () => {
       audited.map(({ number }) => number),
       [1, 2, 3, 4],
     )
-    const rows = [{ key: 'iam/a', deleted: false, told: undefined }]
+    const rows = [{ key: 'iam/a', deleted: false, summary: undefined }]
     assert.deepEqual(audited[0], { ...note, number: 1, rows })
   })
 
@@ -92,15 +92,17 @@ describe('the IAM record store', () => {
     )
     assert.equal((await records()).length, before + 40)
     const head = (await succeed(storeAt(nonMember).read([HEAD_KEY]))).get(HEAD_KEY)
-    assert.equal(headIn(head?.value).records, before + 40)
+    assert.equal(decodeHead(head?.value).records, before + 40)
   })
 
   it('writes nothing if a transaction is rejected or has no changes', async () => {
     const before = await records()
     const store = storeAt(nonMember)
-    const no = await cluster.answer(store.change(['iam/a'], () => bad('denied', 'not allowed')))
-    assert.deepEqual(no, bad('denied', 'not allowed'))
-    await succeed(store.change(['iam/a'], () => good({ rows: [], note, value: 0 })))
+    const no = await cluster.resolve(
+      store.change(['iam/a'], () => failure('denied', 'not allowed')),
+    )
+    assert.deepEqual(no, failure('denied', 'not allowed'))
+    await succeed(store.change(['iam/a'], () => success({ rows: [], note, value: 0 })))
     assert.deepEqual(await records(), before)
   })
 
@@ -109,7 +111,7 @@ describe('the IAM record store', () => {
     const key = 'iam-kept/family/f1'
     const keep: PlanMutation<number> = (found) => {
       const value = Number(text(found.get(key)?.value ?? bytes('0'))) + 1
-      return good({ rows: [{ key, value: bytes(String(value)) }], value })
+      return success({ rows: [{ key, value: bytes(String(value)) }], value })
     }
     const stores = cluster.names.map((node) => storeAt(node))
     await Promise.all(
@@ -127,7 +129,7 @@ describe('the IAM record store', () => {
     cluster.crash(first)
     await succeed(storeAt(nonMember).change(['iam/a'], increment('iam/a')))
     cluster.crash(second)
-    const outcome = await cluster.answer(storeAt(third).change(['iam/a'], increment('iam/a')))
+    const outcome = await cluster.resolve(storeAt(third).change(['iam/a'], increment('iam/a')))
     assert.deepEqual([outcome.ok, !outcome.ok && outcome.problem.reason], [false, 'unavailable'])
   })
 })

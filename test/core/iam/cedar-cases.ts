@@ -1,26 +1,26 @@
-/** Random policies and questions with every sort of test that Cedar can say too. */
+/** Random policies and requests that use every condition operator that Cedar can express. */
 
 import fc from 'fast-check'
 import type {
-  Asked,
+  AuthorizationRequest,
   Binding,
   Condition,
   Group,
   Permission,
   Policy,
 } from '../../../src/core/iam/types.ts'
-import { question, recordsWith, user } from './policies.ts'
+import { recordsWith, singleRequest, user } from './policies.ts'
 
 export interface Case {
   readonly policy: Policy
-  /** What tokens are narrowed to. */
+  /** Token scopes. */
   readonly ceilings: readonly (readonly Permission[])[]
-  readonly questions: readonly Question[]
+  readonly requests: readonly CaseRequest[]
 }
 
-export interface Question {
-  readonly asked: Asked
-  /** Which of the ceilings its token has. */
+export interface CaseRequest {
+  readonly request: AuthorizationRequest
+  /** An index into `ceilings`. */
   readonly token?: number
 }
 
@@ -82,14 +82,14 @@ const test: fc.Arbitrary<Condition> = fc.oneof(
 
 const { permission, policy } = recordsWith(test)
 
-/** Each but the first holds another one, and never in a circle, which Cedar refuses. */
+/** Each group but the first contains an earlier one, because Cedar rejects cycles. */
 const groups: fc.Arbitrary<readonly Group[]> = fc
   .array(record({ users: fc.array(user, { minLength: 1, maxLength: 2 }), inner: fc.nat() }), {
     minLength: 4,
     maxLength: 4,
   })
-  .map((drawn) =>
-    drawn.map(({ users, inner }, i) => ({
+  .map((generated) =>
+    generated.map(({ users, inner }, i) => ({
       id: `g${i + 1}`,
       members: i === 0 ? users : [...users, { kind: 'group', id: `g${(inner % i) + 1}` }],
     })),
@@ -107,8 +107,8 @@ const known = record({
   nowMs: fc.constantFrom(1, 20, 99, Date.UTC(2024, 1, 29, 7, 59), Date.UTC(2024, 1, 29, 23, 30)),
 })
 
-const asked: fc.Arbitrary<Asked> = fc
-  .tuple(question, known)
+const request: fc.Arbitrary<AuthorizationRequest> = fc
+  .tuple(singleRequest, known)
   .map(([{ resource, ...rest }, { owner, size, sourceIp, level, mfa, nowMs }]) => ({
     ...rest,
     resource: {
@@ -127,27 +127,31 @@ const asked: fc.Arbitrary<Asked> = fc
   }))
 
 const CEILINGS = 2
-const QUESTIONS = 64
+const MAX_REQUESTS = 64
 
-/** Most questions by chance concern no rule at all; these concern one that is there. */
-function aimedAt(binding: Binding, { groups }: Policy, asked: Asked): Asked {
+/** Adapts a request to a binding, because most random requests match no rule. */
+function aimedAt(
+  binding: Binding,
+  { groups }: Policy,
+  request: AuthorizationRequest,
+): AuthorizationRequest {
   let { principal } = binding
   for (let group = principal; group.kind === 'group'; ) {
     const members = groups.find(({ id }) => id === group.id)?.members ?? []
     const inner = members.find(({ kind }) => kind === 'group') ?? members[0]
-    if (inner === undefined) return asked
+    if (inner === undefined) return request
     group = inner
     principal = inner
   }
-  const { org = asked.resource.org, project = asked.resource.project, resource } = binding.scope
-  const there = { ...asked.resource, ...resource }
-  if (org !== undefined) there.org = org
-  if (project !== undefined) there.project = project
-  return { ...asked, principal, resource: there }
+  const { org = request.resource.org, project = request.resource.project, resource } = binding.scope
+  const target = { ...request.resource, ...resource }
+  if (org !== undefined) target.org = org
+  if (project !== undefined) target.project = project
+  return { ...request, principal, resource: target }
 }
 
-const drawn = record({
-  asked,
+const generated = record({
+  request,
   token: maybe(fc.nat(3 * CEILINGS)),
   aim: fc.option(fc.nat(), { nil: undefined, freq: 8 }),
 })
@@ -159,36 +163,39 @@ export const cases: fc.Arbitrary<Case> = fc
       groups,
       // Random names would become equal when a case is shrunk.
       bindings: records.bindings.map((binding, i) => ({ ...binding, id: `binding ${i}` })),
-      guardrails: records.guardrails.map((rail, i) => ({ ...rail, id: `guardrail ${i}` })),
+      guardrails: records.guardrails.map((guardrail, i) => ({
+        ...guardrail,
+        id: `guardrail ${i}`,
+      })),
     })),
     ceilings: fc.array(fc.array(permission, { minLength: 1, maxLength: 2 }), {
       minLength: CEILINGS,
       maxLength: CEILINGS,
     }),
-    drawn: fc.array(drawn, { minLength: 1, maxLength: QUESTIONS, size: 'max' }),
+    generated: fc.array(generated, { minLength: 1, maxLength: MAX_REQUESTS, size: 'max' }),
   })
-  .map(({ policy, ceilings, drawn }) => ({
+  .map(({ policy, ceilings, generated }) => ({
     policy,
     ceilings,
-    questions: drawn.map(({ asked, token, aim = -1 }) => {
+    requests: generated.map(({ request, token, aim = -1 }) => {
       const binding = policy.bindings[aim % policy.bindings.length]
       return {
-        asked: binding === undefined ? asked : aimedAt(binding, policy, asked),
+        request: binding === undefined ? request : aimedAt(binding, policy, request),
         ...(token === undefined || token >= CEILINGS ? {} : { token }),
       }
     }),
   }))
 
-/** What in a policy has a part in a question, whatever its answer. */
+/** The policy features that a request exercises. */
 export interface Involved {
-  /** A binding names a group that holds another one, which he is in. */
+  /** A binding applies through nested groups. */
   readonly groupsInGroups: boolean
   readonly conditions: boolean
 }
 
 export function involvedIn(
   { groups, bindings, roles }: Policy,
-  { principal, resource }: Asked,
+  { principal, resource }: AuthorizationRequest,
 ): Involved {
   const holding = (names: ReadonlySet<string>): Set<string> =>
     new Set(
@@ -202,7 +209,7 @@ export function involvedIn(
   for (let layer = holding(direct); layer.size > 0; layer = holding(layer)) {
     for (const name of layer) indirect.add(name)
   }
-  const his = bindings.filter(
+  const applicable = bindings.filter(
     ({ principal: { kind, id }, scope }) =>
       [self, direct, indirect].some((names) => names.has(`${kind}/${id}`)) &&
       (scope.org ?? resource.org) === resource.org &&
@@ -211,7 +218,7 @@ export function involvedIn(
   const isConditional = (name: string): boolean =>
     roles.some((role) => role.name === name && role.permissions.some((each) => each.condition))
   return {
-    groupsInGroups: his.some(({ principal: { kind, id } }) => indirect.has(`${kind}/${id}`)),
-    conditions: his.some(({ condition, role }) => condition || isConditional(role)),
+    groupsInGroups: applicable.some(({ principal: { kind, id } }) => indirect.has(`${kind}/${id}`)),
+    conditions: applicable.some(({ condition, role }) => condition || isConditional(role)),
   }
 }

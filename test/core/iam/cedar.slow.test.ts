@@ -1,4 +1,4 @@
-/** Decisions held against Cedar, an engine that others wrote and proved: what it answers to the same policy. */
+/** Differential test against Cedar, a formally verified authorization engine. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -7,80 +7,80 @@ import fc from 'fast-check'
 import { CedarPolicy } from '../../../bench/iam/cedar-policy.ts'
 import { decide } from '../../../src/core/iam/decide.ts'
 import { Snapshot } from '../../../src/core/iam/snapshot.ts'
-import { type Case, cases, involvedIn, type Question } from './cedar-cases.ts'
+import { type Case, type CaseRequest, cases, involvedIn } from './cedar-cases.ts'
 
-const QUESTIONS = 20_000
-/** Of so many questions in the mean. */
+const MIN_REQUESTS = 20_000
+/** Enough to reach the minimum number of requests on average. */
 const POLICIES = 700
 const POLICY = 'tried'
 
-describe('a decision, beside Cedar', () => {
-  it('is the same, and by a rule that Cedar names too', () => {
+describe('a decision, compared with Cedar', () => {
+  it('has the same result and one of the same deciding rules', () => {
     const seen = new Map<Seen, number>()
     const count = (what: Seen): void => void seen.set(what, (seen.get(what) ?? 0) + 1)
     fc.assert(
-      fc.property(cases, (tried) => {
-        const cedar = new CedarPolicy(tried.policy, tried.ceilings)
+      fc.property(cases, (testCase) => {
+        const cedar = new CedarPolicy(testCase.policy, testCase.ceilings)
         const read = preparsePolicySet(POLICY, { staticPolicies: cedar.texts })
-        assert.deepEqual(read, { type: 'success' }, 'Cedar reads the policy')
-        const snapshot = new Snapshot(tried.policy)
-        for (const question of tried.questions) {
-          count('question')
-          count(agreed(tried, snapshot, question, cedar))
-          const { groupsInGroups, conditions } = involvedIn(tried.policy, question.asked)
-          if (groupsInGroups && conditions) count('groups in groups, and conditions')
+        assert.deepEqual(read, { type: 'success' }, 'Cedar parses the policy')
+        const snapshot = new Snapshot(testCase.policy)
+        for (const entry of testCase.requests) {
+          count('request')
+          count(assertAgreement(testCase, snapshot, entry, cedar))
+          const { groupsInGroups, conditions } = involvedIn(testCase.policy, entry.request)
+          if (groupsInGroups && conditions) count('nested groups with conditions')
         }
       }),
       { numRuns: POLICIES },
     )
-    const all = seen.get('question') ?? 0
-    assert.ok(all >= QUESTIONS, `${all} questions`)
-    for (const [what, share] of LEAST) {
-      const there = seen.get(what) ?? 0
-      assert.ok(there >= all * share, `${what}: ${there} of ${all}`)
+    const all = seen.get('request') ?? 0
+    assert.ok(all >= MIN_REQUESTS, `${all} requests`)
+    for (const [what, share] of MIN_FRACTIONS) {
+      const actual = seen.get(what) ?? 0
+      assert.ok(actual >= all * share, `${what}: ${actual} of ${all}`)
     }
   })
 })
 
-type Ending = 'allowed' | 'denied by a rule' | 'allowed by none'
-type Seen = 'question' | Ending | 'groups in groups, and conditions'
+type ResultKind = 'allowed' | 'denied by a rule' | 'denied by default'
+type Seen = 'request' | ResultKind | 'nested groups with conditions'
 
-/** Shares of all questions, so that agreement is not about what is easy. */
-const LEAST: readonly (readonly [Seen, number])[] = [
+/** Minimum fractions of all requests, so that the test does not pass on trivial cases. */
+const MIN_FRACTIONS: readonly (readonly [Seen, number])[] = [
   ['allowed', 1 / 5],
   ['denied by a rule', 1 / 5],
-  ['allowed by none', 1 / 5],
-  ['groups in groups, and conditions', 1 / 3],
+  ['denied by default', 1 / 5],
+  ['nested groups with conditions', 1 / 3],
 ]
 
-/** How both ended it. */
-function agreed(
+/** Asserts that both engines agree, and returns the kind of result. */
+function assertAgreement(
   { policy, ceilings }: Case,
   snapshot: Snapshot,
-  { asked, token }: Question,
+  { request, token }: CaseRequest,
   cedar: CedarPolicy,
-): Ending {
+): ResultKind {
   const answer = statefulIsAuthorized({
-    ...cedar.request(asked, token),
+    ...cedar.request(request, token),
     preparsedPolicySetId: POLICY,
   })
   assert.ok(answer.type === 'success', JSON.stringify(answer))
   const { decision, diagnostics } = answer.response
   assert.deepEqual(diagnostics.errors, [], 'Cedar evaluates every rule')
   const ceiling = token === undefined ? undefined : ceilings[token]
-  const ours = decide(snapshot, ceiling === undefined ? asked : { ...asked, ceiling })
+  const ours = decide(snapshot, ceiling === undefined ? request : { ...request, ceiling })
   const rule = ours.reason === 'token-ceiling' ? `token ${token}` : ours.rule
   const same =
     ours.allowed === (decision === 'allow') &&
     (rule === undefined ? diagnostics.reason.length === 0 : diagnostics.reason.includes(rule))
   if (!same) {
     assert.fail(
-      `Cedar says ${decision} by ${diagnostics.reason.join(', ') || 'no rule'}; we say ${ours.reason} by ${rule ?? 'no rule'}
-question: ${JSON.stringify(asked)}
+      `Cedar: ${decision} by ${diagnostics.reason.join(', ') || 'no rule'}; Plasma: ${ours.reason} by ${rule ?? 'no rule'}
+request: ${JSON.stringify(request)}
 policy: ${JSON.stringify(policy, undefined, 1)}
 in Cedar: ${Object.values(cedar.texts).join('\n')}`,
     )
   }
   if (ours.allowed) return 'allowed'
-  return rule === undefined ? 'allowed by none' : 'denied by a rule'
+  return rule === undefined ? 'denied by default' : 'denied by a rule'
 }

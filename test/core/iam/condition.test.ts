@@ -1,21 +1,21 @@
-/** Conditions: each test, what is not known, and what is no condition. */
+/** Condition operators, three-valued logic and malformed conditions. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { compileCondition } from '../../../src/core/iam/condition.ts'
+import { compileCondition, matchesGlob } from '../../../src/core/iam/condition.ts'
 import { MalformedPolicy } from '../../../src/core/iam/pattern.ts'
-import { isLike } from '../../../src/core/iam/tests.ts'
-import type { Asked, Condition } from '../../../src/core/iam/types.ts'
+import type { AuthorizationRequest, Condition } from '../../../src/core/iam/types.ts'
 
 const NOON = Date.UTC(2026, 10, 24, 12)
-const ASKED: Asked = {
+const REQUEST: AuthorizationRequest = {
   principal: { kind: 'user', id: 'ada' },
   action: 'a:b:c',
   resource: { kind: 'vm', id: 'v1', owner: 'ada', labels: { env: 'prod' } },
   context: { nowMs: NOON, sourceIp: '10.1.2.3', attributes: { mfa: true, age: 7 } },
 }
 
-const truth = (condition: Condition, asked = ASKED): string => compileCondition(condition)(asked)
+const truth = (condition: Condition, request = REQUEST): string =>
+  compileCondition(condition)(request)
 
 describe('conditions', () => {
   const rows: readonly [expected: string, condition: Condition][] = [
@@ -51,7 +51,7 @@ describe('conditions', () => {
   const yes: Condition = { all: [] }
   const no: Condition = { any: [] }
 
-  it('what decides is enough; else one that nobody can tell makes the whole so', () => {
+  it('follow three-valued logic', () => {
     assert.equal(truth({ all: [unknown, no] }), 'false')
     assert.equal(truth({ all: [unknown, yes] }), 'unknown')
     assert.equal(truth({ any: [unknown, yes] }), 'true')
@@ -59,16 +59,19 @@ describe('conditions', () => {
     assert.equal(truth({ not: unknown }), 'unknown')
   })
 
-  it('security 18: are bounded, and what is none is refused by name', () => {
+  it('security 18: are bounded, and malformed ones are rejected with a reason', () => {
     const wrong: readonly [Condition, RegExp][] = [
-      [{ key: 'principal.shoe', is: 'exists', of: true }, /no key "principal\.shoe"; known are/],
-      [{ key: 'request.ip', is: 'ip-in', of: ['10.0.0.0/33'] }, /is no network/],
+      [
+        { key: 'principal.shoe', is: 'exists', of: true },
+        /unknown condition key "principal\.shoe"; expected/,
+      ],
+      [{ key: 'request.ip', is: 'ip-in', of: ['10.0.0.0/33'] }, /is not a valid network/],
       [{ key: 'request.ip', is: 'ip-in', of: [] }, /1 to 256 values/],
       [
         { key: 'resource.id', is: 'string-equals', of: ['$'.concat('{resource.id')] },
-        /does not close/,
+        /unterminated variable/,
       ],
-      [{ all: new Array(300).fill(yes) }, /at most 256 parts/],
+      [{ all: new Array(300).fill(yes) }, /at most 256 nodes/],
     ]
     for (const [condition, text] of wrong) {
       assert.throws(
@@ -78,15 +81,16 @@ describe('conditions', () => {
     }
     let deep: Condition = yes
     for (let i = 0; i < 20; i++) deep = { not: deep }
-    assert.throws(() => compileCondition(deep), /16 deep/)
+    assert.throws(() => compileCondition(deep), /depth of 16/)
   })
 })
 
-describe('texts like a pattern', () => {
-  it('security 20: fit with stars and question marks, and no pattern takes long', () => {
+describe('glob patterns', () => {
+  it('security 20: match with * and ? without exponential backtracking', () => {
     for (const pattern of ['*', 'a*', '*c', 'a?c', 'a*c', '***', 'abc'])
-      assert.ok(isLike('abc', pattern))
-    for (const pattern of ['', 'b*', '*b', 'a?', 'abcd', '?']) assert.ok(!isLike('abc', pattern))
-    assert.ok(!isLike('a'.repeat(5_000), `${'*a'.repeat(50)}*b`))
+      assert.ok(matchesGlob('abc', pattern))
+    for (const pattern of ['', 'b*', '*b', 'a?', 'abcd', '?'])
+      assert.ok(!matchesGlob('abc', pattern))
+    assert.ok(!matchesGlob('a'.repeat(5_000), `${'*a'.repeat(50)}*b`))
   })
 })

@@ -1,4 +1,4 @@
-/** Decisions: held against a naive reading of the rules, and against what must hold of every policy. */
+/** Property tests of decisions, including a comparison with a reference implementation. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -7,101 +7,101 @@ import { decide } from '../../../src/core/iam/decide.ts'
 import { explain } from '../../../src/core/iam/explain.ts'
 import { whoCan } from '../../../src/core/iam/reverse.ts'
 import { Snapshot } from '../../../src/core/iam/snapshot.ts'
-import type { Asked, Policy } from '../../../src/core/iam/types.ts'
-import { naive } from './naive.ts'
-import { asked, binding, policy } from './policies.ts'
+import type { AuthorizationRequest, Policy } from '../../../src/core/iam/types.ts'
+import { anyRequest, binding, policy } from './policies.ts'
+import { naive } from './reference.ts'
 
 const RUNS = 2_000
-const reasonOf = (records: Policy, question: Asked): string =>
-  decide(new Snapshot(records), question).reason
+const reasonOf = (records: Policy, request: AuthorizationRequest): string =>
+  decide(new Snapshot(records), request).reason
 
 describe('a decision', () => {
-  it('is that of the rules read one by one', () => {
+  it('matches the reference implementation', () => {
     const reasons = new Map<string, number>()
     fc.assert(
       fc.property(
         policy,
-        fc.array(asked, { minLength: 1, maxLength: 20 }),
-        (records, questions) => {
+        fc.array(anyRequest, { minLength: 1, maxLength: 20 }),
+        (records, requests) => {
           const snapshot = new Snapshot(records)
-          for (const question of questions) {
-            const { reason } = decide(snapshot, question)
+          for (const request of requests) {
+            const { reason } = decide(snapshot, request)
             reasons.set(reason, (reasons.get(reason) ?? 0) + 1)
-            assert.equal(reason, naive(records, question))
+            assert.equal(reason, naive(records, request))
           }
         },
       ),
       { numRuns: RUNS },
     )
-    // Cases of every sort were among them.
+    // Every kind of result must be well covered.
     for (const reason of ['allowed', 'denied', 'guardrail', 'token-ceiling', 'no-permission']) {
       assert.ok((reasons.get(reason) ?? 0) >= RUNS / 4, `${reason}: ${reasons.get(reason)}`)
     }
   })
 
-  it('never allows more when a deny is added, nor when a binding that allows goes', () => {
+  it('never allows more after a deny is added or an allow is removed', () => {
     fc.assert(
-      fc.property(policy, binding, asked, (records, more, question) => {
-        if (reasonOf(records, question) === 'allowed') return
+      fc.property(policy, binding, anyRequest, (records, more, request) => {
+        if (reasonOf(records, request) === 'allowed') return
         const deny = { ...more, effect: 'deny' as const }
         const with_ = { ...records, bindings: [...records.bindings, deny] }
-        assert.notEqual(reasonOf(with_, question), 'allowed')
+        assert.notEqual(reasonOf(with_, request), 'allowed')
         const allows = records.bindings.findIndex(({ effect }) => effect === 'allow')
         const without = { ...records, bindings: records.bindings.filter((_, i) => i !== allows) }
-        assert.notEqual(reasonOf(without, question), 'allowed')
+        assert.notEqual(reasonOf(without, request), 'allowed')
       }),
       { numRuns: RUNS },
     )
   })
 
-  it('hangs on no name, and on no order of records', () => {
+  it('does not depend on names or the order of records', () => {
     fc.assert(
-      fc.property(policy, asked, (records, question) => {
-        const text = JSON.stringify([records, question])
+      fc.property(policy, anyRequest, (records, request) => {
+        const text = JSON.stringify([records, request])
           .replaceAll('"ada"', '"zoe"')
           .replaceAll('"g1"', '"staff"')
-        const [renamed, other] = JSON.parse(text) as [Policy, Asked]
-        const turned = {
+        const [renamed, other] = JSON.parse(text) as [Policy, AuthorizationRequest]
+        const reordered = {
           ...renamed,
           bindings: [...renamed.bindings].reverse(),
           groups: [...renamed.groups].reverse(),
         }
-        assert.equal(reasonOf(turned, other), reasonOf(records, question))
+        assert.equal(reasonOf(reordered, other), reasonOf(records, request))
       }),
       { numRuns: RUNS / 2 },
     )
   })
 
-  it('is the same for somebody who holds and is denied much elsewhere', () => {
+  it('is unaffected by many bindings in other scopes', () => {
     fc.assert(
-      fc.property(policy, asked, (records, question) => {
+      fc.property(policy, anyRequest, (records, request) => {
         const elsewhere = (['allow', 'deny'] as const).flatMap((effect) =>
           Array.from({ length: 40 }, (_, i) => ({
             id: `${effect} ${i}`,
-            principal: question.principal,
+            principal: request.principal,
             role: 'r1',
             scope: { org: `elsewhere-${i % 7}` },
             effect,
           })),
         )
         const more = { ...records, bindings: [...elsewhere, ...records.bindings] }
-        assert.equal(reasonOf(more, question), reasonOf(records, question))
+        assert.equal(reasonOf(more, request), reasonOf(records, request))
       }),
       { numRuns: RUNS / 2 },
     )
   })
 
-  it('is explained by a rule that fits, and who can is everybody it allows', () => {
+  it('agrees with explain and whoCan', () => {
     fc.assert(
-      fc.property(policy, asked, (records, question) => {
+      fc.property(policy, anyRequest, (records, request) => {
         const snapshot = new Snapshot(records)
-        const { decision, considered } = explain(snapshot, question)
-        assert.equal(decision, decide(snapshot, question))
+        const { decision, considered } = explain(snapshot, request)
+        assert.equal(decision, decide(snapshot, request))
         if (decision.rule !== undefined && decision.reason !== 'guardrail') {
-          const said = considered.find(({ rule }) => rule === decision.rule)
-          assert.equal(said?.verdict, 'fits')
+          const deciding = considered.find(({ rule }) => rule === decision.rule)
+          assert.equal(deciding?.verdict, 'fits')
         }
-        const { principal, ceiling: _ceiling, ...rest } = question
+        const { principal, ceiling: _ceiling, ...rest } = request
         const { principals } = whoCan(snapshot, rest, { limit: 100 })
         const may = decide(snapshot, { ...rest, principal }).allowed
         assert.equal(

@@ -1,4 +1,4 @@
-/** Patterns: what fits them, what is none, and ranges of keys. */
+/** Syntax and matching of action and resource patterns. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -10,7 +10,7 @@ import {
 } from '../../../src/core/iam/pattern.ts'
 
 describe('security 20: actions', () => {
-  it('have three parts of small letters', () => {
+  it('have three lowercase segments', () => {
     for (const right of ['a:b:c', 'compute:vm-1:start', 'x.y:z_0:9']) assert.ok(isAction(right))
     const wrong = [
       '',
@@ -28,18 +28,19 @@ describe('security 20: actions', () => {
     for (const each of [...wrong, `a:b:${'c'.repeat(128)}`]) assert.ok(!isAction(each), each)
   })
 
-  const fits = (pattern: string, action: string): boolean => new ActionPattern(pattern).fits(action)
+  const matches = (pattern: string, action: string): boolean =>
+    new ActionPattern(pattern).matches(action)
 
-  it('fit patterns part by part; a last star is the rest', () => {
+  it('match patterns by segment, with a trailing wildcard for the rest', () => {
     for (const pattern of ['*', 'a:*', 'a:b:*', 'a:b:c', '*:b:c', 'a:*:c', '*:*:*']) {
-      assert.ok(fits(pattern, 'a:b:c'), pattern)
+      assert.ok(matches(pattern, 'a:b:c'), pattern)
     }
     for (const pattern of ['a:b:d', 'b:*', 'a:c:*', '*:c:*', 'a:*:b', 'ab:b:c', 'a:b:cc']) {
-      assert.ok(!fits(pattern, 'a:b:c'), pattern)
+      assert.ok(!matches(pattern, 'a:b:c'), pattern)
     }
   })
 
-  it('a star is a whole part, or it is no pattern', () => {
+  it('reject patterns with a partial wildcard or the wrong number of segments', () => {
     for (const wrong of ['', 'a', 'a:b', 'a*:b:c', 'a:b:c:*', 'a:**', 'a::*', 'A:*', 'a:b:c:']) {
       assert.throws(() => new ActionPattern(wrong), MalformedPolicy, wrong)
     }
@@ -47,28 +48,28 @@ describe('security 20: actions', () => {
 })
 
 describe('security 20: resources', () => {
-  const fits = (pattern: string, id: string, end?: string): boolean =>
-    new ResourcePattern(pattern).fits({ kind: 'key', id, ...(end !== undefined && { end }) })
+  const matches = (pattern: string, id: string, end?: string): boolean =>
+    new ResourcePattern(pattern).matches({ kind: 'key', id, ...(end !== undefined && { end }) })
 
-  it('fit by kind, and by all of their id or its beginning', () => {
+  it('match by kind and by exact ID or prefix', () => {
     for (const pattern of ['*', 'key/*', 'key/a*', 'key/a/b'])
-      assert.ok(fits(pattern, 'a/b'), pattern)
+      assert.ok(matches(pattern, 'a/b'), pattern)
     for (const pattern of ['vm/*', 'key/b*', 'key/a', 'key/a/b/c', 'ke/*']) {
-      assert.ok(!fits(pattern, 'a/b'), pattern)
+      assert.ok(!matches(pattern, 'a/b'), pattern)
     }
   })
 
-  it('a range fits only if all of it does', () => {
-    assert.ok(fits('key/a/*', 'a/', 'a0'))
-    assert.ok(fits('key/a/*', 'a/b', 'a/c'))
-    assert.ok(!fits('key/a/*', 'a/', 'a1'))
-    assert.ok(!fits('key/a/*', 'a/', ''))
-    assert.ok(!fits('key/a/b', 'a/b', 'a/b0'))
-    assert.ok(fits('key/*', 'a', ''))
-    assert.ok(fits('*', 'a', ''))
+  it('match as a range only if every key matches', () => {
+    assert.ok(matches('key/a/*', 'a/', 'a0'))
+    assert.ok(matches('key/a/*', 'a/b', 'a/c'))
+    assert.ok(!matches('key/a/*', 'a/', 'a1'))
+    assert.ok(!matches('key/a/*', 'a/', ''))
+    assert.ok(!matches('key/a/b', 'a/b', 'a/b0'))
+    assert.ok(matches('key/*', 'a', ''))
+    assert.ok(matches('*', 'a', ''))
   })
 
-  it('are kinds with ids, or no pattern', () => {
+  it('reject malformed patterns', () => {
     for (const wrong of ['', 'key', 'key/', '/a', 'key/a*b', 'k*/a', 'Key/a', '**']) {
       assert.throws(() => new ResourcePattern(wrong), MalformedPolicy, wrong)
     }

@@ -1,8 +1,8 @@
-/** Random policies and questions: few names, so that rules meet. */
+/** Random policies and requests. They use few names, so that rules overlap. */
 
 import fc from 'fast-check'
 import type {
-  Asked,
+  AuthorizationRequest,
   Binding,
   Condition,
   Guardrail,
@@ -26,7 +26,7 @@ export const group: fc.Arbitrary<PrincipalRef> = fc.record({
   id: fc.constantFrom('g1', 'g2', 'g3', 'g4'),
 })
 
-/** Tests that the naive reading knows. */
+/** The operators that the reference implementation supports. */
 const leaf: fc.Arbitrary<Condition> = fc.oneof(
   fc.record({
     key: fc.constantFrom('resource.label.env', 'resource.label.tier'),
@@ -82,7 +82,7 @@ export interface Records {
   readonly policy: fc.Arbitrary<Policy>
 }
 
-/** Records whose conditions are made of such tests. */
+/** Generates records whose conditions are built from `leaf`. */
 export function recordsWith(leaf: fc.Arbitrary<Condition>): Records {
   const { tree: condition } = fc.letrec<{ tree: Condition }>((tie) => ({
     tree: fc.oneof(
@@ -162,7 +162,7 @@ const ranges = [
   { id: '0', end: 'a0' },
 ]
 
-export const question: fc.Arbitrary<Asked> = fc.record(
+export const singleRequest: fc.Arbitrary<AuthorizationRequest> = fc.record(
   {
     principal: user,
     action: fc.constantFrom(
@@ -180,18 +180,21 @@ export const question: fc.Arbitrary<Asked> = fc.record(
   { requiredKeys: ['principal', 'action', 'resource', 'context'] },
 )
 
-const aboutRange: fc.Arbitrary<Asked> = fc
-  .tuple(question, fc.constantFrom(...ranges))
+const rangeRequest: fc.Arbitrary<AuthorizationRequest> = fc
+  .tuple(singleRequest, fc.constantFrom(...ranges))
   .map(([each, range]) => ({ ...each, resource: { ...each.resource, ...range } }))
 
-/** Some are about a range; one in five comes with a token that was narrowed. */
-export const asked: fc.Arbitrary<Asked> = fc.oneof(
-  { weight: 3, arbitrary: question },
-  { weight: 1, arbitrary: aboutRange },
+/** Some requests are for a range, and one in five has a scoped token. */
+export const anyRequest: fc.Arbitrary<AuthorizationRequest> = fc.oneof(
+  { weight: 3, arbitrary: singleRequest },
+  { weight: 1, arbitrary: rangeRequest },
   {
     weight: 1,
     arbitrary: fc
-      .tuple(fc.oneof(question, aboutRange), fc.array(permission, { minLength: 1, maxLength: 2 }))
+      .tuple(
+        fc.oneof(singleRequest, rangeRequest),
+        fc.array(permission, { minLength: 1, maxLength: 2 }),
+      )
       .map(([each, ceiling]) => ({ ...each, ceiling })),
   },
 )

@@ -1,8 +1,10 @@
-/** Who can and what can, in pages: whichever node answers for the next one, together they are all, each once. */
+/**
+ * Pagination of reverse queries returns each result once, even if pages come from different nodes.
+ */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type Held, type Page, whatCan, whoCan } from '../../../src/core/iam/reverse.ts'
+import { type HeldPermission, type Page, whatCan, whoCan } from '../../../src/core/iam/reverse.ts'
 import { Snapshot } from '../../../src/core/iam/snapshot.ts'
 import type { Binding, Policy, PrincipalRef } from '../../../src/core/iam/types.ts'
 
@@ -20,7 +22,7 @@ const manyTimes = Array.from({ length: 30 }, (_, i) =>
   allow(`m${i}`, { kind: 'federated', id: 'corp#eve' }, i % 2 === 0 ? 'acme' : undefined),
 )
 
-/** The same policy on two nodes, which read it in different orders. */
+/** Two nodes load this policy in different orders. */
 const policy: Policy = {
   revision: 1,
   roles: [{ name: 'start', permissions: [{ actions: ['compute:vm:start'], resources: ['*'] }] }],
@@ -51,19 +53,19 @@ function allPages<T>(
   return all
 }
 
-describe('pages of', () => {
-  it('who can', () => {
-    const question = { action: 'compute:vm:start', resource: VM, context: { nowMs: 1 } }
+describe('pagination across nodes', () => {
+  it('whoCan returns each principal once', () => {
+    const request = { action: 'compute:vm:start', resource: VM, context: { nowMs: 1 } }
     const found = allPages(1_000, (node, page) => {
-      const { principals, next } = whoCan(node, question, page)
+      const { principals, next } = whoCan(node, request, page)
       return { found: principals.map(({ kind, id }) => `${kind}/${id}`), next }
     })
     assert.equal(found.length, COUNT + 1)
     assert.equal(new Set(found).size, COUNT + 1)
   })
 
-  it('what can', () => {
-    const found = allPages<Held>(7, (node, page) => {
+  it('whatCan returns each binding once, in order', () => {
+    const found = allPages<HeldPermission>(7, (node, page) => {
       const { held, next } = whatCan(node, { kind: 'federated', id: 'corp#eve' }, VM, 1, page)
       return { found: held, next }
     })

@@ -1,4 +1,7 @@
-/** docs/security.md and the tests hold each other: each point of the list has tests with its number, and they are where the page says. */
+/**
+ * Checks that each item of the checklist in docs/internals/security.md has tests and names their
+ * files.
+ */
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -7,9 +10,9 @@ import { RPCS } from '../../support/rpcs.ts'
 
 const POINTS = 32
 const TESTS = new URL('../../', import.meta.url)
-const page = readFileSync(new URL('../../../docs/security.md', import.meta.url), 'utf8')
+const page = readFileSync(new URL('../../../docs/internals/security.md', import.meta.url), 'utf8')
 
-/** By point, what `T` is said to run. */
+/** The test file filters that the page lists for each item. */
 const stated = new Map(
   [...page.matchAll(/^\| (\d+) \|.*\| ([^|]+) \|$/gm)].map(([, point, shown = '']) => [
     Number(point),
@@ -17,7 +20,7 @@ const stated = new Map(
   ]),
 )
 
-/** By point, the files with a test whose title begins with its number. */
+/** For each item, the files that have a test with its number. */
 function cited(): ReadonlyMap<number, readonly string[]> {
   const found = new Map<number, string[]>()
   for (const name of readdirSync(TESTS, { recursive: true, encoding: 'utf8' })) {
@@ -31,14 +34,14 @@ function cited(): ReadonlyMap<number, readonly string[]> {
   return found
 }
 
-test('the page has all points of the security checklist, in their order', () => {
+test('the page lists all checklist items in order', () => {
   assert.deepEqual(
     [...stated.keys()],
     Array.from({ length: POINTS }, (_, i) => i + 1),
   )
 })
 
-test('each point has tests with its number, and the page names each file of them', () => {
+test('each item has tests, and the page names all their files', () => {
   const files = cited()
   for (const [point, words] of stated) {
     const found = files.get(point) ?? []
@@ -48,7 +51,11 @@ test('each point has tests with its number, and the page names each file of them
       assert.ok(isThere, `T ${word} runs no test of point ${point}`)
     }
     const unnamed = found.filter((file) => !words.some((word) => file.includes(word)))
-    assert.deepEqual(unnamed, [], `tests of point ${point} that docs/security.md does not name`)
+    assert.deepEqual(
+      unnamed,
+      [],
+      `tests of point ${point} that docs/internals/security.md does not name`,
+    )
   }
   assert.deepEqual(
     [...files.keys()].filter((point) => !stated.has(point)),
@@ -56,7 +63,7 @@ test('each point has tests with its number, and the page names each file of them
   )
 })
 
-test('the page says what every RPC of IAM requires', () => {
+test('the page documents the permission of every IAM RPC', () => {
   const methods = RPCS.filter((name) => name.startsWith('iam.v1.'))
   assert.ok(methods.length > 0)
   assert.deepEqual(

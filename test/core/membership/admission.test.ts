@@ -72,17 +72,17 @@ function handshake(a: Process, b: Process, nowMs = 0): boolean {
     if (decision.type === 'exit') process.exit = decision.reason
     return decision.type === 'accept'
   }
-  const answers = [
+  const decisions = [
     accepts(a, a.admission.meet(ofB, nowMs)),
     accepts(b, b.admission.meet(ofA, nowMs)),
   ]
-  if (answers.includes(false)) return false
+  if (decisions.includes(false)) return false
   a.admission.linkUp(ofB, nowMs)
   b.admission.linkUp(ofA, nowMs)
   return true
 }
 
-/** Every pair shakes hands once a second. */
+/** Runs a handshake between every pair of nodes once per second. */
 function mingle(processes: readonly Process[], fromMs = 0, seconds = 8): void {
   for (let nowMs = fromMs; nowMs < fromMs + seconds * 1000; nowMs += 1000) {
     for (const [i, a] of processes.entries()) {
@@ -108,7 +108,7 @@ function stop(process: Process, peers: readonly Process[]): void {
 }
 
 describe('bootstrap', () => {
-  it('gives all members one cluster ID, and links them', () => {
+  it('assigns one cluster ID to all members, and links them', () => {
     const nodes = formed()
     assert.equal(new Set(nodes.map(({ disk }) => disk.cluster?.id)).size, 1)
     assert.deepEqual(nodes.map(linksOf), [
@@ -218,7 +218,7 @@ describe('a misconfigured process exits, and the cluster keeps its links', () =>
 
 describe('two processes of one name that start together', () => {
   for (const order of ['older first', 'newer first']) {
-    /** Each of the two meets another peer first. */
+    /** Each of the two contacts a different peer first. */
     const race = (twins: Process[], [a, b]: [Process, Process]): void => {
       const [one, other] = (order === 'older first' ? twins : twins.toReversed()) as [
         Process,
@@ -234,7 +234,7 @@ describe('two processes of one name that start together', () => {
       mingle([...twins, a, b], 1000, 15)
       const left = [...twins, a, b].filter(({ exit }) => exit === undefined)
       assert.deepEqual(
-        left.map((it) => linksOf(it).length),
+        left.map((node) => linksOf(node).length),
         [2, 2, 2],
       )
     }
@@ -345,7 +345,7 @@ it('links only equal cluster IDs and settings, and never stops an established no
       const healthy = formed()
       const all = [...healthy]
       for (const [i, { name, disk: kind, ...setup }] of strays.entries()) {
-        const source = (kind === 'copy' ? healthy : formed()).find((it) => it.name === name)
+        const source = (kind === 'copy' ? healthy : formed()).find((node) => node.name === name)
         const disk = kind === 'empty' || !source ? {} : { disk: structuredClone(source.disk) }
         all.push(start(name, { ...setup, ...disk, address: `stray${i}` }))
       }

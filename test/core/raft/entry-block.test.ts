@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { blockOf, entriesOf } from '../../../src/core/raft/entry-block.ts'
+import { decodeEntries, encodeEntries } from '../../../src/core/raft/entry-block.ts'
 import type { Entry } from '../../../src/core/raft/types.ts'
 
 const body = fc.record({
@@ -10,25 +10,30 @@ const body = fc.record({
   data: fc.uint8Array({ maxLength: 40 }),
 })
 
-test('a block gives back the entries it was made of', () => {
+test('entries survive encoding and decoding', () => {
   fc.assert(
     fc.property(fc.array(body), fc.nat(), (bodies, first) => {
-      const entries: Entry[] = bodies.map((it, i) => ({ ...it, index: first + i }))
-      assert.deepEqual(entriesOf(blockOf(entries), first), entries)
+      const entries: Entry[] = bodies.map((fields, i) => ({ ...fields, index: first + i }))
+      assert.deepEqual(decodeEntries(encodeEntries(entries), first), entries)
     }),
   )
 })
 
-test('bytes that are no block are refused, however they are cut or changed', () => {
+test('truncated and corrupt blocks are rejected', () => {
   const entry: Entry = { term: 3, index: 7, kind: 'data', data: Uint8Array.of(1, 2, 3) }
-  const block = blockOf([entry, { ...entry, index: 8 }])
+  const block = encodeEntries([entry, { ...entry, index: 8 }])
   const half = block.length / 2
   for (let length = 1; length < block.length; length++) {
-    const whole = length === half
-    assert.equal(entriesOf(block.subarray(0, length), 7) === undefined, !whole, `${length} bytes`)
+    const atBoundary = length === half
+    assert.equal(
+      decodeEntries(block.subarray(0, length), 7) === undefined,
+      !atBoundary,
+      `${length} bytes`,
+    )
   }
-  const changed = (at: number, byte: number): Uint8Array => block.slice().fill(byte, at, at + 1)
-  assert.equal(entriesOf(changed(0, 0xff), 7), undefined, 'a term beyond 2^53')
-  assert.equal(entriesOf(changed(8, 3), 7), undefined, 'an unknown kind')
-  assert.equal(entriesOf(changed(9, 0x80), 7), undefined, 'a length beyond the end')
+  const changed = (offset: number, byte: number): Uint8Array =>
+    block.slice().fill(byte, offset, offset + 1)
+  assert.equal(decodeEntries(changed(0, 0xff), 7), undefined, 'a term beyond 2^53')
+  assert.equal(decodeEntries(changed(8, 3), 7), undefined, 'an unknown kind')
+  assert.equal(decodeEntries(changed(9, 0x80), 7), undefined, 'a length beyond the end')
 })

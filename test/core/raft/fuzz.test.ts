@@ -1,6 +1,6 @@
 /**
- * Random schedules: every order of messages, landings, crashes and changes, audited after each
- * step.
+ * Random interleavings of messages, disk writes, crashes and configuration changes, with invariants
+ * checked after each step.
  */
 
 import assert from 'node:assert/strict'
@@ -22,7 +22,7 @@ const CONFIG = {
   promoteLag: 10,
 }
 
-test('random schedules keep every promise, and the group recovers once it is healed', () => {
+test('random schedules keep all invariants, and the group recovers once faults stop', () => {
   const marks = new Set<RaftMark>()
   let applied = 0
   for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
@@ -56,8 +56,8 @@ class Fuzz {
       catchUpEntries: seed % 2 === 0 ? 5 : 0,
       seed: seed * 31,
     })
-    this.network.newcomer(4)
-    this.network.newcomer(5)
+    this.network.addEmptyPeer(4)
+    this.network.addEmptyPeer(5)
   }
 
   #below(bound: number): number {
@@ -81,12 +81,12 @@ class Fuzz {
     const dice = this.#below(1000)
     this.last = `dice ${dice} at peer ${peer.id}`
     if (dice < 560) this.#move()
-    else if (dice < 760) up && peer.land()
+    else if (dice < 760) up && peer.sync()
     else if (dice < 850) up && peer.step({ type: 'tick' })
     else if (dice < 920) this.#propose(peer)
     else if (dice < 945) up && this.#read(peer)
     else if (dice < 955) this.#crashOrRestart(peer)
-    else if (dice < 963) this.#cutOrHeal(peer)
+    else if (dice < 963) this.#partitionOrHeal(peer)
     else if (dice < 973) peer.step({ type: 'compact', index: peer.status.applied })
     else if (dice < 993) this.#change(peer)
     else if (dice < 996) this.#transfer(peer)
@@ -97,25 +97,25 @@ class Fuzz {
       })
   }
 
-  /** Delivers, loses or doubles one of the parcels; the older, the likelier. */
+  /** Delivers, drops or duplicates one packet, preferring older ones. */
   #move(): void {
-    const { parcels } = this.network
-    if (parcels.length === 0) return
-    const place = this.#below(1 + this.#below(Math.min(parcels.length, 8)))
-    const fate = this.#below(40)
-    if (fate === 0) parcels.splice(place, 1)
-    else if (fate === 1) this.network.hand(parcels[place] as (typeof parcels)[number])
-    else this.network.deliver(place)
+    const { packets } = this.network
+    if (packets.length === 0) return
+    const position = this.#below(1 + this.#below(Math.min(packets.length, 8)))
+    const choice = this.#below(40)
+    if (choice === 0) packets.splice(position, 1)
+    else if (choice === 1) this.network.deliverPacket(packets[position] as (typeof packets)[number])
+    else this.network.deliver(position)
   }
 
   #propose(peer: Peer): void {
-    const at = this.network.leader ?? peer
-    if (this.network.down.has(at.id)) return
+    const target = this.network.leader ?? peer
+    if (this.network.down.has(target.id)) return
     const count = 1 + this.#below(4)
     for (let i = 0; i < count; i++) {
-      at.machine.propose(textBytes(`w${++this.#written}`))
+      target.machine.propose(textBytes(`w${++this.#written}`))
     }
-    at.turn()
+    target.turn()
   }
 
   #read(peer: Peer): void {
@@ -124,13 +124,16 @@ class Fuzz {
     peer.step({ type: 'read-index', token })
   }
 
-  /** R9: a read sees all that was committed when it was asked for. */
+  /** R9: a read sees everything that was committed before it started. */
   #checkReads(): void {
     for (const peer of this.network.all) {
       for (const { token, index } of peer.reads.splice(0)) {
         if (index === undefined) continue
         const floor = this.#floors.get(token) as number
-        assert.ok(index >= floor, `R9: a read at ${index} missed what was committed at ${floor}`)
+        assert.ok(
+          index >= floor,
+          `R9: read index ${index} is below the earlier commit index ${floor}`,
+        )
       }
     }
   }
@@ -141,17 +144,17 @@ class Fuzz {
     else if (network.down.size < 2) network.crash(peer.id)
   }
 
-  #cutOrHeal(peer: Peer): void {
+  #partitionOrHeal(peer: Peer): void {
     const { network } = this
-    const fate = this.#below(3)
-    if (fate === 0) network.isolate(peer.id)
-    else if (fate === 1) network.cut.add(`${peer.id}>${1 + this.#below(5)}`)
+    const choice = this.#below(3)
+    if (choice === 0) network.isolate(peer.id)
+    else if (choice === 1) network.blockedLinks.add(`${peer.id}>${1 + this.#below(5)}`)
     else network.heal()
   }
 
   #change(peer: Peer): void {
-    const at = this.network.leader ?? peer
-    if (this.network.down.has(at.id)) return
+    const target = this.network.leader ?? peer
+    if (this.network.down.has(target.id)) return
     const types = ['add-voter', 'add-learner', 'remove'] as const
     const first = this.#below(5)
     const steps = Array.from({ length: 1 + this.#below(3) }, (_, i) => ({
@@ -160,18 +163,22 @@ class Fuzz {
     }))
     const leave = this.#below(4) === 0
     const explicitLeave = this.#below(4) === 0
-    at.machine.change(leave ? { type: 'leave-joint' } : { type: 'change', steps, explicitLeave })
-    at.turn()
+    target.machine.change(
+      leave ? { type: 'leave-joint' } : { type: 'change', steps, explicitLeave },
+    )
+    target.turn()
   }
 
   #transfer(peer: Peer): void {
-    const at = this.network.leader ?? peer
-    if (this.network.down.has(at.id)) return
-    at.machine.transfer(peerId(1 + this.#below(5)))
-    at.turn()
+    const target = this.network.leader ?? peer
+    if (this.network.down.has(target.id)) return
+    target.machine.transfer(peerId(1 + this.#below(5)))
+    target.turn()
   }
 
-  /** Everything works again: a leader is found, takes a write, and every member gets it. */
+  /**
+   * Ends all faults, then checks that a leader is elected and replicates a write to every member.
+   */
   recover(): void {
     const { network } = this
     network.heal()
@@ -184,14 +191,14 @@ class Fuzz {
     for (let i = 0; i < 200 && !network.leader; i++) network.pass()
     for (let i = 0; i < 60; i++) network.pass()
     const before = network.leader
-    assert.ok(before, 'a leader is found')
+    assert.ok(before, 'a leader is elected')
     const outcome = network.propose(before.id, 'last')
-    assert.ok(outcome.ok, `a write is taken: ${JSON.stringify(outcome)}`)
+    assert.ok(outcome.ok, `a write is accepted: ${JSON.stringify(outcome)}`)
     for (let i = 0; i < 60; i++) network.pass()
     this.#checkReads()
     const { configuration } = (network.leader as Peer).status
     for (const id of [...configuration.voters, ...configuration.learners]) {
-      assert.equal(network.peer(id).state.join(), before.state.join(), `peer ${id} has it all`)
+      assert.equal(network.peer(id).state.join(), before.state.join(), `peer ${id} has caught up`)
     }
     assert.ok(before.state.includes('last'))
   }

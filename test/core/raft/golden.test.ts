@@ -1,6 +1,7 @@
 /**
- * Plays the conversations of test/core/raft/scenarios. After a wanted change, record them anew with
- * `RERECORD=1 node --test test/core/raft/golden.test.ts` and read the difference.
+ * Runs the scenarios in test/core/raft/scenarios, like etcd/raft's interaction tests. After an
+ * intended change, update them with `RERECORD=1 node --test test/core/raft/golden.test.ts` and
+ * review the diff.
  */
 
 import assert from 'node:assert/strict'
@@ -11,7 +12,7 @@ import { runScript } from './script.ts'
 const folder = new URL('scenarios/', import.meta.url)
 
 for (const name of readdirSync(folder).sort()) {
-  test(`the conversation ${name} goes as written`, () => {
+  test(`scenario ${name} produces its recorded output`, () => {
     const file = new URL(name, folder)
     const written = readFileSync(file, 'utf8')
     const played = runScript(written)

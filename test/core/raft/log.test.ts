@@ -1,6 +1,4 @@
-/**
- * The log against a plain array, under any sequence of appends, cuts, evictions and compactions.
- */
+/** `RaftLog` against an array model, under appends, truncations, evictions and compactions. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -25,7 +23,7 @@ const operations = fc.array(
   { maxLength: 80 },
 )
 
-test('a log answers like the array of its entries', () => {
+test('a log behaves like an array of its entries', () => {
   fc.assert(
     fc.property(operations, (steps) => {
       const log = new RaftLog(0, 0)
@@ -70,7 +68,7 @@ function compare(log: RaftLog, model: readonly Entry[]): void {
   assert.deepEqual(log.slice(log.tailFirst, log.lastIndex, 1e9, 1e9), inMemory)
 }
 
-test('a slice keeps to its bytes, but for a single entry that is larger', () => {
+test('a slice respects the byte limit, except for a single larger entry', () => {
   const log = new RaftLog(0, 0)
   for (const bytes of [10, 10, 1000, 10]) log.append(entryAt(log.lastIndex + 1, 1, bytes))
   const indexes = (from: number, max: number) =>
@@ -81,12 +79,12 @@ test('a slice keeps to its bytes, but for a single entry that is larger', () => 
   assert.deepEqual(indexes(5, 1e9), [])
 })
 
-test('the hint skips a term at a time (3.5)', () => {
+test('the conflict hint skips one term at a time (3.5)', () => {
   const log = new RaftLog(0, 0)
   for (const term of [1, 1, 1, 4, 4, 5]) log.append(entryAt(log.lastIndex + 1, term))
-  assert.equal(log.lastIndexAtMost(6, 4), 5)
-  assert.equal(log.lastIndexAtMost(5, 3), 3)
-  assert.equal(log.lastIndexAtMost(2, 9), 2)
-  assert.equal(log.lastIndexAtMost(9, 9), 6)
-  assert.equal(log.lastIndexAtMost(6, 0), 0)
+  assert.equal(log.findConflictByTerm(6, 4), 5)
+  assert.equal(log.findConflictByTerm(5, 3), 3)
+  assert.equal(log.findConflictByTerm(2, 9), 2)
+  assert.equal(log.findConflictByTerm(9, 9), 6)
+  assert.equal(log.findConflictByTerm(6, 0), 0)
 })

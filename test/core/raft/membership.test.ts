@@ -1,12 +1,16 @@
-/** Membership changes as a function, and the rules on when they may be made (chapter 4). */
+/** Configuration changes, and when a leader may propose them (chapter 4). */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { quorumsIntersect } from '../../../sim/engine/checkers/raft-invariants.ts'
 import { peerId } from '../../../src/base/ids.ts'
-import { quorumsMeet } from '../../../src/core/raft/audit.ts'
-import { decodeConfiguration, encodeConfiguration } from '../../../src/core/raft/configuration.ts'
-import { leaveJoint, nextConfiguration } from '../../../src/core/raft/membership.ts'
+import {
+  decodeConfiguration,
+  encodeConfiguration,
+  leaveJoint,
+  nextConfiguration,
+} from '../../../src/core/raft/configuration.ts'
 import type { Configuration, MembershipStep } from '../../../src/core/raft/types.ts'
 import { configurationOf, ids, Network } from './network.ts'
 
@@ -22,7 +26,7 @@ const after = (current: Configuration, ...steps: MembershipStep[]) => {
   return result.ok ? result.configuration : result.reason
 }
 
-test('one voter more or less changes at once, more go through a joint configuration', () => {
+test('changing one voter takes one step, and changing several uses a joint configuration', () => {
   const three = configurationOf([1, 2, 3])
   assert.deepEqual(after(three, step('add-voter', 4)), configurationOf([1, 2, 3, 4]))
   assert.deepEqual(after(three, step('remove', 2)), configurationOf([1, 3]))
@@ -32,7 +36,7 @@ test('one voter more or less changes at once, more go through a joint configurat
   assert.deepEqual(leaveJoint(joint), configurationOf([1, 3, 4]))
 })
 
-test('a voter that is demoted in a joint change keeps its vote until that is left', () => {
+test('a voter demoted in a joint change votes until the joint configuration ends', () => {
   const joint = after(configurationOf([1, 2, 3]), step('add-voter', 4), step('add-learner', 3))
   assert.deepEqual(joint, {
     voters: ids(1, 2, 4),
@@ -42,7 +46,7 @@ test('a voter that is demoted in a joint change keeps its vote until that is lef
   })
 })
 
-test('what cannot be done is refused by name', () => {
+test('invalid changes are rejected with a reason', () => {
   const one = configurationOf([1])
   assert.equal(after(one, step('remove', 1)), 'no-voters')
   assert.equal(after(one, step('add-voter', 1)), 'nothing-to-change')
@@ -64,27 +68,27 @@ const steps = fc.array(
   { minLength: 1, maxLength: 4 },
 )
 
-test('whatever is changed, any quorum before and any quorum after have a voter in common', () => {
+test('the quorums before and after any change intersect', () => {
   const voters = fc.uniqueArray(fc.integer({ min: 1, max: 6 }), { minLength: 1, maxLength: 5 })
   fc.assert(
     fc.property(voters, steps, (before, wanted) => {
       const current = configurationOf(before)
       const result = nextConfiguration(current, change(...wanted))
       if (!result.ok) return
-      assert.ok(quorumsMeet(current, result.configuration))
-      assert.ok(quorumsMeet(result.configuration, leaveJoint(result.configuration)))
+      assert.ok(quorumsIntersect(current, result.configuration))
+      assert.ok(quorumsIntersect(result.configuration, leaveJoint(result.configuration)))
       const copy = decodeConfiguration(encodeConfiguration(result.configuration))
       assert.deepEqual(copy, result.configuration)
     }),
   )
 })
 
-test('no change before the leader has committed an entry of its own term (4.1)', () => {
+test('a leader rejects changes until it has committed an entry of its term (4.1)', () => {
   const network = new Network([1, 2, 3])
   const leader = network.peer(1)
   leader.step({ type: 'campaign' })
-  while (!leader.leads) {
-    for (const peer of network.all) peer.landAll()
+  while (!leader.isLeader) {
+    for (const peer of network.all) peer.syncAll()
     network.deliver()
   }
   const early = leader.machine.change(change(step('add-learner', 4)))
@@ -93,7 +97,7 @@ test('no change before the leader has committed an entry of its own term (4.1)',
   assert.ok(leader.machine.change(change(step('add-learner', 4))).ok)
 })
 
-test('no change while another is open (4.1)', () => {
+test('a leader rejects a change while another is uncommitted (4.1)', () => {
   const network = new Network([1, 2, 3])
   const leader = network.elect(1)
   network.isolate(1)
@@ -103,7 +107,7 @@ test('no change while another is open (4.1)', () => {
   assert.equal(second.ok ? '' : second.reason, 'change-pending')
 })
 
-test('an uncommitted change is undone with its entry', () => {
+test('an uncommitted change is reverted when its entry is truncated', () => {
   const network = new Network([1, 2, 3])
   const old = network.elect(1)
   network.isolate(1)
@@ -122,8 +126,8 @@ test('a learner that is far behind is not promoted', () => {
   const leader = network.elect(1)
   for (const text of ['a', 'b', 'c', 'd']) network.propose(1, text)
   network.settle()
-  const refused = leader.machine.change(change(step('add-voter', 2)))
-  assert.equal(refused.ok ? '' : refused.reason, 'learner-behind')
+  const rejected = leader.machine.change(change(step('add-voter', 2)))
+  assert.equal(rejected.ok ? '' : rejected.reason, 'learner-behind')
   network.heal()
   network.pass(3)
   assert.ok(leader.machine.change(change(step('add-voter', 2))).ok)

@@ -1,14 +1,14 @@
 /**
- * A group of peers and the messages between them; nothing moves unless told. Audits after every
- * step.
+ * A group of test peers and the network between them. Messages are delivered only on request, and
+ * invariants are checked after every step.
  */
 
 import assert from 'node:assert/strict'
+import { RaftSafetyChecker } from '../../../sim/engine/checkers/raft-invariants.ts'
 import { type PeerId, peerId } from '../../../src/base/ids.ts'
 import { EMPTY_CONFIGURATION, votersOnly } from '../../../src/core/raft/configuration.ts'
-import { GroupAudit } from '../../../src/core/raft/group-audit.ts'
 import type { Configuration, RaftConfig } from '../../../src/core/raft/types.ts'
-import { type Parcel, Peer } from './peer.ts'
+import { type Packet, Peer } from './peer.ts'
 
 export const configurationOf = (
   voters: readonly number[],
@@ -18,15 +18,15 @@ export const configurationOf = (
 export const textBytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 export class Network {
-  readonly audit = new GroupAudit()
+  readonly checker = new RaftSafetyChecker()
   readonly peers = new Map<number, Peer>()
-  /** Parcels under way, oldest first. */
-  parcels: Parcel[] = []
-  /** Edges `from>to` that lose everything. */
-  readonly cut = new Set<string>()
+  /** Packets in flight, oldest first. */
+  packets: Packet[] = []
+  /** Directed links, as `from>to`, that drop every packet. */
+  readonly blockedLinks = new Set<string>()
   readonly down = new Set<number>()
-  /** Sees every parcel when it arrives, or is lost. */
-  trace: (parcel: Parcel, lost: boolean) => void = () => {}
+  /** Called for every packet that is delivered or dropped. */
+  trace: (packet: Packet, lost: boolean) => void = () => {}
   readonly #config: Partial<RaftConfig>
 
   constructor(
@@ -41,13 +41,13 @@ export class Network {
 
   #join(id: number, configuration: Configuration): Peer {
     const options = { config: this.#config, configuration }
-    const peer = new Peer(id, options, this.audit, (parcel) => this.parcels.push(parcel))
+    const peer = new Peer(id, options, this.checker, (packet) => this.packets.push(packet))
     this.peers.set(id, peer)
     return peer
   }
 
   /** A peer with an empty log that waits to be added. */
-  newcomer(id: number): Peer {
+  addEmptyPeer(id: number): Peer {
     return this.#join(id, EMPTY_CONFIGURATION)
   }
 
@@ -61,41 +61,41 @@ export class Network {
     return [...this.peers.values()]
   }
 
-  /** The leader of the highest term, of those that are up. */
+  /** The running leader with the highest term. */
   get leader(): Peer | undefined {
     return this.all
-      .filter((peer) => peer.leads && !this.down.has(peer.id))
+      .filter((peer) => peer.isLeader && !this.down.has(peer.id))
       .sort((a, b) => b.status.term - a.status.term)[0]
   }
 
-  /** Takes the parcel at a place in the queue off it, and delivers it unless its way is cut. */
-  deliver(place = 0): void {
-    const [parcel] = this.parcels.splice(place, 1)
-    if (parcel) this.hand(parcel)
+  /** Removes a packet from the queue and delivers it, unless its link is blocked. */
+  deliver(position = 0): void {
+    const [packet] = this.packets.splice(position, 1)
+    if (packet) this.deliverPacket(packet)
   }
 
-  hand(parcel: Parcel): void {
-    const { from, to } = parcel.type === 'message' ? parcel.message : parcel
-    const lost = this.cut.has(`${from}>${to}`) || this.down.has(to)
-    this.trace(parcel, lost)
-    if (!lost) this.peers.get(to)?.receive(parcel)
+  deliverPacket(packet: Packet): void {
+    const { from, to } = packet.type === 'message' ? packet.message : packet
+    const lost = this.blockedLinks.has(`${from}>${to}`) || this.down.has(to)
+    this.trace(packet, lost)
+    if (!lost) this.peers.get(to)?.receive(packet)
   }
 
-  /** Lands and delivers until nothing is under way. */
+  /** Syncs disks and delivers packets until nothing is in flight. */
   settle(): void {
     for (let round = 0; round < 10_000; round++) {
-      for (const peer of this.all) if (!this.down.has(peer.id)) peer.landAll()
-      if (this.parcels.length === 0) return
+      for (const peer of this.all) if (!this.down.has(peer.id)) peer.syncAll()
+      if (this.packets.length === 0) return
       this.deliver()
     }
-    assert.fail('the group does not come to rest')
+    assert.fail('the group does not become idle')
   }
 
   tick(id: number, times = 1): void {
     for (let i = 0; i < times; i++) this.peer(id).step({ type: 'tick' })
   }
 
-  /** Everyone ticks once, then all settles. */
+  /** Ticks every running peer and then settles, `ticks` times. */
   pass(ticks = 1): void {
     for (let i = 0; i < ticks; i++) {
       for (const peer of this.all) if (!this.down.has(peer.id)) peer.step({ type: 'tick' })
@@ -103,7 +103,7 @@ export class Network {
     }
   }
 
-  /** This peer campaigns and, with everybody there, wins. */
+  /** Makes this peer campaign, and asserts that it wins. */
   elect(id: number): Peer {
     this.peer(id).step({ type: 'campaign' })
     this.settle()
@@ -119,12 +119,12 @@ export class Network {
 
   isolate(id: number): void {
     for (const other of this.peers.keys()) {
-      if (other !== id) this.cut.add(`${id}>${other}`).add(`${other}>${id}`)
+      if (other !== id) this.blockedLinks.add(`${id}>${other}`).add(`${other}>${id}`)
     }
   }
 
   heal(): void {
-    this.cut.clear()
+    this.blockedLinks.clear()
   }
 
   crash(id: number): void {

@@ -1,12 +1,12 @@
 /**
- * One Raft machine with what a caller must give it: a disk whose batches land when told, messages
- * held until their batch has landed, an applier. A crash keeps what landed and nothing else.
+ * A test host for one Raft machine: a disk that syncs on request, messages that wait for their
+ * batch, and a state machine. A crash keeps only synced batches.
  */
 
 import assert from 'node:assert/strict'
+import type { RaftSafetyChecker } from '../../../sim/engine/checkers/raft-invariants.ts'
 import { type PeerId, peerId } from '../../../src/base/ids.ts'
 import { votersOnly } from '../../../src/core/raft/configuration.ts'
-import type { GroupAudit } from '../../../src/core/raft/group-audit.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
 import {
   type Configuration,
@@ -26,8 +26,8 @@ export interface Snapshot {
   readonly state: readonly string[]
 }
 
-/** What travels: a Raft message, or a whole snapshot in one piece. */
-export type Parcel =
+/** A Raft message, or an entire snapshot. */
+export type Packet =
   | { readonly type: 'message'; readonly message: RaftMessage }
   | {
       readonly type: 'snapshot'
@@ -47,8 +47,8 @@ interface Disk {
 
 interface Batch {
   readonly changes: ((disk: Disk) => void)[]
-  readonly held: Parcel[]
-  /** Given to the machine once it landed. */
+  readonly held: Packet[]
+  /** Inputs for the machine once the batch is durable. */
   readonly after: RaftInput[]
 }
 
@@ -60,25 +60,30 @@ export interface PeerOptions {
 export class Peer {
   readonly id: PeerId
   machine: RaftMachine
-  /** What was applied, in order: the data of entries as text. */
+  /** The data of the applied entries, as text. */
   state: string[] = []
   readonly reads: { token: number; index: number | undefined }[] = []
   readonly marks: RaftMark[] = []
-  readonly #emit: (parcel: Parcel) => void
-  readonly #audit: GroupAudit
+  readonly #emit: (packet: Packet) => void
+  readonly #checker: RaftSafetyChecker
   readonly #config: Partial<RaftConfig>
   readonly batches: Batch[] = []
   #disk: Disk
   #received = new Map<number, Snapshot>()
-  #life = 0
-  #keptApplied = 0
-  /** Sees every effect as it is interpreted. */
-  watch: (effect: RaftEffect) => void = () => {}
+  #generation = 0
+  #savedApplied = 0
+  /** Called for every effect before it is executed. */
+  onEffect: (effect: RaftEffect) => void = () => {}
 
-  constructor(id: number, options: PeerOptions, audit: GroupAudit, emit: (parcel: Parcel) => void) {
+  constructor(
+    id: number,
+    options: PeerOptions,
+    checker: RaftSafetyChecker,
+    emit: (packet: Packet) => void,
+  ) {
     this.id = peerId(id)
     this.#emit = emit
-    this.#audit = audit
+    this.#checker = checker
     this.#config = options.config ?? {}
     this.#disk = {
       hardState: { term: 0, vote: undefined, commit: 0 },
@@ -94,97 +99,99 @@ export class Peer {
     return this.machine.status()
   }
 
-  get leads(): boolean {
+  get isLeader(): boolean {
     return this.machine.core.role === 'leader'
   }
 
   #boot(): RaftMachine {
     const { hardState, base, entries, applied, state } = this.#disk
     this.state = [...state]
-    this.#keptApplied = applied
-    const seed = Number(this.id) * 7919 + this.#life++ * 104729 + (this.#config.seed ?? 0)
+    this.#savedApplied = applied
+    const seed = Number(this.id) * 7919 + this.#generation++ * 104729 + (this.#config.seed ?? 0)
     const config = { ...RAFT_DEFAULTS, ...this.#config, self: this.id, seed }
     return new RaftMachine(config, { hardState, base, entries: [...entries], applied })
   }
 
-  /** One input and the turn after it. */
+  /** Steps one input and ends the turn. */
   step(input: RaftInput): void {
     this.machine.step(input)
     this.turn()
   }
 
-  /** Ends a turn: effects into a batch, over and over until nothing more comes of it. */
+  /**
+   * Ends a turn: executes effects until there are no more, and collects their writes in one batch.
+   */
   turn(): void {
     const batch: Batch = { changes: [], held: [], after: [] }
     for (;;) {
       const effects = this.machine.take()
-      const broken = this.#audit.observe(this.machine)
-      assert.deepEqual(broken, [])
+      const violations = this.#checker.observe(this.machine)
+      assert.deepEqual(violations, [])
       if (effects.length === 0) break
       for (const effect of effects) this.#interpret(effect, batch)
     }
-    this.#keepApplied(batch)
+    this.#saveApplied(batch)
     this.batches.push(batch)
-    while (this.batches[0]?.after.length === 0) this.#land(this.batches.shift() as Batch)
+    while (this.batches[0]?.after.length === 0) this.#commit(this.batches.shift() as Batch)
   }
 
-  /** The oldest batch reaches the disk; false when none is under way. */
-  land(): boolean {
+  /** Makes the oldest batch durable. Returns false if none is in flight. */
+  sync(): boolean {
     const batch = this.batches.shift()
     if (!batch) return false
-    this.#land(batch)
+    this.#commit(batch)
     for (const input of batch.after) this.machine.step(input)
     this.turn()
     return true
   }
 
-  #land(batch: Batch): void {
+  #commit(batch: Batch): void {
     for (const change of batch.changes) change(this.#disk)
-    for (const parcel of batch.held) this.#emit(parcel)
+    for (const packet of batch.held) this.#emit(packet)
   }
 
-  #keepApplied(batch: Batch): void {
+  #saveApplied(batch: Batch): void {
     const { applied } = this.machine.core
-    if (applied === this.#keptApplied) return
-    this.#keptApplied = applied
+    if (applied === this.#savedApplied) return
+    this.#savedApplied = applied
     const state = [...this.state]
-    batch.changes.push((disk) => keepApplied(disk, applied, state))
+    batch.changes.push((disk) => saveApplied(disk, applied, state))
   }
 
-  landAll(): void {
-    while (this.land()) {}
+  syncAll(): void {
+    while (this.sync()) {}
   }
 
-  /** Loses everything that has not landed, and starts again. */
+  /** Restarts from the durable state. */
   crash(): void {
     this.batches.length = 0
     this.#received.clear()
     this.machine = this.#boot()
-    assert.deepEqual(this.#audit.restarted(this.machine), [])
+    assert.deepEqual(this.#checker.restarted(this.machine), [])
     this.turn()
   }
 
-  receive(parcel: Parcel): void {
-    if (parcel.type === 'message') {
-      this.step({ type: 'message', message: parcel.message })
+  receive(packet: Packet): void {
+    if (packet.type === 'message') {
+      this.step({ type: 'message', message: packet.message })
       return
     }
-    const { from, term, snapshot } = parcel
+    const { from, term, snapshot } = packet
     this.#received.set(snapshot.meta.index, snapshot)
     this.step({ type: 'snapshot-received', from, term, snapshot: snapshot.meta })
   }
 
   #interpret(effect: RaftEffect, batch: Batch): void {
-    this.watch(effect)
+    this.onEffect(effect)
     switch (effect.type) {
       case 'persist':
-        batch.changes.push((disk) => keepLog(disk, effect))
+        batch.changes.push((disk) => saveLog(disk, effect))
         batch.after.push({ type: 'persisted', batch: effect.batch })
         return
       case 'send': {
-        const parcel: Parcel = { type: 'message', message: effect.message }
-        if (effect.now) this.#emit(parcel)
-        else batch.held.push(parcel)
+        const packet: Packet = { type: 'message', message: effect.message }
+        if (effect.now) this.#emit(packet)
+        else batch.held.push(packet)
         return
       }
       case 'apply':
@@ -193,7 +200,7 @@ export class Peer {
       case 'read-state':
         this.reads.push({ token: effect.token, index: effect.index })
         return
-      case 'read-refused':
+      case 'read-rejected':
         this.reads.push({ token: effect.token, index: undefined })
         return
       case 'fetch-log':
@@ -228,7 +235,7 @@ export class Peer {
     this.machine.step({ type: 'applied', index: last.index })
   }
 
-  /** What is asked for has left memory, so it is on disk or in a batch on its way there. */
+  /** Evicted entries are on disk or in a batch in flight. */
   #fetch(effect: Extract<RaftEffect, { type: 'fetch-log' }>, batch: Batch): void {
     const disk: Disk = { ...this.#disk, entries: [...this.#disk.entries] }
     for (const { changes } of [...this.batches, batch]) for (const change of changes) change(disk)
@@ -264,7 +271,7 @@ export class Peer {
   }
 }
 
-function keepLog(disk: Disk, persist: Extract<RaftEffect, { type: 'persist' }>): void {
+function saveLog(disk: Disk, persist: Extract<RaftEffect, { type: 'persist' }>): void {
   const { hardState, truncate, entries } = persist
   if (hardState) disk.hardState = hardState
   if (truncate) disk.entries = disk.entries.filter((entry) => entry.index < truncate.from)
@@ -275,7 +282,7 @@ function keepLog(disk: Disk, persist: Extract<RaftEffect, { type: 'persist' }>):
   }
 }
 
-function keepApplied(disk: Disk, applied: number, state: readonly string[]): void {
+function saveApplied(disk: Disk, applied: number, state: readonly string[]): void {
   if (applied <= disk.applied) return
   disk.applied = applied
   disk.state = state

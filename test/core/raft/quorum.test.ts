@@ -1,12 +1,10 @@
-/**
- * Quorum arithmetic against a version so naive that it must be right: try every subset of voters.
- */
+/** Quorum arithmetic against a brute-force model that tries every subset of voters. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { quorumsIntersect } from '../../../sim/engine/checkers/raft-invariants.ts'
 import { type PeerId, peerId } from '../../../src/base/ids.ts'
-import { quorumsMeet } from '../../../src/core/raft/audit.ts'
 import { EMPTY_CONFIGURATION } from '../../../src/core/raft/configuration.ts'
 import { isQuorum, quorumValue, tallyVotes } from '../../../src/core/raft/quorum.ts'
 import type { Configuration } from '../../../src/core/raft/types.ts'
@@ -32,7 +30,7 @@ const naiveQuorum = (c: Configuration, set: readonly PeerId[]): boolean =>
 
 const everyone = (c: Configuration): PeerId[] => [...new Set([...c.voters, ...c.outgoing])]
 
-test('a set is a quorum when it holds more than half of each half', () => {
+test('a quorum contains a majority of each voter set', () => {
   fc.assert(
     fc.property(configurations, (c) => {
       for (const set of subsets(everyone(c))) {
@@ -45,7 +43,7 @@ test('a set is a quorum when it holds more than half of each half', () => {
   )
 })
 
-test('the quorum value is the highest that some quorum has wholly reached', () => {
+test('the quorum value is the highest that all members of some quorum have reached', () => {
   fc.assert(
     fc.property(
       configurations,
@@ -60,7 +58,7 @@ test('the quorum value is the highest that some quorum has wholly reached', () =
   )
 })
 
-test('an election is won with a quorum, lost when none can be had, and open otherwise', () => {
+test('an election is won with a quorum, lost when none is possible, and pending otherwise', () => {
   const votes = fc.array(fc.option(fc.boolean(), { nil: undefined }), {
     minLength: 7,
     maxLength: 7,
@@ -83,7 +81,7 @@ test('an election is won with a quorum, lost when none can be had, and open othe
   )
 })
 
-test('configurations whose quorums are said to meet have no two disjoint ones', () => {
+test('quorumsIntersect never accepts configurations with disjoint quorums', () => {
   fc.assert(
     fc.property(configurations, configurations, (a, b) => {
       const quorumsOf = (c: Configuration) =>
@@ -91,7 +89,7 @@ test('configurations whose quorums are said to meet have no two disjoint ones', 
       const meet = quorumsOf(a).every((one) =>
         quorumsOf(b).every((two) => one.some((peer) => two.includes(peer))),
       )
-      if (quorumsMeet(a, b)) assert.ok(meet)
+      if (quorumsIntersect(a, b)) assert.ok(meet)
     }),
     { numRuns: 50 },
   )

@@ -1,13 +1,13 @@
 /**
- * Golden conversations: a script is a text in which lines beginning with `> ` are commands, and the
- * lines under a command are what came of it. Running a script gives the text as it should be.
+ * Runs scenario scripts. A line that starts with `> ` is a command, and the lines below it are its
+ * output. `runScript` returns the script with the actual output.
  */
 
 import assert from 'node:assert/strict'
 import { peerId } from '../../../src/base/ids.ts'
 import type { MembershipStep, RaftInput } from '../../../src/core/raft/types.ts'
 import { Network } from './network.ts'
-import { describeConfiguration, describeEffect, describeParcel } from './transcript.ts'
+import { describeConfiguration, describeEffect, describePacket } from './transcript.ts'
 
 export function runScript(script: string): string {
   const run = new Run()
@@ -19,61 +19,61 @@ export function runScript(script: string): string {
   return out.join('\n')
 }
 
-type Command = (words: readonly string[]) => void
+type Command = (args: readonly string[]) => void
 
 class Run {
   #network: Network | undefined
   #lines: string[] = []
 
   command(line: string): readonly string[] {
-    const [name = '', ...words] = line.split(' ')
-    if (name === 'quietly') return this.command(words.join(' ')).slice(0, 0)
+    const [name = '', ...args] = line.split(' ')
+    if (name === 'quietly') return this.command(args.join(' ')).slice(0, 0)
     const command = this.#commands[name]
     assert.ok(command, `no such command: ${name}`)
     this.#lines = []
-    command(words)
+    command(args)
     return this.#lines
   }
 
   get #group(): Network {
-    assert.ok(this.#network, 'a script begins with the group')
+    assert.ok(this.#network, 'a script starts with the group command')
     return this.#network
   }
 
-  #say(line: string): void {
+  #print(line: string): void {
     this.#lines.push(`  ${line}`)
   }
 
-  #peer(word: string | undefined) {
-    return this.#group.peer(Number(word))
+  #peer(arg: string | undefined) {
+    return this.#group.peer(Number(arg))
   }
 
-  #step(word: string | undefined, input: RaftInput): void {
-    this.#peer(word).step(input)
+  #step(arg: string | undefined, input: RaftInput): void {
+    this.#peer(arg).step(input)
   }
 
   readonly #commands: Record<string, Command> = {
-    /** group 1,2,3 [learners 4] [newcomers 5] [quiesceTicks N …] */
-    group: (words) => this.#found(words),
+    /** group 1,2,3 [learners 4] [joining 5] [quiesceTicks N ...] */
+    group: (args) => this.#createGroup(args),
     campaign: ([id]) => this.#step(id, { type: 'campaign' }),
-    /** Lets a peer win and settle. */
+    /** Elects a peer and settles, without output. */
     lead: ([id]) => {
       this.#group.elect(Number(id))
       this.#lines = []
     },
-    /** Lets a peer win, and loses all that it then says. */
+    /** Elects a peer, and drops the first messages of its term. */
     'just-win': ([id]) => this.#justWin(Number(id)),
     tick: ([id, times]) => this.#group.tick(Number(id), Number(times ?? 1)),
     pass: ([times]) => this.#group.pass(Number(times ?? 1)),
     settle: () => this.#group.settle(),
-    land: ([id]) => {
-      this.#peer(id).land()
+    sync: ([id]) => {
+      this.#peer(id).sync()
     },
     deliver: ([count]) => {
       for (let i = 0; i < Number(count ?? 1); i++) this.#group.deliver()
     },
     lose: () => {
-      this.#group.parcels = []
+      this.#group.packets = []
     },
     propose: ([id, ...texts]) => {
       for (const text of texts) this.#propose(Number(id), text)
@@ -82,11 +82,11 @@ class Run {
     read: ([id, token]) => this.#step(id, { type: 'read-index', token: Number(token) }),
     change: ([id, ...steps]) => this.#change(Number(id), steps),
     'leave-joint': ([id]) => {
-      this.#tell(this.#peer(id).machine.change({ type: 'leave-joint' }))
+      this.#printRejection(this.#peer(id).machine.change({ type: 'leave-joint' }))
       this.#peer(id).turn()
     },
     transfer: ([id, to]) => {
-      this.#tell(this.#peer(id).machine.transfer(peerId(Number(to))))
+      this.#printRejection(this.#peer(id).machine.transfer(peerId(Number(to))))
       this.#peer(id).turn()
     },
     compact: ([id, index]) => this.#step(id, { type: 'compact', index: Number(index) }),
@@ -94,8 +94,8 @@ class Run {
     'peer-down': ([id, peer]) => this.#step(id, { type: 'peer-down', peer: peerId(Number(peer)) }),
     'peer-up': ([id, peer]) => this.#step(id, { type: 'peer-up', peer: peerId(Number(peer)) }),
     isolate: ([id]) => this.#group.isolate(Number(id)),
-    cut: ([edge = '']) => {
-      this.#group.cut.add(edge)
+    block: ([edge = '']) => {
+      this.#group.blockedLinks.add(edge)
     },
     heal: () => this.#group.heal(),
     crash: ([id]) => this.#group.crash(Number(id)),
@@ -103,69 +103,71 @@ class Run {
     status: () => this.#status(),
   }
 
-  #found([voters = '', ...options]: readonly string[]): void {
+  #createGroup([voters = '', ...options]: readonly string[]): void {
     const numbers = (list: string | undefined) => (list ? list.split(',').map(Number) : [])
     const settings = new Map<string, string>()
     for (let i = 0; i < options.length; i += 2) settings.set(options[i] ?? '', options[i + 1] ?? '')
     const learners = numbers(settings.get('learners'))
-    const newcomers = numbers(settings.get('newcomers'))
+    const joining = numbers(settings.get('joining'))
     settings.delete('learners')
-    settings.delete('newcomers')
+    settings.delete('joining')
     const config = Object.fromEntries([...settings].map(([key, value]) => [key, Number(value)]))
     const network = new Network(numbers(voters), config, learners)
     this.#network = network
-    for (const id of newcomers) network.newcomer(id)
-    network.trace = (parcel, lost) => this.#say(`${describeParcel(parcel)}${lost ? ' LOST' : ''}`)
+    for (const id of joining) network.addEmptyPeer(id)
+    network.trace = (packet, lost) => this.#print(`${describePacket(packet)}${lost ? ' LOST' : ''}`)
     for (const peer of network.all) {
       peer.turn()
-      peer.watch = (effect) => {
+      peer.onEffect = (effect) => {
         const seen = describeEffect(effect)
-        if (seen) this.#say(`${peer.id} ${seen}`)
+        if (seen) this.#print(`${peer.id} ${seen}`)
       }
     }
   }
 
   #justWin(id: number): void {
     const peer = this.#group.peer(id)
-    for (let turn = 0; !peer.leads; turn++) {
+    for (let turn = 0; !peer.isLeader; turn++) {
       assert.ok(turn < 1000, `peer ${id} cannot win`)
-      for (const each of this.#group.all) each.landAll()
-      if (this.#group.parcels.length === 0) peer.step({ type: 'campaign' })
+      for (const each of this.#group.all) each.syncAll()
+      if (this.#group.packets.length === 0) peer.step({ type: 'campaign' })
       this.#group.deliver()
     }
-    peer.landAll()
-    this.#group.parcels = []
+    peer.syncAll()
+    this.#group.packets = []
     this.#lines = [`  ${id} leads term ${peer.status.term}`]
   }
 
   #propose(id: number, text: string): void {
-    this.#tell(this.#peer(String(id)).machine.propose(new TextEncoder().encode(text)))
+    this.#printRejection(this.#peer(String(id)).machine.propose(new TextEncoder().encode(text)))
   }
 
   /** Steps like `+4` (voter), `~4` (learner), `-4`; `explicit` stays in the joint configuration. */
-  #change(id: number, words: readonly string[]): void {
+  #change(id: number, args: readonly string[]): void {
     const types = { '+': 'add-voter', '~': 'add-learner', '-': 'remove' } as const
-    const steps = words
-      .filter((word) => word !== 'explicit')
-      .map((word): MembershipStep => {
-        const sign = word[0] as keyof typeof types
-        return { type: types[sign], peer: peerId(Number(word.slice(1))) }
+    const steps = args
+      .filter((arg) => arg !== 'explicit')
+      .map((arg): MembershipStep => {
+        const sign = arg[0] as keyof typeof types
+        return { type: types[sign], peer: peerId(Number(arg.slice(1))) }
       })
-    const explicitLeave = words.includes('explicit')
-    this.#tell(this.#peer(String(id)).machine.change({ type: 'change', steps, explicitLeave }))
+    const explicitLeave = args.includes('explicit')
+    this.#printRejection(
+      this.#peer(String(id)).machine.change({ type: 'change', steps, explicitLeave }),
+    )
     this.#peer(String(id)).turn()
   }
 
-  #tell(outcome: { ok: boolean; reason?: string }): void {
-    if (!outcome.ok) this.#say(`refused: ${outcome.reason}`)
+  #printRejection(outcome: { ok: boolean; reason?: string }): void {
+    if (!outcome.ok) this.#print(`rejected: ${outcome.reason}`)
   }
 
   #status(): void {
     for (const { status, state } of this.#group.all) {
       const { self, role, term, commit, lastIndex, lastTerm, configuration, quiescent } = status
-      const quiet = quiescent ? ', quiet' : ''
-      this.#say(
-        `${self} ${role} term ${term}, log to ${lastIndex}/${lastTerm}, commit ${commit}${quiet}: ` +
+      const suffix = quiescent ? ', quiescent' : ''
+      this.#print(
+        `${self} ${role} term ${term}, log to ${lastIndex}/${lastTerm}, commit ${commit}${suffix}: ` +
           `${state.join(' ') || '-'} (${describeConfiguration(configuration)})`,
       )
     }

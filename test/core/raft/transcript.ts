@@ -1,13 +1,11 @@
-/** What peers do and say, one line each, as the golden conversations show it. */
+/** Formats effects and messages for scenario output, one line each. */
 
 import type { Configuration, Entry, RaftEffect, RaftMessage } from '../../../src/core/raft/types.ts'
-import type { Parcel } from './peer.ts'
+import type { Packet } from './peer.ts'
 
 const text = new TextDecoder()
 
-/**
- * What an effect looks like; undefined for those that are seen otherwise, or nobody wants to see.
- */
+/** Returns undefined for `send`, which is shown on delivery instead. */
 export function describeEffect(effect: RaftEffect): string | undefined {
   switch (effect.type) {
     case 'persist':
@@ -16,8 +14,8 @@ export function describeEffect(effect: RaftEffect): string | undefined {
       return `applies ${describeEntries(effect.entries)}`
     case 'read-state':
       return `may serve read ${effect.token} at index ${effect.index}`
-    case 'read-refused':
-      return `refuses read ${effect.token}`
+    case 'read-rejected':
+      return `rejects read ${effect.token}`
     case 'fetch-log':
       return `fetches entries ${effect.from} to ${effect.to}`
     case 'send-snapshot':
@@ -27,13 +25,13 @@ export function describeEffect(effect: RaftEffect): string | undefined {
     case 'snapshot-unused':
       return `drops the snapshot at ${effect.snapshot.index}`
     case 'compact-log':
-      return `cuts its log behind ${effect.to}`
+      return `compacts its log up to ${effect.to}`
     case 'role-change':
       return `is ${effect.role} in term ${effect.term}, leader ${effect.leader ?? 'unknown'}`
     case 'config-changed':
       return describeChange(effect)
     case 'quiesce':
-      return 'goes quiet'
+      return 'quiesces'
     case 'wake':
       return 'wakes'
     case 'mark':
@@ -49,13 +47,13 @@ function describePersist(effect: Extract<RaftEffect, { type: 'persist' }>): stri
   if (hardState) {
     parts.push(`term ${hardState.term} vote ${hardState.vote ?? '-'} commit ${hardState.commit}`)
   }
-  if (truncate) parts.push(`cuts ${truncate.from} to ${truncate.to}`)
+  if (truncate) parts.push(`truncates ${truncate.from} to ${truncate.to}`)
   if (entries.length > 0) parts.push(describeEntries(entries))
   return parts.join(', ')
 }
 
 function describeChange(effect: Extract<RaftEffect, { type: 'config-changed' }>): string {
-  const state = effect.committed ? 'committed' : 'in force'
+  const state = effect.committed ? 'committed' : 'uncommitted'
   return `has ${describeConfiguration(effect.configuration)} from ${effect.index} (${state})`
 }
 
@@ -71,15 +69,15 @@ export function describeEntries(entries: readonly Entry[]): string {
   if (entries.length === 0) return 'nothing'
   return entries
     .map(({ term, index, kind, data }) => {
-      const what = kind === 'data' ? text.decode(data) : kind
-      return `${index}/${term}:${what}`
+      const content = kind === 'data' ? text.decode(data) : kind
+      return `${index}/${term}:${content}`
     })
     .join(' ')
 }
 
-export function describeParcel(parcel: Parcel): string {
-  if (parcel.type === 'message') return describeMessage(parcel.message)
-  const { from, to, term, snapshot } = parcel
+export function describePacket(packet: Packet): string {
+  if (packet.type === 'message') return describeMessage(packet.message)
+  const { from, to, term, snapshot } = packet
   const { index, configuration } = snapshot.meta
   return `${from} → ${to} snapshot at ${index} of term ${term}, ${describeConfiguration(configuration)}`
 }
@@ -95,16 +93,16 @@ function describeBody(message: RaftMessage): string {
       return `log ends ${message.lastIndex}/${message.lastTerm}`
     case 'vote': {
       const { lastIndex, lastTerm, transfer } = message
-      return `log ends ${lastIndex}/${lastTerm}${transfer ? ', as the leader wants' : ''}`
+      return `log ends ${lastIndex}/${lastTerm}${transfer ? ', transfer' : ''}`
     }
-    case 'pre-vote-answer':
-    case 'vote-answer':
+    case 'pre-vote-response':
+    case 'vote-response':
       return message.granted ? 'yes' : 'no'
     case 'append': {
       const { prevIndex, prevTerm, commit, entries } = message
       return `after ${prevIndex}/${prevTerm} ${describeEntries(entries)}, commit ${commit}`
     }
-    case 'append-answer': {
+    case 'append-response': {
       const { accepted, index, hintIndex, hintTerm } = message
       return accepted ? `has ${index}` : `not after ${index}, try ${hintIndex}/${hintTerm}`
     }
@@ -112,13 +110,13 @@ function describeBody(message: RaftMessage): string {
       return `commit ${message.commit}`
     case 'heartbeat': {
       const { commit, round, quiesce } = message
-      return `commit ${commit}, round ${round}${quiesce ? ', be quiet' : ''}`
+      return `commit ${commit}, round ${round}${quiesce ? ', quiesce' : ''}`
     }
-    case 'heartbeat-answer':
+    case 'heartbeat-response':
       return `round ${message.round}`
     case 'read-index':
       return ''
-    case 'read-index-answer':
+    case 'read-index-response':
       return `index ${message.index}`
     case 'log-lost':
     case 'timeout-now':

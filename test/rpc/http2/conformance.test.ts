@@ -1,6 +1,6 @@
 /**
- * HTTP/2 as its RFCs have it, told by a peer that shares no code with us: Debian's python3-h2 brings `hpack` and
- * `hyperframe`, `cases.py` the cases. docs/http2.md is the list of them.
+ * RFC conformance, checked by an independent client: `cases.py`, built on Debian's `hpack` and
+ * `hyperframe`. docs/internals/http2.md lists the cases.
  */
 
 import assert from 'node:assert/strict'
@@ -9,55 +9,55 @@ import { readFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { FrameDoor } from '../../../src/rpc/h2/frame-door.ts'
+import { Http2Transport } from '../../../src/rpc/h2/transport.ts'
 import {
-  type DoorOptions,
-  type DoorStream,
-  ETCD_DOOR,
-  type OpenStream,
+  type StreamHandler,
   type StreamReceiver,
+  TRANSPORT_DEFAULTS,
+  type TransportOptions,
+  type TransportStream,
 } from '../../../src/rpc/transport.ts'
 
-/** Debian's own: its packages are not seen by others. */
+/** The system Python, because other installations do not see Debian's packages. */
 const PYTHON = '/usr/bin/python3'
 const CASES = fileURLToPath(new URL('./cases.py', import.meta.url))
-const PAGE = fileURLToPath(new URL('../../../docs/http2.md', import.meta.url))
+const PAGE = fileURLToPath(new URL('../../../docs/internals/http2.md', import.meta.url))
 const installed = spawnSync(PYTHON, ['-c', 'import hpack, hyperframe']).status === 0
 const skip = !installed && process.env.CI === undefined && 'needs python3-h2'
 
 interface Case {
   readonly section: string
   readonly text: string
-  /** Empty: what it must. */
+  /** What the client observed if the case failed; empty if it passed. */
   readonly saw?: string
 }
 
-const OPTIONS: DoorOptions = { ...ETCD_DOOR, maxConcurrentStreams: 100 }
+const OPTIONS: TransportOptions = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: 100 }
 
-/** What `cases.py` says of the server under test. */
-const open: OpenStream = (stream) => {
+/** The endpoints that `cases.py` expects. */
+const open: StreamHandler = (stream) => {
   const chunks: Uint8Array[] = []
   const receiver: StreamReceiver = {
     data: (chunk) => chunks.push(Buffer.from(chunk)),
-    end: () => answer(stream, Buffer.concat(chunks)),
+    end: () => respond(stream, Buffer.concat(chunks)),
     drained() {},
-    gone() {},
+    aborted() {},
   }
   if (stream.fields[':path'] === '/pause') stream.pause()
   return receiver
 }
 
-function answer(stream: DoorStream, body: Buffer): void {
+function respond(stream: TransportStream, body: Buffer): void {
   const path = stream.fields[':path'] ?? ''
-  const [, what, count] = path.split('/')
-  if (what === 'hold') return
-  if (what === 'echo') stream.sendAll({ ':status': '200' }, body, { 'x-last': 'yes' })
-  else if (what === 'fields') {
+  const [, route, count] = path.split('/')
+  if (route === 'hold') return
+  if (route === 'echo') stream.sendResponse({ ':status': '200' }, body, { 'x-last': 'yes' })
+  else if (route === 'fields') {
     const fields = Buffer.from(JSON.stringify(stream.fields))
-    stream.sendAll({ ':status': '200' }, fields, { 'x-last': 'yes' })
-  } else if (what === 'size') {
-    stream.sendAll({ ':status': '200' }, Buffer.alloc(Number(count), 'x'), { 'x-last': 'yes' })
-  } else stream.sendOnly({ ':status': '404' })
+    stream.sendResponse({ ':status': '200' }, fields, { 'x-last': 'yes' })
+  } else if (route === 'size') {
+    stream.sendResponse({ ':status': '200' }, Buffer.alloc(Number(count), 'x'), { 'x-last': 'yes' })
+  } else stream.sendTrailersOnly({ ':status': '404' })
 }
 
 const nameOf = ({ section, text }: Case): string => `${section}: ${text}`
@@ -68,11 +68,11 @@ const lines = (output: string): Case[] =>
     .split('\n')
     .map((line) => JSON.parse(line) as Case)
 
-describe('HTTP/2 to the letter', { timeout: 90_000, skip }, () => {
+describe('HTTP/2 conformance', { timeout: 90_000, skip }, () => {
   const listed = installed ? lines(spawnSync(PYTHON, [CASES, '--list']).stdout.toString()) : []
   const found = new Map<string, string>()
-  const door = new FrameDoor(OPTIONS, open)
-  const server = createServer((socket) => door.accept(socket))
+  const transport = new Http2Transport(OPTIONS, open)
+  const server = createServer((socket) => transport.accept(socket))
 
   before(async () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -81,19 +81,19 @@ describe('HTTP/2 to the letter', { timeout: 90_000, skip }, () => {
   })
   after(async () => {
     server.close()
-    await door.close(0)
+    await transport.close(0)
   })
 
   for (const each of listed) {
     it(nameOf(each), () => assert.equal(found.get(nameOf(each)), ''))
   }
 
-  it('has the cases that its page lists, and no others', () => {
+  it('the documentation lists exactly these cases', () => {
     const rows = readFileSync(PAGE, 'utf8').matchAll(
       /^\| (?<section>\S+ \S+|limit) \| (?<text>.+) \|$/gm,
     )
-    const told = [...rows].map(({ groups }) => `${groups?.section}: ${groups?.text}`)
-    assert.deepEqual(told, listed.map(nameOf))
+    const documented = [...rows].map(({ groups }) => `${groups?.section}: ${groups?.text}`)
+    assert.deepEqual(documented, listed.map(nameOf))
   })
 })
 

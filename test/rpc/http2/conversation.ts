@@ -1,14 +1,14 @@
 /**
- * Random conversations of a client that keeps to HTTP/2, as bytes: requests that run beside each other, padded, cut
- * into CONTINUATION, with frames in between that mean nothing. And what became of them: answers out of bytes.
+ * Generates the bytes of valid HTTP/2 client sessions, with interleaved requests, padding,
+ * CONTINUATION and ignorable frames, and parses the responses.
  */
 
-import type { Random } from '../../../src/base/ports/random.ts'
+import type { Random } from '../../../src/base/ports.ts'
 import { Flag, FrameType, frame, PREFACE, settingsFrame } from '../../../src/rpc/h2/frames.ts'
 
 export interface Conversation {
   readonly frames: readonly Buffer[]
-  /** What each stream sends. */
+  /** The request body of each stream. */
   readonly bodies: ReadonlyMap<number, Buffer>
 }
 
@@ -22,7 +22,7 @@ export function conversation(random: Random, streams: number): Conversation {
     const id = 2 * i + 1
     const body = Buffer.alloc(random.below(BODY_MAX), 97 + random.below(26))
     bodies.set(id, body)
-    // Streams begin in the order of their numbers; a block is one piece of the conversation.
+    // Streams must open in the order of their IDs, and a field block must not be interleaved.
     frames.push(...someOf(open, random), Buffer.concat(headers(id, random)), ...noise(id, random))
     open.push(data(id, body, random))
   }
@@ -30,7 +30,7 @@ export function conversation(random: Random, streams: number): Conversation {
   return { frames, bodies }
 }
 
-/** The next frame of some streams. */
+/** Takes the next frame of a random subset of streams. */
 function someOf(open: readonly Buffer[][], random: Random): Buffer[] {
   return open.flatMap((rest) => (random.below(3) === 0 ? rest.splice(0, 1) : []))
 }
@@ -54,11 +54,11 @@ function headers(id: number, random: Random): Buffer[] {
   })
 }
 
-/** With an entry in the table, without, or never to have one. */
+/** A literal field with incremental indexing, without indexing, or never indexed. */
 function literal(random: Random): Buffer {
   const first = [0x40, 0x00, 0x10][random.below(3)] as number
-  const text = (most: number): Buffer => {
-    const length = 1 + random.below(most)
+  const text = (maxLength: number): Buffer => {
+    const length = 1 + random.below(maxLength)
     return Buffer.concat([Buffer.from([length]), Buffer.alloc(length, 97 + random.below(26))])
   }
   return Buffer.concat([Buffer.from([first]), text(8), text(100)])
@@ -66,9 +66,9 @@ function literal(random: Random): Buffer {
 
 function data(id: number, body: Buffer, random: Random): Buffer[] {
   const frames: Buffer[] = []
-  for (let at = 0; at < body.length; ) {
-    const part = body.subarray(at, at + 1 + random.below(1_000))
-    at += part.length
+  for (let offset = 0; offset < body.length; ) {
+    const part = body.subarray(offset, offset + 1 + random.below(1_000))
+    offset += part.length
     frames.push(
       random.below(3) === 0
         ? padded(FrameType.data, 0, id, part, random)
@@ -88,26 +88,30 @@ function noise(id: number, random: Random): Buffer[] {
   const all = [
     frame(FrameType.priority, 0, id, Buffer.alloc(5)),
     frame(0x2a, 0xff, id, Buffer.from('unknown')),
-    frame(FrameType.window, 0, 0, Buffer.from([0, 0, 1, 0])),
+    frame(FrameType.windowUpdate, 0, 0, Buffer.from([0, 0, 1, 0])),
     settingsFrame([[0x77, 1]]),
   ]
   return random.below(4) === 0 ? [all[random.below(all.length)] as Buffer] : []
 }
 
-/** The whole bodies of what a server has answered so far, by stream. */
-export function answersIn(bytes: Buffer): Map<number, Buffer> {
+/** The bodies of the complete responses in `bytes`, by stream. */
+export function parseResponses(bytes: Buffer): Map<number, Buffer> {
   const open = new Map<number, Buffer[]>()
-  const whole = new Map<number, Buffer>()
-  for (let at = 0; at + 9 <= bytes.length; ) {
-    const end = at + 9 + bytes.readUIntBE(at, 3)
+  const complete = new Map<number, Buffer>()
+  for (let offset = 0; offset + 9 <= bytes.length; ) {
+    const end = offset + 9 + bytes.readUIntBE(offset, 3)
     if (end > bytes.length) break
-    const [type, flags, id] = [bytes[at + 3], bytes[at + 4] as number, bytes.readUInt32BE(at + 5)]
+    const [type, flags, id] = [
+      bytes[offset + 3],
+      bytes[offset + 4] as number,
+      bytes.readUInt32BE(offset + 5),
+    ]
     const parts = open.get(id) ?? []
     open.set(id, parts)
-    if (type === FrameType.data) parts.push(bytes.subarray(at + 9, end))
+    if (type === FrameType.data) parts.push(bytes.subarray(offset + 9, end))
     const ends = type === FrameType.data || type === FrameType.headers
-    if (ends && (flags & Flag.endStream) !== 0) whole.set(id, Buffer.concat(parts))
-    at = end
+    if (ends && (flags & Flag.endStream) !== 0) complete.set(id, Buffer.concat(parts))
+    offset = end
   }
-  return whole
+  return complete
 }

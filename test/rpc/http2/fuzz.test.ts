@@ -1,6 +1,7 @@
 /**
- * Bytes that nobody would send, and right ones cut anywhere: both doors understand a right conversation alike, and
- * no bytes make ours throw, hang, leak, or harm another connection. `PLASMA_LONG=1` goes on to ten million frames.
+ * Fuzzes the HTTP/2 transport. Both implementations must respond alike to valid input, and no input
+ * may make ours throw, hang, leak or affect another connection. `PLASMA_LONG=1` runs ten million
+ * frames.
  */
 
 import assert from 'node:assert/strict'
@@ -8,45 +9,50 @@ import { connect as connectHttp2 } from 'node:http2'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { after, before, describe, it } from 'node:test'
 import fc from 'fast-check'
-import type { Random } from '../../../src/base/ports/random.ts'
-import { FrameDoor } from '../../../src/rpc/h2/frame-door.ts'
+import type { Random } from '../../../src/base/ports.ts'
 import { ConnectionError, PREFACE } from '../../../src/rpc/h2/frames.ts'
-import { HeaderReader } from '../../../src/rpc/h2/header-reader.ts'
-import { type Door, ETCD_DOOR, type OpenStream } from '../../../src/rpc/transport.ts'
-import { SeededRandom } from '../../../src/runtime/inline/seeded-random.ts'
+import { HpackDecoder } from '../../../src/rpc/h2/hpack.ts'
+import { Http2Transport } from '../../../src/rpc/h2/transport.ts'
+import {
+  type StreamHandler,
+  TRANSPORT_DEFAULTS,
+  type Transport,
+} from '../../../src/rpc/transport.ts'
+import { SeededRandom } from '../../../src/runtime/inline/inline-world.ts'
 import { collectGarbage } from '../../support/garbage.ts'
-import { Http2Door } from '../../support/node-http2/http2-door.ts'
-import { answersIn, conversation } from './conversation.ts'
+import { NodeHttp2Transport } from '../../support/node-http2/transport.ts'
+import { conversation, parseResponses } from './conversation.ts'
 
 const FRAMES = process.env.PLASMA_LONG === undefined ? 100_000 : 10_000_000
 const STREAMS = 20
 const MINUTES = process.env.PLASMA_LONG === undefined ? 2 : 60
-/** What the heap may be larger by at the end, whatever went through it: compiled code, and tables that are full. */
+/** The allowed heap growth, which covers compiled code and filled caches. */
 const HEAP_BYTES = 8 << 20
 
-const echo: OpenStream = (stream) => {
+const echo: StreamHandler = (stream) => {
   const chunks: Uint8Array[] = []
   return {
     data: (chunk) => chunks.push(Buffer.from(chunk)),
-    end: () => stream.sendAll({ ':status': '200' }, Buffer.concat(chunks), { 'x-last': 'yes' }),
+    end: () =>
+      stream.sendResponse({ ':status': '200' }, Buffer.concat(chunks), { 'x-last': 'yes' }),
     drained() {},
-    gone() {},
+    aborted() {},
   }
 }
 
 const NEVER = (): boolean => false
 
-class Served {
-  readonly door: Door
+class TestServer {
+  readonly transport: Transport
   readonly #server: Server
-  /** Told of whatever a client sends. */
-  whenHeard: (chunk: Buffer) => void = () => {}
+  /** Receives everything that clients send. */
+  onData: (chunk: Buffer) => void = () => {}
 
-  constructor(door: Door) {
-    this.door = door
+  constructor(transport: Transport) {
+    this.transport = transport
     this.#server = createServer((socket) => {
-      door.accept(socket)
-      socket.on('data', (chunk: Buffer) => this.whenHeard(chunk))
+      transport.accept(socket)
+      socket.on('data', (chunk: Buffer) => this.onData(chunk))
     })
   }
 
@@ -58,10 +64,10 @@ class Served {
     return new Promise((resolve) => this.#server.listen(0, '127.0.0.1', resolve))
   }
 
-  /** Sends the pieces and says no more; what came back until `enough`, or until the other side ended it. */
-  talk(pieces: readonly Buffer[], enough: (heard: Buffer) => boolean): Promise<Buffer> {
+  /** Sends the pieces. Returns the bytes received until `enough` is true or the server closes. */
+  exchange(pieces: readonly Buffer[], enough: (received: Buffer) => boolean): Promise<Buffer> {
     const { port } = this
-    const heard: Buffer[] = []
+    const received: Buffer[] = []
     return new Promise((resolve) => {
       const socket: Socket = connect(port, '127.0.0.1', () => {
         for (const piece of pieces) socket.write(piece)
@@ -69,11 +75,11 @@ class Served {
       })
       const done = () => {
         socket.destroy()
-        resolve(Buffer.concat(heard))
+        resolve(Buffer.concat(received))
       }
       socket.on('data', (chunk: Buffer) => {
-        heard.push(chunk)
-        if (enough(Buffer.concat(heard))) done()
+        received.push(chunk)
+        if (enough(Buffer.concat(received))) done()
       })
       socket.on('error', done)
       socket.on('close', done)
@@ -82,14 +88,14 @@ class Served {
 
   async close(): Promise<void> {
     this.#server.close()
-    await this.door.close(0)
+    await this.transport.close(0)
   }
 }
 
-const ours = new Served(new FrameDoor(ETCD_DOOR, echo))
-const nodes = new Served(new Http2Door(ETCD_DOOR, echo))
+const ours = new TestServer(new Http2Transport(TRANSPORT_DEFAULTS, echo))
+const reference = new TestServer(new NodeHttp2Transport(TRANSPORT_DEFAULTS, echo))
 
-function cut(bytes: Buffer, random: Random): Buffer[] {
+function split(bytes: Buffer, random: Random): Buffer[] {
   const pieces: Buffer[] = []
   for (let at = 0; at < bytes.length; ) {
     const length = 1 + random.below(random.below(4) === 0 ? 20_000 : 100)
@@ -99,8 +105,8 @@ function cut(bytes: Buffer, random: Random): Buffer[] {
   return pieces
 }
 
-/** Behind the preface, which the listener has looked at: a frame lost, doubled, moved, or with other bytes. */
-function broken([preface, ...frames]: readonly Buffer[], random: Random): Buffer[] {
+/** Drops, duplicates, moves, truncates or corrupts a few frames after the preface. */
+function corrupt([preface, ...frames]: readonly Buffer[], random: Random): Buffer[] {
   const bytes = [...frames]
   for (let i = 1 + random.below(4); i > 0; i--) {
     const at = random.below(bytes.length)
@@ -120,12 +126,12 @@ function broken([preface, ...frames]: readonly Buffer[], random: Random): Buffer
   return [preface as Buffer, ...bytes]
 }
 
-/** What Node's client sends for as many requests, frame by frame: Huffman's code, and a table that fills. */
-async function capture(served: Served, requests: number): Promise<Buffer[]> {
-  const heard: Buffer[] = []
-  served.whenHeard = (chunk) => heard.push(chunk)
-  const session = connectHttp2(`http://127.0.0.1:${served.port}`)
-  const answers = Array.from({ length: requests }, async (_, i) => {
+/** Captures the frames of Node's client, which uses Huffman coding and the dynamic table. */
+async function capture(server: TestServer, requests: number): Promise<Buffer[]> {
+  const received: Buffer[] = []
+  server.onData = (chunk) => received.push(chunk)
+  const session = connectHttp2(`http://127.0.0.1:${server.port}`)
+  const responses = Array.from({ length: requests }, async (_, i) => {
     const fields = {
       ':method': 'POST',
       ':path': `/echo/${i % 7}`,
@@ -136,10 +142,10 @@ async function capture(served: Served, requests: number): Promise<Buffer[]> {
     stream.end(Buffer.alloc(100 * i, 'x'))
     for await (const _ of stream);
   })
-  await Promise.all(answers)
+  await Promise.all(responses)
   session.close()
-  served.whenHeard = () => {}
-  const bytes = Buffer.concat(heard)
+  server.onData = () => {}
+  const bytes = Buffer.concat(received)
   const frames = [bytes.subarray(0, PREFACE.length)]
   for (let at = PREFACE.length; at < bytes.length; ) {
     const end = at + 9 + bytes.readUIntBE(at, 3)
@@ -149,9 +155,9 @@ async function capture(served: Served, requests: number): Promise<Buffer[]> {
   return frames
 }
 
-/** As far as a server reads: whatever is behind the first frame that was touched may be passed over. */
-function framesRead(sent: readonly Buffer[], right: readonly Buffer[]): number {
-  const touched = sent.findIndex((frame, i) => right[i]?.equals(frame) !== true)
+/** Counts frames up to the first corrupted one, because the server may ignore the rest. */
+function framesRead(sent: readonly Buffer[], valid: readonly Buffer[]): number {
+  const touched = sent.findIndex((frame, i) => valid[i]?.equals(frame) !== true)
   return touched < 0 ? sent.length : touched + 1
 }
 
@@ -160,28 +166,28 @@ function heapBytes(): number {
   return process.memoryUsage().heapUsed
 }
 
-describe('HTTP/2 from bytes', { timeout: MINUTES * 60_000 }, () => {
-  before(() => Promise.all([ours.listen(), nodes.listen()]))
-  after(() => Promise.all([ours.close(), nodes.close()]))
+describe('HTTP/2 fuzzing', { timeout: MINUTES * 60_000 }, () => {
+  before(() => Promise.all([ours.listen(), reference.listen()]))
+  after(() => Promise.all([ours.close(), reference.close()]))
 
-  it('a right conversation, cut anywhere, is answered in full, and as node:http2 answers it', async () => {
+  it('a valid session in any chunking gets the same responses as from node:http2', async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(), async (seed) => {
         const random = new SeededRandom(seed)
         const { frames, bodies } = conversation(random, 1 + random.below(STREAMS))
-        const pieces = cut(Buffer.concat(frames), random)
-        const all = (heard: Buffer) => answersIn(heard).size === bodies.size
-        for (const served of [ours, nodes]) {
-          const answers = answersIn(await served.talk(pieces, all))
-          assert.deepEqual(answers, new Map([...bodies].filter(([id]) => answers.has(id))))
-          assert.equal(answers.size, bodies.size)
+        const pieces = split(Buffer.concat(frames), random)
+        const all = (received: Buffer) => parseResponses(received).size === bodies.size
+        for (const server of [ours, reference]) {
+          const responses = parseResponses(await server.exchange(pieces, all))
+          assert.deepEqual(responses, new Map([...bodies].filter(([id]) => responses.has(id))))
+          assert.equal(responses.size, bodies.size)
         }
       }),
       { numRuns: 100 },
     )
   })
 
-  it('broken conversations, made up and captured, end their own connection at most', async () => {
+  it('corrupted sessions, generated or captured, affect only their own connection', async () => {
     const random = new SeededRandom(1)
     const probe = conversation(new SeededRandom(2), 3)
     const made = Array.from({ length: 100 }, () => conversation(random, 5 * STREAMS).frames)
@@ -190,25 +196,28 @@ describe('HTTP/2 from bytes', { timeout: MINUTES * 60_000 }, () => {
     let heapBefore = 0
     while (frames < FRAMES) {
       if (heapBefore === 0 && frames > FRAMES / 10) heapBefore = heapBytes()
-      const talks = Array.from({ length: 8 }, () => {
-        const right = random.below(2) === 0 ? captured : (made[random.below(100)] as Buffer[])
-        const sent = broken(right, random)
-        frames += framesRead(sent, right)
-        return ours.talk(random.below(10) === 0 ? sent : [Buffer.concat(sent)], NEVER)
+      const exchanges = Array.from({ length: 8 }, () => {
+        const valid = random.below(2) === 0 ? captured : (made[random.below(100)] as Buffer[])
+        const sent = corrupt(valid, random)
+        frames += framesRead(sent, valid)
+        return ours.exchange(random.below(10) === 0 ? sent : [Buffer.concat(sent)], NEVER)
       })
-      const sound = ours.talk(probe.frames, (heard) => answersIn(heard).size === probe.bodies.size)
-      assert.equal(answersIn(await sound).size, probe.bodies.size)
-      await Promise.all(talks)
+      const sound = ours.exchange(
+        probe.frames,
+        (received) => parseResponses(received).size === probe.bodies.size,
+      )
+      assert.equal(parseResponses(await sound).size, probe.bodies.size)
+      await Promise.all(exchanges)
     }
-    while (ours.door.connections() > 0) await new Promise((resolve) => setImmediate(resolve))
+    while (ours.transport.connections() > 0) await new Promise((resolve) => setImmediate(resolve))
     const grown = heapBytes() - heapBefore
-    assert.ok(grown < HEAP_BYTES, `${grown} bytes more than after a tenth of ${frames} frames`)
+    assert.ok(grown < HEAP_BYTES, `the heap grew by ${grown} bytes over ${frames} frames`)
   })
 
-  it('any bytes are fields or a malformed block, and nothing else', () => {
+  it('HPACK decoding of arbitrary bytes throws only ConnectionError', () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 10 }), (blocks) => {
-        const reader = new HeaderReader()
+        const reader = new HpackDecoder()
         for (const block of blocks) {
           try {
             reader.read(Buffer.from(block))

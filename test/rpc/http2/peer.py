@@ -1,6 +1,6 @@
-"""A client that speaks HTTP/2 frame by frame, right or wrong as a case wishes, over hpack and hyperframe.
+"""A frame-level HTTP/2 client on hpack and hyperframe, which can also send invalid frames.
 
-Every wait is bounded. What the server says is kept in order: `expect_*` looks at what came since the last look.
+Every wait has a timeout. Each `expect_*` method consumes the frames received since the previous one.
 """
 
 import socket
@@ -13,27 +13,27 @@ from hyperframe import frame as hf
 PREFACE = b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 NO_ERROR, PROTOCOL, INTERNAL, FLOW, TIMEOUT, CLOSED, SIZE, REFUSED, CANCEL, COMPRESSION = range(10)
 CALM = 11
-PATIENCE = 5.0
+TIMEOUT_SECONDS = 5.0
 NAMES = {0: 'NO_ERROR', 1: 'PROTOCOL_ERROR', 3: 'FLOW_CONTROL_ERROR', 5: 'STREAM_CLOSED', 6: 'FRAME_SIZE_ERROR',
          7: 'REFUSED_STREAM', 8: 'CANCEL', 9: 'COMPRESSION_ERROR', 11: 'ENHANCE_YOUR_CALM'}
 
 
 class Unexpected(Exception):
-    """The server did something else than it must."""
+    """The server violated an expectation."""
 
 
 def raw(kind, flags, stream, payload=b''):
-    """A frame of whatever is given, its length put before it."""
+    """Encodes a frame without validating it."""
     return struct.pack('>I', len(payload))[1:] + bytes([kind, flags]) + struct.pack('>I', stream) + payload
 
 
 class Peer:
-    def __init__(self, port, settings=None, greet=True):
+    def __init__(self, port, settings=None, preface=True):
         self.socket = socket.create_connection(('127.0.0.1', port))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.encoder, self.decoder = Encoder(), Decoder()
-        self.unread, self.frames, self.ended, self.deaf = b'', [], False, False
-        if greet:
+        self.unread, self.frames, self.ended, self.write_failed = b'', [], False, False
+        if preface:
             self.send(PREFACE, settings_frame(settings or {}))
 
     # ---------------------------------------------------------------------------------- sending
@@ -42,7 +42,7 @@ class Peer:
         try:
             self.socket.sendall(b''.join(each if isinstance(each, bytes) else each.serialize() for each in parts))
         except OSError:
-            self.deaf = True
+            self.write_failed = True
 
     def fields(self, path='/echo', method='POST', more=(), without=()):
         given = [(':method', method), (':scheme', 'http'), (':path', path), (':authority', 'test')]
@@ -64,9 +64,9 @@ class Peer:
 
     # --------------------------------------------------------------------------------- receiving
 
-    def next(self, patience=PATIENCE):
-        """The next frame, or None when the connection ended or nothing came in time."""
-        until = time.monotonic() + patience
+    def next(self, timeout=TIMEOUT_SECONDS):
+        """The next frame, or None when the connection ended or the wait timed out."""
+        until = time.monotonic() + timeout
         while True:
             if len(self.unread) >= 9:
                 frame, length = hf.Frame.parse_frame_header(memoryview(self.unread[:9]))
@@ -91,29 +91,29 @@ class Peer:
 
     @property
     def over(self):
-        """The server reads no more, or has said all."""
-        return self.ended or self.deaf
+        """The server has closed the connection in either direction."""
+        return self.ended or self.write_failed
 
     def until(self, fits, what, through=()):
         seen = []
         while True:
             frame = self.next()
             if frame is None:
-                state = 'the connection ended' if self.ended else 'nothing more came'
-                raise Unexpected(f'{what} was due; {state} after {", ".join(map(tell, seen)) or "no frame"}')
+                state = 'the connection ended' if self.ended else 'timed out'
+                raise Unexpected(f'expected {what}; {state} after {", ".join(map(describe, seen)) or "no frame"}')
             seen.append(frame)
             if fits(frame):
                 return frame
             if isinstance(frame, (hf.GoAwayFrame, hf.RstStreamFrame)) and not isinstance(frame, through):
-                raise Unexpected(f'{what} was due; came {tell(frame)}')
+                raise Unexpected(f'expected {what}, got {describe(frame)}')
 
     # ------------------------------------------------------------------------------- expectations
 
     def expect_goaway(self, *codes, through=()):
-        """The connection ends with one of the codes, and TCP ends with it (5.4.1)."""
+        """Expects GOAWAY with one of the codes, and then a TCP close (5.4.1)."""
         frame = self.until(lambda each: isinstance(each, hf.GoAwayFrame), f'GOAWAY {names(codes)}', through)
         if frame.error_code not in codes:
-            raise Unexpected(f'GOAWAY {names(codes)} was due; came {tell(frame)}')
+            raise Unexpected(f'expected GOAWAY {names(codes)}, got {describe(frame)}')
         while self.next() is not None:
             pass
         if not self.ended:
@@ -121,46 +121,46 @@ class Peer:
         return frame
 
     def expect_reset(self, stream, *codes):
-        """The stream ends with one of the codes and the connection goes on; or all of it ends so (5.4)."""
+        """Expects a stream error on a surviving connection, or a connection error, with one of the codes (5.4)."""
         frame = self.until(
             lambda each: isinstance(each, hf.GoAwayFrame)
             or (isinstance(each, hf.RstStreamFrame) and each.stream_id == stream),
             f'RST_STREAM {names(codes)}')
         if frame.error_code not in codes:
-            raise Unexpected(f'RST_STREAM {names(codes)} was due; came {tell(frame)}')
+            raise Unexpected(f'expected RST_STREAM {names(codes)}, got {describe(frame)}')
         if isinstance(frame, hf.RstStreamFrame):
             self.expect_alive()
 
-    def expect_answer(self, stream=1, body=None):
+    def expect_response(self, stream=1, body=None):
         """Headers, data, trailers; returns (fields, body, trailers)."""
         blocks, data = [], b''
         while True:
-            frame = self.until(lambda each: each.stream_id == stream, f'an answer on stream {stream}')
+            frame = self.until(lambda each: each.stream_id == stream, f'a response on stream {stream}')
             if isinstance(frame, hf.DataFrame):
                 data += frame.data
             elif isinstance(frame, hf.HeadersFrame):
                 blocks.append(dict(self.decoder.decode(frame.data)))
             elif isinstance(frame, hf.RstStreamFrame):
-                raise Unexpected(f'an answer was due; came {tell(frame)}')
+                raise Unexpected(f'expected a response, got {describe(frame)}')
             if 'END_STREAM' in frame.flags:
                 break
         if body is not None and data != body:
-            raise Unexpected(f'{len(body)} bytes were due; came {len(data)}')
+            raise Unexpected(f'expected {len(body)} bytes, got {len(data)}')
         return blocks[0], data, blocks[-1]
 
     def expect_alive(self):
-        """A ping comes back: the connection stands."""
+        """Checks with a ping that the connection is alive."""
         mark = struct.pack('>d', time.monotonic())
         self.send(raw(6, 0, 0, mark))
-        self.until(lambda each: isinstance(each, hf.PingFrame) and each.opaque_data == mark, 'the answer to a ping')
+        self.until(lambda each: isinstance(each, hf.PingFrame) and each.opaque_data == mark, 'a PING acknowledgement')
 
     def expect_silence(self, kind, stream):
-        """Until a ping comes back, no frame of the kind on the stream."""
+        """Expects no frame of this kind on the stream during a ping round trip."""
         count = len(self.frames)
         self.expect_alive()
         for frame in self.frames[count:]:
             if isinstance(frame, kind) and frame.stream_id == stream:
-                raise Unexpected(f'nothing was due; came {tell(frame)}')
+                raise Unexpected(f'expected nothing, got {describe(frame)}')
 
     def expect_end(self):
         while self.next() is not None:
@@ -185,7 +185,7 @@ def names(codes):
     return ' or '.join(NAMES.get(code, str(code)) for code in codes)
 
 
-def tell(frame):
+def describe(frame):
     code = getattr(frame, 'error_code', None)
     text = getattr(frame, 'additional_data', b'') or b''
     what = type(frame).__name__.removesuffix('Frame')

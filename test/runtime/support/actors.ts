@@ -17,8 +17,11 @@ import {
   type RestartPolicy,
   request,
 } from '../../../src/runtime/index.ts'
-import type { InlineNode, InlineNodeOptions } from '../../../src/runtime/inline/inline-node.ts'
-import { InlineWorld } from '../../../src/runtime/inline/inline-world.ts'
+import {
+  type InlineNode,
+  type InlineNodeOptions,
+  InlineWorld,
+} from '../../../src/runtime/inline/inline-world.ts'
 import type { ShardProgram } from '../../../src/runtime/shard.ts'
 import { MemoryStore } from '../../../src/storage/memory/memory-store.ts'
 import type { Store } from '../../../src/storage/store.ts'

@@ -1,4 +1,4 @@
-/** A memory store whose commits and reads happen when the test says so. */
+/** A memory store whose operations complete only when the test requests it. */
 
 import { MemoryStore } from '../../../src/storage/memory/memory-store.ts'
 import type { Callback, StoreOp } from '../../../src/storage/store.ts'
@@ -19,8 +19,8 @@ export class SlowStore extends MemoryStore {
     super.commit(ops, done)
   }
 
-  /** Answers what was asked by now, in order; false if there was nothing. */
-  answer(): boolean {
+  /** Completes the pending operations in order. Returns false if there were none. */
+  completePending(): boolean {
     const tasks = this.#tasks.splice(0)
     for (const task of tasks) task()
     return tasks.length > 0

@@ -1,19 +1,18 @@
 /** The entry point of worker threads in the thread tests. */
 
-import { NOOP_LOG } from '../../../src/base/ports/log.ts'
-import { NOOP_METER } from '../../../src/base/ports/meter.ts'
+import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
 import { FRAMES } from '../../../src/net/frame.ts'
-import type { ShardDeps, WorkerTask } from '../../../src/runtime/threads/parts.ts'
+import type { ShardDeps, WorkerTask } from '../../../src/runtime/threads/deps.ts'
 import { runWorkerShard } from '../../../src/runtime/threads/worker-shard.ts'
 import { openLevelStore } from '../../../src/storage/level/level-store.ts'
 import { defineCounter, echo, programOf, relay } from './actors.ts'
 
-export interface ToyConfig {
+export interface TestShardConfig {
   readonly directory: string
   readonly counters: readonly string[]
 }
 
-export function toyParts(config: ToyConfig): ShardDeps {
+export function testShardDeps(config: TestShardConfig): ShardDeps {
   return {
     program: programOf([defineCounter(config.counters), relay, echo], { local: 'plain' }),
     frames: FRAMES,
@@ -38,4 +37,4 @@ export function toyParts(config: ToyConfig): ShardDeps {
 }
 
 export const runShard = (task: WorkerTask): Promise<void> =>
-  runWorkerShard(task, () => toyParts(task.config as ToyConfig))
+  runWorkerShard(task, () => testShardDeps(task.config as TestShardConfig))

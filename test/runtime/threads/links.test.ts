@@ -1,4 +1,4 @@
-/** Shards of two nodes over links: worker to worker through both main threads, and what does not decode. */
+/** Messages between the shards of two nodes, and the handling of malformed frames. */
 
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -14,7 +14,7 @@ import { askAsync } from '../../../src/runtime/index.ts'
 import { NodeShards } from '../../../src/runtime/threads/node-shards.ts'
 import { LoopbackNetwork } from '../../net/loopback-links.ts'
 import { add, counter, echo, N1, N2, normal, refOf } from '../support/actors.ts'
-import { toyParts } from '../support/worker.ts'
+import { testShardDeps } from '../support/worker.ts'
 
 let directories: string[] = []
 let nodes: NodeShards[] = []
@@ -31,7 +31,7 @@ async function joinNode(network: LoopbackNetwork, name: NodeName): Promise<NodeS
       name: 'runShard',
     },
     config,
-    deps: toyParts(config),
+    deps: testShardDeps(config),
     faults: false,
     fatal: (reason) => assert.fail(reason),
   })
@@ -60,7 +60,7 @@ afterEach(async () => {
   for (const directory of directories) await rm(directory, { recursive: true, force: true })
 })
 
-test('R-18 a question goes from a shard of one node to a worker of another and back', async () => {
+test('R-18 a request reaches a worker of another node, and the reply returns', async () => {
   const network = new LoopbackNetwork()
   const n1 = await joinNode(network, N1)
   await joinNode(network, N2)
@@ -76,7 +76,7 @@ test('R-18 a question goes from a shard of one node to a worker of another and b
   assert.equal(total, 4)
 })
 
-/** What a node makes of one frame from n2: the reason it rejects the peer with, if it does. */
+/** Delivers one frame from n2, and returns the reason for which the node rejects that peer. */
 async function sent(frame: Uint8Array): Promise<string> {
   const network = new LoopbackNetwork()
   const node = await joinNode(network, N1)
@@ -95,11 +95,11 @@ async function sent(frame: Uint8Array): Promise<string> {
 const frameOf = (shard: number, ...tuples: unknown[]): Uint8Array =>
   encodeFrames(shard, 'raft', tuples)[0] as Uint8Array
 
-test('R-18 garbage costs its sender the link', async () => {
+test('R-18 an invalid frame header closes the link', async () => {
   assert.match(await sent(new Uint8Array(100)), /^n2: malformed message: frame.magic/)
 })
 
-test('R-18 a frame for a worker that does not decode there costs its sender the link', async () => {
+test('R-18 a frame that a worker cannot decode closes the link', async () => {
   const tuple = new Codec([counter]).encode({
     type: 'request',
     id: 1,
@@ -112,7 +112,7 @@ test('R-18 a frame for a worker that does not decode there costs its sender the 
   assert.equal(reason, 'n2: malformed message: add.amount must be an integer')
 })
 
-test('R-18 a peer that speaks for another node loses its link', async () => {
+test('R-18 a forged sender address closes the link', async () => {
   const forged = new Codec([echo]).encode({
     type: 'message',
     to: refOf('echo'),

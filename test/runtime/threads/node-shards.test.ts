@@ -1,6 +1,7 @@
-/** Real worker threads over a real store: crashes, replacement, messages between threads, clean stops. */
+/**
+ * Real worker threads on a real store: crashes, restarts, cross-thread messages and graceful stops.
+ */
 
-import { batchRingKey } from '../../../src/storage/keyspace.ts'
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -16,16 +17,17 @@ import { askAsync } from '../../../src/runtime/index.ts'
 import type { ShardInfo } from '../../../src/runtime/inspect.ts'
 import { shardOfKey } from '../../../src/runtime/placement.ts'
 import { NodeShards, type NodeShardsOptions } from '../../../src/runtime/threads/node-shards.ts'
+import { batchRingKey } from '../../../src/storage/keyspace.ts'
 import { openLevelStore } from '../../../src/storage/level/level-store.ts'
 import { add, counter, N1, relay } from '../support/actors.ts'
-import { toyParts } from '../support/worker.ts'
+import { testShardDeps } from '../support/worker.ts'
 
 const COUNTERS = ['c0', 'c1', 'c2', 'c3', 'c4', 'c5']
 const WORKERS = 2
-/** An answer that comes is waited for, however busy the machine and its disk are. */
-const PATIENCE_MS = 60_000
-/** A question that died with its thread is given up. */
-const LOST_MS = 300
+/** Long enough for any reply on a loaded machine. */
+const TIMEOUT_MS = 60_000
+/** The timeout of requests that may be lost in a crash. */
+const SHORT_TIMEOUT_MS = 300
 
 const PEER: PeerIdentity = {
   name: 'n2' as NodeName,
@@ -40,7 +42,7 @@ const PEER: PeerIdentity = {
 let directory = ''
 let running: NodeShards | undefined
 let events: { shard: number; event: ActorEvent }[] = []
-let ends: string[] = []
+let fatalErrors: string[] = []
 
 async function start(options: Partial<NodeShardsOptions> = {}): Promise<NodeShards> {
   const config = { directory, counters: COUNTERS }
@@ -52,12 +54,12 @@ async function start(options: Partial<NodeShardsOptions> = {}): Promise<NodeShar
       name: 'runShard',
     },
     config,
-    deps: toyParts(config),
+    deps: testShardDeps(config),
     faults: true,
     restart: { delayMs: 1, maxDelayMs: 10, intensity: 3, periodMs: 60_000 },
     onEvent: (shard, event) => events.push({ shard, event }),
-    // A real node's process ends here.
-    fatal: (reason) => ends.push(reason) as never,
+    // A real node would exit here.
+    fatal: (reason) => fatalErrors.push(reason) as never,
     ...options,
   })
   return running
@@ -66,7 +68,7 @@ async function start(options: Partial<NodeShardsOptions> = {}): Promise<NodeShar
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'plasma-threads-'))
   events = []
-  ends = []
+  fatalErrors = []
 })
 
 afterEach(async () => {
@@ -76,11 +78,11 @@ afterEach(async () => {
 })
 
 async function addTo(node: NodeShards, key: string, n: number): Promise<number | undefined> {
-  const outcome = await askAsync(node.external, counter.ref(N1, key), add(n), PATIENCE_MS)
+  const outcome = await askAsync(node.external, counter.ref(N1, key), add(n), TIMEOUT_MS)
   return outcome.ok ? outcome.value : undefined
 }
 
-test('keyed actors live on the worker of their key and answer across threads', async () => {
+test('keyed actors run on the worker of their key and reply across threads', async () => {
   const node = await start()
   for (const key of COUNTERS) assert.equal(await addTo(node, key, 2), 2)
   for (const shard of [1, 2]) {
@@ -97,7 +99,7 @@ test('keyed actors live on the worker of their key and answer across threads', a
   }
 })
 
-test('a stopped node comes back with what it wrote', async () => {
+test('a node keeps its data across a restart', async () => {
   const node = await start()
   await addTo(node, 'c1', 5)
   await node.stop()
@@ -105,7 +107,7 @@ test('a stopped node comes back with what it wrote', async () => {
   assert.equal(await addTo(again, 'c1', 0), 5)
 })
 
-test('a frame that goes to a worker leaves the link what else lies in its buffer', async () => {
+test('forwarding a frame to a worker does not detach the read buffer of the link', async () => {
   const node = await start()
   const [frame] = FRAMES.encodeFrames(1, 'bulk', ['x'.repeat(40_000)]) as [Bytes]
   const buffer = new Uint8Array(frame.length + 1000)
@@ -114,7 +116,7 @@ test('a frame that goes to a worker leaves the link what else lies in its buffer
   assert.equal(buffer.length, frame.length + 1000)
 })
 
-/** Adds ones to a counter until told to stop; knows what was acknowledged. */
+/** Increments a counter until stopped, and records the last acknowledged total. */
 class Load {
   acknowledged = 0
   failures = 0
@@ -151,15 +153,15 @@ class Load {
 }
 
 const keyOn = (shard: number): string => {
-  const key = COUNTERS.find((it) => shardOfKey(it, WORKERS) === shard)
+  const key = COUNTERS.find((item) => shardOfKey(item, WORKERS) === shard)
   assert.ok(key !== undefined)
   return key
 }
 
-test('R-19 a worker that crashes under load is replaced, loses nothing it acknowledged, and the other goes on', async () => {
+test('R-19 a worker that crashes under load restarts with all acknowledged writes, while the other keeps running', async () => {
   const node = await start()
-  const doomed = new Load(node, keyOn(1), LOST_MS)
-  const steady = new Load(node, keyOn(2), PATIENCE_MS)
+  const doomed = new Load(node, keyOn(1), SHORT_TIMEOUT_MS)
+  const steady = new Load(node, keyOn(2), TIMEOUT_MS)
   await doomed.acknowledgedBeyond(20)
   await steady.acknowledgedBeyond(20)
   const before = doomed.acknowledged
@@ -176,86 +178,86 @@ test('R-19 a worker that crashes under load is replaced, loses nothing it acknow
   assert.ok(total <= doomed.acknowledged + doomed.failures)
 })
 
-test('R-19 a bug outside of any actor takes its shard alone', async () => {
+test('R-19 an exception outside any actor crashes only its shard', async () => {
   const node = await start()
   await addTo(node, keyOn(1), 7)
   await node.request(1, 'throw-outside')
-  const load = new Load(node, keyOn(1), LOST_MS)
+  const load = new Load(node, keyOn(1), SHORT_TIMEOUT_MS)
   await load.acknowledgedBeyond(7)
   await load.stop()
   assert.equal(node.crashes, 1)
-  assert.deepEqual(ends, [])
+  assert.deepEqual(fatalErrors, [])
 })
 
-test('R-19 a shard that crashes too often ends the node with one line', async () => {
+test('R-19 a shard that crashes too often stops the node with one message', async () => {
   const node = await start({
     restart: { delayMs: 1, maxDelayMs: 1, intensity: 1, periodMs: 60_000 },
   })
   await node.request(1, 'crash')
-  const load = new Load(node, keyOn(1), LOST_MS)
+  const load = new Load(node, keyOn(1), SHORT_TIMEOUT_MS)
   await load.acknowledgedBeyond(0)
   await load.stop()
   await node.request(1, 'crash')
-  while (ends.length === 0) await new Promise((resolve) => setImmediate(resolve))
-  assert.equal(ends.length, 1)
-  assert.match(ends[0] ?? '', /^shard 1 crashed too often, last by: /)
+  while (fatalErrors.length === 0) await new Promise((resolve) => setImmediate(resolve))
+  assert.equal(fatalErrors.length, 1)
+  assert.match(fatalErrors[0] ?? '', /^shard 1 crashed too often; last error: /)
 })
 
-test('R-12 a fault injected into an actor costs that receive and nothing else', async () => {
+test('R-12 a fault injected into an actor fails only one input', async () => {
   const node = await start()
   await addTo(node, keyOn(1), 3)
-  const answer = await node.request(1, 'throw', { kind: 'counter', key: keyOn(1) })
-  assert.deepEqual(answer, { ok: true, data: true })
-  const hit = await askAsync(node.external, counter.ref(N1, keyOn(1)), add(100), PATIENCE_MS)
+  const response = await node.request(1, 'throw', { kind: 'counter', key: keyOn(1) })
+  assert.deepEqual(response, { ok: true, data: true })
+  const hit = await askAsync(node.external, counter.ref(N1, keyOn(1)), add(100), TIMEOUT_MS)
   assert.deepEqual(hit, { ok: false, reason: 'failed' })
   assert.equal(await addTo(node, keyOn(1), 1), 4)
   const types = () =>
-    events.filter(({ event }) => event.address.key === keyOn(1)).map((it) => it.event.type)
-  // Answers come by the road between shards, events by the worker's own port: they may be overtaken.
+    events.filter(({ event }) => event.address.key === keyOn(1)).map((item) => item.event.type)
+  // Replies use the mesh and events the control port, so they may arrive in either order.
   while (types().length < 3) await new Promise((resolve) => setImmediate(resolve))
   assert.deepEqual(types(), ['started', 'restarting', 'started'])
 })
 
-test('faults are refused where they are not allowed', async () => {
+test('fault injection is rejected unless it is enabled', async () => {
   const node = await start({ faults: false })
-  const answers = await node.requestAll('crash')
+  const responses = await node.requestAll('crash')
   assert.deepEqual(
-    answers.map((it) => it.ok),
+    responses.map((item) => item.ok),
     [false, false, false],
   )
 })
 
-test('R-18 messages go between worker threads directly, and back', async () => {
+test('R-18 worker threads exchange messages directly', async () => {
   const node = await start()
   node.external.send(relay.ref(N1, '1'), { kind: 'bounce', hops: 100 })
   for (;;) {
     const outcomes = await Promise.all(
       ['1', '2'].map((key) =>
-        askAsync(node.external, relay.ref(N1, key), { kind: 'count' }, PATIENCE_MS),
+        askAsync(node.external, relay.ref(N1, key), { kind: 'count' }, TIMEOUT_MS),
       ),
     )
-    const notes = outcomes.map((it) => (it.ok ? it.value : 0))
-    // The questions are counted too.
+    const notes = outcomes.map((item) => (item.ok ? item.value : 0))
+    // The count requests are counted too.
     if (notes[0] !== undefined && notes[0] >= 51 && notes[1] !== undefined && notes[1] >= 50) break
   }
 })
 
-test('R-19 a worker hung in a turn is logged, and heard of again', async () => {
+test('R-19 a hung worker is logged, and so is its recovery', async () => {
   const lines: string[] = []
-  const say = (fields: object, sentence: string): void => {
-    if ('shard' in fields && fields.shard === 1) lines.push(sentence)
+  const record = (fields: object, message: string): void => {
+    if ('shard' in fields && fields.shard === 1) lines.push(message)
   }
   const config = { directory, counters: COUNTERS }
-  const log = { debug: say, info: say, warn: say, error: say }
-  const node = await start({ watchdogMs: 400, deps: { ...toyParts(config), log } })
+  const log = { debug: record, info: record, warn: record, error: record }
+  const node = await start({ watchdogMs: 400, deps: { ...testShardDeps(config), log } })
   await node.request(1, 'hang', 1200)
-  while (!lines.includes('a shard answers again')) await new Promise((r) => setImmediate(r))
-  assert.deepEqual(lines.slice(0, 2), ['a shard does not answer', 'a shard answers again'])
+  while (!lines.includes('shard is responsive again')) await new Promise((r) => setImmediate(r))
+  assert.deepEqual(lines.slice(0, 2), ['shard is unresponsive', 'shard is responsive again'])
 })
 
-test('R-8 a worker whose ring has a gap ends the node with one line', async () => {
+test('R-8 a gap in the batch ring of a worker stops the node with one message', async () => {
   const node = await start()
-  // Each of these is a batch: the next add is sent when the one before is on disk.
+  // Each addition is its own batch, because the next is sent only after the reply.
   for (let i = 1; i <= 5; i++) assert.equal(await addTo(node, keyOn(1), 1), i)
   await node.stop()
   const store = await openLevelStore({ directory, sync: true })
@@ -264,14 +266,14 @@ test('R-8 a worker whose ring has a gap ends the node with one line', async () =
   assert.equal(error, undefined)
   await store.close()
   await start()
-  assert.deepEqual(ends, [
+  assert.deepEqual(fatalErrors, [
     'shard 1 lost writes: batch 4 is not on disk, but batch 5 is; start with --rejoin',
   ])
 })
 
-test('R-19 a worker module that cannot be loaded ends the node with one line', async () => {
+test('R-19 a worker module that cannot be loaded stops the node with one message', async () => {
   const missing = fileURLToPath(new URL('../support/no-such-worker.ts', import.meta.url))
   await start({ workers: 1, module: { filename: missing, name: 'runShard' } })
-  while (ends.length === 0) await new Promise((resolve) => setImmediate(resolve))
-  assert.match(ends[0] ?? '', /^shard 1 .*no-such-worker/)
+  while (fatalErrors.length === 0) await new Promise((resolve) => setImmediate(resolve))
+  assert.match(fatalErrors[0] ?? '', /^shard 1 .*no-such-worker/)
 })

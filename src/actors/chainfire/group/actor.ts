@@ -18,8 +18,8 @@ import {
   type Timer,
 } from '../../../runtime/index.ts'
 import { GroupKeys } from '../../../storage/keyspace.ts'
-import { baseOp } from '../../../storage/raftlog.ts'
-import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
+import { baseOp } from '../../../storage/raft-log.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { escalateCorruption, recoverRaft } from '../../raft-host/log-store.ts'
 import { type KvFailure, refused } from '../schemas.ts'
 import { bootstrap } from './bootstrap.ts'
@@ -143,7 +143,7 @@ class Group implements Actor<GroupProtocol> {
       'forward-join': ignore,
       'incarnation-rejected': ignore,
       liveness: ignore,
-      // A new member subscribes and sends its state unasked.
+      // The member subscribes and sends its state when it starts.
       resubscribe: ignore,
       'sync-leases': ignore,
       'sync-watch': ignore,

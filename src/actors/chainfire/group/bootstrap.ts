@@ -1,18 +1,18 @@
 /**
  * Determines the identity of a member whose disk is empty.
  *
- * A founder asks the other founders whether they know it. If one does, the founder has lost its disk
- * and must not use its peer id again. Any other node, and a founder started with `--rejoin`, joins
- * the group under a new peer id.
+ * An initial member asks the other initial members whether they have seen its peer id. If one has,
+ * the member has lost its disk and must not use that id again. Any other node, and an initial
+ * member started with `--rejoin`, joins the group under a new peer id.
  */
 
 import { type NodeName, type PeerId, peerId } from '../../../base/ids.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { NodeActorOptions } from '../../options.ts'
-import { FOUNDER_INCARNATION, type Identity } from './directory.ts'
+import { type Identity, UNKNOWN_INCARNATION } from './directory.ts'
 import { groupActor } from './protocol.ts'
 
-const ASK = { timeoutMs: 2000 }
+const ASK_OPTIONS = { timeoutMs: 2000 }
 /** Links to other nodes take some tenths of a second to come up. */
 const PROBE_INTERVAL_MS = 100
 const JOIN_RETRY_MS = 500
@@ -27,34 +27,34 @@ export function bootstrap(
   const members = options.initialMembers.map((node, index) => ({
     peer: peerId(index + 1),
     node,
-    incarnation: FOUNDER_INCARNATION,
+    incarnation: UNKNOWN_INCARNATION,
   }))
   const others = options.initialMembers.filter((node) => node !== options.node)
-  const founder = members.find(({ node }) => node === options.node)
-  if (founder === undefined || options.rejoin) {
+  const initialMember = members.find(({ node }) => node === options.node)
+  if (initialMember === undefined || options.rejoin) {
     join(context, options, others, (self) => onDone({ self, members, pins: [] }, []))
     return
   }
   const voters = members.map(({ peer }) => peer)
-  const identity = { self: founder.peer, members, pins: [] }
-  confirmUnknown(context, founder.peer, others, () => onDone(identity, voters))
+  const identity = { self: initialMember.peer, members, pins: [] }
+  confirmUnknown(context, initialMember.peer, others, () => onDone(identity, voters))
 }
 
-/** Asks the founders in turn. Each request advances the join by one step. */
+/** Asks the initial members in turn. Each request advances the join by one step. */
 function join(
   context: Context,
   { node, incarnation }: NodeActorOptions,
-  founders: readonly NodeName[],
+  initialMembers: readonly NodeName[],
   onJoined: (self: PeerId) => void,
 ): void {
   const retry = context.createTimer(ask)
   let attempts = 0
 
   function ask(): void {
-    const founder = founders[attempts++ % founders.length]
-    if (founder === undefined) return
-    const member = groupActor.ref(founder, context.self.key)
-    context.ask(member, { kind: 'join', node, incarnation }, ASK, (result) => {
+    const initialMember = initialMembers[attempts++ % initialMembers.length]
+    if (initialMember === undefined) return
+    const member = groupActor.ref(initialMember, context.self.key)
+    context.ask(member, { kind: 'join', node, incarnation }, ASK_OPTIONS, (result) => {
       if (result.ok) onJoined(result.value)
       else retry.start(JOIN_RETRY_MS)
     })
@@ -65,7 +65,7 @@ function join(
 
 /**
  * Any earlier vote or acknowledgement of this peer counted only in a quorum, so every quorum that
- * contains it must contain a founder that does not know it. A bare majority is not enough, because
+ * contains it must contain a member that has never seen it. A bare majority is not enough, because
  * followers do not exchange messages with each other.
  */
 function confirmUnknown(
@@ -74,9 +74,9 @@ function confirmUnknown(
   others: readonly NodeName[],
   onConfirmed: () => void,
 ): void {
-  const founders = others.length + 1
-  const majority = Math.floor(founders / 2) + 1
-  const needed = Math.min(others.length, founders - majority + 1)
+  const groupSize = others.length + 1
+  const majority = Math.floor(groupSize / 2) + 1
+  const needed = Math.min(others.length, groupSize - majority + 1)
   const unconfirmed = new Set(others)
   const isConfirmed = (): boolean => others.length - unconfirmed.size >= needed
   const timer = context.createTimer(probe)
@@ -84,11 +84,14 @@ function confirmUnknown(
 
   function probe(): void {
     if (++probes % PROBES_PER_WARNING === 0) {
-      context.log.warn({ missing: [...unconfirmed] }, 'empty disk: waiting for the other founders')
+      context.log.warn(
+        { missing: [...unconfirmed] },
+        'empty disk: waiting for the other initial members',
+      )
     }
     for (const node of unconfirmed) {
       const member = groupActor.ref(node, context.self.key)
-      context.ask(member, { kind: 'knows-peer', peer }, ASK, (result) => {
+      context.ask(member, { kind: 'knows-peer', peer }, ASK_OPTIONS, (result) => {
         if (result.ok && !isConfirmed()) onReply(node, result.value)
       })
     }
@@ -111,6 +114,6 @@ function confirmUnknown(
 export function stopAfterDiskLoss(context: Context, witness: NodeName): never {
   const { node } = context.self
   return context.fatal(
-    `${witness} knows ${node} by another data directory: start with --rejoin to come back empty`,
+    `${witness} knows ${node} by another data directory: start with --rejoin to resynchronize from the other nodes`,
   )
 }

@@ -1,17 +1,16 @@
 /**
- * MVCC compaction in the background. The leader proposes compactions to enforce the retention limit.
- * Every member then scrubs the superseded versions in small steps: first from the index, then from
- * their rows in key order. A row that also holds live versions is rewritten.
+ * MVCC compaction in the background. The leader proposes compactions to enforce the retention
+ * limit. Every member then runs the physical compaction in small steps. It removes the superseded
+ * versions first from the index, then from their rows in key order. A row that also holds live
+ * versions is rewritten.
  */
 
-import { revisionKey } from '../rows/keys.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import type { RevisionId } from '../../../core/chainfire/mvcc/revision.ts'
+import type { RevisionId } from '../../../core/chainfire/mvcc/key-index.ts'
 import type { Context, SenderOf, Timer } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import { encodeCommand, entryData } from '../command.ts'
-import { kvOp } from '../rows/kv.ts'
-import type { DueRow } from '../rows/revision-rows.ts'
+import { type CompactableRow, kvOp, revisionKey } from '../rows.ts'
 import { refused } from '../schemas.ts'
 import { SYSTEM } from '../system/group.ts'
 import type { GroupHandlers, GroupProtocol } from './protocol.ts'
@@ -19,7 +18,7 @@ import type { Replica } from './replica.ts'
 
 interface Waiter {
   readonly revision: number
-  readonly caller: SenderOf<GroupProtocol, 'wait-for-scrub'>
+  readonly caller: SenderOf<GroupProtocol, 'wait-for-compaction'>
   readonly deadlineMs: number
 }
 
@@ -34,7 +33,7 @@ export class Compactor {
   readonly #timer: Timer
   #waiters: Waiter[] = []
   /** The rows whose records are being fetched. */
-  #fetching: readonly DueRow[] | undefined
+  #fetching: readonly CompactableRow[] | undefined
 
   constructor(replica: Replica) {
     const { context, keys, options } = replica
@@ -43,8 +42,8 @@ export class Compactor {
     this.#timer = context.createTimer(() => this.#step())
   }
 
-  readonly handlers: GroupHandlers<'wait-for-scrub'> = {
-    'wait-for-scrub': ({ revision }, caller) => {
+  readonly handlers: GroupHandlers<'wait-for-compaction'> = {
+    'wait-for-compaction': ({ revision }, caller) => {
       if (this.#waiters.length >= this.#replica.options.limits.maxWaiting) {
         caller.rejectNow(refused('overloaded'))
         return
@@ -65,7 +64,7 @@ export class Compactor {
     const keep = group === SYSTEM ? SYSTEM_KEEP_REVISIONS : options.limits.keepRevisions
     if (!host.isLeader || keep === 0 || kv.revision - kv.compactRevision < 2 * keep) return
     const command = encodeCommand({ op: 'compact', revision: kv.revision - keep })
-    const origin = { peer: self, life: context.generation, sequence: NO_CLIENT }
+    const origin = { peer: self, generation: context.generation, sequence: NO_CLIENT }
     if (host.raft.propose(entryData(origin, command)).ok) context.mark('history.forgotten')
   }
 
@@ -73,11 +72,11 @@ export class Compactor {
     this.#reclaimer.countApplied(bytes)
   }
 
-  /** Schedules the next step, if there is anything to scrub. */
+  /** Schedules the next step, if a physical compaction is due. */
   schedule(): void {
     const { host, kv, options } = this.#replica
-    if (!kv.scrubbing || !host.intact || this.#timer.pending || this.#fetching) return
-    this.#timer.start(options.limits.scrubPauseMs)
+    if (!kv.compacting || !host.intact || this.#timer.pending || this.#fetching) return
+    this.#timer.start(options.limits.compactionPauseMs)
   }
 
   /** A snapshot is about to replace the store. */
@@ -97,22 +96,22 @@ export class Compactor {
   #step(): void {
     const { host, kv } = this.#replica
     if (host.admission.admitsBulk()) {
-      if (kv.clearing) this.#scrubRows()
-      else this.#scrubIndex()
+      if (kv.canDeleteRows) this.#compactRows()
+      else this.#compactIndex()
     }
     this.schedule()
   }
 
-  #scrubIndex(): void {
+  #compactIndex(): void {
     const { kv, revisions, options } = this.#replica
-    const dead = kv.scrubStep(options.limits.scrubVersions)
-    revisions.died(dead)
+    const dead = kv.compactIndex(options.limits.compactionBatchLimit)
+    revisions.markDead(dead)
     this.#reclaimer.countDead(dead, kv.keyCount)
   }
 
-  #scrubRows(): void {
+  #compactRows(): void {
     const { context, revisions, keys, options } = this.#replica
-    const rows = revisions.due(options.limits.scrubVersions)
+    const rows = revisions.compactable(options.limits.compactionBatchLimit)
     const partlyLive = rows
       .filter(({ dead }) => !dead)
       .map(({ first }) => revisionKey(keys, first.main, first.sub))
@@ -125,27 +124,30 @@ export class Compactor {
       if (this.#fetching !== rows) return
       this.#fetching = undefined
       // An outgoing snapshot that started in the meantime needs the rows as they are.
-      if (this.#replica.kv.clearing) this.#rewrite(rows, records)
+      if (this.#replica.kv.canDeleteRows) this.#rewrite(rows, records)
       this.schedule()
     })
   }
 
-  /** Must be one write, in key order: see `KvMachine.clearing`. No rows means that the scrub is done. */
-  #rewrite(rows: readonly DueRow[], records: readonly (Bytes | undefined)[]): void {
+  /**
+   * Must be one write, in key order: see `KvMachine.canDeleteRows`. Without rows, the compaction is
+   * finished.
+   */
+  #rewrite(rows: readonly CompactableRow[], records: readonly (Bytes | undefined)[]): void {
     const { context, kv, keys, revisions } = this.#replica
     if (rows.length > 0) {
-      context.writeLazily(revisions.clear(rows, records, (version) => kv.holds(version)))
+      context.writeLazily(revisions.compact(rows, records, (version) => kv.hasVersion(version)))
       return
     }
-    kv.scrubbed()
+    kv.finishCompaction()
     context.writeLazily([kvOp(keys, { row: 'meta', meta: kv.meta() })])
-    this.#reclaimer.onScrubbed()
+    this.#reclaimer.onCompacted()
     this.#replyToWaiters()
   }
 
   #replyToWaiters(): void {
     this.#waiters = this.#waiters.filter(({ revision, caller }) => {
-      if (this.#replica.kv.scrubbedRevision < revision) return true
+      if (this.#replica.kv.finishedCompactRevision < revision) return true
       caller.replyNow({ header: this.#replica.header() })
       return false
     })
@@ -157,7 +159,7 @@ const RECLAIM_DELAY_MS = 250
 /** With more live keys per dead version, rewriting them costs more than it frees. */
 const MAX_LIVE_PER_DEAD = 4
 
-/** Makes the store compact the range of the scrubbed versions, once that frees enough disk space. */
+/** Makes the store compact the range of the deleted versions, once that frees enough disk space. */
 export class SpaceReclaimer {
   readonly #context: Pick<Context, 'compact' | 'createTimer'>
   readonly #keys: GroupKeys
@@ -195,7 +197,7 @@ export class SpaceReclaimer {
   }
 
   /** All dead versions have been deleted from their rows. */
-  onScrubbed(): void {
+  onCompacted(): void {
     if (this.#isWorthwhile() && !this.#timer.pending) this.#timer.start(RECLAIM_DELAY_MS)
   }
 

@@ -1,7 +1,7 @@
 /** Tracks elections and lost connections, to give a timed-out request the same error as etcd. */
 
 import type { PeerId } from '../../../base/ids.ts'
-import type { RefusalReason } from '../schemas.ts'
+import type { RejectionReason } from '../schemas.ts'
 
 export interface GroupView {
   readonly self: PeerId
@@ -19,7 +19,7 @@ export class Connectivity {
     this.#electedMs = nowMs
   }
 
-  onHeard(peer: PeerId, nowMs: number): void {
+  onConnected(peer: PeerId, nowMs: number): void {
     if (this.#connectedSinceMs.has(peer)) this.#connectedSinceMs.set(peer, nowMs)
   }
 
@@ -28,7 +28,7 @@ export class Connectivity {
   }
 
   /** The probable reason why a request that arrived at `startMs` timed out. */
-  timeoutReason(startMs: number, view: GroupView): RefusalReason {
+  timeoutReason(startMs: number, view: GroupView): RejectionReason {
     const beforeElectionMs = this.#electedMs - startMs
     if (beforeElectionMs > 0 && beforeElectionMs < 2 * view.electionMs) {
       return 'timeout-leader-failed'

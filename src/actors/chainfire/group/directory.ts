@@ -1,7 +1,8 @@
 /**
- * Maps a group's peer ids to nodes and data directories, and is stored as one row. Founders come from
- * the configuration file. A later member is announced by a log entry before it is added to the Raft
- * configuration. Ids are never reused: a node that lost its disk returns with a new one.
+ * Maps a group's peer ids to nodes and data directories, and is stored as one row. Initial members
+ * come from the configuration file. A later member is announced by a log entry before it is added
+ * to the Raft configuration. Ids are never reused: a node that lost its disk returns with a new
+ * one.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
@@ -9,14 +10,14 @@ import { type GroupId, type NodeName, type PeerId, peerId } from '../../../base/
 import { nodeKey } from '../../../storage/keyspace.ts'
 import { openRecord, sealRecord } from '../../../storage/record.ts'
 import type { StoreOp } from '../../../storage/store.ts'
-import type { MemberNote } from '../command.ts'
+import type { MemberAnnouncement } from '../command.ts'
 
-/** A founder's incarnation is unknown until its first message. */
-export const FOUNDER_INCARNATION = ''
+/** An initial member's incarnation is unknown until its first message. */
+export const UNKNOWN_INCARNATION = ''
 
 export interface Identity {
   readonly self: PeerId
-  readonly members: readonly MemberNote[]
+  readonly members: readonly MemberAnnouncement[]
   /** The only incarnation from which each peer's messages are accepted. */
   readonly pins: readonly (readonly [peer: PeerId, incarnation: string])[]
 }
@@ -30,7 +31,7 @@ export function readIdentity(group: GroupId, record: Bytes): Identity {
 export class Directory {
   readonly self: PeerId
   readonly #group: GroupId
-  readonly #members = new Map<PeerId, MemberNote>()
+  readonly #members = new Map<PeerId, MemberAnnouncement>()
   /** The nodes of peers that sent a message before their announcement was applied here. */
   readonly #unannounced = new Map<PeerId, NodeName>()
   readonly #pins = new Map<PeerId, string>()
@@ -43,14 +44,14 @@ export class Directory {
   }
 
   /** Returns false if the id is taken: only its first announcement counts. */
-  add(member: MemberNote): boolean {
+  add(member: MemberAnnouncement): boolean {
     if (this.#members.has(member.peer)) return false
     this.#members.set(member.peer, member)
-    if (member.incarnation !== FOUNDER_INCARNATION) this.pin(member.peer, member.incarnation)
+    if (member.incarnation !== UNKNOWN_INCARNATION) this.pin(member.peer, member.incarnation)
     return true
   }
 
-  members(): readonly MemberNote[] {
+  members(): readonly MemberAnnouncement[] {
     return [...this.#members.values()]
   }
 
@@ -65,7 +66,7 @@ export class Directory {
     return known === undefined || known === node
   }
 
-  newestOn(node: NodeName): MemberNote | undefined {
+  newestOn(node: NodeName): MemberAnnouncement | undefined {
     const onNode = this.members().filter((member) => member.node === node)
     return onNode.sort((a, b) => b.peer - a.peer)[0]
   }

@@ -4,12 +4,12 @@
  */
 
 import { compareBytes } from '../../../base/bytes.ts'
-import type { HistoryRow, Pin } from '../../../core/chainfire/kv/machine.ts'
-import type { HistoryAnswer, WatchRange } from '../../../core/chainfire/watch/types.ts'
+import type { Pin } from '../../../core/chainfire/kv/machine.ts'
+import type { StoredVersion } from '../../../core/chainfire/kv/types.ts'
+import type { HistoryResult, WatchRange } from '../../../core/chainfire/watch/types.ts'
 import type { MessageOf, SenderOf } from '../../../runtime/index.ts'
-import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../../storage/pages.ts'
-import type { KeyRange, Row } from '../../../storage/store.ts'
-import { ownVersion, readRevisions } from '../rows/revision-block.ts'
+import { DEFAULT_PAGE_LIMIT, type KeyRange, type Row, rangeAfter } from '../../../storage/store.ts'
+import { copyVersion, readRevisions } from '../rows.ts'
 import type { GroupHandlers, GroupProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'
 import type { Values } from './values.ts'
@@ -21,7 +21,7 @@ interface HistoryScan {
   readonly caller: SenderOf<GroupProtocol, 'history'>
   readonly pin: Pin
   /** The versions that match the request, their distinct revisions and their size. */
-  readonly versions: HistoryRow[]
+  readonly versions: StoredVersion[]
   revisions: number
   bytes: number
 }
@@ -107,7 +107,7 @@ export class History {
         if (!ranges.some((range) => contains(range, version))) continue
         if (isNewRevision) scan.revisions += 1
         scan.bytes += version.key.length + (version.kv?.value.length ?? 0)
-        scan.versions.push(ownVersion(version))
+        scan.versions.push(copyVersion(version))
       }
     }
     return undefined
@@ -123,13 +123,13 @@ export class History {
     scan.caller.replyNow(isCompacted ? this.#compacted() : { type: 'events', through, events })
   }
 
-  #compacted(): HistoryAnswer {
+  #compacted(): HistoryResult {
     return { type: 'compacted', compactRevision: this.#replica.kv.compactRevision }
   }
 }
 
 /** As in etcd, an empty range end selects one key, and a single zero byte means no upper bound. */
-function contains({ key, rangeEnd }: WatchRange, version: HistoryRow): boolean {
+function contains({ key, rangeEnd }: WatchRange, version: StoredVersion): boolean {
   if (rangeEnd.length === 0) return compareBytes(version.key, key) === 0
   if (compareBytes(version.key, key) < 0) return false
   const unbounded = rangeEnd.length === 1 && rangeEnd[0] === 0

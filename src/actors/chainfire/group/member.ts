@@ -4,14 +4,8 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import type {
-  Applied,
-  KvWrite,
-  LeaseEvent,
-  ValueReader,
-} from '../../../core/chainfire/kv/applied.ts'
-import { KvMachine } from '../../../core/chainfire/kv/machine.ts'
-import { KvRestore } from '../../../core/chainfire/kv/restore.ts'
+import { KvMachine, KvRestore } from '../../../core/chainfire/kv/machine.ts'
+import type { Applied, KvWrite, LeaseEvent, ValueReader } from '../../../core/chainfire/kv/types.ts'
 import type { RaftMachine } from '../../../core/raft/machine.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import type { Context, Handlers } from '../../../runtime/index.ts'
@@ -24,9 +18,8 @@ import type {
   Snapshots,
   StateMachine,
 } from '../../raft-host/state-machine.ts'
-import { commandIn, commandsOf, noteOf, originOf } from '../command.ts'
-import { kvOp, kvOps, readLease, readMeta } from '../rows/kv.ts'
-import { RevisionRows } from '../rows/revision-rows.ts'
+import { announcementOf, commandIn, decodeCommands, originOf } from '../command.ts'
+import { kvOp, kvOps, RevisionRows, readLease, readMeta } from '../rows.ts'
 import type { AppliedRevision } from '../watch-hub/schemas.ts'
 import { Compactor } from './compactor.ts'
 import { History } from './history.ts'
@@ -92,7 +85,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
         for (const { peer, node } of replica.members()) {
           if (node !== message.node) continue
           if (message.state === 'silent') replica.connectivity.onSilent(peer)
-          else replica.connectivity.onHeard(peer, replica.context.nowMs)
+          else replica.connectivity.onConnected(peer, replica.context.nowMs)
         }
       },
     }
@@ -150,15 +143,15 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   #applyData(entry: Entry, batch: ApplyBatch): void {
     const { kv } = this.#replica
     this.#compactor.countApplied(entry.data.length)
-    const announcement = noteOf(entry.data)
+    const announcement = announcementOf(entry.data)
     if (announcement !== undefined) {
       kv.skip(entry)
       this.#membership.onAnnounced(announcement)
       return
     }
     const reply = this.#writes.takeReply(originOf(entry.data))
-    const results = commandsOf(commandIn(entry.data)).map((command, index) => {
-      const method = index === 0 ? 'apply' : 'applyMore'
+    const results = decodeCommands(commandIn(entry.data)).map((command, index) => {
+      const method = index === 0 ? 'apply' : 'applyNext'
       const applied = kv[method](entry, command, batch.reader, reply !== undefined)
       this.#collect(applied, batch)
       return { revision: applied.revision, result: applied.result }
@@ -202,7 +195,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     this.#writes.expire()
     this.#compactor.expire()
     if (++this.#ticks % HOUSEKEEPING_TICKS !== 0) return
-    this.#membership.promoteRejoinedFounders()
+    this.#membership.promoteRejoinedMembers()
     this.#compactor.enforceRetention()
   }
 
@@ -215,7 +208,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   /** Later revisions are left out, and earlier ones are pinned until the transfer ends. */
   create(): OutgoingSnapshot<SnapshotHeader> {
     const { kv, revisions, keys, directory } = this.#replica
-    const { leases, meta, release } = kv.image()
+    const { leases, meta, release } = kv.snapshot()
     const leaseOps = leases.map((lease) => kvOp(keys, { row: 'lease', lease }))
     return {
       header: directory.members(),
@@ -273,8 +266,8 @@ export function loadStore(
   scanRanges(context, [keys.section('e'), keys.section('R')], {
     onRows(rows, rangeIndex) {
       for (const row of rows) {
-        if (rangeIndex === 0) restore.lease(readLease(keys, row))
-        else for (const version of revisions.found(row)) restore.version(version)
+        if (rangeIndex === 0) restore.addLease(readLease(keys, row))
+        else for (const version of revisions.load(row)) restore.addVersion(version)
       }
     },
     onEnd: () => onLoaded({ kv: restore.finish(), revisions }),

@@ -2,7 +2,7 @@
  * Membership changes, and the fencing of members that lost their disk.
  *
  * A joining node gets a peer id and becomes a learner. Each of its requests advances the join by one
- * step, so the leader keeps no state between them. A founder that rejoins is promoted once it has
+ * step, so the leader keeps no state between them. An initial member that rejoins is promoted once it has
  * caught up; other nodes stay learners until an operator promotes them.
  *
  * A peer's incarnation is pinned on disk before Raft sees its first message, and messages of other
@@ -12,9 +12,9 @@
 import type { NodeName, PeerId } from '../../../base/ids.ts'
 import { isMember } from '../../../core/raft/configuration.ts'
 import type { MembershipStep, RaftMessage } from '../../../core/raft/types.ts'
-import { type MemberNote, noteData } from '../command.ts'
+import { announcementData, type MemberAnnouncement } from '../command.ts'
 import { stopAfterDiskLoss } from './bootstrap.ts'
-import { FOUNDER_INCARNATION } from './directory.ts'
+import { UNKNOWN_INCARNATION } from './directory.ts'
 import { type GroupChangeStep, type GroupHandlers, groupActor } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
@@ -62,22 +62,22 @@ export class Membership {
       else this.#replica.context.send(leader, { kind: 'forward-join', node, incarnation })
     },
     'forward-join': ({ node, incarnation }) => this.#advanceJoin(node, incarnation),
-    'change-members': ({ steps }, caller) => caller.reply({ refusal: this.#changeNodes(steps) }),
-    'transfer-leader': ({ node }, caller) => caller.reply({ refusal: this.#transfer(node) }),
+    'change-members': ({ steps }, caller) => caller.reply({ rejection: this.#changeNodes(steps) }),
+    'transfer-leader': ({ node }, caller) => caller.reply({ rejection: this.#transfer(node) }),
   }
 
   /** Records a member that a committed entry or a snapshot announces. */
-  onAnnounced(member: MemberNote): void {
+  onAnnounced(member: MemberAnnouncement): void {
     const { context, directory } = this.#replica
     if (directory.add(member)) context.write([directory.saveOp()])
   }
 
-  promoteRejoinedFounders(): void {
+  promoteRejoinedMembers(): void {
     const { host, directory, options } = this.#replica
     if (!host.isLeader) return
     const { configuration, followers } = host.raft.status()
     for (const { peer, node, incarnation } of directory.members()) {
-      const rejoined = incarnation !== FOUNDER_INCARNATION && options.initialMembers.includes(node)
+      const rejoined = incarnation !== UNKNOWN_INCARNATION && options.initialMembers.includes(node)
       const progress = followers.find((follower) => follower.peer === peer)
       if (rejoined && configuration.learners.includes(peer) && progress?.state === 'replicate') {
         this.#change([{ type: 'add-voter', peer }])
@@ -95,7 +95,7 @@ export class Membership {
     if (!host.isLeader) return
     const newest = directory.newestOn(node)
     if (newest?.incarnation !== incarnation) {
-      host.raft.propose(noteData({ peer: directory.nextPeer(), node, incarnation }))
+      host.raft.propose(announcementData({ peer: directory.nextPeer(), node, incarnation }))
       host.flushSoon()
     } else if (!this.#isMember(newest.peer)) {
       const removals = directory
@@ -187,7 +187,7 @@ export class Membership {
 
   #reject(peer: PeerId, node: NodeName, incarnation: string): void {
     const { context, group } = this.#replica
-    context.mark('group.stranger-refused')
+    context.mark('group.incarnation-rejected')
     if (context.nowMs - this.#rejectedMs < REJECTION_INTERVAL_MS) return
     this.#rejectedMs = context.nowMs
     context.send(groupActor.ref(node, group), { kind: 'incarnation-rejected', peer, incarnation })

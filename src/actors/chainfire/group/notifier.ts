@@ -3,7 +3,7 @@
  * watch hub and other subscribers. They restart with the group, so nothing waits for the disk.
  */
 
-import type { LeaseEvent } from '../../../core/chainfire/kv/applied.ts'
+import type { LeaseEvent } from '../../../core/chainfire/kv/types.ts'
 import { type ActorRef, formatAddress } from '../../../runtime/index.ts'
 import { type LeaseExpirerProtocol, leaseExpirerActor } from '../lease-expirer/protocol.ts'
 import { type WatchHubProtocol, watchHubActor } from '../watch-hub/protocol.ts'
@@ -19,7 +19,7 @@ export class Notifier {
   readonly #expirer: ActorRef<LeaseExpirerProtocol>
   readonly #hub: ActorRef<WatchHubProtocol>
   readonly #subscribers: Subscribers
-  /** The term in which subscribers were told that this member leads, or 0. */
+  /** The term in which this member was announced as leader to the subscribers, or 0. */
   #announcedTerm = 0
 
   constructor(replica: Replica, subscribers: Subscribers) {

@@ -35,13 +35,13 @@ import {
   kvFailure,
   rangeRequest,
   rangeResponse,
-  refusalReason,
+  rejectionReason,
   txnRequest,
   txnResponse,
 } from '../schemas.ts'
 
 const MAX_FORWARDED_ENTRIES = 1 << 16
-const MAX_BUNDLED_COMMANDS = 1024
+const MAX_BATCH_COMMANDS = 1024
 const MAX_NODES = 64
 const MAX_MEMBERS = 4096
 const MAX_LEASE_KEYS = 1 << 22
@@ -111,8 +111,8 @@ export const RECOVERING_STATUS: GroupStatus = {
 const changeStep = struct({ step: oneOf('promote', 'demote', 'remove'), node })
 export type GroupChangeStep = Infer<typeof changeStep>
 
-const bundledResult = struct({ revision: count, result: commandResult })
-export type BundledResult = Infer<typeof bundledResult>
+const batchResult = struct({ revision: count, result: commandResult })
+export type BatchResult = Infer<typeof batchResult>
 
 /** Requests of clients. A member that is still recovering queues them. */
 export const kvProtocol = {
@@ -122,7 +122,7 @@ export const kvProtocol = {
     { reply: struct({ header, response: rangeResponse }), error: kvFailure },
   ),
   /** A read-only transaction. Linearizable, unless all its ranges are serializable. */
-  view: request(
+  'read-txn': request(
     { request: txnRequest },
     { reply: struct({ header, response: txnResponse }), error: kvFailure },
   ),
@@ -131,16 +131,21 @@ export const kvProtocol = {
     { command },
     { reply: struct({ header, result: commandResult }), error: kvFailure },
   ),
-  /** Proposes a result of `bundleOf`, at most once. Each command has its own revision and result. */
-  'write-bundle': request(
+  /**
+   * Proposes a result of `encodeBatch`, at most once. Each command has its own revision and result.
+   */
+  'write-batch': request(
     { command },
     {
-      reply: struct({ term: count, results: list(bundledResult, MAX_BUNDLED_COMMANDS) }),
+      reply: struct({ term: count, results: list(batchResult, MAX_BATCH_COMMANDS) }),
       error: kvFailure,
     },
   ),
   /** Replies once this member has deleted the versions that a compaction at `revision` superseded. */
-  'wait-for-scrub': request({ revision: int }, { reply: struct({ header }), error: kvFailure }),
+  'wait-for-compaction': request(
+    { revision: int },
+    { reply: struct({ header }), error: kvFailure },
+  ),
 }
 
 export type KvProtocol = typeof kvProtocol
@@ -152,28 +157,28 @@ export const memberProtocol = {
     { entries: list(command, MAX_FORWARDED_ENTRIES) },
     {
       /** The first `proposed` entries were proposed. The others certainly were not, for `reason`. */
-      reply: struct({ proposed: count, reason: optional(refusalReason) }),
-      error: refusalReason,
+      reply: struct({ proposed: count, reason: optional(rejectionReason) }),
+      error: rejectionReason,
     },
   ),
   /** Checks leadership with a ReadIndex. The reply's `term` is 0 if this member does not lead. */
-  'confirm-leader': request({}, { reply: header, error: refusalReason }),
+  'confirm-leader': request({}, { reply: header, error: rejectionReason }),
   /** Adds a node as a learner with a new peer id. The node retries until it gets the id. */
-  join: request({ node, incarnation }, { reply: peer, error: refusalReason }),
+  join: request({ node, incarnation }, { reply: peer, error: rejectionReason }),
   /** Applies all steps as one change. The reply is why Raft refused it, if it did. */
   'change-members': request(
     { steps: list(changeStep, MAX_NODES) },
-    { reply: struct({ refusal: optional(text(200)) }), error: refusalReason },
+    { reply: struct({ rejection: optional(text(200)) }), error: rejectionReason },
   ),
   /** Starts a transfer to `node`, or else to the most up-to-date voter. Replies like a change. */
   'transfer-leader': request(
     { node: optional(node) },
-    { reply: struct({ refusal: optional(text(200)) }), error: refusalReason },
+    { reply: struct({ rejection: optional(text(200)) }), error: rejectionReason },
   ),
   /** The keys attached to a lease, as applied on this member. */
   'lease-keys': request(
     { id },
-    { reply: struct({ header, keys: list(key, MAX_LEASE_KEYS) }), error: refusalReason },
+    { reply: struct({ header, keys: list(key, MAX_LEASE_KEYS) }), error: rejectionReason },
   ),
   /** The events of complete past revisions, for watchers that are catching up. */
   history: request(
@@ -188,13 +193,13 @@ export const memberProtocol = {
         events: struct({ through: count, events: list(event, MAX_EVENTS) }),
         compacted: struct({ compactRevision: int }),
       }),
-      error: refusalReason,
+      error: rejectionReason,
     },
   ),
   /** The value of each key at the given revision, for watchers with `prev_kv`. */
   'previous-values': request(
     { pairs: list(struct({ key, revision: count }), MAX_EVENTS) },
-    { reply: list(optional(keyValue), MAX_EVENTS), error: refusalReason },
+    { reply: list(optional(keyValue), MAX_EVENTS), error: rejectionReason },
   ),
 }
 
@@ -206,7 +211,9 @@ export const groupProtocol = {
   ...snapshotProtocol(list(struct({ peer, node, incarnation }), MAX_MEMBERS)),
   raft: raftEnvelope({ incarnation }),
   status: request({}, { reply: groupStatus, lane: 'system' }),
-  /** From a founder with an empty disk: has this member ever received a message from `peer`? */
+  /**
+   * From an initial member with an empty disk: has this member ever received a message from `peer`?
+   */
   'knows-peer': request({ peer }, { reply: bool }),
   /** A `join` that a follower passes on to the leader. */
   'forward-join': message({ node, incarnation }),

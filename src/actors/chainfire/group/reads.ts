@@ -3,11 +3,11 @@
  * serializable one: it walks the key index in steps, and then gets the values from the cache or disk.
  */
 
-import type { ReadScan } from '../../../core/chainfire/kv/range-scan.ts'
-import { isSerializable } from '../../../core/chainfire/kv/txn-scan.ts'
+import type { ReadScan } from '../../../core/chainfire/kv/range.ts'
+import { isSerializable } from '../../../core/chainfire/kv/read-txn.ts'
 import type { KvError } from '../../../core/chainfire/kv/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
-import { type KvFailure, type RefusalReason, type RevisionHeader, refused } from '../schemas.ts'
+import { type KvFailure, type RejectionReason, type RevisionHeader, refused } from '../schemas.ts'
 import type { GroupHandlers } from './protocol.ts'
 import type { Replica } from './replica.ts'
 import type { Values } from './values.ts'
@@ -34,12 +34,12 @@ export class Reads {
     this.#values = values
   }
 
-  readonly handlers: GroupHandlers<'range' | 'view' | 'confirm-leader' | 'lease-keys'> = {
+  readonly handlers: GroupHandlers<'range' | 'read-txn' | 'confirm-leader' | 'lease-keys'> = {
     range: ({ request }, caller) =>
       this.#read(request.serializable, caller, () => this.#replica.kv.beginRange(request)),
-    view: ({ request }, caller) =>
+    'read-txn': ({ request }, caller) =>
       this.#read(isSerializable(request), caller, () =>
-        this.#replica.kv.beginView(request, this.#values.reader()),
+        this.#replica.kv.beginReadTxn(request, this.#values.reader()),
       ),
     'confirm-leader': (_, caller) => this.#confirmLeader(caller),
     'lease-keys': ({ id }, caller) =>
@@ -110,7 +110,7 @@ export class Reads {
     })
   }
 
-  #confirmLeader(caller: Caller<RevisionHeader, RefusalReason>): void {
+  #confirmLeader(caller: Caller<RevisionHeader, RejectionReason>): void {
     const { host } = this.#replica
     const reply = (term: number) => caller.replyNow({ term, revision: this.#replica.kv.revision })
     if (!host.isLeader) {

@@ -5,18 +5,18 @@ import type { KvMachine } from '../../../core/chainfire/kv/machine.ts'
 import { RAFT_DEFAULTS, type RaftMessage } from '../../../core/raft/types.ts'
 import { type ActorRef, type Context, type MessageOf, shardOfKey } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
-import type { GroupLimits, NodeActorOptions, NodeActorDeps } from '../../options.ts'
+import type { GroupLimits, NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { type HostLimits, RaftHost } from '../../raft-host/host.ts'
 import type { RecoveredRaft } from '../../raft-host/log-store.ts'
 import type { Peers, Snapshots, StateMachine } from '../../raft-host/state-machine.ts'
-import type { MemberNote } from '../command.ts'
-import type { RevisionRows } from '../rows/revision-rows.ts'
-import type { RefusalReason, RevisionHeader } from '../schemas.ts'
+import type { MemberAnnouncement } from '../command.ts'
+import type { RevisionRows } from '../rows.ts'
+import type { RejectionReason, RevisionHeader } from '../schemas.ts'
 import { Connectivity } from './connectivity.ts'
 import type { Directory } from './directory.ts'
 import { type GroupProtocol, groupActor } from './protocol.ts'
 
-export type SnapshotHeader = readonly MemberNote[]
+export type SnapshotHeader = readonly MemberAnnouncement[]
 
 export interface KvStore {
   readonly kv: KvMachine
@@ -85,7 +85,7 @@ export class Replica implements Peers<SnapshotHeader> {
     })
   }
 
-  members(): readonly MemberNote[] {
+  members(): readonly MemberAnnouncement[] {
     return this.directory.members()
   }
 
@@ -113,7 +113,7 @@ export class Replica implements Peers<SnapshotHeader> {
     return this.context.nowMs + this.options.limits.requestTimeoutMs
   }
 
-  timeoutReason(deadlineMs: number): RefusalReason {
+  timeoutReason(deadlineMs: number): RejectionReason {
     const { electionTicks, tickMs, requestTimeoutMs } = this.options.limits
     return this.connectivity.timeoutReason(deadlineMs - requestTimeoutMs, {
       self: this.self,

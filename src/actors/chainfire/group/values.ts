@@ -4,14 +4,13 @@
  */
 
 import { type Bytes, exactBytes } from '../../../base/bytes.ts'
+import { ChurnMap } from '../../../base/churn-map.ts'
 import { Fifo } from '../../../base/fifo.ts'
 import { NumberMap } from '../../../base/number-map.ts'
-import { ChurnMap } from '../../../base/passing-map.ts'
-import type { KvWrite, ValueReader } from '../../../core/chainfire/kv/applied.ts'
-import type { KeyValue } from '../../../core/chainfire/kv/types.ts'
-import type { RevisionId } from '../../../core/chainfire/mvcc/revision.ts'
-import { keyToString } from '../../../storage/key-name.ts'
-import { pairAmong, readRevisions } from '../rows/revision-block.ts'
+import type { KeyValue, KvWrite, ValueReader } from '../../../core/chainfire/kv/types.ts'
+import type { RevisionId } from '../../../core/chainfire/mvcc/key-index.ts'
+import { keyToString } from '../../../storage/store.ts'
+import { findKeyValue, readRevisions } from '../rows.ts'
 import type { Replica } from './replica.ts'
 
 /** Receives undefined if a snapshot is replacing the rows. */
@@ -52,11 +51,11 @@ export class Values {
   reader(unwritten: readonly KvWrite[] = []): ValueReader {
     return {
       get: (version) => {
-        const known = this.#cache.get(version) ?? findPut(unwritten, version)
-        if (known !== undefined) return known
+        const kv = this.#cache.get(version) ?? findPut(unwritten, version)
+        if (kv !== undefined) return kv
         const { context, keys, revisions } = this.#replica
         const key = revisions.keyOf(version)
-        return pairAmong(readRevisions(keys, key, context.read(key)), version)
+        return findKeyValue(readRevisions(keys, key, context.read(key)), version)
       },
     }
   }
@@ -90,7 +89,7 @@ export class Values {
         const stored = readRevisions(keys, key, records[row])
         for (const index of indexes) {
           const version = lookup.versions[index] as RevisionId
-          const kv = pairAmong(stored, version)
+          const kv = findKeyValue(stored, version)
           lookup.values[index] = kv
           this.#cache.put(version, kv)
         }

@@ -10,16 +10,16 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { ChurnMap } from '../../../base/passing-map.ts'
+import { ChurnMap } from '../../../base/churn-map.ts'
 import type { Command, RequestOp } from '../../../core/chainfire/kv/types.ts'
 import type { ActorRef, Caller, ReplyOf, ResultOf } from '../../../runtime/index.ts'
-import { commandsOf, entryData, type Origin } from '../command.ts'
-import { type KvFailure, type RefusalReason, refused } from '../schemas.ts'
-import type { BundledResult, GroupHandlers, GroupProtocol } from './protocol.ts'
+import { decodeCommands, entryData, type Origin } from '../command.ts'
+import { type KvFailure, type RejectionReason, refused } from '../schemas.ts'
+import type { BatchResult, GroupHandlers, GroupProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
 /** Sends the results of an entry's commands to the client. */
-type Reply = (results: readonly BundledResult[]) => void
+type Reply = (results: readonly BatchResult[]) => void
 
 interface PendingWrite {
   readonly sequence: number
@@ -59,15 +59,15 @@ export class Writes {
     this.#replica = replica
   }
 
-  readonly handlers: GroupHandlers<'write' | 'write-bundle' | 'forward'> = {
+  readonly handlers: GroupHandlers<'write' | 'write-batch' | 'forward'> = {
     write: ({ command }, caller) =>
       this.#submit(command, caller, (results) => {
-        const { result } = results[0] as BundledResult
+        const { result } = results[0] as BatchResult
         const header = this.#replica.header()
         if (result.op === 'error') caller.rejectNow({ type: 'failed', header, error: result.error })
         else caller.replyNow({ header, result })
       }),
-    'write-bundle': ({ command }, caller) =>
+    'write-batch': ({ command }, caller) =>
       this.#submit(command, caller, (results) =>
         caller.replyNow({ term: this.#replica.host.term, results }),
       ),
@@ -96,9 +96,9 @@ export class Writes {
   }
 
   /** For an entry that is being applied. Undefined unless a client of this member waits for it. */
-  takeReply({ peer, life, sequence }: Origin): Reply | undefined {
+  takeReply({ peer, generation, sequence }: Origin): Reply | undefined {
     const { self, context } = this.#replica
-    if (peer !== self || life !== context.generation) return undefined
+    if (peer !== self || generation !== context.generation) return undefined
     const write = this.#pending.get(sequence)
     this.#pending.delete(sequence)
     return write?.reply
@@ -125,13 +125,13 @@ export class Writes {
 
   #submit(command: Bytes, caller: PendingWrite['caller'], reply: Reply): void {
     const { context, host, self } = this.#replica
-    const refusal = host.admission.checkWrite(() => needsSpace(command)) ?? this.#checkLoad()
-    if (refusal !== undefined) {
-      caller.rejectNow(refused(refusal))
+    const rejection = host.admission.checkWrite(() => needsSpace(command)) ?? this.#checkLoad()
+    if (rejection !== undefined) {
+      caller.rejectNow(refused(rejection))
       return
     }
     const sequence = ++this.#lastSequence
-    const data = entryData({ peer: self, life: context.generation, sequence }, command)
+    const data = entryData({ peer: self, generation: context.generation, sequence }, command)
     const deadlineMs = this.#replica.deadlineMs()
     const write = { sequence, data, deadlineMs, caller, reply, sentTerm: undefined }
     this.#pending.set(sequence, write)
@@ -140,7 +140,7 @@ export class Writes {
     host.flushSoon()
   }
 
-  #checkLoad(): RefusalReason | undefined {
+  #checkLoad(): RejectionReason | undefined {
     const { options, host } = this.#replica
     const { maxWaiting, maxApplyLag } = options.limits
     const overloaded = this.#pending.size >= maxWaiting || host.applyLag > maxApplyLag
@@ -207,7 +207,7 @@ export class Writes {
   }
 
   /** These writes are certainly in no log. With `no-leader` they are sent again; otherwise they fail. */
-  #onNotProposed(writes: readonly PendingWrite[], reason: RefusalReason): void {
+  #onNotProposed(writes: readonly PendingWrite[], reason: RejectionReason): void {
     for (const write of writes) {
       if (!this.#pending.has(write.sequence)) continue
       write.sentTerm = undefined
@@ -240,11 +240,11 @@ export class Writes {
     }
   }
 
-  #timeoutReason({ deadlineMs }: PendingWrite): RefusalReason {
+  #timeoutReason({ deadlineMs }: PendingWrite): RejectionReason {
     return this.#replica.timeoutReason(deadlineMs)
   }
 
-  #fail({ sequence, caller }: PendingWrite, reason: RefusalReason): void {
+  #fail({ sequence, caller }: PendingWrite, reason: RejectionReason): void {
     if (this.#pending.delete(sequence)) caller.rejectNow(refused(reason))
   }
 }
@@ -263,8 +263,8 @@ function splitBySize(writes: readonly PendingWrite[]): readonly PendingWrite[][]
   return batches
 }
 
-/** Whether etcd would refuse this command or bundle during a NOSPACE alarm. */
-export const needsSpace = (command: Bytes): boolean => commandsOf(command).some(canGrow)
+/** Whether etcd would reject this command or batch during a NOSPACE alarm. */
+export const needsSpace = (command: Bytes): boolean => decodeCommands(command).some(canGrow)
 
 function canGrow(command: Command | RequestOp): boolean {
   if (command.op !== 'txn') return command.op === 'put' || command.op === 'lease-grant'

@@ -8,10 +8,8 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import type { LeaseEvent } from '../../../core/chainfire/kv/applied.ts'
-import type { Command } from '../../../core/chainfire/kv/types.ts'
-import { LeaseClock, type LeaseEffect } from '../../../core/chainfire/lease/clock.ts'
-import { ServingTime } from '../../../core/chainfire/lease/serving-time.ts'
+import type { Command, LeaseEvent } from '../../../core/chainfire/kv/types.ts'
+import { LeaseClock, type LeaseEffect, ServingTime } from '../../../core/chainfire/lease/clock.ts'
 import {
   type Actor,
   type ActorDefinition,
@@ -32,7 +30,7 @@ import {
 import type { GroupLimits, NodeActorOptions } from '../../options.ts'
 import { encodeCommand } from '../command.ts'
 import { type GroupProtocol, groupActor } from '../group/protocol.ts'
-import type { RefusalReason, RevisionHeader } from '../schemas.ts'
+import type { RejectionReason, RevisionHeader } from '../schemas.ts'
 import {
   type LeaseExpirerProtocol,
   type LeaseRenewal,
@@ -46,7 +44,7 @@ type LeaderRequests = typeof leaderRequests
 
 /** A request that waits for the leader's term to be confirmed. */
 interface UnconfirmedRequest {
-  readonly caller: Caller<never, RefusalReason>
+  readonly caller: Caller<never, RejectionReason>
   serve(header: RevisionHeader): void
   /** Routes the request again after a leader change. */
   retry(): void
@@ -146,13 +144,13 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
   #apply(event: LeaseEvent): void {
     switch (event.type) {
       case 'granted':
-        this.#clock.granted(event.lease, this.#servingMs())
+        this.#clock.onGranted(event.lease, this.#servingMs())
         return
       case 'revoked':
-        this.#perform(this.#clock.revoked(event.id, this.#servingMs()))
+        this.#perform(this.#clock.onRevoked(event.id, this.#servingMs()))
         return
       case 'checkpointed':
-        this.#perform(this.#clock.checkpointed(event.id, event.remaining))
+        this.#perform(this.#clock.onCheckpointed(event.id, event.remaining))
     }
   }
 
@@ -212,7 +210,9 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
         if (!this.#forwarded.delete(forwarded)) return
         if (result.ok) caller.replyNow(result.value)
         else
-          caller.rejectNow(result.reason === 'rejected' ? result.error : toRefusal(result.reason))
+          caller.rejectNow(
+            result.reason === 'rejected' ? result.error : toRejectionReason(result.reason),
+          )
       },
     )
   }
@@ -237,7 +237,7 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
       for (const request of requests) request.serve(result.value)
       if (expiryDue) this.#perform(this.#clock.tick(this.#servingMs()))
     } else {
-      const reason = result.ok ? 'no-leader' : toRefusal(result.reason)
+      const reason = result.ok ? 'no-leader' : toRejectionReason(result.reason)
       for (const { caller } of requests) caller.rejectNow(reason)
     }
     this.#confirm()
@@ -295,12 +295,12 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
   /** Fetches a lease's keys from the group, or rejects `caller` if that fails. */
   #fetchKeys(
     id: bigint,
-    caller: Caller<never, RefusalReason>,
+    caller: Caller<never, RejectionReason>,
     onKeys: (reply: ReplyOf<GroupProtocol, 'lease-keys'>) => void,
   ): void {
     this.#context.ask(this.#group, { kind: 'lease-keys', id }, this.#askOptions, (result) => {
       if (result.ok) onKeys(result.value)
-      else caller.rejectNow(toRefusal(result.reason))
+      else caller.rejectNow(toRejectionReason(result.reason))
     })
   }
 
@@ -313,7 +313,7 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
       } else if (effect.type === 'revoke') {
         const { id, term, granted } = effect
         this.#propose({ op: 'lease-revoke', id, term, granted }, () =>
-          this.#perform(this.#clock.revokeFailed(id, this.#servingMs())),
+          this.#perform(this.#clock.onRevokeFailed(id, this.#servingMs())),
         )
       } else {
         this.#propose({ op: 'lease-checkpoint', term: effect.term, remaining: effect.remaining })
@@ -329,6 +329,6 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
   }
 }
 
-function toRefusal(reason: AskFailure | 'rejected'): RefusalReason {
+function toRejectionReason(reason: AskFailure | 'rejected'): RejectionReason {
   return reason === 'timeout' || reason === 'overloaded' ? reason : 'no-leader'
 }

@@ -12,10 +12,10 @@ import {
   struct,
   union,
 } from '../../../base/schema.ts'
-import type { LeaseEvent, LeaseRecord } from '../../../core/chainfire/kv/applied.ts'
+import type { LeaseEvent, LeaseRecord } from '../../../core/chainfire/kv/types.ts'
 import { declareActor, message, request } from '../../../runtime/index.ts'
 import { leadershipProtocol } from '../group/protocol.ts'
-import { header, key, leaseOwner, refusalReason } from '../schemas.ts'
+import { header, key, leaseOwner, rejectionReason } from '../schemas.ts'
 
 const MAX_LEASES = 1 << 22
 const MAX_KEYS = 1 << 22
@@ -49,7 +49,7 @@ export const leaderRequests = {
    */
   'keep-alive': request(
     { leases: list(leaseRenewal, MAX_LEASES), forwarded: bool },
-    { reply: struct({ header, ttls: list(optional(count), MAX_LEASES) }), error: refusalReason },
+    { reply: struct({ header, ttls: list(optional(count), MAX_LEASES) }), error: rejectionReason },
   ),
   /** Returns a lease's remaining seconds, or -1 if it does not exist, and optionally its keys. */
   'time-to-live': request(
@@ -62,14 +62,14 @@ export const leaderRequests = {
         owner: leaseOwner,
         keys: list(key, MAX_KEYS),
       }),
-      error: refusalReason,
+      error: rejectionReason,
     },
   ),
 }
 
 const fromGroup = { lane: 'system', overflow: 'notify' } as const
 
-export const leaseExpirerProtocol = {
+const leaseExpirerProtocol = {
   ...leadershipProtocol,
   ...leaderRequests,
   /** Lists the leases that this member has applied. */
@@ -77,7 +77,7 @@ export const leaseExpirerProtocol = {
     {},
     {
       reply: struct({ header, leases: list(struct({ id, owner: leaseOwner }), MAX_LEASES) }),
-      error: refusalReason,
+      error: rejectionReason,
     },
   ),
   /** From the group: all applied leases. Sent on request and after a snapshot is installed. */

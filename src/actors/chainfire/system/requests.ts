@@ -9,7 +9,7 @@ import { SYSTEM } from './group.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
-export const keyOf = (text: string): Bytes => encoder.encode(text)
+const keyOf = (text: string): Bytes => encoder.encode(text)
 export const textOf = (key: Bytes): string => decoder.decode(key)
 
 /** Reads the key `from`, or the range [`from`, `end`). A `limit` of 0 means no limit. */
@@ -52,9 +52,9 @@ export function hasValue(key: string, value: Bytes): Compare {
 }
 
 /** A linearizable read of all ranges at one revision. */
-export function viewOf(...ranges: readonly RangeRequest[]): MessageOf<KvProtocol, 'view'> {
+export function readTxnOf(...ranges: readonly RangeRequest[]): MessageOf<KvProtocol, 'read-txn'> {
   const success = ranges.map((request): RequestOp => ({ op: 'range', request }))
-  return { kind: 'view', request: { compare: [], success, failure: [] } }
+  return { kind: 'read-txn', request: { compare: [], success, failure: [] } }
 }
 
 export function writeOf(
@@ -79,16 +79,16 @@ export function writeOutcomeOf(result: ResultOf<KvProtocol, 'write'>): WriteOutc
   return ['no-leader', 'overloaded', 'no-space'].includes(error.reason) ? 'refused' : 'unknown'
 }
 
-export interface Found {
+export interface SystemRow {
   readonly key: string
   readonly value: Bytes
   readonly modRevision: number
 }
 
 /** The rows of each range, or undefined if the read failed. */
-export type ViewRows = readonly (readonly Found[])[] | undefined
+export type ReadRows = readonly (readonly SystemRow[])[] | undefined
 
-export function viewRowsOf(result: ResultOf<KvProtocol, 'view'>): ViewRows {
+export function readRowsOf(result: ResultOf<KvProtocol, 'read-txn'>): ReadRows {
   if (!result.ok) return undefined
   return result.value.response.responses.map((response) =>
     response.op === 'range'
@@ -103,7 +103,7 @@ export function viewRowsOf(result: ResultOf<KvProtocol, 'view'>): ViewRows {
 
 /** An actor's access to its node's member of the system group. */
 export interface SystemClient {
-  read(ranges: readonly RangeRequest[], onRows: (rows: ViewRows) => void): void
+  read(ranges: readonly RangeRequest[], onRows: (rows: ReadRows) => void): void
   write(
     compare: readonly Compare[],
     ops: readonly RequestOp[],
@@ -115,7 +115,9 @@ export function systemClient(context: Context, timeoutMs: number): SystemClient 
   const group = groupActor.ref(context.self.node, SYSTEM)
   return {
     read(ranges, onRows) {
-      context.ask(group, viewOf(...ranges), { timeoutMs }, (result) => onRows(viewRowsOf(result)))
+      context.ask(group, readTxnOf(...ranges), { timeoutMs }, (result) =>
+        onRows(readRowsOf(result)),
+      )
     },
     write(compare, ops, onOutcome) {
       const request = writeOf(compare, ops)

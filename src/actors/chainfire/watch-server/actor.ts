@@ -58,7 +58,9 @@ interface Stream {
   readonly id: number
 }
 
-export function defineWatchServer({ limits }: NodeActorOptions): ActorDefinition<WatchServerProtocol> {
+export function defineWatchServer({
+  limits,
+}: NodeActorOptions): ActorDefinition<WatchServerProtocol> {
   // The only state that survives a restart: each shard's clients, whose sessions must be reset.
   const clientsByShard = new Map<string, Map<string, Client>>()
   return defineActor({
@@ -108,12 +110,11 @@ class WatchServer implements Actor<WatchServerProtocol> {
     resubscribe: (_, hub) => {
       if (this.#watchersByGroup.has(hub.key)) this.#notifyHub(hub.key, 'subscribe')
     },
-    status: ({ status }, hub) => this.#updateGroup(hub.key, (watchers) => watchers.status(status)),
+    status: ({ status }, hub) =>
+      this.#updateGroup(hub.key, (watchers) => watchers.onStatus(status)),
     revisions: ({ revisions, term }, hub) =>
       this.#updateGroup(hub.key, (watchers) =>
-        revisions.flatMap(({ revision, events }) =>
-          watchers.revisionApplied(revision, term, events),
-        ),
+        revisions.flatMap(({ revision, events }) => watchers.onRevision(revision, term, events)),
       ),
   }
 
@@ -289,12 +290,12 @@ class WatchServer implements Actor<WatchServerProtocol> {
     if (effect.type === 'history') {
       const { ticket, ...request } = effect.request
       this.#context.ask(to, { kind: 'history', ...request }, options, (result) =>
-        complete(result, (history) => watchers.history(ticket, history)),
+        complete(result, (history) => watchers.onHistory(ticket, history)),
       )
     } else {
       const { ticket, pairs } = effect.request
       this.#context.ask(to, { kind: 'previous-values', pairs }, options, (result) =>
-        complete(result, (values) => watchers.previous(ticket, values)),
+        complete(result, (values) => watchers.onPreviousValues(ticket, values)),
       )
     }
   }

@@ -68,7 +68,7 @@ export type StreamState = Infer<typeof streamState>
 
 const toClient = { lane: 'system', overflow: 'notify' } as const
 
-export const watchClientProtocol = {
+const watchClientProtocol = {
   /** `responses[i]` belongs to `streams[i]`. `session` is the `seq` that opened the session. */
   deliver: message(
     {
@@ -109,7 +109,7 @@ export const sessionProtocol = {
 }
 export type SessionProtocol = typeof sessionProtocol
 
-export const watchServerProtocol = {
+const watchServerProtocol = {
   ...sessionProtocol,
   /** From a hub: it has restarted and lost its subscribers. */
   resubscribe: message({}, { lane: 'system', overflow: 'notify' }),

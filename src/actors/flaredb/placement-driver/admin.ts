@@ -4,13 +4,13 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { explain } from '../../../core/flaredb/placement/decide.ts'
+import { allocateSplitIds } from '../../../core/flaredb/placement/id-allocator.ts'
 import { beginMerge, mergeObstacle } from '../../../core/flaredb/placement/merge.ts'
-import { beginMove, type MoveWish } from '../../../core/flaredb/placement/move.ts'
-import type { RegionSeen } from '../../../core/flaredb/placement/regions.ts'
-import { splitIds } from '../../../core/flaredb/placement/split-ids.ts'
+import { beginMove, type MovePlan } from '../../../core/flaredb/placement/move.ts'
+import type { RegionInfo } from '../../../core/flaredb/placement/region-index.ts'
+import { explain } from '../../../core/flaredb/placement/rules.ts'
 import type { RegionAction, RegionView, StoreView } from '../../../core/flaredb/placement/types.ts'
-import type { RegionId, OperatorStep, RegionPeer } from '../../../core/flaredb/region/types.ts'
+import type { OperatorStep, RegionId, RegionPeer } from '../../../core/flaredb/region/types.ts'
 import type { Handlers } from '../../../runtime/index.ts'
 import {
   type AnyCaller,
@@ -68,13 +68,13 @@ export class Admin {
     'set-store-state': ({ name, state }, caller) => {
       const { cluster } = this.#state
       const store = cluster.stores.get(name)
-      const { peers } = this.#state.view().weight(name)
+      const { peers } = this.#state.view().load(name)
       if (store === undefined) reject(caller, 'not-found', `there is no store ${name}`)
       else if (state === 'gone' && peers > 0) {
         const text = `store ${name} still holds ${peers} replicas: set it draining and wait`
         reject(caller, 'busy', text)
       } else {
-        cluster.put({ of: 'store', id: name, now: { ...store, state } })
+        cluster.put({ type: 'store', id: name, value: { ...store, state } })
         this.#state.reply(caller, undefined)
       }
     },
@@ -87,14 +87,14 @@ export class Admin {
   }
 
   /** Rejects the caller if the region does not exist. */
-  #find(id: RegionId, caller: AnyCaller): RegionSeen | undefined {
+  #find(id: RegionId, caller: AnyCaller): RegionInfo | undefined {
     const region = this.#state.cluster.regions.get(id)
     if (region === undefined) reject(caller, 'not-found', `there is no region ${id}`)
     return region
   }
 
   #splitOrTransfer(
-    region: RegionSeen,
+    region: RegionInfo,
     action: Action<'split' | 'transfer'>,
     caller: OperatorCaller,
   ): void {
@@ -111,7 +111,7 @@ export class Admin {
       })
     if (action.action === 'split') {
       const { keys } = action
-      const children = splitIds(this.#state.ids, descriptor, Math.max(2, keys.length + 1))
+      const children = allocateSplitIds(this.#state.ids, descriptor, Math.max(2, keys.length + 1))
       this.#state.whenDurable(
         () => send({ order: 'split', keys, children }),
         () => rejectNotLeader(caller),
@@ -126,7 +126,7 @@ export class Admin {
     }
   }
 
-  #merge(source: RegionSeen, into: RegionId, caller: OperatorCaller): void {
+  #merge(source: RegionInfo, into: RegionId, caller: OperatorCaller): void {
     const target = this.#find(into, caller)
     if (target === undefined) return
     const view = this.#state.view()
@@ -141,7 +141,7 @@ export class Admin {
     this.#state.reply(caller, undefined)
   }
 
-  #move(region: RegionSeen, action: MoveAction, caller: OperatorCaller): void {
+  #move(region: RegionInfo, action: MoveAction, caller: OperatorCaller): void {
     const { ids, context } = this.#state
     const conflict = this.#conflictOf(region)
     if (conflict !== undefined) {
@@ -159,18 +159,18 @@ export class Admin {
   }
 
   /** Describes the operation in progress that prevents a move. */
-  #conflictOf({ descriptor: { id, namespace } }: RegionSeen): string | undefined {
+  #conflictOf({ descriptor: { id, namespace } }: RegionInfo): string | undefined {
     const { cluster } = this.#state
     const move = cluster.moves.get(id)
     if (move !== undefined) return `the region is already being moved: ${move.rule}, ${move.reason}`
     const merge = cluster.mergeOf(id)
-    if (merge !== undefined && merge.burial === undefined) return 'the region is being merged'
+    if (merge !== undefined && merge.cleanup === undefined) return 'the region is being merged'
     const change = cluster.namespaceOf(namespace)?.change
     return change && `the namespace is changing to mode ${change.to}: wait, or cancel the change`
   }
 
   /** Returns an error message if the action is impossible. */
-  #planMove(region: RegionSeen, action: MoveAction): MoveWish | string {
+  #planMove(region: RegionInfo, action: MoveAction): MovePlan | string {
     const remove = action.action === 'add' ? undefined : peerOn(region, action.from)?.peer
     if (action.action !== 'add' && remove === undefined) return `${action.from} has no replica`
     if (action.action === 'remove') {
@@ -179,7 +179,7 @@ export class Admin {
       }
       return { to: undefined, remove, reason: `manual, from ${action.from}` }
     }
-    const candidates = this.#state.view().takers(region.descriptor)
+    const candidates = this.#state.view().candidates(region.descriptor)
     const to = candidates.find(({ name }) => name === action.to)
     if (to !== undefined) return { to, remove, reason: `manual, to ${action.to}` }
     const names = candidates.map(({ name }) => name).join(', ')
@@ -187,10 +187,10 @@ export class Admin {
     return `${action.to} cannot accept a replica; ${advice}`
   }
 
-  #regionView(region: RegionSeen): RegionView {
-    const { heardMs, shapedMs: _, busyMs: __, ...reported } = region
+  #regionView(region: RegionInfo): RegionView {
+    const { heartbeatAtMs, rangeChangedAtMs: _, hotAtMs: __, ...reported } = region
     const doing = this.#describeOperator(region.descriptor.id)
-    return { ...reported, heardMs: this.#ageMs(heardMs), doing }
+    return { ...reported, heartbeatAgeMs: this.#ageMs(heartbeatAtMs), doing }
   }
 
   #describeOperator(region: RegionId): string | undefined {
@@ -198,7 +198,7 @@ export class Admin {
     if (move !== undefined) return `${move.rule}: ${move.reason}`
     const merge = this.#state.cluster.mergeOf(region)
     if (merge === undefined) return undefined
-    return merge.burial === undefined
+    return merge.cleanup === undefined
       ? `${merge.rule}: merging region ${merge.source} into region ${merge.target}`
       : `${merge.rule}: destroying the peers of merged region ${merge.source}`
   }
@@ -210,12 +210,20 @@ export class Admin {
     return [...cluster.stores.values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .map(({ name, incarnation, state, labels }) => {
-        const heartbeat = cluster.heard(name)
+        const heartbeat = cluster.lastHeartbeat(name)
         // Until a store sends a heartbeat, its load is estimated from the region descriptors.
-        const { peers, leaders, bytes } = view.weight(name)
+        const { peers, leaders, bytes } = view.load(name)
         const load = heartbeat?.load ?? { peers, leaders, bytes, freeBytes: 0, writes: 0, reads: 0 }
-        const heardMs = this.#ageMs(heartbeat?.atMs)
-        return { name, incarnation, state, labels, contact: view.contact(name), heardMs, load }
+        const heartbeatAgeMs = this.#ageMs(heartbeat?.atMs)
+        return {
+          name,
+          incarnation,
+          state,
+          labels,
+          contact: view.liveness(name),
+          heartbeatAgeMs,
+          load,
+        }
       })
   }
 
@@ -224,8 +232,8 @@ export class Admin {
   }
 }
 
-const votersOf = ({ descriptor }: RegionSeen): readonly RegionPeer[] =>
+const votersOf = ({ descriptor }: RegionInfo): readonly RegionPeer[] =>
   descriptor.peers.filter(({ role }) => role === 'voter')
 
-const peerOn = ({ descriptor }: RegionSeen, store: NodeName): RegionPeer | undefined =>
+const peerOn = ({ descriptor }: RegionInfo, store: NodeName): RegionPeer | undefined =>
   descriptor.peers.find((peer) => peer.store === store)

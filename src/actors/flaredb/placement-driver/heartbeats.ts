@@ -1,10 +1,13 @@
 /** Processes store heartbeats with their region heartbeats, and notifies peers that were removed. */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { takeWork } from '../../../core/flaredb/placement/merge.ts'
-import { takeLeft, takeReport } from '../../../core/flaredb/placement/reports.ts'
-import { takeBeat } from '../../../core/flaredb/placement/stores.ts'
-import { allowancesOf } from '../../../core/flaredb/placement/usage.ts'
+import {
+  applyRegionHeartbeat,
+  applyStepDowns,
+  applyStoreHeartbeat,
+  recordLoad,
+} from '../../../core/flaredb/placement/heartbeats.ts'
+import { quotasOf } from '../../../core/flaredb/placement/namespaces.ts'
 import type { RegionDescriptor } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { regionActor } from '../region/protocol.ts'
@@ -31,25 +34,29 @@ export class StoreHeartbeats {
     const { cluster, term, limits, context } = this.#state
     const { incarnation, labels, load } = heartbeat
     const store = caller.address.node
-    const error = takeBeat(cluster, { name: store, incarnation, labels, load }, context.nowMs)
+    const error = applyStoreHeartbeat(
+      cluster,
+      { name: store, incarnation, labels, load },
+      context.nowMs,
+    )
     if (error !== undefined) {
       if (error === 'gone')
         reject(caller, 'stale', `store ${store} was removed; set it up to rejoin`)
       else reject(caller, 'replaced', `store ${store} has registered another data directory`)
       return
     }
-    takeLeft(cluster, store, heartbeat.left)
+    applyStepDowns(cluster, store, heartbeat.steppedDown)
     for (const report of heartbeat.reports) {
-      const outcome = takeReport(cluster, store, report, context.nowMs)
+      const outcome = applyRegionHeartbeat(cluster, store, report, context.nowMs)
       if (outcome === 'dropped') removeAllPeers(context, report.descriptor)
-      else if (outcome === 'taken') takeWork(cluster, report, limits.merge, context.nowMs)
+      else if (outcome === 'applied') recordLoad(cluster, report, limits.merge, context.nowMs)
     }
     for (const orphan of heartbeat.orphans) this.#checkOrphan(orphan, store)
     if (heartbeat.driverEpoch !== term) this.#resynced.add(store)
     caller.reply({
       driverEpoch: this.#resynced.has(store) ? term : 0,
       safePoint: this.#safePoint.published,
-      allowances: allowancesOf(cluster),
+      quotas: quotasOf(cluster),
     })
   }
 

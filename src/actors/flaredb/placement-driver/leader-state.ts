@@ -1,17 +1,17 @@
 /** The state that the components of a leading placement driver share, and their access to the cluster. */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { Ids } from '../../../core/flaredb/placement/ids.ts'
+import type { ClusterState } from '../../../core/flaredb/placement/cluster-state.ts'
+import { ClusterView } from '../../../core/flaredb/placement/cluster-view.ts'
+import { applyRegionHeartbeat } from '../../../core/flaredb/placement/heartbeats.ts'
+import { IdAllocator } from '../../../core/flaredb/placement/id-allocator.ts'
 import type { PlacementLimits } from '../../../core/flaredb/placement/limits.ts'
-import { sweep } from '../../../core/flaredb/placement/namespaces.ts'
-import type { Picture } from '../../../core/flaredb/placement/picture.ts'
-import { takeReport } from '../../../core/flaredb/placement/reports.ts'
-import { View } from '../../../core/flaredb/placement/view.ts'
+import { deleteDroppedRegions } from '../../../core/flaredb/placement/namespaces.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type {
+  OperatorStep,
   RegionDescriptor,
   RegionId,
-  OperatorStep,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type {
@@ -58,7 +58,7 @@ export function rejectNotLeader(caller: AnyCaller): void {
 
 export interface LeaderStateOptions {
   readonly term: number
-  readonly cluster: Picture
+  readonly cluster: ClusterState
   readonly limits: PlacementLimits
   /** For writes to the system group. */
   readonly timeoutMs: number
@@ -70,8 +70,8 @@ export class LeaderState {
   readonly context: ScopedContext
   /** The term of the system group. It is the epoch that fences every write and operator step. */
   readonly term: number
-  readonly cluster: Picture
-  readonly ids: Ids
+  readonly cluster: ClusterState
+  readonly ids: IdAllocator
   readonly limits: PlacementLimits
   readonly #writer: StateWriter
   readonly #sinceMs: number
@@ -81,17 +81,17 @@ export class LeaderState {
     this.context = new ScopedContext(context, () => this.flush())
     this.term = options.term
     this.cluster = options.cluster
-    this.ids = new Ids(options.cluster)
+    this.ids = new IdAllocator(options.cluster)
     this.limits = options.limits
     this.#sinceMs = context.nowMs
     const client = systemClient(this.context, options.timeoutMs)
     this.#writer = new StateWriter(client, options.term, options.onWriteFailed)
-    sweep(options.cluster)
+    deleteDroppedRegions(options.cluster)
   }
 
-  view(): View {
+  view(): ClusterView {
     const { nowMs } = this.context
-    return new View(this.cluster, this.limits, { nowMs, sinceMs: this.#sinceMs })
+    return new ClusterView(this.cluster, this.limits, { nowMs, sinceMs: this.#sinceMs })
   }
 
   /** Starts writing the changes made to `cluster`. */
@@ -181,7 +181,7 @@ export class LeaderState {
       known.descriptor.epoch.version === descriptor.epoch.version
     const oldestLock = current ? known.oldestLock : NO_TS
     const report = { descriptor, term, bytes, keys, writes, reads, oldestLock }
-    takeReport(this.cluster, leader, report, this.context.nowMs)
+    applyRegionHeartbeat(this.cluster, leader, report, this.context.nowMs)
   }
 }
 

@@ -1,6 +1,6 @@
 /** A leading placement driver: routes requests to its components, and runs their periodic work. */
 
-import { splitIds } from '../../../core/flaredb/placement/split-ids.ts'
+import { allocateSplitIds } from '../../../core/flaredb/placement/id-allocator.ts'
 import {
   type CallerOf,
   dispatch,
@@ -179,6 +179,6 @@ export class Leader {
       reject(caller, 'stale', `region ${region} has another epoch; retry after its next heartbeat`)
     } else if (parts < 2 || parts > MAX_SPLIT_PARTS) {
       reject(caller, 'invalid', `a region splits into 2 to ${MAX_SPLIT_PARTS} parts`)
-    } else this.#state.reply(caller, { ids: splitIds(ids, known, parts) })
+    } else this.#state.reply(caller, { ids: allocateSplitIds(ids, known, parts) })
   }
 }

@@ -5,16 +5,17 @@
 
 import { must } from '../../../base/assert.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { beginMerge, endMerge } from '../../../core/flaredb/placement/merge.ts'
+import type { ClusterView } from '../../../core/flaredb/placement/cluster-view.ts'
+import { storeOf } from '../../../core/flaredb/placement/heartbeats.ts'
 import {
+  beginMerge,
+  endMerge,
   type MergeSide,
   type MergeStep,
   nextMergeStep,
-} from '../../../core/flaredb/placement/merge-step.ts'
+} from '../../../core/flaredb/placement/merge.ts'
 import { beginMove } from '../../../core/flaredb/placement/move.ts'
 import type { MergeRecord } from '../../../core/flaredb/placement/records.ts'
-import { storeOf } from '../../../core/flaredb/placement/stores.ts'
-import type { View } from '../../../core/flaredb/placement/view.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import { storeActor } from '../store/protocol.ts'
 import {
@@ -56,7 +57,7 @@ export class Merges {
 
   /** Whether any merge has yet to commit. */
   get active(): boolean {
-    return [...this.#state.cluster.merges.values()].some(({ burial }) => burial === undefined)
+    return [...this.#state.cluster.merges.values()].some(({ cleanup }) => cleanup === undefined)
   }
 
   isCoolingDown(source: RegionId): boolean {
@@ -66,22 +67,22 @@ export class Merges {
   }
 
   /** Runs the next step of every merge that has yet to commit. */
-  advance(view: View): void {
-    for (const { source, burial } of this.#state.cluster.merges.values()) {
-      if (burial === undefined) this.#steps.run(source, (done) => this.#poll(source, view, done))
+  advance(view: ClusterView): void {
+    for (const { source, cleanup } of this.#state.cluster.merges.values()) {
+      if (cleanup === undefined) this.#steps.run(source, (done) => this.#poll(source, view, done))
     }
   }
 
   /** Asks stores to destroy the source peers of committed merges. */
   destroySources(): void {
     const { cluster } = this.#state
-    for (const { source, target, burial } of cluster.merges.values()) {
-      if (burial === undefined) continue
-      for (const peer of burial.waits) {
+    for (const { source, target, cleanup } of cluster.merges.values()) {
+      if (cleanup === undefined) continue
+      for (const peer of cleanup.pending) {
         const store = storeOf(cluster, peer)
         // The peer was lost with its data directory.
         if (store === undefined || store.state === 'gone') this.#onDestroyed(source, peer.store)
-        else this.#destroySource(burial.source, target, peer.store)
+        else this.#destroySource(cleanup.source, target, peer.store)
       }
     }
   }
@@ -93,7 +94,7 @@ export class Merges {
     const { cluster, context } = this.#state
     const known = cluster.merges.get(source)
     // A source that no longer exists has been merged, and must not be rolled back.
-    if (known?.target !== target && known?.burial === undefined && cluster.regions.get(source)) {
+    if (known?.target !== target && known?.cleanup === undefined && cluster.regions.get(source)) {
       const origin = { rule: 'merge', reason: 'the source is sealed', sinceMs: context.wallMs }
       beginMerge(source, target, origin, this.#state.view())
       context.mark('driver.merge-adopted')
@@ -102,7 +103,7 @@ export class Merges {
   }
 
   /** Fetches the target's status and then, unless the target has absorbed it, the source's. */
-  #poll(id: RegionId, view: View, done: () => void): void {
+  #poll(id: RegionId, view: ClusterView, done: () => void): void {
     const { cluster } = this.#state
     const merge = cluster.merges.get(id)
     if (merge === undefined || cluster.regions.get(merge.target)?.leader === undefined) {
@@ -119,14 +120,14 @@ export class Merges {
   }
 
   /** Returns true if it has sent a step, whose result will call `done`. */
-  #step(id: RegionId, statuses: Statuses, view: View, done: () => void): boolean {
+  #step(id: RegionId, statuses: Statuses, view: ClusterView, done: () => void): boolean {
     const merge = this.#state.cluster.merges.get(id)
     if (merge === undefined) return false
     const next = this.#plan(merge, statuses, view)
     switch (next.step) {
       case 'order': {
         const { epoch, order } = next
-        const to = statuses[next.of]
+        const to = statuses[next.recipient]
         if (to === undefined) return false
         this.#state.sendOrder(to.leader, { id: to.descriptor.id, epoch }, order, (error) => {
           done()
@@ -139,11 +140,11 @@ export class Merges {
       case 'move':
         this.#colocate(merge, next, view)
         return false
-      case 'bury':
+      case 'committed':
         this.#onCommitted(merge, next.source)
         return false
-      case 'over':
-        this.#cancel(merge, next.why)
+      case 'cancel':
+        this.#cancel(merge, next.reason)
         return false
       case 'wait':
         if (statuses.source?.merge.sealedFor !== undefined) this.#stepSoon()
@@ -151,28 +152,28 @@ export class Merges {
     }
   }
 
-  #plan(merge: MergeRecord, { source, target }: Statuses, view: View): MergeStep {
+  #plan(merge: MergeRecord, { source, target }: Statuses, view: ClusterView): MergeStep {
     const { cluster, context } = this.#state
-    let late = false
+    let timedOut = false
     if (source?.merge.sealedFor !== undefined) {
       const sealedAtMs = this.#sealedAtMs.get(merge.source) ?? context.nowMs
       this.#sealedAtMs.set(merge.source, sealedAtMs)
-      late = context.nowMs - sealedAtMs >= SEAL_TIMEOUT_MS
+      timedOut = context.nowMs - sealedAtMs >= SEAL_TIMEOUT_MS
     } else if (source !== undefined) {
-      if (this.#sealedAtMs.has(merge.source)) return { step: 'over', why: 'rolled back' }
+      if (this.#sealedAtMs.has(merge.source)) return { step: 'cancel', reason: 'rolled back' }
       if (context.wallMs - merge.sinceMs > MERGE_TIMEOUT_MS)
-        return { step: 'over', why: 'timed out' }
+        return { step: 'cancel', reason: 'timed out' }
     }
     const namespace = (source ?? target)?.descriptor.namespace
     return nextMergeStep(merge, {
       source: source && this.#sideOf(source, view),
       target: target && this.#sideOf(target, view),
-      late,
-      unwanted: namespace !== undefined && cluster.namespaceOf(namespace)?.change !== undefined,
+      timedOut,
+      modeChanging: namespace !== undefined && cluster.namespaceOf(namespace)?.change !== undefined,
     })
   }
 
-  #sideOf({ descriptor, joint, merge }: LeaderStatus, view: View): MergeSide {
+  #sideOf({ descriptor, joint, merge }: LeaderStatus, view: ClusterView): MergeSide {
     const changing = joint || this.#state.cluster.moves.has(descriptor.id)
     const allLive = descriptor.peers.every((peer) => view.isLive(peer))
     return { descriptor, changing, allLive, ...merge }
@@ -182,7 +183,7 @@ export class Merges {
   #colocate(
     merge: MergeRecord,
     { to, remove }: Extract<MergeStep, { readonly step: 'move' }>,
-    view: View,
+    view: ClusterView,
   ): void {
     const { cluster, ids, context } = this.#state
     const store = to && storeOf(cluster, to)
@@ -198,9 +199,9 @@ export class Merges {
   #onCommitted(merge: MergeRecord, descriptor: RegionDescriptor): void {
     const { cluster, context } = this.#state
     const { source, target, rule } = merge
-    const burial = { source: descriptor, waits: descriptor.peers }
+    const cleanup = { source: descriptor, pending: descriptor.peers }
     this.#sealedAtMs.delete(source)
-    cluster.put({ of: 'merge', id: source, now: { ...merge, burial } })
+    cluster.put({ type: 'merge', id: source, value: { ...merge, cleanup } })
     context.meter.count(`plasma_placement_merges_total{rule="${rule}"}`)
     context.mark('driver.merged')
     context.log.info({ source, target, rule }, 'region merge committed')
@@ -231,17 +232,17 @@ export class Merges {
   #onDestroyed(source: RegionId, store: NodeName): void {
     const { cluster, context } = this.#state
     const merge = cluster.merges.get(source)
-    if (merge?.burial === undefined) return
-    const waits = merge.burial.waits.filter((peer) => peer.store !== store)
-    if (waits.length > 0) {
+    if (merge?.cleanup === undefined) return
+    const pending = merge.cleanup.pending.filter((peer) => peer.store !== store)
+    if (pending.length > 0) {
       cluster.put({
-        of: 'merge',
+        type: 'merge',
         id: source,
-        now: { ...merge, burial: { ...merge.burial, waits } },
+        value: { ...merge, cleanup: { ...merge.cleanup, pending } },
       })
     } else {
       endMerge(merge, cluster)
-      context.mark('driver.source-buried')
+      context.mark('driver.source-destroyed')
     }
   }
 }

@@ -6,12 +6,16 @@
 
 import { EMPTY } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { coverAll, modePhaseOver, modeStep } from '../../../core/flaredb/placement/mode.ts'
+import {
+  completePhase,
+  coversAllKeys,
+  nextModeStep,
+} from '../../../core/flaredb/placement/mode-change.ts'
 import type { ModeChangeRecord, NamespaceRecord } from '../../../core/flaredb/placement/records.ts'
 import type {
   NamespaceId,
-  RegionId,
   OperatorStep,
+  RegionId,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import { regionActor } from '../region/protocol.ts'
@@ -19,7 +23,7 @@ import { type HostedPeer, storeActor } from '../store/protocol.ts'
 import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'
 
 const MAX_CONCURRENT_REGIONS = 64
-const PHASE_RESULTS = { seal: 'sealed and in sync', carry: 'converted', unseal: 'unsealed' }
+const PHASE_RESULTS = { seal: 'sealed and in sync', convert: 'converted', unseal: 'unsealed' }
 
 interface Barrier {
   /** Describes what the barrier is waiting for. */
@@ -95,10 +99,10 @@ export class ModeChanges {
     for (const { id } of remaining.slice(0, MAX_CONCURRENT_REGIONS)) {
       this.#steps.run(id, (done) => this.#step(id, phase, done))
     }
-    if (remaining.length > 0 || !coverAll(regions) || phase.barrier?.poll() === false) return
+    if (remaining.length > 0 || !coversAllKeys(regions) || phase.barrier?.poll() === false) return
     context.log.info({ namespace: name, ...phase.change }, 'mode change phase completed')
     context.mark(`driver.mode-${phase.change.phase}`)
-    cluster.put({ of: 'namespace', id: name, now: modePhaseOver(record) })
+    cluster.put({ type: 'namespace', id: name, value: completePhase(record) })
   }
 
   #step(region: RegionId, phase: Phase, done: () => void): void {
@@ -126,7 +130,7 @@ export class ModeChanges {
   #conflictOf(region: RegionId): string | undefined {
     const { cluster } = this.#state
     if (cluster.moves.has(region)) return 'a move to finish'
-    if (cluster.foundings.has(region)) return 'its stores to bootstrap it'
+    if (cluster.bootstraps.has(region)) return 'its stores to bootstrap it'
     return cluster.mergeOf(region) && 'a merge to finish'
   }
 
@@ -137,14 +141,14 @@ export class ModeChanges {
     { descriptor, serving, mode }: LeaderStatus,
   ): Extract<OperatorStep, { readonly order: 'mode' }> | undefined {
     if (descriptor.id !== region || !serving) return undefined
-    const next = modeStep(change, mode)
+    const next = nextModeStep(change, mode)
     if (next.step === 'done') {
       blockers.delete(region)
       completed.add(region)
       return undefined
     }
     if (next.step === 'wait') {
-      blockers.set(region, next.why)
+      blockers.set(region, next.reason)
       return undefined
     }
     const without = descriptor.peers

@@ -1,18 +1,18 @@
 /** Creates, configures and drops namespaces, bootstraps their first region, and reports their usage. */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { modeOf } from '../../../core/flaredb/eventual/mode.ts'
-import { modeWanted } from '../../../core/flaredb/placement/mode.ts'
+import { modeOf } from '../../../core/flaredb/eventual/types.ts'
+import { pickStores } from '../../../core/flaredb/placement/cluster-view.ts'
+import { requestMode } from '../../../core/flaredb/placement/mode-change.ts'
 import {
   createNamespace,
   DEFAULT_NAMESPACE,
   dropNamespace,
   isNamespaceName,
-  viewNamespaces,
+  listNamespaces,
+  usageOf,
 } from '../../../core/flaredb/placement/namespaces.ts'
 import type { NamespaceRecord } from '../../../core/flaredb/placement/records.ts'
-import { pickStores } from '../../../core/flaredb/placement/spread.ts'
-import { usageOf } from '../../../core/flaredb/placement/usage.ts'
 import type {
   Namespace,
   NamespaceMode,
@@ -76,18 +76,19 @@ export class Namespaces {
       const record = this.#find(name, caller)
       if (record === undefined) return
       const quota = { bytes: bytes ?? record.quota.bytes, keys: keys ?? record.quota.keys }
-      this.#state.cluster.put({ of: 'namespace', id: name, now: { ...record, quota } })
+      this.#state.cluster.put({ type: 'namespace', id: name, value: { ...record, quota } })
       this.#replyWithList(name, caller)
     },
     'set-namespace-mode': ({ name, mode }, caller) => {
       const record = this.#find(name, caller)
       if (record === undefined) return
-      const updated = modeWanted(record, mode)
+      const updated = requestMode(record, mode)
       if (typeof updated === 'string') {
         reject(caller, 'busy', `the mode of namespace ${name} is changing: ${updated}`)
         return
       }
-      if (updated !== record) this.#state.cluster.put({ of: 'namespace', id: name, now: updated })
+      if (updated !== record)
+        this.#state.cluster.put({ type: 'namespace', id: name, value: updated })
       this.#replyWithList(name, caller)
     },
   }
@@ -100,12 +101,12 @@ export class Namespaces {
 
   /** Asks the stores that have not done so yet to create their peer of a namespace's first region. */
   bootstrapRegions(): void {
-    const pending = [...this.#state.cluster.foundings.values()]
-    if (pending.length === 0) return
+    const records = [...this.#state.cluster.bootstraps.values()]
+    if (records.length === 0) return
     // A peer must not exist before its IDs are durable: the next leader could allocate them again.
     this.#state.whenDurable(() => {
-      for (const { descriptor, waits } of pending) {
-        for (const store of waits) this.#bootstrap(descriptor, store)
+      for (const { descriptor, pending } of records) {
+        for (const store of pending) this.#bootstrap(descriptor, store)
       }
     })
   }
@@ -145,7 +146,7 @@ export class Namespaces {
 
   #replyWithList(name: string | undefined, caller: DriverCaller<'list-namespaces'>): void {
     const describe = (record: NamespaceRecord) => this.#modeChanges.describe(record)
-    this.#state.reply(caller, { namespaces: viewNamespaces(this.#state.cluster, name, describe) })
+    this.#state.reply(caller, { namespaces: listNamespaces(this.#state.cluster, name, describe) })
   }
 
   /** Rejects the caller and returns undefined if too few stores are available. */
@@ -193,9 +194,13 @@ export class Namespaces {
 
   #onBootstrapped(id: RegionId, store: NodeName): void {
     const { cluster } = this.#state
-    const record = cluster.foundings.get(id)
+    const record = cluster.bootstraps.get(id)
     if (record === undefined) return
-    const waits = record.waits.filter((name) => name !== store)
-    cluster.put({ of: 'founding', id, now: waits.length === 0 ? undefined : { ...record, waits } })
+    const pending = record.pending.filter((name) => name !== store)
+    cluster.put({
+      type: 'bootstrap',
+      id,
+      value: pending.length === 0 ? undefined : { ...record, pending },
+    })
   }
 }

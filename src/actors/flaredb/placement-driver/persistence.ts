@@ -1,7 +1,7 @@
 /** Loads and saves the placement driver's cluster state, which is stored in the system group. */
 
-import { Picture } from '../../../core/flaredb/placement/picture.ts'
-import type { Change } from '../../../core/flaredb/placement/records.ts'
+import { ClusterState } from '../../../core/flaredb/placement/cluster-state.ts'
+import type { StateChange } from '../../../core/flaredb/placement/records.ts'
 import {
   deleteOf,
   hasValue,
@@ -34,9 +34,9 @@ const MAX_TXN_BYTES = 256 * 1024
 export function loadClusterState(
   client: SystemClient,
   term: number,
-  onLoaded: (cluster: Picture | undefined) => void,
+  onLoaded: (cluster: ClusterState | undefined) => void,
 ): void {
-  const cluster = new Picture()
+  const cluster = new ClusterState()
 
   function readFrom(from: string): void {
     client.read([rangeOf(from, DRIVER_KEYS.to, PAGE_ROWS)], (ranges) => {
@@ -94,7 +94,7 @@ export class StateWriter {
   }
 
   /** Queues changes. They are written atomically unless they exceed the size of a transaction. */
-  append(changes: readonly Change[]): void {
+  append(changes: readonly StateChange[]): void {
     const batches = toBatches(changes.map(encodeChange))
     this.#queue.push(...batches)
     this.#appended += batches.length

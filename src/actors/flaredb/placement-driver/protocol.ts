@@ -17,12 +17,12 @@ import { declareActor, nodeNameSchema as node, request } from '../../../runtime/
 import { leadershipProtocol } from '../../chainfire/group/protocol.ts'
 import { peer } from '../../raft-host/schemas.ts'
 import {
-  quota,
   descriptor,
   epoch,
   key,
   MAX_SPLIT_PARTS,
   namespace as namespaceId,
+  quota,
   region,
   routedRegion,
   splitIds,
@@ -38,11 +38,11 @@ import {
   regionAction,
   regionReport,
   regionView,
+  ruleExplanation,
   storeLabel,
   storeLoad,
   storeState,
   storeView,
-  verdict,
 } from './schemas.ts'
 
 /** Callers page through longer lists, and stores spread them over several heartbeats. */
@@ -50,7 +50,7 @@ export const MAX_REGIONS_PER_MESSAGE = 1024
 const MAX_STORES = 1024
 const MAX_NAMESPACES = 1 << 16
 const MAX_ORPHANS = 1024
-const MAX_VERDICTS = 16
+const MAX_EXPLANATIONS = 16
 
 const driverRequest = <Body extends object, Reply>(fields: Fields<Body>, reply: Schema<Reply>) =>
   request(fields, { reply, error: driverError })
@@ -69,7 +69,7 @@ export const driverRequests = {
       /** All regions after a change of the driver epoch, otherwise those that have changed. */
       reports: list(regionReport, MAX_REGIONS_PER_MESSAGE),
       /** Regions that the store has stopped leading since its last heartbeat. */
-      left: list(region, MAX_REGIONS_PER_MESSAGE),
+      steppedDown: list(region, MAX_REGIONS_PER_MESSAGE),
       /** Peers that have long been without a leader. The driver notifies those that were removed. */
       orphans: list(struct({ descriptor, peer }), MAX_ORPHANS),
     },
@@ -79,7 +79,7 @@ export const driverRequests = {
       /** Versions superseded at or below the GC safe point may be deleted; 0 if there is none. */
       safePoint: timestamp,
       /** One for each namespace that has a quota. */
-      allowances: list(quota, MAX_NAMESPACES),
+      quotas: list(quota, MAX_NAMESPACES),
     }),
   ),
   /** Allocates region and peer ids for a split: `parts` - 1 sets, as the last part keeps its ids. */
@@ -129,7 +129,7 @@ export const driverRequests = {
   /** Returns each checker's and scheduler's reason for acting or not acting on a region. */
   'explain-region': driverRequest(
     { region },
-    struct({ region: regionView, verdicts: list(verdict, MAX_VERDICTS) }),
+    struct({ region: regionView, verdicts: list(ruleExplanation, MAX_EXPLANATIONS) }),
   ),
   /** Also returns the leader's node and its epoch, which is the system group's term. */
   'list-stores': driverRequest(

@@ -1,7 +1,10 @@
 /** Advances the GC safe point by the oracle's time, and maintains service safe points as PD does. */
 
-import { lockFloor } from '../../../core/flaredb/placement/lock-floor.ts'
-import { advanced, held } from '../../../core/flaredb/placement/safe-point.ts'
+import {
+  advanceSafePoint,
+  lockFloor,
+  updateServiceSafePoint,
+} from '../../../core/flaredb/placement/safe-point.ts'
 import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type { Timestamp } from '../../../core/flaredb/region/types.ts'
 import {
@@ -75,8 +78,8 @@ export class GcSafePoint {
   #apply({ request: { service, at, ttlMs }, caller }: Update, nowMs: number): void {
     const { cluster } = this.#state
     const untilMs = ttlMs === 0 ? 0 : nowMs + ttlMs
-    const record = held(cluster.safePoint, { service, at, untilMs })
-    if (record !== undefined) cluster.put({ of: 'safe-point', now: record })
+    const record = updateServiceSafePoint(cluster.safePoint, { service, at, untilMs })
+    if (record !== undefined) cluster.put({ type: 'safe-point', value: record })
     this.#reply(caller)
   }
 
@@ -87,16 +90,17 @@ export class GcSafePoint {
   #advance(now: Timestamp): void {
     const { cluster, limits, context } = this.#state
     const before = cluster.safePoint
-    const { oldest: oldestLock, silent } = lockFloor(this.#state.view())
-    if (silent > 0) {
+    const { oldest: oldestLock, unknown } = lockFloor(this.#state.view())
+    if (unknown > 0) {
       this.#nextAdvanceMs = Math.min(this.#nextAdvanceMs, context.nowMs + RETRY_INTERVAL_MS)
     }
-    const after = advanced(before, now, { keepMs: limits.keepVersionsMs, oldestLock })
+    const after = advanceSafePoint(before, now, { keepMs: limits.keepVersionsMs, oldestLock })
     const ageMs = physicalMs(now) - physicalMs(after.safePoint)
     context.meter.gauge('plasma_placement_safe_point_age_ms', ageMs)
-    context.meter.gauge('plasma_placement_safe_point_silent', silent)
-    if (after.safePoint === before.safePoint && after.holds.length === before.holds.length) return
-    cluster.put({ of: 'safe-point', now: after })
+    context.meter.gauge('plasma_placement_safe_point_silent', unknown)
+    if (after.safePoint === before.safePoint && after.services.length === before.services.length)
+      return
+    cluster.put({ type: 'safe-point', value: after })
     this.#state.whenDurable(() => {
       if (after.safePoint > this.#published) this.#published = after.safePoint
     })

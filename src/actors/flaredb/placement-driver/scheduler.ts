@@ -5,13 +5,12 @@
  * status, so a new leader can continue it. A leader transfer is sent once and is not persisted.
  */
 
-import { type Decision, decide } from '../../../core/flaredb/placement/decide.ts'
+import type { ClusterView } from '../../../core/flaredb/placement/cluster-view.ts'
 import { beginMerge } from '../../../core/flaredb/placement/merge.ts'
-import { beginMove, hopeless } from '../../../core/flaredb/placement/move.ts'
-import type { RegionSeen } from '../../../core/flaredb/placement/regions.ts'
-import { nextStep } from '../../../core/flaredb/placement/step.ts'
-import type { View } from '../../../core/flaredb/placement/view.ts'
-import type { RegionId, OperatorStep } from '../../../core/flaredb/region/types.ts'
+import { beginMove, nextMoveStep, reasonToCancel } from '../../../core/flaredb/placement/move.ts'
+import type { RegionInfo } from '../../../core/flaredb/placement/region-index.ts'
+import { type Decision, decide } from '../../../core/flaredb/placement/rules.ts'
+import type { OperatorStep, RegionId } from '../../../core/flaredb/region/types.ts'
 import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'
 import type { Merges } from './merges.ts'
 
@@ -36,7 +35,7 @@ export class Scheduler {
   }
 
   /** Checks the next `patrolRegions` regions; the limit keeps the turn short. */
-  patrol(view: View): void {
+  patrol(view: ClusterView): void {
     const { cluster, limits, context } = this.#state
     for (const [id, untilMs] of this.#transferCooldownUntilMs) {
       if (untilMs <= context.nowMs) this.#transferCooldownUntilMs.delete(id)
@@ -56,28 +55,28 @@ export class Scheduler {
   }
 
   /** Runs the next step of every move, and cancels those that can no longer succeed. */
-  advanceMoves(view: View): void {
+  advanceMoves(view: ClusterView): void {
     const { cluster, context } = this.#state
     for (const move of cluster.moves.values()) {
       const { region, rule, reason } = move
-      const cause = hopeless(move, cluster.regions.get(region), view, context.wallMs)
+      const cause = reasonToCancel(move, cluster.regions.get(region), view, context.wallMs)
       if (cause === undefined) this.#steps.run(region, (done) => this.#stepMove(region, done))
       else {
         context.log.warn({ region, rule, reason, cause }, 'replica move cancelled')
-        cluster.put({ of: 'move', id: region, now: undefined })
+        cluster.put({ type: 'move', id: region, value: undefined })
       }
     }
   }
 
-  #startOperator(region: RegionSeen, { rule, wish: operator }: Decision, view: View): void {
+  #startOperator(region: RegionInfo, { rule, operator }: Decision, view: ClusterView): void {
     const { ids, context } = this.#state
     const { descriptor, leader } = region
     const { id } = descriptor
-    if (operator.want === 'move') {
+    if (operator.type === 'move') {
       const { reason, add, remove } = beginMove(region, rule, operator, view, ids, context.wallMs)
       context.meter.count(`plasma_placement_moves_total{rule="${rule}"}`)
       context.log.info({ region: id, rule, reason, to: add?.store, remove }, 'replica move started')
-    } else if (operator.want === 'merge') {
+    } else if (operator.type === 'merge') {
       if (this.#merges.isCoolingDown(id)) return
       const { into, reason } = operator
       beginMerge(id, into, { rule, reason, sinceMs: context.wallMs }, view)
@@ -88,7 +87,7 @@ export class Scheduler {
       if (leader === undefined || target === undefined) return
       if (cooldowns.has(id) || cooldowns.size >= MAX_TRANSFERS) return
       cooldowns.set(id, context.nowMs + TRANSFER_COOLDOWN_MS)
-      view.transferred(leader, target.store)
+      view.addTransfer(leader, target.store)
       this.#state.sendOrder(leader, descriptor, { order: 'transfer', to: target.peer }, () => {})
     }
   }
@@ -118,10 +117,10 @@ export class Scheduler {
       .filter(({ state, down }) => state === 'replicate' && !down)
       .filter(({ match }) => lastIndex - match <= MAX_CAUGHT_UP_LAG)
       .map(({ peer }) => peer)
-    const next = nextStep(move, { descriptor, leader, joint, caughtUp })
+    const next = nextMoveStep(move, { descriptor, leader, joint, caughtUp })
     if (next.step === 'wait') return undefined
     if (next.step !== 'done') return next.order
-    cluster.put({ of: 'move', id: region, now: undefined })
+    cluster.put({ type: 'move', id: region, value: undefined })
     context.mark('driver.moved')
     return undefined
   }

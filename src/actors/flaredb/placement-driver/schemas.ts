@@ -19,11 +19,11 @@ import type {
   RegionAction,
   RegionReport,
   RegionView,
+  RuleExplanation,
   StoreLabel,
   StoreLoad,
   StoreState,
   StoreView,
-  Verdict,
 } from '../../../core/flaredb/placement/types.ts'
 import type { Namespace, NamespaceMode } from '../../../core/flaredb/region/types.ts'
 import { nodeNameSchema as node } from '../../../runtime/index.ts'
@@ -79,7 +79,7 @@ export const storeView: Schema<StoreView> = struct({
   incarnation: name,
   state: storeState,
   contact: oneOf('live', 'silent', 'dead'),
-  heardMs: optional(count),
+  heartbeatAgeMs: optional(count),
   labels: list(storeLabel, MAX_LABELS),
   load: storeLoad,
 })
@@ -92,7 +92,7 @@ export const regionView: Schema<RegionView> = struct({
   keys: count,
   writes: count,
   reads: count,
-  heardMs: optional(count),
+  heartbeatAgeMs: optional(count),
   doing: optional(description),
 })
 
@@ -105,7 +105,11 @@ export const namespaceView: Schema<NamespaceView> = struct({
   keys: count,
 })
 
-export const verdict: Schema<Verdict> = struct({ rule: name, acts: bool, reason: description })
+export const ruleExplanation: Schema<RuleExplanation> = struct({
+  rule: name,
+  acts: bool,
+  reason: description,
+})
 
 export const regionAction: Schema<RegionAction> = union('action', {
   split: struct({ keys: list(key, MAX_SPLIT_PARTS) }),

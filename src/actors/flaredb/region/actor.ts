@@ -4,7 +4,7 @@
  */
 
 import { must } from '../../../base/assert.ts'
-import { type RegionId, type RegionError, regionId } from '../../../core/flaredb/region/types.ts'
+import { type RegionError, type RegionId, regionId } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
   type ActorDefinition,
@@ -16,10 +16,10 @@ import {
   handleRequests,
   ScopedContext,
 } from '../../../runtime/index.ts'
-import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { escalateCorruption, recoverRaft } from '../../raft-host/log-store.ts'
 import { regionGroup } from '../peer-bootstrap.ts'
-import { type PeerMarker, readPeerMarker, peerMarkerKey } from '../rows/region-marks.ts'
+import { type PeerMarker, peerMarkerKey, readPeerMarker } from '../rows/store.ts'
 import { destroyPeer, resumeDestroy } from './destroy.ts'
 import { rejectEventual } from './eventual/replica.ts'
 import { type DestroyReason, isDropped, Peer } from './peer.ts'
@@ -77,15 +77,18 @@ class RegionActor implements Actor<RegionProtocol> {
     this.#id = region
     this.#peerContext = new ScopedContext(context, () => this.#afterInput())
     const key = peerMarkerKey(region)
-    const mark = readPeerMarker([key, must(context.read(key), 'a region on disk has a mark')])
-    if (mark.alive) this.#recover(mark, options, ports)
+    const marker = readPeerMarker([
+      key,
+      must(context.read(key), 'a region on disk has a peer marker'),
+    ])
+    if (marker.alive) this.#recover(marker, options, ports)
     else {
       const descriptor = readMeta(region, (row) => context.read(row))?.descriptor
       resumeDestroy(context, {
         region,
-        peer: mark.peer,
+        peer: marker.peer,
         descriptor,
-        merged: mark.absorbed === true,
+        merged: marker.absorbed === true,
       })
     }
   }

@@ -2,7 +2,7 @@
 
 import type { EventualOp } from '../../../core/flaredb/eventual/types.ts'
 import type { Size } from '../../../core/flaredb/region/entry.ts'
-import { type Quota, checkQuota, containsPut } from '../../../core/flaredb/region/quota.ts'
+import { checkQuota, containsPut, type Quota } from '../../../core/flaredb/region/limits.ts'
 import type { RegionCommand, RegionError } from '../../../core/flaredb/region/types.ts'
 import type { DiskAdmission } from '../../raft-host/admission.ts'
 
@@ -10,7 +10,7 @@ const BUSY_RETRY_MS = 200
 
 export class Admission {
   /** Undefined if the namespace has no known quota. */
-  allowance: Quota | undefined
+  quota: Quota | undefined
   readonly #disk: DiskAdmission
 
   constructor(disk: DiskAdmission) {
@@ -36,7 +36,7 @@ export class Admission {
   }
 
   #checkQuota(addsData: () => boolean, size: Size): RegionError | undefined {
-    return this.allowance && addsData() ? checkQuota(this.allowance, size) : undefined
+    return this.quota && addsData() ? checkQuota(this.quota, size) : undefined
   }
 }
 

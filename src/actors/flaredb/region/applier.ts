@@ -6,10 +6,10 @@
 
 import { must } from '../../../base/assert.ts'
 import type {
+  AdminResult,
   AppliedEntry,
   MergeSourceState,
-  AdminResult,
-} from '../../../core/flaredb/region/applied.ts'
+} from '../../../core/flaredb/region/replica-state.ts'
 import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import { decodeConfiguration } from '../../../core/raft/configuration.ts'
 import type { Entry } from '../../../core/raft/types.ts'
@@ -50,7 +50,7 @@ export class Applier {
       if (applied === undefined) break
       count += 1
       for (const write of applied.writes) ops.push(regionOp(data, write))
-      this.#replica.ring?.add(applied.writes)
+      this.#replica.changeBuffer?.add(applied.writes)
       if (applied.structure !== undefined) {
         for (const op of this.#observer.onStructureChange(applied.structure)) ops.push(op)
       }
@@ -65,7 +65,8 @@ export class Applier {
   /** Returns undefined if the entry must wait for its merge source. */
   #applyEntry(entry: Entry): AppliedEntry | undefined {
     const { state } = this.#replica
-    if (entry.kind === 'config') return state.applyConfChange(entry, decodeConfiguration(entry.data))
+    if (entry.kind === 'config')
+      return state.applyConfChange(entry, decodeConfiguration(entry.data))
     if (entry.kind === 'noop') {
       state.skip(entry)
       return NO_EFFECT

@@ -2,18 +2,17 @@
  * Long polls of a region's change feed, on the leader.
  *
  * A poll waits here until there is a change to report or its time is up. It then becomes an ordinary
- * read, which provides all guarantees. While there are subscribers, a ring keeps recent changes in
+ * read, which provides all guarantees. While there are subscribers, a buffer keeps recent changes in
  * memory.
  */
 
-import type { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
+import { ChangeBuffer } from '../../../core/flaredb/region/change-buffer.ts'
 import { intersect } from '../../../core/flaredb/region/descriptor.ts'
-import { computeResolvedTs } from '../../../core/flaredb/region/feed/reach.ts'
-import { ChangeBuffer } from '../../../core/flaredb/region/feed/ring.ts'
-import type { ChangesRequest } from '../../../core/flaredb/region/feed/types.ts'
+import type { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
 import { MAX_FEED_POLLS } from '../../../core/flaredb/region/limits.ts'
+import { computeResolvedTs } from '../../../core/flaredb/region/read/changes.ts'
 import { laterTs, NO_TS } from '../../../core/flaredb/region/timestamps.ts'
-import type { RegionEpoch } from '../../../core/flaredb/region/types.ts'
+import type { ChangesRequest, RegionEpoch } from '../../../core/flaredb/region/types.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import type { Leadership } from './leadership.ts'
 import type { RegionMessage } from './protocol.ts'
@@ -21,14 +20,14 @@ import type { ReadCaller, Reads } from './reads.ts'
 import type { Replica } from './replica.ts'
 
 interface Poll {
-  readonly wish: ChangesRequest
+  readonly request: ChangesRequest
   readonly epoch: RegionEpoch
   readonly caller: ReadCaller
   readonly deadlineMs: number
 }
 
 const MAX_WAIT_MS = 10_000
-/** The ring is dropped this long after the last poll. */
+/** The buffer is dropped this long after the last poll. */
 const RING_IDLE_MS = 5000
 const BUSY_RETRY_MS = 200
 
@@ -48,7 +47,7 @@ export class ChangeFeed {
     this.#timer = replica.context.createTimer(() => this.#onTimer())
   }
 
-  onPoll({ epoch, wish, waitMs }: RegionMessage<'changes'>, caller: ReadCaller): void {
+  onPoll({ epoch, request, waitMs }: RegionMessage<'changes'>, caller: ReadCaller): void {
     const { evaluator } = this.#leadership
     const error = this.#reads.check(epoch)
     if (error !== undefined || evaluator === undefined) {
@@ -61,30 +60,34 @@ export class ChangeFeed {
     }
     const { nowMs } = this.#replica.context
     this.#lastPollMs = nowMs
-    const ring = this.#ensureRing()
-    const poll = { wish, epoch, caller, deadlineMs: nowMs + Math.min(waitMs, MAX_WAIT_MS) }
-    if (waitMs === 0 || wish.cursor !== undefined || this.#hasChanges(wish, ring, evaluator)) {
+    const buffer = this.#ensureBuffer()
+    const poll = { request, epoch, caller, deadlineMs: nowMs + Math.min(waitMs, MAX_WAIT_MS) }
+    if (
+      waitMs === 0 ||
+      request.cursor !== undefined ||
+      this.#hasChanges(request, buffer, evaluator)
+    ) {
       this.#read(poll)
     } else this.#polls.push(poll)
     this.#wakeBy(this.#polls.length > 0 ? poll.deadlineMs : nowMs + RING_IDLE_MS)
   }
 
   onApplied(): void {
-    const { ring } = this.#replica
+    const { changeBuffer: buffer } = this.#replica
     const { evaluator } = this.#leadership
-    if (this.#polls.length === 0 || ring === undefined || evaluator === undefined) return
-    this.#release(({ wish }) => this.#hasChanges(wish, ring, evaluator))
+    if (this.#polls.length === 0 || buffer === undefined || evaluator === undefined) return
+    this.#release(({ request }) => this.#hasChanges(request, buffer, evaluator))
   }
 
-  /** The ring stays valid after a split, but subscribers must poll again with the new epoch. */
+  /** The buffer stays valid after a split, but subscribers must poll again with the new epoch. */
   onSplit(): void {
-    const { ring, descriptor } = this.#replica
-    if (ring !== undefined) ring.version = descriptor.epoch.version
+    const { changeBuffer: buffer, descriptor } = this.#replica
+    if (buffer !== undefined) buffer.version = descriptor.epoch.version
     this.#release(() => true)
   }
 
   stop(): void {
-    this.#replica.ring = undefined
+    this.#replica.changeBuffer = undefined
     this.#release(() => true)
     this.#timer.cancel()
   }
@@ -96,29 +99,36 @@ export class ChangeFeed {
     if (this.#polls.length > 0) {
       this.#wakeBy(Math.min(...this.#polls.map(({ deadlineMs }) => deadlineMs)))
     } else if (idleAtMs > nowMs) this.#wakeBy(idleAtMs)
-    else this.#replica.ring = undefined
+    else this.#replica.changeBuffer = undefined
   }
 
-  #ensureRing(): ChangeBuffer {
-    const { state, descriptor, ring } = this.#replica
+  #ensureBuffer(): ChangeBuffer {
+    const { state, descriptor, changeBuffer: buffer } = this.#replica
     const { version } = descriptor.epoch
-    if (ring?.version === version) return ring
-    this.#replica.ring = new ChangeBuffer(state.maxCommitTs, version)
-    return this.#replica.ring
+    if (buffer?.version === version) return buffer
+    this.#replica.changeBuffer = new ChangeBuffer(state.maxCommitTs, version)
+    return this.#replica.changeBuffer
   }
 
   /**
-   * Whether a read would make progress. A subscriber behind the ring costs a disk scan, so it waits
-   * until one read can advance it into the ring.
+   * Whether a read would make progress. A subscriber behind the buffer costs a disk scan, so it waits
+   * until one read can advance it into the buffer.
    */
-  #hasChanges(wish: ChangesRequest, ring: ChangeBuffer, { maxIssuedCommitTs }: Evaluator): boolean {
+  #hasChanges(
+    request: ChangesRequest,
+    buffer: ChangeBuffer,
+    { maxIssuedCommitTs }: Evaluator,
+  ): boolean {
     const { state, descriptor } = this.#replica
-    const range = intersect(wish, descriptor)
+    const range = intersect(request, descriptor)
     if (range === undefined) return true
-    const lowest = wish.since < ring.floor ? ring.floor : ring.lowest(range, wish.since)
+    const lowest = request.since < buffer.floor ? buffer.floor : buffer.lowest(range, request.since)
     if (lowest === undefined) return false
-    const limit = laterTs(wish.at ?? NO_TS, maxIssuedCommitTs)
-    return lowest <= limit && lowest <= computeResolvedTs(state.locks, range, limit, wish.bypassTxns).resolved
+    const limit = laterTs(request.at ?? NO_TS, maxIssuedCommitTs)
+    return (
+      lowest <= limit &&
+      lowest <= computeResolvedTs(state.locks, range, limit, request.bypassTxns).resolved
+    )
   }
 
   #release(isDue: (poll: Poll) => boolean): void {
@@ -128,8 +138,8 @@ export class ChangeFeed {
     for (const poll of due) this.#read(poll)
   }
 
-  #read({ wish, epoch, caller }: Poll): void {
-    this.#reads.onRead({ kind: 'read', epoch, query: { op: 'changes', ...wish } }, caller)
+  #read({ request, epoch, caller }: Poll): void {
+    this.#reads.onRead({ kind: 'read', epoch, query: { op: 'changes', ...request } }, caller)
   }
 
   #wakeBy(dueMs: number): void {

@@ -6,27 +6,27 @@
  * or time runs out, a command that may be in the log fails as `undetermined`.
  */
 
-import type { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
-import { MAX_ENTRY_BYTES } from '../../../runtime/index.ts'
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
+import { ChurnMap } from '../../../base/churn-map.ts'
 import { NumberMap } from '../../../base/number-map.ts'
-import { ChurnMap } from '../../../base/passing-map.ts'
-import type { AppliedEntry } from '../../../core/flaredb/region/applied.ts'
 import type { RegionEntry } from '../../../core/flaredb/region/entry.ts'
-import { keysOf } from '../../../core/flaredb/region/evaluate/task.ts'
 import {
+  type Evaluator,
   type EvaluatorEffect,
+  keysOf,
   needsTimestamp,
-} from '../../../core/flaredb/region/evaluation.ts'
+} from '../../../core/flaredb/region/evaluator.ts'
+import type { AppliedEntry } from '../../../core/flaredb/region/replica-state.ts'
 import type {
+  CommandResult,
   RegionCommand,
   RegionEpoch,
   RegionError,
-  CommandResult,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
+import { MAX_ENTRY_BYTES } from '../../../runtime/index.ts'
 import { readVersionRow } from '../rows/region.ts'
 import type { Admission } from './admission.ts'
 import type { Leadership } from './leadership.ts'
@@ -44,13 +44,13 @@ interface PendingCommand {
 }
 
 interface Proposal {
-  readonly ticket: number
+  readonly taskId: number
   readonly term: number
   readonly startUs: number
 }
 
 interface TimestampRequest {
-  readonly ticket: number
+  readonly taskId: number
   /** Undefined if the evaluator already has the command and needs a newer timestamp. */
   readonly submit: { readonly command: RegionCommand; readonly epoch: RegionEpoch } | undefined
 }
@@ -65,25 +65,30 @@ const IGNORE_OUTCOME: CommandCaller = { replyNow: () => {}, rejectNow: () => {} 
  * The status of a transaction whose primary key is now in an eventual region. Committed transactions
  * had no locks left anywhere before the mode changed, so any remaining lock can never commit.
  */
-const ROLLED_BACK: CommandResult = { op: 'txn-is', status: 'rolled-back', commitTs: undefined, ttlMs: 0 }
+const ROLLED_BACK: CommandResult = {
+  op: 'txn-status',
+  status: 'rolled-back',
+  commitTs: undefined,
+  ttlMs: 0,
+}
 
 export class Commands {
   readonly #replica: Replica
   readonly #leadership: Leadership
   readonly #admission: Admission
-  /** By ticket, in order of arrival and therefore of deadline. */
+  /** By task id, in order of arrival and therefore of deadline. */
   readonly #pending = new ChurnMap<number, PendingCommand>()
   /** Unapplied proposals by log index. */
   readonly #proposals = new NumberMap<Proposal>()
   readonly #timestamps: TimestampBatcher<TimestampRequest>
-  #lastTicket = 0
+  #lastTaskId = 0
 
   constructor(replica: Replica, leadership: Leadership, admission: Admission) {
     this.#replica = replica
     this.#leadership = leadership
     this.#admission = admission
-    this.#timestamps = new TimestampBatcher(replica, (request, stamp) =>
-      this.#onTimestamp(request, stamp),
+    this.#timestamps = new TimestampBatcher(replica, (request, timestamp) =>
+      this.#onTimestamp(request, timestamp),
     )
   }
 
@@ -91,7 +96,7 @@ export class Commands {
     return this.#pending.size > 0
   }
 
-  onWrite({ command, epoch, stamp }: RegionMessage<'write'>, caller: CommandCaller): void {
+  onWrite({ command, epoch, timestamp }: RegionMessage<'write'>, caller: CommandCaller): void {
     const replica = this.#replica
     if (replica.isEventual && command.op === 'check-txn' && this.#check(epoch) === undefined) {
       caller.replyNow(ROLLED_BACK)
@@ -109,7 +114,7 @@ export class Commands {
     }
     replica.load.writes += 1
     replica.load.sampleKey(firstKey(command))
-    this.#submit(command, epoch, caller, stamp)
+    this.#submit(command, epoch, caller, timestamp)
   }
 
   /** Runs a command on the region's own behalf, bypassing admission control. */
@@ -139,22 +144,22 @@ export class Commands {
     const { context } = this.#replica
     const seconds = (context.stopwatchUs() - proposal.startUs) / 1e6
     context.meter.observe('plasma_region_commit_seconds', seconds)
-    if (proposal.term === term) this.#leadership.evaluator?.onApplied(proposal.ticket, outcome)
+    if (proposal.term === term) this.#leadership.evaluator?.onApplied(proposal.taskId, outcome)
   }
 
   /** Fails all pending commands after `Leadership.stop`, which returned `closed`. */
   stop(closed: Evaluator | undefined): void {
     if (closed !== undefined) this.#drain(closed)
     const error = this.#leadership.checkServing() ?? { reason: 'not-ready' }
-    for (const { ticket } of this.#timestamps.clear()) this.#reject(ticket, error)
+    for (const { taskId } of this.#timestamps.clear()) this.#reject(taskId, error)
     this.#proposals.clear()
   }
 
   tick(): void {
     this.#timestamps.tick()
-    for (const [ticket, { deadlineMs }] of this.#pending) {
+    for (const [taskId, { deadlineMs }] of this.#pending) {
       if (deadlineMs > this.#replica.context.nowMs) return
-      this.#takeCaller(ticket)?.rejectNow(UNDETERMINED)
+      this.#takeCaller(taskId)?.rejectNow(UNDETERMINED)
     }
   }
 
@@ -177,41 +182,45 @@ export class Commands {
     command: RegionCommand,
     epoch: RegionEpoch,
     caller: CommandCaller,
-    stamp: Timestamp | undefined,
+    timestamp: Timestamp | undefined,
   ): void {
     const { context, options } = this.#replica
-    const ticket = ++this.#lastTicket
+    const taskId = ++this.#lastTaskId
     const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
-    this.#pending.set(ticket, { caller, deadlineMs })
-    if (stamp === undefined && needsTimestamp(command)) {
-      this.#timestamps.add({ ticket, submit: { command, epoch } })
+    this.#pending.set(taskId, { caller, deadlineMs })
+    if (timestamp === undefined && needsTimestamp(command)) {
+      this.#timestamps.add({ taskId, submit: { command, epoch } })
     } else {
-      if (stamp !== undefined) this.#leadership.observeTimestamp(stamp)
-      this.#leadership.evaluator?.submit(ticket, command, stamp)
+      if (timestamp !== undefined) this.#leadership.observeTimestamp(timestamp)
+      this.#leadership.evaluator?.submit(taskId, command, timestamp)
     }
     this.#replica.host.flushSoon()
   }
 
-  #onTimestamp(request: TimestampRequest, stamp: Timestamp | undefined): void {
-    const { ticket, submit } = request
-    if (stamp === undefined) {
+  #onTimestamp(request: TimestampRequest, timestamp: Timestamp | undefined): void {
+    const { taskId, submit } = request
+    if (timestamp === undefined) {
       if (submit === undefined) this.#timestamps.defer(request)
-      else this.#reject(ticket, BUSY)
+      else this.#reject(taskId, BUSY)
       return
     }
     const { evaluator } = this.#leadership
-    this.#leadership.observeTimestamp(stamp)
+    this.#leadership.observeTimestamp(timestamp)
     if (submit === undefined) {
-      evaluator?.onTimestamp(ticket, stamp)
+      evaluator?.onTimestamp(taskId, timestamp)
       return
     }
     const error = this.#leadership.checkServing() ?? this.#replica.checkEpoch(submit.epoch, 'data')
-    if (error !== undefined) this.#reject(ticket, error)
-    else evaluator?.submit(ticket, submit.command, stamp)
+    if (error !== undefined) this.#reject(taskId, error)
+    else evaluator?.submit(taskId, submit.command, timestamp)
   }
 
   #drain(evaluator: Evaluator): void {
-    for (let effects = evaluator.takeEffects(); effects.length > 0; effects = evaluator.takeEffects()) {
+    for (
+      let effects = evaluator.takeEffects();
+      effects.length > 0;
+      effects = evaluator.takeEffects()
+    ) {
       for (const effect of effects) this.#perform(evaluator, effect)
     }
   }
@@ -229,16 +238,16 @@ export class Commands {
         })
         return
       }
-      case 'stamp':
-        this.#timestamps.add({ ticket: taskId, submit: undefined })
+      case 'timestamp':
+        this.#timestamps.add({ taskId, submit: undefined })
         return
       case 'propose':
         this.#propose(evaluator, taskId, effect.entry)
         return
-      case 'answer':
+      case 'reply':
         this.#takeCaller(taskId)?.replyNow(effect.result)
         return
-      case 'refuse':
+      case 'reject':
         this.#reject(taskId, effect.error)
         return
       case 'undetermined':
@@ -246,25 +255,25 @@ export class Commands {
     }
   }
 
-  #propose(evaluator: Evaluator, ticket: number, entry: RegionEntry): void {
+  #propose(evaluator: Evaluator, taskId: number, entry: RegionEntry): void {
     const data = encodeRegionEntry(entry)
     // An entry that does not fit in a frame could never be replicated, and would block all later ones.
     if (data.length > MAX_ENTRY_BYTES) {
-      evaluator.onDropped(ticket, { reason: 'too-large' })
+      evaluator.onDropped(taskId, { reason: 'too-large' })
       return
     }
     const { raft, context } = this.#replica
     const outcome = raft.propose(data)
     if (outcome.ok) {
       const { index, term } = outcome
-      this.#proposals.set(index, { ticket, term, startUs: context.stopwatchUs() })
+      this.#proposals.set(index, { taskId, term, startUs: context.stopwatchUs() })
     } else {
-      evaluator.onDropped(ticket, outcome.reason === 'overloaded' ? BUSY : { reason: 'not-ready' })
+      evaluator.onDropped(taskId, outcome.reason === 'overloaded' ? BUSY : { reason: 'not-ready' })
     }
   }
 
-  #reject(ticket: number, error: RegionError): void {
-    this.#takeCaller(ticket)?.rejectNow(this.#withRoutingHints(error))
+  #reject(taskId: number, error: RegionError): void {
+    this.#takeCaller(taskId)?.rejectNow(this.#withRoutingHints(error))
   }
 
   /** The evaluator has no information about the leader or about other regions. */
@@ -273,9 +282,9 @@ export class Commands {
     return error.reason === 'not-leader' ? (this.#leadership.checkServing() ?? error) : error
   }
 
-  #takeCaller(ticket: number): CommandCaller | undefined {
-    const pending = this.#pending.get(ticket)
-    this.#pending.delete(ticket)
+  #takeCaller(taskId: number): CommandCaller | undefined {
+    const pending = this.#pending.get(taskId)
+    this.#pending.delete(taskId)
     return pending?.caller
   }
 }

@@ -5,13 +5,13 @@
  * a restart can tell whether any are left. Finally the store stops the actor.
  */
 
-import { descriptorKey } from '../rows/group-keys.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { deleteRows, scanRanges } from '../../raft-host/io.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
 import { EventualKeys } from '../rows/eventual.ts'
+import { descriptorKey } from '../rows/group-keys.ts'
 import { NamespaceKeys } from '../rows/keyspace.ts'
 import { storeActor } from '../store/protocol.ts'
 

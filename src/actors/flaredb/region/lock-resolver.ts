@@ -12,8 +12,8 @@ import { containsKey, keyAfter } from '../../../core/flaredb/region/descriptor.t
 import type { LockRow } from '../../../core/flaredb/region/rows.ts'
 import { composeTs, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
-  RegionCommand,
   CommandResult,
+  RegionCommand,
   RoutedRegion,
 } from '../../../core/flaredb/region/types.ts'
 import type { Commands } from './commands.ts'
@@ -106,7 +106,7 @@ export class LockResolver {
     const { id, epoch } = region.descriptor
     const now = composeTs(Math.floor(this.#leadership.oracleMs), 0)
     const command: RegionCommand = { op: 'check-txn', primary, startTs, now, readerTs: undefined }
-    const request = { kind: 'write', epoch, command, stamp: undefined } as const
+    const request = { kind: 'write', epoch, command, timestamp: undefined } as const
     context.ask(regionActor.ref(region.leader, String(id)), request, ASK_OPTIONS, (result) => {
       if (txn !== this.#current) return
       this.#current = undefined
@@ -141,8 +141,8 @@ function resolveCommand(
   { startTs, keys }: ExpiredTxn,
   status: CommandResult,
 ): RegionCommand | undefined {
-  if (status.op !== 'txn-is' || status.status === 'alive') return undefined
+  if (status.op !== 'txn-status' || status.status === 'alive') return undefined
   if (status.status === 'rolled-back') return { op: 'rollback', startTs, keys }
-  const commit = must(status.commitTs, 'a committed transaction has a commit timestamp')
-  return { op: 'commit', startTs, commitTs: commit, keys }
+  const commitTs = must(status.commitTs, 'a committed transaction has a commit timestamp')
+  return { op: 'commit', startTs, commitTs, keys }
 }

@@ -11,8 +11,7 @@
  * disk corruption and is fatal.
  */
 
-import { ByteReader } from '../../../base/byte-reader.ts'
-import { ByteWriter } from '../../../base/byte-writer.ts'
+import { ByteReader, ByteWriter } from '../../../base/binary.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
 import {
@@ -42,8 +41,15 @@ import {
   versionPayloadBytes,
   writeLockPayload,
   writeVersionPayload,
-} from '../rows/values.ts'
-import { descriptor, epoch, key, regionPeer, splitIds, timestamp as stamp } from '../schemas.ts'
+} from '../rows/payloads.ts'
+import {
+  descriptor,
+  epoch,
+  key,
+  regionPeer,
+  splitIds,
+  timestamp as timestampSchema,
+} from '../schemas.ts'
 
 const VERSION = 1
 const DATA = 0
@@ -60,7 +66,7 @@ const RESULT_BYTES = 32
 const SAFE_POINT_BYTES = 8
 const FREED_BYTES = 16
 
-const ROWS = ['version', 'drop', 'lock', 'unlock', 'carried'] as const
+const ROWS = ['version', 'drop', 'lock', 'unlock', 'converted'] as const
 /** The kind and the key length. */
 const ROW_MIN_BYTES = 5
 
@@ -77,7 +83,7 @@ const adminEntry: Schema<AdminEntry> = union('type', {
   }),
   announce: struct({ epoch, driverEpoch: count, peer: regionPeer }),
   driver: struct({ driverEpoch: count }),
-  digest: struct({ version: count, at: stamp }),
+  digest: struct({ version: count, at: timestampSchema }),
   'prepare-merge': struct({ epoch, driverEpoch: count, target: descriptor }),
   'commit-merge': struct({ epoch, driverEpoch: count, source: descriptor }),
   'refuse-merge': struct({ epoch, driverEpoch: count }),
@@ -85,10 +91,10 @@ const adminEntry: Schema<AdminEntry> = union('type', {
   mode: struct({
     version: count,
     driverEpoch: count,
-    step: oneOf('seal', 'unseal', 'carry', 'switch'),
+    step: oneOf('seal', 'unseal', 'convert', 'switch'),
     mode,
     modeEpoch: count,
-    at: stamp,
+    at: timestampSchema,
     size,
   }),
 })
@@ -155,9 +161,12 @@ function decodeData(reader: ByteReader): DataEntry {
   const sessionResults = (flags & HAS_RESULTS) === 0 ? [] : readResults(reader)
   const safePoint = (flags & HAS_SAFE_POINT) === 0 ? undefined : timestamp(reader.uint64())
   const freed =
-    (flags & HAS_FREED) === 0 ? { rows: 0, bytes: 0 } : { rows: reader.count(), bytes: reader.count() }
+    (flags & HAS_FREED) === 0
+      ? { rows: 0, bytes: 0 }
+      : { rows: reader.count(), bytes: reader.count() }
   const rows = reader.uint32()
-  if (rows * ROW_MIN_BYTES > reader.remaining) throw new MalformedMessage('rows', 'a list of the declared length')
+  if (rows * ROW_MIN_BYTES > reader.remaining)
+    throw new MalformedMessage('rows', 'a list of the declared length')
   const writes: RegionWrite[] = []
   for (let i = 0; i < rows; i++) writes.push(readRow(reader))
   reader.end()
@@ -173,7 +182,8 @@ function writeResult(writer: ByteWriter, { idempotencyKey, version }: SessionRes
 
 function readResults(reader: ByteReader): SessionResult[] {
   const count = reader.uint32()
-  if (count * RESULT_BYTES > reader.remaining) throw new MalformedMessage('answers', 'a list of the declared length')
+  if (count * RESULT_BYTES > reader.remaining)
+    throw new MalformedMessage('results', 'a list of the declared length')
   return Array.from({ length: count }, () => readResult(reader))
 }
 
@@ -193,8 +203,8 @@ function rowBytes(write: RegionWrite): number {
       return ROW_MIN_BYTES + write.lock.key.length + 4 + lockPayloadBytes(write.lock)
     case 'unlock':
       return ROW_MIN_BYTES + write.key.length
-    case 'carried':
-      return ROW_MIN_BYTES + write.carried.key.length + 20 + write.carried.value.length
+    case 'converted':
+      return ROW_MIN_BYTES + write.converted.key.length + 20 + write.converted.value.length
   }
 }
 
@@ -219,11 +229,11 @@ function writeRow(writer: ByteWriter, write: RegionWrite): void {
     case 'unlock':
       writer.sized(write.key)
       break
-    case 'carried':
-      writer.sized(write.carried.key)
-      writer.uint64(write.carried.version)
-      writer.count(write.carried.expiryMs)
-      writer.sized(write.carried.value)
+    case 'converted':
+      writer.sized(write.converted.key)
+      writer.uint64(write.converted.version)
+      writer.count(write.converted.expiryMs)
+      writer.sized(write.converted.value)
       break
   }
 }
@@ -242,9 +252,9 @@ function readRow(reader: ByteReader): RegionWrite {
       return { row, lock: readLockPayload(key, reader.sized()) }
     case 'unlock':
       return { row, key }
-    case 'carried': {
+    case 'converted': {
       const version = timestamp(reader.uint64())
-      return { row, carried: { key, version, expiryMs: reader.count(), value: reader.sized() } }
+      return { row, converted: { key, version, expiryMs: reader.count(), value: reader.sized() } }
     }
     default:
       throw new MalformedMessage('row', `one of ${ROWS.join(', ')}`)

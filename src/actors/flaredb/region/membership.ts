@@ -8,8 +8,8 @@
 import type { PeerId } from '../../../base/ids.ts'
 import { peerOf } from '../../../core/flaredb/region/descriptor.ts'
 import type {
-  RegionDescriptor,
   OperatorStep,
+  RegionDescriptor,
   RegionPeer,
 } from '../../../core/flaredb/region/types.ts'
 import { isMember } from '../../../core/raft/configuration.ts'

@@ -5,14 +5,14 @@
  */
 
 import { must } from '../../../base/assert.ts'
-import type { ReplicaMeta } from '../../../core/flaredb/region/applied.ts'
-import { sameEpoch } from '../../../core/flaredb/region/epoch.ts'
+import { sameEpoch } from '../../../core/flaredb/region/descriptor.ts'
+import type { ReplicaMeta } from '../../../core/flaredb/region/replica-state.ts'
 import type { RegionDescriptor } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 import type { NodeActorOptions } from '../../options.ts'
 import { ownPeer } from '../peer-bootstrap.ts'
-import { peerMarkerOp } from '../rows/region-marks.ts'
+import { peerMarkerOp } from '../rows/store.ts'
 import type { Replica } from './replica.ts'
 import { readMeta } from './storage.ts'
 

@@ -8,10 +8,10 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
+import { sameEpoch } from '../../../core/flaredb/region/descriptor.ts'
 import type { MergeEntry } from '../../../core/flaredb/region/entry.ts'
-import { sameEpoch } from '../../../core/flaredb/region/epoch.ts'
 import { validateMerge } from '../../../core/flaredb/region/merge.ts'
-import type { RegionEpoch, RegionId, OperatorStep } from '../../../core/flaredb/region/types.ts'
+import type { OperatorStep, RegionEpoch, RegionId } from '../../../core/flaredb/region/types.ts'
 import { isJoint } from '../../../core/raft/configuration.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import type { Commands } from './commands.ts'
@@ -19,7 +19,7 @@ import type { Leadership } from './leadership.ts'
 import type { RegionMessage, RegionStatus } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
-type MergeOrder = Extract<OperatorStep, { readonly order: MergeEntry['type'] }>
+type MergeStep = Extract<OperatorStep, { readonly order: MergeEntry['type'] }>
 
 /** The most entries that a follower may lag when PrepareMerge is proposed. */
 const MAX_LOG_GAP = 20
@@ -65,7 +65,7 @@ export class Merges {
   }
 
   /** Returns an error, or undefined if the step was proposed. */
-  order(order: MergeOrder, driverEpoch: number): string | undefined {
+  order(order: MergeStep, driverEpoch: number): string | undefined {
     const { adminPending, descriptor } = this.#replica
     if (adminPending) return 'a split or merge is in progress'
     const header = { epoch: descriptor.epoch, driverEpoch }

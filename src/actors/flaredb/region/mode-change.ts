@@ -5,7 +5,7 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import { versionOf } from '../../../core/flaredb/eventual/stamp.ts'
+import { versionOf } from '../../../core/flaredb/eventual/hybrid-clock.ts'
 import type { ModeProgress } from '../../../core/flaredb/region/mode.ts'
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type { OperatorStep, RegionPeer, Timestamp } from '../../../core/flaredb/region/types.ts'
@@ -14,7 +14,7 @@ import type { Leadership } from './leadership.ts'
 import { RowCleaner, RowConverter } from './mode-conversion.ts'
 import type { Replica } from './replica.ts'
 
-type ModeOrder = Extract<OperatorStep, { readonly order: 'mode' }>
+type ModeStep = Extract<OperatorStep, { readonly order: 'mode' }>
 
 const POLL_INTERVAL_MS = 500
 const POLL_TIMEOUT_MS = 1000
@@ -50,17 +50,17 @@ export class ModeChange {
     return this.#replica.isLeader && this.#replica.state.mode.sealed
   }
 
-  get standing(): ModeProgress {
+  get progress(): ModeProgress {
     const { mode, conversionTs } = this.#replica.state
     const waits = this.waiting ? this.#blockers([]) : []
-    return { mode, carrying: conversionTs !== undefined, waits }
+    return { mode, converting: conversionTs !== undefined, waits }
   }
 
   /** Returns the reason why the step cannot run now, or undefined if it is done or in progress. */
-  order(order: ModeOrder, driverEpoch: number): string | undefined {
+  order(order: ModeStep, driverEpoch: number): string | undefined {
     const { mode, conversionTs } = this.#replica.state
     if (this.#replica.adminPending) return 'a split or merge is in progress'
-    if (order.step !== 'carry') {
+    if (order.step !== 'convert') {
       if (mode.epoch >= order.modeEpoch) return undefined
       if (conversionTs !== undefined) return 'the rows are being converted'
       return this.#propose(order, driverEpoch, NO_TS)
@@ -145,7 +145,7 @@ export class ModeChange {
     return descriptor.peers.filter(({ peer }) => peer !== self)
   }
 
-  #mayConvert(order: ModeOrder, timestamp: Timestamp): boolean {
+  #mayConvert(order: ModeStep, timestamp: Timestamp): boolean {
     const { mode, conversionTs } = this.#replica.state
     if (!mode.sealed || mode.epoch !== order.modeEpoch || conversionTs !== undefined) return false
     // Versions must not decrease, so the oracle has to catch up with the hybrid logical clock first.
@@ -154,7 +154,7 @@ export class ModeChange {
     return this.#blockers(order.without).length === 0
   }
 
-  #propose(order: ModeOrder, driverEpoch: number, at: Timestamp): string | undefined {
+  #propose(order: ModeStep, driverEpoch: number, at: Timestamp): string | undefined {
     const outcome = this.#replica.propose({
       type: 'mode',
       version: this.#replica.descriptor.epoch.version,

@@ -1,13 +1,12 @@
 /** The data side of a mode change: converting rows to the new mode and deleting those of the old. */
 
-import { eventualStateKey } from '../rows/group-keys.ts'
-import type { ModeEntry } from '../../../core/flaredb/region/mode.ts'
-import { EventualConverter, convertToVersions } from '../../../core/flaredb/region/mode-rows.ts'
+import type { ModeEntry } from '../../../core/flaredb/region/entry.ts'
+import { convertToVersions, EventualConverter } from '../../../core/flaredb/region/mode.ts'
 import { type RegionWrite, versionBytes } from '../../../core/flaredb/region/rows.ts'
 import type { Timestamp } from '../../../core/flaredb/region/types.ts'
-import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../../storage/pages.ts'
-import type { KeyRange } from '../../../storage/store.ts'
+import { DEFAULT_PAGE_LIMIT, type KeyRange, rangeAfter } from '../../../storage/store.ts'
 import { EventualKeys, readEventualRow } from '../rows/eventual.ts'
+import { eventualStateKey } from '../rows/group-keys.ts'
 import { readVersionRow } from '../rows/region.ts'
 import type { Replica } from './replica.ts'
 
@@ -73,7 +72,7 @@ export class RowConverter {
       pending: [],
       proposedIndex: undefined,
     }
-    context.mark('region.carrying')
+    context.mark('region.converting')
     this.#continue(this.#conversion)
   }
 
@@ -191,6 +190,6 @@ const eventualRange = ({ descriptor }: Replica): KeyRange =>
 
 function bytesOf(write: RegionWrite): number {
   if (write.row === 'version') return versionBytes(write.version)
-  if (write.row !== 'carried') return 0
-  return ROW_OVERHEAD_BYTES + write.carried.key.length + write.carried.value.length
+  if (write.row !== 'converted') return 0
+  return ROW_OVERHEAD_BYTES + write.converted.key.length + write.converted.value.length
 }

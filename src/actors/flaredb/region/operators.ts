@@ -3,7 +3,7 @@
  * epoch is not current or if it comes from a deposed driver. Both are checked again at apply time.
  */
 
-import { checkEpoch, type EpochUse } from '../../../core/flaredb/region/epoch.ts'
+import { checkEpoch, type EpochUse } from '../../../core/flaredb/region/descriptor.ts'
 import type { OperatorStep } from '../../../core/flaredb/region/types.ts'
 import type { Leadership } from './leadership.ts'
 import type { Membership } from './membership.ts'
@@ -35,7 +35,11 @@ const EPOCH_USES: Readonly<Record<OperatorStep['order'], EpochUse>> = {
   mode: 'data',
 }
 
-const ALLOWED_IN_MODE_CHANGE = new Set<OperatorStep['order']>(['mode', 'transfer', 'rollback-merge'])
+const ALLOWED_IN_MODE_CHANGE = new Set<OperatorStep['order']>([
+  'mode',
+  'transfer',
+  'rollback-merge',
+])
 
 /** Returns an error, or undefined if the step is done or in progress. */
 export function executeStep(deps: OperatorDeps, step: RegionMessage<'order'>): string | undefined {
@@ -78,8 +82,8 @@ function checkStep(
   if (driverEpoch < state.driverEpoch) {
     return `driver term ${driverEpoch} is superseded by term ${state.driverEpoch}`
   }
-  const verdict = checkEpoch(descriptor.epoch, epoch, EPOCH_USES[order.order])
-  return verdict === 'ok' ? undefined : `region epoch mismatch: ${verdict}`
+  const result = checkEpoch(descriptor.epoch, epoch, EPOCH_USES[order.order])
+  return result === 'ok' ? undefined : `region epoch mismatch: ${result}`
 }
 
 /** Logs the driver's term ahead of a step whose own entry cannot carry it. */

@@ -3,7 +3,7 @@
  * messages, applied entries, ticks and leader changes on to them.
  */
 
-import type { AppliedEntry, AdminResult } from '../../../core/flaredb/region/applied.ts'
+import type { AdminResult, AppliedEntry } from '../../../core/flaredb/region/replica-state.ts'
 import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import { dispatch, type Handlers, handleAll, shardOfKey } from '../../../runtime/index.ts'
@@ -158,8 +158,8 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
         this.#merged = true
       },
       'safe-point': ({ safePoint }) => this.#gc.onSafePoint(safePoint),
-      quota: ({ allowance }) => {
-        this.#admission.allowance = allowance
+      quota: ({ quota }) => {
+        this.#admission.quota = quota
       },
       report: () => this.#heartbeat.markDue(),
       'hand-over': () => {
@@ -280,7 +280,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   #onModeStep({ step, before }: Extract<AdminResult, { type: 'mode' }>): readonly StoreOp[] {
     this.replica.context.mark(`region.mode-${step}`)
     if (step === 'seal') this.splits.stop()
-    if (step === 'carry') this.modeChange.cleaner.stop()
+    if (step === 'convert') this.modeChange.cleaner.stop()
     if (step !== 'switch') return []
     this.#stopServing()
     this.modeChange.converter.stop()

@@ -31,20 +31,20 @@ import { livenessProtocol } from '../../failure-detector/protocol.ts'
 import { raftEnvelope, snapshotProtocol } from '../../raft-host/protocol.ts'
 import { peer } from '../../raft-host/schemas.ts'
 import {
-  quota,
   changesRequest,
+  commandResult,
   descriptor,
   epoch,
   eventualStatus,
   incarnation,
   MAX_PEERS,
-  queryResult,
-  regionCommand,
-  regionMode,
   operatorStep,
-  regionQuery,
+  queryResult,
+  quota,
+  regionCommand,
   regionError,
-  commandResult,
+  regionMode,
+  regionQuery,
   timestamp,
 } from '../schemas.ts'
 import { eventualProtocol } from './eventual/protocol.ts'
@@ -52,11 +52,11 @@ import { eventualProtocol } from './eventual/protocol.ts'
 /** `undetermined`: the write is in a Raft log, and this peer cannot tell whether it will commit. */
 export type RegionWriteError = RegionError | { readonly reason: 'undetermined' }
 
-const optionalRefusal = optional(regionError)
+const optionalError = optional(regionError)
 
 const writeError: Schema<RegionWriteError> = {
-  encode: (error) => optionalRefusal.encode(error.reason === 'undetermined' ? undefined : error),
-  decode: (value) => optionalRefusal.decode(value) ?? { reason: 'undetermined' },
+  encode: (error) => optionalError.encode(error.reason === 'undetermined' ? undefined : error),
+  decode: (value) => optionalError.decode(value) ?? { reason: 'undetermined' },
 }
 
 /** Client requests to the leader of a strong region. */
@@ -65,15 +65,15 @@ export const regionClientProtocol = {
   read: request({ epoch, query: regionQuery }, { reply: queryResult, error: regionError }),
   /** A long poll of the change feed: the reply is held until there are changes or `waitMs` pass. */
   changes: request(
-    { epoch, wish: changesRequest, waitMs: count },
+    { epoch, request: changesRequest, waitMs: count },
     { reply: queryResult, error: regionError },
   ),
   /**
-   * `stamp` is a timestamp that the oracle issued after the command arrived. Without it, the region
+   * `timestamp` is a timestamp that the oracle issued after the command arrived. Without it, the region
    * requests one.
    */
   write: request(
-    { epoch, command: regionCommand, stamp: optional(timestamp) },
+    { epoch, command: regionCommand, timestamp: optional(timestamp) },
     { reply: commandResult, error: writeError },
   ),
 }
@@ -106,7 +106,7 @@ const regionStatus = struct({
     /** On a target: the source of its latest CommitMerge. */
     absorbed: optional(descriptor),
   }),
-  mode: struct({ mode: regionMode, carrying: bool, waits: list(text(64), MAX_PEERS) }),
+  mode: struct({ mode: regionMode, converting: bool, waits: list(text(64), MAX_PEERS) }),
   /** Set in eventual mode: the state of this peer's data. */
   eventual: optional(eventualStatus),
   /** Replication progress. Empty except on the leader. */
@@ -139,10 +139,7 @@ export const regionAdminProtocol = {
   /** Returns this peer's result for the check at `index`, once it has one. */
   'get-digest': request({ index: count }, { reply: digestResult, error: regionError }),
   /** During a mode change. `clean`: no data of the other mode is left on this peer's disk. */
-  'get-mode': request(
-    {},
-    { reply: struct({ mode: regionMode, clean: bool }), error: regionError },
-  ),
+  'get-mode': request({}, { reply: struct({ mode: regionMode, clean: bool }), error: regionError }),
   /**
    * From the leader of a merge source to each of its peers. The reply confirms that `peer` has
    * durably applied PrepareMerge under `epoch`.
@@ -176,7 +173,7 @@ export const regionProtocol = {
   /** From the store to leaders: versions that were superseded at or before it may be collected. */
   'safe-point': message({ safePoint: timestamp }),
   /** From the store: the namespace's quota and usage, or undefined if the quota was lifted. */
-  quota: message({ allowance: optional(quota) }),
+  quota: message({ quota: optional(quota) }),
   /** The store has restarted and needs a region heartbeat. */
   report: message({}),
   /** The node is stopping. A leader transfers its leadership. */

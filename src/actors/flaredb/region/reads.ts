@@ -7,17 +7,23 @@
  */
 
 import { EMPTY } from '../../../base/bytes.ts'
-import { beginChanges } from '../../../core/flaredb/region/feed/reader.ts'
-import { type DataQuery, scanLocks, recheckLocks } from '../../../core/flaredb/region/read/locks.ts'
-import type { PageReader, PageRequest } from '../../../core/flaredb/region/read/page-reader.ts'
-import { type ReadStart, beginRead } from '../../../core/flaredb/region/read/readers.ts'
+import { beginChanges } from '../../../core/flaredb/region/read/changes.ts'
+import {
+  beginRead,
+  type DataQuery,
+  type PageReader,
+  type PageRequest,
+  type ReadStart,
+  recheckLocks,
+  scanLocks,
+} from '../../../core/flaredb/region/read/readers.ts'
 import type { VersionRow } from '../../../core/flaredb/region/rows.ts'
 import { NO_TS, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   QueryResult,
   RegionEpoch,
-  RegionQuery,
   RegionError,
+  RegionQuery,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
@@ -123,8 +129,8 @@ export class Reads {
     this.#commands.evaluate()
     const { at, wait } = evaluator.beginRead(query)
     const opened = this.#openReader(query, at)
-    if (opened.type === 'answer') {
-      caller.replyNow(opened.answer)
+    if (opened.type === 'result') {
+      caller.replyNow(opened.result)
       return
     }
     const scan = { request, query, at, reader: opened.reader }
@@ -137,13 +143,14 @@ export class Reads {
   }
 
   #openReader(query: VersionQuery, at: Timestamp): ReadStart {
-    const { state, descriptor, ring } = this.#replica
+    const { state, descriptor, changeBuffer } = this.#replica
     const { locks, safePoint } = state
     const oldest = query.op === 'changes' ? query.since : query.at
     if (oldest !== undefined && oldest < safePoint) {
-      return { type: 'answer', answer: { op: 'too-old', safePoint } }
+      return { type: 'result', result: { op: 'too-old', safePoint } }
     }
-    if (query.op === 'changes') return beginChanges(query, at, { descriptor, locks, buffer: ring })
+    if (query.op === 'changes')
+      return beginChanges(query, at, { descriptor, locks, buffer: changeBuffer })
     const nowMs = query.at === undefined ? this.#leadership.oracleMs : physicalMs(at)
     return beginRead(query, descriptor, locks, { at, nowMs })
   }

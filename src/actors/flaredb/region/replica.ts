@@ -2,19 +2,22 @@
 
 import { must } from '../../../base/assert.ts'
 import type { NodeName, PeerId } from '../../../base/ids.ts'
-import { peerOf } from '../../../core/flaredb/region/descriptor.ts'
+import type { ChangeBuffer } from '../../../core/flaredb/region/change-buffer.ts'
+import {
+  checkEpoch,
+  type EpochUse,
+  peerOf,
+  pickByRegion,
+} from '../../../core/flaredb/region/descriptor.ts'
 import type { RegionEntry, Size } from '../../../core/flaredb/region/entry.ts'
-import { checkEpoch, type EpochUse } from '../../../core/flaredb/region/epoch.ts'
-import type { ChangeBuffer } from '../../../core/flaredb/region/feed/ring.ts'
 import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
-import { pickByRegion } from '../../../core/flaredb/region/turn.ts'
 import type {
   NamespaceMode,
   RegionDescriptor,
   RegionEpoch,
+  RegionError,
   RegionId,
   RegionPeer,
-  RegionError,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { RaftMachine } from '../../../core/raft/machine.ts'
@@ -75,7 +78,7 @@ export class Replica implements Peers<RegionDescriptor> {
   /** The applied state. A snapshot replaces it. */
   state: RegionReplica
   /** Recent changes, on a leader that has change feed subscribers. */
-  ring: ChangeBuffer | undefined
+  changeBuffer: ChangeBuffer | undefined
   eventualData: EventualData | undefined
   /** False if the last attempt found no split key. The region may then exceed its maximum size. */
   splittable = true
@@ -185,11 +188,11 @@ export class Replica implements Peers<RegionDescriptor> {
 
   // Request checks
 
-  /** A request whose epoch is newer than this peer's is told to retry. */
+  /** A request whose epoch is newer than this peer's gets a retryable error. */
   checkEpoch(epoch: RegionEpoch, use: EpochUse): RegionError | undefined {
-    const verdict = checkEpoch(this.descriptor.epoch, epoch, use)
-    if (verdict === 'ok') return undefined
-    return verdict === 'ahead' ? { reason: 'not-ready' } : this.staleEpochError()
+    const result = checkEpoch(this.descriptor.epoch, epoch, use)
+    if (result === 'ok') return undefined
+    return result === 'ahead' ? { reason: 'not-ready' } : this.staleEpochError()
   }
 
   /** Like TiKV's EpochNotMatch, it carries the regions that now cover the old range. */

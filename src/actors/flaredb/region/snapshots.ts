@@ -5,7 +5,7 @@
  * safe because entries contain the resulting rows, and the receiver applies them before it can lead.
  */
 
-import type { ReplicaMeta } from '../../../core/flaredb/region/applied.ts'
+import type { ReplicaMeta } from '../../../core/flaredb/region/replica-state.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { KeyRange, StoreOp } from '../../../storage/store.ts'
@@ -91,7 +91,11 @@ export class RegionSnapshots implements Snapshots<RegionDescriptor> {
  * Clears the peer's current range, which may be wider than the snapshot's. If the snapshot includes a
  * merge whose source peer is still here, it replaces that peer too.
  */
-export function planInstall(context: Context, region: RegionId, options: NodeActorOptions): InstallPlan {
+export function planInstall(
+  context: Context,
+  region: RegionId,
+  options: NodeActorOptions,
+): InstallPlan {
   const keys = regionKeys(region)
   const staged = readStagedMeta(context, region)
   const source = staged?.absorbed && readSealedSource(context, staged.absorbed)

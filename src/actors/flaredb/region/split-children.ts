@@ -7,12 +7,16 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
-import type { ChildState } from '../../../core/flaredb/region/applied.ts'
+import type { ChildState } from '../../../core/flaredb/region/replica-state.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 import { childOps, ownPeer } from '../peer-bootstrap.ts'
-import { readPeerMarker, peerMarkerKey } from '../rows/region-marks.ts'
-import { readPendingChildren, pendingChildrenOp } from '../rows/split-notes.ts'
+import {
+  peerMarkerKey,
+  pendingChildrenOp,
+  readPeerMarker,
+  readPendingChildren,
+} from '../rows/store.ts'
 import type { Replica } from './replica.ts'
 
 const ASK_TIMEOUT_MS = 3000
@@ -29,14 +33,14 @@ export class SplitChildren {
   }
 
   /** Returns the operations to write together with the split. */
-  onSplit(starts: readonly ChildState[]): readonly StoreOp[] {
+  onSplit(childStates: readonly ChildState[]): readonly StoreOp[] {
     const replica = this.#replica
-    const ops = starts.flatMap((start) => {
-      const { descriptor } = start.state
+    const ops = childStates.flatMap((child) => {
+      const { descriptor } = child.state
       const peer = ownPeer(descriptor, replica.options)?.peer
-      return peer === undefined || this.#existed(descriptor.id, peer) ? [] : childOps(start, peer)
+      return peer === undefined || this.#existed(descriptor.id, peer) ? [] : childOps(child, peer)
     })
-    const children = starts.map(({ state }) => state.descriptor)
+    const children = childStates.map(({ state }) => state.descriptor)
     replica.recentChildren = [...replica.recentChildren, ...children].slice(-MAX_RECENT_CHILDREN)
     this.#setUnregistered([...this.#unregistered, ...children])
     return [...ops, pendingChildrenOp(replica.id, this.#unregistered)]

@@ -7,8 +7,11 @@
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
 import { containsKey } from '../../../core/flaredb/region/descriptor.ts'
 import type { Size, SplitEntry } from '../../../core/flaredb/region/entry.ts'
-import { validateSplit } from '../../../core/flaredb/region/split.ts'
-import { type SplitPoints, SplitSampler } from '../../../core/flaredb/region/split-sample.ts'
+import {
+  type SplitPoints,
+  SplitSampler,
+  validateSplit,
+} from '../../../core/flaredb/region/split.ts'
 import type { OperatorStep, SplitIds } from '../../../core/flaredb/region/types.ts'
 import { scanRanges } from '../../raft-host/io.ts'
 import { EventualKeys, eventualKeyOf } from '../rows/eventual.ts'
@@ -16,7 +19,7 @@ import { versionOf } from '../rows/keyspace.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'
 
-type SplitOrder = Extract<OperatorStep, { readonly order: 'split' }>
+type SplitStep = Extract<OperatorStep, { readonly order: 'split' }>
 
 interface Attempt {
   /** The split keys, or the number of parts. */
@@ -67,7 +70,7 @@ export class Splits {
   }
 
   /** Returns an error, or undefined if the split has started. */
-  order(order: SplitOrder, driverEpoch: number): string | undefined {
+  order(order: SplitStep, driverEpoch: number): string | undefined {
     if (this.#replica.adminPending) return 'a split or merge is in progress'
     const { keys, children } = order
     if (keys.length > 0) {
@@ -129,28 +132,34 @@ export class Splits {
         return
       }
     }
-    const cuts = bySize ? sample.splitPoints(target) : { keys: target, sizes: sample.sizesAt(target) }
-    this.#replica.splittable = cuts.keys.length > 0
-    if (cuts.keys.length === 0) this.#abort('there is no key to split at', UNSPLITTABLE_RETRY_MS)
-    else if (ids === undefined) this.#requestIds(attempt, cuts)
-    else this.#propose(attempt, cuts, ids.slice(0, cuts.keys.length))
+    const points = bySize
+      ? sample.splitPoints(target)
+      : { keys: target, sizes: sample.sizesAt(target) }
+    this.#replica.splittable = points.keys.length > 0
+    if (points.keys.length === 0) this.#abort('there is no key to split at', UNSPLITTABLE_RETRY_MS)
+    else if (ids === undefined) this.#requestIds(attempt, points)
+    else this.#propose(attempt, points, ids.slice(0, points.keys.length))
   }
 
-  #requestIds(attempt: Attempt, cuts: SplitPoints): void {
+  #requestIds(attempt: Attempt, points: SplitPoints): void {
     const { context, driver, id, descriptor } = this.#replica
     context.ask(
       driver,
-      { kind: 'ask-split', region: id, epoch: descriptor.epoch, parts: cuts.keys.length + 1 },
+      { kind: 'ask-split', region: id, epoch: descriptor.epoch, parts: points.keys.length + 1 },
       { timeoutMs: ASK_TIMEOUT_MS },
       (result) => {
         if (attempt !== this.#attempt) return
-        if (result.ok) this.#propose(attempt, cuts, result.value.ids)
+        if (result.ok) this.#propose(attempt, points, result.value.ids)
         else this.#abort('the placement driver allocated no ids')
       },
     )
   }
 
-  #propose({ driverEpoch }: Attempt, { keys, sizes }: SplitPoints, children: readonly SplitIds[]): void {
+  #propose(
+    { driverEpoch }: Attempt,
+    { keys, sizes }: SplitPoints,
+    children: readonly SplitIds[],
+  ): void {
     const { descriptor, adminPending } = this.#replica
     const { epoch } = descriptor
     const entry: SplitEntry = { type: 'split', epoch, driverEpoch, keys, children, sizes }

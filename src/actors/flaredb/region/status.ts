@@ -37,7 +37,7 @@ export function regionStatus(sources: StatusSources): RegionStatus {
     maxTs: leadership.maxTs,
     driverEpoch: state.driverEpoch,
     merge: merges.status,
-    mode: modeChange.standing,
+    mode: modeChange.progress,
     eventual: eventual?.status(),
     followers: status.followers.map(({ peer, match, state: progress, down }) => ({
       peer,
@@ -50,7 +50,7 @@ export function regionStatus(sources: StatusSources): RegionStatus {
 }
 
 /** The result of `inspect` on a running peer. Other peers return an empty object. */
-export interface RegionInspection extends Pick<Replica, 'raft' | 'state' | 'ring'> {
+export interface RegionInspection extends Pick<Replica, 'raft' | 'state' | 'changeBuffer'> {
   readonly leads: boolean
   readonly serving: boolean
   /** Computed on access, because a node may have thousands of regions. */
@@ -58,13 +58,13 @@ export interface RegionInspection extends Pick<Replica, 'raft' | 'state' | 'ring
 }
 
 export function inspectRegion(sources: StatusSources): RegionInspection {
-  const { isLeader, raft, state, ring } = sources.replica
+  const { isLeader, raft, state, changeBuffer } = sources.replica
   return {
     leads: isLeader,
     serving: sources.leadership.evaluator !== undefined,
     raft,
     state,
-    ring,
+    changeBuffer,
     get status() {
       return regionStatus(sources)
     },

@@ -1,19 +1,19 @@
 /** Reads a region peer's state from disk. */
 
-import { descriptorKey } from '../rows/group-keys.ts'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import type {
-  ReplicaMeta,
-  MergeSourceState,
-  SessionRecord,
-} from '../../../core/flaredb/region/applied.ts'
 import { RegionReplica } from '../../../core/flaredb/region/replica.ts'
+import type {
+  MergeSourceState,
+  ReplicaMeta,
+  SessionRecord,
+} from '../../../core/flaredb/region/replica-state.ts'
 import type { LockRow } from '../../../core/flaredb/region/rows.ts'
 import type { RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { scanRanges } from '../../raft-host/io.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
+import { descriptorKey } from '../rows/group-keys.ts'
 import { NamespaceKeys } from '../rows/keyspace.ts'
 import { readLockRow, readReplicaMeta, readSession } from '../rows/region.ts'
 

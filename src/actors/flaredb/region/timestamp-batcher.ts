@@ -8,14 +8,14 @@ const MAX_BATCH_DELAY_MS = 100
 
 export class TimestampBatcher<Item> {
   readonly #replica: Replica
-  readonly #onResult: (item: Item, stamp: Timestamp | undefined) => void
+  readonly #onResult: (item: Item, timestamp: Timestamp | undefined) => void
   readonly #inFlight = new Set<readonly Item[]>()
   #queued: Item[] = []
   #deferred: Item[] = []
   #lastRequestMs = 0
 
   /** `onResult` receives undefined if the oracle did not provide a timestamp. */
-  constructor(replica: Replica, onResult: (item: Item, stamp: Timestamp | undefined) => void) {
+  constructor(replica: Replica, onResult: (item: Item, timestamp: Timestamp | undefined) => void) {
     this.#replica = replica
     this.#onResult = onResult
   }

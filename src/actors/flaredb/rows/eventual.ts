@@ -8,19 +8,29 @@
 
 import { assert } from '../../../base/assert.ts'
 import { type Bytes, compareBytes, getUint64, prefixEnd, putUint64 } from '../../../base/bytes.ts'
-import type { EventualRow, Stamp } from '../../../core/flaredb/eventual/types.ts'
+import { pack, unpack } from '../../../base/msgpack.ts'
+import { bool, count, type Schema, struct } from '../../../base/schema.ts'
+import type {
+  EventualRow,
+  EventualState,
+  HybridTimestamp,
+} from '../../../core/flaredb/eventual/types.ts'
 import type { Range } from '../../../core/flaredb/region/descriptor.ts'
 import type { NamespaceId } from '../../../core/flaredb/region/types.ts'
+import type { GroupKeys } from '../../../storage/keyspace.ts'
 import {
+  allocateRecord,
   CorruptRecord,
   formatKey,
   openRecord,
   RECORD_HEADER_BYTES,
   recordChecksum,
-  allocateRecord,
   sealInPlace,
+  sealRecord,
 } from '../../../storage/record.ts'
-import type { KeyRange, Row } from '../../../storage/store.ts'
+import type { KeyRange, Row, StoreOp } from '../../../storage/store.ts'
+import { eventualStateKey } from './group-keys.ts'
+import { decodeOrCorrupt } from './payloads.ts'
 
 const EVENTUAL = 0x65
 const PREFIX_BYTES = 5
@@ -74,7 +84,7 @@ export function eventualRow(keys: EventualKeys, row: EventualRow): Row {
   const expires = row.expiryMs !== 0
   const headerBytes = STAMP_BYTES + 1 + (expires ? EXPIRY_BYTES : 0)
   const record = allocateRecord(headerBytes + row.value.length)
-  putStamp(record, RECORD_HEADER_BYTES, row.stamp)
+  putStamp(record, RECORD_HEADER_BYTES, row.timestamp)
   const offset = RECORD_HEADER_BYTES + STAMP_BYTES
   record[offset] = (row.kind === 'tombstone' ? TOMBSTONE : 0) | (expires ? HAS_EXPIRY : 0)
   if (expires) putUint64(record, offset + 1, row.expiryMs)
@@ -92,7 +102,7 @@ export function readEventualRow([key, record]: Row): EventualRow {
   if (key.length < PREFIX_BYTES || payload.length < headerBytes) throw malformed(key)
   return {
     key: eventualKeyOf(key),
-    stamp: getStamp(payload, 0),
+    timestamp: getStamp(payload, 0),
     kind: (flags & TOMBSTONE) === 0 ? 'put' : 'tombstone',
     expiryMs: expires ? getUint64(payload, STAMP_BYTES + 1) : 0,
     value: payload.subarray(headerBytes),
@@ -100,19 +110,19 @@ export function readEventualRow([key, record]: Row): EventualRow {
 }
 
 /** Reads the timestamp of a record whose checksum has been verified. */
-export const stampIn = (record: Bytes): Stamp => getStamp(record, RECORD_HEADER_BYTES)
+export const stampIn = (record: Bytes): HybridTimestamp => getStamp(record, RECORD_HEADER_BYTES)
 
 /** Records of the same key are considered equal if their checksums are. */
 export const checksumIn = recordChecksum
 
-function putStamp(buffer: Bytes, offset: number, { ms, counter, writer }: Stamp): void {
+function putStamp(buffer: Bytes, offset: number, { ms, counter, writer }: HybridTimestamp): void {
   putUint48(buffer, offset, ms)
   buffer[offset + 6] = counter >>> 8
   buffer[offset + 7] = counter
   putUint48(buffer, offset + 8, writer)
 }
 
-function getStamp(from: Bytes, offset: number): Stamp {
+function getStamp(from: Bytes, offset: number): HybridTimestamp {
   return {
     ms: getUint48(from, offset),
     counter: ((from[offset + 6] as number) << 8) | (from[offset + 7] as number),
@@ -140,3 +150,21 @@ function getUint48(from: Bytes, offset: number): number {
 /** The checksum matched, so a bug or another format version wrote this row. */
 const malformed = (key: Bytes): CorruptRecord =>
   new CorruptRecord(`malformed record under ${formatKey(key)}`)
+
+const stateSchema: Schema<EventualState> = struct({
+  boundMs: count,
+  synced: bool,
+  repairedAtMs: count,
+  oldestDeadMs: count,
+  size: struct({ rows: count, bytes: count }),
+})
+
+export function putEventualState(keys: GroupKeys, state: EventualState): StoreOp {
+  const key = eventualStateKey(keys)
+  return { type: 'put', key, value: sealRecord(key, pack(stateSchema.encode(state))) }
+}
+
+export function readEventualState(keys: GroupKeys, record: Uint8Array): EventualState {
+  const key = eventualStateKey(keys)
+  return decodeOrCorrupt(key, () => stateSchema.decode(unpack(openRecord(key, record))))
+}

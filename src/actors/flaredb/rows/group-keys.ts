@@ -6,8 +6,7 @@
  *     v                 the replica's state in an eventual namespace
  */
 
-import type { Bytes } from '../../../base/bytes.ts'
-import { putBigUint64 } from '../../../base/uint64.ts'
+import { type Bytes, putBigUint64 } from '../../../base/bytes.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 
 export const descriptorKey = (keys: GroupKeys): Bytes => keys.key('d')

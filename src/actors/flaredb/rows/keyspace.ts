@@ -7,8 +7,7 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import { type Bytes, prefixEnd } from '../../../base/bytes.ts'
-import { getInverted, putInverted } from '../../../base/uint64.ts'
+import { type Bytes, getInverted, prefixEnd, putInverted } from '../../../base/bytes.ts'
 import type { Range } from '../../../core/flaredb/region/descriptor.ts'
 import type { Position, VersionSpan } from '../../../core/flaredb/region/rows.ts'
 import { MAX_TS } from '../../../core/flaredb/region/timestamps.ts'

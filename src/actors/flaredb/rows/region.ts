@@ -3,30 +3,32 @@
  * state, descriptor and sessions. Decoders throw `CorruptRecord` with the key of a damaged row.
  */
 
-import { sessionKey, descriptorKey } from './group-keys.ts'
-import { ByteWriter } from '../../../base/byte-writer.ts'
-import { type Bytes, getUint64, putUint64 } from '../../../base/bytes.ts'
+import { ByteWriter } from '../../../base/binary.ts'
+import {
+  type Bytes,
+  getBigUint64,
+  getUint64,
+  putBigUint64,
+  putUint64,
+} from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
 import {
   count,
   extensible,
   list,
-  MalformedMessage,
   optional,
   pair,
   type Schema,
   struct,
 } from '../../../base/schema.ts'
-import { getBigUint64, putBigUint64 } from '../../../base/uint64.ts'
-import { STRONG } from '../../../core/flaredb/eventual/mode.ts'
-import { stampOf } from '../../../core/flaredb/eventual/stamp.ts'
-import type { RegionMode } from '../../../core/flaredb/eventual/types.ts'
+import { timestampOfVersion } from '../../../core/flaredb/eventual/hybrid-clock.ts'
+import { type RegionMode, STRONG } from '../../../core/flaredb/eventual/types.ts'
 import type {
   ReplicaChanges,
   ReplicaMeta,
   SessionChanges,
   SessionRecord,
-} from '../../../core/flaredb/region/applied.ts'
+} from '../../../core/flaredb/region/replica-state.ts'
 import type {
   ConvertedRow,
   LockRow,
@@ -36,26 +38,27 @@ import type {
 import { timestamp } from '../../../core/flaredb/region/types.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import {
+  allocateRecord,
   CorruptRecord,
-  formatKey,
   openRecord,
   RECORD_HEADER_BYTES,
-  allocateRecord,
   sealInPlace,
   sealRecord,
 } from '../../../storage/record.ts'
 import type { Row, StoreOp } from '../../../storage/store.ts'
-import { descriptor, regionMode, regionPeer, timestamp as stamp } from '../schemas.ts'
+import { descriptor, regionMode, regionPeer, timestamp as timestampSchema } from '../schemas.ts'
 import { EventualKeys, eventualRow } from './eventual.ts'
+import { descriptorKey, sessionKey } from './group-keys.ts'
 import { lockedKeyOf, type NamespaceKeys, versionOf } from './keyspace.ts'
 import {
+  decodeOrCorrupt,
   lockPayloadBytes,
   readLockPayload,
   readVersionPayload,
   versionPayloadBytes,
   writeLockPayload,
   writeVersionPayload,
-} from './values.ts'
+} from './payloads.ts'
 
 type DescriptorState = Pick<
   ReplicaMeta,
@@ -79,14 +82,14 @@ const descriptorStateSchema: Schema<DescriptorState> = extensible(
     sealedFor: optional(descriptor),
     absorbed: optional(descriptor),
     mode: orStrong(regionMode),
-    conversionTs: optional(stamp),
+    conversionTs: optional(timestampSchema),
   }),
 )
 const sessionSchema: Schema<SessionRecord> = struct({
-  session: stamp,
+  session: timestampSchema,
   usedAt: count,
   ackedBelow: count,
-  results: list(pair(count, stamp), MAX_SESSION_RESULTS),
+  results: list(pair(count, timestampSchema), MAX_SESSION_RESULTS),
 })
 
 /** Encodes one write of a log entry. */
@@ -100,8 +103,8 @@ export function regionOp(keys: NamespaceKeys, write: RegionWrite): StoreOp {
       return putLock(keys, write.lock)
     case 'unlock':
       return { type: 'delete', key: keys.lock(write.key) }
-    case 'carried':
-      return putConverted(keys, write.carried)
+    case 'converted':
+      return putConverted(keys, write.converted)
   }
 }
 
@@ -132,7 +135,11 @@ export function readSession(row: Row): SessionRecord {
 }
 
 /** Decodes the two rows that `replicaOps` writes. */
-export function readReplicaMeta(keys: GroupKeys, applied: Bytes, descriptorState: Bytes): ReplicaMeta {
+export function readReplicaMeta(
+  keys: GroupKeys,
+  applied: Bytes,
+  descriptorState: Bytes,
+): ReplicaMeta {
   return { ...readDescriptorState(keys, descriptorState), ...readApplied(keys, applied) }
 }
 
@@ -143,7 +150,10 @@ function readDescriptorState(keys: GroupKeys, value: Bytes): DescriptorState {
   return decodeOrCorrupt(key, () => descriptorStateSchema.decode(unpack(payload)))
 }
 
-export function readApplied(keys: GroupKeys, value: Bytes): Omit<ReplicaMeta, keyof DescriptorState> {
+export function readApplied(
+  keys: GroupKeys,
+  value: Bytes,
+): Omit<ReplicaMeta, keyof DescriptorState> {
   const payload = openRecord(keys.applied(), value)
   if (payload.length !== APPLIED_BYTES) {
     throw new CorruptRecord("a region's apply state has the wrong size")
@@ -196,8 +206,11 @@ function putVersion(keys: NamespaceKeys, version: VersionRow): StoreOp {
 }
 
 /** Produces the same bytes on every replica. */
-function putConverted(keys: NamespaceKeys, { key, version, expiryMs, value }: ConvertedRow): StoreOp {
-  const row = { key, stamp: stampOf(version), kind: 'put', expiryMs, value } as const
+function putConverted(
+  keys: NamespaceKeys,
+  { key, version, expiryMs, value }: ConvertedRow,
+): StoreOp {
+  const row = { key, timestamp: timestampOfVersion(version), kind: 'put', expiryMs, value } as const
   const [at, record] = eventualRow(new EventualKeys(keys.namespace), row)
   return { type: 'put', key: at, value: record }
 }
@@ -207,14 +220,4 @@ function putLock(keys: NamespaceKeys, lock: LockRow): StoreOp {
   const record = allocateRecord(lockPayloadBytes(lock))
   writeLockPayload(new ByteWriter(record, RECORD_HEADER_BYTES), lock)
   return { type: 'put', key, value: sealInPlace(key, record) }
-}
-
-/** The checksum matched, so a bug or another format version wrote a malformed row. */
-function decodeOrCorrupt<T>(key: Bytes, read: () => T): T {
-  try {
-    return read()
-  } catch (error) {
-    if (!(error instanceof MalformedMessage)) throw error
-    throw new CorruptRecord(`malformed record under ${formatKey(key)}: ${error.message}`)
-  }
 }

@@ -20,7 +20,7 @@ import {
   shardOfKey,
 } from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
-import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import type { FlareOptions } from '../options.ts'
 import { emptyPeerOps, founderOps, ownPeer } from '../peer-bootstrap.ts'
 import { regionActor } from '../region/protocol.ts'

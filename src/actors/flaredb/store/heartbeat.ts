@@ -4,11 +4,11 @@
  * reply carries the GC safe point and the quotas, which the store passes on to its peers.
  */
 
-import type { Quota } from '../../../core/flaredb/region/quota.ts'
+import type { Quota } from '../../../core/flaredb/region/limits.ts'
 import type { RegionId, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, ReplyOf, Timer } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
-import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import type { FlareOptions } from '../options.ts'
 import {
   type DriverProtocol,
@@ -126,19 +126,19 @@ export class StoreHeartbeat {
       load: this.#measureLoad(),
       driverEpoch: this.#driverEpoch,
       reports: reported.flatMap((region) => this.#leaderReport(region)),
-      left: [...this.#noLongerLed].slice(0, MAX_REGIONS_PER_MESSAGE),
+      steppedDown: [...this.#noLongerLed].slice(0, MAX_REGIONS_PER_MESSAGE),
       orphans: this.#possibleOrphans(),
     }
     const driver = driverActor.ref(node, SYSTEM)
     this.#context.ask(driver, heartbeat, { timeoutMs: TIMEOUT_MS }, (result) => {
       this.#inFlight = false
       if (result.ok) {
-        for (const region of heartbeat.left) this.#noLongerLed.delete(region)
+        for (const region of heartbeat.steppedDown) this.#noLongerLed.delete(region)
         this.#onReply(result.value)
       } else if (result.reason === 'rejected' && result.error.reason === 'replaced') {
         this.#context.fatal(
           `the cluster knows store ${node} by another data directory, which replaced this one; ` +
-            'use that directory, or start with --rejoin to come back empty',
+            'use that directory, or start with --rejoin to resynchronize from the other nodes',
         )
       } else {
         for (const region of reported) this.#unreported.add(region)
@@ -146,17 +146,13 @@ export class StoreHeartbeat {
     })
   }
 
-  #onReply({
-    driverEpoch,
-    safePoint,
-    allowances,
-  }: ReplyOf<DriverProtocol, 'store-heartbeat'>): void {
+  #onReply({ driverEpoch, safePoint, quotas }: ReplyOf<DriverProtocol, 'store-heartbeat'>): void {
     if (driverEpoch !== this.#driverEpoch) {
       for (const region of this.#leaders()) this.#unreported.add(region)
     }
     this.#driverEpoch = driverEpoch
     if (safePoint > this.#safePoint) this.#advanceSafePoint(safePoint)
-    this.#distributeQuotas(allowances)
+    this.#distributeQuotas(quotas)
     if (this.#unreported.size > MAX_REGIONS_PER_MESSAGE || this.#hasNewLeader) this.#send()
   }
 
@@ -223,7 +219,7 @@ export class StoreHeartbeat {
       const current = quota && fingerprint(quota)
       if (current !== undefined) sent.set(descriptor.id, current)
       if ((refresh && quota !== undefined) || current !== this.#sentQuotas.get(descriptor.id)) {
-        this.#context.send(this.#region(descriptor.id), { kind: 'quota', allowance: quota })
+        this.#context.send(this.#region(descriptor.id), { kind: 'quota', quota })
       }
     }
     this.#sentQuotas = sent

@@ -3,16 +3,20 @@
  * (TiKV's `StoreMeta`). It may be ahead of the disk.
  */
 
+import { descriptorKey } from '../rows/group-keys.ts'
 import type { PeerId } from '../../../base/ids.ts'
-import { overlaps, boundingRange } from '../../../core/flaredb/region/descriptor.ts'
-import { isNewerEpoch } from '../../../core/flaredb/region/epoch.ts'
+import { boundingRange, isNewerEpoch, overlaps } from '../../../core/flaredb/region/descriptor.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../../storage/pages.ts'
-import type { KeyRange, StoreOp } from '../../../storage/store.ts'
+import {
+  DEFAULT_PAGE_LIMIT,
+  type KeyRange,
+  rangeAfter,
+  type StoreOp,
+} from '../../../storage/store.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
 import { readReplicaMeta } from '../rows/region.ts'
-import { type PeerMarker, readPeerMarker, peerMarkerOp, peerMarkerRange } from '../rows/region-marks.ts'
+import { type PeerMarker, peerMarkerOp, peerMarkerRange, readPeerMarker } from '../rows/store.ts'
 import type { StoreReport } from './protocol.ts'
 
 export interface LocalPeer {
@@ -45,12 +49,14 @@ export class Inventory {
         const markers = rows.map(readPeerMarker)
         const keys = markers
           .map(({ region }) => regionKeys(region))
-          .flatMap((group) => [group.applied(), group.descriptor()])
+          .flatMap((group) => [group.applied(), descriptorKey(group)])
         context.fetch(keys, (values) => {
           for (const [index, marker] of markers.entries()) {
-            const [applied, shape] = values.slice(2 * index, 2 * index + 2)
+            const [applied, descriptor] = values.slice(2 * index, 2 * index + 2)
             const meta =
-              applied && shape && readReplicaMeta(regionKeys(marker.region), applied, shape)
+              applied &&
+              descriptor &&
+              readReplicaMeta(regionKeys(marker.region), applied, descriptor)
             inventory.#restore(marker, meta?.descriptor)
           }
           if (more) loadPage(rangeAfter(range, rows))
@@ -64,8 +70,7 @@ export class Inventory {
   #restore(marker: PeerMarker, descriptor: RegionDescriptor | undefined): void {
     const { region, peer, alive, absorbed } = marker
     if (descriptor === undefined) this.#tombstones.set(region, peer)
-    else
-      this.#peers.set(region, { peer, leaving: !alive, absorbed, descriptor, report: undefined })
+    else this.#peers.set(region, { peer, leaving: !alive, absorbed, descriptor, report: undefined })
   }
 
   /** All peers whose actors must run, including those that are still deleting their rows. */
@@ -124,14 +129,18 @@ export class Inventory {
     source.leaving = true
     source.absorbed = true
     if (target !== undefined) {
-      target.descriptor = { ...target.descriptor, ...boundingRange(target.descriptor, source.descriptor) }
+      target.descriptor = {
+        ...target.descriptor,
+        ...boundingRange(target.descriptor, source.descriptor),
+      }
     }
   }
 
   /** Ignores a descriptor that is not newer than the known one. */
   updateDescriptor(descriptor: RegionDescriptor): void {
     const local = this.#peers.get(descriptor.id)
-    if (local && isNewerEpoch(descriptor.epoch, local.descriptor.epoch)) local.descriptor = descriptor
+    if (local && isNewerEpoch(descriptor.epoch, local.descriptor.epoch))
+      local.descriptor = descriptor
   }
 
   onReport(report: StoreReport): void {

@@ -7,7 +7,10 @@
  * Unused timestamps are harmless, so failed attempts are retried until a request's deadline.
  */
 
-import { MAX_STAMPS, Oracle } from '../../../core/flaredb/oracle/oracle.ts'
+import {
+  MAX_TIMESTAMPS_PER_REQUEST,
+  TimestampAllocator,
+} from '../../../core/flaredb/oracle/allocator.ts'
 import { TimestampRateLimit } from '../../../core/flaredb/oracle/rate-limit.ts'
 import { timestamp } from '../../../core/flaredb/region/types.ts'
 import {
@@ -54,7 +57,7 @@ export function defineOracle(options: NodeActorOptions, oracle: OracleOptions) {
 class TimestampOracle implements Actor<OracleProtocol> {
   readonly #context: Context<OracleProtocol>
   readonly #limits: GroupLimits
-  readonly #allocator: Oracle
+  readonly #allocator: TimestampAllocator
   readonly #window: TimestampWindow
   readonly #locator: LeaderLocator
   readonly #leadershipCheck: LeadershipCheck<Request>
@@ -81,7 +84,7 @@ class TimestampOracle implements Actor<OracleProtocol> {
   constructor(context: Context<OracleProtocol>, options: NodeActorOptions, oracle: OracleOptions) {
     this.#context = context
     this.#limits = options.limits
-    this.#allocator = new Oracle(oracle.windowMs)
+    this.#allocator = new TimestampAllocator(oracle.windowMs)
     this.#window = new TimestampWindow(context, this.#allocator, {
       workers: options.workers,
       timeoutMs: options.limits.requestTimeoutMs,
@@ -127,7 +130,11 @@ class TimestampOracle implements Actor<OracleProtocol> {
       caller.rejectNow('overloaded')
     } else {
       const deadlineMs = this.#context.nowMs + requestTimeoutMs
-      this.#queued.push({ caller, count: Math.min(Math.max(1, count), MAX_STAMPS), deadlineMs })
+      this.#queued.push({
+        caller,
+        count: Math.min(Math.max(1, count), MAX_TIMESTAMPS_PER_REQUEST),
+        deadlineMs,
+      })
       this.#flushTask.schedule()
     }
   }
@@ -157,10 +164,10 @@ class TimestampOracle implements Actor<OracleProtocol> {
         this.#rateLimitTimer.start(RATE_LIMIT_DELAY_MS)
         break
       }
-      const first = this.#allocator.take(count, wallMs)
+      const first = this.#allocator.allocate(count, wallMs)
       if (first === undefined) break
       this.#confirmed.shift()
-      this.#rateLimit.issued(count, nowMs)
+      this.#rateLimit.record(count, nowMs)
       meter.count('plasma_tso_timestamps_total', count)
       // The window is already durable on a majority, so the reply need not wait for the disk.
       caller.replyNow({ first, count })
@@ -226,12 +233,12 @@ class TimestampOracle implements Actor<OracleProtocol> {
   }
 }
 
-/** Splits requests, in order, into batches of at most `MAX_STAMPS` timestamps. */
+/** Splits requests, in order, into batches of at most `MAX_TIMESTAMPS_PER_REQUEST` timestamps. */
 function toBatches(requests: readonly Request[]): Request[][] {
   const batches: Request[][] = []
   let size = Number.POSITIVE_INFINITY
   for (const request of requests) {
-    if (size + request.count > MAX_STAMPS) {
+    if (size + request.count > MAX_TIMESTAMPS_PER_REQUEST) {
       batches.push([])
       size = 0
     }

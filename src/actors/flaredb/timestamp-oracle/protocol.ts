@@ -12,7 +12,7 @@ export const oracleProtocol = {
   ...leadershipProtocol,
   /**
    * Allocates consecutive timestamps from `first` on. They are greater than every timestamp that was
-   * returned before this request was sent. `count` is clamped to between 1 and `MAX_STAMPS`.
+   * returned before this request was sent. `count` is clamped to between 1 and `MAX_TIMESTAMPS_PER_REQUEST`.
    */
   'get-timestamps': request(
     { count },

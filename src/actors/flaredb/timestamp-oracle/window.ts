@@ -5,7 +5,7 @@
  */
 
 import type { RequestOp } from '../../../core/chainfire/kv/types.ts'
-import type { Oracle } from '../../../core/flaredb/oracle/oracle.ts'
+import type { TimestampAllocator } from '../../../core/flaredb/oracle/allocator.ts'
 import { type Context, shardOfKey, type Timer } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import {
@@ -32,7 +32,7 @@ export interface WindowOptions {
 
 export class TimestampWindow {
   readonly #context: Context
-  readonly #allocator: Oracle
+  readonly #allocator: TimestampAllocator
   readonly #options: WindowOptions
   readonly #client: SystemClient
   readonly #retryTimer: Timer
@@ -42,7 +42,7 @@ export class TimestampWindow {
   #inFlight = false
   #onRetry = (): void => {}
 
-  constructor(context: Context, allocator: Oracle, options: WindowOptions) {
+  constructor(context: Context, allocator: TimestampAllocator, options: WindowOptions) {
     this.#context = context
     this.#allocator = allocator
     this.#options = options
@@ -70,7 +70,7 @@ export class TimestampWindow {
   }
 
   release(): void {
-    this.#allocator.resign()
+    this.#allocator.endTerm()
     this.#round++
     this.#inFlight = false
     this.#retryTimer.cancel()
@@ -80,7 +80,7 @@ export class TimestampWindow {
   extend(): void {
     const { wallMs, meter } = this.#context
     const { term } = this.#allocator
-    const endMs = this.#allocator.extension(wallMs)
+    const endMs = this.#allocator.nextEnd(wallMs)
     if (term === undefined || endMs === undefined) return
     if (this.#inFlight || this.#retryTimer.pending) return
     const fence = hasValue(EPOCH_KEY, encodeEpoch(term))
@@ -89,7 +89,7 @@ export class TimestampWindow {
       [this.#putWindow(endMs, wallMs)],
       this.#track((outcome) => {
         if (outcome === 'written') {
-          this.#allocator.extended(endMs)
+          this.#allocator.extend(endMs)
           meter.count('plasma_tso_extensions_total')
         } else if (outcome === 'refused') {
           // The write had no effect, so the stored window is still valid.
@@ -131,7 +131,7 @@ export class TimestampWindow {
           compare,
           puts,
           this.#track((outcome) => {
-            if (outcome === 'written') this.#allocator.reign(term, startMs, endMs)
+            if (outcome === 'written') this.#allocator.startTerm(term, startMs, endMs)
             else this.#reclaim(term)
           }),
         )
@@ -149,7 +149,7 @@ export class TimestampWindow {
 
   /** The stored window is unknown: stops allocating, and reads it again after a delay. */
   #reclaim(term: number): void {
-    this.#allocator.resign()
+    this.#allocator.endTerm()
     this.#retry(() => this.#claim(term))
   }
 

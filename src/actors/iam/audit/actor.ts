@@ -5,7 +5,7 @@
  */
 
 import { createSigner } from '../../../base/crypto.ts'
-import { type AuditRecord, PLAIN_RECORD } from '../../../core/iam/audit/record.ts'
+import { type AuditRecord, RECORD_DEFAULTS } from '../../../core/iam/audit/record.ts'
 import {
   type Actor,
   type ActorDefinition,
@@ -14,12 +14,11 @@ import {
   type Handlers,
   type SenderOf,
 } from '../../../runtime/index.ts'
-import type { NodeActorOptions, NodeActorDeps } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { AuditChain } from './chain.ts'
-import { Checkpointer } from './checkpoints.ts'
+import { Checkpointer } from './checkpointer.ts'
 import { Countersigner } from './countersigner.ts'
-import type { AuditOptions } from './options.ts'
-import { type AuditProtocol, auditActor } from './protocol.ts'
+import { type AuditOptions, type AuditProtocol, auditActor } from './protocol.ts'
 
 const PUBLISH_RETRY_MS = 1000
 const MAX_PENDING_READS = 64
@@ -62,7 +61,12 @@ class AuditLog implements Actor<AuditProtocol> {
     },
   }
 
-  constructor(context: Context, options: NodeActorOptions, ports: NodeActorDeps, audit: AuditOptions) {
+  constructor(
+    context: Context,
+    options: NodeActorOptions,
+    ports: NodeActorDeps,
+    audit: AuditOptions,
+  ) {
     const { node, incarnation, limits } = options
     const signer = createSigner(audit.signingSeed)
     const timer = context.createTimer(() => {
@@ -134,6 +138,6 @@ class AuditLog implements Actor<AuditProtocol> {
 
   #ownRecord(action: string): AuditRecord {
     const atMs = this.#context.systemMs
-    return { ...PLAIN_RECORD, atMs, untilMs: atMs, kind: 'audit', action, outcome: 'allowed' }
+    return { ...RECORD_DEFAULTS, atMs, untilMs: atMs, kind: 'audit', action, outcome: 'allowed' }
   }
 }

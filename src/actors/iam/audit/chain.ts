@@ -2,18 +2,23 @@
 
 import { assert } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import { sha256 } from '../../../base/crypto.ts'
-import type { Signer } from '../../../base/ports/signer.ts'
+import { type Signer, sha256 } from '../../../base/crypto.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
-import { beginningOf, bodyOf, type Head, headOf, nextLink } from '../../../core/iam/audit/chain.ts'
-import { signCheckpoint } from '../../../core/iam/audit/checkpoint.ts'
+import {
+  bodyOf,
+  type ChainHead,
+  genesisOf,
+  headOf,
+  nextLink,
+  signCheckpoint,
+} from '../../../core/iam/audit/chain.ts'
 import {
   type AuditPage,
   type AuditQuery,
+  type AuditRecord,
   type ChainEntry,
   selectPage,
-} from '../../../core/iam/audit/page.ts'
-import type { AuditRecord } from '../../../core/iam/audit/record.ts'
+} from '../../../core/iam/audit/record.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { Row, StoreOp } from '../../../storage/store.ts'
 import { MAX_PAGE_RECORDS } from './protocol.ts'
@@ -28,7 +33,7 @@ import {
   readCheckpoint,
   readLinkRow,
 } from './rows.ts'
-import { bodyFor, type ChainState, recordIn } from './schemas.ts'
+import { type ChainState, decodeAuditRecord, encodeAuditRecord } from './schemas.ts'
 
 const SCAN_LIMIT = { rows: MAX_PAGE_RECORDS, bytes: 512 * 1024 }
 
@@ -46,7 +51,7 @@ export class AuditChain {
     const state = context.read(AUDIT_STATE_KEY)
     this.#state =
       state === undefined
-        ? { chain: name, ...beginningOf(name, sha256), bytes: 0 }
+        ? { chain: name, ...genesisOf(name, sha256), bytes: 0 }
         : readAuditState(state)
     const start = context.read(checkpointKey('begins'))
     this.#firstSeq = start === undefined ? 1 : readCheckpoint('begins', start).seq + 1
@@ -66,10 +71,10 @@ export class AuditChain {
   append(records: readonly AuditRecord[]): void {
     assert(records.length > 0, 'an append has at least one record')
     const ops: StoreOp[] = []
-    let head: Head = this.#state
+    let head: ChainHead = this.#state
     let { bytes } = this.#state
     for (const record of records) {
-      const link = nextLink(head, bodyFor(record), sha256)
+      const link = nextLink(head, encodeAuditRecord(record), sha256)
       head = headOf(link)
       bytes += link.length
       ops.push(linkOp(head.seq, link))
@@ -141,7 +146,7 @@ function decodeEntry(row: Row): ChainEntry {
 
 function tryDecodeRecord(link: Bytes): AuditRecord | undefined {
   try {
-    return recordIn(bodyOf(link))
+    return decodeAuditRecord(bodyOf(link))
   } catch (error) {
     if (error instanceof MalformedMessage) return undefined
     throw error

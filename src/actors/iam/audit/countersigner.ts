@@ -1,21 +1,19 @@
 /**
  * Verifies the chain of administrative changes in the system group and signs its intact prefix. The
  * signature stays in this node's store, out of reach of an attacker who can write to the group.
- * storage/changes-check.ts checks disks against it offline.
+ * `verify.ts` checks disks against it offline.
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
-import { sha256 } from '../../../base/crypto.ts'
-import type { Signer } from '../../../base/ports/signer.ts'
-import { type Head, readLink } from '../../../core/iam/audit/chain.ts'
-import { signCheckpoint } from '../../../core/iam/audit/checkpoint.ts'
+import { type Signer, sha256 } from '../../../base/crypto.ts'
+import { type ChainHead, readLink, signCheckpoint } from '../../../core/iam/audit/chain.ts'
 import type { ActorRef, Context } from '../../../runtime/index.ts'
 import { type GroupProtocol, groupActor } from '../../chainfire/group/protocol.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
-import { type Found, rangeOf, viewOf, viewRowsOf } from '../../chainfire/system/requests.ts'
+import { rangeOf, readRowsOf, readTxnOf, type SystemRow } from '../../chainfire/system/requests.ts'
 import type { NodeActorOptions } from '../../options.ts'
-import { ADMIN_BEGINNING, ADMIN_CHAIN, adminKey, HEAD_KEY, readHead } from '../rows.ts'
-import { CHANGES_WORD_KEY, changesWordOp, readChangesWord } from './rows.ts'
+import { ADMIN_CHAIN, ADMIN_GENESIS, adminKey, HEAD_KEY, tryDecodeHead } from '../rows.ts'
+import { COUNTERSIGNATURE_KEY, countersignatureOp, readCountersignature } from './rows.ts'
 
 /** Small, because one record may list a thousand keys. */
 const PAGE_RECORDS = 100
@@ -27,7 +25,7 @@ export class Countersigner {
   readonly #onTampered: (seq: number) => void
   /** Undefined if this node is not a member of the system group. */
   readonly #member: ActorRef<GroupProtocol> | undefined
-  #signed: Head
+  #signed: ChainHead
   #reading = false
   #tampered = false
 
@@ -43,8 +41,8 @@ export class Countersigner {
     this.#timeoutMs = limits.requestTimeoutMs
     this.#onTampered = onTampered
     this.#member = initialMembers.includes(node) ? groupActor.ref(node, SYSTEM) : undefined
-    const stored = context.read(CHANGES_WORD_KEY)
-    this.#signed = stored === undefined ? ADMIN_BEGINNING : readChangesWord(stored).checkpoint
+    const stored = context.read(COUNTERSIGNATURE_KEY)
+    this.#signed = stored === undefined ? ADMIN_GENESIS : readCountersignature(stored).checkpoint
   }
 
   get signedSeq(): number {
@@ -56,18 +54,18 @@ export class Countersigner {
     if (this.#member === undefined || this.#reading) return
     this.#reading = true
     const unsigned = rangeOf(adminKey(this.#signed.seq + 1), ADMIN_CHAIN.to, PAGE_RECORDS)
-    const view = viewOf(rangeOf(HEAD_KEY), unsigned)
+    const view = readTxnOf(rangeOf(HEAD_KEY), unsigned)
     this.#context.ask(this.#member, view, { timeoutMs: this.#timeoutMs }, (result) => {
       this.#reading = false
-      const ranges = viewRowsOf(result)
+      const ranges = readRowsOf(result)
       if (ranges === undefined || this.#tampered) return
       const [[headRow] = [], links = []] = ranges
       this.#verify(headRow, links)
     })
   }
 
-  #verify(headRow: Found | undefined, links: readonly Found[]): void {
-    const head = readHead(headRow?.value)
+  #verify(headRow: SystemRow | undefined, links: readonly SystemRow[]): void {
+    const head = tryDecodeHead(headRow?.value)
     const verified = followLinks(
       this.#signed,
       links.map(({ value }) => value),
@@ -87,19 +85,19 @@ export class Countersigner {
     if (hasMore) this.poll()
   }
 
-  #sign({ seq, hash }: Head, revision: number): void {
+  #sign({ seq, hash }: ChainHead, revision: number): void {
     const atMs = this.#context.systemMs
     const checkpoint = signCheckpoint(
       { kind: 'reached', chain: 'admin', seq, hash, atMs },
       this.#signer,
     )
-    this.#context.write([changesWordOp({ checkpoint, revision })])
+    this.#context.write([countersignatureOp({ checkpoint, revision })])
     this.#signed = checkpoint
   }
 }
 
 /** Returns the last link that continues the chain from `start` without a break. */
-function followLinks(start: Head, links: readonly Bytes[]): Head {
+function followLinks(start: ChainHead, links: readonly Bytes[]): ChainHead {
   let head = start
   for (const stored of links) {
     const link = readLink(stored, sha256)

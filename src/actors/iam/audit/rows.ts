@@ -1,30 +1,31 @@
 /**
- * The audit chain of a node in its own store.
+ * The layout of a node's audit chain in its local store.
  *
- *     u | l | number (8)   a link of the chain: core/audit/chain.ts
- *     u | s                how far it goes, written with each link
- *     u | r, u | b         the last signed checkpoint; a signed word of where it begins, once old links were removed
- *     u | c                how far the chain of administrative changes was, signed; it lies in group `system`
+ *     u | l | seq (8)   a link of the hash chain
+ *     u | s             the chain's head, written with every append
+ *     u | r             the latest signed checkpoint
+ *     u | b             the signed start of the chain, once old links have been deleted
+ *     u | c             this node's countersignature of the chain of administrative changes
  */
 
 import { type Bytes, getUint64, putUint64 } from '../../../base/bytes.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
-import type { Checkpoint, CheckpointKind } from '../../../core/iam/audit/checkpoint.ts'
+import type { Checkpoint, CheckpointKind } from '../../../core/iam/audit/chain.ts'
 import { CorruptRecord, formatKey, openRecord, sealRecord } from '../../../storage/record.ts'
 import type { KeyRange, Row, StoreOp } from '../../../storage/store.ts'
 import {
   type ChainState,
-  type ChangesWord,
-  chainStateShape,
-  changesWordShape,
-  checkpointShape,
+  type Countersignature,
+  chainStateCodec,
+  checkpointCodec,
+  countersignatureCodec,
 } from './schemas.ts'
 
 const keyOf = (letter: string): Bytes => new TextEncoder().encode(`u${letter}`)
 const LINKS = keyOf('l')
 
 export const AUDIT_STATE_KEY: Bytes = keyOf('s')
-export const CHANGES_WORD_KEY: Bytes = keyOf('c')
+export const COUNTERSIGNATURE_KEY: Bytes = keyOf('c')
 const CHECKPOINT_KEYS: Readonly<Record<CheckpointKind, Bytes>> = {
   reached: keyOf('r'),
   begins: keyOf('b'),
@@ -38,7 +39,7 @@ export function linkKey(seq: number): Bytes {
   return key
 }
 
-/** From one number up to another, both inclusive. */
+/** Both ends are inclusive. */
 export const linkRange = (from: number, to: number): KeyRange => ({
   from: linkKey(from),
   to: linkKey(to + 1),
@@ -46,16 +47,16 @@ export const linkRange = (from: number, to: number): KeyRange => ({
 
 export const linkOp = (seq: number, link: Bytes): StoreOp => put(linkKey(seq), link)
 export const auditStateOp = (state: ChainState): StoreOp =>
-  put(AUDIT_STATE_KEY, chainStateShape.encode(state))
+  put(AUDIT_STATE_KEY, chainStateCodec.encode(state))
 export const checkpointOp = (checkpoint: Checkpoint): StoreOp =>
-  put(checkpointKey(checkpoint.kind), checkpointShape.encode(checkpoint))
+  put(checkpointKey(checkpoint.kind), checkpointCodec.encode(checkpoint))
 
-export const changesWordOp = (word: ChangesWord): StoreOp =>
-  put(CHANGES_WORD_KEY, changesWordShape.encode(word))
+export const countersignatureOp = (countersignature: Countersignature): StoreOp =>
+  put(COUNTERSIGNATURE_KEY, countersignatureCodec.encode(countersignature))
 
 export interface StoredLink {
   readonly seq: number
-  /** Undefined: its checksum says that it is not what was written. */
+  /** Undefined if the checksum failed. */
   readonly link: Bytes | undefined
 }
 
@@ -69,13 +70,13 @@ export function readLinkRow([key, value]: Row): StoredLink {
   }
 }
 
-/** Throw `CorruptRecord`. */
+/** This and the following readers throw `CorruptRecord`. */
 export const readAuditState = (value: Bytes): ChainState =>
-  read(AUDIT_STATE_KEY, value, chainStateShape.decode)
+  read(AUDIT_STATE_KEY, value, chainStateCodec.decode)
 export const readCheckpoint = (kind: CheckpointKind, value: Bytes): Checkpoint =>
-  read(checkpointKey(kind), value, checkpointShape.decode)
-export const readChangesWord = (value: Bytes): ChangesWord =>
-  read(CHANGES_WORD_KEY, value, changesWordShape.decode)
+  read(checkpointKey(kind), value, checkpointCodec.decode)
+export const readCountersignature = (value: Bytes): Countersignature =>
+  read(COUNTERSIGNATURE_KEY, value, countersignatureCodec.decode)
 
 function read<T>(key: Bytes, value: Bytes, decode: (payload: Bytes) => T): T {
   const payload = openRecord(key, value)

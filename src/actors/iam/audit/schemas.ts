@@ -1,4 +1,4 @@
-/** Audit records, checkpoints and heads of chains as they lie on disk: msgpack tuples behind a version byte. */
+/** The stored formats of audit records, checkpoints and chain heads. */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { type RecordCodec, recordCodec } from '../../../base/record-codec.ts'
@@ -15,38 +15,38 @@ import {
   struct,
   text,
 } from '../../../base/schema.ts'
-import type { Head } from '../../../core/iam/audit/chain.ts'
-import type { Checkpoint } from '../../../core/iam/audit/checkpoint.ts'
+import type { ChainHead, Checkpoint } from '../../../core/iam/audit/chain.ts'
 import type { AuditRecord } from '../../../core/iam/audit/record.ts'
 import type { PrincipalRef, ResourceRef, Scalar } from '../../../core/iam/types.ts'
 
-/** `fitted` cuts longer texts. */
-export const AUDIT_TEXT = 1024
-const FACTS = 64
+/** `truncateRecord` shortens longer strings. */
+const MAX_AUDIT_TEXT = 1024
+const MAX_MAP_ENTRIES = 64
 
-const words = text(AUDIT_TEXT)
+const auditText = text(MAX_AUDIT_TEXT)
 const hash = bytes(32)
 
 const scalar: Schema<Scalar> = {
   encode: (value) => value,
-  decode(it) {
-    if (typeof it === 'string' || typeof it === 'number' || typeof it === 'boolean') return it
-    throw new MalformedMessage('', 'a text, a number, true or false')
+  decode(value) {
+    if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
+      return value
+    throw new MalformedMessage('', 'a string, number or boolean')
   },
 }
 
-/** Named values as pairs. */
-function facts<T>(of: Schema<T>): Schema<Readonly<Record<string, T>>> {
-  const pairs = list(pair(words, of), FACTS)
+/** Encodes an object as a list of pairs. */
+function mapOf<T>(of: Schema<T>): Schema<Readonly<Record<string, T>>> {
+  const pairs = list(pair(auditText, of), MAX_MAP_ENTRIES)
   return {
     encode: (named) => pairs.encode(Object.entries(named)),
-    decode: (it) => Object.fromEntries(pairs.decode(it)),
+    decode: (value) => Object.fromEntries(pairs.decode(value)),
   }
 }
 
-export const principalRef: Schema<PrincipalRef> = struct({
+const principalRef: Schema<PrincipalRef> = struct({
   kind: oneOf('user', 'service-account', 'group', 'federated'),
-  id: words,
+  id: auditText,
 })
 
 interface StoredResource {
@@ -61,21 +61,21 @@ interface StoredResource {
 }
 
 const storedResource = struct<StoredResource>({
-  kind: words,
-  id: words,
-  end: optional(words),
-  org: optional(words),
-  project: optional(words),
-  owner: optional(words),
-  labels: optional(facts(words)),
-  attributes: optional(facts(scalar)),
+  kind: auditText,
+  id: auditText,
+  end: optional(auditText),
+  org: optional(auditText),
+  project: optional(auditText),
+  owner: optional(auditText),
+  labels: optional(mapOf(auditText)),
+  attributes: optional(mapOf(scalar)),
 })
 
-/** What is not known of a resource is absent there. */
+/** Omits undefined fields when decoding. */
 const resourceRef: Schema<ResourceRef> = {
   encode: (resource) => storedResource.encode(resource as StoredResource),
-  decode(it) {
-    const known = Object.entries(storedResource.decode(it)).filter(
+  decode(value) {
+    const known = Object.entries(storedResource.decode(value)).filter(
       ([, value]) => value !== undefined,
     )
     return Object.fromEntries(known) as unknown as ResourceRef
@@ -87,76 +87,80 @@ export const auditRecord: Schema<AuditRecord> = extensible(
     atMs: count,
     kind: oneOf('authn', 'authz', 'token', 'admin', 'audit'),
     principal: optional(principalRef),
-    action: words,
+    action: auditText,
     resource: optional(resourceRef),
     outcome: oneOf('allowed', 'denied', 'failed'),
-    reason: words,
-    rule: optional(words),
-    role: optional(words),
+    reason: auditText,
+    rule: optional(auditText),
+    role: optional(auditText),
     revision: count,
-    source: words,
+    source: auditText,
     count,
     untilMs: count,
-    details: facts(scalar),
+    details: mapOf(scalar),
   }),
 )
 
 /**
- * The record with its texts cut to what the format holds. They come from requests, and one record that
- * cannot be stored would take all records that are sent with it along.
+ * Truncates a record's strings to the format's limit. They come from clients, and one oversized
+ * record would fail its entire batch.
  */
-export const fitted = (record: AuditRecord): AuditRecord => cut(record) as AuditRecord
+export const truncateRecord = (record: AuditRecord): AuditRecord => truncate(record) as AuditRecord
 
 /** Copies only what changes. */
-function cut(value: unknown): unknown {
+function truncate(value: unknown): unknown {
   if (typeof value === 'string') {
-    return value.length > AUDIT_TEXT ? `${value.slice(0, AUDIT_TEXT - 1)}…`.toWellFormed() : value
+    return value.length > MAX_AUDIT_TEXT
+      ? `${value.slice(0, MAX_AUDIT_TEXT - 1)}…`.toWellFormed()
+      : value
   }
   if (typeof value !== 'object' || value === null) return value
   let result = value as Record<string, unknown>
   for (const name in value) {
-    const fitting = cut(result[name])
-    if (fitting !== result[name]) result = { ...result, [name]: fitting }
+    const truncated = truncate(result[name])
+    if (truncated !== result[name]) result = { ...result, [name]: truncated }
   }
   return result
 }
 
-const auditRecordShape: RecordCodec<AuditRecord> = recordCodec(auditRecord)
+const auditRecordCodec: RecordCodec<AuditRecord> = recordCodec(auditRecord)
 
-/** What a node notes of its own chain with each record. */
-export interface ChainState extends Head {
+/** The head of a node's chain. */
+export interface ChainState extends ChainHead {
   readonly chain: string
-  /** Of its records, about. */
+  /** The approximate size of the stored links. */
   readonly bytes: number
 }
-export const chainStateShape: RecordCodec<ChainState> = recordCodec(
-  struct({ chain: words, seq: count, hash, bytes: count }),
+export const chainStateCodec: RecordCodec<ChainState> = recordCodec(
+  struct({ chain: auditText, seq: count, hash, bytes: count }),
 )
 
-/** Where group `system` keeps how far the chain of a node is. */
+/** The keys of published checkpoints in the system group. */
 export const NODE_CHAINS = { from: 'audit/node/', to: 'audit/node0' } as const
 export const nodeChainKey = (chain: string): string => `${NODE_CHAINS.from}${chain}`
 
 const checkpoint: Schema<Checkpoint> = struct({
   kind: oneOf('reached', 'begins'),
-  chain: words,
+  chain: auditText,
   seq: count,
   hash,
   atMs: count,
   publicKey: hash,
   signature: bytes(64),
 })
-export const checkpointShape: RecordCodec<Checkpoint> = recordCodec(checkpoint)
+export const checkpointCodec: RecordCodec<Checkpoint> = recordCodec(checkpoint)
 
-/** What a node signed of the chain of administrative changes, which was at this revision of group `system` then. */
-export interface ChangesWord {
+/**
+ * A node's checkpoint of the administrative chain, and the system group's revision at that point.
+ */
+export interface Countersignature {
   readonly checkpoint: Checkpoint
   readonly revision: number
 }
-export const changesWordShape: RecordCodec<ChangesWord> = recordCodec(
+export const countersignatureCodec: RecordCodec<Countersignature> = recordCodec(
   struct({ checkpoint, revision: count }),
 )
 
-/** A record as the body of a link, and back. Reading throws `MalformedMessage`. */
-export const bodyFor = (record: AuditRecord): Bytes => auditRecordShape.encode(record)
-export const recordIn = (body: Bytes): AuditRecord => auditRecordShape.decode(body)
+/** Converts between a record and a link's body. Decoding throws `MalformedMessage`. */
+export const encodeAuditRecord = (record: AuditRecord): Bytes => auditRecordCodec.encode(record)
+export const decodeAuditRecord = (body: Bytes): AuditRecord => auditRecordCodec.decode(body)

@@ -6,7 +6,7 @@
  */
 
 import type { GroupStatus } from '../../../actors/chainfire/group/protocol.ts'
-import type { RefusalReason, RevisionHeader } from '../../../actors/chainfire/schemas.ts'
+import type { RejectionReason, RevisionHeader } from '../../../actors/chainfire/schemas.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type {
   Command,
@@ -28,7 +28,7 @@ export type Header = RevisionHeader
  * Why a call was not served. After `leader-changed` and the timeouts, a write may or may not have
  * taken effect; after the others, it has not. `too-large` exceeds the limits of a log entry.
  */
-export type Unavailable = RefusalReason | 'too-large'
+export type Unavailable = RejectionReason | 'too-large'
 
 export type Outcome<T> =
   | { readonly ok: true; readonly header: Header; readonly value: T }
@@ -59,10 +59,10 @@ export interface WatchStream {
 
 export interface Chainfire {
   range(request: RangeRequest): Promise<Outcome<RangeResponse>>
-  /** Runs a read-only transaction (see `onlyReads`) on one snapshot, without a log entry. */
-  view(request: TxnRequest): Promise<Outcome<TxnResponse>>
+  /** Runs a read-only transaction (see `isReadOnly`) on one snapshot, without a log entry. */
+  readTxn(request: TxnRequest): Promise<Outcome<TxnResponse>>
   /** Resolves once this node has deleted the versions that a compaction at `revision` superseded. */
-  scrubbed(revision: number): Promise<Outcome<undefined>>
+  waitForCompaction(revision: number): Promise<Outcome<undefined>>
   /**
    * Proposes a command. Its buffers are not retained after the call resolves. Concurrent writes may
    * be applied in any order.

@@ -3,9 +3,9 @@
  * writes and keep-alives are batched. Writes are never retried.
  */
 
-import { bundleOf, encodeCommand } from '../../../actors/chainfire/command.ts'
+import { encodeBatch, encodeCommand } from '../../../actors/chainfire/command.ts'
 import {
-  type BundledResult,
+  type BatchResult,
   groupActor,
   RECOVERING_STATUS,
 } from '../../../actors/chainfire/group/protocol.ts'
@@ -13,7 +13,7 @@ import {
   type LeaseRenewal,
   leaseExpirerActor,
 } from '../../../actors/chainfire/lease-expirer/protocol.ts'
-import type { KvFailure, RefusalReason } from '../../../actors/chainfire/schemas.ts'
+import type { KvFailure, RejectionReason } from '../../../actors/chainfire/schemas.ts'
 import { watchServerActor } from '../../../actors/chainfire/watch-server/protocol.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { GroupId, NodeName } from '../../../base/ids.ts'
@@ -40,7 +40,7 @@ export interface RouterOptions {
 
 type Callback<T> = (outcome: Outcome<T>) => void
 type KeepAliveCallback = Callback<{ readonly ttl: number }>
-type Result<Reply> = AskResult<Reply, KvFailure | RefusalReason>
+type Result<Reply> = AskResult<Reply, KvFailure | RejectionReason>
 
 /** Small entries keep replication, turns and the in-memory log fine-grained. */
 const writesFit: BatchLimit = (items, bytes) => items <= 128 && bytes <= 64 * 1024
@@ -50,7 +50,7 @@ const keepAlivesFit: BatchLimit = (items) => items <= 1024
  * Commands that may share a log entry. Revokes may not: a lease is identified by its ID and the index
  * of its grant, so one entry must never revoke an ID and grant it again.
  */
-const BUNDLED_OPS: ReadonlySet<Command['op']> = new Set([
+const BATCHABLE_OPS: ReadonlySet<Command['op']> = new Set([
   'put',
   'delete-range',
   'txn',
@@ -88,13 +88,18 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
       propose(items[0] as Bytes, callbacks[0] as Callback<CommandResult>)
       return
     }
-    external.ask(group, { kind: 'write-bundle', command: bundleOf(items) }, timeoutMs, (result) => {
-      callbacks.forEach((callback, i) => {
-        if (result.ok)
-          callback(bundledOutcome(result.value.results[i] as BundledResult, result.value.term))
-        else callback(toFailure(result))
-      })
-    })
+    external.ask(
+      group,
+      { kind: 'write-batch', command: encodeBatch(items) },
+      timeoutMs,
+      (result) => {
+        callbacks.forEach((callback, i) => {
+          if (result.ok)
+            callback(batchOutcome(result.value.results[i] as BatchResult, result.value.term))
+          else callback(toFailure(result))
+        })
+      },
+    )
   }
 
   function renewBatch({ items: leases, callbacks }: Batch<LeaseRenewal, KeepAliveCallback>): void {
@@ -115,15 +120,15 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
       const result = await askAsync(external, group, { kind: 'range', request }, timeoutMs)
       return toOutcome(result, ({ response }) => response)
     },
-    async view(request) {
-      const result = await askAsync(external, group, { kind: 'view', request }, timeoutMs)
+    async readTxn(request) {
+      const result = await askAsync(external, group, { kind: 'read-txn', request }, timeoutMs)
       return toOutcome(result, ({ response }) => response)
     },
-    async scrubbed(revision) {
+    async waitForCompaction(revision) {
       const result = await askAsync(
         external,
         group,
-        { kind: 'wait-for-scrub', revision },
+        { kind: 'wait-for-compaction', revision },
         timeoutMs,
       )
       return toOutcome(result, () => undefined)
@@ -132,7 +137,7 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
       new Promise((resolve) => {
         const encoded = tryEncode(command)
         if (encoded === undefined) resolve({ ok: false, unavailable: 'too-large' })
-        else if (BUNDLED_OPS.has(command.op)) writes.add(encoded, encoded.length, resolve)
+        else if (BATCHABLE_OPS.has(command.op)) writes.add(encoded, encoded.length, resolve)
         else propose(encoded, resolve)
       }),
     keepAlive: (id, owner) => new Promise((resolve) => keepAlives.add({ id, owner }, 0, resolve)),
@@ -179,7 +184,7 @@ function toFailure(result: Result<never> & { readonly ok: false }): Outcome<neve
   return { ok: false, header: error.header, error: error.error }
 }
 
-function bundledOutcome({ revision, result }: BundledResult, term: number): Outcome<CommandResult> {
+function batchOutcome({ revision, result }: BatchResult, term: number): Outcome<CommandResult> {
   const header = { revision, term }
   return result.op === 'error'
     ? { ok: false, header, error: result.error }

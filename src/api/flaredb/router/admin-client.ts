@@ -19,10 +19,10 @@ import type {
   RegionPeer,
 } from '../../../core/flaredb/region/types.ts'
 import type { ReplyOf } from '../../../runtime/index.ts'
-import type { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'
 import { andThen, type Done, errorOutcome, runAll, success } from './outcome.ts'
 import { handleResponse } from './region-sender.ts'
+import type { TracedBackoff } from './request-trace.ts'
 
 /** The share of the remaining time that replicas get to return their digests. */
 const DIGEST_WAIT_RATIO = 0.8
@@ -47,9 +47,9 @@ export const namespaceOrDefault = (name: string): string => (name === '' ? DEFAU
 
 export class AdminClient {
   readonly #clients: Clients
-  readonly #createBackoff: () => Backoff
+  readonly #createBackoff: () => TracedBackoff
 
-  constructor(clients: Clients, createBackoff: () => Backoff) {
+  constructor(clients: Clients, createBackoff: () => TracedBackoff) {
     this.#clients = clients
     this.#createBackoff = createBackoff
   }
@@ -72,7 +72,7 @@ export class AdminClient {
   }
 
   /** An undefined limit is left unchanged; 0 means unlimited. */
-  limitNamespace(name: string, { bytes, keys }: QuotaChange, done: Done<NamespaceView>): void {
+  setNamespaceQuota(name: string, { bytes, keys }: QuotaChange, done: Done<NamespaceView>): void {
     const request = {
       kind: 'set-namespace-quota',
       name: namespaceOrDefault(name),
@@ -83,7 +83,7 @@ export class AdminClient {
   }
 
   /** Starts a mode change, or reverses the one in progress. It continues after the call returns. */
-  turnNamespace(name: string, mode: NamespaceMode, done: Done<NamespaceView>): void {
+  setNamespaceMode(name: string, mode: NamespaceMode, done: Done<NamespaceView>): void {
     const request = { kind: 'set-namespace-mode', name: namespaceOrDefault(name), mode } as const
     this.#clients.driver.write(request, this.#createBackoff(), firstNamespace(done))
   }
@@ -112,7 +112,7 @@ export class AdminClient {
     }
   }
 
-  actOnRegion(region: RegionId, action: RegionAction, done: Done<void>): void {
+  addOperator(region: RegionId, action: RegionAction, done: Done<void>): void {
     this.#clients.driver.write(
       { kind: 'add-operator', region, action },
       this.#createBackoff(),

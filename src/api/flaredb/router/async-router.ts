@@ -80,8 +80,8 @@ export class AsyncFlareRouter {
     return promisify(this.#router, this.#router.rawBatch, args)
   }
 
-  stamps(...args: Args<FlareRouter['stamps']>) {
-    return promisify(this.#router, this.#router.stamps, args)
+  getTimestamps(...args: Args<FlareRouter['getTimestamps']>) {
+    return promisify(this.#router, this.#router.getTimestamps, args)
   }
 
   namespaces(...args: Args<AdminClient['namespaces']>) {
@@ -92,12 +92,12 @@ export class AsyncFlareRouter {
     return promisify(this.#router.admin, AdminClient.prototype.createNamespace, args)
   }
 
-  limitNamespace(...args: Args<AdminClient['limitNamespace']>) {
-    return promisify(this.#router.admin, AdminClient.prototype.limitNamespace, args)
+  setNamespaceQuota(...args: Args<AdminClient['setNamespaceQuota']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.setNamespaceQuota, args)
   }
 
-  turnNamespace(...args: Args<AdminClient['turnNamespace']>) {
-    return promisify(this.#router.admin, AdminClient.prototype.turnNamespace, args)
+  setNamespaceMode(...args: Args<AdminClient['setNamespaceMode']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.setNamespaceMode, args)
   }
 
   dropNamespace(...args: Args<AdminClient['dropNamespace']>) {
@@ -108,8 +108,8 @@ export class AsyncFlareRouter {
     return promisify(this.#router.admin, AdminClient.prototype.regions, args)
   }
 
-  actOnRegion(...args: Args<AdminClient['actOnRegion']>) {
-    return promisify(this.#router.admin, AdminClient.prototype.actOnRegion, args)
+  addOperator(...args: Args<AdminClient['addOperator']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.addOperator, args)
   }
 
   explain(...args: Args<AdminClient['explain']>) {

@@ -7,10 +7,16 @@
  * in version order for each key. After a failure, the client can resume from the resolved timestamp.
  */
 
-import { splitProgress, type FeedProgress, advanceProgress } from '../../../core/flaredb/region/feed/part.ts'
-import type { Change, ChangesPage, ChangesRequest } from '../../../core/flaredb/region/feed/types.ts'
+import {
+  advanceProgress,
+  type FeedProgress,
+  splitProgress,
+} from '../../../core/flaredb/region/read/changes.ts'
 import { laterTs, NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import {
+  type Change,
+  type ChangesPage,
+  type ChangesRequest,
   type Lock,
   type NamespaceId,
   namespaceId,
@@ -18,11 +24,12 @@ import {
   type RoutedRegion,
   type Timestamp,
 } from '../../../core/flaredb/region/types.ts'
-import { Backoff } from './backoff.ts'
+import { Backoff } from '../../backoff.ts'
 import type { Clients } from './clients.ts'
 import { andThen, type OnFailure, type Problem } from './outcome.ts'
 import { nextBoundary, type ScanRange, tooOld } from './reader.ts'
 import { handleResponse } from './region-sender.ts'
+import type { TracedBackoff } from './request-trace.ts'
 
 const MAX_CONCURRENT_POLLS = 256
 const MIN_SAFE_POINT_RENEWAL_MS = 1000
@@ -58,7 +65,7 @@ export interface WatchHandle {
 }
 
 interface Cursor {
-  part: FeedProgress
+  progress: FeedProgress
   /** Live transactions that will commit above `at`, so their locks do not block the next poll. */
   bypass: { readonly at: Timestamp; readonly starts: readonly Timestamp[] } | undefined
 }
@@ -139,8 +146,8 @@ export class ChangeFeed implements WatchHandle {
     external.after(intervalMs, () => this.#renewSafePoint(service))
   }
 
-  #addCursor(part: FeedProgress): void {
-    const cursor: Cursor = { part, bypass: undefined }
+  #addCursor(progress: FeedProgress): void {
+    const cursor: Cursor = { progress, bypass: undefined }
     this.#cursors.add(cursor)
     this.#idle.push(cursor)
   }
@@ -179,43 +186,47 @@ export class ChangeFeed implements WatchHandle {
 
   #computeResolved(): Timestamp {
     let lowest: Timestamp | undefined
-    for (const { part } of this.#cursors) {
-      if (lowest === undefined || part.since < lowest) lowest = part.since
+    for (const { progress } of this.#cursors) {
+      if (lowest === undefined || progress.since < lowest) lowest = progress.since
     }
     return laterTs(this.#resolved, lowest ?? this.#resolved)
   }
 
   #advanceCursor(cursor: Cursor, reply: ChangesPage): void {
-    cursor.part = advanceProgress(cursor.part, reply)
+    cursor.progress = advanceProgress(cursor.progress, reply)
     cursor.bypass = undefined
     this.#idle.push(cursor)
   }
 
-  #createBackoff(): Backoff {
+  #createBackoff(): TracedBackoff {
     return new Backoff(this.#clients.external, this.#timeoutMs)
   }
 
-  #poll(cursor: Cursor, backoff: Backoff): void {
+  #poll(cursor: Cursor, backoff: TracedBackoff): void {
     const onLocated = (region: RoutedRegion): void => {
       if (this.#closed) return
       this.#splitAtRegionEnd(cursor, region)
       this.#withTimestamp(cursor, backoff, (at) => this.#sendPoll(cursor, region, at, backoff))
     }
-    const position = { namespace: this.#namespace, key: cursor.part.from }
+    const position = { namespace: this.#namespace, key: cursor.progress.from }
     this.#clients.cache.locate(position, backoff, andThen(this.fail, onLocated))
   }
 
   #splitAtRegionEnd(cursor: Cursor, region: RoutedRegion): void {
-    const boundary = nextBoundary(cursor.part, region, false)
+    const boundary = nextBoundary(cursor.progress, region, false)
     if (boundary === undefined) return
-    const [below, above] = splitProgress(cursor.part, boundary)
-    cursor.part = below
+    const [below, above] = splitProgress(cursor.progress, boundary)
+    cursor.progress = below
     this.#addCursor(above)
     this.#pump()
   }
 
   /** All cursors share a recent timestamp. A region with newer commits advances beyond it. */
-  #withTimestamp(cursor: Cursor, backoff: Backoff, next: (timestamp: Timestamp) => void): void {
+  #withTimestamp(
+    cursor: Cursor,
+    backoff: TracedBackoff,
+    next: (timestamp: Timestamp) => void,
+  ): void {
     const nowMs = this.#clients.external.nowMs()
     const recent = this.#recent
     if (cursor.bypass !== undefined) next(cursor.bypass.at)
@@ -230,15 +241,15 @@ export class ChangeFeed implements WatchHandle {
     }
   }
 
-  #sendPoll(cursor: Cursor, region: RoutedRegion, at: Timestamp, backoff: Backoff): void {
+  #sendPoll(cursor: Cursor, region: RoutedRegion, at: Timestamp, backoff: TracedBackoff): void {
     if (this.#closed) return
     const { keysOnly, previous, everyMs: waitMs } = this.#request
-    const passing = cursor.bypass?.starts ?? []
-    const query: ChangesRequest = { ...cursor.part, at, bypassTxns: passing, keysOnly, previous }
+    const bypassTxns = cursor.bypass?.starts ?? []
+    const query: ChangesRequest = { ...cursor.progress, at, bypassTxns, keysOnly, previous }
     const request = {
       kind: 'changes',
       epoch: region.descriptor.epoch,
-      wish: query,
+      request: query,
       waitMs,
     } as const
     const retry = () => this.#poll(cursor, backoff)
@@ -257,7 +268,7 @@ export class ChangeFeed implements WatchHandle {
   }
 
   #onChanges(cursor: Cursor, reply: ChangesPage, at: Timestamp): void {
-    const stalled = reply.cursor === undefined && reply.resolved <= cursor.part.since
+    const stalled = reply.cursor === undefined && reply.resolved <= cursor.progress.since
     if (stalled && reply.locks.length > 0) {
       this.#resolveLocks(cursor, reply.locks, at)
       return

@@ -7,35 +7,40 @@ import type { Bytes } from '../../../base/bytes.ts'
 import { containsKey } from '../../../core/flaredb/region/descriptor.ts'
 import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type { RoutedRegion, Timestamp } from '../../../core/flaredb/region/types.ts'
-import { TxnCoordinator } from '../../../core/flaredb/txn/commit.ts'
-import type { TxnResponse, TxnEffect, TxnMutation, TxnOutcome } from '../../../core/flaredb/txn/types.ts'
-import type { Backoff } from './backoff.ts'
+import { TxnCoordinator } from '../../../core/flaredb/txn/coordinator.ts'
+import type {
+  TxnEffect,
+  TxnMutation,
+  TxnOutcome,
+  TxnResponse,
+} from '../../../core/flaredb/txn/types.ts'
 import type { Clients } from './clients.ts'
 import { andThen, type Failure, type OnFailure, runAll, success } from './outcome.ts'
+import type { TracedBackoff } from './request-trace.ts'
 
 type Respond = (response: TxnResponse) => void
 
 interface CommitRequest {
-  readonly start: Timestamp
+  readonly startTs: Timestamp
   /** At least one, and at most one for each key of a namespace. */
   readonly mutations: readonly TxnMutation[]
-  readonly backoff: Backoff
+  readonly backoff: TracedBackoff
   readonly done: (outcome: TxnOutcome) => void
 }
 
-const failed = ({ problem }: Failure): TxnResponse => ({ type: 'failed', text: problem.text })
+const failed = ({ problem }: Failure): TxnResponse => ({ type: 'failed', message: problem.text })
 
 export class Committer {
   readonly #clients: Clients
   readonly #request: CommitRequest
-  readonly #machine: TxnCoordinator
+  readonly #coordinator: TxnCoordinator
   #finished = false
 
   constructor(clients: Clients, request: CommitRequest) {
     this.#clients = clients
     this.#request = request
-    const { start, mutations } = request
-    this.#machine = new TxnCoordinator({ startTs: start, mutations, elapsedMs: this.#elapsedMs() })
+    const { startTs, mutations } = request
+    this.#coordinator = new TxnCoordinator({ startTs, mutations, elapsedMs: this.#elapsedMs() })
   }
 
   run(): void {
@@ -44,14 +49,14 @@ export class Committer {
   }
 
   #advance(): void {
-    for (const step of this.#machine.takeEffects()) {
+    for (const step of this.#coordinator.takeEffects()) {
       if (step.type === 'end') {
         this.#finished = true
         this.#request.done(step.outcome)
         continue
       }
       this.#perform(step, (response) => {
-        this.#machine.response(step.id, response)
+        this.#coordinator.onResponse(step.id, response)
         this.#advance()
       })
     }
@@ -67,23 +72,23 @@ export class Committer {
       case 'command':
         this.#sendCommand(step, false, respond)
         return
-      case 'stamp':
+      case 'timestamp':
         timestamps.next(backoff, (now) =>
-          respond(now.ok ? { type: 'stamp', ts: now.value } : failed(now)),
+          respond(now.ok ? { type: 'timestamp', ts: now.value } : failed(now)),
         )
         return
-      case 'clear':
+      case 'resolve-locks':
         locks.resolve(
           step.locks,
           { namespace: step.namespace, reader: undefined, backoff },
           (alive) =>
-            respond(alive.ok ? { type: 'cleared', wait: alive.value.length > 0 } : failed(alive)),
+            respond(alive.ok ? { type: 'resolved', wait: alive.value.length > 0 } : failed(alive)),
         )
         return
       case 'pause': {
         const resume = () => respond({ type: 'paused' })
         if (step.ms < backoff.remainingMs && external.after(step.ms, resume)) return
-        respond({ type: 'failed', text: 'another transaction locked a key until the deadline' })
+        respond({ type: 'failed', message: 'another transaction locked a key until the deadline' })
       }
     }
   }
@@ -135,9 +140,9 @@ export class Committer {
   /** Extends the TTL of the transaction's locks each time that half of it has passed. */
   #scheduleHeartbeat(): void {
     if (this.#finished) return
-    this.#clients.external.after(this.#machine.ttlMs / 2, () => {
+    this.#clients.external.after(this.#coordinator.ttlMs / 2, () => {
       if (this.#finished) return
-      this.#machine.keepAlive(this.#elapsedMs())
+      this.#coordinator.keepAlive(this.#elapsedMs())
       this.#advance()
       this.#scheduleHeartbeat()
     })
@@ -147,6 +152,6 @@ export class Committer {
   #elapsedMs(): number {
     const nowMs = this.#clients.timestamps.estimatePhysicalMs()
     if (nowMs === undefined) return 0
-    return Math.max(0, Math.round(nowMs - physicalMs(this.#request.start)))
+    return Math.max(0, Math.round(nowMs - physicalMs(this.#request.startTs)))
   }
 }

@@ -17,7 +17,6 @@ import type {
   MessageOf,
   ReplyOf,
 } from '../../../runtime/index.ts'
-import type { Backoff } from './backoff.ts'
 import {
   type Done,
   errorOutcome,
@@ -25,6 +24,7 @@ import {
   type Outcome,
   type ProblemReason,
 } from './outcome.ts'
+import type { TracedBackoff } from './request-trace.ts'
 
 type Kind = keyof DriverRequests
 type Request<K extends Kind> = MessageOf<DriverProtocol, K>
@@ -62,19 +62,19 @@ export class DriverClient {
   }
 
   /** Sends an idempotent request, and retries while the driver is unavailable. */
-  read<K extends Kind>(request: Request<K>, backoff: Backoff, done: OnReply<K>): void {
+  read<K extends Kind>(request: Request<K>, backoff: TracedBackoff, done: OnReply<K>): void {
     this.#send<K>(request, true, backoff, done)
   }
 
   /** Retries only if the request certainly had no effect. */
-  write<K extends Kind>(request: Request<K>, backoff: Backoff, done: OnReply<K>): void {
+  write<K extends Kind>(request: Request<K>, backoff: TracedBackoff, done: OnReply<K>): void {
     this.#send<K>(request, false, backoff, done)
   }
 
   #send<K extends Kind>(
     request: Request<K>,
     idempotent: boolean,
-    backoff: Backoff,
+    backoff: TracedBackoff,
     done: OnReply<K>,
   ): void {
     const invalid = validate(driverRequests[request.kind].body, request)

@@ -5,23 +5,23 @@
  */
 
 import type {
+  CommandResult,
   Lock,
   NamespaceId,
   RegionCommand,
-  CommandResult,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
-import type { Backoff } from './backoff.ts'
 import { andThen, type Done, errorOutcome, runAll, success } from './outcome.ts'
 import type { RegionCache, RegionGroup } from './region-cache.ts'
 import { handleResponse, type RegionSender } from './region-sender.ts'
+import type { TracedBackoff } from './request-trace.ts'
 import type { TimestampClient } from './timestamp-client.ts'
 
 interface BlockedCall {
   readonly namespace: NamespaceId
   /** The reader's timestamp; undefined for a writer. */
   readonly reader: Timestamp | undefined
-  readonly backoff: Backoff
+  readonly backoff: TracedBackoff
 }
 
 const PRIMARY_DROPPED = errorOutcome(
@@ -48,7 +48,7 @@ export class LockResolver {
       const lock = txnLocks[0] as Lock
       this.#checkStatus(lock, now, call, (status) => {
         if (!status.ok) finish(status.problem.reason === 'not-found' ? PRIMARY_DROPPED : status)
-        else if (status.value.op !== 'txn-is' || status.value.status === 'alive') {
+        else if (status.value.op !== 'txn-status' || status.value.status === 'alive') {
           alive.push(lock.startTs)
           finish(success(undefined))
         } else this.#release(txnLocks, status.value.commitTs, call, finish)
@@ -78,10 +78,10 @@ export class LockResolver {
     })
   }
 
-  /** Commits one transaction's locks at `commit`, or rolls them back if that is undefined. */
+  /** Commits one transaction's locks at `commitTs`, or rolls them back if that is undefined. */
   #release(
     locks: readonly Lock[],
-    commit: Timestamp | undefined,
+    commitTs: Timestamp | undefined,
     { namespace, backoff }: BlockedCall,
     done: Done<void>,
   ): void {
@@ -89,9 +89,9 @@ export class LockResolver {
     const releaseGroup = ({ region, items }: RegionGroup<Lock>, finish: Done<void>): void => {
       const keys = items.map(({ key }) => key)
       const command: RegionCommand =
-        commit === undefined
+        commitTs === undefined
           ? { op: 'rollback', startTs, keys }
-          : { op: 'commit', startTs, commitTs: commit, keys }
+          : { op: 'commit', startTs, commitTs, keys }
       // No retry here: the caller's own retry finds any lock that remains.
       this.#sender.write(region, command, { idempotent: true, backoff }, (response) =>
         finish(response.type === 'failed' ? response.failure : success(undefined)),

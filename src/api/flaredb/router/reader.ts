@@ -17,7 +17,6 @@ import type {
   RoutedRegion,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
-import type { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'
 import {
   andThen,
@@ -30,10 +29,11 @@ import {
 } from './outcome.ts'
 import type { RegionGroup } from './region-cache.ts'
 import { handleResponse } from './region-sender.ts'
+import type { TracedBackoff } from './request-trace.ts'
 
 /** A scan page ends once its rows reach this size. */
 const PAGE_BYTES = 1024 * 1024
-/** The limit of a query's `passing` list. */
+/** The limit of a query's `bypassTxns` list. */
 const MAX_BYPASSED_TRANSACTIONS = 1024
 
 const LOCKED = errorOutcome(
@@ -74,7 +74,7 @@ export interface Checksum {
 interface Snapshot {
   readonly at: Timestamp | undefined
   /** Start timestamps of live transactions that will commit above `at`. Their locks are ignored. */
-  readonly passing: readonly Timestamp[]
+  readonly bypassTxns: readonly Timestamp[]
 }
 
 interface IndexedKey {
@@ -93,9 +93,14 @@ export class Reader {
   readonly #clients: Clients
   readonly #namespace: NamespaceId
   readonly #mode: NamespaceMode
-  readonly #backoff: Backoff
+  readonly #backoff: TracedBackoff
 
-  constructor(clients: Clients, namespace: NamespaceId, mode: NamespaceMode, backoff: Backoff) {
+  constructor(
+    clients: Clients,
+    namespace: NamespaceId,
+    mode: NamespaceMode,
+    backoff: TracedBackoff,
+  ) {
     this.#clients = clients
     this.#namespace = namespace
     this.#mode = mode
@@ -106,7 +111,7 @@ export class Reader {
   get(keys: readonly Bytes[], at: Timestamp | undefined, done: Done<readonly FoundRow[]>): void {
     const indexed = keys.map((key, index) => ({ key, index }))
     const rows: (FoundRow | undefined)[] = new Array(keys.length)
-    this.#getKeys({ at, passing: [] }, indexed, rows, (outcome) =>
+    this.#getKeys({ at, bypassTxns: [] }, indexed, rows, (outcome) =>
       done(outcome.ok ? success(rows.filter((row) => row !== undefined)) : outcome),
     )
   }
@@ -114,13 +119,13 @@ export class Reader {
   scan(request: ScanRequest, done: Done<ScanPage>): void {
     const page = { parts: [], count: 0, bytes: 0 }
     if (isEmptyRange(request)) done(success({ rows: NO_ROWS, next: undefined }))
-    else this.#continueScan({ at: request.at, passing: [] }, request, page, done)
+    else this.#continueScan({ at: request.at, bypassTxns: [] }, request, page, done)
   }
 
   checksum(range: ScanRange, at: Timestamp, done: Done<Checksum>): void {
     const sum = { rows: 0, bytes: 0, hash: 0n, at }
     if (isEmptyRange(range)) done(success(sum))
-    else this.#continueChecksum({ at, passing: [] }, range, sum, done)
+    else this.#continueChecksum({ at, bypassTxns: [] }, range, sum, done)
   }
 
   #getKeys(
@@ -234,7 +239,11 @@ export class Reader {
       region,
       anyReplica
         ? { kind: 'eventual-read', epoch, query }
-        : { kind: 'read', epoch, query: { at: snapshot.at, bypassTxns: snapshot.passing, ...query } },
+        : {
+            kind: 'read',
+            epoch,
+            query: { at: snapshot.at, bypassTxns: snapshot.bypassTxns, ...query },
+          },
       { idempotent: true, anyReplica, backoff },
       handleResponse(backoff, () => retry(snapshot), fail, onReply),
     )
@@ -242,15 +251,15 @@ export class Reader {
 
   #resolveLocks(
     locks: readonly Lock[],
-    { at, passing }: Snapshot,
+    { at, bypassTxns }: Snapshot,
     retry: (snapshot: Snapshot) => void,
     fail: OnFailure,
   ): void {
     const backoff = this.#backoff
     const resolveAt = (reader: Timestamp): void => {
       const onResolved = (alive: readonly Timestamp[]): void => {
-        const bypassed = [...new Set([...passing, ...alive])].slice(-MAX_BYPASSED_TRANSACTIONS)
-        backoff.retry(0, LOCKED, () => retry({ at: reader, passing: bypassed }), fail)
+        const bypassed = [...new Set([...bypassTxns, ...alive])].slice(-MAX_BYPASSED_TRANSACTIONS)
+        backoff.retry(0, LOCKED, () => retry({ at: reader, bypassTxns: bypassed }), fail)
       }
       const call = { namespace: this.#namespace, reader, backoff }
       this.#clients.locks.resolve(locks, call, andThen(fail, onResolved))

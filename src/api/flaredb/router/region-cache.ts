@@ -7,9 +7,10 @@ import { type Bytes, concatBytes } from '../../../base/bytes.ts'
 import { RouteCache } from '../../../core/flaredb/region/route-cache.ts'
 import type { Namespace, NamespaceId, RoutedRegion } from '../../../core/flaredb/region/types.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
-import { Backoff } from './backoff.ts'
+import { Backoff } from '../../backoff.ts'
 import type { DriverClient } from './driver-client.ts'
 import { andThen, type Done, errorOutcome, type Outcome, success } from './outcome.ts'
+import type { RequestTrace, TracedBackoff } from './request-trace.ts'
 
 const MAX_REGIONS = 65_536
 const MAX_NAMESPACES = 4096
@@ -50,7 +51,7 @@ export class RegionCache {
     this.#driver = driver
   }
 
-  getNamespace(name: string, backoff: Backoff, done: Done<Namespace>): void {
+  getNamespace(name: string, backoff: TracedBackoff, done: Done<Namespace>): void {
     const cached = this.#namespaces.get(name)
     if (cached === undefined) {
       this.#loadNamespace(name, (loaded) => {
@@ -65,7 +66,7 @@ export class RegionCache {
   }
 
   /** Reloads an entry that seems stale. Falls back to the cache if the driver is unavailable. */
-  reloadNamespace(name: string, backoff: Backoff, done: Done<Namespace>): void {
+  reloadNamespace(name: string, backoff: TracedBackoff, done: Done<Namespace>): void {
     const cached = this.#namespaces.get(name)
     if (cached && this.#external.nowMs() - cached.loadedMs <= MIN_RELOAD_INTERVAL_MS) {
       done(success(cached.namespace))
@@ -86,7 +87,7 @@ export class RegionCache {
   }
 
   /** Finds the region that contains a position, retrying until the deadline. */
-  locate(position: KeyPosition, backoff: Backoff, done: Done<RoutedRegion>): void {
+  locate(position: KeyPosition, backoff: TracedBackoff, done: Done<RoutedRegion>): void {
     const cached = this.#findCached(position)
     if (cached !== undefined) {
       done(success(cached))
@@ -107,7 +108,7 @@ export class RegionCache {
   groupByRegion<T extends { readonly key: Bytes }>(
     namespace: NamespaceId,
     items: readonly T[],
-    backoff: Backoff,
+    backoff: TracedBackoff,
     done: Done<readonly RegionGroup<T>[]>,
   ): void {
     const groups = new Map<RoutedRegion, T[]>()
@@ -151,7 +152,7 @@ export class RegionCache {
 
   #loadNamespace(name: string, done: Done<Namespace>): void {
     const load = (finish: Done<Namespace>): void => {
-      const backoff = new Backoff(this.#external, LOOKUP_TIMEOUT_MS)
+      const backoff = new Backoff<RequestTrace>(this.#external, LOOKUP_TIMEOUT_MS)
       this.#driver.read({ kind: 'list-namespaces', name }, backoff, (reply) =>
         finish(
           reply.ok ? this.#updateNamespace(name, reply.value.namespaces[0]?.namespace) : reply,

@@ -12,16 +12,16 @@ import {
 } from '../../../actors/flaredb/region/protocol.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import type {
+  CommandResult,
   RegionCommand,
   RegionPeer,
-  CommandResult,
   RoutedRegion,
 } from '../../../core/flaredb/region/types.ts'
 import type { AskFailure, ExternalCaller, ReplyOf } from '../../../runtime/index.ts'
-import type { Backoff } from './backoff.ts'
-import { LinkAwareCaller } from './link-aware-caller.ts'
+import { LinkAwareCaller } from '../../link-aware-caller.ts'
 import { errorOutcome, type Failure, type OnFailure, type ProblemReason } from './outcome.ts'
 import type { RegionCache } from './region-cache.ts'
+import type { TracedBackoff } from './request-trace.ts'
 
 /** After this many retries without a leader, the route is reloaded from the placement driver. */
 const RETRIES_PER_RELOAD = 4
@@ -47,7 +47,7 @@ export type RegionResponse<T> = { readonly type: 'reply'; readonly value: T } | 
 export type OnResponse<T> = (response: RegionResponse<T>) => void
 
 export interface SendOptions {
-  readonly backoff: Backoff
+  readonly backoff: TracedBackoff
   /** The request may be resent even if it may already have been applied. */
   readonly idempotent: boolean
   /** Any replica can serve the request. By default it is sent to the leader. */
@@ -58,7 +58,7 @@ export interface SendOptions {
 
 /** The usual handling of a response: `retry` after a backoff, `fail`, or `next` with the reply. */
 export function handleResponse<T>(
-  backoff: Backoff,
+  backoff: TracedBackoff,
   retry: () => void,
   fail: OnFailure,
   next: (reply: T) => void,
@@ -92,7 +92,7 @@ export class RegionSender {
     done: OnResponse<CommandResult>,
   ): void {
     const { epoch } = region.descriptor
-    this.send(region, { kind: 'write', epoch, command, stamp: undefined }, options, done)
+    this.send(region, { kind: 'write', epoch, command, timestamp: undefined }, options, done)
   }
 
   send<K extends Kind>(
@@ -124,7 +124,10 @@ export class RegionSender {
   }
 
   /** Prefers the local replica, then the leader, voters and learners. Each retry takes the next. */
-  #selectReplica({ descriptor, leader }: RoutedRegion, backoff: Backoff): NodeName | undefined {
+  #selectReplica(
+    { descriptor, leader }: RoutedRegion,
+    backoff: TracedBackoff,
+  ): NodeName | undefined {
     const nowMs = this.#external.nowMs()
     const rank = ({ store, role }: RegionPeer): number => {
       const penalty = (this.#avoidedUntilMs.get(store) ?? 0) > nowMs ? 4 : 0
@@ -223,14 +226,14 @@ export class RegionSender {
     }
   }
 
-  #invalidateLeader({ descriptor: { id } }: RoutedRegion, backoff: Backoff): void {
+  #invalidateLeader({ descriptor: { id } }: RoutedRegion, backoff: TracedBackoff): void {
     this.#cache.routes.setLeader(id, undefined)
     if ((backoff.retries + 1) % RETRIES_PER_RELOAD === 0) this.#cache.routes.remove(id)
   }
 }
 
 /** Without a cached leader, tries the voters in turn: a follower's error names the leader. */
-function selectLeader(region: RoutedRegion, backoff: Backoff): NodeName | undefined {
+function selectLeader(region: RoutedRegion, backoff: TracedBackoff): NodeName | undefined {
   if (region.leader !== undefined) return region.leader
   const voters = region.descriptor.peers.filter(({ role }) => role === 'voter')
   return voters[backoff.retries % voters.length]?.store

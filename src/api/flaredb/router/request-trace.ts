@@ -2,9 +2,12 @@
 
 import type { NodeName } from '../../../base/ids.ts'
 import type { RegionId } from '../../../core/flaredb/region/types.ts'
-import { LEADER_TOLD } from '../formats/routes.ts'
+import type { Backoff } from '../../backoff.ts'
+import { LEADER_HINT } from '../formats/leader-hint.ts'
 
 const MAX_TRACED_REGIONS = 16
+
+export type TracedBackoff = Backoff<RequestTrace>
 
 export class RequestTrace {
   // Arrays, because every call has a trace and sets would dominate its cost.
@@ -30,7 +33,7 @@ export class RequestTrace {
   get metadata(): Readonly<Record<string, string>> | undefined {
     const hint = this.#leaderHint
     if (!this.#wantsLeaderHint || this.#requests !== 1 || hint === undefined) return undefined
-    return { [LEADER_TOLD]: hint }
+    return { [LEADER_HINT]: hint }
   }
 
   recordNamespace(namespace: string): void {

@@ -11,17 +11,17 @@ import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import type {
   FoundRow,
+  IdempotencyKey,
   Namespace,
   NamespaceId,
   NamespaceMode,
-  IdempotencyKey,
   Timestamp,
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
 import type { TxnMutation, TxnOutcome } from '../../../core/flaredb/txn/types.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
+import { Backoff } from '../../backoff.ts'
 import { AdminClient, namespaceOrDefault } from './admin-client.ts'
-import { Backoff } from './backoff.ts'
 import {
   ChangeFeed,
   type WatchHandle,
@@ -46,7 +46,7 @@ import {
   type ScanRange,
   type ScanRequest,
 } from './reader.ts'
-import type { RequestTrace } from './request-trace.ts'
+import type { RequestTrace, TracedBackoff } from './request-trace.ts'
 import type { TimestampRange } from './timestamp-client.ts'
 import { WriteBatcher } from './write-batcher.ts'
 import {
@@ -214,22 +214,22 @@ export class FlareRouter {
     return feed
   }
 
-  stamps(count: number, done: Done<TimestampRange>): void {
+  getTimestamps(count: number, done: Done<TimestampRange>): void {
     this.#clients.timestamps.allocate(count, this.#createBackoff(), done)
   }
 
   /**
-   * Commits a transaction that read at `start`. It needs at least one mutation and at most one per
+   * Commits a transaction that read at `startTs`. It needs at least one mutation and at most one per
    * key, and all its namespaces must be strong.
    */
-  commit(start: Timestamp, mutations: readonly NamedMutation[], done: Done<CommitResult>): void {
+  commit(startTs: Timestamp, mutations: readonly NamedMutation[], done: Done<CommitResult>): void {
     const backoff = this.#createBackoff()
     const onOutcome = (outcome: TxnOutcome): void =>
       done(outcome.type === 'undetermined' ? COMMIT_UNDETERMINED : success(outcome))
     this.#resolveNamespaces(mutations, new Map(), done, (resolved) =>
-      this.#clients.timestamps.validate(start, backoff, done, () =>
+      this.#clients.timestamps.validate(startTs, backoff, done, () =>
         new Committer(this.#clients, {
-          start,
+          startTs,
           mutations: resolved,
           backoff,
           done: onOutcome,
@@ -238,7 +238,7 @@ export class FlareRouter {
     )
   }
 
-  #createBackoff(): Backoff {
+  #createBackoff(): TracedBackoff {
     return new Backoff(this.#clients.external, this.#timeoutMs, this.#trace)
   }
 
@@ -266,7 +266,7 @@ export class FlareRouter {
     mode: NamespaceMode,
     timestamp: Timestamp | undefined,
     fail: OnFailure,
-    run: (id: NamespaceId, backoff: Backoff) => void,
+    run: (id: NamespaceId, backoff: TracedBackoff) => void,
   ): void {
     const { cache, timestamps } = this.#clients
     const backoff = this.#createBackoff()

@@ -9,12 +9,12 @@ import {
   oracleActor,
 } from '../../../actors/flaredb/timestamp-oracle/protocol.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { MAX_STAMPS } from '../../../core/flaredb/oracle/oracle.ts'
+import { MAX_TIMESTAMPS_PER_REQUEST } from '../../../core/flaredb/oracle/allocator.ts'
 import { physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import { type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
 import type { ActorRef, ExternalCaller } from '../../../runtime/index.ts'
-import type { Backoff } from './backoff.ts'
 import { type Done, errorOutcome, type OnFailure, success } from './outcome.ts'
+import type { TracedBackoff } from './request-trace.ts'
 
 const ATTEMPT_TIMEOUT_MS = 2000
 
@@ -35,7 +35,7 @@ export interface TimestampRange {
 
 interface Waiter {
   readonly count: number
-  readonly backoff: Backoff
+  readonly backoff: TracedBackoff
   readonly done: Done<TimestampRange>
 }
 
@@ -52,12 +52,12 @@ export class TimestampClient {
     this.#oracle = oracleActor.ref(node, SYSTEM)
   }
 
-  next(backoff: Backoff, done: Done<Timestamp>): void {
+  next(backoff: TracedBackoff, done: Done<Timestamp>): void {
     this.allocate(1, backoff, (range) => done(range.ok ? success(range.value.first) : range))
   }
 
-  /** `count` must not exceed `MAX_STAMPS`. */
-  allocate(count: number, backoff: Backoff, done: Done<TimestampRange>): void {
+  /** `count` must not exceed `MAX_TIMESTAMPS_PER_REQUEST`. */
+  allocate(count: number, backoff: TracedBackoff, done: Done<TimestampRange>): void {
     this.#waiters.push({ count, backoff, done })
     this.#sendBatch()
   }
@@ -68,7 +68,7 @@ export class TimestampClient {
    */
   validate(
     value: Timestamp | undefined,
-    backoff: Backoff,
+    backoff: TracedBackoff,
     fail: OnFailure,
     next: () => void,
   ): void {
@@ -111,7 +111,7 @@ export class TimestampClient {
     let count = 0
     let length = 0
     for (const waiter of this.#waiters) {
-      if (length > 0 && count + waiter.count > MAX_STAMPS) break
+      if (length > 0 && count + waiter.count > MAX_TIMESTAMPS_PER_REQUEST) break
       count += waiter.count
       length++
     }

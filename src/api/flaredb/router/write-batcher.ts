@@ -4,22 +4,23 @@
  * load, writes thus share messages and log entries; an idle batcher adds no delay.
  *
  * If a combined command certainly failed, each write is retried on its own. So are writes with a
- * session mark if the command's result is unknown.
+ * idempotency key if the command's result is unknown.
  */
 
-import { type KeyText, keyText } from '../../../core/chainfire/mvcc/key-text.ts'
+import { type KeyText, keyText } from '../../../base/bytes.ts'
 import type {
-  RegionId,
   CommandResult,
-  RoutedRegion,
   IdempotencyKey,
+  RegionId,
+  RoutedRegion,
   Timestamp,
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
-import { Backoff } from './backoff.ts'
+import { Backoff } from '../../backoff.ts'
 import type { Clients } from './clients.ts'
 import type { OnFailure } from './outcome.ts'
 import type { OnResponse, RegionResponse } from './region-sender.ts'
+import type { TracedBackoff } from './request-trace.ts'
 import { RequestTrace } from './request-trace.ts'
 
 const MAX_BATCH_KEYS = 1024
@@ -38,8 +39,8 @@ const MAX_GAP_MS = 10
 interface PendingWrite {
   /** Unconditional, and all in one region. */
   readonly ops: readonly WriteOp[]
-  readonly mark: IdempotencyKey | undefined
-  readonly backoff: Backoff
+  readonly idempotencyKey: IdempotencyKey | undefined
+  readonly backoff: TracedBackoff
   readonly onWritten: (version: Timestamp) => void
   /** Called before `fail` or `sendAlone` if the combined command may have been applied. */
   readonly onMaybeApplied: () => void
@@ -66,7 +67,7 @@ interface Round {
 
 export class WriteBatcher {
   readonly #clients: Clients
-  /** The batches that still accept writes, by region, deadline bucket and use of session marks. */
+  /** The batches that still accept writes, by region, deadline bucket and use of idempotency keys. */
   #openBatches = new Map<number, Batch>()
   #queued: Batch[] = []
   #round: Round | undefined
@@ -97,13 +98,13 @@ export class WriteBatcher {
 
   #selectBatch(
     region: RoutedRegion,
-    { mark }: PendingWrite,
+    { idempotencyKey }: PendingWrite,
     keys: readonly KeyText[],
     bytes: number,
     deadlineMs: number,
   ): Batch {
     const bucket = Math.floor(deadlineMs / DEADLINE_BUCKET_MS) % DEADLINE_BUCKETS
-    const slot = 2 * (region.descriptor.id * DEADLINE_BUCKETS + bucket) + (mark ? 1 : 0)
+    const slot = 2 * (region.descriptor.id * DEADLINE_BUCKETS + bucket) + (idempotencyKey ? 1 : 0)
     const open = this.#openBatches.get(slot)
     const fits =
       open !== undefined &&
@@ -164,15 +165,20 @@ export class WriteBatcher {
     const { external, sender } = this.#clients
     const { region, writes, deadlineMs } = batch
     const { epoch } = region.descriptor
-    const marks = writes.flatMap(({ mark }) => mark ?? [])
-    const command = { op: 'write', ops: writes.flatMap(({ ops }) => ops), idempotencyKeys: marks } as const
-    const request = { kind: 'write', epoch, command, stamp: timestamp } as const
+    const idempotencyKeys = writes.flatMap(({ idempotencyKey }) => idempotencyKey ?? [])
+    const command = { op: 'write', ops: writes.flatMap(({ ops }) => ops), idempotencyKeys } as const
+    const request = { kind: 'write', epoch, command, timestamp } as const
     const trace = new RequestTrace(true)
     const backoff = new Backoff(external, deadlineMs - external.nowMs(), trace)
-    sender.send(region, request, { idempotent: marks.length > 0, backoff }, (response) => {
-      for (const write of writes) write.backoff.trace?.merge(trace)
-      done(response)
-    })
+    sender.send(
+      region,
+      request,
+      { idempotent: idempotencyKeys.length > 0, backoff },
+      (response) => {
+        for (const write of writes) write.backoff.trace?.merge(trace)
+        done(response)
+      },
+    )
   }
 
   /**
@@ -208,9 +214,9 @@ function completeWrite(write: PendingWrite, response: RegionResponse<CommandResu
   } else if (response.type === 'failed') {
     const maybeApplied = response.failure.problem.reason === 'undetermined'
     if (maybeApplied) write.onMaybeApplied()
-    if (maybeApplied && write.mark === undefined) write.fail(response.failure)
+    if (maybeApplied && write.idempotencyKey === undefined) write.fail(response.failure)
     else write.sendAlone()
   } else if (response.value.op === 'written') write.onWritten(response.value.version)
-  // The locked key or the duplicate session mark may belong to another write of the batch.
+  // The locked key or the duplicate idempotency key may belong to another write of the batch.
   else write.sendAlone()
 }

@@ -2,23 +2,22 @@
  * Non-transactional writes. A batch is split by region, and each part has its own result.
  *
  * In a strong namespace each part is atomic. It is resent only if it certainly was not applied, or if
- * it has a session mark, by which the region detects duplicates. In an eventual namespace any replica
+ * it has an idempotency key, by which the region detects duplicates. In an eventual namespace any replica
  * accepts a part, and it is always resent: a duplicate has the effect of one later write.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { EventualOp } from '../../../core/flaredb/eventual/types.ts'
 import type {
+  CommandResult,
+  IdempotencyKey,
   Lock,
   NamespaceId,
   RegionCommand,
-  CommandResult,
   RoutedRegion,
-  IdempotencyKey,
   Timestamp,
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
-import type { Backoff } from './backoff.ts'
 import type { Clients } from './clients.ts'
 import {
   andThen,
@@ -31,6 +30,7 @@ import {
 } from './outcome.ts'
 import { isEmptyRange, nextBoundary, type ScanRange } from './reader.ts'
 import { handleResponse, type OnResponse } from './region-sender.ts'
+import type { TracedBackoff } from './request-trace.ts'
 import type { WriteBatcher } from './write-batcher.ts'
 
 const MAX_DELETES_PER_COMMAND = 1024
@@ -133,9 +133,9 @@ function markMaybeApplied(items: readonly Item<unknown>[]): void {
 export class Writer {
   readonly #clients: Clients
   readonly #namespace: NamespaceId
-  readonly #backoff: Backoff
+  readonly #backoff: TracedBackoff
 
-  constructor(clients: Clients, namespace: NamespaceId, backoff: Backoff) {
+  constructor(clients: Clients, namespace: NamespaceId, backoff: TracedBackoff) {
     this.#clients = clients
     this.#namespace = namespace
     this.#backoff = backoff
@@ -162,8 +162,12 @@ export class Writer {
           progress.complete(items, { type: 'mismatch', versions: result.versions })
         } else fail(UNDETERMINED)
       })
-      const marks = session === undefined ? [] : [session]
-      const command: RegionCommand = { op: 'write', ops: items.map(({ op }) => op), idempotencyKeys: marks }
+      const idempotencyKeys = session === undefined ? [] : [session]
+      const command: RegionCommand = {
+        op: 'write',
+        ops: items.map(({ op }) => op),
+        idempotencyKeys,
+      }
       const options = { idempotent: session !== undefined, backoff }
       this.#clients.sender.write(region, command, options, onResponse)
     }
@@ -171,7 +175,7 @@ export class Writer {
     const sendBatched = (region: RoutedRegion, items: readonly Item<WriteOp>[]): void =>
       batcher.add(region, {
         ops: items.map(({ op }) => op),
-        mark: session,
+        idempotencyKey: session,
         backoff,
         onWritten: (version) => progress.complete(items, { type: 'written', version }),
         onMaybeApplied: () => markMaybeApplied(items),

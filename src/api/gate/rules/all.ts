@@ -1,23 +1,34 @@
-/** The rule of every method that a client port offers, and of the pages that tell how a node is. */
+/** The authorization rules of all gRPC methods and of the HTTP monitoring endpoints. */
 
 import { HealthDefinition } from '../../../rpc/proto/grpc/health/v1/health.ts'
 import { ServerReflectionDefinition } from '../../../rpc/proto/grpc/reflection/v1/reflection.ts'
-import { AUDIT_RULES } from './audit.ts'
-import { ETCD_RULES } from './etcd.ts'
-import { FIGURES_RULES } from './figures.ts'
-import { FLARE_RULES } from './flare.ts'
-import { IAM_RULES } from './iam.ts'
-import { type AnyRule, PROVEN, rulesFor } from './rule.ts'
-import { TOKEN_RULES } from './token.ts'
+import { CHAINFIRE_RULES } from './chainfire.ts'
+import { FLARE_RULES } from './flaredb.ts'
+import { AUDIT_RULES, IAM_RULES, TOKEN_RULES } from './iam.ts'
+import { type AnyRule, AUTHENTICATED, onSystem, rulesFor } from './rule.ts'
+
+/**
+ * The service name under which HTTP monitoring endpoints are authorized. The path is the method
+ * name.
+ */
+export const HTTP_SERVICE = 'http'
+
+const readServer = onSystem('chainfire:server:read')
+
+export const MONITORING_RULES: readonly (readonly [string, AnyRule])[] = [
+  [`${HTTP_SERVICE}/metrics`, readServer],
+  [`${HTTP_SERVICE}/status`, readServer],
+  [`${HTTP_SERVICE}/cluster`, readServer],
+]
 
 /** By `service/method`. */
 export const RULES: ReadonlyMap<string, AnyRule> = new Map([
-  ...ETCD_RULES,
+  ...CHAINFIRE_RULES,
   ...FLARE_RULES,
   ...IAM_RULES,
   ...TOKEN_RULES,
   ...AUDIT_RULES,
-  ...FIGURES_RULES,
-  ...rulesFor(HealthDefinition, { check: PROVEN, watch: PROVEN }),
-  ...rulesFor(ServerReflectionDefinition, { serverReflectionInfo: PROVEN }),
+  ...MONITORING_RULES,
+  ...rulesFor(HealthDefinition, { check: AUTHENTICATED, watch: AUTHENTICATED }),
+  ...rulesFor(ServerReflectionDefinition, { serverReflectionInfo: AUTHENTICATED }),
 ])

@@ -1,26 +1,29 @@
 /**
- * IAM's own services. A record is wanted where it lives, which its id says: `iam:role:update` on `role/acme/operator`, in org
- * acme. Questions about decisions are for everybody; what about others, their service looks at itself.
+ * Authorization rules for IAM's own services. A record's ID determines its scope:
+ * `role/acme/operator` is in org acme. Any authenticated caller may use the decision APIs, whose
+ * handlers authorize queries about other principals.
  */
 
 import { homeOf } from '../../../core/iam/policy/records.ts'
 import type { ResourceRef } from '../../../core/iam/types.ts'
+import { IamAuditDefinition } from '../../../rpc/proto/iam/v1/audit.ts'
 import {
   IamAdminDefinition,
   IamAuthzDefinition,
   type Operation,
 } from '../../../rpc/proto/iam/v1/iam.ts'
-import { PROVEN, rulesFor, type Wanted } from './rule.ts'
+import { IamCredentialsDefinition, IamTokenDefinition } from '../../../rpc/proto/iam/v1/token.ts'
+import { ANONYMOUS, AUTHENTICATED, onSystem, type RequiredAccess, rulesFor } from './rule.ts'
 
-/** An org and a project lie in themselves: who administers one may see and change it. */
+/** An org or project is within its own scope, so its administrator may read and change it. */
 function resourceOf(kind: string, id: string): ResourceRef {
-  const inside = kind === 'org' || kind === 'project' ? homeOf(`${id}/it`) : homeOf(id)
-  return { kind, id: id || 'new', ...inside }
+  const scope = kind === 'org' || kind === 'project' ? homeOf(`${id}/self`) : homeOf(id)
+  return { kind, id: id || 'new', ...scope }
 }
 
 const KINDS: Readonly<Record<string, string>> = { serviceAccount: 'service-account' }
 
-export function wantedBy({ does }: Operation): readonly Wanted[] {
+export function accessForOperation({ does }: Operation): readonly RequiredAccess[] {
   if (does === undefined) return []
   if (does.$case === 'delete') {
     const { kind, id } = does.value
@@ -32,20 +35,20 @@ export function wantedBy({ does }: Operation): readonly Wanted[] {
   const { id } = of.value
   // A binding without an id gets one from its scope.
   const scope = id === '' && of.$case === 'binding' ? of.value.scope : undefined
-  const place = [scope?.org, scope?.project].filter(Boolean).join('/')
-  const where = place === '' ? id : `${place}/new`
-  return [{ action: `iam:${kind}:${does.$case}`, resource: resourceOf(kind, where) }]
+  const scopePath = [scope?.org, scope?.project].filter(Boolean).join('/')
+  const resourceId = scopePath === '' ? id : `${scopePath}/new`
+  return [{ action: `iam:${kind}:${does.$case}`, resource: resourceOf(kind, resourceId) }]
 }
 
 export const IAM_RULES = [
   ...rulesFor(IamAuthzDefinition, {
-    authorize: PROVEN,
-    batchAuthorize: PROVEN,
-    explain: PROVEN,
-    whoCan: PROVEN,
-    whatCan: PROVEN,
-    simulate: PROVEN,
-    watchPolicy: PROVEN,
+    authorize: AUTHENTICATED,
+    batchAuthorize: AUTHENTICATED,
+    explain: AUTHENTICATED,
+    whoCan: AUTHENTICATED,
+    whatCan: AUTHENTICATED,
+    simulate: AUTHENTICATED,
+    watchPolicy: AUTHENTICATED,
   }),
   ...rulesFor(IamAdminDefinition, {
     get: ({ kind, id }) => [{ action: `iam:${kind}:get`, resource: resourceOf(kind, id) }],
@@ -54,6 +57,44 @@ export const IAM_RULES = [
       const id = within === '' ? '*' : `${within}/*`
       return [{ action: `iam:${kind}:list`, resource: { kind, id, ...homeOf(id) } }]
     },
-    change: ({ operations }) => operations.flatMap(wantedBy),
+    change: ({ operations }) => operations.flatMap(accessForOperation),
   }),
+]
+
+/**
+ * Credentials are authorized on their owner, such as `iam:credential:create` on
+ * `service-account/ci`. A malformed principal is left for the handler to reject with a precise
+ * error.
+ */
+const onPrincipal =
+  (action: string) =>
+  ({ principal }: { readonly principal: string }): readonly RequiredAccess[] => {
+    const slash = principal.indexOf('/')
+    const id = principal.slice(slash + 1)
+    const kind = slash < 1 ? 'principal' : principal.slice(0, slash)
+    return [{ action, resource: { kind, id: id || 'none', ...homeOf(id) } }]
+  }
+
+/** A token request carries its credential in the message, so the handler authenticates it. */
+export const TOKEN_RULES = [
+  ...rulesFor(IamTokenDefinition, {
+    issueToken: ANONYMOUS,
+    revokeToken: ANONYMOUS,
+    whoAmI: AUTHENTICATED,
+  }),
+  ...rulesFor(IamCredentialsDefinition, {
+    createCredential: onPrincipal('iam:credential:create'),
+    listCredentials: onPrincipal('iam:credential:list'),
+    deleteCredential: onPrincipal('iam:credential:delete'),
+    revokeAll: onPrincipal('iam:token:revoke-all'),
+    putIssuer: onSystem('iam:issuer:update'),
+    listIssuers: onSystem('iam:issuer:list'),
+    deleteIssuer: onSystem('iam:issuer:delete'),
+  }),
+]
+
+const readAudit = onSystem('iam:audit:read')
+
+export const AUDIT_RULES = [
+  ...rulesFor(IamAuditDefinition, { listAudit: readAudit, listChains: readAudit }),
 ]

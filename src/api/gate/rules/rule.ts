@@ -1,9 +1,12 @@
-/** What a request wants: one rule for each method, so that a method without one does not compile. */
+/**
+ * Rules map a request to the permissions that it requires. A method without a rule is a compile
+ * error.
+ */
 
 import type { ResourceRef } from '../../../core/iam/types.ts'
 import type { MethodDefinition, ServiceDefinition } from '../../../rpc/grpc/service.ts'
 
-export interface Wanted {
+export interface RequiredAccess {
   /** `service:resource:verb`. */
   readonly action: string
   readonly resource: ResourceRef
@@ -14,19 +17,19 @@ export interface Wanted {
   readonly inAnyScope?: true
 }
 
-/** All of it must be allowed; nothing: whoever proves who he is may. */
-export type Rule<Request> = (request: Request) => readonly Wanted[]
+/** All returned permissions must be allowed. An empty list requires only authentication. */
+export type Rule<Request> = (request: Request) => readonly RequiredAccess[]
 
-/** Who asks need not be proven: this is where it is. */
-export const ANYBODY: unique symbol = Symbol('anybody')
+/** Marks a method that needs no authentication, such as a login. */
+export const ANONYMOUS: unique symbol = Symbol('anybody')
 
 export type RulesOf<D extends ServiceDefinition> = {
-  readonly [K in keyof D['methods']]: Rule<RequestOf<D['methods'][K]>> | typeof ANYBODY
+  readonly [K in keyof D['methods']]: Rule<RequestOf<D['methods'][K]>> | typeof ANONYMOUS
 }
 
 type RequestOf<M extends MethodDefinition> = ReturnType<M['requestType']['decode']>
 
-export type AnyRule = Rule<unknown> | typeof ANYBODY
+export type AnyRule = Rule<unknown> | typeof ANONYMOUS
 
 /** By `service/method`. */
 export const rulesFor = <D extends ServiceDefinition>(
@@ -38,11 +41,11 @@ export const rulesFor = <D extends ServiceDefinition>(
     rules[key as keyof D['methods']] as AnyRule,
   ])
 
-export const PROVEN: Rule<unknown> = () => []
+export const AUTHENTICATED: Rule<unknown> = () => []
 
-/** The same right for whatever is asked, on the system itself. */
+/** Requires the action on the system, regardless of the request. */
 export const onSystem =
   (action: string): Rule<unknown> =>
-  () => [{ action, resource: SYSTEM_ITSELF }]
+  () => [{ action, resource: SYSTEM_RESOURCE }]
 
-export const SYSTEM_ITSELF: ResourceRef = { kind: 'system', id: 'cluster' }
+export const SYSTEM_RESOURCE: ResourceRef = { kind: 'system', id: 'cluster' }

@@ -1,9 +1,8 @@
 /**
- * Records of a policy in protobuf, which is how clients see them and how the ledger keeps them: at
- * `iam/<kind>/<id>`, the bytes of a `Record`.
+ * Converts policy records to and from protobuf. The same encoding is stored at `iam/<kind>/<id>`.
  */
 
-import { FOLLOWED } from '../../../actors/iam/rows.ts'
+import { CACHED_RECORDS } from '../../../actors/iam/rows.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import {
   type AccountRecord,
@@ -11,137 +10,140 @@ import {
   type PolicyRecord,
   type RecordKind,
 } from '../../../core/iam/policy/records.ts'
-import type { Imposed } from '../../../core/iam/types.ts'
+import type { Ownership } from '../../../core/iam/types.ts'
 import * as wire from '../../../rpc/proto/iam/v1/iam.ts'
 import {
   conditionOf,
-  eachIn,
+  InvalidField,
   inField,
+  mapField,
   permissionOf,
   principalOf,
   scopeOf,
   timeOf,
-  WrongField,
   wireCondition,
   wirePermission,
   wirePrincipal,
   wireScope,
-} from './shapes.ts'
+} from './fields.ts'
 
-export const recordKey = (kind: RecordKind, id: string): string => `${FOLLOWED.from}${kind}/${id}`
+export const recordKey = (kind: RecordKind, id: string): string =>
+  `${CACHED_RECORDS.from}${kind}/${id}`
 
-export const recordBytes = (record: PolicyRecord): Bytes =>
+export const encodeRecord = (record: PolicyRecord): Bytes =>
   wire.Record.encode(wireRecord(record, 0)).finish()
 
-/** Undefined: the row is not of a policy. */
-export function recordIn(key: string, value: Bytes): PolicyRecord | undefined {
-  return namedIn(key) === undefined ? undefined : policyRecordOf(wire.Record.decode(value))
+/** Returns undefined if the row is not a policy record. */
+export function decodeRecord(key: string, value: Bytes): PolicyRecord | undefined {
+  return parseRecordKey(key) === undefined ? undefined : policyRecordOf(wire.Record.decode(value))
 }
 
-export function namedIn(key: string): { readonly of: RecordKind; readonly id: string } | undefined {
-  const slash = key.indexOf('/', FOLLOWED.from.length)
-  const of = key.slice(FOLLOWED.from.length, Math.max(0, slash))
+export function parseRecordKey(
+  key: string,
+): { readonly of: RecordKind; readonly id: string } | undefined {
+  const slash = key.indexOf('/', CACHED_RECORDS.from.length)
+  const of = key.slice(CACHED_RECORDS.from.length, Math.max(0, slash))
   return isRecordKind(of) ? { of, id: key.slice(slash + 1) } : undefined
 }
 
-/** Throws `WrongField`. What the fields mean together is for others to check. */
-export function policyRecordOf({ of: given }: wire.Record): PolicyRecord {
-  if (given === undefined) throw new WrongField('of', 'is empty: give a record')
-  return inField(given.$case, () => read(given))
+/** Throws `InvalidField`. Checks only the structure; `validateChange` checks the meaning. */
+export function policyRecordOf({ of: input }: wire.Record): PolicyRecord {
+  if (input === undefined) throw new InvalidField('of', 'must contain a record')
+  return inField(input.$case, () => fromWire(input))
 }
 
-type Given = NonNullable<wire.Record['of']>
+type WireVariant = NonNullable<wire.Record['of']>
 
-function read(given: Given): PolicyRecord {
-  switch (given.$case) {
+function fromWire(input: WireVariant): PolicyRecord {
+  switch (input.$case) {
     case 'org':
-      return { of: 'org', record: given.value }
+      return { of: 'org', record: input.value }
     case 'project':
-      return { of: 'project', record: given.value }
+      return { of: 'project', record: input.value }
     case 'user':
-      return { of: 'user', record: accountOf(given.value) }
+      return { of: 'user', record: accountOf(input.value) }
     case 'serviceAccount':
-      return { of: 'service-account', record: accountOf(given.value) }
+      return { of: 'service-account', record: accountOf(input.value) }
     case 'group': {
-      const members = eachIn('members', given.value.members, principalOf)
-      return { of: 'group', record: { ...given.value, members } }
+      const members = mapField('members', input.value.members, principalOf)
+      return { of: 'group', record: { ...input.value, members } }
     }
     case 'role': {
-      const { id, title } = given.value
-      const permissions = eachIn('permissions', given.value.permissions, permissionOf)
+      const { id, title } = input.value
+      const permissions = mapField('permissions', input.value.permissions, permissionOf)
       return { of: 'role', record: { id, title, permissions } }
     }
     case 'binding':
-      return { of: 'binding', record: bindingOf(given.value) }
+      return { of: 'binding', record: bindingOf(input.value) }
     case 'guardrail': {
-      const { id, ceiling, permissions } = given.value
+      const { id, ceiling, permissions } = input.value
       const record = {
         id,
-        scope: inField('scope', () => scopeOf(given.value.scope)),
+        scope: inField('scope', () => scopeOf(input.value.scope)),
         kind: ceiling ? 'ceiling' : 'deny',
-        permissions: eachIn('permissions', permissions, permissionOf),
-        ...imposedOf(given.value),
+        permissions: mapField('permissions', permissions, permissionOf),
+        ...ownershipOf(input.value),
       } as const
       return { of: 'guardrail', record }
     }
   }
 }
 
-const imposedOf = ({ imposedBy }: { readonly imposedBy?: string | undefined }): Imposed =>
+const ownershipOf = ({ imposedBy }: { readonly imposedBy?: string | undefined }): Ownership =>
   imposedBy === 'system' || imposedBy === 'org' ? { imposedBy } : {}
 
-function accountOf(given: wire.User): AccountRecord {
-  const { id, title, disabled, deleted } = given
-  return { id, title, disabled, deleted, ...imposedOf(given) }
+function accountOf(input: wire.User): AccountRecord {
+  const { id, title, disabled, deleted } = input
+  return { id, title, disabled, deleted, ...ownershipOf(input) }
 }
 
-function bindingOf(given: wire.Binding) {
-  const { id, role, effect, condition, expiresAtMs } = given
+function bindingOf(input: wire.Binding) {
+  const { id, role, effect, condition, expiresAtMs } = input
   return {
     id,
-    principal: inField('principal', () => principalOf(given.principal)),
+    principal: inField('principal', () => principalOf(input.principal)),
     role,
-    scope: inField('scope', () => scopeOf(given.scope)),
+    scope: inField('scope', () => scopeOf(input.scope)),
     effect: effectOf(effect),
     ...(condition && { condition: inField('condition', () => conditionOf(condition)) }),
     ...(expiresAtMs > 0n && { expiresAt: timeOf('expires_at_ms', expiresAtMs) }),
-    ...imposedOf(given),
-    ...(given.breakGlass && { breakGlass: true as const }),
+    ...ownershipOf(input),
+    ...(input.breakGlass && { breakGlass: true as const }),
   } as const
 }
 
 function effectOf(effect: number): 'allow' | 'deny' {
   if (effect === wire.Effect.DENY) return 'deny'
   if (effect === wire.Effect.ALLOW || effect === wire.Effect.EFFECT_UNSPECIFIED) return 'allow'
-  throw new WrongField('effect', `is ${effect}; use ALLOW or DENY`)
+  throw new InvalidField('effect', `must be ALLOW or DENY, not ${effect}`)
 }
 
-export function wireRecord(given: PolicyRecord, revision: number, builtIn = false): wire.Record {
-  return { revision: BigInt(revision), of: written(given, builtIn) }
+export function wireRecord(input: PolicyRecord, revision: number, builtIn = false): wire.Record {
+  return { revision: BigInt(revision), of: toWire(input, builtIn) }
 }
 
-function written(given: PolicyRecord, builtIn: boolean): Given {
-  switch (given.of) {
+function toWire(input: PolicyRecord, builtIn: boolean): WireVariant {
+  switch (input.of) {
     case 'org':
-      return { $case: 'org', value: given.record }
+      return { $case: 'org', value: input.record }
     case 'project':
-      return { $case: 'project', value: given.record }
+      return { $case: 'project', value: input.record }
     case 'user':
-      return { $case: 'user', value: given.record }
+      return { $case: 'user', value: input.record }
     case 'service-account':
-      return { $case: 'serviceAccount', value: given.record }
+      return { $case: 'serviceAccount', value: input.record }
     case 'group': {
-      const members = given.record.members.map(wirePrincipal)
-      return { $case: 'group', value: { ...given.record, members } }
+      const members = input.record.members.map(wirePrincipal)
+      return { $case: 'group', value: { ...input.record, members } }
     }
     case 'role': {
-      const permissions = given.record.permissions.map(wirePermission)
-      return { $case: 'role', value: { ...given.record, permissions, builtIn } }
+      const permissions = input.record.permissions.map(wirePermission)
+      return { $case: 'role', value: { ...input.record, permissions, builtIn } }
     }
     case 'binding': {
-      const { principal, scope, effect, condition, expiresAt = 0, ...plain } = given.record
+      const { principal, scope, effect, condition, expiresAt = 0, ...rest } = input.record
       const value = {
-        ...plain,
+        ...rest,
         principal: wirePrincipal(principal),
         scope: wireScope(scope),
         effect: effect === 'deny' ? wire.Effect.DENY : wire.Effect.ALLOW,
@@ -151,9 +153,9 @@ function written(given: PolicyRecord, builtIn: boolean): Given {
       return { $case: 'binding', value }
     }
     case 'guardrail': {
-      const { scope, kind, permissions, ...plain } = given.record
+      const { scope, kind, permissions, ...rest } = input.record
       const value = {
-        ...plain,
+        ...rest,
         scope: wireScope(scope),
         ceiling: kind === 'ceiling',
         permissions: permissions.map(wirePermission),

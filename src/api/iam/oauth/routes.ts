@@ -1,75 +1,154 @@
 /**
- * OAuth's routes on the HTTP port: tokens given out, taken back and explained, the key set, and the page that tells
- * clients where all this is. No authorization code, no passwords: people log in at an outside issuer.
+ * The OAuth endpoints: token, revocation, introspection, key set and server metadata. There is no
+ * authorization code or password grant; users log in at an external issuer.
  */
 
 import type { IncomingMessage } from 'node:http'
-import { OF_ACCOUNT } from '../../../core/iam/token/failed-logins.ts'
-import { KEY_LIFE } from '../../../core/iam/token/key-life.ts'
-import { type Answer, json, onlyMethod, type Page, type Pages } from '../../../rpc/http/page.ts'
-import { PRIVATE } from '../../../rpc/http/private.ts'
-import { publishedJwk } from '../formats/tokens/signing-key.ts'
-import type { Grant } from '../tokens/desk.ts'
-import type { TokenOffice } from '../tokens/office.ts'
-import { clientOf } from './client.ts'
-import { type Form, formOf, needed } from './form.ts'
-import { ACCESS_TOKEN, GRANTS } from './grants.ts'
-import { OAuthError, taken } from './oauth-error.ts'
+import { ACCOUNT_LIMIT } from '../../../core/iam/rate-limiter.ts'
+import { KEY_ROTATION } from '../../../core/iam/token/key-rotation.ts'
+import {
+  type HttpHandler,
+  type HttpResponse,
+  type HttpRoutes,
+  json,
+  onlyMethod,
+  PRIVATE_HEADERS,
+} from '../../../rpc/http.ts'
+import { looksLikeJwt } from '../formats/tokens/jwt.ts'
+import { publishedJwk } from '../formats/tokens/keys.ts'
+import type { AuditedTokenService, TokenEvent } from '../tokens/audited-service.ts'
+import type { TokenComponents } from '../tokens/components.ts'
+import type { OAuthClient, TokenGrant } from '../tokens/service.ts'
+import {
+  authenticateClient,
+  type Form,
+  OAuthError,
+  readForm,
+  requireParam,
+  unwrap,
+} from './request.ts'
 
-export const oauthRoutes = (office: TokenOffice): Pages => ({
+const TOKEN_TYPE = 'urn:ietf:params:oauth:token-type'
+const ACCESS_TOKEN = `${TOKEN_TYPE}:access_token`
+const EXTERNAL_TOKEN_TYPES = [`${TOKEN_TYPE}:id_token`, `${TOKEN_TYPE}:jwt`]
+
+export interface GrantContext extends Pick<TokenComponents, 'federation'> {
+  readonly service: AuditedTokenService
+}
+
+/** Authenticates the client or throws. A failure is audited under `action`. */
+type AuthenticateClient = (action: TokenEvent['action']) => Promise<OAuthClient>
+
+type GrantHandler = (
+  form: Form,
+  context: GrantContext,
+  client: AuthenticateClient,
+) => Promise<TokenGrant>
+
+export const GRANTS: Readonly<Record<string, GrantHandler>> = {
+  client_credentials: async (form, { service }, client) =>
+    unwrap(await service.issueForClient(await client('iam:token:issue'), scopeParam(form))),
+
+  'urn:ietf:params:oauth:grant-type:jwt-bearer': async (form, { service }) => {
+    const owner = await service.authenticate({ assertion: requireParam(form, 'assertion') })
+    if (!owner.ok && owner.problem.reason === 'denied') {
+      throw new OAuthError('invalid_grant', 'the assertion is invalid or expired')
+    }
+    return unwrap(await service.issueForClient(unwrap(owner), scopeParam(form)))
+  },
+
+  refresh_token: async (form, { service }) =>
+    unwrap(await service.refresh(requireParam(form, 'refresh_token'), scopeParam(form))),
+
+  'urn:ietf:params:oauth:grant-type:token-exchange': async (
+    form,
+    { service, federation },
+    client,
+  ) => {
+    const token = requireParam(form, 'subject_token')
+    const type = requireParam(form, 'subject_token_type')
+    if (form.has('actor_token')) {
+      throw new OAuthError(
+        'invalid_request',
+        'actor_token is not supported; the authenticated client is the actor',
+      )
+    }
+    if (EXTERNAL_TOKEN_TYPES.includes(type)) {
+      const principal = unwrap(await federation.authenticate(token))
+      return unwrap(await service.issueForFederated(principal, scopeParam(form)))
+    }
+    if (type !== ACCESS_TOKEN || !looksLikeJwt(token)) {
+      throw new OAuthError(
+        'invalid_request',
+        `subject_token_type ${type} is not supported for this token`,
+      )
+    }
+    const options = { scope: scopeParam(form), audience: form.get('audience') ?? '' }
+    return unwrap(await service.exchange(await client('iam:token:exchange'), token, options))
+  },
+}
+
+const scopeParam = (form: Form): string => form.get('scope') ?? ''
+
+export const oauthRoutes = (tokens: TokenComponents): HttpRoutes => ({
   '/.well-known/oauth-authorization-server': onlyMethod('GET', async ({ request }) => ({
-    ...json(200, metadata(office.issuer, request)),
-    headers: PRIVATE,
+    ...json(200, metadata(tokens.issuer, request)),
+    headers: PRIVATE_HEADERS,
   })),
-  '/oauth/jwks': onlyMethod('GET', async () => keySet(office)),
+  '/oauth/jwks': onlyMethod('GET', async () => keySet(tokens)),
   '/oauth/token': endpoint(async (form, request) => {
-    const name = needed(form, 'grant_type')
-    const give = Object.hasOwn(GRANTS, name) ? GRANTS[name] : undefined
-    if (give === undefined) {
+    const name = requireParam(form, 'grant_type')
+    const grant = Object.hasOwn(GRANTS, name) ? GRANTS[name] : undefined
+    if (grant === undefined) {
       const known = Object.keys(GRANTS).join(', ')
       throw new OAuthError('unsupported_grant_type', `grant_type must be one of ${known}`)
     }
-    const desk = office.deskFor(request.socket.remoteAddress)
-    const window = { guests: office.guests, desk }
-    return told(await give(form, window, (action) => clientOf(request, form, desk, action)))
+    const service = tokens.serviceFor(request.socket.remoteAddress)
+    const context = { federation: tokens.federation, service }
+    return tokenResponse(
+      await grant(form, context, (action) => authenticateClient(request, form, service, action)),
+    )
   }),
   '/oauth/revoke': endpoint(async (form, { socket }) => {
-    taken(await office.deskFor(socket.remoteAddress).revoke(needed(form, 'token')))
+    unwrap(await tokens.serviceFor(socket.remoteAddress).revoke(requireParam(form, 'token')))
     return {}
   }),
   '/oauth/introspect': endpoint(async (form, request) => {
-    const desk = office.deskFor(request.socket.remoteAddress)
-    const client = await clientOf(request, form, desk, 'iam:token:introspect')
-    const claims = taken(await office.desk.introspect(client, needed(form, 'token')))
+    const service = tokens.serviceFor(request.socket.remoteAddress)
+    const client = await authenticateClient(request, form, service, 'iam:token:introspect')
+    const claims = unwrap(await tokens.service.introspect(client, requireParam(form, 'token')))
     return claims === undefined
       ? { active: false }
       : { active: true, token_type: 'Bearer', ...claims }
   }),
 })
 
-function endpoint(answer: (form: Form, request: IncomingMessage) => Promise<object>): Page {
+function endpoint(handle: (form: Form, request: IncomingMessage) => Promise<object>): HttpHandler {
   return onlyMethod('POST', async ({ request }) => {
     try {
-      return { ...json(200, await answer(await formOf(request), request)), headers: PRIVATE }
+      return {
+        ...json(200, await handle(await readForm(request), request)),
+        headers: PRIVATE_HEADERS,
+      }
     } catch (error) {
       if (!(error instanceof OAuthError)) throw error
-      return refusal(error)
+      return errorResponse(error)
     }
   })
 }
 
-function refusal({ code, message, status }: OAuthError): Answer {
-  // Quotes and backslashes have no place in a description.
+function errorResponse({ code, message, status }: OAuthError): HttpResponse {
+  // RFC 6749 forbids quotes and backslashes in a description.
   const body = { error: code, error_description: message.replaceAll(/["\\]/g, "'") }
-  return { ...json(status, body), headers: { ...PRIVATE, ...ADVICE[status] } }
+  return { ...json(status, body), headers: { ...PRIVATE_HEADERS, ...ERROR_HEADERS[status] } }
 }
 
-const ADVICE: Readonly<Record<number, Readonly<Record<string, string>>>> = {
+const ERROR_HEADERS: Readonly<Record<number, Readonly<Record<string, string>>>> = {
   401: { 'www-authenticate': 'Basic realm="plasma"' },
-  429: { 'retry-after': String(OF_ACCOUNT.eachMs / 1000) },
+  429: { 'retry-after': String(ACCOUNT_LIMIT.intervalMs / 1000) },
 }
 
-const told = ({ access, refresh }: Grant): object => ({
+const tokenResponse = ({ access, refresh }: TokenGrant): object => ({
   access_token: access.token,
   token_type: 'Bearer',
   expires_in: access.seconds,
@@ -78,15 +157,15 @@ const told = ({ access, refresh }: Grant): object => ({
   ...(refresh !== undefined && { refresh_token: refresh }),
 })
 
-function keySet({ keyring }: TokenOffice): Answer {
-  const headers = { 'cache-control': `public, max-age=${KEY_LIFE.keptMs / 1000}` }
+function keySet({ keyring }: TokenComponents): HttpResponse {
+  const headers = { 'cache-control': `public, max-age=${KEY_ROTATION.cacheMs / 1000}` }
   return { ...json(200, { keys: keyring.published.map(publishedJwk) }), headers }
 }
 
-/** RFC 8414. An issuer that is no address leaves open where its endpoints are: where this was asked. */
+/** Server metadata (RFC 8414). If the issuer is not a URL, endpoints use the request's host. */
 function metadata(issuer: string, { headers, socket }: IncomingMessage): object {
-  const here = `${'encrypted' in socket ? 'https' : 'http'}://${headers.host ?? ''}`
-  const base = /^https?:/.test(issuer) ? issuer.replace(/\/$/, '') : here
+  const origin = `${'encrypted' in socket ? 'https' : 'http'}://${headers.host ?? ''}`
+  const base = /^https?:/.test(issuer) ? issuer.replace(/\/$/, '') : origin
   return {
     issuer,
     token_endpoint: `${base}/oauth/token`,

@@ -1,24 +1,24 @@
 /**
- * The routes of IAM over HTTP as a table: each is a method of gRPC, and how its request is made of a path, a query and a body.
- * Records lie below the plural of their kind: `/v1/iam/projects/acme/shop`.
+ * The REST routes. Each maps a path, query and body to a gRPC request. Records are addressed by the
+ * plural of their kind: `/v1/iam/projects/acme/shop`.
  */
 
 import { RECORD_KINDS } from '../../../core/iam/policy/records.ts'
-import type { Fields } from '../../../rpc/message-json.ts'
-import { WrongField } from '../formats/shapes.ts'
-import type { Visited } from './visited.ts'
+import type { JsonFields } from '../../../rpc/message-json.ts'
+import { InvalidField } from '../formats/fields.ts'
+import type { RestRequest } from './http.ts'
 
 export interface Route {
   readonly verb: 'GET' | 'POST' | 'PUT' | 'DELETE'
-  /** Below `/v1/iam/`; a star at the end stands for an id. */
+  /** Relative to `/v1/iam/`. A trailing `*` matches an ID. */
   readonly path: string
-  /** `iam.v1.IamAdmin/List`. */
-  readonly calls: string
-  request(visited: Visited): Fields
-  /** The request is wrapped in more than the client sends, which errors then leave out. */
+  /** The gRPC method, such as `iam.v1.IamAdmin/List`. */
+  readonly rpc: string
+  request(input: RestRequest): JsonFields
+  /** The route nests the client's input in a larger message, which error paths must omit. */
   readonly wraps?: true
-  /** The answer is the one record that was changed, or all pages of the audit as lines. */
-  readonly gives?: 'record' | 'lines'
+  /** Responds with the single record, or with all audit pages as JSON lines. */
+  readonly responseType?: 'record' | 'lines'
 }
 
 const ADMIN = 'iam.v1.IamAdmin'
@@ -27,136 +27,144 @@ const TOKEN = 'iam.v1.IamToken'
 const CREDENTIALS = 'iam.v1.IamCredentials'
 const AUDIT = 'iam.v1.IamAudit'
 
-const LINES_A_PAGE = 1_000
-/** A query has texts alone. */
-const FLAGS = new Map<unknown, boolean>([
+const EXPORT_PAGE_SIZE = 1_000
+const BOOLEANS = new Map<unknown, boolean>([
   ['true', true],
   ['false', false],
 ])
 
-const body = (visited: Visited): Fields => visited.body
-const query = (visited: Visited): Fields => visited.query
+const body = (input: RestRequest): JsonFields => input.body
+const query = (input: RestRequest): JsonFields => input.query
 
 export const ROUTES: readonly Route[] = [
   ...RECORD_KINDS.flatMap(routesOf),
-  { verb: 'POST', path: 'changes', calls: `${ADMIN}/Change`, request: body },
-  { verb: 'POST', path: 'authorize', calls: `${AUTHZ}/Authorize`, request: body },
-  { verb: 'POST', path: 'batch-authorize', calls: `${AUTHZ}/BatchAuthorize`, request: body },
-  { verb: 'POST', path: 'explain', calls: `${AUTHZ}/Explain`, request: body },
-  { verb: 'POST', path: 'who-can', calls: `${AUTHZ}/WhoCan`, request: body },
-  { verb: 'POST', path: 'what-can', calls: `${AUTHZ}/WhatCan`, request: body },
-  { verb: 'POST', path: 'simulate', calls: `${AUTHZ}/Simulate`, request: body },
-  { verb: 'GET', path: 'whoami', calls: `${TOKEN}/WhoAmI`, request: query },
-  { verb: 'GET', path: 'credentials', calls: `${CREDENTIALS}/ListCredentials`, request: query },
-  { verb: 'POST', path: 'credentials', calls: `${CREDENTIALS}/CreateCredential`, request: body },
+  { verb: 'POST', path: 'changes', rpc: `${ADMIN}/Change`, request: body },
+  { verb: 'POST', path: 'authorize', rpc: `${AUTHZ}/Authorize`, request: body },
+  { verb: 'POST', path: 'batch-authorize', rpc: `${AUTHZ}/BatchAuthorize`, request: body },
+  { verb: 'POST', path: 'explain', rpc: `${AUTHZ}/Explain`, request: body },
+  { verb: 'POST', path: 'who-can', rpc: `${AUTHZ}/WhoCan`, request: body },
+  { verb: 'POST', path: 'what-can', rpc: `${AUTHZ}/WhatCan`, request: body },
+  { verb: 'POST', path: 'simulate', rpc: `${AUTHZ}/Simulate`, request: body },
+  { verb: 'GET', path: 'whoami', rpc: `${TOKEN}/WhoAmI`, request: query },
+  { verb: 'GET', path: 'credentials', rpc: `${CREDENTIALS}/ListCredentials`, request: query },
+  { verb: 'POST', path: 'credentials', rpc: `${CREDENTIALS}/CreateCredential`, request: body },
   {
     verb: 'DELETE',
     path: 'credentials/*',
-    calls: `${CREDENTIALS}/DeleteCredential`,
+    rpc: `${CREDENTIALS}/DeleteCredential`,
     request: idAndQuery,
   },
-  { verb: 'POST', path: 'revoke-all', calls: `${CREDENTIALS}/RevokeAll`, request: body },
-  { verb: 'GET', path: 'issuers', calls: `${CREDENTIALS}/ListIssuers`, request: query },
-  { verb: 'PUT', path: 'issuers/*', calls: `${CREDENTIALS}/PutIssuer`, request: issuerIn },
+  { verb: 'POST', path: 'revoke-all', rpc: `${CREDENTIALS}/RevokeAll`, request: body },
+  { verb: 'GET', path: 'issuers', rpc: `${CREDENTIALS}/ListIssuers`, request: query },
+  { verb: 'PUT', path: 'issuers/*', rpc: `${CREDENTIALS}/PutIssuer`, request: issuerRequest },
   {
     verb: 'DELETE',
     path: 'issuers/*',
-    calls: `${CREDENTIALS}/DeleteIssuer`,
+    rpc: `${CREDENTIALS}/DeleteIssuer`,
     request: idAndQuery,
   },
-  { verb: 'GET', path: 'audit/chains', calls: `${AUDIT}/ListChains`, request: query },
+  { verb: 'GET', path: 'audit/chains', rpc: `${AUDIT}/ListChains`, request: query },
   {
     verb: 'GET',
     path: 'audit',
-    calls: `${AUDIT}/ListAudit`,
-    request: ({ query: { limit = 0, ...query } }) => ({ ...auditQuestion(query), limit }),
+    rpc: `${AUDIT}/ListAudit`,
+    request: ({ query: { limit = 0, ...query } }) => ({ ...auditRequest(query), limit }),
     wraps: true,
   },
   {
     verb: 'GET',
     path: 'audit/export',
-    calls: `${AUDIT}/ListAudit`,
-    request: ({ query }) => ({ ...auditQuestion(query), limit: LINES_A_PAGE }),
+    rpc: `${AUDIT}/ListAudit`,
+    request: ({ query }) => ({ ...auditRequest(query), limit: EXPORT_PAGE_SIZE }),
     wraps: true,
-    gives: 'lines',
+    responseType: 'lines',
   },
 ]
 
-function idAndQuery({ id, query }: Visited): Fields {
+function idAndQuery({ id, query }: RestRequest): JsonFields {
   return { ...query, id }
 }
 
-function issuerIn({ id, body }: Visited): Fields {
-  if ('id' in body && body.id !== id) throw otherId('id', id)
+function issuerRequest({ id, body }: RestRequest): JsonFields {
+  if ('id' in body && body.id !== id) throw idMismatch('id', id)
   return { ...body, id }
 }
 
-/** A query is flat; what narrows the records is a message of its own in the request. */
-function auditQuestion({ node = '', from = 0, newestFirst = 'false', ...filter }: Fields): Fields {
-  return { node, from, newestFirst: FLAGS.get(newestFirst) ?? newestFirst, filter }
+/** Nests the flat query parameters into the request's `filter`. */
+function auditRequest({
+  node = '',
+  from = 0,
+  newestFirst = 'false',
+  ...filter
+}: JsonFields): JsonFields {
+  return { node, from, newestFirst: BOOLEANS.get(newestFirst) ?? newestFirst, filter }
 }
 
 function routesOf(kind: string): readonly Route[] {
   const [all, one] = [`${kind}s`, `${kind}s/*`]
-  const calls = `${ADMIN}/Change`
-  const change = (operation: Fields, { query }: Visited) => ({ ...query, operations: [operation] })
+  const rpc = `${ADMIN}/Change`
+  const change = (operation: JsonFields, { query }: RestRequest) => ({
+    ...query,
+    operations: [operation],
+  })
   return [
     {
       verb: 'GET',
       path: all,
-      calls: `${ADMIN}/List`,
+      rpc: `${ADMIN}/List`,
       request: ({ query }) => ({ ...query, kind }),
     },
     {
       verb: 'GET',
       path: one,
-      calls: `${ADMIN}/Get`,
+      rpc: `${ADMIN}/Get`,
       request: ({ id }) => ({ kind, id }),
-      gives: 'record',
+      responseType: 'record',
     },
     {
       verb: 'POST',
       path: all,
-      calls,
-      request: (visited) => change({ create: recordIn(kind, visited) }, visited),
+      rpc,
+      request: (input) => change({ create: recordFromBody(kind, input) }, input),
       wraps: true,
-      gives: 'record',
+      responseType: 'record',
     },
     {
       verb: 'PUT',
       path: one,
-      calls,
-      request: (visited) => change({ update: recordIn(kind, visited) }, visited),
+      rpc,
+      request: (input) => change({ update: recordFromBody(kind, input) }, input),
       wraps: true,
-      gives: 'record',
+      responseType: 'record',
     },
     {
       verb: 'DELETE',
       path: one,
-      calls,
-      request: (visited) => {
-        const { id, revision = '0' } = visited
-        return change({ delete: { kind, id, revision } }, visited)
+      rpc,
+      request: (input) => {
+        const { id, revision = '0' } = input
+        return change({ delete: { kind, id, revision } }, input)
       },
       wraps: true,
     },
   ]
 }
 
-/** `{"org": {...}}`, as `GET` gives it; the id may be left to the path. */
-function recordIn(kind: string, { id, body, revision }: Visited): Fields {
+/** Reads a body such as `{"org": {...}}`. The ID may be omitted if the path has it. */
+function recordFromBody(kind: string, { id, body, revision }: RestRequest): JsonFields {
   const name = kind.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())
   const record = body[name]
   if (typeof record !== 'object' || record === null) {
-    throw new WrongField(name, `is missing: the body is {"${name}": {…}}`)
+    throw new InvalidField(name, `is required; the body must be {"${name}": {…}}`)
   }
-  // A condition or an expiry time beside the record, not in it, must not be dropped.
+  // Silently ignoring a misplaced condition or expiry would grant more than intended.
   const stray = Object.keys(body).find((field) => field !== name && field !== 'revision')
-  if (stray !== undefined) throw new WrongField(stray, `is unknown: the body is {"${name}": {…}}`)
+  if (stray !== undefined)
+    throw new InvalidField(stray, `is unknown; the body must be {"${name}": {…}}`)
   if (id === '') return { [name]: record }
-  if ('id' in record && record.id !== id) throw otherId(`${name}.id`, id)
+  if ('id' in record && record.id !== id) throw idMismatch(`${name}.id`, id)
   return { [name]: { ...record, id }, revision: revision ?? body.revision ?? '0' }
 }
 
-const otherId = (field: string, id: string): WrongField =>
-  new WrongField(field, `is not ${id}, as the path has it`)
+const idMismatch = (field: string, id: string): InvalidField =>
+  new InvalidField(field, `must match the ID in the path, ${id}`)

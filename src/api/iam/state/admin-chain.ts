@@ -1,29 +1,28 @@
 /** Queries the chain of administrative changes, presenting its entries as audit records. */
 
-import { type Found, rangeOf } from '../../../actors/chainfire/system/requests.ts'
+import { rangeOf, type SystemRow } from '../../../actors/chainfire/system/requests.ts'
 import { MAX_PAGE_RECORDS } from '../../../actors/iam/audit/protocol.ts'
 import {
   type AdminRecord,
   adminKey,
-  adminRecordIn,
+  decodeAdminRecord,
+  decodeHead,
   HEAD_KEY,
-  headIn,
 } from '../../../actors/iam/rows.ts'
 import type { RangeRequest } from '../../../core/chainfire/kv/types.ts'
 import {
   type AuditPage,
   type AuditQuery,
+  type AuditRecord,
   type ChainEntry,
+  RECORD_DEFAULTS,
   selectPage,
-} from '../../../core/iam/audit/page.ts'
-import { type AuditRecord, PLAIN_RECORD } from '../../../core/iam/audit/record.ts'
-import { good, type Outcome } from '../../../core/iam/outcome.ts'
-import type { PrincipalKind, PrincipalRef } from '../../../core/iam/types.ts'
-
-const PRINCIPAL_KINDS: readonly PrincipalKind[] = ['user', 'service-account', 'group', 'federated']
+} from '../../../core/iam/audit/record.ts'
+import { type Outcome, success } from '../../../core/iam/outcome.ts'
+import { PRINCIPAL_KINDS, type PrincipalRef } from '../../../core/iam/types.ts'
 
 /** Reads one range of the system group. */
-export type RangeReader = (range: RangeRequest) => Promise<Outcome<readonly Found[]>>
+export type RangeReader = (range: RangeRequest) => Promise<Outcome<readonly SystemRow[]>>
 
 export async function readAdminChain(
   read: RangeReader,
@@ -31,19 +30,19 @@ export async function readAdminChain(
 ): Promise<Outcome<AuditPage>> {
   const head = await read(rangeOf(HEAD_KEY))
   if (!head.ok) return head
-  const lastSeq = headIn(head.value[0]?.value).records
+  const lastSeq = decodeHead(head.value[0]?.value).records
   const reverse = query.order === 'newest'
   const to = reverse ? Math.min(query.from ?? lastSeq, lastSeq) : lastSeq
   const from = reverse ? Math.max(1, to - MAX_PAGE_RECORDS + 1) : (query.from ?? 1)
   const rows = await read(rangeOf(adminKey(from), adminKey(to + 1), MAX_PAGE_RECORDS))
   if (!rows.ok) return rows
   const entries = rows.value.map(decodeEntry)
-  if (reverse) return good(selectPage(query, entries.reverse(), from > 1))
-  return good(selectPage(query, entries, (entries.at(-1)?.seq ?? to) < to))
+  if (reverse) return success(selectPage(query, entries.reverse(), from > 1))
+  return success(selectPage(query, entries, (entries.at(-1)?.seq ?? to) < to))
 }
 
-function decodeEntry({ value }: Found): ChainEntry {
-  const record = adminRecordIn(value)
+function decodeEntry({ value }: SystemRow): ChainEntry {
+  const record = decodeAdminRecord(value)
   return { seq: record.number, record: toAuditRecord(record) }
 }
 
@@ -57,7 +56,7 @@ function toAuditRecord({
   rows,
 }: AdminRecord): AuditRecord {
   return {
-    ...PLAIN_RECORD,
+    ...RECORD_DEFAULTS,
     kind: 'admin',
     atMs,
     untilMs: atMs,
@@ -68,7 +67,7 @@ function toAuditRecord({
     reason,
     source,
     details: Object.fromEntries(
-      rows.map(({ key, deleted, told }) => [key, deleted ? 'deleted' : (told ?? 'written')]),
+      rows.map(({ key, deleted, summary }) => [key, deleted ? 'deleted' : (summary ?? 'written')]),
     ),
   }
 }

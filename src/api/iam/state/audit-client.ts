@@ -5,16 +5,15 @@
 
 import { rangeOf } from '../../../actors/chainfire/system/requests.ts'
 import { auditActor, MAX_APPEND_RECORDS } from '../../../actors/iam/audit/protocol.ts'
-import { checkpointShape, fitted, NODE_CHAINS } from '../../../actors/iam/audit/schemas.ts'
+import { checkpointCodec, NODE_CHAINS, truncateRecord } from '../../../actors/iam/audit/schemas.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import type { Checkpoint } from '../../../core/iam/audit/checkpoint.ts'
-import { Desk, type DeskOptions } from '../../../core/iam/audit/desk.ts'
-import type { AuditPage, AuditQuery } from '../../../core/iam/audit/page.ts'
-import type { AuditRecord } from '../../../core/iam/audit/record.ts'
-import { bad, good, type Outcome } from '../../../core/iam/outcome.ts'
+import { AuditBuffer, type AuditBufferOptions } from '../../../core/iam/audit/buffer.ts'
+import type { Checkpoint } from '../../../core/iam/audit/chain.ts'
+import type { AuditPage, AuditQuery, AuditRecord } from '../../../core/iam/audit/record.ts'
+import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
-import { Backoff } from '../../flaredb/router/backoff.ts'
-import { LinkAwareCaller } from '../../flaredb/router/link-aware-caller.ts'
+import { Backoff } from '../../backoff.ts'
+import { LinkAwareCaller } from '../../link-aware-caller.ts'
 import { type RangeReader, readAdminChain } from './admin-chain.ts'
 import { SystemGroupClient, type SystemGroupOptions } from './system-group.ts'
 
@@ -24,14 +23,14 @@ const TIMEOUT_MS = 5000
 
 export interface AuditClientOptions extends SystemGroupOptions {
   readonly external: ExternalCaller
-  readonly buffer: DeskOptions
+  readonly buffer: AuditBufferOptions
 }
 
 export class AuditClient {
   /** The node whose chain receives the records. */
   readonly node: NodeName
   readonly #external: ExternalCaller
-  readonly #buffer: Desk
+  readonly #buffer: AuditBuffer
   readonly #asks: LinkAwareCaller
   readonly #group: SystemGroupClient
   /** A flush is scheduled or in flight. */
@@ -40,32 +39,32 @@ export class AuditClient {
   constructor({ node, founders, external, buffer }: AuditClientOptions) {
     this.node = node
     this.#external = external
-    this.#buffer = new Desk(buffer)
+    this.#buffer = new AuditBuffer(buffer)
     this.#asks = new LinkAwareCaller(external)
     this.#group = new SystemGroupClient(external, { node, founders })
   }
 
   /** The number of records that may not be durable yet. */
   get pendingRecords(): number {
-    return this.#buffer.waiting
+    return this.#buffer.size
   }
 
   /** Records an allowed call. Returns false if the buffer is full, so the call must be rejected. */
   recordAllowed(createRecord: () => AuditRecord): boolean {
-    const mayProceed = this.#buffer.allowed(() => fitted(createRecord()))
+    const mayProceed = this.#buffer.allowed(() => truncateRecord(createRecord()))
     this.#ensureFlush()
     return mayProceed
   }
 
   /** Records a call that was denied or failed. */
   recordDenied(record: AuditRecord): void {
-    this.#buffer.denied(fitted(record), this.#external.nowMs())
+    this.#buffer.denied(truncateRecord(record), this.#external.nowMs())
     this.#ensureFlush()
   }
 
   /** Appends a record at once. Unless it is durable, the event must not be reported to a client. */
   recordEvent(record: AuditRecord, done: (durable: boolean) => void): void {
-    this.#append([fitted(record)], done)
+    this.#append([truncateRecord(record)], done)
   }
 
   /** Flushes all buffered records at shutdown. It gives up on the first failure. */
@@ -80,7 +79,7 @@ export class AuditClient {
     const unavailable = `the audit log of ${node} is unavailable: retry, or connect to ${node} directly`
     return new Promise((resolve) =>
       this.#asks.ask(auditActor.ref(node, node), { kind: 'read', ...query }, TIMEOUT_MS, (result) =>
-        resolve(result.ok ? good(result.value) : bad('unavailable', unavailable)),
+        resolve(result.ok ? success(result.value) : failure('unavailable', unavailable)),
       ),
     )
   }
@@ -93,7 +92,7 @@ export class AuditClient {
   /** Returns the latest published checkpoint of every chain, including those of former nodes. */
   async chains(): Promise<Outcome<readonly Checkpoint[]>> {
     const rows = await this.#createReader()(rangeOf(NODE_CHAINS.from, NODE_CHAINS.to))
-    return rows.ok ? good(rows.value.map(({ value }) => checkpointShape.decode(value))) : rows
+    return rows.ok ? success(rows.value.map(({ value }) => checkpointCodec.decode(value))) : rows
   }
 
   /** All reads of one reader share a deadline. */
@@ -102,13 +101,13 @@ export class AuditClient {
     return (range) =>
       new Promise((resolve) =>
         this.#group.view([range], attempt, (view) =>
-          resolve(view.ok ? good(view.value.ranges[0] ?? []) : view),
+          resolve(view.ok ? success(view.value.ranges[0] ?? []) : view),
         ),
       )
   }
 
   #ensureFlush(): void {
-    if (!this.#flushing && this.#buffer.waiting > 0) this.#scheduleFlush(FLUSH_DELAY_MS)
+    if (!this.#flushing && this.#buffer.size > 0) this.#scheduleFlush(FLUSH_DELAY_MS)
   }
 
   #scheduleFlush(afterMs: number): void {
@@ -131,8 +130,8 @@ export class AuditClient {
   /** Records whose append failed or timed out are requeued: a duplicate is better than a loss. */
   #appendBuffered(records: readonly AuditRecord[], done: (durable: boolean) => void): void {
     this.#append(records, (durable) => {
-      if (durable) this.#buffer.noted(records)
-      else this.#buffer.notTaken(records)
+      if (durable) this.#buffer.acknowledge(records)
+      else this.#buffer.requeue(records)
       done(durable)
     })
   }

@@ -3,19 +3,19 @@
  * Each poll is a linearizable read, so the caches are complete up to the time when it was sent.
  */
 
-import { type Found, rangeOf } from '../../../actors/chainfire/system/requests.ts'
+import { rangeOf, type SystemRow } from '../../../actors/chainfire/system/requests.ts'
 import {
+  CACHED_RECORDS,
   CHANGE_LOG,
   changeKey,
   changeRecord,
-  FOLLOWED,
+  decodeHead,
   HEAD_KEY,
-  headIn,
 } from '../../../actors/iam/rows.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { RangeRequest } from '../../../core/chainfire/kv/types.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
-import { Backoff } from '../../flaredb/router/backoff.ts'
+import { Backoff } from '../../backoff.ts'
 import { SystemGroupClient, type SystemGroupOptions, type View } from './system-group.ts'
 
 /** From the end of one poll to the start of the next. */
@@ -100,7 +100,7 @@ export class ChangePoller {
     const nextKey = changeKey(known + 1)
     this.#view([rangeOf(HEAD_KEY), rangeOf(nextKey, CHANGE_LOG.to, PAGE_CHANGES)], ({ ranges }) => {
       const [head, changes = []] = ranges
-      const newest = headIn(head?.[0]?.value).changes
+      const newest = decodeHead(head?.[0]?.value).changes
       if (newest < known || (newest > known && changes[0]?.key !== nextKey)) {
         // The log no longer has the next change, or the group has a different history.
         this.#changes = undefined
@@ -119,12 +119,12 @@ export class ChangePoller {
 
   #load(startMs: number): void {
     this.#view(
-      [rangeOf(HEAD_KEY), rangeOf(FOLLOWED.from, FOLLOWED.to, PAGE_ROWS)],
+      [rangeOf(HEAD_KEY), rangeOf(CACHED_RECORDS.from, CACHED_RECORDS.to, PAGE_ROWS)],
       ({ ranges, revision }) => {
         for (const listener of this.#listeners) listener.onReload()
         const head = ranges[0]?.[0]
         this.#loadPages(ranges[1] ?? [], revision, () => {
-          this.#changes = headIn(head?.value).changes
+          this.#changes = decodeHead(head?.value).changes
           for (const listener of this.#listeners) listener.onRevision(head?.modRevision ?? 0)
           this.#onConfirmed(startMs)
         })
@@ -133,14 +133,14 @@ export class ChangePoller {
   }
 
   /** Reports `rows` and all following pages at `revision`. */
-  #loadPages(rows: readonly Found[], revision: number, done: () => void): void {
+  #loadPages(rows: readonly SystemRow[], revision: number, done: () => void): void {
     for (const { key, value, modRevision } of rows) this.#emit(key, value, modRevision)
     const last = rows.at(-1)
     if (last === undefined || rows.length < PAGE_ROWS) {
       done()
       return
     }
-    const next = { ...rangeOf(`${last.key}\0`, FOLLOWED.to, PAGE_ROWS), revision }
+    const next = { ...rangeOf(`${last.key}\0`, CACHED_RECORDS.to, PAGE_ROWS), revision }
     this.#view([next], ({ ranges }) => this.#loadPages(ranges[0] ?? [], revision, done))
   }
 

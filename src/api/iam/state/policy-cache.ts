@@ -3,15 +3,24 @@
  * exactly the state that it is committed on, so concurrent changes cannot break an invariant together.
  */
 
-import { type AdminNote, HEAD_KEY, headIn } from '../../../actors/iam/rows.ts'
-import { bad, good, type Outcome } from '../../../core/iam/outcome.ts'
-import { PolicyBook } from '../../../core/iam/policy/book.ts'
-import { type ChangeOutcome, change, type Operation } from '../../../core/iam/policy/change.ts'
-import type { Draft } from '../../../core/iam/policy/draft.ts'
+import { type AdminNote, decodeHead, HEAD_KEY } from '../../../actors/iam/rows.ts'
+import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
+import {
+  type ChangeOutcome,
+  type Operation,
+  validateChange,
+} from '../../../core/iam/policy/change.ts'
+import type { Draft } from '../../../core/iam/policy/record-source.ts'
+import { PolicyStore } from '../../../core/iam/policy/store.ts'
 import type { Snapshot } from '../../../core/iam/snapshot.ts'
-import type { Asked, Permission, PrincipalRef, ResourceRef } from '../../../core/iam/types.ts'
+import type {
+  AuthorizationRequest,
+  Permission,
+  PrincipalRef,
+  ResourceRef,
+} from '../../../core/iam/types.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
-import { namedIn, recordBytes, recordIn, recordKey } from '../formats/records.ts'
+import { decodeRecord, encodeRecord, parseRecordKey, recordKey } from '../formats/records.ts'
 import { ChangePoller } from './change-poller.ts'
 import { RecordStore, type RecordStoreOptions } from './record-store.ts'
 
@@ -20,7 +29,7 @@ export interface PolicyOptions extends RecordStoreOptions {
   readonly maxStalenessMs: number
 }
 
-export interface Grantor {
+export interface ChangeAuthor {
   readonly principal: PrincipalRef
   readonly ceiling: readonly Permission[] | undefined
   readonly sourceIp?: string | undefined
@@ -30,7 +39,7 @@ export interface PolicyChange {
   readonly operations: readonly Operation[]
   readonly note: AdminNote
   /** The caller, who must hold every permission that the change grants. Undefined skips the check. */
-  readonly by: Grantor | undefined
+  readonly by: ChangeAuthor | undefined
 }
 
 type Rejection = Extract<ChangeOutcome, { readonly ok: false }>
@@ -42,7 +51,7 @@ export type PolicyOutcome =
 /** How often a change is retried because another one was committed first. */
 const MAX_RETRIES = 20
 
-const UNAVAILABLE = bad(
+const UNAVAILABLE = failure(
   'unavailable',
   'the policy is unavailable: a majority of the initial members must be running',
 )
@@ -58,9 +67,9 @@ export class PolicyCache {
   readonly store: RecordStore
   readonly #external: ExternalCaller
   readonly #maxStalenessMs: number
-  #book = new PolicyBook()
+  #book = new PolicyStore()
   /** Filled during a full reload. Decisions use the old copy until this one is complete. */
-  #loading: PolicyBook | undefined
+  #loading: PolicyStore | undefined
 
   constructor(external: ExternalCaller, options: PolicyOptions) {
     this.#external = external
@@ -69,25 +78,25 @@ export class PolicyCache {
     this.poller = new ChangePoller(external, options)
     this.poller.listen({
       onReload: () => {
-        this.#loading = new PolicyBook()
+        this.#loading = new PolicyStore()
       },
       onRevision: (revision) => {
         this.#book = this.#loading ?? this.#book
         this.#loading = undefined
-        this.#book.reached(revision)
+        this.#book.advanceTo(revision)
       },
       onRow: (key, value, revision) => {
-        const name = namedIn(key)
+        const name = parseRecordKey(key)
         if (name === undefined) return
         const policy = this.#loading ?? this.#book
-        const record = value && recordIn(key, value)
+        const record = value && decodeRecord(key, value)
         if (record === undefined) policy.remove(name.of, name.id, revision)
         else policy.put(record, revision)
       },
     })
   }
 
-  get book(): PolicyBook {
+  get records(): PolicyStore {
     return this.#book
   }
 
@@ -103,24 +112,24 @@ export class PolicyCache {
   }
 
   /** Resolves which projects own a key or another resource that the cluster itself stores. */
-  located(resource: ResourceRef): Pick<Asked, 'resource' | 'parts'> {
-    return this.#book.tenancy.located(resource)
+  locate(resource: ResourceRef): Pick<AuthorizationRequest, 'resource' | 'subranges'> {
+    return this.#book.tenancy.locate(resource)
   }
 
   /** Returns the policy at `revision` or later. */
   async atLeast(revision: number): Promise<Outcome<Snapshot>> {
     const { snapshot } = this
-    if (snapshot !== undefined && snapshot.revision >= revision) return good(snapshot)
+    if (snapshot !== undefined && snapshot.revision >= revision) return success(snapshot)
     const newest = await this.newest()
     const isFuture = newest.ok && newest.value.revision < revision
-    return isFuture ? bad('invalid', `there is no revision ${revision} yet`) : newest
+    return isFuture ? failure('invalid', `there is no revision ${revision} yet`) : newest
   }
 
   /** Returns a policy that includes every change acknowledged before this call. */
   newest(): Promise<Outcome<Snapshot>> {
     return new Promise((resolve) =>
       this.poller.refresh((isCurrent) =>
-        resolve(isCurrent ? good(this.#book.snapshot) : UNAVAILABLE),
+        resolve(isCurrent ? success(this.#book.snapshot) : UNAVAILABLE),
       ),
     )
   }
@@ -128,10 +137,14 @@ export class PolicyCache {
   /** Validates operations against the cached policy without committing them. */
   validate(
     operations: readonly Operation[],
-    by: Grantor | undefined,
+    by: ChangeAuthor | undefined,
     nowMs: number,
   ): ChangeOutcome {
-    return change(this.#book, operations, by && { ...by, snapshot: this.#book.snapshot, nowMs })
+    return validateChange(
+      this.#book,
+      operations,
+      by && { ...by, snapshot: this.#book.snapshot, nowMs },
+    )
   }
 
   async change(request: PolicyChange): Promise<PolicyOutcome> {
@@ -148,20 +161,20 @@ export class PolicyCache {
   async #commit({ operations, by, note }: PolicyChange): Promise<PolicyOutcome | 'stale'> {
     let rejection: Rejection | undefined
     const committed = await this.store.change<Draft | 'stale'>([], (found) => {
-      if (headIn(found.get(HEAD_KEY)?.value).changes !== this.poller.changes) {
-        return good({ rows: [], value: 'stale' })
+      if (decodeHead(found.get(HEAD_KEY)?.value).changes !== this.poller.changes) {
+        return success({ rows: [], value: 'stale' })
       }
       const validated = this.validate(operations, by, note.atMs)
       if (!validated.ok) {
         rejection = validated
         return validated
       }
-      const rows = validated.draft.changes.map(({ of, id, now }) => ({
+      const rows = validated.draft.changes.map(({ of, id, after }) => ({
         key: recordKey(of, id),
-        value: now && recordBytes(now),
-        ...(now && { told: JSON.stringify(now.record) }),
+        value: after && encodeRecord(after),
+        ...(after && { summary: JSON.stringify(after.record) }),
       }))
-      return good({ rows, note, value: validated.draft })
+      return success({ rows, note, value: validated.draft })
     })
     if (!committed.ok) return rejection ?? { ...committed, operation: undefined }
     const { value: draft, revision } = committed.value

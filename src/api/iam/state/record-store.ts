@@ -9,17 +9,17 @@
 import { deleteOf, putOf, rangeOf, unchanged } from '../../../actors/chainfire/system/requests.ts'
 import {
   type AdminNote,
-  accompanying,
+  bookkeepingRows,
   HEAD_KEY,
-  isFollowed,
-  type LedgerPut,
+  isCached,
+  type RowWrite,
 } from '../../../actors/iam/rows.ts'
 import { assert } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { RangeRequest } from '../../../core/chainfire/kv/types.ts'
-import { bad, type Done, good, type Outcome } from '../../../core/iam/outcome.ts'
+import { type Done, failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
-import { Backoff } from '../../flaredb/router/backoff.ts'
+import { Backoff } from '../../backoff.ts'
 import { SystemGroupClient, type SystemGroupOptions, tryEncode, type View } from './system-group.ts'
 
 export interface RecordStoreOptions extends SystemGroupOptions {
@@ -38,7 +38,7 @@ export interface StoredRow {
 export type StoredRows = ReadonlyMap<string, StoredRow>
 
 export interface Mutation<T> {
-  readonly rows: readonly LedgerPut[]
+  readonly rows: readonly RowWrite[]
   readonly value: T
   /** The audit record of an administrative change. Token events are audited separately. */
   readonly note?: AdminNote
@@ -77,8 +77,8 @@ interface Transaction<T> {
 const MAX_CONFLICTS = 50
 const MAX_QUEUED_CHANGES = 1_000
 
-const CONTENDED = bad('conflict', 'too many concurrent changes of the same records: try again')
-const QUEUE_FULL = bad(
+const CONTENDED = failure('conflict', 'too many concurrent changes of the same records: try again')
+const QUEUE_FULL = failure(
   'unavailable',
   `${MAX_QUEUED_CHANGES} changes are already queued on this node: try again`,
 )
@@ -99,13 +99,13 @@ export class RecordStore {
   /** Reads all keys from one linearizable snapshot. */
   async read(keys: readonly string[]): Promise<Outcome<StoredRows>> {
     const view = await this.#view(keys.map((key) => rangeOf(key)))
-    return view.ok ? good(indexRows(view.value)) : view
+    return view.ok ? success(indexRows(view.value)) : view
   }
 
   async page({ from, to, limit, revision = 0 }: RowRange): Promise<Outcome<RowPage>> {
     const view = await this.#view([{ ...rangeOf(from, to, limit), revision }])
     if (!view.ok) return view
-    return good({ revision: view.value.revision, rows: [...indexRows(view.value).values()] })
+    return success({ revision: view.value.revision, rows: [...indexRows(view.value).values()] })
   }
 
   /**
@@ -150,14 +150,14 @@ export class RecordStore {
       const mutation = tryEncode(() => txn.plan(found))
       if (!mutation.ok) txn.done(mutation)
       else if (mutation.value.rows.length > 0) this.#commit(txn, found, mutation.value)
-      else txn.done(good({ value: mutation.value.value, revision: view.value.revision }))
+      else txn.done(success({ value: mutation.value.value, revision: view.value.revision }))
     })
   }
 
   #commit<T>(txn: Transaction<T>, found: StoredRows, mutation: Mutation<T>): void {
     const { keys, attempt, done } = txn
     const compare = keys.map((key) => unchanged(key, found.get(key)?.revision ?? 0))
-    const rows = tryEncode(() => good(rowsToWrite(keys, found, mutation)))
+    const rows = tryEncode(() => success(rowsToWrite(keys, found, mutation)))
     if (!rows.ok) {
       done(rows)
       return
@@ -168,7 +168,7 @@ export class RecordStore {
     this.#group.write(compare, ops, attempt, (written) => {
       if (!written.ok) done(written)
       else if (written.value !== 'conflict')
-        done(good({ value: mutation.value, revision: written.value }))
+        done(success({ value: mutation.value, revision: written.value }))
       else if (txn.conflicts++ === MAX_CONFLICTS) done(CONTENDED)
       else attempt.retry(0, CONTENDED, () => this.#run(txn), done)
     })
@@ -188,11 +188,11 @@ function rowsToWrite(
   keys: readonly string[],
   found: StoredRows,
   { rows, note }: Mutation<unknown>,
-): readonly LedgerPut[] {
+): readonly RowWrite[] {
   if (keys.includes(HEAD_KEY))
-    return [...rows, ...accompanying(found.get(HEAD_KEY)?.value, rows, note)]
+    return [...rows, ...bookkeepingRows(found.get(HEAD_KEY)?.value, rows, note)]
   assert(
-    note === undefined && !rows.some(({ key }) => isFollowed(key)),
+    note === undefined && !rows.some(({ key }) => isCached(key)),
     'cached or audited records change only together with the head',
   )
   return rows

@@ -6,19 +6,19 @@
 import { type GroupProtocol, groupActor } from '../../../actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../../actors/chainfire/system/group.ts'
 import {
-  type Found,
-  viewOf,
-  viewRowsOf,
+  readRowsOf,
+  readTxnOf,
+  type SystemRow,
   writeOf,
   writeOutcomeOf,
 } from '../../../actors/chainfire/system/requests.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
 import type { Compare, RangeRequest, RequestOp } from '../../../core/chainfire/kv/types.ts'
-import { bad, type Done, good, type Outcome } from '../../../core/iam/outcome.ts'
+import { type Done, failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import type { ActorRef, ExternalCaller } from '../../../runtime/index.ts'
-import type { Backoff } from '../../flaredb/router/backoff.ts'
-import { LinkAwareCaller } from '../../flaredb/router/link-aware-caller.ts'
+import type { Backoff } from '../../backoff.ts'
+import { LinkAwareCaller } from '../../link-aware-caller.ts'
 
 export interface SystemGroupOptions {
   readonly node: NodeName
@@ -29,7 +29,7 @@ export interface SystemGroupOptions {
 export interface View {
   readonly revision: number
   /** The rows of each requested range. */
-  readonly ranges: readonly (readonly Found[])[]
+  readonly ranges: readonly (readonly SystemRow[])[]
 }
 
 const UNREACHABLE =
@@ -43,7 +43,7 @@ export function tryEncode<T>(encode: () => Outcome<T>): Outcome<T> {
   } catch (error) {
     if (!(error instanceof MalformedMessage)) throw error
     const field = error.path === '' ? 'it' : error.path
-    return bad('invalid', `the change cannot be stored: ${field} must be ${error.expected}`)
+    return failure('invalid', `the change cannot be stored: ${field} must be ${error.expected}`)
   }
 }
 
@@ -59,10 +59,10 @@ export class SystemGroupClient {
 
   /** Reads all ranges from one linearizable snapshot. */
   view(ranges: readonly RangeRequest[], attempt: Backoff, done: Done<View>): void {
-    this.#asks.ask(this.#member, viewOf(...ranges), attempt.attemptTimeoutMs, (result) => {
-      const rows = viewRowsOf(result)
+    this.#asks.ask(this.#member, readTxnOf(...ranges), attempt.attemptTimeoutMs, (result) => {
+      const rows = readRowsOf(result)
       if (result.ok && rows !== undefined) {
-        done(good({ revision: result.value.header.revision, ranges: rows }))
+        done(success({ revision: result.value.header.revision, ranges: rows }))
         return
       }
       attempt.recordTimeout()
@@ -77,19 +77,19 @@ export class SystemGroupClient {
     attempt: Backoff,
     done: Done<number | 'conflict'>,
   ): void {
-    const write = tryEncode(() => good(writeOf(compare, ops)))
+    const write = tryEncode(() => success(writeOf(compare, ops)))
     if (!write.ok) {
       done(write)
       return
     }
     this.#asks.ask(this.#member, write.value, attempt.remainingMs, (result) => {
       const status = writeOutcomeOf(result)
-      if (result.ok) done(good(status === 'written' ? result.value.header.revision : 'conflict'))
+      if (result.ok) done(success(status === 'written' ? result.value.header.revision : 'conflict'))
       else if (status === 'refused')
         this.#retry(attempt, () => this.write(compare, ops, attempt, done), done)
       else {
         this.#rotate()
-        done(bad('undetermined', UNDETERMINED))
+        done(failure('undetermined', UNDETERMINED))
       }
     })
   }
@@ -104,6 +104,6 @@ export class SystemGroupClient {
 
   #retry(attempt: Backoff, retry: () => void, done: Done<never>): void {
     this.#rotate()
-    attempt.retry(0, bad('unavailable', UNREACHABLE), retry, done)
+    attempt.retry(0, failure('unavailable', UNREACHABLE), retry, done)
   }
 }

@@ -1,35 +1,33 @@
 /**
- * Who asks, by what a call shows: an access token, an API key, or a client certificate that names a principal. A token's
- * signature is checked once; that nobody took it back, each time.
- *
- * Clients of etcd show theirs as `token`, all others as `authorization: Bearer`.
+ * Authenticates calls by access token, API key or client certificate. A token's signature is
+ * verified once and cached; revocation is checked on every call.
  */
 
 import type { X509Certificate } from 'node:crypto'
-import { type AccessClaims, principalIn, streamEndMs } from '../../../core/iam/token/claims.ts'
+import { type AccessClaims, parseSubject, streamEndMs } from '../../../core/iam/token/claims.ts'
 import type { CredentialRecord } from '../../../core/iam/token/records.ts'
-import { permissionsIn } from '../../../core/iam/token/scope.ts'
+import { parseScope } from '../../../core/iam/token/scope.ts'
 import type { Permission, PrincipalRef } from '../../../core/iam/types.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
-import type { Fields } from '../../../rpc/transport.ts'
-import type { Authenticator, Caller, Proof } from '../../gate/caller.ts'
-import { apiKeyParts, looksLikeApiKey } from '../formats/tokens/api-key.ts'
+import type { HeaderFields } from '../../../rpc/transport.ts'
+import type { Authenticator, CallCredentials, Caller } from '../../gate/gate.ts'
 import { looksLikeJwt } from '../formats/tokens/jwt.ts'
-import type { AccessReader } from './access-reader.ts'
+import { looksLikeApiKey, parseApiKey } from '../formats/tokens/opaque-tokens.ts'
+import type { TokenVerifier } from './access-tokens.ts'
 import type { Credentials } from './credentials.ts'
-import type { TokenParts } from './parts.ts'
+import type { TokenDeps } from './deps.ts'
 
-/** In etcd's words: its clients log in again when they hear them. */
-export const INVALID = new Status(Code.UNAUTHENTICATED, 'etcdserver: invalid auth token')
-const ETCD_NOBODY = new Status(Code.INVALID_ARGUMENT, 'etcdserver: user name is empty')
-const NOBODY = new Status(
+/** etcd clients match on this text and then log in again. */
+const INVALID_TOKEN = new Status(Code.UNAUTHENTICATED, 'etcdserver: invalid auth token')
+const ETCD_NO_CREDENTIAL = new Status(Code.INVALID_ARGUMENT, 'etcdserver: user name is empty')
+const NO_CREDENTIAL = new Status(
   Code.UNAUTHENTICATED,
-  'who asks? Send `authorization: Bearer` and an access token or API key (`plasma iam login`)',
+  'authentication required: send `authorization: Bearer` with an access token or API key (see `plasma iam login`)',
 )
 
-const UNKNOWN = new Status(
+const STALE_POLICY_STATUS = new Status(
   Code.UNAVAILABLE,
-  'iam: unavailable: this node has not heard of the policy for too long: ask another one',
+  "iam: unavailable: this node's copy of the policy is stale; try another node",
 )
 
 const CERTIFICATE_EXPIRED = new Status(
@@ -37,88 +35,92 @@ const CERTIFICATE_EXPIRED = new Status(
   'the client certificate has expired; reconnect with a renewed one',
 )
 
-/** Verified tokens that are remembered. */
-const REMEMBERED_MAX = 10_000
+const MAX_CACHED_TOKENS = 10_000
 
-/** Most calls come with a token that this thread has seen before. */
-const REMEMBERED = 'plasma_iam_token_checks_total{by="memory"}'
-const READ = 'plasma_iam_token_checks_total{by="signature"}'
+const CACHED_CHECKS = 'plasma_iam_token_checks_total{by="memory"}'
+const SIGNATURE_CHECKS = 'plasma_iam_token_checks_total{by="signature"}'
 
 interface Verified {
   readonly claims: AccessClaims
   readonly caller: Caller
 }
 
-export interface AuthenticatorParts
+export interface AuthenticatorDeps
   extends Pick<
-    TokenParts,
+    TokenDeps,
     'bootstrap' | 'catchUp' | 'clock' | 'issuer' | 'meter' | 'policy' | 'trustDomain'
   > {
-  readonly reader: AccessReader
+  readonly verifier: TokenVerifier
   readonly credentials: Credentials
 }
 
 export class TokenAuthenticator implements Authenticator {
-  readonly #parts: AuthenticatorParts
+  readonly #deps: AuthenticatorDeps
   readonly #verified = new Map<string, Verified>()
   /** The token of each caller, for as long as a stream holds the caller. */
   readonly #claims = new WeakMap<Caller, AccessClaims>()
-  /** One object for each proof, so that what it is narrowed to is compiled once. */
+  /** Reusing one `Caller` per credential lets its scope be compiled only once. */
   readonly #byRecord = new WeakMap<CredentialRecord, Caller>()
   readonly #byCertificate = new WeakMap<X509Certificate, Caller>()
 
-  constructor(parts: AuthenticatorParts) {
-    this.#parts = parts
+  constructor(deps: AuthenticatorDeps) {
+    this.#deps = deps
   }
 
-  whoAsks(
-    { fields, peer }: Proof,
+  authenticate(
+    { fields, peer }: CallCredentials,
     established?: Caller,
   ): Caller | Status | Promise<Caller | Status> {
-    // What was taken back would not be known either.
-    if (!this.#parts.policy.isKnown) return UNKNOWN
+    // A stale cache could be missing revocations.
+    if (!this.#deps.policy.isFresh) return STALE_POLICY_STATUS
     // A client cannot replace the token of an open stream, so the stream follows the credential behind it.
     const claims = established && this.#claims.get(established)
     if (established !== undefined && claims !== undefined) {
-      return this.#parts.reader.keepsStream(claims) ? established : this.#refused(INVALID)
+      return this.#deps.verifier.isStreamValid(claims)
+        ? established
+        : this.#countFailure(INVALID_TOKEN)
     }
-    const shown = credentialIn(fields)
-    if (shown === undefined)
-      return this.#refused(this.#certified(peer.certificate) ?? nobody(fields))
-    const who = this.whose(shown)
-    return who instanceof Promise ? who.then((it) => this.#refused(it)) : this.#refused(who)
+    const credential = bearerCredentialOf(fields)
+    if (credential === undefined)
+      return this.#countFailure(
+        this.#authenticateCertificate(peer.certificate) ?? noCredentialStatus(fields),
+      )
+    const result = this.authenticateSecret(credential)
+    return result instanceof Promise
+      ? result.then((resolved) => this.#countFailure(resolved))
+      : this.#countFailure(result)
   }
 
-  #refused(who: Caller | Status): Caller | Status {
-    if (who instanceof Status) this.#parts.meter.count('plasma_iam_callers_refused_total')
-    return who
+  #countFailure(result: Caller | Status): Caller | Status {
+    if (result instanceof Status) this.#deps.meter.count('plasma_iam_callers_refused_total')
+    return result
   }
 
-  /** Of an access token, an API key or the bootstrap credential. */
-  whose(text: string): Caller | Status | Promise<Caller | Status> {
-    const known = this.whoseAtOnce(text)
-    if (known !== undefined) return known
-    return looksLikeApiKey(text) ? this.#keyOfOthers(text) : this.#verify(text)
+  /** Authenticates an access token, an API key or the bootstrap credential. */
+  authenticateSecret(text: string): Caller | Status | Promise<Caller | Status> {
+    const cached = this.authenticateCached(text)
+    if (cached !== undefined) return cached
+    return looksLikeApiKey(text) ? this.#authenticateNewKey(text) : this.#verify(text)
   }
 
-  /** Undefined: that takes a signature, or a question to other nodes. */
-  whoseAtOnce(text: string): Caller | Status | undefined {
+  /** Returns undefined if that needs a signature check or a poll of the records. */
+  authenticateCached(text: string): Caller | Status | undefined {
     if (looksLikeApiKey(text)) {
-      return apiKeyParts(text) === undefined ? INVALID : this.#keyHolder(text)
+      return parseApiKey(text) === undefined ? INVALID_TOKEN : this.#authenticateKey(text)
     }
-    if (!looksLikeJwt(text)) return this.#parts.bootstrap(text) ?? INVALID
+    if (!looksLikeJwt(text)) return this.#deps.bootstrap(text) ?? INVALID_TOKEN
     const verified = this.#verified.get(text)
     if (verified === undefined) return undefined
-    this.#parts.meter.count(REMEMBERED)
-    return this.#parts.reader.isStillGood(verified.claims) ? verified.caller : INVALID
+    this.#deps.meter.count(CACHED_CHECKS)
+    return this.#deps.verifier.isStillValid(verified.claims) ? verified.caller : INVALID_TOKEN
   }
 
   async #verify(token: string): Promise<Caller | Status> {
-    const { reader, issuer, meter } = this.#parts
-    meter.count(READ)
-    const claims = await reader.read(token, issuer)
-    const principal = claims && principalIn(claims.sub)
-    if (claims === undefined || principal === undefined) return INVALID
+    const { verifier, issuer, meter } = this.#deps
+    meter.count(SIGNATURE_CHECKS)
+    const claims = await verifier.verify(token, issuer)
+    const principal = claims && parseSubject(claims.sub)
+    if (claims === undefined || principal === undefined) return INVALID_TOKEN
     const caller: Caller = {
       principal,
       ceiling: ceilingOf(claims.scope ?? ''),
@@ -127,24 +129,24 @@ export class TokenAuthenticator implements Authenticator {
       credentialId: claims.act === undefined ? claims.sid : undefined,
       method: 'token',
     }
-    if (this.#verified.size >= REMEMBERED_MAX) this.#verified.clear()
+    if (this.#verified.size >= MAX_CACHED_TOKENS) this.#verified.clear()
     this.#verified.set(token, { claims, caller })
     this.#claims.set(caller, claims)
     return caller
   }
 
-  /** Another node may have made it a moment ago. */
-  async #keyOfOthers(text: string): Promise<Caller | Status> {
-    await this.#parts.catchUp()
-    return this.#keyHolder(text) ?? INVALID
+  /** The key may have just been created on another node. */
+  async #authenticateNewKey(text: string): Promise<Caller | Status> {
+    await this.#deps.catchUp()
+    return this.#authenticateKey(text) ?? INVALID_TOKEN
   }
 
-  #keyHolder(text: string): Caller | undefined {
-    const { credentials, clock } = this.#parts
-    const record = credentials.ownerOf(text, clock.wallMs())
+  #authenticateKey(text: string): Caller | undefined {
+    const { credentials, clock } = this.#deps
+    const record = credentials.verifyApiKey(text, clock.wallMs())
     if (record === undefined) return undefined
     const { principal, scope, expiresMs } = record
-    return remembered(this.#byRecord, record, () => ({
+    return memoize(this.#byRecord, record, () => ({
       principal,
       ceiling: ceilingOf(scope),
       expiresMs: expiresMs === 0 ? Number.POSITIVE_INFINITY : expiresMs,
@@ -152,10 +154,10 @@ export class TokenAuthenticator implements Authenticator {
     }))
   }
 
-  #certified(certificate: X509Certificate | undefined): Caller | Status | undefined {
-    const principal = certificate && principalOf(certificate, this.#parts.trustDomain)
-    if (principal === undefined || !this.#parts.policy.isActive(principal)) return undefined
-    const caller = remembered(
+  #authenticateCertificate(certificate: X509Certificate | undefined): Caller | Status | undefined {
+    const principal = certificate && certificatePrincipal(certificate, this.#deps.trustDomain)
+    if (principal === undefined || !this.#deps.policy.isActive(principal)) return undefined
+    const caller = memoize(
       this.#byCertificate,
       certificate as X509Certificate,
       ({ validToDate }) => ({
@@ -166,35 +168,38 @@ export class TokenAuthenticator implements Authenticator {
       }),
     )
     // `notAfter` is inclusive (RFC 5280, 4.1.2.5). The TLS listener normally closes the connection within that second.
-    return this.#parts.clock.wallMs() < caller.expiresMs + 1000 ? caller : CERTIFICATE_EXPIRED
+    return this.#deps.clock.wallMs() < caller.expiresMs + 1000 ? caller : CERTIFICATE_EXPIRED
   }
 }
 
-function remembered<K extends object>(
+function memoize<K extends object>(
   callers: WeakMap<K, Caller>,
   key: K,
-  make: (key: K) => Caller,
+  create: (key: K) => Caller,
 ): Caller {
   let caller = callers.get(key)
   if (caller === undefined) {
-    caller = make(key)
+    caller = create(key)
     callers.set(key, caller)
   }
   return caller
 }
 
-/** What a call shows: of `authorization`, where clients of etcd's gateway leave `Bearer` out, or of `token`. */
-export const credentialIn = ({ authorization, token }: Fields): string | undefined =>
+/** Reads `authorization`, where etcd gateway clients omit `Bearer`, or etcd's `token` field. */
+export const bearerCredentialOf = ({ authorization, token }: HeaderFields): string | undefined =>
   authorization?.replace(/^Bearer +/i, '') ?? token
 
-const nobody = (fields: Fields): Status =>
-  fields[':path']?.startsWith('/etcdserverpb.') ? ETCD_NOBODY : NOBODY
+const noCredentialStatus = (fields: HeaderFields): Status =>
+  fields[':path']?.startsWith('/etcdserverpb.') ? ETCD_NO_CREDENTIAL : NO_CREDENTIAL
 
 const ceilingOf = (scope: string): readonly Permission[] | undefined =>
-  scope === '' ? undefined : permissionsIn(scope)
+  scope === '' ? undefined : parseScope(scope)
 
-/** By `spiffe://any/user/ada` among its names, where only the CA can have put it. Common names are for people. */
-export function principalOf(
+/**
+ * Reads the principal from a SPIFFE ID such as `spiffe://domain/user/ada`. The common name is
+ * ignored.
+ */
+export function certificatePrincipal(
   { subjectAltName = '' }: X509Certificate,
   trustDomain?: string,
 ): PrincipalRef | undefined {
@@ -205,5 +210,5 @@ export function principalOf(
     .filter((name) => /^URI:"?spiffe:/i.test(name))
   const [, domain, subject] = /^URI:spiffe:\/\/([^/]+)\/([^?#]+)$/.exec(id) ?? []
   if (subject === undefined || others.length > 0) return undefined
-  return trustDomain === undefined || domain === trustDomain ? principalIn(subject) : undefined
+  return trustDomain === undefined || domain === trustDomain ? parseSubject(subject) : undefined
 }

@@ -1,113 +1,120 @@
-/**
- * What principals prove themselves with for long: API keys, of which a hash is kept, and key pairs, of which the public
- * half is. Each is looked up on this node, where the records are followed.
- */
+/** Manages long-lived credentials: API keys and key pairs. Lookups use this thread's cache. */
 
 import type { AdminNote } from '../../../actors/iam/rows.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import { bad, good, type Outcome } from '../../../core/iam/outcome.ts'
+import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { subjectOf } from '../../../core/iam/token/claims.ts'
 import type { CredentialRecord } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
-import { apiKeyParts, isSameHash, newApiKey } from '../formats/tokens/api-key.ts'
-import { keyOfToken, tokenChange, tokenRow } from '../formats/tokens/records.ts'
-import type { StoredRows } from '../state/record-store.ts'
-import type { TokenParts } from './parts.ts'
+import { isSameHash, newApiKey, parseApiKey } from '../formats/tokens/opaque-tokens.ts'
+import { encodeTokenChange, findTokenRecord, tokenRecordKey } from '../formats/tokens/records.ts'
+import type { TokenDeps } from './deps.ts'
 import type { Revoker } from './revoker.ts'
 
-export interface NewCredential extends Omit<CredentialRecord, 'kind' | 'proof' | 'cut'> {
-  /** Of a key pair, whose private half its owner keeps; an API key is made without. */
+export interface NewCredential extends Omit<CredentialRecord, 'kind' | 'proof' | 'epoch'> {
+  /** Registers a key pair. If undefined, an API key is generated. */
   readonly publicKey: { readonly kid: string; readonly bytes: Bytes } | undefined
 }
 
-export interface Created {
+export interface CreatedCredential {
   readonly id: string
-  /** The API key, which nobody will see again. */
+  /** The API key. It cannot be retrieved later. */
   readonly secret: string | undefined
 }
 
-export interface CredentialParts extends Pick<TokenParts, 'ledger' | 'book' | 'draw' | 'policy'> {
+export interface CredentialDeps
+  extends Pick<TokenDeps, 'store' | 'cache' | 'randomBytes' | 'policy'> {
   readonly revoker: Revoker
 }
 
 export class Credentials {
-  readonly #parts: CredentialParts
+  readonly #deps: CredentialDeps
 
-  constructor(parts: CredentialParts) {
-    this.#parts = parts
+  constructor(deps: CredentialDeps) {
+    this.#deps = deps
   }
 
-  async create(wanted: NewCredential, note: AdminNote): Promise<Outcome<Created>> {
-    const { publicKey, ...rest } = wanted
-    const made = publicKey === undefined ? newApiKey(this.#parts.draw) : undefined
-    const id = made?.id ?? (publicKey?.kid as string)
-    const proof = made?.hash ?? (publicKey?.bytes as Bytes)
-    const cut = this.#parts.book.voidUntil(subjectOf(rest.principal))
-    const now: CredentialRecord = { ...rest, cut, kind: made ? 'api-key' : 'key-pair', proof }
-    const key = keyOfToken('credential', id)
-    const changed = await this.#parts.ledger.change([key], (found) =>
+  async create(request: NewCredential, note: AdminNote): Promise<Outcome<CreatedCredential>> {
+    const { publicKey, ...rest } = request
+    const apiKey = publicKey === undefined ? newApiKey(this.#deps.randomBytes) : undefined
+    const id = apiKey?.id ?? (publicKey?.kid as string)
+    const proof = apiKey?.hash ?? (publicKey?.bytes as Bytes)
+    const epoch = this.#deps.cache.epochOf(subjectOf(rest.principal))
+    const record: CredentialRecord = {
+      ...rest,
+      epoch,
+      kind: apiKey ? 'api-key' : 'key-pair',
+      proof,
+    }
+    const key = tokenRecordKey('credential', id)
+    const changed = await this.#deps.store.change([key], (found) =>
       found.has(key)
-        ? TWICE
-        : good({ rows: [tokenRow({ of: 'credential', id, now })], value: undefined, note }),
+        ? DUPLICATE_KEY
+        : success({
+            rows: [encodeTokenChange({ of: 'credential', id, record })],
+            value: undefined,
+            note,
+          }),
     )
     if (!changed.ok) return changed
-    this.#parts.book.take({ of: 'credential', id, now })
-    return good({ id, secret: made?.text })
+    this.#deps.cache.apply({ of: 'credential', id, record })
+    return success({ id, secret: apiKey?.text })
   }
 
-  /** One that ended with all that its principal had is told as over since then. */
-  of(principal: PrincipalRef): readonly (readonly [id: string, record: CredentialRecord])[] {
-    const { book } = this.#parts
-    const voidMs = book.voidUntil(subjectOf(principal))
-    return [...book.credentials]
-      .filter(([, record]) => isOf(record, principal))
+  /** A credential ended by a revoke-all is listed as having expired at that time. */
+  list(principal: PrincipalRef): readonly (readonly [id: string, record: CredentialRecord])[] {
+    const { cache } = this.#deps
+    const revokedMs = cache.epochOf(subjectOf(principal))
+    return [...cache.credentials]
+      .filter(([, record]) => isOwnedBy(record, principal))
       .map(([id, record]) => {
-        const { cut, expiresMs } = record
-        const isCut = cut < voidMs && (expiresMs === 0 || expiresMs > voidMs)
-        return [id, isCut ? { ...record, expiresMs: voidMs } : record]
+        const { epoch, expiresMs } = record
+        const isRevoked = epoch < revokedMs && (expiresMs === 0 || expiresMs > revokedMs)
+        return [id, isRevoked ? { ...record, expiresMs: revokedMs } : record]
       })
   }
 
-  /** Tokens that were issued for it end with it. Another's is as good as none. */
+  /**
+   * Also revokes the tokens issued for it. Another principal's credential is reported as not found.
+   */
   async remove(owner: PrincipalRef, id: string, note: AdminNote): Promise<Outcome<undefined>> {
-    const key = keyOfToken('credential', id)
-    const changed = await this.#parts.revoker.revokeWith(id, [key], (found) =>
-      isOf(recordIn(found, key), owner) ? good({ rows: [{ key, value: undefined }], note }) : NONE,
+    const key = tokenRecordKey('credential', id)
+    const changed = await this.#deps.revoker.revokeWith(id, [key], (found) =>
+      isOwnedBy(findTokenRecord(found, 'credential', id), owner)
+        ? success({ rows: [{ key, value: undefined }], note })
+        : NOT_FOUND,
     )
     if (!changed.ok) return changed
-    this.#parts.book.take({ of: 'credential', id, now: undefined })
-    return good(undefined)
+    this.#deps.cache.apply({ of: 'credential', id, record: undefined })
+    return success(undefined)
   }
 
-  /** Whose API key it is. */
-  ownerOf(text: string, nowMs: number): CredentialRecord | undefined {
-    const given = apiKeyParts(text)
-    if (given === undefined) return undefined
-    const found = this.#parts.book.credentials.get(given.id)
-    const isRight = isSameHash(given.hash, found?.kind === 'api-key' ? found.proof : undefined)
-    return found !== undefined && isRight && this.isGood(found, nowMs) ? found : undefined
+  /** Returns the record of a valid API key. */
+  verifyApiKey(text: string, nowMs: number): CredentialRecord | undefined {
+    const parsed = parseApiKey(text)
+    if (parsed === undefined) return undefined
+    const found = this.#deps.cache.credentials.get(parsed.id)
+    const hashMatches = isSameHash(parsed.hash, found?.kind === 'api-key' ? found.proof : undefined)
+    return found !== undefined && hashMatches && this.isValid(found, nowMs) ? found : undefined
   }
 
-  /** The key pair of this name. */
   keyPair(kid: string, nowMs: number): CredentialRecord | undefined {
-    const found = this.#parts.book.credentials.get(kid)
-    return found?.kind === 'key-pair' && this.isGood(found, nowMs) ? found : undefined
+    const found = this.#deps.cache.credentials.get(kid)
+    return found?.kind === 'key-pair' && this.isValid(found, nowMs) ? found : undefined
   }
 
-  isGood({ principal, cut, expiresMs }: CredentialRecord, nowMs: number): boolean {
-    const { book, policy } = this.#parts
-    const isOver = expiresMs !== 0 && nowMs >= expiresMs
-    return !isOver && cut >= book.voidUntil(subjectOf(principal)) && policy.isActive(principal)
+  isValid({ principal, epoch, expiresMs }: CredentialRecord, nowMs: number): boolean {
+    const { cache, policy } = this.#deps
+    const isExpired = expiresMs !== 0 && nowMs >= expiresMs
+    return !isExpired && epoch >= cache.epochOf(subjectOf(principal)) && policy.isActive(principal)
   }
 }
 
-function recordIn(found: StoredRows, key: string): CredentialRecord | undefined {
-  const row = found.get(key)
-  return row && (tokenChange(key, row.value)?.now as CredentialRecord)
-}
-
-const isOf = (record: CredentialRecord | undefined, { kind, id }: PrincipalRef): boolean =>
+const isOwnedBy = (record: CredentialRecord | undefined, { kind, id }: PrincipalRef): boolean =>
   record?.principal.kind === kind && record.principal.id === id
 
-const TWICE = bad('exists', 'this key is registered already: make a new pair')
-const NONE = bad('not-found', 'there is no such credential')
+const DUPLICATE_KEY = failure(
+  'exists',
+  'this public key is already registered; generate a new key pair',
+)
+const NOT_FOUND = failure('not-found', 'the credential does not exist')

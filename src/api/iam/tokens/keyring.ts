@@ -1,25 +1,40 @@
 /**
- * The cluster's own keys on one thread. The first node that needs them makes them; all others find them. Whoever issues a
- * token looks whether the next key is due, so no timer is needed, and where nothing is issued nothing is changed.
+ * One thread's view of the cluster's key ring. The first node that needs a key creates it. Rotation
+ * is checked whenever a token is issued, so no timer is needed.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { bad, good, type Outcome } from '../../../core/iam/outcome.ts'
-import { keysDue } from '../../../core/iam/token/key-life.ts'
+import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
+import { planRotation } from '../../../core/iam/token/key-rotation.ts'
 import type { KeyringRecord, SigningKeyRecord } from '../../../core/iam/token/records.ts'
 import type { SigningKey, VerifyingKey } from '../formats/tokens/jwt.ts'
-import { KEYRING, keyOfToken, tokenChange, tokenRow } from '../formats/tokens/records.ts'
-import { keyOfSecret, newRootKey, seal, secretName, unseal } from '../formats/tokens/root-key.ts'
-import { newKeyPair, openKeyPair, publicKeyOf } from '../formats/tokens/signing-key.ts'
-import type { TokenParts } from './parts.ts'
+import {
+  keyOfSecret,
+  newKeyPair,
+  newRootKey,
+  openKeyPair,
+  publicKeyOf,
+  seal,
+  secretFingerprint,
+  unseal,
+} from '../formats/tokens/keys.ts'
+import {
+  encodeTokenChange,
+  findTokenRecord,
+  KEYRING_ID,
+  tokenRecordKey,
+} from '../formats/tokens/records.ts'
+import type { TokenDeps } from './deps.ts'
 
-const ROW = keyOfToken('keyring', KEYRING)
-/** What a root key is sealed for. */
-const ABOUT = 'root key'
-/** While the old key still signs, a new one is tried for no more often. */
-const RENEW_GAP_MS = 30_000
+const KEYRING_KEY = tokenRecordKey('keyring', KEYRING_ID)
+const ROOT_KEY_LABEL = 'root key'
+/** The minimum interval between rotation attempts while the old key can still sign. */
+const ROTATION_RETRY_MS = 30_000
 
-type Parts = Pick<TokenParts, 'ledger' | 'book' | 'catchUp' | 'clock' | 'draw' | 'secrets'>
+type KeyringDeps = Pick<
+  TokenDeps,
+  'store' | 'cache' | 'catchUp' | 'clock' | 'randomBytes' | 'secrets'
+>
 
 interface OpenRing {
   readonly root: Bytes
@@ -27,50 +42,52 @@ interface OpenRing {
 }
 
 export class Keyring {
-  readonly #parts: Parts
+  readonly #deps: KeyringDeps
   readonly #sealing: readonly { readonly secret: string; readonly key: Bytes }[]
   readonly #signing = new Map<string, Promise<SigningKey | undefined>>()
   readonly #verifying = new Map<string, Promise<VerifyingKey>>()
   #opened: OpenRing | undefined
-  #renewing: Promise<Outcome<OpenRing>> | undefined
-  #renewedMs = Number.NEGATIVE_INFINITY
+  #rotating: Promise<Outcome<OpenRing>> | undefined
+  #lastRotationMs = Number.NEGATIVE_INFINITY
 
-  constructor(parts: Parts) {
-    this.#parts = parts
-    this.#sealing = parts.secrets.map((secret) => ({
-      secret: secretName(secret),
+  constructor(deps: KeyringDeps) {
+    this.#deps = deps
+    this.#sealing = deps.secrets.map((secret) => ({
+      secret: secretFingerprint(secret),
       key: keyOfSecret(secret),
     }))
   }
 
   get published(): readonly SigningKeyRecord[] {
-    return this.#parts.book.keyring?.keys ?? []
+    return this.#deps.cache.keyring?.keys ?? []
   }
 
-  /** The key that signs now. */
+  /** Returns the current signing key, rotating keys if that is due. */
   async signer(nowMs: number): Promise<Outcome<SigningKey>> {
     const open = await this.#open(nowMs)
     if (!open.ok) return open
     const { root, ring } = open.value
-    const { signer } = keysDue(ring.keys, nowMs)
+    const { signer } = planRotation(ring.keys, nowMs)
     const key = signer && (await this.#signingKey(signer, root))
-    return key === undefined ? bad('unavailable', 'no signing key can be opened') : good(key)
+    return key === undefined
+      ? failure('unavailable', 'the signing key cannot be decrypted')
+      : success(key)
   }
 
-  /** Why this node cannot sign; undefined: it can. Makes the keys that are due, as whoever issues a token does. */
-  async failure(nowMs: number): Promise<string | undefined> {
+  /** For health checks: why this node cannot sign, or undefined if it can. */
+  async signingError(nowMs: number): Promise<string | undefined> {
     const signer = await this.signer(nowMs)
     return signer.ok ? undefined : `missing: ${signer.problem.text}`
   }
 
   async root(nowMs: number): Promise<Outcome<Bytes>> {
     const open = await this.#open(nowMs)
-    return open.ok ? good(open.value.root) : open
+    return open.ok ? success(open.value.root) : open
   }
 
   async verifier(kid: string): Promise<VerifyingKey | undefined> {
-    // Another node may have made the very first key a moment ago.
-    if (this.#find(kid) === undefined) await this.#parts.catchUp()
+    // The first key may have just been created on another node.
+    if (this.#find(kid) === undefined) await this.#deps.catchUp()
     const record = this.#find(kid)
     if (record === undefined) return undefined
     let key = this.#verifying.get(kid)
@@ -86,92 +103,95 @@ export class Keyring {
   }
 
   async #open(nowMs: number): Promise<Outcome<OpenRing>> {
-    const ring = this.#parts.book.keyring
+    const ring = this.#deps.cache.keyring
     if (ring !== this.#opened?.ring) {
       const root = ring && this.#rootOf(ring)
       this.#opened = ring && root && { ring, root }
     }
     const opened = this.#opened
-    if (opened === undefined) return this.#renew(nowMs)
-    if (!this.#isDue(opened.ring, nowMs)) return good(opened)
-    const canSign = keysDue(opened.ring.keys, nowMs).signer !== undefined
-    if (!canSign) return this.#renew(nowMs)
-    if (this.#parts.clock.monotonicMs() - this.#renewedMs >= RENEW_GAP_MS) void this.#renew(nowMs)
-    return good(opened)
+    if (opened === undefined) return this.#rotateOnce(nowMs)
+    if (!this.#isDue(opened.ring, nowMs)) return success(opened)
+    const canSign = planRotation(opened.ring.keys, nowMs).signer !== undefined
+    if (!canSign) return this.#rotateOnce(nowMs)
+    if (this.#deps.clock.monotonicMs() - this.#lastRotationMs >= ROTATION_RETRY_MS)
+      void this.#rotateOnce(nowMs)
+    return success(opened)
   }
 
   #isDue(ring: KeyringRecord, nowMs: number): boolean {
-    const { makeFromMs, over } = keysDue(ring.keys, nowMs)
-    return makeFromMs !== undefined || over.length > 0 || this.#unsealedFor(ring).length > 0
+    const { newKeyFromMs, expired } = planRotation(ring.keys, nowMs)
+    return newKeyFromMs !== undefined || expired.length > 0 || this.#missingSecrets(ring).length > 0
   }
 
-  #renew(nowMs: number): Promise<Outcome<OpenRing>> {
-    this.#renewing ??= this.#make(nowMs).finally(() => {
-      this.#renewing = undefined
+  #rotateOnce(nowMs: number): Promise<Outcome<OpenRing>> {
+    this.#rotating ??= this.#rotate(nowMs).finally(() => {
+      this.#rotating = undefined
     })
-    return this.#renewing
+    return this.#rotating
   }
 
-  async #make(nowMs: number): Promise<Outcome<OpenRing>> {
-    this.#renewedMs = this.#parts.clock.monotonicMs()
+  async #rotate(nowMs: number): Promise<Outcome<OpenRing>> {
+    this.#lastRotationMs = this.#deps.clock.monotonicMs()
     const rooted = await this.#change((ring) => this.#withRoots(ring))
     if (!rooted.ok) return rooted
     const { root, ring } = rooted.value
     if (!this.#isDue(ring, nowMs)) return rooted
-    const pair = await newKeyPair(root, this.#parts.draw)
-    return this.#change((now) => {
-      const found = now ?? ring
-      const { makeFromMs, over } = keysDue(found.keys, nowMs)
-      const kept = found.keys.filter((key) => !over.includes(key))
-      const added = makeFromMs === undefined ? [] : [{ ...pair, signsFromMs: makeFromMs }]
-      return good({ ...found, keys: [...kept, ...added] })
+    const pair = await newKeyPair(root, this.#deps.randomBytes)
+    return this.#change((latest) => {
+      const found = latest ?? ring
+      const { newKeyFromMs, expired } = planRotation(found.keys, nowMs)
+      const kept = found.keys.filter((key) => !expired.includes(key))
+      const added = newKeyFromMs === undefined ? [] : [{ ...pair, signsFromMs: newKeyFromMs }]
+      return success({ ...found, keys: [...kept, ...added] })
     })
   }
 
   async #change(
-    decide: (ring: KeyringRecord | undefined) => Outcome<KeyringRecord>,
+    update: (ring: KeyringRecord | undefined) => Outcome<KeyringRecord>,
   ): Promise<Outcome<OpenRing>> {
-    const changed = await this.#parts.ledger.change([ROW], (found) => {
-      const row = found.get(ROW)
-      const before = row && (tokenChange(ROW, row.value)?.now as KeyringRecord)
-      const decided = decide(before)
-      if (!decided.ok) return decided
-      const now = decided.value
-      const rows = now === before ? [] : [tokenRow({ of: 'keyring', id: KEYRING, now })]
-      return good({ rows, value: now })
+    const changed = await this.#deps.store.change([KEYRING_KEY], (found) => {
+      const before = findTokenRecord(found, 'keyring', KEYRING_ID)
+      const updated = update(before)
+      if (!updated.ok) return updated
+      const latest = updated.value
+      const rows =
+        latest === before
+          ? []
+          : [encodeTokenChange({ of: 'keyring', id: KEYRING_ID, record: latest })]
+      return success({ rows, value: latest })
     })
     if (!changed.ok) return changed
     const ring = changed.value.value
     const root = this.#rootOf(ring)
-    if (root === undefined) return STRANGE_SECRET
-    this.#parts.book.take({ of: 'keyring', id: KEYRING, now: ring })
+    if (root === undefined) return WRONG_SECRET
+    this.#deps.cache.apply({ of: 'keyring', id: KEYRING_ID, record: ring })
     this.#opened = { ring, root }
-    return good(this.#opened)
+    return success(this.#opened)
   }
 
-  /** The root key under every secret that this node knows. */
+  /** Encrypts the root key under every cluster secret that this node has. */
   #withRoots(ring: KeyringRecord | undefined): Outcome<KeyringRecord> {
-    const { draw } = this.#parts
-    const root = ring === undefined ? newRootKey(draw) : this.#rootOf(ring)
-    if (root === undefined) return STRANGE_SECRET
+    const { randomBytes } = this.#deps
+    const root = ring === undefined ? newRootKey(randomBytes) : this.#rootOf(ring)
+    if (root === undefined) return WRONG_SECRET
     const before = ring ?? { roots: [], keys: [] }
-    const missing = this.#unsealedFor(before)
-    if (missing.length === 0) return good(before)
+    const missing = this.#missingSecrets(before)
+    if (missing.length === 0) return success(before)
     const roots = missing.map(({ secret, key }) => ({
       secret,
-      sealed: seal(root, key, ABOUT, draw),
+      sealed: seal(root, key, ROOT_KEY_LABEL, randomBytes),
     }))
-    return good({ ...before, roots: [...before.roots, ...roots] })
+    return success({ ...before, roots: [...before.roots, ...roots] })
   }
 
-  #unsealedFor({ roots }: KeyringRecord) {
+  #missingSecrets({ roots }: KeyringRecord) {
     return this.#sealing.filter(({ secret }) => !roots.some((each) => each.secret === secret))
   }
 
   #rootOf({ roots }: KeyringRecord): Bytes | undefined {
     for (const { secret, key } of this.#sealing) {
       const found = roots.find((each) => each.secret === secret)
-      const root = found && unseal(found.sealed, key, ABOUT)
+      const root = found && unseal(found.sealed, key, ROOT_KEY_LABEL)
       if (root !== undefined) return root
     }
     return undefined
@@ -187,7 +207,7 @@ export class Keyring {
   }
 }
 
-const STRANGE_SECRET = bad(
+const WRONG_SECRET = failure(
   'unavailable',
-  "IAM's keys lie under another secret of the cluster: give cluster.secret as a list, the earlier one first",
+  "IAM's keys are encrypted under a different cluster secret; set cluster.secret to a list with the previous secret first",
 )

@@ -1,163 +1,174 @@
-/** Sessions by refresh tokens: begun by a login, carried on, ended. What is kept of one tells nobody its tokens. */
+/** Stores sessions and rotates their refresh tokens. The tokens themselves are never stored. */
 
-import { bad, good, type Outcome } from '../../../core/iam/outcome.ts'
+import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { subjectOf } from '../../../core/iam/token/claims.ts'
 import {
-  type Refreshed,
-  refresh,
+  type RefreshResult,
+  rotateSession,
   type Session,
   type SessionEnd,
 } from '../../../core/iam/token/session.ts'
+import {
+  encodeRefreshToken,
+  type RefreshToken,
+  verifyRefreshToken,
+} from '../formats/tokens/opaque-tokens.ts'
 import { SESSIONS, sessionKey, sessionRecord } from '../formats/tokens/records.ts'
-import { type RefreshToken, readRefresh, writeRefresh } from '../formats/tokens/refresh-token.ts'
 import type { StoredRows } from '../state/record-store.ts'
+import { newId } from './access-tokens.ts'
+import type { TokenDeps } from './deps.ts'
 import type { Keyring } from './keyring.ts'
-import { newId } from './mint.ts'
-import type { TokenParts } from './parts.ts'
 import type { Revoker } from './revoker.ts'
 
-/** However often it is refreshed. */
+/** Refreshing does not extend it. */
 export const SESSION_MS = 30 * 86_400_000
-/** Sessions that are looked at when one begins: those that are over go. */
-const SWEPT = 32
+/** Each login scans this many sessions and deletes the expired ones. */
+const SWEEP_BATCH = 32
 
-export type Begun = Pick<Session, 'principal' | 'client' | 'scope'>
+export type NewSession = Pick<Session, 'principal' | 'client' | 'scope'>
 
-export interface Carried {
+export interface ActiveSession {
   readonly id: string
   readonly session: Session
   readonly token: string
 }
 
-/** The session as it is now, and what came of the token. */
-interface Refreshing {
-  readonly is: Refreshed['is']
+interface RefreshOutcome {
+  readonly type: RefreshResult['type']
   readonly session: Session
 }
 
-export interface SessionParts extends Pick<TokenParts, 'ledger' | 'book' | 'draw'> {
+export interface SessionDeps extends Pick<TokenDeps, 'store' | 'cache' | 'randomBytes'> {
   readonly keyring: Keyring
   readonly revoker: Revoker
 }
 
 export class Sessions {
-  readonly #parts: SessionParts
+  readonly #deps: SessionDeps
   #sweptUpTo: string = SESSIONS.from
 
-  constructor(parts: SessionParts) {
-    this.#parts = parts
+  constructor(deps: SessionDeps) {
+    this.#deps = deps
   }
 
-  async begin(begun: Begun, nowMs: number): Promise<Outcome<Carried>> {
-    const cut = this.#parts.book.voidUntil(subjectOf(begun.principal))
-    const root = await this.#parts.keyring.root(nowMs)
+  async begin(login: NewSession, nowMs: number): Promise<Outcome<ActiveSession>> {
+    const epoch = this.#deps.cache.epochOf(subjectOf(login.principal))
+    const root = await this.#deps.keyring.root(nowMs)
     if (!root.ok) return root
-    const id = newId(this.#parts.draw)
+    const id = newId(this.#deps.randomBytes)
     const session: Session = {
-      ...begun,
+      ...login,
       createdMs: nowMs,
-      cut,
+      epoch,
       expiresMs: nowMs + SESSION_MS,
       generation: 1,
       rotatedMs: nowMs,
       ended: undefined,
     }
     const key = sessionKey(id)
-    const kept = await this.#parts.ledger.changeUncached([key], () =>
-      good({ rows: [{ key, value: sessionRecord.encode(session) }], value: undefined }),
+    const stored = await this.#deps.store.changeUncached([key], () =>
+      success({ rows: [{ key, value: sessionRecord.encode(session) }], value: undefined }),
     )
-    if (!kept.ok) return kept
+    if (!stored.ok) return stored
     void this.#sweep(nowMs)
-    return good({ id, session, token: writeRefresh({ session: id, generation: 1 }, root.value) })
-  }
-
-  /**
-   * The successor of a refresh token. One that was used before ends its session. `check` may refuse while nothing has
-   * happened yet, so that the token stays good.
-   */
-  async carryOn(
-    text: string,
-    nowMs: number,
-    check: (session: Session) => Outcome<unknown>,
-  ): Promise<Outcome<Carried>> {
-    const { keyring, book } = this.#parts
-    const root = await keyring.root(nowMs)
-    if (!root.ok) return root
-    const token = readRefresh(text, root.value)
-    if (token === undefined) return OVER
-    const refreshed = await this.#refresh(token, nowMs, check)
-    if (!refreshed.ok) return refreshed
-    const { is, session } = refreshed.value
-    if (is === 'reused') {
-      const ended = await this.end(token.session, 'reused')
-      return ended.ok ? OVER : ended
-    }
-    const voidMs = book.voidUntil(subjectOf(session.principal))
-    if (is === 'over' || session.cut < voidMs) return OVER
-    const { generation } = session
-    const successor = writeRefresh({ session: token.session, generation }, root.value)
-    return good({ id: token.session, session, token: successor })
-  }
-
-  /** Its access tokens end with it, on all nodes. */
-  async end(id: string, why: SessionEnd): Promise<Outcome<undefined>> {
-    // Whoever has an old token of it could have it ended for ever.
-    if (this.#parts.book.isRevoked(id)) return good(undefined)
-    const key = sessionKey(id)
-    return this.#parts.revoker.revokeWith(id, [key], (found) => {
-      const session = sessionIn(found, key)
-      if (session === undefined) return good({ rows: [] })
-      const value = sessionRecord.encode({ ...session, ended: why })
-      return good({ rows: [{ key, value }] })
+    return success({
+      id,
+      session,
+      token: encodeRefreshToken({ session: id, generation: 1 }, root.value),
     })
   }
 
-  /** The session whose token this is, if it was ever one of ours. */
+  /**
+   * Exchanges a refresh token for its successor. Reuse of an old token ends the session. `check`
+   * runs before the rotation, so a rejection leaves the token valid.
+   */
+  async rotate(
+    text: string,
+    nowMs: number,
+    check: (session: Session) => Outcome<unknown>,
+  ): Promise<Outcome<ActiveSession>> {
+    const { keyring, cache } = this.#deps
+    const root = await keyring.root(nowMs)
+    if (!root.ok) return root
+    const token = verifyRefreshToken(text, root.value)
+    if (token === undefined) return INVALID_REFRESH_TOKEN
+    const refreshed = await this.#refresh(token, nowMs, check)
+    if (!refreshed.ok) return refreshed
+    const { type, session } = refreshed.value
+    if (type === 'reused') {
+      const ended = await this.end(token.session, 'reused')
+      return ended.ok ? INVALID_REFRESH_TOKEN : ended
+    }
+    const epoch = cache.epochOf(subjectOf(session.principal))
+    if (type === 'expired' || session.epoch < epoch) return INVALID_REFRESH_TOKEN
+    const { generation } = session
+    const successor = encodeRefreshToken({ session: token.session, generation }, root.value)
+    return success({ id: token.session, session, token: successor })
+  }
+
+  /** Ends a session and revokes its access tokens. */
+  async end(id: string, reason: SessionEnd): Promise<Outcome<undefined>> {
+    // Otherwise the holder of an old token could cause unlimited writes.
+    if (this.#deps.cache.isRevoked(id)) return success(undefined)
+    const key = sessionKey(id)
+    return this.#deps.revoker.revokeWith(id, [key], (found) => {
+      const session = decodeSession(found, key)
+      if (session === undefined) return success({ rows: [] })
+      const value = sessionRecord.encode({ ...session, ended: reason })
+      return success({ rows: [{ key, value }] })
+    })
+  }
+
+  /** The session ID of an authentic refresh token of any generation. */
   async idOf(text: string, nowMs: number): Promise<Outcome<string | undefined>> {
-    const root = await this.#parts.keyring.root(nowMs)
-    return root.ok ? good(readRefresh(text, root.value)?.session) : root
+    const root = await this.#deps.keyring.root(nowMs)
+    return root.ok ? success(verifyRefreshToken(text, root.value)?.session) : root
   }
 
   async #refresh(
     { session: id, generation }: RefreshToken,
     nowMs: number,
     check: (session: Session) => Outcome<unknown>,
-  ): Promise<Outcome<Refreshing>> {
+  ): Promise<Outcome<RefreshOutcome>> {
     const key = sessionKey(id)
-    const kept = await this.#parts.ledger.changeUncached<Refreshing>([key], (found) => {
-      const session = sessionIn(found, key)
-      if (session === undefined) return OVER
-      const refreshed = refresh(session, generation, nowMs)
-      const { is } = refreshed
-      if (is !== 'rotated') return good({ rows: [], value: { is, session } })
+    const stored = await this.#deps.store.changeUncached<RefreshOutcome>([key], (found) => {
+      const session = decodeSession(found, key)
+      if (session === undefined) return INVALID_REFRESH_TOKEN
+      const refreshed = rotateSession(session, generation, nowMs)
+      const { type } = refreshed
+      if (type !== 'rotated') return success({ rows: [], value: { type, session } })
       const checked = check(session)
       if (!checked.ok) return checked
       const value = sessionRecord.encode(refreshed.session)
-      return good({ rows: [{ key, value }], value: { is, session: refreshed.session } })
+      return success({ rows: [{ key, value }], value: { type, session: refreshed.session } })
     })
-    return kept.ok ? good(kept.value.value) : kept
+    return stored.ok ? success(stored.value.value) : stored
   }
 
-  /** Some of the others, and the next time some more: what is over was kept long enough. */
+  /** Deletes the expired sessions in the next page, wrapping around at the end. */
   async #sweep(nowMs: number): Promise<void> {
-    const { ledger } = this.#parts
-    const range = { from: this.#sweptUpTo, to: SESSIONS.to, limit: SWEPT }
-    const page = await ledger.page(range)
+    const { store } = this.#deps
+    const range = { from: this.#sweptUpTo, to: SESSIONS.to, limit: SWEEP_BATCH }
+    const page = await store.page(range)
     if (!page.ok) return
     const { rows } = page.value
     const last = rows.at(-1)
-    this.#sweptUpTo = last === undefined || rows.length < SWEPT ? SESSIONS.from : `${last.key}\0`
-    const over = rows.filter(({ value }) => sessionRecord.decode(value).expiresMs <= nowMs)
-    if (over.length === 0) return
-    const keys = over.map(({ key }) => key)
-    const gone = keys.map((key) => ({ key, value: undefined }))
-    await ledger.changeUncached(keys, () => good({ rows: gone, value: undefined }))
+    this.#sweptUpTo =
+      last === undefined || rows.length < SWEEP_BATCH ? SESSIONS.from : `${last.key}\0`
+    const expired = rows.filter(({ value }) => sessionRecord.decode(value).expiresMs <= nowMs)
+    if (expired.length === 0) return
+    const keys = expired.map(({ key }) => key)
+    const deletes = keys.map((key) => ({ key, value: undefined }))
+    await store.changeUncached(keys, () => success({ rows: deletes, value: undefined }))
   }
 }
 
-function sessionIn(found: StoredRows, key: string): Session | undefined {
+function decodeSession(found: StoredRows, key: string): Session | undefined {
   const row = found.get(key)
   return row && sessionRecord.decode(row.value)
 }
 
-const OVER = bad('denied', 'the refresh token is over: log in again')
+const INVALID_REFRESH_TOKEN = failure(
+  'denied',
+  'the refresh token is invalid, expired or revoked; log in again',
+)

@@ -9,30 +9,38 @@
  *   revision by at most one.
  */
 
-import { assert } from '../../../base/assert.ts'
-import { type Bytes, EMPTY } from '../../../base/bytes.ts'
+import { assert, unreachable } from '../../../base/assert.ts'
+import { type Bytes, keyBytes, keyText } from '../../../base/bytes.ts'
+import { RollingHash } from '../../../base/rolling-hash.ts'
 import { Lessor } from '../lease/lessor.ts'
-import { KeyIndex } from '../mvcc/key-index.ts'
-import { keyBytes, keyText } from '../mvcc/key-text.ts'
-import { Pins } from '../mvcc/pins.ts'
-import { FIRST_REVISION, NEVER_COMPACTED, type RevisionId } from '../mvcc/revision.ts'
-import { Scrub } from '../mvcc/scrub.ts'
+import { IndexCompaction, Pins } from '../mvcc/compaction.ts'
+import {
+  compareRevisions,
+  FIRST_REVISION,
+  KeyIndex,
+  NEVER_COMPACTED,
+  type RevisionId,
+} from '../mvcc/key-index.ts'
+import { checkTxnPath, chooseTxnPath, deletedKv, execute } from './apply.ts'
+import { RangeScan } from './range.ts'
+import { TxnScan } from './read-txn.ts'
 import type {
   Applied,
+  Command,
+  CommandResult,
   EntryPosition,
+  Event,
+  KeyValue,
+  KvError,
   KvMeta,
+  KvSnapshot,
   KvWrite,
   LeaseRecord,
+  RangeRequest,
+  StoredVersion,
+  TxnRequest,
   ValueReader,
-} from './applied.ts'
-import { hashApplied } from './applied-hash.ts'
-import { decide } from './decide.ts'
-import { RangeScan } from './range-scan.ts'
-import { RollingHash } from '../../../base/rolling-hash.ts'
-import type { SnapshotImage } from './snapshot.ts'
-import { chooseTxn, refuseTxn } from './txn-run.ts'
-import { TxnScan } from './txn-scan.ts'
-import type { Command, Event, KeyValue, KvError, RangeRequest, TxnRequest } from './types.ts'
+} from './types.ts'
 
 /** Keeps physical compaction from removing versions that are visible at `revision` or later. */
 export interface Pin {
@@ -41,20 +49,13 @@ export interface Pin {
   release(): void
 }
 
-/** A stored version of a key. `kv` is undefined for a tombstone. */
-export interface HistoryRow {
-  readonly at: RevisionId
-  readonly key: Bytes
-  readonly kv: KeyValue | undefined
-}
-
-export interface KvState {
+interface KvState {
   readonly index: KeyIndex
   readonly lessor: Lessor
   readonly meta: KvMeta
 }
 
-const NOTHING: readonly never[] = []
+const NONE: readonly never[] = []
 
 export class KvMachine {
   readonly #index: KeyIndex
@@ -65,10 +66,10 @@ export class KvMachine {
   #appliedTerm: number
   #revision: number
   #compactRevision: number
-  #scrubbedRevision: number
-  #scrub: Scrub | undefined
+  #finishedCompactRevision: number
+  #compaction: IndexCompaction | undefined
   /** Pins of the snapshots that are reading the rows. */
-  readonly #images = new Set<Pin>()
+  readonly #snapshotPins = new Set<Pin>()
 
   /** `KvRestore` supplies the state of a store that is not empty. */
   constructor(state: KvState = emptyState()) {
@@ -80,7 +81,7 @@ export class KvMachine {
     this.#appliedTerm = meta.appliedTerm
     this.#revision = meta.revision
     this.#compactRevision = meta.compactRevision
-    this.#scrubbedRevision = meta.scrubbedRevision
+    this.#finishedCompactRevision = meta.finishedCompactRevision
   }
 
   get revision(): number {
@@ -92,8 +93,8 @@ export class KvMachine {
   }
 
   /** Revision of the last finished physical compaction, or -1. */
-  get scrubbedRevision(): number {
-    return this.#scrubbedRevision
+  get finishedCompactRevision(): number {
+    return this.#finishedCompactRevision
   }
 
   get appliedIndex(): number {
@@ -121,13 +122,16 @@ export class KvMachine {
    */
   apply(at: EntryPosition, command: Command, read: ValueReader, respond = true): Applied {
     this.#advance(at)
-    return this.applyMore(at, command, read, respond)
+    return this.applyNext(at, command, read, respond)
   }
 
   /** Applies a further command of the last applied entry, which is a batch. */
-  applyMore(at: EntryPosition, command: Command, read: ValueReader, respond = true): Applied {
-    assert(at.index === this.#appliedIndex, 'KV-I1: the command must belong to the last applied entry')
-    const outcome = decide(command, {
+  applyNext(at: EntryPosition, command: Command, read: ValueReader, respond = true): Applied {
+    assert(
+      at.index === this.#appliedIndex,
+      'KV-I1: the command must belong to the last applied entry',
+    )
+    const execution = execute(command, {
       at,
       index: this.#index,
       lessor: this.#lessor,
@@ -136,14 +140,14 @@ export class KvMachine {
       revision: this.#revision,
       compactRevision: this.#compactRevision,
     })
-    const { result, writing, rows, leaseEvents } = outcome
-    const events = writing?.events ?? NOTHING
-    if (writing !== undefined) this.#revision = writing.revision
-    if (outcome.compactTo !== undefined) this.#compactRevision = outcome.compactTo
-    const writes = joined(writing?.writes ?? NOTHING, rows ?? NOTHING)
+    const { result, txn, rows, leaseEvents } = execution
+    const events = txn?.events ?? NONE
+    if (txn !== undefined) this.#revision = txn.revision
+    if (execution.compactTo !== undefined) this.#compactRevision = execution.compactTo
+    const writes = concat(txn?.writes ?? NONE, rows ?? NONE)
     hashApplied(this.#hash, at, { result, compactRevision: this.#compactRevision, writes })
     const revision = this.#revision
-    return { result, revision, writes, events, leaseEvents: leaseEvents ?? NOTHING }
+    return { result, revision, writes, events, leaseEvents: leaseEvents ?? NONE }
   }
 
   /** Advances past an entry without a command, such as a new leader's no-op. */
@@ -158,7 +162,7 @@ export class KvMachine {
       appliedTerm: this.#appliedTerm,
       revision: this.#revision,
       compactRevision: this.#compactRevision,
-      scrubbedRevision: this.#scrubbedRevision,
+      finishedCompactRevision: this.#finishedCompactRevision,
       hash: this.#hash.value,
     }
   }
@@ -180,7 +184,7 @@ export class KvMachine {
    * Starts a transaction for which `isReadOnly` holds. The scan pins its revisions until it is
    * released.
    */
-  beginView(request: TxnRequest, read: ValueReader): TxnScan | KvError {
+  beginReadTxn(request: TxnRequest, read: ValueReader): TxnScan | KvError {
     const state = {
       index: this.#index,
       lessor: this.#lessor,
@@ -188,9 +192,9 @@ export class KvMachine {
       revision: this.#revision,
       compactRevision: this.#compactRevision,
     }
-    const chosen = chooseTxn(request, state)
-    const error = refuseTxn(chosen, state)
-    return error ?? new TxnScan(chosen, this.#index, this.#revision, this.#pins)
+    const path = chooseTxnPath(request, state)
+    const error = checkTxnPath(path, state)
+    return error ?? new TxnScan(path, this.#index, this.#revision, this.#pins)
   }
 
   /**
@@ -217,18 +221,18 @@ export class KvMachine {
   }
 
   /** Whether a physical compaction is running, or is due and not blocked by a pin. */
-  get scrubbing(): boolean {
-    return this.#scrub !== undefined || this.#scrubbedRevision < this.#scrubFloor()
+  get compacting(): boolean {
+    return this.#compaction !== undefined || this.#finishedCompactRevision < this.#compactionFloor()
   }
 
   /**
    * First phase of physical compaction: removes up to `maxVersions` superseded versions from the
    * index and returns them. Call it until `canDeleteRows`.
    */
-  scrubStep(maxVersions: number): readonly RevisionId[] {
-    if (!this.scrubbing) return NOTHING
-    this.#scrub ??= new Scrub(this.#index, this.#scrubFloor())
-    return this.#scrub.done ? NOTHING : this.#scrub.step(maxVersions)
+  compactIndex(maxVersions: number): readonly RevisionId[] {
+    if (!this.compacting) return NONE
+    this.#compaction ??= new IndexCompaction(this.#index, this.#compactionFloor())
+    return this.#compaction.done ? NONE : this.#compaction.step(maxVersions)
   }
 
   /**
@@ -236,29 +240,29 @@ export class KvMachine {
    * the oldest first, or a restart could find a version without the tombstone that follows it. For
    * the same reason it pauses while a snapshot reads the rows.
    */
-  get clearing(): boolean {
-    return this.#scrub?.done === true && this.#images.size === 0
+  get canDeleteRows(): boolean {
+    return this.#compaction?.done === true && this.#snapshotPins.size === 0
   }
 
   /** Call when the second phase has deleted all removed versions. */
-  scrubbed(): void {
-    assert(this.#scrub?.done === true, 'the index must be compacted first')
-    this.#scrubbedRevision = this.#scrub.floor
-    this.#scrub = undefined
+  finishCompaction(): void {
+    assert(this.#compaction?.done === true, 'the index must be compacted first')
+    this.#finishedCompactRevision = this.#compaction.floor
+    this.#compaction = undefined
   }
 
   /** Whether the index still contains a version. */
-  holds({ at, key }: HistoryRow): boolean {
+  hasVersion({ at, key }: StoredVersion): boolean {
     return this.#index.get(keyText(key))?.has(at) ?? false
   }
 
   /** Captures the current state for a snapshot, and pins it until it is released. */
-  image(): SnapshotImage {
+  snapshot(): KvSnapshot {
     const pin = this.pin(this.#compactRevision)
-    this.#images.add(pin)
+    this.#snapshotPins.add(pin)
     const release = () => {
       pin.release()
-      this.#images.delete(pin)
+      this.#snapshotPins.delete(pin)
     }
     return { meta: this.meta(), leases: [...this.#lessor.records()], release }
   }
@@ -277,21 +281,27 @@ export class KvMachine {
   }
 
   /** Converts stored versions to watch events. */
-  eventsOf(rows: readonly HistoryRow[]): readonly Event[] {
+  eventsOf(rows: readonly StoredVersion[]): readonly Event[] {
     return rows.map(({ at, key, kv }) => {
       const previousRevision =
-        kv?.version === 1 ? 0 : (this.#index.get(keyText(key))?.replacedBy(at) ?? 0)
+        kv?.version === 1 ? 0 : (this.#index.get(keyText(key))?.previousRevisionOf(at) ?? 0)
       if (kv !== undefined) return { type: 'put', kv, previousRevision }
       return { type: 'delete', kv: deletedKv(key, at.main), previousRevision }
     })
   }
 
   /** Throws if an invariant is violated. Visits every key, so it is meant for tests. */
-  audit(): void {
-    assert(this.#scrubbedRevision <= this.#compactRevision, 'KV-I3: physical compaction is ahead of the compact revision')
-    assert(this.#compactRevision <= this.#revision, 'KV-I3: the compact revision is ahead of the revision')
-    this.#index.audit(this.#revision)
-    this.#lessor.audit()
+  checkInvariants(): void {
+    assert(
+      this.#finishedCompactRevision <= this.#compactRevision,
+      'KV-I3: physical compaction is ahead of the compact revision',
+    )
+    assert(
+      this.#compactRevision <= this.#revision,
+      'KV-I3: the compact revision is ahead of the revision',
+    )
+    this.#index.checkInvariants(this.#revision)
+    this.#lessor.checkInvariants()
   }
 
   #advance(at: EntryPosition): void {
@@ -301,25 +311,14 @@ export class KvMachine {
     this.#appliedTerm = at.term
   }
 
-  #scrubFloor(): number {
+  #compactionFloor(): number {
     return this.#pins.floor(this.#compactRevision)
   }
 }
 
-function joined(a: readonly KvWrite[], b: readonly KvWrite[]): readonly KvWrite[] {
+function concat(a: readonly KvWrite[], b: readonly KvWrite[]): readonly KvWrite[] {
   if (b.length === 0) return a
   return a.length === 0 ? b : [...a, ...b]
-}
-
-function deletedKv(key: Bytes, revision: number): KeyValue {
-  return {
-    key,
-    value: EMPTY,
-    createRevision: 0,
-    modRevision: revision,
-    version: 0,
-    lease: 0n,
-  }
 }
 
 function emptyState(): KvState {
@@ -328,8 +327,104 @@ function emptyState(): KvState {
     appliedTerm: 0,
     revision: FIRST_REVISION,
     compactRevision: NEVER_COMPACTED,
-    scrubbedRevision: NEVER_COMPACTED,
+    finishedCompactRevision: NEVER_COMPACTED,
     hash: 0,
   }
   return { index: new KeyIndex(), lessor: new Lessor(), meta }
+}
+
+/**
+ * Rebuilds a machine from its rows, at startup and after a snapshot is installed. An interrupted
+ * physical compaction resumes afterwards.
+ */
+export class KvRestore {
+  readonly #meta: KvMeta
+  readonly #index = new KeyIndex()
+  readonly #lessor = new Lessor()
+  #last: RevisionId = { main: 0, sub: 0 }
+
+  constructor(meta: KvMeta) {
+    this.#meta = meta
+  }
+
+  /** All leases must be added before the first version. */
+  addLease(record: LeaseRecord): void {
+    assert(this.#last.main === 0, 'leases must be restored before versions')
+    this.#lessor.add(record)
+  }
+
+  /** Must be called for every stored version, in revision order. */
+  addVersion({ at, key: bytes, kv }: StoredVersion): void {
+    assert(compareRevisions(this.#last, at) < 0, 'versions must be restored in revision order')
+    assert(at.main <= this.#meta.revision, 'a stored version is newer than the applied state')
+    this.#last = at
+    const key = keyText(bytes)
+    const history = this.#index.getOrCreate(key)
+    const { main, sub } = at
+    if (kv === undefined) {
+      this.#index.push(history, main, sub, 0, 0)
+      this.#lessor.attach(key, 0n)
+    } else {
+      this.#index.push(history, main, sub, kv.createRevision, kv.version)
+      // If the lease was revoked, a tombstone for this key follows.
+      this.#lessor.attach(key, this.#lessor.has(kv.lease) ? kv.lease : 0n)
+    }
+  }
+
+  finish(): KvMachine {
+    return new KvMachine({ index: this.#index, lessor: this.#lessor, meta: this.#meta })
+  }
+}
+
+interface HashInput {
+  readonly result: CommandResult
+  readonly compactRevision: number
+  readonly writes: readonly KvWrite[]
+}
+
+/**
+ * Adds an applied command to the state hash: its log position, its error if any, and its writes.
+ */
+function hashApplied(hash: RollingHash, position: EntryPosition, applied: HashInput): void {
+  hash.number(position.index)
+  hash.number(position.term)
+  hash.number(applied.compactRevision)
+  hash.number(applied.result.op === 'error' ? applied.result.error.length : 0)
+  for (const write of applied.writes) hashWrite(hash, write)
+}
+
+function hashWrite(hash: RollingHash, write: KvWrite): void {
+  switch (write.row) {
+    case 'put':
+      hash.number(write.at.sub)
+      hashPair(hash, write.kv)
+      break
+    case 'tombstone':
+      hash.number(-1 - write.at.sub)
+      hash.bytes(write.key)
+      break
+    case 'lease':
+      hash.id(write.lease.id)
+      hash.number(write.lease.granted)
+      hash.number(write.lease.ttl)
+      hash.number(write.lease.remaining)
+      hash.bytes(keyBytes(write.lease.owner))
+      break
+    case 'lease-drop':
+      hash.id(write.id)
+      break
+    case 'meta':
+      break
+    default:
+      unreachable(write)
+  }
+}
+
+function hashPair(hash: RollingHash, kv: KeyValue): void {
+  hash.bytes(kv.key)
+  hash.bytes(kv.value)
+  hash.number(kv.createRevision)
+  hash.number(kv.modRevision)
+  hash.number(kv.version)
+  hash.id(kv.lease)
 }

@@ -11,10 +11,25 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import type { LeaseRecord } from '../kv/applied.ts'
-import type { LeaseRemaining } from '../kv/types.ts'
+import type { LeaseRecord, LeaseRemaining } from '../kv/types.ts'
 import { DueHeap } from './due-heap.ts'
-import { spreadDeadlines } from './spread.ts'
+
+const MIN_LEASES_TO_SPREAD = 1000
+const EXPIRIES_PER_SECOND = 750
+
+/**
+ * Postpones deadlines so that a leader change does not make many leases expire at once. `deadlines`
+ * and the result are ascending, in milliseconds.
+ */
+export function spreadDeadlines(deadlines: readonly number[]): readonly number[] {
+  if (deadlines.length < MIN_LEASES_TO_SPREAD) return deadlines
+  const spread: number[] = []
+  for (const [i, deadline] of deadlines.entries()) {
+    const earliest = (spread[i - EXPIRIES_PER_SECOND] ?? Number.NEGATIVE_INFINITY) + 1000
+    spread.push(Math.max(deadline, earliest))
+  }
+  return spread
+}
 
 export interface LeaseClockOptions {
   /** Added to every deadline on promotion. */
@@ -42,14 +57,14 @@ export type LeaseEffect =
   | { readonly type: 'renewed'; readonly ticket: number; readonly ttl: number | undefined }
 
 const REVOKES_PER_TICK = 500
-const REVOKES_OUT = 16
-const RETRY_MS = 3000
-const CHECKPOINT_EVERY_MS = 300_000
-const CHECKPOINT_TTL_ABOVE = 300
+const MAX_REVOKES_IN_FLIGHT = 16
+const REVOKE_RETRY_MS = 3000
+const CHECKPOINT_INTERVAL_MS = 300_000
+const CHECKPOINT_THRESHOLD_SECONDS = 300
 const CHECKPOINTS_PER_ENTRY = 1000
 
 /** Shared, to avoid two arrays per lease. */
-const NOBODY: readonly number[] = []
+const NO_TICKETS: readonly number[] = []
 
 interface Entry {
   lease: LeaseRecord
@@ -62,12 +77,12 @@ interface Entry {
   /** A checkpoint was proposed and has not been cleared since. */
   checkpointing: boolean
   /** Keep-alives that wait for the revoke. */
-  waiting: readonly number[]
+  awaitingRevoke: readonly number[]
   /**
    * Keep-alives that wait for the checkpoint to be cleared. Until then, a new leader could expire
    * the lease early.
    */
-  clearing: readonly number[]
+  awaitingCheckpoint: readonly number[]
 }
 
 export class LeaseClock {
@@ -76,8 +91,8 @@ export class LeaseClock {
   readonly #due = new DueHeap<Entry>()
   readonly #checkpoints = new DueHeap<Entry>()
   #term: number | undefined
-  #revokesOut = 0
-  #revokesLeft = REVOKES_PER_TICK
+  #revokesInFlight = 0
+  #revokeBudget = REVOKES_PER_TICK
 
   constructor(options: LeaseClockOptions) {
     this.#electionTimeoutMs = options.electionTimeoutMs
@@ -94,14 +109,14 @@ export class LeaseClock {
 
   /** Replaces all leases, at startup or after a snapshot is installed. */
   load(leases: Iterable<LeaseRecord>, nowMs: number): readonly LeaseEffect[] {
-    const effects = this.#dismissAll()
+    const effects = this.#abortPending()
     this.#entries.clear()
     for (const lease of leases) this.#entries.set(lease.id, newEntry(lease))
-    if (this.#term !== undefined) this.#startAll(nowMs)
+    if (this.#term !== undefined) this.#restartAll(nowMs)
     return effects
   }
 
-  granted(lease: LeaseRecord, nowMs: number): void {
+  onGranted(lease: LeaseRecord, nowMs: number): void {
     const entry = newEntry(lease)
     this.#entries.set(lease.id, entry)
     if (this.#term === undefined) return
@@ -110,19 +125,19 @@ export class LeaseClock {
     this.#scheduleCheckpoint(entry, nowMs)
   }
 
-  revoked(id: bigint, nowMs: number): readonly LeaseEffect[] {
+  onRevoked(id: bigint, nowMs: number): readonly LeaseEffect[] {
     const entry = this.#entries.get(id)
     if (entry === undefined) return []
     this.#entries.delete(id)
-    if (entry.revoking) this.#revokesOut--
-    const effects = [...entry.waiting, ...entry.clearing].map(
+    if (entry.revoking) this.#revokesInFlight--
+    const effects = [...entry.awaitingRevoke, ...entry.awaitingCheckpoint].map(
       (ticket): LeaseEffect => ({ type: 'renewed', ticket, ttl: 0 }),
     )
     this.#revokeDue(nowMs, effects)
     return effects
   }
 
-  checkpointed(id: bigint, remaining: number): readonly LeaseEffect[] {
+  onCheckpointed(id: bigint, remaining: number): readonly LeaseEffect[] {
     const entry = this.#entries.get(id)
     if (entry === undefined) return []
     entry.lease = { ...entry.lease, remaining }
@@ -130,13 +145,13 @@ export class LeaseClock {
     entry.checkpointing = false
     if (entry.due !== entry.deadline) {
       // LEASE-I5: a revoke was proposed in the meantime.
-      entry.waiting = [...entry.waiting, ...entry.clearing]
-      entry.clearing = NOBODY
+      entry.awaitingRevoke = [...entry.awaitingRevoke, ...entry.awaitingCheckpoint]
+      entry.awaitingCheckpoint = NO_TICKETS
       return []
     }
     const { ttl } = entry.lease
-    const cleared = entry.clearing
-    entry.clearing = NOBODY
+    const cleared = entry.awaitingCheckpoint
+    entry.awaitingCheckpoint = NO_TICKETS
     return cleared.map((ticket) => ({ type: 'renewed', ticket, ttl }))
   }
 
@@ -146,9 +161,9 @@ export class LeaseClock {
    */
   promote(term: number, nowMs: number): readonly LeaseEffect[] {
     assert(this.#term === undefined || term > this.#term, 'terms must increase')
-    const effects = this.#dismissAll()
+    const effects = this.#abortPending()
     this.#term = term
-    this.#startAll(nowMs)
+    this.#restartAll(nowMs)
     return effects
   }
 
@@ -156,7 +171,7 @@ export class LeaseClock {
     this.#term = undefined
     this.#due.clear()
     this.#checkpoints.clear()
-    return this.#dismissAll()
+    return this.#abortPending()
   }
 
   /**
@@ -176,13 +191,13 @@ export class LeaseClock {
     const entry = this.#entries.get(id)
     if (entry === undefined) return [{ type: 'renewed', ticket, ttl: 0 }]
     if (nowMs >= entry.deadline) {
-      entry.waiting = [...entry.waiting, ticket]
+      entry.awaitingRevoke = [...entry.awaitingRevoke, ticket]
       return []
     }
     const { granted, ttl, remaining } = entry.lease
     this.postpone(id, nowMs)
     if (remaining === 0 && !entry.checkpointing) return [{ type: 'renewed', ticket, ttl }]
-    entry.clearing = [...entry.clearing, ticket]
+    entry.awaitingCheckpoint = [...entry.awaitingCheckpoint, ticket]
     return [{ type: 'checkpoint', term: this.#term, remaining: [{ id, granted, seconds: 0 }] }]
   }
 
@@ -195,8 +210,8 @@ export class LeaseClock {
   ): { readonly ttl: number; readonly grantedTtl: number } | undefined {
     const entry = this.#entries.get(id)
     if (entry === undefined || this.#term === undefined) return undefined
-    const left = Math.floor((entry.deadline - nowMs) / 1000)
-    return { ttl: Math.max(0, left), grantedTtl: entry.lease.ttl }
+    const seconds = Math.floor((entry.deadline - nowMs) / 1000)
+    return { ttl: Math.max(0, seconds), grantedTtl: entry.lease.ttl }
   }
 
   ownerOf(id: bigint): string | undefined {
@@ -222,33 +237,33 @@ export class LeaseClock {
   tick(nowMs: number): readonly LeaseEffect[] {
     const effects: LeaseEffect[] = []
     if (this.#term === undefined) return effects
-    this.#revokesLeft = REVOKES_PER_TICK
+    this.#revokeBudget = REVOKES_PER_TICK
     this.#revokeDue(nowMs, effects)
     this.#checkpointDue(nowMs, effects)
     return effects
   }
 
   /** Schedules a retry and frees the in-flight slot for another revoke. */
-  revokeFailed(id: bigint, nowMs: number): readonly LeaseEffect[] {
+  onRevokeFailed(id: bigint, nowMs: number): readonly LeaseEffect[] {
     const effects: LeaseEffect[] = []
     const entry = this.#entries.get(id)
     if (entry?.revoking !== true) return effects
     entry.revoking = false
-    entry.due = Math.max(entry.due, nowMs + RETRY_MS)
-    this.#revokesOut--
+    entry.due = Math.max(entry.due, nowMs + REVOKE_RETRY_MS)
+    this.#revokesInFlight--
     this.#revokeDue(nowMs, effects)
     return effects
   }
 
   /** Throws if an invariant is violated. */
-  audit(): void {
-    this.#due.audit()
-    this.#checkpoints.audit()
-    assert(this.#revokesOut <= REVOKES_OUT, 'LEASE-I6: too many revokes in flight')
-    const heap = this.#due.recorded()
-    let out = 0
+  checkInvariants(): void {
+    this.#due.checkInvariants()
+    this.#checkpoints.checkInvariants()
+    assert(this.#revokesInFlight <= MAX_REVOKES_IN_FLIGHT, 'LEASE-I6: too many revokes in flight')
+    const heap = this.#due.entries()
+    let inFlight = 0
     for (const entry of this.#entries.values()) {
-      if (entry.revoking) out++
+      if (entry.revoking) inFlight++
       if (this.#term === undefined) continue
       assert(
         (heap.get(entry) ?? Number.POSITIVE_INFINITY) <= entry.due,
@@ -256,10 +271,10 @@ export class LeaseClock {
       )
       assert(entry.due >= entry.deadline, 'LEASE-I4: a lease is due before its deadline')
     }
-    assert(out === this.#revokesOut, 'LEASE-I6: wrong count of revokes in flight')
+    assert(inFlight === this.#revokesInFlight, 'LEASE-I6: wrong count of revokes in flight')
   }
 
-  #startAll(nowMs: number): void {
+  #restartAll(nowMs: number): void {
     this.#due.clear()
     this.#checkpoints.clear()
     const entries = [...this.#entries.values()]
@@ -279,16 +294,16 @@ export class LeaseClock {
   #revokeDue(nowMs: number, effects: LeaseEffect[]): void {
     const term = this.#term
     if (term === undefined) return
-    while (this.#revokesLeft > 0 && this.#revokesOut < REVOKES_OUT) {
+    while (this.#revokeBudget > 0 && this.#revokesInFlight < MAX_REVOKES_IN_FLIGHT) {
       const entry = this.#due.pop(nowMs)
       if (entry === undefined) return
       const { id, granted } = entry.lease
       if (this.#entries.get(id) !== entry) continue
       if (entry.due <= nowMs) {
-        if (!entry.revoking) this.#revokesOut++
-        this.#revokesLeft--
+        if (!entry.revoking) this.#revokesInFlight++
+        this.#revokeBudget--
         entry.revoking = true
-        entry.due = nowMs + RETRY_MS
+        entry.due = nowMs + REVOKE_RETRY_MS
         effects.push({ type: 'revoke', id, term, granted })
       }
       this.#due.push(entry.due, entry)
@@ -304,10 +319,10 @@ export class LeaseClock {
       const { id, granted } = entry.lease
       if (this.#entries.get(id) !== entry) continue
       this.#scheduleCheckpoint(entry, nowMs)
-      const left = Math.ceil((entry.deadline - nowMs) / 1000)
-      if (left <= 0 || left >= entry.lease.ttl) continue
+      const seconds = Math.ceil((entry.deadline - nowMs) / 1000)
+      if (seconds <= 0 || seconds >= entry.lease.ttl) continue
       entry.checkpointing = true
-      remaining.push({ id, granted, seconds: left })
+      remaining.push({ id, granted, seconds })
       if (remaining.length < CHECKPOINTS_PER_ENTRY) continue
       effects.push({ type: 'checkpoint', term, remaining })
       remaining = []
@@ -316,8 +331,8 @@ export class LeaseClock {
   }
 
   #scheduleCheckpoint(entry: Entry, nowMs: number): void {
-    if (entry.lease.ttl <= CHECKPOINT_TTL_ABOVE) return
-    this.#checkpoints.push(nowMs + CHECKPOINT_EVERY_MS, entry)
+    if (entry.lease.ttl <= CHECKPOINT_THRESHOLD_SECONDS) return
+    this.#checkpoints.push(nowMs + CHECKPOINT_INTERVAL_MS, entry)
   }
 
   #extend(entry: Entry, deadline: number): void {
@@ -326,18 +341,18 @@ export class LeaseClock {
   }
 
   /** Fails all waiting keep-alives as not primary, and forgets the proposals in flight. */
-  #dismissAll(): LeaseEffect[] {
+  #abortPending(): LeaseEffect[] {
     const effects: LeaseEffect[] = []
     for (const entry of this.#entries.values()) {
       entry.revoking = false
       entry.checkpointing = false
-      for (const ticket of [...entry.waiting, ...entry.clearing]) {
+      for (const ticket of [...entry.awaitingRevoke, ...entry.awaitingCheckpoint]) {
         effects.push({ type: 'renewed', ticket, ttl: undefined })
       }
-      entry.waiting = NOBODY
-      entry.clearing = NOBODY
+      entry.awaitingRevoke = NO_TICKETS
+      entry.awaitingCheckpoint = NO_TICKETS
     }
-    this.#revokesOut = 0
+    this.#revokesInFlight = 0
     return effects
   }
 }
@@ -350,11 +365,46 @@ function newEntry(lease: LeaseRecord): Entry {
     due: never,
     revoking: false,
     checkpointing: false,
-    waiting: NOBODY,
-    clearing: NOBODY,
+    awaitingRevoke: NO_TICKETS,
+    awaitingCheckpoint: NO_TICKETS,
   }
 }
 
 function byId(a: Entry, b: Entry): number {
   return a.lease.id < b.lease.id ? -1 : a.lease.id > b.lease.id ? 1 : 0
+}
+
+/** Longest gap between two readings that counts in full. The expirer reads at least every 500 ms. */
+const MAX_GAP_MS = 750
+/** Longest wait for a leadership confirmation that counts in full. */
+const MAX_CONFIRM_MS = 500
+
+/**
+ * The time by which leases expire: monotonic time, minus the periods in which the leader could not
+ * serve renewals. A lease holder is not charged for a paused process, a stalled disk or an
+ * unreachable quorum.
+ */
+export class ServingTime {
+  #servedMs = 0
+  #lastMs: number | undefined
+  #stopsAtMs = Number.POSITIVE_INFINITY
+
+  /** Milliseconds served up to the monotonic time `nowMs`. Never decreases. */
+  at(nowMs: number): number {
+    const lastMs = this.#lastMs ?? nowMs
+    this.#servedMs += Math.max(0, Math.min(nowMs, lastMs + MAX_GAP_MS, this.#stopsAtMs) - lastMs)
+    this.#lastMs = nowMs
+    return this.#servedMs
+  }
+
+  /** Renewals wait for a leadership confirmation from now on. */
+  blocked(nowMs: number): void {
+    this.#stopsAtMs = nowMs + MAX_CONFIRM_MS
+  }
+
+  /** The confirmation was answered or failed. */
+  unblocked(nowMs: number): void {
+    this.at(nowMs)
+    this.#stopsAtMs = Number.POSITIVE_INFINITY
+  }
 }

@@ -19,14 +19,14 @@ export class DueHeap<T> {
   }
 
   push(time: number, item: T): void {
-    let at = this.#items.length
+    let index = this.#items.length
     this.#times.push(time)
     this.#items.push(item)
-    while (at > 0) {
-      const parent = (at - 1) >>> 1
+    while (index > 0) {
+      const parent = (index - 1) >>> 1
       if ((this.#times[parent] as number) <= time) break
-      this.#swap(at, parent)
-      at = parent
+      this.#swap(index, parent)
+      index = parent
     }
   }
 
@@ -41,35 +41,35 @@ export class DueHeap<T> {
     this.#swap(0, this.#items.length - 1)
     this.#times.pop()
     const item = this.#items.pop()
-    this.#sink()
+    this.#siftDown()
     return item
   }
 
   /** Returns every item with the time at which it was pushed. */
-  recorded(): Map<T, number> {
+  entries(): Map<T, number> {
     return new Map(this.#items.map((item, i) => [item, this.#times[i] as number]))
   }
 
   /** Throws if the heap order is violated. */
-  audit(): void {
-    for (let at = 1; at < this.#times.length; at++) {
-      const parent = this.#times[(at - 1) >>> 1] as number
-      assert(parent <= (this.#times[at] as number), 'LEASE-I7: the heap is out of order')
+  checkInvariants(): void {
+    for (let index = 1; index < this.#times.length; index++) {
+      const parent = this.#times[(index - 1) >>> 1] as number
+      assert(parent <= (this.#times[index] as number), 'LEASE-I7: the heap is out of order')
     }
   }
 
-  #sink(): void {
-    let at = 0
+  #siftDown(): void {
+    let index = 0
     for (;;) {
-      const left = 2 * at + 1
+      const left = 2 * index + 1
       if (left >= this.#items.length) return
       const right = left + 1
       const times = this.#times as readonly number[]
       const rightFirst = right < times.length && (times[right] as number) < (times[left] as number)
       const child = rightFirst ? right : left
-      if ((times[at] as number) <= (times[child] as number)) return
-      this.#swap(at, child)
-      at = child
+      if ((times[index] as number) <= (times[child] as number)) return
+      this.#swap(index, child)
+      index = child
     }
   }
 

@@ -7,8 +7,8 @@
  */
 
 import { assert, must } from '../../../base/assert.ts'
-import type { LeaseRecord } from '../kv/applied.ts'
-import type { KeyText } from '../mvcc/key-text.ts'
+import type { LeaseRecord } from '../kv/types.ts'
+import type { KeyText } from '../../../base/bytes.ts'
 
 interface Lease {
   record: LeaseRecord
@@ -70,32 +70,36 @@ export class Lessor {
   /** Detaches a key from its current lease and attaches it to `id`, unless that is 0n. */
   attach(key: KeyText, id: bigint): void {
     if (id === 0n && this.#leaseOf.size === 0) return
-    const before = this.#leaseOf.get(key)
-    if (before === id) return
-    if (before !== undefined) {
-      ownKeys(this.#leases.get(before)).delete(key)
+    const previous = this.#leaseOf.get(key)
+    if (previous === id) return
+    if (previous !== undefined) {
+      mutableKeys(this.#leases.get(previous)).delete(key)
       this.#leaseOf.delete(key)
     }
     if (id === 0n) return
-    ownKeys(this.#leases.get(id)).add(key)
+    mutableKeys(this.#leases.get(id)).add(key)
     this.#leaseOf.set(key, id)
   }
 
   /** Throws if an invariant is violated. */
-  audit(): void {
+  checkInvariants(): void {
     let attached = 0
     for (const [id, lease] of this.#leases) {
       assert(lease.record.id === id, 'LEASE-I1: a lease is stored under the wrong ID')
-      assert(lease.record.remaining <= lease.record.ttl, 'LEASE-I3: the remaining TTL exceeds the granted TTL')
-      for (const key of lease.keys) assert(this.#leaseOf.get(key) === id, 'LEASE-I2: the maps disagree')
+      assert(
+        lease.record.remaining <= lease.record.ttl,
+        'LEASE-I3: the remaining TTL exceeds the granted TTL',
+      )
+      for (const key of lease.keys)
+        assert(this.#leaseOf.get(key) === id, 'LEASE-I2: the maps disagree')
       attached += lease.keys.size
     }
     assert(attached === this.#leaseOf.size, 'LEASE-I1: a key is attached to a missing lease')
   }
 }
 
-function ownKeys(lease: Lease | undefined): Set<KeyText> {
-  const known = must(lease, 'a key is attached only to an existing lease')
-  if (known.keys === NO_KEYS) known.keys = new Set()
-  return known.keys as Set<KeyText>
+function mutableKeys(lease: Lease | undefined): Set<KeyText> {
+  const existing = must(lease, 'a key is attached only to an existing lease')
+  if (existing.keys === NO_KEYS) existing.keys = new Set()
+  return existing.keys as Set<KeyText>
 }

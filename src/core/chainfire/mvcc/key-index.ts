@@ -1,7 +1,153 @@
+/**
+ * The in-memory MVCC index. It maps each key to the revisions of its versions; values are on disk.
+ */
+
 import { assert } from '../../../base/assert.ts'
 import { OrderedMap } from '../../../base/ordered-map.ts'
-import { KeyHistory } from './key-history.ts'
-import type { KeyText } from './key-text.ts'
+import type { KeyText } from '../../../base/bytes.ts'
+
+const FIELDS_PER_VERSION = 4
+
+/**
+ * The uncompacted versions of one key, like etcd's `keyIndex`. Slots number them from the oldest,
+ * and a tombstone ends a generation. The newest version has its own fields, because most keys have
+ * no other.
+ *
+ * - HISTORY-I1: (main, sub) increases strictly from slot to slot.
+ * - HISTORY-I2: a tombstone has version 0 and create revision 0. Other versions count from 1 in
+ *   each generation.
+ */
+export class KeyHistory {
+  #main = 0
+  #sub = 0
+  #create = 0
+  #version = 0
+  /** `main`, `sub`, `create` and `version` of each older version. */
+  #older: number[] | undefined
+
+  /** False only before the first `push`. */
+  get hasVersions(): boolean {
+    return this.#main !== 0
+  }
+
+  get alive(): boolean {
+    return this.#version !== 0
+  }
+
+  get newest(): RevisionId {
+    return { main: this.#main, sub: this.#sub }
+  }
+
+  get main(): number {
+    return this.#main
+  }
+
+  get create(): number {
+    return this.#create
+  }
+
+  get version(): number {
+    return this.#version
+  }
+
+  get slots(): number {
+    return this.#older === undefined ? 1 : this.#older.length / FIELDS_PER_VERSION + 1
+  }
+
+  /** Appends a version. `version` is 0 for a tombstone. */
+  push(main: number, sub: number, create: number, version: number): void {
+    if (this.#main !== 0) {
+      assert(main > this.#main || (main === this.#main && sub > this.#sub), 'HISTORY-I1')
+      if (this.#older === undefined) {
+        this.#older = [this.#main, this.#sub, this.#create, this.#version]
+      } else {
+        this.#older.push(this.#main, this.#sub, this.#create, this.#version)
+      }
+    }
+    this.#main = main
+    this.#sub = sub
+    this.#create = create
+    this.#version = version
+  }
+
+  /**
+   * Returns the slot of the newest version at or below `revision`, which may be a tombstone, or -1.
+   */
+  slotAt(revision: number): number {
+    if (this.#main <= revision) return this.slots - 1
+    const older = this.#older
+    if (older === undefined) return -1
+    let low = 0
+    let high = older.length / FIELDS_PER_VERSION
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((older[middle * FIELDS_PER_VERSION] as number) <= revision) low = middle + 1
+      else high = middle
+    }
+    return low - 1
+  }
+
+  mainAt(slot: number): number {
+    return this.#isNewest(slot) ? this.#main : (this.#older?.[slot * FIELDS_PER_VERSION] as number)
+  }
+
+  subAt(slot: number): number {
+    return this.#isNewest(slot)
+      ? this.#sub
+      : (this.#older?.[slot * FIELDS_PER_VERSION + 1] as number)
+  }
+
+  createAt(slot: number): number {
+    return this.#isNewest(slot)
+      ? this.#create
+      : (this.#older?.[slot * FIELDS_PER_VERSION + 2] as number)
+  }
+
+  versionAt(slot: number): number {
+    return this.#isNewest(slot)
+      ? this.#version
+      : (this.#older?.[slot * FIELDS_PER_VERSION + 3] as number)
+  }
+
+  has({ main, sub }: RevisionId): boolean {
+    let slot = this.slotAt(main)
+    while (slot >= 0 && this.mainAt(slot) === main && this.subAt(slot) > sub) slot--
+    return slot >= 0 && this.mainAt(slot) === main && this.subAt(slot) === sub
+  }
+
+  /**
+   * Returns the mod revision of the value that a version replaced, or 0 if there was none or it is
+   * compacted.
+   */
+  previousRevisionOf(at: RevisionId): number {
+    let slot = this.slotAt(at.main)
+    while (slot >= 0 && this.mainAt(slot) === at.main && this.subAt(slot) >= at.sub) slot--
+    return slot >= 0 && this.versionAt(slot) !== 0 ? this.mainAt(slot) : 0
+  }
+
+  /**
+   * Counts the oldest versions that are invisible at `floor` and later. A tombstone at `floor` is
+   * kept for watchers.
+   */
+  countCompactable(floor: number): number {
+    const slot = this.slotAt(floor)
+    if (slot < 0) return 0
+    const tombstone = this.versionAt(slot) === 0 && this.mainAt(slot) < floor
+    return tombstone ? slot + 1 : slot
+  }
+
+  /** Removes the `count` oldest versions. To remove all of them, remove the key from the index. */
+  removeOldest(count: number): void {
+    assert(count < this.slots, 'the newest version cannot be removed')
+    if (count === 0 || this.#older === undefined) return
+    if (count * FIELDS_PER_VERSION === this.#older.length) this.#older = undefined
+    else this.#older.splice(0, count * FIELDS_PER_VERSION)
+  }
+
+  #isNewest(slot: number): boolean {
+    return slot === (this.#older === undefined ? 0 : this.#older.length / FIELDS_PER_VERSION)
+  }
+}
 
 /**
  * The histories of all keys, in key order, like etcd's `treeIndex`.
@@ -32,9 +178,9 @@ export class KeyIndex {
   }
 
   /** The caller must push a version if the history is new. */
-  open(key: KeyText): KeyHistory {
-    const known = this.#byKey.get(key)
-    if (known !== undefined) return known
+  getOrCreate(key: KeyText): KeyHistory {
+    const existing = this.#byKey.get(key)
+    if (existing !== undefined) return existing
     const history = new KeyHistory()
     this.#keys.add(key, history)
     this.#byKey.set(key, history)
@@ -43,13 +189,16 @@ export class KeyIndex {
 
   /** Appends a version to a history of this index. `version` is 0 for a tombstone. */
   push(history: KeyHistory, main: number, sub: number, create: number, version: number): void {
-    const before = history.alive
+    const wasAlive = history.alive
     history.push(main, sub, create, version)
-    if (before !== history.alive) this.#live += before ? -1 : 1
+    if (wasAlive !== history.alive) this.#live += wasAlive ? -1 : 1
   }
 
   remove(key: KeyText): void {
-    assert(this.#byKey.get(key)?.alive === false, 'only a deleted key can be removed from the index')
+    assert(
+      this.#byKey.get(key)?.alive === false,
+      'only a deleted key can be removed from the index',
+    )
     this.#keys.delete(key)
     this.#byKey.delete(key)
   }
@@ -63,15 +212,15 @@ export class KeyIndex {
   }
 
   /** Throws if an invariant is violated. */
-  audit(revision: number): void {
+  checkInvariants(revision: number): void {
     this.#keys.audit()
     let live = 0
     assert(this.#keys.size === this.#byKey.size, 'MVCC-I4: the two maps differ in size')
     this.#keys.walk('', undefined, (key, history) => {
       assert(this.#byKey.get(key) === history, 'MVCC-I4: the two maps differ')
-      assert(history.known && history.slots > 0, 'MVCC-I1: a key has no version')
+      assert(history.hasVersions && history.slots > 0, 'MVCC-I1: a key has no version')
       assert(history.main <= revision, "MVCC-I2: a version is newer than the store's revision")
-      auditHistory(history)
+      checkHistory(history)
       if (history.alive) live++
       return true
     })
@@ -79,7 +228,7 @@ export class KeyIndex {
   }
 }
 
-function auditHistory(history: KeyHistory): void {
+function checkHistory(history: KeyHistory): void {
   for (let slot = 0; slot < history.slots; slot++) {
     const version = history.versionAt(slot)
     const create = history.createAt(slot)
@@ -94,4 +243,23 @@ function auditHistory(history: KeyHistory): void {
       assert(history.versionAt(slot - 1) === version - 1, 'HISTORY-I2: a version was skipped')
     }
   }
+}
+
+/**
+ * Identifies one version of one key. `main` is the store's revision, and `sub` numbers the changes
+ * within it from 0. Versions are stored in (main, sub) order.
+ */
+export interface RevisionId {
+  readonly main: number
+  readonly sub: number
+}
+
+/** The revision of an empty store. The first write has revision 2. */
+export const FIRST_REVISION = 1
+
+/** The initial compact revision. As in etcd, compacting at 0 succeeds once. */
+export const NEVER_COMPACTED = -1
+
+export function compareRevisions(a: RevisionId, b: RevisionId): number {
+  return a.main === b.main ? a.sub - b.sub : a.main - b.main
 }

@@ -12,22 +12,70 @@
 import { assert } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { Event, KeyValue } from '../kv/types.ts'
-import { spanIsEmpty, spanOf } from '../mvcc/key-span.ts'
-import { Delivery } from './delivery.ts'
-import { concernedBy, type HistoryRead, owedBy, readFor } from './history-read.ts'
+import { spanIsEmpty, spanOf } from '../mvcc/keys.ts'
 import {
+  Delivery,
   DUPLICATE_ID,
   EMPTY_RANGE,
   type Header,
   NO_WATCHER,
   response,
   START_COMPACTED,
-} from './responses.ts'
-import { WatchStream } from './stream.ts'
-import { Tail } from './tail.ts'
-import type { HistoryAnswer, WatchCreate, WatchEffect, WatchEvent, WatchStatus } from './types.ts'
-import { Watcher } from './watcher.ts'
-import { WatcherIndex } from './watcher-index.ts'
+} from './delivery.ts'
+import { Watcher, WatchStream } from './stream.ts'
+import type { HistoryResult, WatchCreate, WatchEffect, WatchEvent, WatchStatus } from './types.ts'
+import {
+  batchByWatcher,
+  type HistoryRead,
+  planHistoryRead,
+  WatcherGroup,
+  watchersFor,
+} from './watcher-group.ts'
+
+const MAX_RECENT_REVISIONS = 256
+const MAX_RECENT_BYTES = 1 << 20
+/** Approximate memory of an event without its key and value. */
+const CACHED_EVENT_BYTES = 200
+
+interface CachedRevision {
+  readonly revision: number
+  readonly events: readonly WatchEvent[]
+  readonly bytes: number
+}
+
+/** Caches the latest revisions, so that a watcher that is slightly behind needs no history read. */
+class RecentRevisions {
+  #revisions: CachedRevision[] = []
+  #bytes = 0
+
+  /** The oldest cached revision. */
+  get first(): number | undefined {
+    return this.#revisions[0]?.revision
+  }
+
+  clear(): void {
+    this.#revisions = []
+    this.#bytes = 0
+  }
+
+  /** Revisions must be consecutive. */
+  push(revision: number, events: readonly WatchEvent[]): void {
+    let bytes = 0
+    for (const { kv } of events) bytes += CACHED_EVENT_BYTES + kv.key.length + kv.value.length
+    this.#revisions.push({ revision, events, bytes })
+    this.#bytes += bytes
+    while (this.#revisions.length > MAX_RECENT_REVISIONS || this.#bytes > MAX_RECENT_BYTES) {
+      this.#bytes -= (this.#revisions.shift() as CachedRevision).bytes
+    }
+  }
+
+  /** Returns the cached events that `watcher` needs. Its next revision must be cached. */
+  eventsFor(watcher: Watcher): WatchEvent[] {
+    return this.#revisions
+      .slice(watcher.nextRevision - (this.first ?? 0))
+      .flatMap(({ events }) => events.filter((event) => watcher.needs(event)))
+  }
+}
 
 export interface WatchSetOptions {
   /** Approximate fragment size, for watchers that enable fragmentation. */
@@ -39,11 +87,11 @@ const FIRST_KEY: Bytes = new Uint8Array([0])
 export class WatchSet {
   readonly #delivery: Delivery
   readonly #streams = new Map<number, WatchStream>()
-  readonly #index = new WatcherIndex()
-  readonly #ready = new Set<Watcher>()
-  readonly #tail = new Tail()
+  readonly #synced = new WatcherGroup()
+  readonly #unsynced = new Set<Watcher>()
+  readonly #recent = new RecentRevisions()
   /** Client requests that arrived before the hub's first status. */
-  #early: (() => void)[] = []
+  #deferred: (() => void)[] = []
   #status: WatchStatus | undefined
   #read: HistoryRead | undefined
   #lastTicket = 0
@@ -58,6 +106,10 @@ export class WatchSet {
     return this.#status?.revision ?? 0
   }
 
+  get #compactRevision(): number {
+    return this.#status?.compactRevision ?? 0
+  }
+
   get watcherCount(): number {
     let count = 0
     for (const stream of this.#streams.values()) count += stream.watchers.size
@@ -66,36 +118,36 @@ export class WatchSet {
 
   /** The number of unsynced and victim watchers. */
   get unsyncedCount(): number {
-    return this.watcherCount - this.#index.size
+    return this.watcherCount - this.#synced.size
   }
 
   /**
    * `window` bounds the responses in flight until `consumed` is called. Stream IDs must not be
    * reused.
    */
-  open(stream: number, window: number): void {
-    assert(!this.#streams.has(stream), 'the stream is already open')
-    this.#streams.set(stream, new WatchStream(stream, window))
+  open(streamId: number, window: number): void {
+    assert(!this.#streams.has(streamId), 'the stream is already open')
+    this.#streams.set(streamId, new WatchStream(streamId, window))
   }
 
-  close(stream: number): void {
-    const known = this.#streams.get(stream)
-    if (known === undefined) return
-    this.#streams.delete(stream)
-    known.closed = true
-    for (const watcher of known.watchers.values()) this.#remove(watcher)
+  close(streamId: number): void {
+    const stream = this.#streams.get(streamId)
+    if (stream === undefined) return
+    this.#streams.delete(streamId)
+    stream.closed = true
+    for (const watcher of stream.watchers.values()) this.#remove(watcher)
   }
 
-  create(stream: number, request: WatchCreate): readonly WatchEffect[] {
-    return this.#serving(stream, (known) => this.#create(known, request))
+  create(streamId: number, request: WatchCreate): readonly WatchEffect[] {
+    return this.#withStream(streamId, (stream) => this.#create(stream, request))
   }
 
-  cancel(stream: number, watchId: number): readonly WatchEffect[] {
-    return this.#serving(stream, (known) => {
-      const watcher = known.watchers.get(watchId)
+  cancel(streamId: number, watchId: number): readonly WatchEffect[] {
+    return this.#withStream(streamId, (stream) => {
+      const watcher = stream.watchers.get(watchId)
       if (watcher === undefined) return
       this.#remove(watcher)
-      this.#delivery.control(known, response(this.#header(), watchId, { canceled: true }))
+      this.#delivery.sendControl(stream, response(this.#header(), watchId, { canceled: true }))
     })
   }
 
@@ -103,23 +155,23 @@ export class WatchSet {
    * Handles a progress request. As in etcd, it is ignored unless all watchers of the stream are
    * synced.
    */
-  progress(stream: number): readonly WatchEffect[] {
-    return this.#serving(stream, (known) => {
-      const watchers = [...known.watchers.values()]
-      const settled = watchers.every((watcher) => this.#settled(watcher))
-      if (watchers.length === 0 || !settled || !known.room) return
-      this.#delivery.control(known, response(this.#header(), NO_WATCHER))
+  progress(streamId: number): readonly WatchEffect[] {
+    return this.#withStream(streamId, (stream) => {
+      const watchers = [...stream.watchers.values()]
+      const caughtUp = watchers.every((watcher) => this.#isCaughtUp(watcher))
+      if (watchers.length === 0 || !caughtUp || !stream.hasCapacity) return
+      this.#delivery.sendControl(stream, response(this.#header(), NO_WATCHER))
     })
   }
 
-  consumed(stream: number, responses: number): readonly WatchEffect[] {
-    const known = this.#streams.get(stream)
-    if (known === undefined) return []
-    known.consumed(responses)
-    this.#delivery.flush(known)
-    for (const watcher of known.blocked) {
-      if (!known.room) break
-      this.#place(watcher)
+  consumed(streamId: number, responses: number): readonly WatchEffect[] {
+    const stream = this.#streams.get(streamId)
+    if (stream === undefined) return []
+    stream.consumed(responses)
+    this.#delivery.flush(stream)
+    for (const watcher of stream.victims) {
+      if (!stream.hasCapacity) break
+      this.#classify(watcher)
     }
     return this.#finish()
   }
@@ -131,10 +183,10 @@ export class WatchSet {
   progressTick(): readonly WatchEffect[] {
     for (const stream of this.#streams.values()) {
       for (const watcher of stream.watchers.values()) {
-        const due = watcher.request.progressNotify && !watcher.active && this.#settled(watcher)
+        const due = watcher.request.progressNotify && !watcher.active && this.#isCaughtUp(watcher)
         watcher.active = false
-        if (due && stream.room) {
-          this.#delivery.control(stream, response(this.#header(), watcher.id))
+        if (due && stream.hasCapacity) {
+          this.#delivery.sendControl(stream, response(this.#header(), watcher.id))
         }
       }
     }
@@ -142,61 +194,60 @@ export class WatchSet {
   }
 
   /** Handles a status from the hub. */
-  status(status: WatchStatus): readonly WatchEffect[] {
-    const before = this.#status
-    if (before === undefined) {
+  onStatus(status: WatchStatus): readonly WatchEffect[] {
+    const previous = this.#status
+    if (previous === undefined) {
       this.#status = status
-      for (const input of this.#early.splice(0)) input()
+      for (const input of this.#deferred.splice(0)) input()
       return this.#finish()
     }
-    const ahead = status.revision > before.revision
-    const compactRevision = Math.max(status.compactRevision, before.compactRevision)
+    const ahead = status.revision > previous.revision
+    const compactRevision = Math.max(status.compactRevision, previous.compactRevision)
     // A hub that is behind has restarted from disk. The revisions that it repeats are ignored.
-    const revision = Math.max(status.revision, before.revision)
-    const owed = ahead ? this.#synced() : []
-    if (ahead) this.#tail.clear()
+    const revision = Math.max(status.revision, previous.revision)
+    const behind = ahead ? this.#syncedWatchers() : []
+    if (ahead) this.#recent.clear()
     this.#status = { revision, compactRevision, term: status.term }
-    this.#fallBehind(owed, before.revision + 1)
-    if (compactRevision > before.compactRevision) this.#cancelCompacted()
+    this.#fallBehind(behind, previous.revision + 1)
+    if (compactRevision > previous.compactRevision) this.#cancelCompacted()
     return this.#finish()
   }
 
   /** Handles the events of one revision from the hub. Duplicates are ignored. */
-  revisionApplied(
-    revision: number,
-    term: number,
-    events: readonly Event[],
-  ): readonly WatchEffect[] {
-    const before = this.#status
-    if (before === undefined || revision <= before.revision) return []
+  onRevision(revision: number, term: number, events: readonly Event[]): readonly WatchEffect[] {
+    const previous = this.#status
+    if (previous === undefined || revision <= previous.revision) return []
     const shared = events.map((event): WatchEvent => ({ ...event, prevKv: undefined }))
-    const missed = revision !== before.revision + 1
-    const owed = missed ? this.#synced() : []
-    if (missed) this.#tail.clear()
-    this.#status = { ...before, revision, term }
-    this.#tail.push(revision, shared)
-    if (missed) this.#fallBehind(owed, before.revision + 1)
+    const missed = revision !== previous.revision + 1
+    const behind = missed ? this.#syncedWatchers() : []
+    if (missed) this.#recent.clear()
+    this.#status = { ...previous, revision, term }
+    this.#recent.push(revision, shared)
+    if (missed) this.#fallBehind(behind, previous.revision + 1)
     else this.#deliverLive(revision, shared)
     return this.#finish()
   }
 
   /** Handles the result of a history read. A stale result is ignored. */
-  history(ticket: number, answer: HistoryAnswer): readonly WatchEffect[] {
+  onHistory(ticket: number, result: HistoryResult): readonly WatchEffect[] {
     const read = this.#read
     if (read === undefined || read.request.ticket !== ticket) return []
     this.#read = undefined
-    if (answer.type === 'compacted') {
-      this.#learnCompaction(answer.compactRevision)
+    if (result.type === 'compacted') {
+      this.#onCompacted(result.compactRevision)
       return this.#finish()
     }
-    this.#catchUp(read, answer.through, answer.events)
+    this.#catchUp(read, result.through, result.events)
     // The group is still behind this set, so an immediate retry would spin.
-    return answer.through < read.request.from ? this.#delivery.take() : this.#finish()
+    return result.through < read.request.from ? this.#delivery.takeEffects() : this.#finish()
   }
 
   /** `values[i]` is the value of `pairs[i]`, or undefined if it did not exist or is compacted. */
-  previous(ticket: number, values: readonly (KeyValue | undefined)[]): readonly WatchEffect[] {
-    this.#delivery.previous(ticket, values)
+  onPreviousValues(
+    ticket: number,
+    values: readonly (KeyValue | undefined)[],
+  ): readonly WatchEffect[] {
+    this.#delivery.onPreviousValues(ticket, values)
     return this.#finish()
   }
 
@@ -204,128 +255,127 @@ export class WatchSet {
   retry(): readonly WatchEffect[] {
     this.#delivery.retry()
     if (this.#read !== undefined) {
-      this.#delivery.ask({ type: 'history', request: this.#read.request })
+      this.#delivery.emit({ type: 'history', request: this.#read.request })
     }
     return this.#finish()
   }
 
   /** Throws if an invariant is violated. Visits every watcher, so it is meant for tests. */
-  audit(): void {
-    this.#index.audit()
+  checkInvariants(): void {
+    this.#synced.checkInvariants()
     let synced = 0
     for (const stream of this.#streams.values()) {
-      stream.audit()
+      stream.checkInvariants()
       for (const watcher of stream.watchers.values()) {
         const { state } = watcher
         if (state === 'synced') synced++
-        assert(this.#ready.has(watcher) === (state === 'unsynced'), 'WATCH-I4: unsynced')
-        assert(stream.blocked.has(watcher) === (state === 'victim'), 'WATCH-I4: victim')
-        assert(state === 'synced' || watcher.next <= this.revision, 'WATCH-I5: a watcher that has caught up must be synced')
+        assert(this.#unsynced.has(watcher) === (state === 'unsynced'), 'WATCH-I4: unsynced')
+        assert(stream.victims.has(watcher) === (state === 'victim'), 'WATCH-I4: victim')
+        assert(state === 'synced' || watcher.nextRevision <= this.revision, 'WATCH-I5: not behind')
       }
     }
-    assert(synced === this.#index.size, 'WATCH-I4: synced')
+    assert(synced === this.#synced.size, 'WATCH-I4: synced')
   }
 
-  #serving(stream: number, input: (known: WatchStream) => void): readonly WatchEffect[] {
-    const known = this.#streams.get(stream)
-    if (known === undefined) return []
+  #withStream(streamId: number, input: (stream: WatchStream) => void): readonly WatchEffect[] {
+    const stream = this.#streams.get(streamId)
+    if (stream === undefined) return []
     if (this.#status === undefined) {
-      this.#early.push(() => known.closed || input(known))
+      this.#deferred.push(() => stream.closed || input(stream))
       return []
     }
-    input(known)
+    input(stream)
     return this.#finish()
   }
 
   #create(stream: WatchStream, request: WatchCreate): void {
     const key = request.key.length === 0 ? FIRST_KEY : request.key
-    const cancelReason = this.#refuse(stream, key, request)
+    const cancelReason = this.#validate(stream, key, request)
     if (cancelReason !== undefined) {
       const fields = { created: true, canceled: true, cancelReason }
-      this.#delivery.control(stream, response(this.#header(), NO_WATCHER, fields))
+      this.#delivery.sendControl(stream, response(this.#header(), NO_WATCHER, fields))
       return
     }
-    const id = request.watchId === 0 ? stream.pickId() : request.watchId
+    const id = request.watchId === 0 ? stream.allocateId() : request.watchId
     const next = request.startRevision === 0 ? this.revision + 1 : request.startRevision
     const watcher = new Watcher(id, stream, { ...request, key }, next)
     stream.watchers.set(id, watcher)
-    this.#delivery.control(stream, response(this.#header(), id, { created: true }))
-    this.#place(watcher)
+    this.#delivery.sendControl(stream, response(this.#header(), id, { created: true }))
+    this.#classify(watcher)
   }
 
-  #refuse(stream: WatchStream, key: Bytes, request: WatchCreate): string | undefined {
+  #validate(stream: WatchStream, key: Bytes, request: WatchCreate): string | undefined {
     if (spanIsEmpty(spanOf(key, request.rangeEnd))) return EMPTY_RANGE
     if (request.startRevision < 0) return START_COMPACTED
     return stream.watchers.has(request.watchId) && request.watchId !== 0 ? DUPLICATE_ID : undefined
   }
 
   #deliverLive(revision: number, events: readonly WatchEvent[]): void {
-    if (this.#index.size === 0) return
-    const deliver = (owed: readonly WatchEvent[], watcher: Watcher): void => {
-      if (watcher.stream.room) {
-        this.#deliver(watcher, owed, revision + 1)
+    if (this.#synced.size === 0) return
+    const deliver = (pending: readonly WatchEvent[], watcher: Watcher): void => {
+      if (watcher.stream.hasCapacity) {
+        this.#deliver(watcher, pending, revision + 1)
       } else {
-        watcher.next = revision
-        this.#place(watcher)
+        watcher.nextRevision = revision
+        this.#classify(watcher)
       }
     }
     const [only] = events
     if (only !== undefined && events.length === 1) {
-      for (const watcher of concernedBy(this.#index, only)) deliver(events, watcher)
-    } else owedBy(this.#index, events).forEach(deliver)
+      for (const watcher of watchersFor(this.#synced, only)) deliver(events, watcher)
+    } else batchByWatcher(this.#synced, events).forEach(deliver)
   }
 
   #catchUp(read: HistoryRead, through: number, events: readonly Event[]): void {
     const waiting = read.watchers.filter((watcher) => watcher.state === 'unsynced')
-    const index = new WatcherIndex()
-    for (const watcher of waiting) index.add(watcher)
+    const group = new WatcherGroup()
+    for (const watcher of waiting) group.add(watcher)
     const shared = events.map((event): WatchEvent => ({ ...event, prevKv: undefined }))
-    const owed = owedBy(index, shared)
+    const pending = batchByWatcher(group, shared)
     for (const watcher of waiting) {
-      if (through >= watcher.next && watcher.stream.room) {
-        this.#deliver(watcher, owed.get(watcher) ?? [], through + 1)
+      if (through >= watcher.nextRevision && watcher.stream.hasCapacity) {
+        this.#deliver(watcher, pending.get(watcher) ?? [], through + 1)
       }
-      this.#place(watcher)
+      this.#classify(watcher)
     }
   }
 
   #deliver(watcher: Watcher, events: readonly WatchEvent[], next: number): void {
-    watcher.next = next
+    watcher.nextRevision = next
     if (events.length === 0) return
-    this.#delivery.events(watcher, this.#header(), events, this.#status?.compactRevision ?? 0)
+    this.#delivery.sendEvents(watcher, this.#header(), events, this.#compactRevision)
   }
 
   /**
    * Catches a watcher up from the recent revisions if possible, then files it as synced, unsynced
    * or victim.
    */
-  #place(watcher: Watcher): void {
-    this.#withdraw(watcher)
+  #classify(watcher: Watcher): void {
+    this.#unlink(watcher)
     const { stream } = watcher
-    if (watcher.next <= this.revision && watcher.next < (this.#status?.compactRevision ?? 0)) {
-      this.#loseToCompaction(watcher)
+    if (watcher.nextRevision <= this.revision && watcher.nextRevision < this.#compactRevision) {
+      this.#cancelAsCompacted(watcher)
       return
     }
-    const first = this.#tail.first
-    const atHand = first !== undefined && watcher.next >= first
-    if (watcher.next <= this.revision && atHand && stream.room) {
-      const owed: WatchEvent[] = []
-      for (const event of this.#tail.since(watcher.next)) if (watcher.owes(event)) owed.push(event)
-      this.#deliver(watcher, owed, this.revision + 1)
+    const first = this.#recent.first
+    const isCached = first !== undefined && watcher.nextRevision >= first
+    if (watcher.nextRevision <= this.revision && isCached && stream.hasCapacity) {
+      const pending = this.#recent.eventsFor(watcher)
+      this.#deliver(watcher, pending, this.revision + 1)
     }
-    if (watcher.next > this.revision) {
+    if (watcher.nextRevision > this.revision) {
       watcher.state = 'synced'
-      this.#index.add(watcher)
-    } else if (stream.room) {
+      this.#synced.add(watcher)
+    } else if (stream.hasCapacity) {
       watcher.state = 'unsynced'
-      this.#ready.add(watcher)
+      this.#unsynced.add(watcher)
     } else {
       watcher.state = 'victim'
-      stream.blocked.add(watcher)
+      stream.victims.add(watcher)
     }
   }
 
-  #synced(): readonly Watcher[] {
+  #syncedWatchers(): readonly Watcher[] {
     const synced: Watcher[] = []
     for (const { watchers } of this.#streams.values()) {
       for (const watcher of watchers.values()) if (watcher.state === 'synced') synced.push(watcher)
@@ -335,12 +385,12 @@ export class WatchSet {
 
   #fallBehind(watchers: readonly Watcher[], next: number): void {
     for (const watcher of watchers) {
-      watcher.next = Math.max(watcher.next, next)
-      this.#place(watcher)
+      watcher.nextRevision = Math.max(watcher.nextRevision, next)
+      this.#classify(watcher)
     }
   }
 
-  #learnCompaction(compactRevision: number): void {
+  #onCompacted(compactRevision: number): void {
     const status = this.#status as WatchStatus
     if (compactRevision <= status.compactRevision) return
     this.#status = { ...status, compactRevision }
@@ -350,33 +400,32 @@ export class WatchSet {
   #cancelCompacted(): void {
     for (const { watchers } of this.#streams.values()) {
       for (const watcher of watchers.values()) {
-        if (watcher.state !== 'synced') this.#place(watcher)
+        if (watcher.state !== 'synced') this.#classify(watcher)
       }
     }
   }
 
-  #loseToCompaction(watcher: Watcher): void {
+  #cancelAsCompacted(watcher: Watcher): void {
     this.#remove(watcher)
-    const compactRevision = this.#status?.compactRevision ?? 0
-    const fields = { canceled: true, compactRevision }
+    const fields = { canceled: true, compactRevision: this.#compactRevision }
     // etcd sends revision 0 in this header.
     const header = { ...this.#header(), revision: 0 }
-    this.#delivery.control(watcher.stream, response(header, watcher.id, fields))
+    this.#delivery.sendControl(watcher.stream, response(header, watcher.id, fields))
   }
 
   #remove(watcher: Watcher): void {
-    this.#withdraw(watcher)
+    this.#unlink(watcher)
     watcher.state = 'removed'
     watcher.stream.watchers.delete(watcher.id)
   }
 
-  #withdraw(watcher: Watcher): void {
-    if (watcher.state === 'synced') this.#index.delete(watcher)
-    else if (watcher.state === 'unsynced') this.#ready.delete(watcher)
-    else watcher.stream.blocked.delete(watcher)
+  #unlink(watcher: Watcher): void {
+    if (watcher.state === 'synced') this.#synced.delete(watcher)
+    else if (watcher.state === 'unsynced') this.#unsynced.delete(watcher)
+    else watcher.stream.victims.delete(watcher)
   }
 
-  #settled(watcher: Watcher): boolean {
+  #isCaughtUp(watcher: Watcher): boolean {
     return watcher.state === 'synced' && watcher.request.startRevision <= this.revision
   }
 
@@ -384,8 +433,8 @@ export class WatchSet {
   #header(): Header {
     const { revision } = this
     const term = this.#status?.term ?? 0
-    const known = this.#lastHeader
-    if (known.revision === revision && known.term === term) return known
+    const last = this.#lastHeader
+    if (last.revision === revision && last.term === term) return last
     this.#lastHeader = { revision, term }
     return this.#lastHeader
   }
@@ -395,11 +444,11 @@ export class WatchSet {
    * effects.
    */
   #finish(): readonly WatchEffect[] {
-    if (this.#read === undefined && this.#ready.size > 0) {
-      const read = readFor(this.#ready, ++this.#lastTicket, this.revision)
+    if (this.#read === undefined && this.#unsynced.size > 0) {
+      const read = planHistoryRead(this.#unsynced, ++this.#lastTicket, this.revision)
       this.#read = read
-      this.#delivery.ask({ type: 'history', request: read.request })
+      this.#delivery.emit({ type: 'history', request: read.request })
     }
-    return this.#delivery.take()
+    return this.#delivery.takeEffects()
   }
 }

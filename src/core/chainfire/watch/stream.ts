@@ -1,6 +1,10 @@
+/** Watchers, and the stream that orders and flow-controls their responses. */
+
 import { assert } from '../../../base/assert.ts'
-import type { WatchResponse } from './types.ts'
-import type { Watcher } from './watcher.ts'
+import type { Event } from '../kv/types.ts'
+import { type KeySpan, spanContains, spanOf } from '../mvcc/keys.ts'
+import { keyText } from '../../../base/bytes.ts'
+import type { WatchCreate, WatchResponse } from './types.ts'
 
 /** `responses` is undefined while the entry waits for previous values. */
 export interface OutboxEntry {
@@ -18,10 +22,10 @@ export class WatchStream {
   readonly id: number
   readonly watchers = new Map<number, Watcher>()
   /** Watchers that have fallen behind and wait for capacity on this stream. */
-  readonly blocked = new Set<Watcher>()
+  readonly victims = new Set<Watcher>()
   readonly #window: number
   #outbox: OutboxEntry[] = []
-  #underWay = 0
+  #inFlight = 0
   #nextId = 0
   closed = false
 
@@ -32,55 +36,93 @@ export class WatchStream {
   }
 
   /** Whether another response with events may be queued. */
-  get room(): boolean {
-    return this.#outbox.length + this.#underWay < this.#window
+  get hasCapacity(): boolean {
+    return this.#outbox.length + this.#inFlight < this.#window
   }
 
   /** Returns the next unused watch ID, counting from 0. */
-  pickId(): number {
+  allocateId(): number {
     while (this.watchers.has(this.#nextId)) this.#nextId++
     return this.#nextId++
   }
 
   /** Counts a response as in flight if it can bypass the outbox, and returns whether it can. */
-  pass(): boolean {
-    if (this.#outbox.length > 0 || this.#underWay >= this.#window) return false
-    this.#underWay++
+  trySendDirectly(): boolean {
+    if (this.#outbox.length > 0 || this.#inFlight >= this.#window) return false
+    this.#inFlight++
     return true
   }
 
-  enter(responses: readonly WatchResponse[] | undefined): OutboxEntry {
+  enqueue(responses: readonly WatchResponse[] | undefined): OutboxEntry {
     const entry: OutboxEntry = { responses }
     this.#outbox.push(entry)
     return entry
   }
 
   consumed(responses: number): void {
-    assert(responses <= this.#underWay, 'more responses were consumed than were in flight')
-    this.#underWay -= responses
+    assert(responses <= this.#inFlight, 'more responses were consumed than were in flight')
+    this.#inFlight -= responses
   }
 
   /** Delivers queued responses while the window allows. */
   flush(deliver: (response: WatchResponse) => void): void {
-    let taken = 0
-    while (this.#underWay < this.#window) {
-      const entry = this.#outbox[taken]
+    let completed = 0
+    while (this.#inFlight < this.#window) {
+      const entry = this.#outbox[completed]
       if (entry?.responses === undefined) break
       const [first, ...rest] = entry.responses
       entry.responses = rest
-      if (rest.length === 0) taken++
+      if (rest.length === 0) completed++
       if (first === undefined) continue
-      this.#underWay++
+      this.#inFlight++
       deliver(first)
     }
-    if (taken > 0) this.#outbox = this.#outbox.slice(taken)
+    if (completed > 0) this.#outbox = this.#outbox.slice(completed)
   }
 
   /** Throws if an invariant is violated. */
-  audit(): void {
-    assert(this.#underWay <= this.#window, 'WATCH-I2: the responses in flight exceed the window')
+  checkInvariants(): void {
+    assert(this.#inFlight <= this.#window, 'WATCH-I2: the responses in flight exceed the window')
     const head = this.#outbox[0]
-    const stuck = head?.responses !== undefined && this.#underWay < this.#window
+    const stuck = head?.responses !== undefined && this.#inFlight < this.#window
     assert(!stuck, 'WATCH-I3: a deliverable response is still queued')
+  }
+}
+
+type WatcherState =
+  /** All its events up to the set's revision have been queued. */
+  | 'synced'
+  /** It is behind and waits for a history read. */
+  | 'unsynced'
+  /** It is behind and its stream is full. */
+  | 'victim'
+  /** It was canceled, or its stream was closed. */
+  | 'removed'
+
+export class Watcher {
+  readonly id: number
+  readonly stream: WatchStream
+  readonly span: KeySpan
+  readonly request: WatchCreate
+  state: WatcherState = 'removed'
+  /** The lowest revision that the watcher may still need, like etcd's `minRev`. */
+  nextRevision: number
+  /** Whether an event was sent since the last progress tick. */
+  active = false
+
+  constructor(id: number, stream: WatchStream, request: WatchCreate, nextRevision: number) {
+    this.id = id
+    this.stream = stream
+    this.request = request
+    this.span = spanOf(request.key, request.rangeEnd)
+    this.nextRevision = nextRevision
+  }
+
+  /** Whether `event` matches and has not been sent yet. */
+  needs(event: Event): boolean {
+    const { kv, type } = event
+    if (kv.modRevision < this.nextRevision || !spanContains(this.span, keyText(kv.key)))
+      return false
+    return type === 'put' ? !this.request.noPut : !this.request.noDelete
   }
 }

@@ -58,7 +58,7 @@ export interface HistoryRequest {
   readonly ranges: readonly WatchRange[]
 }
 
-export type HistoryAnswer =
+export type HistoryResult =
   /** All matching events from the request's `from` to `through`, in order. */
   | { readonly type: 'events'; readonly through: number; readonly events: readonly Event[] }
   | { readonly type: 'compacted'; readonly compactRevision: number }

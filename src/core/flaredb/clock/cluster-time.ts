@@ -7,8 +7,8 @@
  */
 
 /**
- * The floor advances slightly slower than real time. Nodes adopt the highest floor they hear of, so at
- * full speed the fastest oscillator would carry it past the date.
+ * The floor advances slightly slower than real time. Nodes adopt the highest floor that they
+ * receive, so at full speed the fastest oscillator would carry it past the date.
  */
 const FLOOR_RATE = 0.999
 
@@ -23,13 +23,13 @@ export class ClusterTime {
   readonly #samples = new Map<string, Sample>()
   #floor: Sample | undefined
 
-  /** `nodes` are polled. The date of one that is silent keeps counting for `sampleLifeMs`. */
+  /** `nodes` is the number of nodes polled. A silent node's last date counts for `sampleLifeMs`. */
   constructor(nodes: number, sampleLifeMs: number) {
     this.#majority = (nodes >> 1) + 1
     this.#sampleLifeMs = sampleLifeMs
   }
 
-  /** The filtered date of `node` is `dateMs` now. */
+  /** Records the current filtered date of a node. */
   sample(node: string, dateMs: number, nowMs: number): void {
     this.#samples.set(node, { dateMs, atMs: nowMs })
   }

@@ -1,34 +1,33 @@
-/** Where eventual replication stops taking more, and how often it looks. */
+/** Size limits and intervals of eventual replication. */
 
-/** Stamps may run ahead of a node's date by this much; beyond it they are refused. */
-export const FUTURE_MS_MAX = 500
-/** How far ahead of what was stamped the bound on disk is set. */
+/** Timestamps further ahead of cluster time than this are rejected. */
+export const MAX_CLOCK_SKEW_MS = 500
+/** How far ahead of the hybrid logical clock its persisted bound is set. */
 export const BOUND_AHEAD_MS = 250
 
-/** Keys of one write. */
-export const OPS_MAX = 4096
+/** Operations per write request. */
+export const MAX_EVENTUAL_OPS = 4096
 
-/** Latest stamps that a replica knows without reading: twice this. */
-export const RECENT_KEPT = 4096
+/** The size of each of the two generations of `RecentTimestamps`. */
+export const RECENT_GENERATION_SIZE = 4096
 
-/** What waits for replicas that have not confirmed it; who is further back is compared with. */
-export const OUTBOX_BYTES_MAX = 4 * 1024 * 1024
-/** Of one push, or of rows that are fetched. */
-export const BLOCK_BYTES_MAX = 256 * 1024
-export const BLOCK_ROWS_MAX = 4096
+/** Unacknowledged rows. A replica that falls further behind is repaired by anti-entropy. */
+export const MAX_OUTBOX_BYTES = 4 * 1024 * 1024
+/** The size of one push or fetch. */
+export const MAX_BLOCK_BYTES = 256 * 1024
+export const MAX_BLOCK_ROWS = 4096
 
-/** Rows behind one hash. */
+/** Rows per range hash. */
 export const RANGE_ROWS = 128
-/** Of one page that is compared, by the asker; the answerer looks at twice as much. */
+/** The initiator's page size. The responder reads up to twice as much. */
 export const COMPARE_ROWS = 4096
 export const COMPARE_BYTES = 512 * 1024
-/** Keys fetched at once. */
-export const FETCH_KEYS_MAX = 1024
+export const MAX_FETCH_KEYS = 1024
 
-/** Between comparisons of replicas of which nothing is known to be amiss. */
-export const ROUND_MS = 600_000
-/** After a failed one, growing. */
-export const ROUND_AGAIN_MS = 500
-export const ROUND_AGAIN_MS_MAX = 15_000
-/** Drawn from this much when many regions have reason to compare at once. */
-export const ROUND_SPREAD_MS = 1000
+/** Between anti-entropy sessions with a replica that is not known to be behind. */
+export const REPAIR_INTERVAL_MS = 600_000
+/** The initial and maximum backoff after a failed session. */
+export const REPAIR_BACKOFF_MS = 500
+export const MAX_REPAIR_BACKOFF_MS = 15_000
+/** Spreads out the sessions of many regions that need repair at once. */
+export const REPAIR_JITTER_MS = 1000

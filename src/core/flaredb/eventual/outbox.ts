@@ -1,9 +1,10 @@
 /**
- * What was written here and some replica has not confirmed: one queue for all of them, each at its own place. What
- * waits beyond the limit goes, and whoever had not got it is behind: a comparison finds out what it lacks.
+ * Queues locally written rows until the other replicas have acknowledged them. All replicas share
+ * one queue, each with its own cursor. On overflow the slowest replicas lose their queued rows, and
+ * must be repaired by anti-entropy.
  */
 
-import { BLOCK_BYTES_MAX, BLOCK_ROWS_MAX, OUTBOX_BYTES_MAX } from './limits.ts'
+import { MAX_BLOCK_BYTES, MAX_BLOCK_ROWS, MAX_OUTBOX_BYTES } from './limits.ts'
 
 interface Item<R> {
   readonly row: R
@@ -11,123 +12,127 @@ interface Item<R> {
   readonly atMs: number
 }
 
-interface Place {
-  /** The first row that has not been taken for it. */
+interface Cursor {
+  /** The sequence number of the first row not yet sent. */
   next: number
-  /** The first row that it has not confirmed. */
-  confirmed: number
+  /** The sequence number of the first row not yet acknowledged. */
+  acknowledged: number
 }
 
-export interface Parcel<R> {
+interface Batch<R> {
   readonly first: number
   readonly rows: readonly R[]
 }
 
 export class Outbox<R> {
   #items: Item<R>[] = []
-  /** The number of the first item. */
+  /** The sequence number of the first item. */
   #first = 0
   #bytes = 0
-  readonly #places = new Map<number, Place>()
-  /** Packed once for all who are at the same place. */
-  #latest: { readonly parcel: Parcel<R>; readonly end: number } | undefined
+  readonly #cursors = new Map<number, Cursor>()
+  /** The last batch, which is shared by all replicas at the same position. */
+  #latest: { readonly batch: Batch<R>; readonly end: number } | undefined
 
   get #end(): number {
     return this.#first + this.#items.length
   }
 
   peers(): readonly number[] {
-    return [...this.#places.keys()]
+    return [...this.#cursors.keys()]
   }
 
-  /** It gets all that is written from now on. */
+  /** Adds a peer, which receives the rows written from now on. */
   join(peer: number): void {
-    if (!this.#places.has(peer)) this.#places.set(peer, { next: this.#end, confirmed: this.#end })
+    if (!this.#cursors.has(peer))
+      this.#cursors.set(peer, { next: this.#end, acknowledged: this.#end })
   }
 
   leave(peer: number): void {
-    this.#places.delete(peer)
+    this.#cursors.delete(peer)
     this.#trim()
   }
 
-  /** Gives those for whom there was no more room. */
+  /** Queues a row. Returns the peers whose rows were dropped to stay within the limit. */
   add(row: R, bytes: number, atMs: number): readonly number[] {
-    if (this.#places.size === 0) return []
+    if (this.#cursors.size === 0) return []
     this.#items.push({ row, bytes, atMs })
     this.#bytes += bytes
-    return this.#bytes > OUTBOX_BYTES_MAX ? this.#makeRoom() : []
+    return this.#bytes > MAX_OUTBOX_BYTES ? this.#evict() : []
   }
 
-  /** What goes to a replica next; undefined: nothing, or what it was sent is not confirmed yet. */
-  take(peer: number): Parcel<R> | undefined {
-    const place = this.#places.get(peer)
-    if (place === undefined || place.next > place.confirmed || place.next === this.#end) {
+  /** Returns a peer's next batch, unless it has none or its previous one is unacknowledged. */
+  take(peer: number): Batch<R> | undefined {
+    const cursor = this.#cursors.get(peer)
+    if (cursor === undefined || cursor.next > cursor.acknowledged || cursor.next === this.#end) {
       return undefined
     }
-    const { parcel, end } = this.#parcelAt(place.next)
-    place.next = end
-    return parcel
+    const { batch, end } = this.#batchAt(cursor.next)
+    cursor.next = end
+    return batch
   }
 
-  confirmed(peer: number): void {
-    const place = this.#places.get(peer)
-    if (place === undefined) return
-    place.confirmed = place.next
+  acknowledge(peer: number): void {
+    const cursor = this.#cursors.get(peer)
+    if (cursor === undefined) return
+    cursor.acknowledged = cursor.next
     this.#trim()
   }
 
-  /** Nothing of what waits for it is offered again. */
-  lost(peer: number): void {
-    const place = this.#places.get(peer)
-    if (place === undefined) return
-    place.next = this.#end
-    place.confirmed = this.#end
+  /** Drops all rows queued for a peer. */
+  drop(peer: number): void {
+    const cursor = this.#cursors.get(peer)
+    if (cursor === undefined) return
+    cursor.next = this.#end
+    cursor.acknowledged = this.#end
     this.#trim()
   }
 
-  /** When the oldest row that it has not confirmed was written; undefined: it has all. */
+  /** When the oldest row that the peer has not acknowledged was written, if there is one. */
   oldestMs(peer: number): number | undefined {
-    const place = this.#places.get(peer)
-    return place && this.#items[place.confirmed - this.#first]?.atMs
+    const cursor = this.#cursors.get(peer)
+    return cursor && this.#items[cursor.acknowledged - this.#first]?.atMs
   }
 
-  #parcelAt(from: number): { readonly parcel: Parcel<R>; readonly end: number } {
+  #batchAt(from: number): { readonly batch: Batch<R>; readonly end: number } {
     const latest = this.#latest
-    if (latest?.parcel.first === from) return latest
+    if (latest?.batch.first === from) return latest
     const rows: R[] = []
     let bytes = 0
     for (let i = from - this.#first; i < this.#items.length; i++) {
       const item = this.#items[i] as Item<R>
       bytes += item.bytes
-      if (rows.length > 0 && (bytes > BLOCK_BYTES_MAX || rows.length >= BLOCK_ROWS_MAX)) break
+      if (rows.length > 0 && (bytes > MAX_BLOCK_BYTES || rows.length >= MAX_BLOCK_ROWS)) break
       rows.push(item.row)
     }
-    this.#latest = { parcel: { first: from, rows }, end: from + rows.length }
+    this.#latest = { batch: { first: from, rows }, end: from + rows.length }
     return this.#latest
   }
 
-  /** Half of it goes, with those who still wait for that. */
-  #makeRoom(): readonly number[] {
+  /** Frees the older half of the queue. Returns the peers that still needed part of it. */
+  #evict(): readonly number[] {
     let keepFrom = this.#first
     let bytes = this.#bytes
-    while (bytes > OUTBOX_BYTES_MAX / 2 && keepFrom < this.#end) {
+    while (bytes > MAX_OUTBOX_BYTES / 2 && keepFrom < this.#end) {
       bytes -= (this.#items[keepFrom - this.#first] as Item<R>).bytes
       keepFrom += 1
     }
-    const behind = [...this.#places].filter(([, { confirmed }]) => confirmed < keepFrom)
-    for (const [peer] of behind) this.lost(peer)
+    const behind = [...this.#cursors].filter(
+      ([, { acknowledged: acknowledge }]) => acknowledge < keepFrom,
+    )
+    for (const [peer] of behind) this.drop(peer)
     return behind.map(([peer]) => peer)
   }
 
-  /** What all have confirmed. */
+  /** Frees the rows that every peer has acknowledged. */
   #trim(): void {
-    let least = this.#end
-    for (const { confirmed } of this.#places.values()) least = Math.min(least, confirmed)
-    const done = least - this.#first
+    let lowest = this.#end
+    for (const { acknowledged: acknowledge } of this.#cursors.values())
+      lowest = Math.min(lowest, acknowledge)
+    const done = lowest - this.#first
     if (done === 0) return
     for (let i = 0; i < done; i++) this.#bytes -= (this.#items[i] as Item<R>).bytes
     this.#items = this.#items.slice(done)
-    this.#first = least
-    if (this.#latest !== undefined && this.#latest.parcel.first < least) this.#latest = undefined
+    this.#first = lowest
+    if (this.#latest !== undefined && this.#latest.batch.first < lowest) this.#latest = undefined
   }
 }

@@ -1,35 +1,55 @@
-/** What rows mean: which of two stays, which are seen, which may go. */
+/** Conflict resolution, expiry and tombstone purging for the rows of an eventual namespace. */
 
 import { compareBytes } from '../../../base/bytes.ts'
-import { compareStamps } from './stamp.ts'
+import { compareTimestamps } from './hybrid-clock.ts'
 import type { EventualRow } from './types.ts'
 
 /**
- * The last writer wins. Stamps are the same only where a writer is there twice: then the bytes decide, so that all
- * replicas still come to the same row.
+ * Last writer wins. Timestamps are equal only if two stores share a writer ID; the content then
+ * breaks the tie, so that replicas still converge.
  */
 export function laterRow(a: EventualRow, b: EventualRow): EventualRow {
   const order =
-    compareStamps(a.stamp, b.stamp) ||
+    compareTimestamps(a.timestamp, b.timestamp) ||
     Number(a.kind === 'tombstone') - Number(b.kind === 'tombstone') ||
     a.expiryMs - b.expiryMs ||
     compareBytes(a.value, b.value)
   return order >= 0 ? a : b
 }
 
-export const isShown = ({ kind, expiryMs }: RowLife, nowMs: number): boolean =>
+export const isLive = ({ kind, expiryMs }: RowLifetime, nowMs: number): boolean =>
   kind === 'put' && (expiryMs === 0 || expiryMs > nowMs)
 
-type RowLife = Pick<EventualRow, 'kind' | 'expiryMs' | 'stamp'>
+type RowLifetime = Pick<EventualRow, 'kind' | 'expiryMs' | 'timestamp'>
 
-/** When a row began, or will begin, to be dead; undefined: never. */
-export function deadSince({ kind, expiryMs, stamp }: RowLife): number | undefined {
-  if (kind === 'tombstone') return stamp.ms
-  return expiryMs === 0 ? undefined : Math.max(stamp.ms, expiryMs)
+/** When the row was deleted or expires; undefined if it never does. */
+export function deadSince({ kind, expiryMs, timestamp }: RowLifetime): number | undefined {
+  if (kind === 'tombstone') return timestamp.ms
+  return expiryMs === 0 ? undefined : Math.max(timestamp.ms, expiryMs)
 }
 
-/** Dead for so long that every replica has it or something newer. */
-export function isBuried(row: RowLife, horizonMs: number): boolean {
+/** Whether the row was deleted or expired before the purge horizon. */
+export function isPurgeable(row: RowLifetime, horizonMs: number): boolean {
   const since = deadSince(row)
   return since !== undefined && since < horizonMs
 }
+
+/**
+ * Returns the time before which tombstones have reached every replica and may be purged.
+ * @param repairTimesMs For each other replica, the start of the last completed anti-entropy session
+ *   with it, or 0. That replica has every earlier row, and its later writes have higher timestamps.
+ */
+export function purgeHorizon(
+  nowMs: number,
+  retentionMs: number,
+  repairTimesMs: readonly number[],
+): number {
+  return Math.max(0, Math.floor(Math.min(nowMs - retentionMs, ...repairTimesMs)))
+}
+
+/**
+ * Whether a departing replica was repaired recently enough that its rows cannot resurrect deleted
+ * keys.
+ */
+export const canHandOff = (nowMs: number, retentionMs: number, repairedAtMs: number): boolean =>
+  nowMs - repairedAtMs < retentionMs / 4

@@ -1,55 +1,54 @@
 /**
- * The vocabulary of eventual namespaces: what a replica keeps of a key, what it is asked, what replicas tell each
- * other. Plain data. docs/flare.md, *Eventual namespaces*, explains how it all fits together.
+ * The rows, requests and replica state of eventual namespaces, as plain data. See "Eventual
+ * namespaces" in docs/flare.md.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { PeerId } from '../../../base/ids.ts'
-import type { NamespaceMode, QueryResult } from '../region/types.ts'
+import type { Size } from '../region/entry.ts'
+import type { Namespace, NamespaceMode, QueryResult } from '../region/types.ts'
 
 /**
- * When and by whom a row was written, in hybrid logical time: of two rows of a key the one with the higher stamp
- * stays. Ordered by all three parts. Clients know its first two, as a `Timestamp`: that is a row's version.
+ * A hybrid logical clock timestamp, ordered by all three fields. The first two form the row's
+ * version.
  */
-export interface Stamp {
-  /** Milliseconds since 1970, within 48 bits. */
+export interface HybridTimestamp {
+  /** Unix time in milliseconds; 48 bits. */
   readonly ms: number
-  /** Within 16 bits. */
+  /** 16 bits. */
   readonly counter: number
-  /** Of the store that took the write: 48 bits of its data directory's incarnation. */
+  /** The 48-bit ID of the store that accepted the write. */
   readonly writer: number
 }
 
-/** What a replica keeps of one key. */
+/** The latest version of one key. */
 export interface EventualRow {
   readonly key: Bytes
-  readonly stamp: Stamp
+  readonly timestamp: HybridTimestamp
   readonly kind: 'put' | 'tombstone'
-  /** From then on it counts as deleted, everywhere; 0: never. By the clock that stamped it. */
+  /** The Unix time from which the row counts as deleted; 0 if it never expires. */
   readonly expiryMs: number
-  /** Empty but for a put. */
+  /** Empty for a tombstone. */
   readonly value: Bytes
 }
 
-/** How a region keeps its data now: part of its replicated state, changed by entries of its log. */
+/** A region's replication mode. It is part of the Raft-replicated state. */
 export interface RegionMode {
   readonly mode: NamespaceMode
-  /** Grows with each change of the namespace's mode. */
+  /** Increases with each mode change of the namespace. */
   readonly epoch: number
-  /** On its way to another mode: nothing is written in this one any more. */
+  /** A mode change is in progress, and writes are rejected. */
   readonly sealed: boolean
 }
-
-// -------------------------------------------------------------------------------------- as asked for
 
 export interface EventualOp {
   readonly key: Bytes
   readonly action: 'put' | 'delete'
   /** Empty for a delete. */
   readonly value: Bytes
-  /** Of a put: gone this long after its stamp; 0: never. */
+  /** A put expires this long after its timestamp; 0 if it never does. */
   readonly ttlMs: number
-  /** Instead of a TTL: milliseconds since 1970. */
+  /** A Unix time in milliseconds, as an alternative to `ttlMs`. */
   readonly expiryMs?: number | undefined
 }
 
@@ -58,33 +57,31 @@ export type EventualQuery =
   | {
       readonly op: 'scan'
       readonly from: Bytes
-      /** Empty: to the region's end. */
+      /** If empty, the scan continues to the end of the region. */
       readonly to: Bytes
-      /** Rows; at least one. The page may be shorter: see `next`. */
+      /** The maximum number of rows, at least 1. A page may be shorter. */
       readonly limit: number
       readonly reverse: boolean
       readonly keysOnly: boolean
     }
-  /** Rows, bytes and a hash of what this replica shows. */
+  /** Counts and hashes this replica's live rows. */
   | { readonly op: 'checksum'; readonly from: Bytes; readonly to: Bytes }
 
-/** As a strong region answers the same; a row's version is its stamp's. */
+/** The same replies as those of a strong region. */
 export type EventualAnswer = Extract<
   QueryResult,
   { readonly op: 'get' } | { readonly op: 'scan' } | { readonly op: 'checksum' }
 >
 
-// ------------------------------------------------------------------------------- between replicas
-
-/** What a row comes to in comparisons: rows are the same if these are. */
-export interface RowMark {
+/** Identifies a row's version and content in anti-entropy. */
+export interface RowDigest {
   readonly key: Bytes
-  readonly stamp: Stamp
-  /** Of its record on disk. */
+  readonly timestamp: HybridTimestamp
+  /** The checksum of its stored record. */
   readonly checksum: number
 }
 
-/** A range of keys and what lies in it. An open end is empty. */
+/** The number and hash of the rows in a key range. An empty bound is open. */
 export interface RangeHash {
   readonly from: Bytes
   readonly to: Bytes
@@ -92,34 +89,74 @@ export interface RangeHash {
   readonly hash: bigint
 }
 
-/** How one replica stands, as it says itself when a comparison begins or ends. */
-export interface ReplicaWord {
-  /** Of the actor that speaks, and how many rows it has written in it. */
-  readonly life: number
+/** The state that replicas exchange at the start and end of an anti-entropy session. */
+export interface ReplicaSummary {
+  /** The actor's generation, and the number of rows written in it. */
+  readonly generation: number
   readonly writes: number
-  /** Its hybrid clock. */
+  /** The physical time of its hybrid logical clock. */
   readonly clockMs: number
-  /** It has all that one other replica had at some time. */
+  /** See `EventualState`. */
   readonly synced: boolean
-  /** Tombstones with stamps below are gone from here, or may go: all replicas have them. */
+  /** Its purge horizon: all replicas have received the tombstones below it. */
   readonly horizonMs: number
   readonly mode: RegionMode
 }
 
-/** How far one replica knows another to be behind it. */
+/** How far another replica may lag behind this one. */
 export interface PeerLag {
   readonly peer: PeerId
-  /** Age of the oldest row that it may not have; 0: it has all. */
+  /** The age of the oldest row that it may lack; 0 if there is none. */
   readonly lagMs: number
-  /** It has been given all that a synced replica had. */
   readonly synced: boolean
 }
 
-/** How a replica's eventual data stands. */
 export interface EventualStatus {
   readonly mode: RegionMode
   readonly synced: boolean
-  /** The greatest of `peers`. */
+  /** The maximum over `peers`. */
   readonly lagMs: number
   readonly peers: readonly PeerLag[]
 }
+
+/** The persisted state of one replica of an eventual region. */
+export interface EventualState {
+  /** An upper bound on the timestamps of all local rows. */
+  readonly boundMs: number
+  /** It has received all rows of a synced replica, and so may serve clients. */
+  readonly synced: boolean
+  /**
+   * Approximately when its last completed anti-entropy session began, or else its creation time.
+   */
+  readonly repairedAtMs: number
+  /** The earliest deletion or expiry time of any local row; 0 if there is none. */
+  readonly oldestDeadMs: number
+  /** An estimate. */
+  readonly size: Size
+}
+
+/** The state of an empty replica that joins an existing region. */
+export const UNSYNCED_STATE: EventualState = {
+  boundMs: 0,
+  synced: false,
+  repairedAtMs: 0,
+  oldestDeadMs: 0,
+  size: { rows: 0, bytes: 0 },
+}
+
+/** The state of one of a namespace's first replicas. */
+export const bootstrapState = (nowMs: number): EventualState => ({
+  ...UNSYNCED_STATE,
+  synced: true,
+  repairedAtMs: Math.floor(nowMs),
+})
+
+/** The default mode of a region. */
+export const STRONG: RegionMode = { mode: 'strong', epoch: 1, sealed: false }
+
+/** The mode of a new region in this namespace. */
+export const modeOf = ({ mode, modeEpoch }: Namespace): RegionMode => ({
+  mode,
+  epoch: modeEpoch,
+  sealed: false,
+})

@@ -5,26 +5,26 @@
  */
 
 import { COUNTERS } from '../region/timestamps.ts'
-import { MAX_STAMPS } from './oracle.ts'
+import { MAX_TIMESTAMPS_PER_REQUEST } from './allocator.ts'
 
 /** Half of real time, so that an oracle that is ahead falls back even under full load. */
 const PER_MS = COUNTERS / 2
 /** 32 ms of oracle time. */
-const BURST = 2 * MAX_STAMPS
+const BURST = 2 * MAX_TIMESTAMPS_PER_REQUEST
 
 export class TimestampRateLimit {
-  /** When everything issued so far is paid for. */
-  #paidAtMs = Number.NEGATIVE_INFINITY
+  /** When the timestamps issued so far will have drained from the leaky bucket. */
+  #drainedAtMs = Number.NEGATIVE_INFINITY
 
   allows(count: number, nowMs: number): boolean {
-    return this.#after(count, nowMs) <= nowMs + BURST / PER_MS
+    return this.#drainTimeWith(count, nowMs) <= nowMs + BURST / PER_MS
   }
 
-  issued(count: number, nowMs: number): void {
-    this.#paidAtMs = this.#after(count, nowMs)
+  record(count: number, nowMs: number): void {
+    this.#drainedAtMs = this.#drainTimeWith(count, nowMs)
   }
 
-  #after(count: number, nowMs: number): number {
-    return Math.max(this.#paidAtMs, nowMs) + count / PER_MS
+  #drainTimeWith(count: number, nowMs: number): number {
+    return Math.max(this.#drainedAtMs, nowMs) + count / PER_MS
   }
 }

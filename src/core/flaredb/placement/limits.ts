@@ -1,25 +1,42 @@
-/** What bounds the driver. Times are of its own clocks and decide nothing that must be right. */
+/** Scheduling limits of the placement driver. Correctness does not depend on any of them. */
 
-import type { MergeLimits } from './merge.ts'
-import type { StoreLimits } from './stores.ts'
-
-export interface PlacementLimits extends StoreLimits {
-  /** Voters of a region, as far as there are stores. */
+export interface PlacementLimits {
+  /** A store without a heartbeat for this long receives no new replicas. */
+  readonly silentMs: number
+  /** The replicas of a store without a heartbeat for this long are replaced. */
+  readonly deadMs: number
+  /** The number of voters per region, if there are enough stores. */
   readonly replicas: number
-  /** A store with less free space gets nothing more. */
+  /** A store with less free space receives no new replicas. */
   readonly minFreeBytes: number
-  /** Moves under way at once that send to a store or take from it, and of all. */
-  readonly movesPerStore: number
-  readonly moves: number
-  /** A move whose learner has not caught up by then is given up. */
-  readonly moveMs: number
-  /** Regions looked at in one round of decisions. */
+  /** Concurrent moves to or from one store, and in the whole cluster. */
+  readonly maxMovesPerStore: number
+  readonly maxMoves: number
+  /** A move is cancelled if its learner has not caught up within this time. */
+  readonly moveTimeoutMs: number
+  /** Regions checked per scheduling round. */
   readonly patrolRegions: number
-  /** After coming to lead nothing is moved before this time is over, and no namespace made on fewer stores than founders. */
+  /** How long a new leader collects heartbeats before it creates operators. */
   readonly settleMs: number
-  /** What is superseded for longer is dropped, unless somebody holds it. */
+  /** The GC life time: superseded versions are kept for at least this long. */
   readonly keepVersionsMs: number
   readonly merge: MergeLimits
+}
+
+/** Limits on automatic region merges. */
+export interface MergeLimits {
+  readonly enabled: boolean
+  /** A region is small if it is below both sizes. */
+  readonly bytes: number
+  readonly keys: number
+  /** A region is hot at this many requests per second. */
+  readonly hotRequestRate: number
+  /**
+   * A region is not merged for this long after it was hot or its range changed: load tends to
+   * return, and a manually split region is about to be filled.
+   */
+  readonly cooldownMs: number
+  readonly maxConcurrent: number
 }
 
 export const PLACEMENT_LIMITS: PlacementLimits = {
@@ -27,9 +44,9 @@ export const PLACEMENT_LIMITS: PlacementLimits = {
   deadMs: 30 * 60_000,
   replicas: 3,
   minFreeBytes: 1024 * 1024 * 1024,
-  movesPerStore: 2,
-  moves: 16,
-  moveMs: 30 * 60_000,
+  maxMovesPerStore: 2,
+  maxMoves: 16,
+  moveTimeoutMs: 30 * 60_000,
   patrolRegions: 200,
   settleMs: 5000,
   keepVersionsMs: 10 * 60_000,
@@ -37,8 +54,8 @@ export const PLACEMENT_LIMITS: PlacementLimits = {
     enabled: true,
     bytes: 16 * 1024 * 1024,
     keys: 160_000,
-    operations: 500,
-    restMs: 60 * 60_000,
-    atOnce: 4,
+    hotRequestRate: 500,
+    cooldownMs: 60 * 60_000,
+    maxConcurrent: 4,
   },
 }

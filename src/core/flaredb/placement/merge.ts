@@ -1,131 +1,154 @@
-/**
- * Merging small neighbours: which ones the rule wants, when two may be merged at all, and what is written down of it.
- */
+/** Region merges: their preconditions, their records, and the steps that execute them. */
 
-import { areAdjacent } from '../region/merge.ts'
-import type { RegionId } from '../region/types.ts'
-import type { Picture } from './picture.ts'
+import { isNewerEpoch } from '../region/descriptor.ts'
+import { areAdjacent, peersOnOtherStores, validateMerge } from '../region/merge.ts'
+import type {
+  OperatorStep,
+  RegionDescriptor,
+  RegionEpoch,
+  RegionId,
+  RegionPeer,
+} from '../region/types.ts'
+import type { ClusterState } from './cluster-state.ts'
+import type { ClusterView } from './cluster-view.ts'
 import type { MergeRecord } from './records.ts'
-import type { RegionSeen } from './regions.ts'
-import { nothing, type Rule, type Wish } from './rule.ts'
-import type { RegionReport } from './types.ts'
-import type { View } from './view.ts'
+import type { RegionInfo } from './region-index.ts'
 
-/** What bounds merging by rule. Nothing of it is about correctness. */
-export interface MergeLimits {
-  readonly enabled: boolean
-  /** A region is small that has less of each. */
-  readonly bytes: number
-  readonly keys: number
-  /** One that is asked as much in a second is busy. */
-  readonly operations: number
-  /**
-   * Whose range changed, or who was busy, is left alone for so long: load comes again, and who cut a region by hand
-   * is about to fill it.
-   */
-  readonly restMs: number
-  /** Under way at once. */
-  readonly atOnce: number
-}
+/** The number of merged source regions that are remembered. */
+const MAX_MERGED_RECORDS = 100_000
 
-/** Ids of sources that are remembered. */
-const MERGED_MAX = 100_000
-
-export const merge: Rule = {
-  name: 'merge',
-  look(seen, view) {
-    const { enabled, atOnce } = view.limits.merge
-    if (!enabled) return nothing('merging by itself is off (flare.merge)')
-    const own = heldBack(seen, view)
-    if (own !== undefined) return nothing(own)
-    const underWay = [...view.picture.merges.values()].filter(({ burial }) => burial === undefined)
-    if (underWay.length >= atOnce) return nothing(`${atOnce} merges are under way already`)
-    return intoNeighbour(seen, view) ?? nothing('no neighbour is small, at rest, and heavier')
-  },
-}
-
-/** Why two regions cannot be merged, whoever wants it; undefined: they can. */
+/** Returns the reason why two regions cannot be merged, if there is one. */
 export function mergeObstacle(
-  source: RegionSeen,
-  target: RegionSeen,
-  view: View,
+  source: RegionInfo,
+  target: RegionInfo,
+  view: ClusterView,
 ): string | undefined {
   const { id, namespace } = source.descriptor
-  if (id === target.descriptor.id) return 'a region does not merge with itself'
+  if (id === target.descriptor.id) return 'a region cannot be merged with itself'
   if (!areAdjacent(source.descriptor, target.descriptor)) {
-    return `region ${id} and region ${target.descriptor.id} are no neighbours of one namespace`
+    return `regions ${id} and ${target.descriptor.id} are not adjacent in one namespace`
   }
-  const record = view.picture.namespaceOf(namespace)
-  if (record?.namespace.mode !== 'strong') return 'regions of an eventual namespace do not merge'
-  if (record.change !== undefined) return 'the mode of their namespace is changing'
-  return underWay(source, view) ?? underWay(target, view)
+  const record = view.cluster.namespaceOf(namespace)
+  if (record?.namespace.mode !== 'strong')
+    return 'regions of an eventual namespace cannot be merged'
+  if (record.change !== undefined) return 'the namespace is changing its mode'
+  return describeConflict(source, view) ?? describeConflict(target, view)
 }
 
-/** What a region's leader says of its work in the last second. */
-export function takeWork(
-  { regions }: Picture,
-  { descriptor, writes, reads }: RegionReport,
-  { operations }: MergeLimits,
-  nowMs: number,
-): void {
-  const seen = regions.get(descriptor.id)
-  if (seen !== undefined && writes + reads >= operations) regions.put({ ...seen, busyMs: nowMs })
-}
-
-/** Whoever leads next goes on from this. */
+/** Records a new merge. */
 export function beginMerge(
   source: RegionId,
   target: RegionId,
-  why: Pick<MergeRecord, 'rule' | 'reason' | 'sinceMs'>,
-  view: View,
+  origin: Pick<MergeRecord, 'rule' | 'reason' | 'sinceMs'>,
+  view: ClusterView,
 ): MergeRecord {
-  const record: MergeRecord = { source, target, ...why, burial: undefined }
-  view.picture.put({ of: 'merge', id: source, now: record })
+  const record: MergeRecord = { source, target, ...origin, cleanup: undefined }
+  view.cluster.put({ type: 'merge', id: source, value: record })
   return record
 }
 
-/** Nothing is left of any member of the source. Who was removed before, and missed the word, is told when it asks. */
-export function endMerge({ source, burial }: MergeRecord, picture: Picture): void {
-  picture.put({ of: 'merge', id: source, now: undefined })
-  if (burial === undefined) return
-  const { namespace } = burial.source
-  picture.put({ of: 'merged', id: source, now: { namespace } })
-  const [oldest] = picture.merged.keys()
-  if (oldest === undefined || picture.merged.size <= MERGED_MAX) return
-  picture.put({ of: 'merged', id: oldest, now: undefined })
+/**
+ * Deletes a merge's record. The source of a committed merge is remembered, so that a peer that
+ * missed its removal can still be destroyed.
+ */
+export function endMerge({ source, cleanup }: MergeRecord, cluster: ClusterState): void {
+  cluster.put({ type: 'merge', id: source, value: undefined })
+  if (cleanup === undefined) return
+  const { namespace } = cleanup.source
+  cluster.put({ type: 'merged', id: source, value: { namespace } })
+  const [oldest] = cluster.merged.keys()
+  if (oldest === undefined || cluster.merged.size <= MAX_MERGED_RECORDS) return
+  cluster.put({ type: 'merged', id: oldest, value: undefined })
 }
 
-function underWay({ descriptor }: RegionSeen, view: View): string | undefined {
+function describeConflict({ descriptor }: RegionInfo, view: ClusterView): string | undefined {
   const { id } = descriptor
-  const merging = view.picture.mergeOf(id)
+  const merging = view.cluster.mergeOf(id)
   if (merging !== undefined) {
-    return `region ${merging.source} is merged into region ${merging.target} already`
+    return `region ${merging.source} is already being merged into region ${merging.target}`
   }
-  const move = view.picture.moves.get(id)
+  const move = view.cluster.moves.get(id)
   return move && `region ${id} is being moved: ${move.rule}, ${move.reason}`
 }
 
-function intoNeighbour(seen: RegionSeen, view: View): Wish | undefined {
-  for (const target of view.picture.regions.neighbours(seen.descriptor)) {
-    if (!isLighter(seen, target) || heldBack(target, view) !== undefined) continue
-    if (mergeObstacle(seen, target, view) !== undefined) continue
-    const { id } = target.descriptor
-    return { want: 'merge', into: id, reason: `it is small, and so is region ${id} beside it` }
+/** The status of one region of a merge, as its leader reports it. */
+export interface MergeSide {
+  readonly descriptor: RegionDescriptor
+  /** It has a joint configuration, or a move is in progress. */
+  readonly changing: boolean
+  readonly allLive: boolean
+  readonly sealedFor: RegionDescriptor | undefined
+  readonly sealedEverywhere: boolean
+  readonly absorbed: RegionDescriptor | undefined
+}
+
+export interface MergeStatus {
+  /** Undefined if the region has no known leader or no longer exists. */
+  readonly source: MergeSide | undefined
+  readonly target: MergeSide | undefined
+  /** The source has been sealed for too long. The merge is aborted unless it can commit now. */
+  readonly timedOut: boolean
+  /** The namespace is changing its mode, so the merge must be aborted. */
+  readonly modeChanging: boolean
+}
+
+export type MergeStep =
+  | {
+      readonly step: 'order'
+      readonly recipient: 'source' | 'target'
+      readonly epoch: RegionEpoch
+      readonly order: OperatorStep
+    }
+  /** Moves a replica of the source to a store of the target. */
+  | {
+      readonly step: 'move'
+      readonly to: RegionPeer | undefined
+      readonly remove: RegionPeer | undefined
+    }
+  /** The target has absorbed the source. */
+  | { readonly step: 'committed'; readonly source: RegionDescriptor }
+  | { readonly step: 'wait'; readonly reason: string }
+  /** The merge cannot proceed, and has changed nothing. */
+  | { readonly step: 'cancel'; readonly reason: string }
+
+/**
+ * Derives the next step from the record and both regions' status alone, so that a new leader can
+ * continue a merge. The target's Raft log decides whether it commits.
+ */
+export function nextMergeStep(record: MergeRecord, status: MergeStatus): MergeStep {
+  const { source, target } = status
+  if (target === undefined) return wait('the leader of the target is unknown')
+  if (target.absorbed?.id === record.source) return { step: 'committed', source: target.absorbed }
+  if (source === undefined) return wait('the leader of the source is unknown')
+  const { sealedFor, sealedEverywhere } = source
+  if (sealedFor === undefined) {
+    if (status.modeChanging) return { step: 'cancel', reason: 'the namespace is changing its mode' }
+    return stepBeforeSeal(source, target)
   }
-  return undefined
+  if (isNewerEpoch(target.descriptor.epoch, sealedFor.epoch)) {
+    const { epoch } = source.descriptor
+    return { step: 'order', recipient: 'source', epoch, order: { order: 'rollback-merge' } }
+  }
+  const toTarget = { step: 'order', recipient: 'target', epoch: sealedFor.epoch } as const
+  if (sealedEverywhere && !status.modeChanging) {
+    return { ...toTarget, order: { order: 'commit-merge', source: source.descriptor } }
+  }
+  if (status.timedOut || status.modeChanging)
+    return { ...toTarget, order: { order: 'refuse-merge' } }
+  return wait('not every replica of the source is sealed')
 }
 
-/** Of two that are alike, the newer one goes. */
-const isLighter = (a: RegionSeen, b: RegionSeen): boolean =>
-  a.bytes < b.bytes || (a.bytes === b.bytes && a.descriptor.id > b.descriptor.id)
-
-function heldBack(seen: RegionSeen, view: View): string | undefined {
-  const { bytes, keys, restMs } = view.limits.merge
-  const { descriptor, leader, heardMs } = seen
-  if (leader === undefined || heardMs === undefined) return 'its leader has not been heard of'
-  if (seen.bytes >= bytes || seen.keys >= keys) return 'it is not small'
-  if (view.restedFor(seen) < restMs) return 'its range changed, or it was busy, not long ago'
-  if (!descriptor.peers.every((peer) => view.isLive(peer)))
-    return 'not all of its replicas are live'
-  return undefined
+function stepBeforeSeal(source: MergeSide, target: MergeSide): MergeStep {
+  if (source.changing || target.changing) return wait('a membership change is in progress')
+  if (!source.allLive || !target.allLive) return wait('not all replicas are live')
+  const [to] = peersOnOtherStores(target.descriptor, source.descriptor)
+  const [remove] = peersOnOtherStores(source.descriptor, target.descriptor)
+  if (to !== undefined || remove !== undefined) return { step: 'move', to, remove }
+  const problem = validateMerge(source.descriptor, target.descriptor)
+  if (problem !== undefined) return { step: 'cancel', reason: problem }
+  const { epoch } = source.descriptor
+  const order = { order: 'prepare-merge', target: target.descriptor } as const
+  return { step: 'order', recipient: 'source', epoch, order }
 }
+
+const wait = (reason: string): MergeStep => ({ step: 'wait', reason })

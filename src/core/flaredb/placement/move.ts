@@ -1,61 +1,122 @@
-/** Moves from their beginning to their end: what is written down of them, and when one is given up. */
+/** Replica moves: their records, the steps that execute them, and when they are cancelled. */
 
-import { type PeerId, peerId } from '../../../base/ids.ts'
-import type { Decision } from './decide.ts'
-import type { Ids } from './ids.ts'
+import { type NodeName, type PeerId, peerId } from '../../../base/ids.ts'
+import type { OperatorStep, RegionDescriptor } from '../region/types.ts'
+import type { ClusterView } from './cluster-view.ts'
+import type { IdAllocator } from './id-allocator.ts'
 import type { MoveRecord, StoreRecord } from './records.ts'
-import type { RegionSeen } from './regions.ts'
-import type { View } from './view.ts'
+import type { RegionInfo } from './region-index.ts'
 
-export interface MoveWish {
+export interface MovePlan {
   readonly to: StoreRecord | undefined
   readonly remove: PeerId | undefined
   readonly reason: string
 }
 
-/** Whoever leads next can go on from this. The new replica's id is its own for ever. */
+/** Records a new move, and allocates the ID of the peer that it adds. */
 export function beginMove(
-  { descriptor }: RegionSeen,
-  rule: Decision['rule'],
-  { to, remove, reason }: MoveWish,
-  view: View,
-  ids: Ids,
+  { descriptor }: RegionInfo,
+  rule: string,
+  { to, remove, reason }: MovePlan,
+  view: ClusterView,
+  ids: IdAllocator,
   wallMs: number,
 ): MoveRecord {
   const region = descriptor.id
   const add = to && {
-    peer: peerId(ids.take(1)),
+    peer: peerId(ids.allocate(1)),
     store: to.name,
     incarnation: to.incarnation,
   }
   const move: MoveRecord = { region, rule, reason, add, remove, sinceMs: wallMs }
-  view.picture.put({ of: 'move', id: region, now: move })
-  view.planned(move)
+  view.cluster.put({ type: 'move', id: region, value: move })
+  view.addMove(move)
   return move
 }
 
 /**
- * Why nothing more comes of a move; undefined: it goes on. What it leaves behind, a learner, is cleared
- * away by the rule for those. One whose new replica votes already is always brought to its end.
+ * Returns the reason to cancel a move, if there is one. A move whose new peer is already a voter is
+ * always completed. The `stray-learners` rule removes the learner of a cancelled move.
  */
-export function hopeless(
+export function reasonToCancel(
   { add, sinceMs }: MoveRecord,
-  seen: RegionSeen | undefined,
-  view: View,
+  region: RegionInfo | undefined,
+  view: ClusterView,
   wallMs: number,
 ): string | undefined {
-  if (seen === undefined) return 'the region is gone'
+  if (region === undefined) return 'the region no longer exists'
   if (add === undefined) return undefined
-  const added = seen.descriptor.peers.find(({ peer }) => peer === add.peer)
+  const added = region.descriptor.peers.find(({ peer }) => peer === add.peer)
   if (added?.role === 'voter') return undefined
-  const there = seen.descriptor.peers.find(
+  const existing = region.descriptor.peers.find(
     ({ store, peer }) => store === add.store && peer !== add.peer,
   )
-  if (there !== undefined) return `peer ${there.peer} is on ${add.store} already`
-  const store = view.picture.stores.get(add.store)
+  if (existing !== undefined) return `store ${add.store} already has peer ${existing.peer}`
+  const store = view.cluster.stores.get(add.store)
   if (store?.incarnation !== add.incarnation) return `store ${add.store} lost its disk`
   if (store.state !== 'up') return `store ${add.store} is ${store.state}`
-  if (view.contact(add.store) === 'dead') return `store ${add.store} is dead`
-  if (wallMs - sinceMs > view.limits.moveMs) return `the learner on ${add.store} did not catch up`
+  if (view.liveness(add.store) === 'dead') return `store ${add.store} is dead`
+  if (wallMs - sinceMs > view.limits.moveTimeoutMs)
+    return `the learner on ${add.store} did not catch up`
   return undefined
 }
+
+/** A region's status, as its leader reports it. */
+export interface MoveStatus {
+  readonly descriptor: RegionDescriptor
+  readonly leader: NodeName
+  /** The region has a joint configuration. */
+  readonly joint: boolean
+  /** Followers that lack at most a few entries. */
+  readonly caughtUp: readonly PeerId[]
+}
+
+export type MoveStep =
+  | { readonly step: 'order'; readonly order: OperatorStep }
+  | { readonly step: 'wait'; readonly reason: string }
+  | { readonly step: 'done' }
+
+/**
+ * Derives the next step from the record and the region's status alone, so that a new leader can
+ * continue a move: add a learner, wait for it to catch up, promote it and demote the old peer in
+ * one joint configuration change, and remove the old peer.
+ */
+export function nextMoveStep(move: MoveRecord, status: MoveStatus): MoveStep {
+  const { descriptor, joint } = status
+  if (joint) return { step: 'wait', reason: 'the region is leaving a joint configuration' }
+  const added = descriptor.peers.find(({ peer }) => peer === move.add?.peer)
+  const leaving = descriptor.peers.find(({ peer }) => peer === move.remove)
+  if (move.add !== undefined && added === undefined) {
+    // The move completed earlier, and a later one has removed its new peer.
+    if (move.remove !== undefined && leaving === undefined) return { step: 'done' }
+    return order({ order: 'add-learner', ...move.add })
+  }
+  const promote = added?.role === 'learner' ? [added.peer] : []
+  const demote = leaving?.role === 'voter' ? [leaving.peer] : []
+  if (promote.some((peer) => !status.caughtUp.includes(peer))) {
+    return { step: 'wait', reason: `the learner on ${added?.store} is catching up` }
+  }
+  if (demote.length > 0 && leaving?.store === status.leader) {
+    return transferLeadership(status, promote, leaving.peer)
+  }
+  if (promote.length + demote.length > 0) return order({ order: 'switch', promote, demote })
+  return leaving === undefined ? { step: 'done' } : order({ order: 'remove', peer: leaving.peer })
+}
+
+/**
+ * The leader must transfer its leadership before it is demoted. A sole voter needs a second one.
+ */
+function transferLeadership(
+  { descriptor, caughtUp }: MoveStatus,
+  promote: readonly PeerId[],
+  leaving: PeerId,
+): MoveStep {
+  const others = descriptor.peers.filter(({ peer, role }) => role === 'voter' && peer !== leaving)
+  const target = others.find(({ peer }) => caughtUp.includes(peer))
+  if (target !== undefined) return order({ order: 'transfer', to: target.peer })
+  if (others.length === 0 && promote.length > 0)
+    return order({ order: 'switch', promote, demote: [] })
+  return { step: 'wait', reason: 'no other voter has caught up' }
+}
+
+const order = (regionOrder: OperatorStep): MoveStep => ({ step: 'order', order: regionOrder })

@@ -1,43 +1,76 @@
-/** Namespaces: made with a first region over some stores, limited, dropped. */
+/** Creates and drops namespaces, and computes their usage. */
 
 import { EMPTY } from '../../../base/bytes.ts'
 import { peerId } from '../../../base/ids.ts'
+import type { Quota } from '../region/limits.ts'
 import {
   type Namespace,
+  type NamespaceId,
   type NamespaceMode,
   namespaceId,
   type RegionDescriptor,
   regionId,
 } from '../region/types.ts'
-import type { Ids } from './ids.ts'
-import type { Picture } from './picture.ts'
+import type { ClusterState } from './cluster-state.ts'
+import type { IdAllocator } from './id-allocator.ts'
 import type { NamespaceRecord, StoreRecord } from './records.ts'
 import type { NamespaceView } from './types.ts'
-import { usageOf } from './usage.ts'
 
-/** Comes to be when it is first asked for. */
+type Usage = Pick<NamespaceView, 'regions' | 'bytes' | 'keys'>
+
+/** Sums up the latest heartbeats of a namespace's regions. */
+export function usageOf(cluster: ClusterState, namespace: NamespaceId): Usage {
+  const regions = cluster.regions.of(namespace)
+  let bytes = 0
+  let keys = 0
+  for (const region of regions) {
+    bytes += region.bytes
+    keys += region.keys
+  }
+  return { regions: regions.length, bytes, keys }
+}
+
+/** Returns the limits and usage of every namespace that has a quota. */
+export function quotasOf(cluster: ClusterState): readonly Quota[] {
+  const limited: Quota[] = []
+  for (const { namespace, quota } of cluster.namespaces.values()) {
+    if (quota.bytes === 0 && quota.keys === 0) continue
+    const used = usageOf(cluster, namespace.id)
+    limited.push({
+      namespace: namespace.id,
+      name: namespace.name,
+      bytes: { max: quota.bytes, used: used.bytes },
+      keys: { max: quota.keys, used: used.keys },
+    })
+  }
+  return limited
+}
+
+/** Created on first use. */
 export const DEFAULT_NAMESPACE = 'default'
 
 const NAME = /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/
 
 export const isNamespaceName = (name: string): boolean => NAME.test(name)
 
-/** Its first region holds all of its keys, on these stores. */
+/**
+ * Creates a namespace with one region, which covers all keys and has a voter on each of `stores`.
+ */
 export function createNamespace(
-  picture: Picture,
-  ids: Ids,
+  cluster: ClusterState,
+  ids: IdAllocator,
   name: string,
   mode: NamespaceMode,
   stores: readonly StoreRecord[],
 ): Namespace {
   const namespace: Namespace = {
-    id: namespaceId(ids.takeNamespace()),
+    id: namespaceId(ids.allocateNamespace()),
     name,
     mode,
     modeEpoch: 1,
     to: undefined,
   }
-  const first = ids.take(1 + stores.length)
+  const first = ids.allocate(1 + stores.length)
   const id = regionId(first)
   const descriptor: RegionDescriptor = {
     id,
@@ -52,61 +85,61 @@ export function createNamespace(
       role: 'voter' as const,
     })),
   }
-  picture.put(
+  cluster.put(
     {
-      of: 'namespace',
+      type: 'namespace',
       id: name,
-      now: { namespace, quota: { bytes: 0, keys: 0 }, change: undefined },
+      value: { namespace, quota: { bytes: 0, keys: 0 }, change: undefined },
     },
-    { of: 'region', id, now: descriptor },
-    { of: 'founding', id, now: { descriptor, waits: stores.map((store) => store.name) } },
+    { type: 'region', id, value: descriptor },
+    { type: 'bootstrap', id, value: { descriptor, pending: stores.map((store) => store.name) } },
   )
   return namespace
 }
 
 /**
- * Its regions with it, behind it: what a driver that dies in between has left is swept by the next. Numbers
- * are never used again: whoever still speaks of one is expelled.
+ * Deletes a namespace, and returns its regions. Their records are deleted after the namespace's, so
+ * the next leader can finish an interrupted drop.
  */
-export function dropNamespace(picture: Picture, name: string): readonly RegionDescriptor[] {
-  const record = picture.namespaces.get(name)
+export function dropNamespace(cluster: ClusterState, name: string): readonly RegionDescriptor[] {
+  const record = cluster.namespaces.get(name)
   if (record === undefined) return []
-  picture.put({ of: 'namespace', id: name, now: undefined })
-  return sweep(picture)
+  cluster.put({ type: 'namespace', id: name, value: undefined })
+  return deleteDroppedRegions(cluster)
 }
 
-/** Regions of namespaces that are no more go, with all that is noted of them. */
-export function sweep(picture: Picture): readonly RegionDescriptor[] {
-  const stray = [...picture.regions.all()]
+/** Deletes the regions and operators of dropped namespaces. Returns those regions. */
+export function deleteDroppedRegions(cluster: ClusterState): readonly RegionDescriptor[] {
+  const stray = [...cluster.regions.all()]
     .map(({ descriptor }) => descriptor)
-    .filter(({ namespace }) => picture.namespaceOf(namespace) === undefined)
-  for (const [id, { namespace }] of picture.merged) {
-    if (picture.namespaceOf(namespace) !== undefined) continue
-    picture.put({ of: 'merged', id, now: undefined })
+    .filter(({ namespace }) => cluster.namespaceOf(namespace) === undefined)
+  for (const [id, { namespace }] of cluster.merged) {
+    if (cluster.namespaceOf(namespace) !== undefined) continue
+    cluster.put({ type: 'merged', id, value: undefined })
   }
-  for (const { source, target } of picture.merges.values()) {
+  for (const { source, target } of cluster.merges.values()) {
     if (!stray.some(({ id }) => id === target)) continue
-    picture.put({ of: 'merge', id: source, now: undefined })
+    cluster.put({ type: 'merge', id: source, value: undefined })
   }
   for (const { id } of stray) {
-    picture.put({ of: 'region', id, now: undefined })
-    if (picture.foundings.has(id)) picture.put({ of: 'founding', id, now: undefined })
-    if (picture.moves.has(id)) picture.put({ of: 'move', id, now: undefined })
+    cluster.put({ type: 'region', id, value: undefined })
+    if (cluster.bootstraps.has(id)) cluster.put({ type: 'bootstrap', id, value: undefined })
+    if (cluster.moves.has(id)) cluster.put({ type: 'move', id, value: undefined })
   }
   return stray
 }
 
-/** `doing`: a change of the mode, in words. */
-export function viewNamespaces(
-  picture: Picture,
+/** Lists all namespaces or the named one. `describeChange` describes a mode change in progress. */
+export function listNamespaces(
+  cluster: ClusterState,
   name: string | undefined,
-  doing: (record: NamespaceRecord) => string | undefined,
+  describeChange: (record: NamespaceRecord) => string | undefined,
 ): readonly NamespaceView[] {
-  const names = name === undefined ? [...picture.namespaces.keys()].sort() : [name]
-  return names.flatMap((each) => {
-    const record = picture.namespaces.get(each)
+  const names = name === undefined ? [...cluster.namespaces.keys()].sort() : [name]
+  return names.flatMap((key) => {
+    const record = cluster.namespaces.get(key)
     if (record === undefined) return []
     const { namespace, quota } = record
-    return [{ namespace, quota, doing: doing(record), ...usageOf(picture, namespace.id) }]
+    return [{ namespace, quota, doing: describeChange(record), ...usageOf(cluster, namespace.id) }]
   })
 }

@@ -1,4 +1,4 @@
-/** What the driver keeps on disk, and one change of it. Whoever leads next goes on from these alone. */
+/** The placement driver's durable records. A new leader needs nothing else to continue. */
 
 import type { NodeName, PeerId } from '../../../base/ids.ts'
 import type {
@@ -12,12 +12,12 @@ import type {
 } from '../region/types.ts'
 import type { NamespaceQuota, StoreLabel, StoreState } from './types.ts'
 
-/** A store is a node's name and the incarnation of its data directory: an emptied disk is another store. */
+/** A store is identified by its node's name and the incarnation of its data directory. */
 export interface StoreRecord {
   readonly name: NodeName
   readonly incarnation: string
-  /** Incarnations that this name had before: none of them is heard again. */
-  readonly former: readonly string[]
+  /** Earlier incarnations of this node. Their heartbeats are rejected. */
+  readonly formerIncarnations: readonly string[]
   readonly state: StoreState
   readonly labels: readonly StoreLabel[]
 }
@@ -28,94 +28,97 @@ export interface NamespaceRecord {
   readonly change: ModeChangeRecord | undefined
 }
 
-/** A namespace on its way to a mode; how far its regions are, they show themselves. */
+/** A mode change in progress. Each region tracks its own progress within a phase. */
 export interface ModeChangeRecord {
   readonly to: NamespaceMode
-  /** Of the mode, in regions that have heard of it. */
+  /** The new mode epoch. */
   readonly epoch: number
-  /** Regions are sealed; or, from where there is no way back, carried; or taken back to where they were. */
-  readonly phase: 'seal' | 'carry' | 'unseal'
+  /** Regions are sealed, and then either converted, which cannot be cancelled, or unsealed. */
+  readonly phase: 'seal' | 'convert' | 'unseal'
 }
 
-/** The first numbers never given to anything. */
+/** The lowest IDs that have never been reserved. */
 export interface IdsRecord {
-  /** For regions and peers alike. */
+  /** Shared by regions and peers. */
   readonly next: number
   readonly nextNamespace: number
 }
 
-/** A namespace's first region: stores that have not said that they founded their peer. */
-export interface FoundingRecord {
+/** A namespace's first region, and the stores that have yet to create their peer of it. */
+export interface BootstrapRecord {
   readonly descriptor: RegionDescriptor
-  readonly waits: readonly NodeName[]
+  readonly pending: readonly NodeName[]
 }
 
-/** What is being done with a region's replicas. How far it got shows in the region's descriptor. */
+/** A replica move. Its progress is evident from the region's descriptor. */
 export interface MoveRecord {
   readonly region: RegionId
-  /** Which rule wanted it, and why, in words. */
+  /** The rule that proposed the move. */
   readonly rule: string
   readonly reason: string
-  /** The replica to come, under an id that is its alone; undefined: one only goes. */
+  /** Undefined if the move only removes a peer. */
   readonly add: PeerToAdd | undefined
-  /** The replica to go; undefined: one only comes. */
+  /** Undefined if the move only adds a peer. */
   readonly remove: PeerId | undefined
-  /** By the driver's wall clock: given up at a time that has nothing to do with correctness. */
+  /** Cluster time at the start. It is used only for the timeout. */
   readonly sinceMs: number
 }
 
-export interface PeerToAdd {
+interface PeerToAdd {
   readonly peer: PeerId
   readonly store: NodeName
   readonly incarnation: string
 }
 
-/**
- * A region that is to become part of its neighbour. How far that got, both regions' leaders say; once the target has
- * it, the source's peers are seen out.
- */
+/** A merge of a region into an adjacent one. Both regions' leaders report its progress. */
 export interface MergeRecord {
   readonly source: RegionId
   readonly target: RegionId
   readonly rule: string
   readonly reason: string
-  /** By the driver's wall clock. */
+  /** Cluster time at the start. */
   readonly sinceMs: number
-  readonly burial: BurialRecord | undefined
+  /** Set once the merge has committed. */
+  readonly cleanup: MergeCleanup | undefined
 }
 
-export interface BurialRecord {
-  /** As it was sealed. */
+interface MergeCleanup {
+  /** The source's descriptor when it was sealed. */
   readonly source: RegionDescriptor
-  /** Whose stores have not said that nothing is left of it. */
-  readonly waits: readonly RegionPeer[]
+  /** The peers whose stores have yet to confirm their destruction. */
+  readonly pending: readonly RegionPeer[]
 }
 
-/** A region that became part of another one, and of which no member is left: whoever still speaks for it goes. */
+/** A region that was merged away. Any peer of it that reappears is destroyed. */
 export interface MergedRecord {
   readonly namespace: NamespaceId
 }
 
-/** Somebody needs versions from `at` on, until then by the oracle's clock. */
-export interface HoldRecord {
+/** A service safe point: `service` needs the versions from `at` on, until oracle time `untilMs`. */
+export interface ServiceSafePoint {
   readonly service: string
   readonly at: Timestamp
   readonly untilMs: number
 }
 
 export interface SafePointRecord {
-  /** Only grows. */
+  /** Never decreases. */
   readonly safePoint: Timestamp
-  readonly holds: readonly HoldRecord[]
+  readonly services: readonly ServiceSafePoint[]
 }
 
-export type Change =
-  | { readonly of: 'store'; readonly id: NodeName; readonly now: StoreRecord | undefined }
-  | { readonly of: 'namespace'; readonly id: string; readonly now: NamespaceRecord | undefined }
-  | { readonly of: 'region'; readonly id: RegionId; readonly now: RegionDescriptor | undefined }
-  | { readonly of: 'founding'; readonly id: RegionId; readonly now: FoundingRecord | undefined }
-  | { readonly of: 'move'; readonly id: RegionId; readonly now: MoveRecord | undefined }
-  | { readonly of: 'merge'; readonly id: RegionId; readonly now: MergeRecord | undefined }
-  | { readonly of: 'merged'; readonly id: RegionId; readonly now: MergedRecord | undefined }
-  | { readonly of: 'ids'; readonly now: IdsRecord }
-  | { readonly of: 'safe-point'; readonly now: SafePointRecord }
+/** A write of one record. An undefined value deletes it. */
+export type StateChange =
+  | { readonly type: 'store'; readonly id: NodeName; readonly value: StoreRecord | undefined }
+  | { readonly type: 'namespace'; readonly id: string; readonly value: NamespaceRecord | undefined }
+  | { readonly type: 'region'; readonly id: RegionId; readonly value: RegionDescriptor | undefined }
+  | {
+      readonly type: 'bootstrap'
+      readonly id: RegionId
+      readonly value: BootstrapRecord | undefined
+    }
+  | { readonly type: 'move'; readonly id: RegionId; readonly value: MoveRecord | undefined }
+  | { readonly type: 'merge'; readonly id: RegionId; readonly value: MergeRecord | undefined }
+  | { readonly type: 'merged'; readonly id: RegionId; readonly value: MergedRecord | undefined }
+  | { readonly type: 'ids'; readonly value: IdsRecord }
+  | { readonly type: 'safe-point'; readonly value: SafePointRecord }

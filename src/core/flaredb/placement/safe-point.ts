@@ -1,56 +1,149 @@
 /**
- * The safe point: versions superseded at or below it may be dropped. It trails the oracle's clock by the
- * time that versions are kept, stays at or below whatever a service holds and below the oldest lock, and never
- * goes back.
+ * The GC safe point: versions superseded at or below it may be deleted. It trails the oracle's time
+ * by the GC life time, stays at or below every service safe point and below the oldest lock, and
+ * never decreases.
  */
 
-import { previousTs, composeTs, laterTs, NO_TS, physicalMs, earlierTs } from '../region/timestamps.ts'
-import type { Timestamp } from '../region/types.ts'
-import type { HoldRecord, SafePointRecord } from './records.ts'
+import { type Bytes, EMPTY, equalBytes } from '../../../base/bytes.ts'
+import {
+  composeTs,
+  earlierTs,
+  laterTs,
+  MAX_TS,
+  NO_TS,
+  physicalMs,
+  previousTs,
+} from '../region/timestamps.ts'
+import type { NamespaceId, Timestamp } from '../region/types.ts'
+import type { ClusterView } from './cluster-view.ts'
+import type { SafePointRecord, ServiceSafePoint } from './records.ts'
+import type { RegionInfo } from './region-index.ts'
+import type { RuleExplanation } from './types.ts'
 
-/** Further holds share one record, so that one tenant cannot use up the holds of the others. */
-export const HOLDS_MAX = 1000
-const SHARED_HOLD = 'shared'
+/** Further service safe points share one record, so that one tenant cannot crowd out the others. */
+export const MAX_SERVICE_SAFE_POINTS = 1000
+const SHARED_SERVICE = 'shared'
 /**
- * Holds delay the safe point by at most this much. It is one for the whole cluster, and a watch that stops reading renews
- * its hold for ever.
+ * A service safe point delays GC by at most this much. The safe point is cluster-wide, and a
+ * stalled watch renews its service safe point indefinitely.
  */
-export const HOLD_MS_MAX = 3_600_000
+export const MAX_GC_DELAY_MS = 3_600_000
 
-export interface Clearance {
-  /** Versions are kept for so long. */
+export interface GcBounds {
+  /** The GC life time. */
   readonly keepMs: number
   /** See `LockFloor`. */
   readonly oldestLock: Timestamp
 }
 
-/** `now` is fresh from the oracle. Holds whose time is over fall away. */
-export function advanced(
+/** Advances the safe point to `now`, a fresh timestamp, and drops expired service safe points. */
+export function advanceSafePoint(
   record: SafePointRecord,
   now: Timestamp,
-  { keepMs, oldestLock }: Clearance,
+  { keepMs, oldestLock }: GcBounds,
 ): SafePointRecord {
   const nowMs = physicalMs(now)
-  const holds = record.holds.filter(({ untilMs }) => untilMs > nowMs)
-  let aim = nowMs > keepMs ? composeTs(nowMs - keepMs, 0) : NO_TS
-  const floor = composeTs(Math.max(0, nowMs - keepMs - HOLD_MS_MAX), 0)
-  for (const { at } of holds) aim = earlierTs(aim, laterTs(at, floor))
-  if (oldestLock <= aim) aim = oldestLock === NO_TS ? NO_TS : previousTs(oldestLock)
-  return { safePoint: laterTs(record.safePoint, aim), holds }
+  const services = record.services.filter(({ untilMs }) => untilMs > nowMs)
+  let target = nowMs > keepMs ? composeTs(nowMs - keepMs, 0) : NO_TS
+  const floor = composeTs(Math.max(0, nowMs - keepMs - MAX_GC_DELAY_MS), 0)
+  for (const { at } of services) target = earlierTs(target, laterTs(at, floor))
+  if (oldestLock <= target) target = oldestLock === NO_TS ? NO_TS : previousTs(oldestLock)
+  return { safePoint: laterTs(record.safePoint, target), services }
 }
 
-/** Undefined: too late. `untilMs` 0: it holds no more. */
-export function held(record: SafePointRecord, hold: HoldRecord): SafePointRecord | undefined {
-  const others = record.holds.filter(({ service }) => service !== hold.service)
-  if (hold.untilMs === 0) return { ...record, holds: others }
-  if (hold.at < record.safePoint) return undefined
-  const own = others.filter(({ service }) => service !== SHARED_HOLD)
-  if (own.length < HOLDS_MAX) return { ...record, holds: [...others, hold] }
-  const { at, untilMs } = others.find(({ service }) => service === SHARED_HOLD) ?? hold
+/**
+ * Sets a service safe point, or removes it if its `untilMs` is 0. Returns undefined if the GC safe
+ * point has already passed it.
+ */
+export function updateServiceSafePoint(
+  record: SafePointRecord,
+  update: ServiceSafePoint,
+): SafePointRecord | undefined {
+  const others = record.services.filter(({ service }) => service !== update.service)
+  if (update.untilMs === 0) return { ...record, services: others }
+  if (update.at < record.safePoint) return undefined
+  const dedicated = others.filter(({ service }) => service !== SHARED_SERVICE)
+  if (dedicated.length < MAX_SERVICE_SAFE_POINTS)
+    return { ...record, services: [...others, update] }
+  const { at, untilMs } = others.find(({ service }) => service === SHARED_SERVICE) ?? update
   const shared = {
-    service: SHARED_HOLD,
-    at: earlierTs(at, hold.at),
-    untilMs: Math.max(untilMs, hold.untilMs),
+    service: SHARED_SERVICE,
+    at: earlierTs(at, update.at),
+    untilMs: Math.max(untilMs, update.untilMs),
   }
-  return { ...record, holds: [...own, shared] }
+  return { ...record, services: [...dedicated, shared] }
+}
+
+export interface LockFloor {
+  /** The start of the oldest lock; `MAX_TS` if there is none, `NO_TS` if it is unknown. */
+  readonly oldest: Timestamp
+  /** The number of regions, and gaps between regions, whose oldest lock is unknown. */
+  readonly unknown: number
+}
+
+/**
+ * Finds the oldest lock in the cluster. The safe point must stay below it, because resolving a lock
+ * needs its transaction's commit record.
+ *
+ * Reports must be younger than the GC life time. A lock written after a report is then too recent
+ * to matter, since a transaction commits after its last lock was written.
+ */
+export function lockFloor(view: ClusterView): LockFloor {
+  let oldest = MAX_TS
+  let unknown = 0
+  for (const { namespace } of view.cluster.namespaces.values()) {
+    if (namespace.mode !== 'strong') continue
+    unknown += countGaps(namespace.id, view)
+    for (const region of view.cluster.regions.of(namespace.id)) {
+      const lock = oldestLockOf(region, view) ?? MAX_TS
+      if (lock === NO_TS) unknown += 1
+      oldest = earlierTs(oldest, lock)
+    }
+  }
+  return { oldest: unknown === 0 ? oldest : NO_TS, unknown }
+}
+
+/** Describes whether a region holds the safe point back. */
+export function explainLocks(region: RegionInfo, view: ClusterView): RuleExplanation {
+  const explanation = (acts: boolean, reason: string): RuleExplanation => ({
+    rule: 'safe-point',
+    acts,
+    reason,
+  })
+  const lock = oldestLockOf(region, view)
+  if (lock === undefined)
+    return explanation(false, 'it has no locks and does not hold back the safe point')
+  if (lock === NO_TS)
+    return explanation(true, `the safe point is blocked: ${describeUnknown(region, view)}`)
+  const since = new Date(physicalMs(lock)).toISOString()
+  return explanation(
+    true,
+    `the safe point stays below its oldest lock, whose transaction started at ${since}`,
+  )
+}
+
+/** A leader that sends no heartbeats may have been deposed, so its last report is not trusted. */
+function oldestLockOf(region: RegionInfo, view: ClusterView): Timestamp | undefined {
+  const { leader, oldestLock } = region
+  return leader === undefined || view.liveness(leader) !== 'live' ? NO_TS : oldestLock
+}
+
+function describeUnknown({ leader }: RegionInfo, view: ClusterView): string {
+  if (leader === undefined) return 'its leader is unknown'
+  const liveness = view.liveness(leader)
+  return liveness === 'live'
+    ? `store ${leader} has not reported its oldest lock yet`
+    : `its last leader, store ${leader}, is ${liveness}`
+}
+
+/** Counts the key ranges that no reported region covers, as happens after a split or merge. */
+function countGaps(namespace: NamespaceId, view: ClusterView): number {
+  let gaps = 0
+  let end: Bytes = EMPTY
+  const regions = view.cluster.regions.of(namespace)
+  for (const { descriptor } of regions) {
+    if (!equalBytes(descriptor.from, end)) gaps += 1
+    end = descriptor.to
+  }
+  return regions.length > 0 && end.length === 0 ? gaps : gaps + 1
 }

@@ -1,73 +1,66 @@
-/**
- * The placement driver's vocabulary: what it is told of stores and regions, what it shows of them. Plain
- * data, the same in the core, in messages and in tables. Reads `core/region/types.ts` alone.
- */
+/** The placement driver's heartbeats, administrative requests and views, as plain data. */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import type { Namespace, RegionDescriptor, RegionId, Timestamp } from '../region/types.ts'
 
-/** `draining`: alive, but everything is to leave it. `gone`: taken out; heard again only once it is set `up`. */
+/** `draining`: its replicas are being moved away. `gone`: removed, and rejected until set `up`. */
 export type StoreState = 'up' | 'draining' | 'gone'
 
-/** As the driver hears it: `silent` for a while, then `dead`: what it held is replaced elsewhere. */
-export type StoreContact = 'live' | 'silent' | 'dead'
+/** Liveness by heartbeats. The replicas of a `dead` store are replaced. */
+export type StoreLiveness = 'live' | 'silent' | 'dead'
 
-/** A failure domain, like zone and east-1: replicas are spread over different values of the same name. */
+/** A failure domain, such as `zone=east-1`. Replicas are spread over the values of each label. */
 export interface StoreLabel {
   readonly name: string
   readonly value: string
 }
 
-/** What a store says of itself with each beat. */
+/** The statistics in a store heartbeat. */
 export interface StoreLoad {
-  /** Peers of regions that live on it, and how many of them lead. */
   readonly peers: number
   readonly leaders: number
-  /** Of all regions on it, approximate. */
+  /** The approximate size of all its regions. */
   readonly bytes: number
   readonly freeBytes: number
-  /** Per second, since the last beat. */
+  /** Requests per second since the last heartbeat. */
   readonly writes: number
   readonly reads: number
 }
 
-/** What a region's leader says of it. */
+/** A region heartbeat, sent by the region's leader. */
 export interface RegionReport {
   readonly descriptor: RegionDescriptor
-  /** In which the reporter leads. */
   readonly term: number
   /** Approximate. */
   readonly bytes: number
   readonly keys: number
-  /** Per second, since the last report. */
+  /** Requests per second since the last heartbeat. */
   readonly writes: number
   readonly reads: number
-  /** The start of its oldest lock; undefined: it has none; `NEVER`: it cannot tell yet. */
+  /** The start of its oldest lock; undefined if it has none, `NO_TS` if not known yet. */
   readonly oldestLock: Timestamp | undefined
 }
 
-/** What a namespace may hold; 0: no limit. */
+/** 0 means unlimited. */
 export interface NamespaceQuota {
   readonly bytes: number
   readonly keys: number
 }
 
-/** Undefined: as before. */
+/** An undefined limit is left unchanged. */
 export interface QuotaChange {
   readonly bytes: number | undefined
   readonly keys: number | undefined
 }
 
-// --------------------------------------------------------------------------- what is shown of it all
-
 export interface StoreView {
   readonly name: NodeName
   readonly incarnation: string
   readonly state: StoreState
-  readonly contact: StoreContact
-  /** Since its last beat; undefined: the driver that leads now has not heard of it. */
-  readonly heardMs: number | undefined
+  readonly contact: StoreLiveness
+  /** Undefined if the current leader has received no heartbeat. */
+  readonly heartbeatAgeMs: number | undefined
   readonly labels: readonly StoreLabel[]
   readonly load: StoreLoad
 }
@@ -80,38 +73,36 @@ export interface RegionView {
   readonly keys: number
   readonly writes: number
   readonly reads: number
-  /** Since the last report; undefined: the driver that leads now has had none. */
-  readonly heardMs: number | undefined
-  /** The move or merge under way, in words. */
+  /** Undefined if the current leader has received no heartbeat. */
+  readonly heartbeatAgeMs: number | undefined
+  /** Describes the move or merge in progress. */
   readonly doing: string | undefined
 }
 
 export interface NamespaceView {
   readonly namespace: Namespace
-  /** A change of its mode, in words. */
+  /** Describes the mode change in progress. */
   readonly doing: string | undefined
   readonly quota: NamespaceQuota
   readonly regions: number
-  /** As far as its regions' leaders have reported. */
+  /** The sums of its regions' latest heartbeats. */
   readonly bytes: number
   readonly keys: number
 }
 
-/** One rule's word on a region: what it does about it, and why, or why nothing. */
-export interface Verdict {
+/** Whether a rule acts on a region, and why. */
+export interface RuleExplanation {
   readonly rule: string
   readonly acts: boolean
   readonly reason: string
 }
 
-/** What an operator may have done with a region. */
+/** An operator that an administrator requests. */
 export type RegionAction =
-  /** No keys: in the middle, by the region's own samples. */
+  /** Without keys, the region is split in the middle of its key samples. */
   | { readonly action: 'split'; readonly keys: readonly Bytes[] }
   | { readonly action: 'transfer'; readonly to: NodeName }
   | { readonly action: 'move'; readonly from: NodeName; readonly to: NodeName }
-  /** One replica more, or one less. */
   | { readonly action: 'add'; readonly to: NodeName }
-  /** It becomes part of its neighbour. */
   | { readonly action: 'merge'; readonly into: RegionId }
   | { readonly action: 'remove'; readonly from: NodeName }

@@ -4,16 +4,32 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { ModeEntry } from './mode.ts'
 import type { RegionWrite } from './rows.ts'
 import type {
+  IdempotencyKey,
+  NamespaceMode,
   RegionDescriptor,
   RegionEpoch,
   RegionPeer,
-  IdempotencyKey,
   SplitIds,
   Timestamp,
 } from './types.ts'
+
+/** A step of a mode change. Checks `version` and the mode epoch. */
+export interface ModeEntry {
+  readonly type: 'mode'
+  readonly version: number
+  /** 0 for the steps that the region proposes itself during the conversion. */
+  readonly driverEpoch: number
+  readonly step: 'seal' | 'unseal' | 'convert' | 'switch'
+  /** The target mode, or the current one for `unseal`. */
+  readonly mode: NamespaceMode
+  readonly modeEpoch: number
+  /** For `carry`: the commit timestamp of rows that are converted to versions. */
+  readonly at: Timestamp
+  /** For `switch`: the size of the converted rows. */
+  readonly size: Size
+}
 
 export type RegionEntry =
   | DataEntry

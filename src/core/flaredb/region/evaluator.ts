@@ -10,30 +10,159 @@
  */
 
 import { must, unreachable } from '../../../base/assert.ts'
-import type { Bytes } from '../../../base/bytes.ts'
-import { ChurnMap } from '../../../base/passing-map.ts'
-import { type KeyText, keyText } from '../../chainfire/mvcc/key-text.ts'
+import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
+import { ChurnMap } from '../../../base/churn-map.ts'
 import { containsKey } from './descriptor.ts'
-import type { DataEntry } from './entry.ts'
-import { CommitClock } from './evaluate/commit-clock.ts'
-import { evaluateCheckTxnStatus, evaluateTxnHeartbeat } from './evaluate/fate.ts'
-import { evaluateCommit, evaluateRollback } from './evaluate/finish.ts'
-import { InFlightCommits } from './evaluate/in-flight.ts'
-import { VersionLoader } from './evaluate/knowledge.ts'
-import { Latches } from './evaluate/latches.ts'
-import { checkLocksBeforeGc, createRangeScan, type RangeCommand } from './evaluate/looks.ts'
-import { type LiveVersion, VersionCache } from './evaluate/newest.ts'
-import { evaluatePrewrite } from './evaluate/prewrite.ts'
-import { distinct, keysOf, newTask, type Task } from './evaluate/task.ts'
-import type { Proposal, EvalContext, Decision } from './evaluate/verdict.ts'
+import type { DataEntry, RegionEntry } from './entry.ts'
+import { CommitClock, InFlightCommits, Latches, type LatchOwner } from './evaluate/concurrency.ts'
+import {
+  type Decision,
+  type EvalContext,
+  type LiveVersion,
+  type Proposal,
+  VersionCache,
+  VersionLoader,
+} from './evaluate/context.ts'
+import {
+  checkLocksBeforeGc,
+  createRangeScan,
+  type RangeCommand,
+  type RangeScan,
+} from './evaluate/range.ts'
+import {
+  evaluateCheckTxnStatus,
+  evaluateCommit,
+  evaluatePrewrite,
+  evaluateRollback,
+  evaluateTxnHeartbeat,
+} from './evaluate/transaction.ts'
 import { evaluateWrite } from './evaluate/write.ts'
-import type { EvaluatorEffect } from './evaluation.ts'
-import type { ChangesRequest } from './feed/types.ts'
 import { MAX_TASK_BYTES, MAX_TASKS, MAX_WAITERS_PER_KEY, MAX_WRITE_BYTES } from './limits.ts'
 import type { RegionReplica } from './replica.ts'
 import type { VersionRow, VersionSpan } from './rows.ts'
-import { MAX_TS, laterTs, NO_TS, earlierTs } from './timestamps.ts'
-import type { RegionCommand, RegionQuery, RegionError, CommandResult, Timestamp } from './types.ts'
+import { earlierTs, laterTs, MAX_TS, NO_TS } from './timestamps.ts'
+import type {
+  ChangesRequest,
+  CommandResult,
+  RegionCommand,
+  RegionError,
+  RegionQuery,
+  Timestamp,
+} from './types.ts'
+
+export type EvaluatorEffect =
+  /** Read one page and call `onRead`. A task may have several reads in flight. */
+  | {
+      readonly type: 'read'
+      readonly taskId: number
+      readonly readId: number
+      readonly span: VersionSpan
+    }
+  /** Allocate a new timestamp and call `onTimestamp`. */
+  | { readonly type: 'timestamp'; readonly taskId: number }
+  /**
+   * Propose the entry at once, in effect order, and later call `onApplied` or `onDropped`. Unless
+   * it is dropped, the command may take effect.
+   */
+  | { readonly type: 'propose'; readonly taskId: number; readonly entry: RegionEntry }
+  | { readonly type: 'reply'; readonly taskId: number; readonly result: CommandResult }
+  /** The command had no effect. The actor fills in the regions of an `epoch` error. */
+  | { readonly type: 'reject'; readonly taskId: number; readonly error: RegionError }
+  /** This leader will not learn the entry's outcome, or the command was only partly applied. */
+  | { readonly type: 'undetermined'; readonly taskId: number }
+
+/** Whether the region chooses the command's commit timestamp. */
+export function needsTimestamp(command: RegionCommand): boolean {
+  switch (command.op) {
+    case 'write':
+    case 'delete-range':
+      return true
+    case 'prewrite':
+      return command.onePhase
+    default:
+      return false
+  }
+}
+
+/** The state of one command in the evaluator. */
+interface Task extends LatchOwner {
+  readonly taskId: number
+  readonly command: RegionCommand
+  readonly bytes: number
+  readonly loader: VersionLoader
+  /** The command's keys, in its order and with duplicates. */
+  commandKeys: readonly KeyText[]
+  /** The distinct keys, for latching. */
+  keyTexts: readonly KeyText[]
+  blocked: number
+  ts: Timestamp
+  /** The number of timestamps used so far. */
+  timestampCount: number
+  pendingReads: number
+  awaitingTimestamp: boolean
+  /** Set while the task's entry is proposed but not applied. */
+  proposal: Proposal | undefined
+  /** The index of the next key, for a commit that spans several entries. */
+  resumeIndex: number
+  /** Set for range commands. */
+  scan: RangeScan | undefined
+}
+
+function newTask(
+  taskId: number,
+  command: RegionCommand,
+  ts: Timestamp,
+  loader: VersionLoader,
+): Task {
+  const keys = keysOf(command)
+  const commandKeys = keys.map((key) => keyText(key))
+  return {
+    taskId,
+    command,
+    bytes: bytesOf(command, keys),
+    loader,
+    commandKeys,
+    keyTexts: distinct(commandKeys),
+    blocked: 0,
+    ts,
+    timestampCount: 1,
+    pendingReads: 0,
+    awaitingTimestamp: false,
+    proposal: undefined,
+    resumeIndex: 0,
+    scan: undefined,
+  }
+}
+
+const distinct = (keyTexts: readonly KeyText[]): readonly KeyText[] =>
+  keyTexts.length < 2 ? keyTexts : [...new Set(keyTexts)]
+
+/** Returns no keys for range commands. */
+export function keysOf(command: RegionCommand): readonly Bytes[] {
+  switch (command.op) {
+    case 'write':
+      return command.ops.map(({ key }) => key)
+    case 'prewrite':
+      return command.mutations.map(({ key }) => key)
+    case 'commit':
+    case 'rollback':
+      return command.keys
+    case 'check-txn':
+    case 'txn-heartbeat':
+      return [command.primary]
+    case 'delete-range':
+    case 'collect':
+      return []
+  }
+}
+
+function bytesOf(command: RegionCommand, keys: readonly Bytes[]): number {
+  let bytes = 0
+  for (const key of keys) bytes += key.length
+  if (command.op === 'write') for (const { value } of command.ops) bytes += value.length
+  if (command.op === 'prewrite') for (const { value } of command.mutations) bytes += value.length
+  return bytes
+}
 
 interface PendingRead {
   readonly task: Task
@@ -60,7 +189,7 @@ export class Evaluator {
   readonly #reads = new ChurnMap<number, PendingRead>()
   #effects: EvaluatorEffect[] = []
   #bytes = 0
-  #read = 0
+  #lastReadId = 0
   #frozen = false
   /** The replica's safe point, or that of a GC command in progress. */
   #safePoint: Timestamp
@@ -89,11 +218,11 @@ export class Evaluator {
    * `needsTimestamp(command)`, the timestamp must have been allocated after the command arrived.
    */
   submit(taskId: number, command: RegionCommand, ts: Timestamp = NO_TS): void {
-    this.#clock.issued(ts)
+    this.#clock.observeIssued(ts)
     const task = newTask(taskId, command, ts, new VersionLoader(this.#cache))
-    const error = this.#refusal(task)
+    const error = this.#checkAdmission(task)
     if (error !== undefined) {
-      this.#effects.push({ type: 'refuse', taskId, error })
+      this.#effects.push({ type: 'reject', taskId, error })
       return
     }
     this.#tasks.set(taskId, task)
@@ -103,7 +232,7 @@ export class Evaluator {
   }
 
   onTimestamp(taskId: number, ts: Timestamp): void {
-    this.#clock.issued(ts)
+    this.#clock.observeIssued(ts)
     const task = this.#tasks.get(taskId)
     if (task === undefined || !task.awaitingTimestamp) return
     task.awaitingTimestamp = false
@@ -113,10 +242,10 @@ export class Evaluator {
   }
 
   /** Delivers the page for a `read` effect. `more`: the span continues after the last row. */
-  onRead(read: number, rows: readonly VersionRow[], more: boolean): void {
-    const pending = this.#reads.get(read)
+  onRead(readId: number, rows: readonly VersionRow[], more: boolean): void {
+    const pending = this.#reads.get(readId)
     if (pending === undefined) return
-    this.#reads.delete(read)
+    this.#reads.delete(readId)
     const { task, key } = pending
     if (this.#tasks.get(task.taskId) !== task) return
     task.pendingReads -= 1
@@ -177,7 +306,7 @@ export class Evaluator {
       const error: RegionError = { reason: 'not-leader', leader: undefined }
       this.#effects.push(
         proposal === undefined && resumeIndex === 0
-          ? { type: 'refuse', taskId, error }
+          ? { type: 'reject', taskId, error }
           : { type: 'undetermined', taskId },
       )
     }
@@ -201,7 +330,7 @@ export class Evaluator {
   beginRead(query: RegionQuery): { readonly at: Timestamp; readonly wait: boolean } {
     if (query.op === 'locks') return { at: MAX_TS, wait: false }
     const { at: requested } = query
-    if (requested !== undefined) this.#clock.issued(requested)
+    if (requested !== undefined) this.#clock.observeIssued(requested)
     const at =
       query.op === 'changes'
         ? this.#feedLimit(query)
@@ -214,7 +343,7 @@ export class Evaluator {
   }
 
   /**
-   * Returns the version of a key that is visible at `ts`, if it is cached. Version 0 means that the
+   * Returns the version of a key that is visible at `at`, if it is cached. Version 0 means that the
    * key is absent.
    */
   cachedVersion(key: Bytes, at: Timestamp): LiveVersion | undefined {
@@ -243,7 +372,7 @@ export class Evaluator {
     return bypassTxns.length > 0 ? (at ?? NO_TS) : laterTs(at ?? NO_TS, this.maxIssuedCommitTs)
   }
 
-  #refusal({ command, bytes, keyTexts }: Task): RegionError | undefined {
+  #checkAdmission({ command, bytes, keyTexts }: Task): RegionError | undefined {
     if (this.#frozen) return NOT_READY
     if (bytes > MAX_WRITE_BYTES) return { reason: 'too-large' }
     const { descriptor } = this.#replica
@@ -258,21 +387,21 @@ export class Evaluator {
   /** The task must hold all its latches. */
   #evaluate(task: Task): void {
     if (this.#frozen) this.#reject(task, NOT_READY)
-    else this.#execute(task, this.#verdict(task))
+    else this.#execute(task, this.#decide(task))
   }
 
   #execute(task: Task, decision: Decision): void {
     switch (decision.type) {
-      case 'wait':
+      case 'read':
         for (const { text, span } of task.loader.takeRequests()) this.#requestRead(task, text, span)
         break
-      case 'stamp':
+      case 'timestamp':
         this.#renewTimestamp(task)
         break
-      case 'answer':
+      case 'reply':
         this.#reply(task, decision.result)
         break
-      case 'refuse':
+      case 'reject':
         this.#reject(task, decision.error)
         break
       case 'propose':
@@ -283,9 +412,9 @@ export class Evaluator {
     }
   }
 
-  #verdict(task: Task): Decision {
+  #decide(task: Task): Decision {
     const { command, commandKeys } = task
-    const context = this.#scene(task)
+    const context = this.#contextFor(task)
     switch (command.op) {
       case 'write':
         return evaluateWrite(command, commandKeys, context)
@@ -296,16 +425,19 @@ export class Evaluator {
       case 'rollback':
         return evaluateRollback(command, commandKeys, context)
       case 'check-txn':
-        return evaluateCheckTxnStatus(command, must(commandKeys[0], 'the command has a primary key'), context)
-      case 'txn-alive':
-        return evaluateTxnHeartbeat(command, must(commandKeys[0], 'the command has a primary key'), context)
+        return evaluateCheckTxnStatus(command, commandKeys[0] as KeyText, context)
+      case 'txn-heartbeat':
+        return evaluateTxnHeartbeat(command, commandKeys[0] as KeyText, context)
       case 'delete-range':
       case 'collect':
-        return must(task.scan, 'a range command is evaluated after its scan').decision(commandKeys, context)
+        return must(task.scan, 'a range command is evaluated after its scan').evaluate(
+          commandKeys,
+          context,
+        )
     }
   }
 
-  #scene(task: Task): EvalContext {
+  #contextFor(task: Task): EvalContext {
     return {
       locks: this.#replica.locks,
       sessions: this.#replica.sessions,
@@ -323,7 +455,7 @@ export class Evaluator {
       return
     }
     task.awaitingTimestamp = true
-    this.#effects.push({ type: 'stamp', taskId: task.taskId })
+    this.#effects.push({ type: 'timestamp', taskId: task.taskId })
   }
 
   #propose(task: Task, proposal: Proposal): void {
@@ -376,15 +508,15 @@ export class Evaluator {
   }
 
   #requestRead(task: Task, key: KeyText | undefined, span: VersionSpan): void {
-    this.#read += 1
-    const read = this.#read
+    this.#lastReadId += 1
+    const readId = this.#lastReadId
     task.pendingReads += 1
-    this.#reads.set(read, { task, key })
-    this.#effects.push({ type: 'read', taskId: task.taskId, readId: read, span })
+    this.#reads.set(readId, { task, key })
+    this.#effects.push({ type: 'read', taskId: task.taskId, readId, span })
   }
 
   #reply(task: Task, result: CommandResult): void {
-    this.#effects.push({ type: 'answer', taskId: task.taskId, result })
+    this.#effects.push({ type: 'reply', taskId: task.taskId, result })
     this.#finish(task)
   }
 
@@ -395,7 +527,7 @@ export class Evaluator {
   #reject(task: Task, error: RegionError): void {
     const { taskId, resumeIndex } = task
     this.#effects.push(
-      resumeIndex === 0 ? { type: 'refuse', taskId, error } : { type: 'undetermined', taskId },
+      resumeIndex === 0 ? { type: 'reject', taskId, error } : { type: 'undetermined', taskId },
     )
     this.#finish(task)
   }

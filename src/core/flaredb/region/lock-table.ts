@@ -7,9 +7,8 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import type { Bytes } from '../../../base/bytes.ts'
+import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
 import { OrderedMap } from '../../../base/ordered-map.ts'
-import { type KeyText, keyText } from '../../chainfire/mvcc/key-text.ts'
 import type { Range } from './descriptor.ts'
 import type { LockRow } from './rows.ts'
 import type { Lock, Timestamp } from './types.ts'
@@ -17,7 +16,7 @@ import type { Lock, Timestamp } from './types.ts'
 export class LockTable {
   readonly #locks = new OrderedMap<LockRow>()
   /** The number of locks by start timestamp. */
-  readonly #starts = new Map<Timestamp, number>()
+  readonly #countsByTxn = new Map<Timestamp, number>()
   #bytes = 0
 
   get size(): number {
@@ -31,7 +30,7 @@ export class LockTable {
   /** The lowest start timestamp of any lock. */
   get oldest(): Timestamp | undefined {
     let oldest: Timestamp | undefined
-    for (const startTs of this.#starts.keys()) {
+    for (const startTs of this.#countsByTxn.keys()) {
       if (oldest === undefined || startTs < oldest) oldest = startTs
     }
     return oldest
@@ -85,8 +84,13 @@ export class LockTable {
       return true
     })
     assert(bytes === this.#bytes, 'LOCKS-I1: the byte count must match the locks')
-    const same = [...countsByTxn].every(([startTs, count]) => this.#starts.get(startTs) === count)
-    assert(same && countsByTxn.size === this.#starts.size, 'LOCKS-I1: the counts per transaction must match the locks')
+    const same = [...countsByTxn].every(
+      ([startTs, count]) => this.#countsByTxn.get(startTs) === count,
+    )
+    assert(
+      same && countsByTxn.size === this.#countsByTxn.size,
+      'LOCKS-I1: the counts per transaction must match the locks',
+    )
   }
 
   #remove(text: KeyText): void {
@@ -98,9 +102,9 @@ export class LockTable {
   }
 
   #count(startTs: Timestamp, delta: 1 | -1): void {
-    const count = (this.#starts.get(startTs) ?? 0) + delta
-    if (count === 0) this.#starts.delete(startTs)
-    else this.#starts.set(startTs, count)
+    const count = (this.#countsByTxn.get(startTs) ?? 0) + delta
+    if (count === 0) this.#countsByTxn.delete(startTs)
+    else this.#countsByTxn.set(startTs, count)
   }
 }
 

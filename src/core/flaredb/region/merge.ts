@@ -4,8 +4,8 @@
  */
 
 import { equalBytes } from '../../../base/bytes.ts'
-import type { ReplicaMeta } from './applied.ts'
-import { epochAfterMerge } from './epoch.ts'
+import { epochAfterMerge } from './descriptor.ts'
+import type { ReplicaMeta } from './replica-state.ts'
 import { laterTs } from './timestamps.ts'
 import type { RegionDescriptor, RegionPeer } from './types.ts'
 
@@ -35,16 +35,13 @@ export const peersOnOtherStores = (
 ): readonly RegionPeer[] =>
   region.peers.filter((peer) => !other.peers.some((candidate) => sameStore(candidate, peer)))
 
-export const sameStores = (a: RegionDescriptor, b: RegionDescriptor): boolean =>
+const sameStores = (a: RegionDescriptor, b: RegionDescriptor): boolean =>
   a.peers.length === b.peers.length && peersOnOtherStores(a, b).length === 0
 
 export const areAdjacent = (a: RegionDescriptor, b: RegionDescriptor): boolean =>
   a.namespace === b.namespace && (endsAt(a, b) || endsAt(b, a))
 
-export function mergedDescriptor(
-  target: RegionDescriptor,
-  source: RegionDescriptor,
-): RegionDescriptor {
+function mergedDescriptor(target: RegionDescriptor, source: RegionDescriptor): RegionDescriptor {
   const epoch = epochAfterMerge(target.epoch, source.epoch)
   return endsAt(source, target)
     ? { ...target, epoch, from: source.from }

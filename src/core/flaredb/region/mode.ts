@@ -4,25 +4,12 @@
  * conversion starts.
  */
 
-import type { RegionMode } from '../eventual/types.ts'
-import type { Size } from './entry.ts'
-import type { NamespaceMode, Timestamp } from './types.ts'
-
-/** A step of a mode change. Checks `version` and the mode epoch. */
-export interface ModeEntry {
-  readonly type: 'mode'
-  readonly version: number
-  /** 0 for the steps that the region proposes itself during the conversion. */
-  readonly driverEpoch: number
-  readonly step: 'seal' | 'unseal' | 'carry' | 'switch'
-  /** The target mode, or the current one for `unseal`. */
-  readonly mode: NamespaceMode
-  readonly modeEpoch: number
-  /** For `carry`: the commit timestamp of rows that are converted to versions. */
-  readonly at: Timestamp
-  /** For `switch`: the size of the converted rows. */
-  readonly size: Size
-}
+import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { isLive } from '../eventual/rows.ts'
+import type { EventualRow, RegionMode } from '../eventual/types.ts'
+import type { ModeEntry } from './entry.ts'
+import { type ConvertedRow, newVersion, type RegionWrite, type VersionRow } from './rows.ts'
+import type { Timestamp } from './types.ts'
 
 export interface ModeState {
   readonly mode: RegionMode
@@ -31,7 +18,10 @@ export interface ModeState {
 }
 
 /** Returns undefined if the entry does not apply in this state. */
-export function modeAfter({ mode, conversionTs }: ModeState, entry: ModeEntry): ModeState | undefined {
+export function modeAfter(
+  { mode, conversionTs }: ModeState,
+  entry: ModeEntry,
+): ModeState | undefined {
   const { step, modeEpoch, at } = entry
   const { epoch, sealed } = mode
   const current = sealed && epoch === modeEpoch && mode.mode !== entry.mode
@@ -43,7 +33,7 @@ export function modeAfter({ mode, conversionTs }: ModeState, entry: ModeEntry): 
       if (modeEpoch <= epoch || conversionTs !== undefined || mode.mode !== entry.mode)
         return undefined
       return { mode: { mode: mode.mode, epoch: modeEpoch, sealed: false }, conversionTs: undefined }
-    case 'carry':
+    case 'convert':
       return current && conversionTs === undefined ? { mode, conversionTs: at } : undefined
     case 'switch':
       if (!current || conversionTs === undefined) return undefined
@@ -54,7 +44,43 @@ export function modeAfter({ mode, conversionTs }: ModeState, entry: ModeEntry): 
 /** The progress of a mode change, as reported by the leader. */
 export interface ModeProgress {
   readonly mode: RegionMode
-  readonly carrying: boolean
+  readonly converting: boolean
   /** What the sealed region waits for before converting: store names or local activities. */
   readonly waits: readonly string[]
+}
+
+/** Converts eventual rows to one version per key, skipping deleted and expired rows. */
+export function convertToVersions(
+  rows: readonly EventualRow[],
+  at: Timestamp,
+  nowMs: number,
+): RegionWrite[] {
+  return rows
+    .filter((row) => isLive(row, nowMs))
+    .map(({ key, value, expiryMs }) => {
+      const version = newVersion({ key, commitTs: at, kind: 'put', value, expiryMs })
+      return { row: 'version', version }
+    })
+}
+
+/**
+ * Converts versions to eventual rows, keeping each key's newest visible value. Pages must arrive in
+ * disk order.
+ */
+export class EventualConverter {
+  /** The last key that was converted or skipped. */
+  #key: Bytes | undefined
+
+  convert(rows: readonly VersionRow[], nowMs: number): RegionWrite[] {
+    const writes: RegionWrite[] = []
+    for (const { key, kind, value, expiryMs, commitTs } of rows) {
+      if (kind !== 'put' && kind !== 'delete') continue
+      if (this.#key !== undefined && equalBytes(this.#key, key)) continue
+      this.#key = key.slice()
+      if (kind === 'delete' || (expiryMs !== 0 && expiryMs <= nowMs)) continue
+      const converted: ConvertedRow = { key, version: commitTs, expiryMs, value }
+      writes.push({ row: 'converted', converted })
+    }
+    return writes
+  }
 }

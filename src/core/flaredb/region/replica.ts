@@ -6,27 +6,41 @@
 
 import { assert, must } from '../../../base/assert.ts'
 import type { Configuration } from '../../raft/types.ts'
+import {
+  announce,
+  applyConfiguration,
+  checkEpoch,
+  configurationOf,
+  epochAfterMergeAbort,
+  epochAfterSeal,
+  sameEpoch,
+} from './descriptor.ts'
+import type {
+  CommitMergeEntry,
+  DataEntry,
+  ModeEntry,
+  RegionEntry,
+  Size,
+  SplitEntry,
+} from './entry.ts'
+import { LockTable } from './lock-table.ts'
+import { mergedMeta, validateMerge } from './merge.ts'
+import { modeAfter } from './mode.ts'
 import type {
   AppliedEntry,
   ChildState,
+  MergeSourceState,
   ReplicaChanges,
   ReplicaMeta,
-  MergeSourceState,
   SessionRecord,
-} from './applied.ts'
-import type { CommitMergeEntry, DataEntry, RegionEntry, Size, SplitEntry } from './entry.ts'
-import { checkEpoch, epochAfterMergeAbort, epochAfterSeal, sameEpoch } from './epoch.ts'
-import { LockTable } from './lock-table.ts'
-import { mergedMeta, validateMerge } from './merge.ts'
-import { type ModeEntry, modeAfter } from './mode.ts'
-import { announce, configurationOf, applyConfiguration } from './peers.ts'
+} from './replica-state.ts'
 import { type LockRow, type RegionWrite, versionBytes } from './rows.ts'
 import { SessionTable } from './sessions.ts'
 import { INITIAL_LOG_INDEX, sizeAfterSplit, splitDescriptors, validateSplit } from './split.ts'
 import { laterTs } from './timestamps.ts'
 import type { RegionDescriptor, Timestamp } from './types.ts'
 
-export interface EntryId {
+interface EntryId {
   readonly index: number
   readonly term: number
 }
@@ -211,7 +225,7 @@ export class RegionReplica {
         this.locks.remove(write.key)
         break
       case 'drop':
-      case 'carried':
+      case 'converted':
         break
     }
   }
@@ -271,14 +285,22 @@ export class RegionReplica {
   #refuseMerge(epoch: RegionDescriptor['epoch']): AppliedEntry {
     const { descriptor } = this
     if (!this.#epochMatches(epoch, 'split')) return STALE_EPOCH
-    this.#updateMeta({ descriptor: { ...descriptor, epoch: epochAfterMergeAbort(descriptor.epoch) } })
+    this.#updateMeta({
+      descriptor: { ...descriptor, epoch: epochAfterMergeAbort(descriptor.epoch) },
+    })
     return { outcome: 'done', writes: [], structure: { type: 'merge-refused' } }
   }
 
   #commitMerge({ source, driverEpoch }: CommitMergeEntry, sealed: MergeSourceState | undefined) {
-    const { meta, sessions, locks } = must(sealed, 'the source state must be loaded before CommitMerge')
+    const { meta, sessions, locks } = must(
+      sealed,
+      'the source state must be loaded before CommitMerge',
+    )
     const same = meta.descriptor.id === source.id && sameEpoch(meta.descriptor.epoch, source.epoch)
-    assert(same && meta.sealedFor !== undefined, `the local replica of region ${source.id} must be sealed at the merge's epoch`)
+    assert(
+      same && meta.sealedFor !== undefined,
+      `the local replica of region ${source.id} must be sealed at the merge's epoch`,
+    )
     // The source was sealed for another epoch of this region, so it may already be rolled back.
     if (!sameEpoch(meta.sealedFor.epoch, this.descriptor.epoch)) return STALE_EPOCH
     if (meta.mode.mode !== this.mode.mode) return STALE_EPOCH

@@ -84,7 +84,8 @@ export class RouteCache {
   }
 
   removeNamespace(namespace: NamespaceId): void {
-    for (const { descriptor } of this.#byNamespace.get(namespace) ?? []) this.#byId.delete(descriptor.id)
+    for (const { descriptor } of this.#byNamespace.get(namespace) ?? [])
+      this.#byId.delete(descriptor.id)
     this.#byNamespace.delete(namespace)
   }
 

@@ -57,7 +57,7 @@ export type RegionWrite =
   | { readonly row: 'drop'; readonly key: Bytes; readonly commitTs: Timestamp }
   | { readonly row: 'lock'; readonly lock: LockRow }
   | { readonly row: 'unlock'; readonly key: Bytes }
-  | { readonly row: 'carried'; readonly carried: ConvertedRow }
+  | { readonly row: 'converted'; readonly converted: ConvertedRow }
 
 /** The position just before the version of `key` at `at`. A key's newest version sorts first. */
 export interface Position {
@@ -94,3 +94,5 @@ export const newVersion = (
   expiryMs: fields.expiryMs ?? 0,
   value: fields.value ?? EMPTY,
 })
+
+export const isPutOrDelete = ({ kind }: VersionRow): boolean => kind === 'put' || kind === 'delete'

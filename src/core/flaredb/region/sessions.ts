@@ -8,16 +8,16 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import type { SessionChanges, SessionRecord } from './applied.ts'
 import type { SessionResult } from './entry.ts'
-import { SESSION_WINDOW, MAX_SESSIONS } from './limits.ts'
+import { MAX_SESSIONS, SESSION_WINDOW } from './limits.ts'
+import type { SessionChanges, SessionRecord } from './replica-state.ts'
 import { laterTs, NO_TS } from './timestamps.ts'
 import type { IdempotencyKey, Timestamp } from './types.ts'
 
 /** `new`: the write was never applied. `evicted`: it may have been. */
-export type SessionLookup =
-  | { readonly known: 'new' | 'forgotten' }
-  | { readonly known: 'answered'; readonly version: Timestamp }
+type SessionLookup =
+  | { readonly status: 'new' | 'evicted' }
+  | { readonly status: 'applied'; readonly version: Timestamp }
 
 interface Session {
   usedAt: number
@@ -31,11 +31,11 @@ export class SessionTable {
   readonly #sessions = new Map<Timestamp, Session>()
   readonly #changed = new Set<Timestamp>()
   readonly #deleted = new Set<Timestamp>()
-  #forgotten: Timestamp
+  #evicted: Timestamp
   #uses = 0
 
   constructor(records: readonly SessionRecord[] = [], evicted = NO_TS) {
-    this.#forgotten = evicted
+    this.#evicted = evicted
     const byUse = [...records].sort((a, b) => a.usedAt - b.usedAt)
     for (const { session, usedAt, ackedBelow, results } of byUse) {
       this.#sessions.set(session, { usedAt, ackedBelow, results: new Map(results) })
@@ -49,17 +49,17 @@ export class SessionTable {
 
   /** The highest evicted session id. An unknown session at or below it may have been evicted. */
   get evicted(): Timestamp {
-    return this.#forgotten
+    return this.#evicted
   }
 
   lookup(idempotencyKey: IdempotencyKey): SessionLookup {
     const session = this.#sessions.get(idempotencyKey.session)
     if (session === undefined) {
-      return { known: idempotencyKey.session <= this.#forgotten ? 'forgotten' : 'new' }
+      return { status: idempotencyKey.session <= this.#evicted ? 'evicted' : 'new' }
     }
     const version = session.results.get(idempotencyKey.sequence)
-    if (version !== undefined) return { known: 'answered', version }
-    return { known: idempotencyKey.sequence < session.ackedBelow ? 'forgotten' : 'new' }
+    if (version !== undefined) return { status: 'applied', version }
+    return { status: idempotencyKey.sequence < session.ackedBelow ? 'evicted' : 'new' }
   }
 
   add({ idempotencyKey, version }: SessionResult): void {
@@ -88,9 +88,9 @@ export class SessionTable {
     }
     for (const record of records) {
       const known = this.#sessions.get(record.session)
-      if (known !== undefined || record.session > this.#forgotten) this.#mergeSession(record, known)
+      if (known !== undefined || record.session > this.#evicted) this.#mergeSession(record, known)
     }
-    this.#forgotten = laterTs(this.#forgotten, evicted)
+    this.#evicted = laterTs(this.#evicted, evicted)
     this.#sort()
     while (this.#sessions.size > MAX_SESSIONS) this.#evictOldest()
   }
@@ -166,7 +166,7 @@ export class SessionTable {
 
   #evict(session: Timestamp): void {
     this.#sessions.delete(session)
-    this.#forgotten = laterTs(this.#forgotten, session)
+    this.#evicted = laterTs(this.#evicted, session)
     this.#changed.delete(session)
     this.#deleted.add(session)
   }

@@ -5,7 +5,6 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName, PeerId } from '../../../base/ids.ts'
-import type { ChangesPage, ChangesRequest } from './feed/types.ts'
 
 declare const brand: unique symbol
 
@@ -257,7 +256,7 @@ export type RegionCommand =
     }
   /** Extends the primary lock's TTL, which counts from `startTs`. */
   | {
-      readonly op: 'txn-alive'
+      readonly op: 'txn-heartbeat'
       readonly primary: Bytes
       readonly startTs: Timestamp
       readonly ttlMs: number
@@ -291,7 +290,7 @@ export type CommandResult =
   | { readonly op: 'rolled-back' }
   | { readonly op: 'collected'; readonly rows: number; readonly next: Bytes | undefined }
   | {
-      readonly op: 'txn-is'
+      readonly op: 'txn-status'
       readonly status: 'alive' | 'committed' | 'rolled-back'
       readonly commitTs: Timestamp | undefined
       readonly ttlMs: number
@@ -363,7 +362,7 @@ export type OperatorStep =
   /** A step of a mode change; see mode.ts. */
   | {
       readonly order: 'mode'
-      readonly step: 'seal' | 'unseal' | 'carry'
+      readonly step: 'seal' | 'unseal' | 'convert'
       readonly mode: NamespaceMode
       readonly modeEpoch: number
       /** For `carry`: peers on permanently lost stores, which the conversion does not wait for. */
@@ -391,4 +390,60 @@ export type OperatorStep =
 export interface SplitIds {
   readonly region: RegionId
   readonly peers: readonly PeerId[]
+}
+
+/** A committed put or delete, as delivered by a change feed. */
+export interface Change {
+  readonly key: Bytes
+  readonly action: 'put' | 'delete'
+  /** Empty for a delete, or with `keysOnly`. */
+  readonly value: Bytes
+  readonly version: Timestamp
+  /** Unix milliseconds on the oracle's clock, or 0 for never. Expiry itself produces no change. */
+  readonly expiryMs: number
+  /** The value just before the change, if requested. */
+  readonly previous: FoundRow | undefined
+}
+
+/**
+ * Where a partial page of changes continues: with this key's versions above `at`, then towards
+ * lower keys.
+ */
+export interface ChangesCursor {
+  readonly since: Timestamp
+  readonly until: Timestamp
+  readonly key: Bytes
+  readonly at: Timestamp
+}
+
+export interface ChangesRequest {
+  readonly from: Bytes
+  /** Empty means the end of the region. */
+  readonly to: Bytes
+  /** The subscriber has all changes at or below this. */
+  readonly since: Timestamp
+  /**
+   * An oracle timestamp that the region should try to resolve. By default it resolves up to its
+   * latest commit.
+   */
+  readonly at: Timestamp | undefined
+  /** Start timestamps of live transactions that `check-txn` has pushed above `at`. */
+  readonly bypassTxns: readonly Timestamp[]
+  readonly keysOnly: boolean
+  readonly previous: boolean
+  /** Continues a partial page, whose timestamps then apply. */
+  readonly cursor: ChangesCursor | undefined
+}
+
+export interface ChangesPage {
+  /** Each key's changes are in commit order. */
+  readonly changes: readonly Change[]
+  /**
+   * The resolved ts: once the cursor is exhausted, no more changes arrive at or below it. May be
+   * below `since`.
+   */
+  readonly resolved: Timestamp
+  readonly cursor: ChangesCursor | undefined
+  /** Some of the locks that hold back the resolved ts. */
+  readonly locks: readonly Lock[]
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { Lock, NamespaceId, RegionCommand, CommandResult, Timestamp } from '../region/types.ts'
+import type { CommandResult, Lock, NamespaceId, RegionCommand, Timestamp } from '../region/types.ts'
 
 export interface TxnMutation {
   readonly namespace: NamespaceId
@@ -34,12 +34,12 @@ export type TxnEffect =
       readonly keys: readonly Bytes[]
       readonly command: RegionCommand
     }
-  | { readonly type: 'stamp'; readonly id: number }
+  | { readonly type: 'timestamp'; readonly id: number }
   /**
    * Check the status of the locks' transactions, and resolve those that have finished or expired.
    */
   | {
-      readonly type: 'clear'
+      readonly type: 'resolve-locks'
       readonly id: number
       readonly namespace: NamespaceId
       readonly locks: readonly Lock[]
@@ -57,12 +57,12 @@ export type TxnResponse =
    * send may have been applied before that.
    */
   | { readonly type: 'moved'; readonly lost: boolean }
-  | { readonly type: 'stamp'; readonly ts: Timestamp }
+  | { readonly type: 'timestamp'; readonly ts: Timestamp }
   /** `wait`: one of the transactions is still alive. */
-  | { readonly type: 'cleared'; readonly wait: boolean }
+  | { readonly type: 'resolved'; readonly wait: boolean }
   | { readonly type: 'paused' }
   /** Retries are exhausted, and no send was applied. */
-  | { readonly type: 'failed'; readonly text: string }
+  | { readonly type: 'failed'; readonly message: string }
   /** Retries are exhausted, and a send may have been applied. */
   | { readonly type: 'unknown' }
 
@@ -74,7 +74,7 @@ export type TxnOutcome =
       readonly reason: 'conflict' | 'exists' | 'locked' | 'rolled-back' | 'failed'
       /** The key that caused the abort. */
       readonly key: Bytes | undefined
-      readonly text: string
+      readonly message: string
       readonly retryable: boolean
     }
   /** The primary's commit or the one-phase commit got no response. */

@@ -1,74 +1,106 @@
 /**
- * The hash chain: records as numbered links, each of which names the hash of the one before. So none can be changed,
- * dropped, moved or put in between without the next one saying so; where a chain ends is for checkpoints to tell.
+ * The audit hash chain. Each link contains the hash of its predecessor, so editing, removing or
+ * reordering a record breaks the next link. Signed checkpoints detect truncation.
  *
- *     number (8) | hash of the link before (32) | hash of this one (32) | what it holds
+ *     sequence number (8) | previous hash (32) | hash (32) | body
  *
- * The hash is SHA-256 over all the rest. Frozen: chains of earlier versions lie so. What a link holds is left to others.
+ * The hash is SHA-256 over the other three fields. The format is stored on disk and must not
+ * change.
  */
 
 import { assert } from '../../../base/assert.ts'
-import { type Bytes, getUint64, putUint64 } from '../../../base/bytes.ts'
-import type { Digest } from '../../../base/ports/digest.ts'
-import { keyBytes } from '../../chainfire/mvcc/key-text.ts'
+import { type Bytes, getUint64, keyBytes, putUint64 } from '../../../base/bytes.ts'
+import type { Digest, Signer, VerifySignature } from '../../../base/crypto.ts'
 
 const HASH_BYTES = 32
-const PREVIOUS_AT = 8
-const HASH_AT = PREVIOUS_AT + HASH_BYTES
-const BODY_AT = HASH_AT + HASH_BYTES
+const PREVIOUS_OFFSET = 8
+const HASH_OFFSET = PREVIOUS_OFFSET + HASH_BYTES
+const BODY_OFFSET = HASH_OFFSET + HASH_BYTES
 
-/** How far a chain goes. Numbers begin at 1. */
-export interface Head {
+/** The last link of a chain. Sequence numbers start at 1. */
+export interface ChainHead {
   readonly seq: number
   readonly hash: Bytes
 }
 
-export interface Link extends Head {
+export interface ChainLink extends ChainHead {
   readonly previous: Bytes
   readonly body: Bytes
 }
 
-/** Before the first link; a chain's name, in ASCII, sets it apart from every other. */
-export const beginningOf = (chain: string, digest: Digest): Head => ({
+/** The head of an empty chain. It depends on the name, so links cannot move between chains. */
+export const genesisOf = (chain: string, digest: Digest): ChainHead => ({
   seq: 0,
   hash: digest(keyBytes(`plasma audit chain ${chain}`)),
 })
 
-/** The link behind `head`, as it is stored. */
-export function nextLink(head: Head, body: Bytes, digest: Digest): Bytes {
+/** Encodes the link that follows `head`. */
+export function nextLink(head: ChainHead, body: Bytes, digest: Digest): Bytes {
   assert(head.hash.length === HASH_BYTES, 'a hash has 32 bytes')
-  const link = new Uint8Array(BODY_AT + body.length)
+  const link = new Uint8Array(BODY_OFFSET + body.length)
   putUint64(link, 0, head.seq + 1)
-  link.set(head.hash, PREVIOUS_AT)
-  link.set(body, BODY_AT)
-  link.set(hashOf(link, digest), HASH_AT)
+  link.set(head.hash, PREVIOUS_OFFSET)
+  link.set(body, BODY_OFFSET)
+  link.set(hashOf(link, digest), HASH_OFFSET)
   return link
 }
 
-/** Where the chain is with this link. */
-export const headOf = (link: Bytes): Head => ({
+export const headOf = (link: Bytes): ChainHead => ({
   seq: getUint64(link, 0),
-  hash: link.slice(HASH_AT, BODY_AT),
+  hash: link.slice(HASH_OFFSET, BODY_OFFSET),
 })
 
-/** Undefined: these bytes are no whole link, or not what its hash says. Its parts are views. */
-export function readLink(bytes: Bytes, digest: Digest): Link | undefined {
-  if (bytes.length < BODY_AT || (bytes[0] as number) !== 0 || (bytes[1] as number) >= 0x20) {
+/** Returns views into `bytes`, or undefined if the link is malformed or its hash is wrong. */
+export function readLink(bytes: Bytes, digest: Digest): ChainLink | undefined {
+  if (bytes.length < BODY_OFFSET || (bytes[0] as number) !== 0 || (bytes[1] as number) >= 0x20) {
     return undefined
   }
-  const hash = bytes.subarray(HASH_AT, BODY_AT)
+  const hash = bytes.subarray(HASH_OFFSET, BODY_OFFSET)
   const found = hashOf(bytes, digest)
   for (let i = 0; i < HASH_BYTES; i++) if (hash[i] !== found[i]) return undefined
-  const previous = bytes.subarray(PREVIOUS_AT, HASH_AT)
+  const previous = bytes.subarray(PREVIOUS_OFFSET, HASH_OFFSET)
   return { seq: getUint64(bytes, 0), previous, hash, body: bodyOf(bytes) }
 }
 
-/** What the link holds, unchecked: a view. */
-export const bodyOf = (link: Bytes): Bytes => link.subarray(BODY_AT)
+/** Returns a view of the body without verifying the hash. */
+export const bodyOf = (link: Bytes): Bytes => link.subarray(BODY_OFFSET)
 
 function hashOf(link: Bytes, digest: Digest): Bytes {
   const hashed = new Uint8Array(link.length - HASH_BYTES)
-  hashed.set(link.subarray(0, HASH_AT))
-  hashed.set(link.subarray(BODY_AT), HASH_AT)
+  hashed.set(link.subarray(0, HASH_OFFSET))
+  hashed.set(link.subarray(BODY_OFFSET), HASH_OFFSET)
   return digest(hashed)
+}
+
+/** `reached` signs the chain's head. `begins` signs the last link that retention deleted. */
+export type CheckpointKind = 'reached' | 'begins'
+
+/**
+ * A signed position in a chain. An attacker who controls a disk can rewrite its chain, but not the
+ * checkpoints that other nodes store.
+ */
+export interface Checkpoint extends ChainHead {
+  readonly kind: CheckpointKind
+  readonly chain: string
+  readonly atMs: number
+  readonly publicKey: Bytes
+  readonly signature: Bytes
+}
+
+export function signCheckpoint(
+  unsigned: Omit<Checkpoint, 'publicKey' | 'signature'>,
+  { publicKey, sign }: Signer,
+): Checkpoint {
+  return { ...unsigned, publicKey, signature: sign(signedMessage(unsigned)) }
+}
+
+export const hasValidSignature = (checkpoint: Checkpoint, verify: VerifySignature): boolean =>
+  verify(checkpoint.publicKey, signedMessage(checkpoint), checkpoint.signature)
+
+/** The signed message is text, so that standard tools can verify it. */
+function signedMessage(checkpoint: Omit<Checkpoint, 'publicKey' | 'signature'>): Bytes {
+  const { kind, chain, seq, hash, atMs } = checkpoint
+  const hex = Array.from(hash, (byte) => byte.toString(16).padStart(2, '0')).join('')
+  const lines = ['plasma audit checkpoint', kind, chain, seq, hex, atMs]
+  return keyBytes(`${lines.join('\n')}\n`)
 }

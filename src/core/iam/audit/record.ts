@@ -1,52 +1,50 @@
 /**
- * What an audit tells of one thing that happened: who, what, on what, from where, how it ended and why. Plain data.
- *
- * Never a secret: no token, key or password, nor a value that somebody stored. Who notes a record sees to that.
+ * Audit records, and queries over them. A record must never contain a token, key, password or
+ * stored value.
  */
 
+import { ActionPattern } from '../pattern.ts'
 import type { PrincipalRef, ResourceRef, Scalar } from '../types.ts'
 
 export type AuditKind =
-  /** Somebody showed who they are, or failed to. */
+  /** An authentication attempt. */
   | 'authn'
-  /** A decision of policy. */
+  /** An authorization decision. */
   | 'authz'
   /** A token was issued, refreshed, exchanged or revoked. */
   | 'token'
-  /** A record of IAM was changed. */
+  /** An administrative change. */
   | 'admin'
-  /** The audit speaks of itself: a start, records that found no room, what was removed. */
+  /** An event of the audit log itself, such as a start or an overflow. */
   | 'audit'
 
 export type AuditOutcome = 'allowed' | 'denied' | 'failed'
 
 export interface AuditRecord {
-  /** Milliseconds since 1970, by the clock of the node that noted it. */
+  /** Unix time in milliseconds on the recording node. */
   readonly atMs: number
   readonly kind: AuditKind
-  /** Undefined: nobody known. */
+  /** Undefined if the caller is unauthenticated. */
   readonly principal: PrincipalRef | undefined
   /** `service:resource:verb`. */
   readonly action: string
   readonly resource: ResourceRef | undefined
   readonly outcome: AuditOutcome
-  /** Why it ended so, in a word or a sentence. */
   readonly reason: string
-  /** What decided, and the role it gave. */
+  /** The deciding binding or guardrail. */
   readonly rule: string | undefined
   readonly role: string | undefined
-  /** Of the policy that decided; 0: none did. */
+  /** The policy revision, or 0 if no policy was evaluated. */
   readonly revision: number
-  /** The address it came from, as far as it is known. */
+  /** The client's address, or empty. */
   readonly source: string
-  /** So many equal ones, the last of them at `untilMs`. */
+  /** The number of merged events. The last one happened at `untilMs`. */
   readonly count: number
   readonly untilMs: number
   readonly details: Readonly<Record<string, Scalar>>
 }
 
-/** What most records leave out. */
-export const PLAIN_RECORD = {
+export const RECORD_DEFAULTS = {
   principal: undefined,
   resource: undefined,
   reason: '',
@@ -57,3 +55,97 @@ export const PLAIN_RECORD = {
   count: 1,
   details: {},
 } as const
+
+/** Undefined fields match every record. */
+export interface AuditFilter {
+  /** Unix time in milliseconds. `fromMs` is inclusive and `toMs` exclusive. */
+  readonly fromMs: number | undefined
+  readonly toMs: number | undefined
+  readonly kind: AuditKind | undefined
+  /** For example `user/ada`. */
+  readonly principal: string | undefined
+  /** An action pattern. */
+  readonly action: string | undefined
+  readonly outcome: AuditOutcome | undefined
+}
+
+export const ANY_RECORD: AuditFilter = {
+  fromMs: undefined,
+  toMs: undefined,
+  kind: undefined,
+  principal: undefined,
+  action: undefined,
+  outcome: undefined,
+}
+
+function compileFilter(filter: AuditFilter): (record: AuditRecord) => boolean {
+  const { fromMs = 0, toMs = Infinity, kind, principal, outcome } = filter
+  const action = filter.action === undefined ? undefined : new ActionPattern(filter.action)
+  return (record) =>
+    // A merged record spans `atMs` to `untilMs`.
+    record.untilMs >= fromMs &&
+    record.atMs < toMs &&
+    (kind === undefined || record.kind === kind) &&
+    (outcome === undefined || record.outcome === outcome) &&
+    (principal === undefined || principalNameOf(record) === principal) &&
+    (action === undefined || action.matches(record.action))
+}
+
+const principalNameOf = ({ principal }: AuditRecord): string | undefined =>
+  principal && `${principal.kind}/${principal.id}`
+
+/** How far the timestamps of a chain may be out of order, through batching and clock corrections. */
+const MAX_DISORDER_MS = 3_600_000
+
+export interface AuditQuery {
+  readonly filter: AuditFilter
+  readonly order: 'oldest' | 'newest'
+  /** The first sequence number to examine. Default: the oldest or newest record. */
+  readonly from: number | undefined
+  readonly limit: number
+}
+
+/** A page may be short or empty although more records match. */
+export interface AuditPage {
+  readonly records: readonly (readonly [seq: number, record: AuditRecord])[]
+  /** Sequence numbers of unreadable records. */
+  readonly damaged: readonly number[]
+  /** The next query's `from`; undefined if the search is complete. */
+  readonly next: number | undefined
+}
+
+export interface ChainEntry {
+  readonly seq: number
+  /** Undefined if the record is unreadable. */
+  readonly record: AuditRecord | undefined
+}
+
+/** `entries` are in the query's order. `more` is true if the chain continues after them. */
+export function selectPage(
+  query: AuditQuery,
+  entries: readonly ChainEntry[],
+  more: boolean,
+): AuditPage {
+  const matches = compileFilter(query.filter)
+  const records: [number, AuditRecord][] = []
+  const damaged: number[] = []
+  const step = query.order === 'newest' ? -1 : 1
+  for (const { seq, record } of entries) {
+    if (record === undefined) damaged.push(seq)
+    else if (matches(record)) records.push([seq, record])
+    if (records.length === query.limit) return { records, damaged, next: seq + step || undefined }
+  }
+  // A few wrong timestamps must not hide later records, so only a full page can end the search.
+  const isComplete = entries.every(({ record }) => record && isPastTimeRange(query, record))
+  const last = entries.at(-1)
+  return {
+    records,
+    damaged,
+    next: more && !isComplete && last !== undefined ? last.seq + step : undefined,
+  }
+}
+
+function isPastTimeRange({ filter, order }: AuditQuery, { atMs }: AuditRecord): boolean {
+  const { fromMs = 0, toMs = Infinity } = filter
+  return order === 'newest' ? atMs < fromMs - MAX_DISORDER_MS : atMs > toMs + MAX_DISORDER_MS
+}

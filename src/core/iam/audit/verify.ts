@@ -1,89 +1,95 @@
 /**
- * Reads a chain from its beginning and names each record that is not what it was: changed, missing, in another's
- * place, or written anew together with all behind it. The last is seen by claims: what somebody signed, or keeps
- * elsewhere, of how far the chain was and with which hash.
+ * Verifies a hash chain and reports edited, missing and misplaced records. A suffix that was
+ * rewritten with consistent hashes is detected by comparing it with claims, such as signed
+ * checkpoints.
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
-import type { Digest } from '../../../base/ports/digest.ts'
-import { type Head, type Link, readLink } from './chain.ts'
+import type { Digest } from '../../../base/crypto.ts'
+import { type ChainHead, type ChainLink, readLink } from './chain.ts'
 
-/** That the chain went so far, with this hash. */
-export interface Claim extends Head {
-  /** Whose word it is, for people. */
-  readonly by: string
+/** Independent evidence that the chain had this hash at this sequence number. */
+export interface Claim extends ChainHead {
+  /** The source of the claim, for messages. */
+  readonly source: string
 }
 
-/** `forged`: not a record, but what was signed or noted of the chain. */
+/** `forged` concerns a checkpoint or the stored head rather than a record. */
 export type Fault = 'edited' | 'missing' | 'misplaced' | 'rewritten' | 'forged'
 
 export interface Finding {
   readonly fault: Fault
-  /** The records from `seq` to `to`. */
+  /** The affected records, from `seq` to `to` inclusive. */
   readonly seq: number
   readonly to: number
   readonly says: string
 }
 
-export interface ChainVerdict {
+export interface ChainReport {
   readonly findings: readonly Finding[]
-  /** More than are listed. */
+  /** The total number of findings, which may exceed the number listed. */
   readonly found: number
   readonly first: number
   readonly last: number
   readonly records: number
 }
 
-const LISTED = 100
+const MAX_LISTED_FINDINGS = 100
 
 export class ChainVerifier {
   readonly #digest: Digest
-  /** By number, those still to come first. */
+  /** Sorted by sequence number. */
   readonly #claims: readonly Claim[]
-  #claimed = 0
-  /** The last claim that holds: what lies up to there is as it was. */
-  #sure: number
-  readonly #begin: Head
+  #nextClaim = 0
+  /** The sequence number of the last claim compared. */
+  #lastClaimSeq: number
+  readonly #begin: ChainHead
   #last: number
-  /** Undefined behind a record that is at fault: then the next one's word is taken. */
+  /** Undefined after a faulty record, so that its successor is not reported too. */
   #hash: Bytes | undefined
   readonly #findings: Finding[] = []
   #found = 0
   #records = 0
 
-  /** `begin`: what the first record there has to follow. */
-  constructor(begin: Head, claims: readonly Claim[], digest: Digest) {
+  /** `begin` is the head that the first stored record must follow. */
+  constructor(begin: ChainHead, claims: readonly Claim[], digest: Digest) {
     this.#digest = digest
     this.#begin = begin
-    this.#sure = begin.seq
+    this.#lastClaimSeq = begin.seq
     this.#last = begin.seq
     this.#hash = begin.hash
     this.#claims = claims.filter(({ seq }) => seq > begin.seq).sort((a, b) => a.seq - b.seq)
   }
 
-  /** What lies in the place of record `seq`; undefined: its checksum says that it is damaged. In order. */
-  take(seq: number, stored: Bytes | undefined): void {
+  /**
+   * Adds the next stored link, in ascending order. `stored` is undefined if its checksum failed.
+   */
+  add(seq: number, stored: Bytes | undefined): void {
     if (seq > this.#last + 1) {
-      this.#find('missing', this.#last + 1, seq - 1, 'is missing')
+      this.#report('missing', this.#last + 1, seq - 1, 'is missing')
       this.#hash = undefined
     }
     this.#records += 1
     const link = stored && readLink(stored, this.#digest)
-    if (link === undefined) this.#find('edited', seq, seq, 'is not what was written')
+    if (link === undefined) this.#report('edited', seq, seq, 'is corrupt or was edited')
     else if (link.seq !== seq) {
-      this.#find('misplaced', seq, seq, `is not there: record ${link.seq} stands in its place`)
-    } else this.#follow(link)
+      this.#report(
+        'misplaced',
+        seq,
+        seq,
+        `is misplaced: record ${link.seq} is stored in its position`,
+      )
+    } else this.#checkPredecessor(link)
     this.#hash = link?.seq === seq ? link.hash.slice() : undefined
     this.#last = seq
-    this.#compare(seq)
+    this.#checkClaims(seq)
   }
 
-  /** Nothing follows. */
-  close(): ChainVerdict {
-    const most = this.#claims.at(-1)
-    if (most !== undefined && most.seq > this.#last) {
-      const says = `is cut off: ${most.by} says that the chain went on to ${most.seq}`
-      this.#find('missing', this.#last + 1, most.seq, says)
+  finish(): ChainReport {
+    const lastClaim = this.#claims.at(-1)
+    if (lastClaim !== undefined && lastClaim.seq > this.#last) {
+      const says = `is truncated: according to ${lastClaim.source}, the chain reached ${lastClaim.seq}`
+      this.#report('missing', this.#last + 1, lastClaim.seq, says)
     }
     return {
       findings: this.#findings,
@@ -94,31 +100,36 @@ export class ChainVerifier {
     }
   }
 
-  #follow({ seq, previous }: Link): void {
+  #checkPredecessor({ seq, previous }: ChainLink): void {
     if (this.#hash === undefined || equalBytes(previous, this.#hash)) return
     if (seq === this.#begin.seq + 1) {
-      this.#find('edited', seq, seq, 'does not follow the beginning of this chain')
+      this.#report('edited', seq, seq, 'does not follow the beginning of this chain')
       return
     }
-    // A whole link that its successor does not know: whoever changed it gave it a new hash.
-    this.#find('edited', seq - 1, seq - 1, `was written anew: record ${seq} follows another one`)
+    // The previous link is self-consistent, so its hash was recomputed after the edit.
+    this.#report(
+      'edited',
+      seq - 1,
+      seq - 1,
+      `was rewritten: record ${seq} names a different predecessor`,
+    )
   }
 
-  #compare(seq: number): void {
-    for (; (this.#claims[this.#claimed]?.seq ?? Infinity) <= seq; this.#claimed++) {
-      const claim = this.#claims[this.#claimed] as Claim
-      // Of a record that is at fault itself, or missing, enough was said.
+  #checkClaims(seq: number): void {
+    for (; (this.#claims[this.#nextClaim]?.seq ?? Infinity) <= seq; this.#nextClaim++) {
+      const claim = this.#claims[this.#nextClaim] as Claim
+      // A faulty or missing record has been reported already.
       if (claim.seq !== seq || this.#hash === undefined) continue
       if (!equalBytes(claim.hash, this.#hash)) {
-        const says = `was written anew with all behind it: ${claim.by} knows another record ${seq}`
-        this.#find('rewritten', this.#sure + 1, seq, says)
+        const says = `was rewritten with its successors: ${claim.source} has a different hash for record ${seq}`
+        this.#report('rewritten', this.#lastClaimSeq + 1, seq, says)
       }
-      this.#sure = seq
+      this.#lastClaimSeq = seq
     }
   }
 
-  #find(fault: Fault, seq: number, to: number, says: string): void {
+  #report(fault: Fault, seq: number, to: number, says: string): void {
     this.#found += 1
-    if (this.#findings.length < LISTED) this.#findings.push({ fault, seq, to, says })
+    if (this.#findings.length < MAX_LISTED_FINDINGS) this.#findings.push({ fault, seq, to, says })
   }
 }

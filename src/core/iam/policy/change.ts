@@ -1,28 +1,27 @@
 /**
- * A change of the policy, all of it or nothing: each operation is checked against what the ones before it left, then
- * the whole for what it would break. Pure: what comes out is for others to write, if nothing has changed meanwhile.
+ * Validates an atomic change of the policy. Each operation is checked against the result of the
+ * previous ones, then the final state is checked for dangling references and lockout.
  */
 
-import { imposedAt } from '../levels.ts'
 import type { Problem } from '../outcome.ts'
+import { ownershipFor } from '../restrictions.ts'
+import { ESCALATION_ACTIONS } from '../rules.ts'
 import type { Binding } from '../types.ts'
-import type { PolicyBook } from './book.ts'
-import { GRANTING, isBuiltIn } from './built-in.ts'
-import { check } from './checks.ts'
-import { Draft } from './draft.ts'
-import { type Giver, Holdings } from './holding.ts'
-import { demandAdministrator } from './lock-out.ts'
-import { openedBy } from './opened.ts'
+import { isBuiltIn } from './built-in-roles.ts'
+import { EscalationGuard, type Grantor } from './escalation.ts'
+import { checkAdministratorRemains } from './lockout.ts'
+import { Draft } from './record-source.ts'
 import { homeOf, type PolicyRecord, type RecordKind } from './records.ts'
-import { demandUnused } from './uses.ts'
-import { Refused } from './wrong.ts'
+import { requirementsOf } from './requirements.ts'
+import type { PolicyStore } from './store.ts'
+import { ChangeRejected, checkReferences, validateRecord } from './validate.ts'
 
 export type Operation =
-  | { readonly does: 'create'; readonly record: PolicyRecord }
-  /** `revision`: the one that the record must have; 0: any. */
-  | { readonly does: 'update'; readonly record: PolicyRecord; readonly revision: number }
+  | { readonly type: 'create'; readonly record: PolicyRecord }
+  /** `revision` is the record's expected revision, or 0 for any. */
+  | { readonly type: 'update'; readonly record: PolicyRecord; readonly revision: number }
   | {
-      readonly does: 'delete'
+      readonly type: 'delete'
       readonly of: RecordKind
       readonly id: string
       readonly revision: number
@@ -30,53 +29,56 @@ export type Operation =
 
 export type ChangeOutcome =
   | { readonly ok: true; readonly draft: Draft }
-  /** `operation` counts from 0; undefined: it is the whole. */
+  /**
+   * `operation` is the index of the failed operation, or undefined if the final state is invalid.
+   */
   | { readonly ok: false; readonly problem: Problem; readonly operation: number | undefined }
 
-/** `giver` undefined: whoever asks may do everything. */
-export function change(
-  book: PolicyBook,
+/** Returns a draft for the caller to commit. Without a `grantor`, escalation checks are skipped. */
+export function validateChange(
+  store: PolicyStore,
   operations: readonly Operation[],
-  giver: Giver | undefined,
+  grantor: Grantor | undefined,
 ): ChangeOutcome {
-  const draft = new Draft(book)
-  const holdings = giver && new Holdings(giver, book)
-  let at: number | undefined = 0
+  const draft = new Draft(store)
+  const guard = grantor && new EscalationGuard(grantor, store)
+  let index: number | undefined = 0
   try {
-    for (; at < operations.length; at++) perform(operations[at] as Operation, book, draft, holdings)
-    at = undefined
-    demandUnused(draft)
-    demandAdministrator(book, draft)
+    for (; index < operations.length; index++)
+      applyOperation(operations[index] as Operation, store, draft, guard)
+    index = undefined
+    checkReferences(draft)
+    checkAdministratorRemains(store, draft)
     return { ok: true, draft }
   } catch (error) {
-    if (!(error instanceof Refused)) throw error
-    return { ok: false, problem: error.problem, operation: at }
+    if (!(error instanceof ChangeRejected)) throw error
+    return { ok: false, problem: error.problem, operation: index }
   }
 }
 
-function perform(
+function applyOperation(
   operation: Operation,
-  book: PolicyBook,
+  store: PolicyStore,
   draft: Draft,
-  holdings: Holdings | undefined,
+  guard: EscalationGuard | undefined,
 ): void {
   const after =
-    operation.does === 'delete'
+    operation.type === 'delete'
       ? undefined
-      : withOwner(living(operation.record), operation.does, holdings)
-  const of = operation.does === 'delete' ? operation.of : operation.record.of
-  const id = operation.does === 'delete' ? operation.id : operation.record.record.id
+      : withOwner(withoutTombstone(operation.record), operation.type, guard)
+  const of = operation.type === 'delete' ? operation.of : operation.record.of
+  const id = operation.type === 'delete' ? operation.id : operation.record.record.id
   const before = stored(draft, of, id)
-  demandRight(operation, of, id, before, book)
-  if (after !== undefined) check(after, draft)
-  if (holdings !== undefined) {
-    const unless = of === 'role' ? GRANTING.escalate : GRANTING.bind
-    for (const opened of openedBy(before, after, { records: draft, nowMs: holdings.nowMs })) {
-      holdings.demand(opened, unless)
+  checkPreconditions(operation, of, id, before, store)
+  if (after !== undefined) validateRecord(after, draft)
+  if (guard !== undefined) {
+    const unless = of === 'role' ? ESCALATION_ACTIONS.escalate : ESCALATION_ACTIONS.bind
+    for (const required of requirementsOf(before, after, { records: draft, nowMs: guard.nowMs })) {
+      guard.require(required, unless)
     }
   }
   if (after !== undefined) draft.put(after)
-  else if (before !== undefined && 'deleted' in before.record) draft.put(buried(before))
+  else if (before !== undefined && 'deleted' in before.record) draft.put(toTombstone(before))
   else draft.remove(of, id)
 }
 
@@ -85,25 +87,25 @@ const stored = (draft: Draft, of: RecordKind, id: string): PolicyRecord | undefi
   return record && ({ of, record } as PolicyRecord)
 }
 
-/** Only a deletion deletes. */
-const living = (given: PolicyRecord): PolicyRecord =>
-  'deleted' in given.record
-    ? ({ of: given.of, record: { ...given.record, deleted: false } } as PolicyRecord)
-    : given
+/** Ignores `deleted` in a create or update. */
+const withoutTombstone = (input: PolicyRecord): PolicyRecord =>
+  'deleted' in input.record
+    ? ({ of: input.of, record: { ...input.record, deleted: false } } as PolicyRecord)
+    : input
 
 /** Replaces the fields that only the server sets. A restriction belongs to the level that allows the caller to write it. */
 function withOwner(
-  given: PolicyRecord,
+  input: PolicyRecord,
   verb: string,
-  holdings: Holdings | undefined,
+  guard: EscalationGuard | undefined,
 ): PolicyRecord {
-  const { of } = given
-  const { imposedBy: _owner, breakGlass: _flag, ...record } = given.record as Binding
+  const { of } = input
+  const { imposedBy: _owner, breakGlass: _flag, ...record } = input.record as Binding
   const home = homeOf(record.id)
-  const level = restricts(given)
-    ? holdings?.levelFor(`iam:${of}:${verb}`, { kind: of, id: record.id, ...home })
+  const level = restricts(input)
+    ? guard?.levelFor(`iam:${of}:${verb}`, { kind: of, id: record.id, ...home })
     : undefined
-  const owner = level === undefined ? {} : imposedAt(level, home)
+  const owner = level === undefined ? {} : ownershipFor(level, home)
   return { of, record: { ...record, ...owner } } as PolicyRecord
 }
 
@@ -112,32 +114,37 @@ const restricts = ({ of, record }: PolicyRecord): boolean =>
   ('effect' in record && record.effect === 'deny') ||
   ('disabled' in record && record.disabled)
 
-/** Its id stays taken, with nothing behind it. */
-function buried({ of, record }: PolicyRecord): PolicyRecord {
-  const gone = { ...record, deleted: true, ...(of === 'group' && { members: [] }) }
-  return { of, record: gone } as PolicyRecord
+/** Accounts and groups leave a tombstone, so that their IDs are never reused. */
+function toTombstone({ of, record }: PolicyRecord): PolicyRecord {
+  const tombstone = { ...record, deleted: true, ...(of === 'group' && { members: [] }) }
+  return { of, record: tombstone } as PolicyRecord
 }
 
-function demandRight(
+function checkPreconditions(
   operation: Operation,
   of: RecordKind,
   id: string,
   before: PolicyRecord | undefined,
-  book: PolicyBook,
+  store: PolicyStore,
 ): void {
   const deleted = before !== undefined && 'deleted' in before.record && before.record.deleted
-  if (operation.does === 'create') {
+  if (operation.type === 'create') {
     if (deleted)
-      throw new Refused('exists', `${of} ${id} was deleted: its id is never used again`, 'id')
-    if (before !== undefined) throw new Refused('exists', `${of} ${id} is there already`, 'id')
+      throw new ChangeRejected(
+        'exists',
+        `${of} ${id} was deleted and its ID cannot be reused`,
+        'id',
+      )
+    if (before !== undefined) throw new ChangeRejected('exists', `${of} ${id} already exists`, 'id')
     return
   }
-  if (of === 'role' && isBuiltIn(id)) throw new Refused('invalid', `role ${id} is built in`, 'id')
+  if (of === 'role' && isBuiltIn(id))
+    throw new ChangeRejected('invalid', `role ${id} is built in`, 'id')
   if (before === undefined || deleted)
-    throw new Refused('not-found', `there is no ${of} ${id}`, 'id')
-  const revision = book.entry(of, id)?.revision
+    throw new ChangeRejected('not-found', `${of} ${id} does not exist`, 'id')
+  const revision = store.entry(of, id)?.revision
   if (operation.revision !== 0 && operation.revision !== revision) {
-    const text = `${of} ${id} was changed at revision ${revision}: read it again`
-    throw new Refused('conflict', text, 'revision')
+    const text = `${of} ${id} was modified at revision ${revision}; read it again and retry`
+    throw new ChangeRejected('conflict', text, 'revision')
   }
 }

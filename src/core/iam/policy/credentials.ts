@@ -1,106 +1,123 @@
-/** What a caller must hold to create or revoke a way of authenticating. The gate has already allowed the action itself. */
+/**
+ * Privilege escalation checks for credentials and issuers. The gate has already authorized the
+ * action.
+ */
 
-import { good, type Outcome } from '../outcome.ts'
+import { type Outcome, success } from '../outcome.ts'
+import { ESCALATION_ACTIONS } from '../rules.ts'
 import { subjectOf } from '../token/claims.ts'
 import type { CredentialRecord } from '../token/records.ts'
-import { isWithin, permissionsIn } from '../token/scope.ts'
+import { isScopeWithin, parseScope } from '../token/scope.ts'
 import type { PrincipalRef } from '../types.ts'
-import { GRANTING } from './built-in.ts'
-import { type Giver, Holdings, type Opened } from './holding.ts'
-import { heldBy, isSame, lockingOut } from './opened.ts'
-import { isActive, type Records } from './policy.ts'
+import { EscalationGuard, type Grantor, type Requirement } from './escalation.ts'
+import { isActive, type RecordSource } from './record-source.ts'
 import { homeOf } from './records.ts'
-import { Refused } from './wrong.ts'
+import { isPrincipal, requirementsToActAs, requirementsToLockOut } from './requirements.ts'
+import { ChangeRejected } from './validate.ts'
 
-const UNSCOPED = [{ actions: ['*', ...Object.values(GRANTING)], resources: ['*'] }]
+const UNSCOPED = [{ actions: ['*', ...Object.values(ESCALATION_ACTIONS)], resources: ['*'] }]
 
 /** The credential that the caller authenticated with. */
-export interface Presented {
-  /** Milliseconds since 1970, or `Infinity`. */
+export interface PresentedCredential {
+  /** Unix time in milliseconds, or `Infinity`. */
   readonly untilMs: number
   /** A session or a certificate. Unlike a key, it always expires, and its holder can get the next one. */
   readonly isRenewable: boolean
 }
 
 /**
- * A key for another principal gives all of its rights, however short the key's life: the holder could use them to make
- * lasting changes. A key for the caller itself is bounded by the credential that the caller presents. An expiring key
- * also bounds the keys of other accounts, or its holder would move to one. `iam:role:bind` lifts that, so that an
- * administrator can renew expiring keys.
+ * A key for another principal grants all of its rights, however soon the key expires: the holder
+ * could use them to make lasting changes. A key for the caller itself is bounded by the credential
+ * that the caller presents. An expiring key also bounds the keys of other accounts, or its holder
+ * could switch to one. `iam:role:bind` lifts that limit, so that an administrator can renew
+ * expiring keys.
  */
 export function checkNewCredential(
-  records: Records,
-  giver: Giver,
+  records: RecordSource,
+  grantor: Grantor,
   { principal, scope, expiresMs }: Pick<CredentialRecord, 'principal' | 'scope' | 'expiresMs'>,
-  presented: Presented,
+  presented: PresentedCredential,
 ): Outcome<undefined> {
-  return outcomeOf(() => {
+  return catchRejection(() => {
     const name = subjectOf(principal)
     // Otherwise the key would authenticate an account created later under this ID.
     if (!isActive(records, principal)) {
-      throw new Refused('not-found', `${name} does not exist or is disabled`, 'principal')
+      throw new ChangeRejected('not-found', `${name} does not exist or is disabled`, 'principal')
     }
     const outlives = (expiresMs || Number.POSITIVE_INFINITY) > presented.untilMs
-    if (!isSame(principal)(giver.principal)) {
+    if (!isPrincipal(principal)(grantor.principal)) {
       const error = `${name} has permissions that you do not hold, or has them for longer than you`
-      const held = heldBy(isSame(principal), { records, nowMs: giver.nowMs }, [principal])
-      demandAll(records, giver, held, error)
+      const held = requirementsToActAs(isPrincipal(principal), { records, nowMs: grantor.nowMs }, [
+        principal,
+      ])
+      requireAll(records, grantor, held, error)
       if (!outlives || presented.isRenewable) return
       const home = { scope: homeOf(principal.id), untilMs: 0 }
-      if (new Holdings(giver, records).holdsGranting(GRANTING.bind, home)) return
-      throw new Refused('denied', tooLate(presented), 'expires_ms')
+      if (new EscalationGuard(grantor, records).holdsEscalation(ESCALATION_ACTIONS.bind, home))
+        return
+      throw new ChangeRejected('denied', expiryError(presented), 'expires_ms')
     }
-    const wanted = scope === '' ? UNSCOPED : permissionsIn(scope)
-    if (giver.ceiling !== undefined && !isWithin(wanted, giver.ceiling)) {
-      throw new Refused('denied', 'must be within the scope of the credential you use', 'scope')
+    const requested = scope === '' ? UNSCOPED : parseScope(scope)
+    if (grantor.ceiling !== undefined && !isScopeWithin(requested, grantor.ceiling)) {
+      throw new ChangeRejected(
+        'denied',
+        'must be within the scope of the credential you use',
+        'scope',
+      )
     }
     // A break-glass user's key is useless once its binding has expired.
-    if (giver.snapshot.rightsOf(principal).allows.some(({ binding }) => binding.breakGlass)) return
-    if (outlives) throw new Refused('denied', tooLate(presented), 'expires_ms')
+    if (grantor.snapshot.grantsOf(principal).allows.some(({ binding }) => binding.breakGlass))
+      return
+    if (outlives) throw new ChangeRejected('denied', expiryError(presented), 'expires_ms')
   })
 }
 
-const tooLate = ({ untilMs }: Presented): string =>
+const expiryError = ({ untilMs }: PresentedCredential): string =>
   `must be at most ${untilMs} (${new Date(untilMs).toISOString()}), when the credential you use expires; another administrator can create a key that lasts longer`
 
 /** `action` deletes one of the principal's credentials, or revokes all of them. */
 export function checkRevocation(
-  records: Records,
-  giver: Giver,
+  records: RecordSource,
+  grantor: Grantor,
   principal: PrincipalRef,
   action: string,
 ): Outcome<undefined> {
-  if (isSame(principal)(giver.principal)) return good(undefined)
-  const needed = lockingOut(principal, action, { records, nowMs: giver.nowMs })
-  return outcomeOf(() => demandAll(records, giver, needed))
+  if (isPrincipal(principal)(grantor.principal)) return success(undefined)
+  const needed = requirementsToLockOut(principal, action, { records, nowMs: grantor.nowMs })
+  return catchRejection(() => requireAll(records, grantor, needed))
 }
 
 /** The caller who configures an OIDC issuer can log in as any of its subjects. */
-export function checkIssuer(records: Records, giver: Giver, issuer: string): Outcome<undefined> {
+export function checkIssuer(
+  records: RecordSource,
+  grantor: Grantor,
+  issuer: string,
+): Outcome<undefined> {
   const isSubject = ({ kind, id }: PrincipalRef) =>
     kind === 'federated' && id.startsWith(`${issuer}#`)
   const error = `users of issuer ${issuer} have permissions that you do not hold, or have them for longer than you`
-  const held = heldBy(isSubject, { records, nowMs: giver.nowMs })
-  return outcomeOf(() => demandAll(records, giver, held, error, GRANTING.bind))
+  const held = requirementsToActAs(isSubject, { records, nowMs: grantor.nowMs })
+  return catchRejection(() => requireAll(records, grantor, held, error, ESCALATION_ACTIONS.bind))
 }
 
-function demandAll(
-  records: Records,
-  giver: Giver,
-  all: readonly Opened[],
+function requireAll(
+  records: RecordSource,
+  grantor: Grantor,
+  requirements: readonly Requirement[],
   error?: string,
   unless?: string,
 ): void {
-  const holdings = new Holdings(giver, records)
-  for (const opened of all) holdings.demand({ ...(error && { error }), ...opened }, unless)
+  const guard = new EscalationGuard(grantor, records)
+  for (const required of requirements)
+    guard.require({ ...(error && { error }), ...required }, unless)
 }
 
-function outcomeOf(check: () => void): Outcome<undefined> {
+function catchRejection(check: () => void): Outcome<undefined> {
   try {
     check()
-    return good(undefined)
+    return success(undefined)
   } catch (error) {
-    if (!(error instanceof Refused)) throw error
+    if (!(error instanceof ChangeRejected)) throw error
     return { ok: false, problem: error.problem }
   }
 }

@@ -1,9 +1,9 @@
 /**
- * The records of a policy as they are kept: those that decide, and those that say what there is. An id begins with
- * where its record lives: `ada` is the system's, `acme/ci` org acme's, `acme/shop/deployer` project shop's.
+ * The stored records of a policy. An ID starts with the record's scope: `ada` belongs to the
+ * system, `acme/ci` to org acme, and `acme/shop/deployer` to project shop.
  */
 
-import type { Binding, Group, Guardrail, Imposed, Permission, Policy, Scope } from '../types.ts'
+import type { Binding, Group, Guardrail, Ownership, Permission, Policy, Scope } from '../types.ts'
 
 export interface OrgRecord {
   readonly id: string
@@ -11,15 +11,15 @@ export interface OrgRecord {
 }
 
 export interface ProjectRecord {
-  /** `acme/shop`. */
+  /** For example `acme/shop`. */
   readonly id: string
   readonly title: string
-  /** Patterns of what the cluster keeps for it. */
+  /** Patterns of the keys and namespaces that the project owns. */
   readonly resources: readonly string[]
 }
 
-/** Deleted ones stay, so that nobody else gets their id and with it what was bound to them. */
-export interface AccountRecord extends Imposed {
+/** A deleted account stays as a tombstone, so that a new account cannot inherit its bindings. */
+export interface AccountRecord extends Ownership {
   readonly id: string
   readonly title: string
   readonly disabled: boolean
@@ -68,18 +68,18 @@ export const RECORD_KINDS: readonly RecordKind[] = [
 export const isRecordKind = (text: string): text is RecordKind =>
   (RECORD_KINDS as readonly string[]).includes(text)
 
-/** Where a record of this id lives. */
+/** The scope that a record with this ID belongs to. */
 export function homeOf(id: string): Scope {
   const [first = '', second = '', ...more] = id.split('/')
   if (second === '') return {}
   return more.length === 0 ? { org: first } : { org: first, project: second }
 }
 
-/** The id that every record of a place begins with: empty, `acme/`, `acme/shop/`. */
-export const prefixOf = ({ org, project }: Scope): string =>
+/** The ID prefix of a scope's records: empty, `acme/` or `acme/shop/`. */
+export const idPrefixOf = ({ org, project }: Scope): string =>
   `${org === undefined ? '' : `${org}/`}${project === undefined ? '' : `${project}/`}`
 
-/** What a policy decides by, as it is kept: bindings after all that they name. */
+/** Converts a policy to records, with bindings after the roles and groups that they refer to. */
 export const recordsOf = ({
   roles,
   groups,

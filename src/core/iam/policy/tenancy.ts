@@ -1,12 +1,12 @@
 /**
- * Which project has what the cluster keeps, by the patterns of projects. A look-up tries the lengths of beginnings that
- * there are, the longest first, so it costs the same for ten projects as for ten thousand.
+ * Maps resources to the projects that own them. A lookup tries each distinct prefix length, longest
+ * first, so its cost does not depend on the number of projects.
  */
 
 import { OrderedMap } from '../../../base/ordered-map.ts'
 import { ResourcePattern } from '../pattern.ts'
-import type { Asked, ResourceRef } from '../types.ts'
-import { idOf } from '../written-id.ts'
+import { parseId } from '../resource-id.ts'
+import type { AuthorizationRequest, ResourceRef } from '../types.ts'
 import type { ProjectRecord } from './records.ts'
 
 interface Owned {
@@ -16,9 +16,9 @@ interface Owned {
 }
 
 export class Tenancy {
-  /** By kind, then by the text that a pattern names. */
+  /** By kind, then by the pattern's ID or prefix. */
   readonly #owned = new Map<string, Map<string, Owned>>()
-  /** The same in order, of kinds that ranges were asked of. */
+  /** Sorted copies of `#owned`, built on the first range lookup of a kind. */
   readonly #ordered = new Map<string, OrderedMap<Owned>>()
   readonly #lengths: readonly number[]
 
@@ -29,7 +29,7 @@ export class Tenancy {
       for (const text of resources) {
         const slash = text.indexOf('/')
         const kind = text.slice(0, slash)
-        const name = idOf(kind, text.slice(slash + 1).replace(/\*$/, ''))
+        const name = parseId(kind, text.slice(slash + 1).replace(/\*$/, ''))
         const ofKind = this.#owned.get(kind) ?? new Map<string, Owned>()
         this.#owned.set(kind, ofKind)
         ofKind.set(name, { pattern: new ResourcePattern(text), org, project })
@@ -39,55 +39,56 @@ export class Tenancy {
     this.#lengths = [...lengths].sort((a, b) => b - a)
   }
 
-  /** The resource with its org and project, if a project has all of it. */
-  placed(resource: ResourceRef): ResourceRef {
+  /** Adds the org and project to a resource if one project owns all of it. */
+  withProject(resource: ResourceRef): ResourceRef {
     const ofKind = this.#owned.get(resource.kind)
     if (ofKind === undefined) return resource
     for (const length of this.#lengths) {
       if (length > resource.id.length) continue
       const owned = ofKind.get(resource.id.slice(0, length))
-      if (owned?.pattern.fits(resource)) {
+      if (owned?.pattern.matches(resource)) {
         return { ...resource, org: owned.org, project: owned.project }
       }
     }
     return resource
   }
 
-  /** As a decision is asked about it: where all of it lies, or what projects have of a range that none has all of. */
-  located(resource: ResourceRef): Pick<Asked, 'resource' | 'parts'> {
-    const placed = this.placed(resource)
-    if (resource.end === undefined || placed !== resource) return { resource: placed }
-    let parts: readonly ResourceRef[] | undefined
+  /** Like `withProject`, but a range without a single owner also gets its per-project subranges. */
+  locate(resource: ResourceRef): Pick<AuthorizationRequest, 'resource' | 'subranges'> {
+    const located = this.withProject(resource)
+    if (resource.end === undefined || located !== resource) return { resource: located }
+    let subranges: readonly ResourceRef[] | undefined
     return {
       resource,
-      parts: () => {
-        parts ??= this.partsOf(resource)
-        return parts
+      subranges: () => {
+        subranges ??= this.subrangesOf(resource)
+        return subranges
       },
     }
   }
 
-  /** What each project has of a range that none has all of. */
-  partsOf(range: ResourceRef): readonly ResourceRef[] {
-    const parts: ResourceRef[] = []
-    const take = ({ pattern, org, project }: Owned): true => {
-      if (pattern.touches(range)) parts.push({ ...pattern.partOf(range), org, project })
+  /** The subranges of `range` that projects own. */
+  subrangesOf(range: ResourceRef): readonly ResourceRef[] {
+    const subranges: ResourceRef[] = []
+    const visit = ({ pattern, org, project }: Owned): true => {
+      if (pattern.intersects(range))
+        subranges.push({ ...pattern.intersection(range), org, project })
       return true
     }
     const ofKind = this.#owned.get(range.kind)
-    if (ofKind === undefined) return parts
-    // Patterns that begin before the range reach into it only if its first id begins with them.
+    if (ofKind === undefined) return subranges
+    // A pattern that sorts before the range intersects it only if it is a prefix of the first ID.
     for (const length of this.#lengths) {
       const owned = length < range.id.length && ofKind.get(range.id.slice(0, length))
-      if (owned) take(owned)
+      if (owned) visit(owned)
     }
-    this.#inOrder(range.kind, ofKind).walk(range.id, range.end || undefined, (_, owned) =>
-      take(owned),
+    this.#sorted(range.kind, ofKind).walk(range.id, range.end || undefined, (_, owned) =>
+      visit(owned),
     )
-    return parts
+    return subranges
   }
 
-  #inOrder(kind: string, ofKind: ReadonlyMap<string, Owned>): OrderedMap<Owned> {
+  #sorted(kind: string, ofKind: ReadonlyMap<string, Owned>): OrderedMap<Owned> {
     let ordered = this.#ordered.get(kind)
     if (ordered === undefined) {
       ordered = new OrderedMap()

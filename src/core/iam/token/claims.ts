@@ -1,33 +1,30 @@
-/**
- * What an access token of ours says, in the shape of RFC 9068, and what a token may become by an exchange (RFC 8693).
- * Its signature is for others to check.
- */
+/** The claims of access tokens (RFC 9068), their narrowing by exchange, and their revocation. */
 
-import type { PrincipalKind, PrincipalRef } from '../types.ts'
-import { isWithin, permissionsIn, scopeOf } from './scope.ts'
+import { PRINCIPAL_KINDS, type PrincipalRef } from '../types.ts'
+import { formatScope, isScopeWithin, parseScope } from './scope.ts'
 
-/** Seconds since 1970, as JWT has them. */
+/** Times are Unix time in seconds. */
 export interface AccessClaims {
   readonly iss: string
-  /** `user/ada`. */
+  /** For example `user/ada`. */
   readonly sub: string
   readonly aud: string
   readonly exp: number
   readonly iat: number
   readonly jti: string
   readonly client_id: string
-  /** The session that it belongs to, if it has one. */
+  /** The ID of the session or credential that the token was issued for. */
   readonly sid?: string
   /**
    * When streams opened with the token end: the expiry of the API key, key pair or session behind it. 0: never.
    * Absent: at `exp`.
    */
   readonly stream_exp?: number
-  /** Absent: nothing but the principal's own rights bounds it. */
+  /** If absent, the token has all permissions of its subject. */
   readonly scope?: string
-  /** Who acts for `sub`, the last one outermost. */
+  /** The delegation chain, with the current actor outermost. */
   readonly act?: Actor
-  /** The latest revoke-all of `sub` and of each actor when the token was issued. Absent: there was none. */
+  /** The revocation epochs of `sub` and each actor at issuance. Omitted if all are 0. */
   readonly cuts?: readonly number[]
 }
 
@@ -36,57 +33,92 @@ export interface Actor {
   readonly act?: Actor
 }
 
-export const ACCESS_SECONDS = 900
+export const ACCESS_TOKEN_SECONDS = 900
 
-/** When a stream that was opened with this token must end, in milliseconds since 1970. */
+/** When a stream opened with this token must end, as Unix time in milliseconds. */
 export const streamEndMs = ({ exp, stream_exp: end = exp }: AccessClaims): number =>
   end === 0 ? Number.POSITIVE_INFINITY : end * 1000
 
-/** A token passed on more often than this is refused. */
-export const ACTORS_MAX = 4
+export const MAX_ACTORS = 4
 
 export const subjectOf = ({ kind, id }: PrincipalRef): string => `${kind}/${id}`
 
-const KINDS: readonly PrincipalKind[] = ['user', 'service-account', 'group', 'federated']
-
-/** Undefined: it names nobody who could hold a token. */
-export function principalIn(subject: string): PrincipalRef | undefined {
+/**
+ * Parses `kind/id`. Returns undefined for groups, which cannot hold tokens, and for invalid input.
+ */
+export function parseSubject(subject: string): PrincipalRef | undefined {
   const slash = subject.indexOf('/')
-  const kind = KINDS.find((each) => each === subject.slice(0, Math.max(0, slash)))
+  const kind = PRINCIPAL_KINDS.find((each) => each === subject.slice(0, Math.max(0, slash)))
   const id = subject.slice(slash + 1)
   return kind === undefined || kind === 'group' || id === '' ? undefined : { kind, id }
 }
 
 export interface Narrowing {
-  /** Empty: as wide as before. */
+  /** Empty keeps the token's scope. */
   readonly scope: string
-  /** Who will use the token, if not its subject. */
+  /** The principal that will use the token, if it is not the subject. */
   readonly actor: string | undefined
 }
 
-export type Narrowed =
+export type NarrowedClaims =
   | {
       readonly ok: true
       readonly scope: string | undefined
       readonly act: Actor | undefined
-      /** It ends no later. */
+      /** The latest permitted expiry. */
       readonly exp: number
     }
-  | { readonly ok: false; readonly why: 'wider' | 'too-many-actors' }
+  | { readonly ok: false; readonly reason: 'wider' | 'too-many-actors' }
 
-/** What may be made of a token: never more than it was. Throws `MalformedPolicy` for a scope that is none. */
-export function narrow(token: AccessClaims, { scope, actor }: Narrowing): Narrowed {
-  const wished = scope === '' ? undefined : permissionsIn(scope)
-  const held = token.scope === undefined ? undefined : permissionsIn(token.scope)
-  if (wished !== undefined && held !== undefined && !isWithin(wished, held)) {
-    return { ok: false, why: 'wider' }
+/** Computes the claims of an exchanged token. Throws `MalformedPolicy` for an invalid scope. */
+export function narrow(token: AccessClaims, { scope, actor }: Narrowing): NarrowedClaims {
+  const requested = scope === '' ? undefined : parseScope(scope)
+  const held = token.scope === undefined ? undefined : parseScope(token.scope)
+  if (requested !== undefined && held !== undefined && !isScopeWithin(requested, held)) {
+    return { ok: false, reason: 'wider' }
   }
   const act = actor === undefined ? token.act : { sub: actor, ...(token.act && { act: token.act }) }
-  if (actorsIn(act) > ACTORS_MAX) return { ok: false, why: 'too-many-actors' }
-  const narrowed = wished ?? held
-  return { ok: true, scope: narrowed && scopeOf(narrowed), act, exp: token.exp }
+  if (countActors(act) > MAX_ACTORS) return { ok: false, reason: 'too-many-actors' }
+  const narrowed = requested ?? held
+  return { ok: true, scope: narrowed && formatScope(narrowed), act, exp: token.exp }
 }
 
-function actorsIn(act: Actor | undefined): number {
-  return act === undefined ? 0 : 1 + actorsIn(act.act)
+function countActors(act: Actor | undefined): number {
+  return act === undefined ? 0 : 1 + countActors(act.act)
 }
+
+/**
+ * How long a revocation is kept. It exceeds a token's lifetime and the largest `iam.maxStaleness`
+ * (one hour): a partitioned node must still find the revocation, because its open streams outlive
+ * their tokens.
+ */
+export const REVOCATION_RETENTION_MS = 2 * 3_600_000
+
+export interface Revocations {
+  /** `id` is a token's `jti` or `sid`. */
+  isRevoked(id: string): boolean
+  /**
+   * The revocation epoch, which identifies the principal's latest revoke-all; 0 if there was none. It is the time of that call,
+   * and grows with every call. Tokens, sessions and credentials store the value at their creation
+   * and are revoked once it has grown, so times of different clocks are never compared. For a
+   * federated principal, the value of its issuer is added.
+   */
+  epochOf(subject: string): number
+}
+
+/** Whether the token, its session, its subject or one of its actors has been revoked. */
+export function isTokenRevoked(revocations: Revocations, claims: AccessClaims): boolean {
+  const { jti, sid, sub, act, cuts } = claims
+  if (revocations.isRevoked(jti) || (sid !== undefined && revocations.isRevoked(sid))) return true
+  return epochsOf(revocations, sub, act).some((latest, i) => latest > (cuts?.[i] ?? 0))
+}
+
+/** The claim `cuts` of a token that is issued now. */
+export const epochsOf = (
+  revocations: Revocations,
+  subject: string,
+  actor: Actor | undefined,
+): readonly number[] => [subject, ...subjectsOf(actor)].map((each) => revocations.epochOf(each))
+
+const subjectsOf = (actor: Actor | undefined): readonly string[] =>
+  actor === undefined ? [] : [actor.sub, ...subjectsOf(actor.act)]

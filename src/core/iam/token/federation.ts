@@ -1,13 +1,13 @@
-/** Maps the verified claims of an external issuer's token to a principal. */
+/** Maps the verified claims of an external issuer's token to a principal, and caches its keys. */
 
-import { bad, good, type Outcome } from '../outcome.ts'
+import { failure, type Outcome, success } from '../outcome.ts'
 import type { PrincipalRef } from '../types.ts'
 import type { IssuerRecord } from './records.ts'
 
 type Claims = Readonly<Record<string, unknown>>
 
 /** OpenID Connect allows 255. With `federated/`, the issuer's id and `#`, this fits the 512 of a stored name. */
-const SUBJECT_MAX = 460
+const MAX_SUBJECT_LENGTH = 460
 /** Control characters, and what decoding or storing would merge: unpaired surrogates and U+FFFD. */
 const AMBIGUOUS = /[\p{Cc}\p{Cs}\uFFFD]/u
 
@@ -26,27 +26,27 @@ export function federatedPrincipal(
     azp !== audience &&
     !required.some(({ claim }) => claim === 'azp')
   ) {
-    return bad(
+    return failure(
       'denied',
       'the token was issued to another client; to accept that client, require its azp',
     )
   }
   const [subject, ...others] = claimAt(claims, subjectClaim)
   if (typeof subject !== 'string' || subject === '' || others.length > 0) {
-    return bad(
+    return failure(
       'denied',
       `the token's claim ${subjectClaim} must be one string that names the subject`,
     )
   }
-  if (subject.length > SUBJECT_MAX || AMBIGUOUS.test(subject)) {
-    return bad(
+  if (subject.length > MAX_SUBJECT_LENGTH || AMBIGUOUS.test(subject)) {
+    return failure(
       'denied',
-      `the token's subject must be printable text of at most ${SUBJECT_MAX} characters`,
+      `the token's subject must be printable text of at most ${MAX_SUBJECT_LENGTH} characters`,
     )
   }
   // Cognito sends the flag as a string.
   if (subjectClaim === 'email' && verified !== true && verified !== 'true') {
-    return bad('denied', "the token's email address is not verified")
+    return failure('denied', "the token's email address is not verified")
   }
   const missing = required.find(
     ({ claim, values }) =>
@@ -55,9 +55,9 @@ export function federatedPrincipal(
         .some((value) => values.includes(value)),
   )
   if (missing !== undefined) {
-    return bad('denied', `the token's claim ${missing.claim} has none of the required values`)
+    return failure('denied', `the token's claim ${missing.claim} has none of the required values`)
   }
-  return good({ kind: 'federated', id: `${id}#${subject}` })
+  return success({ kind: 'federated', id: `${id}#${subject}` })
 }
 
 const isObject = (value: unknown): value is Claims => typeof value === 'object' && value !== null
@@ -86,3 +86,37 @@ const valuesOf = (claim: unknown): readonly string[] =>
     if (!isObject(value) || Array.isArray(value)) return []
     return Object.keys(value).filter((key) => value[key] === true || isObject(value[key]))
   })
+
+/**
+ * The caching policy for an external issuer's key set. Unauthenticated clients choose the key ID in
+ * their tokens, so fetches are rate limited, and a failed fetch never discards cached keys.
+ */
+
+export const MIN_FETCH_INTERVAL_MS = 30_000
+/** An older key set is refreshed on its next use. */
+export const FRESH_MS = 600_000
+/** How long cached keys stay usable while the issuer is unreachable. */
+export const MAX_STALE_MS = 86_400_000
+
+export interface KeySetAge {
+  /** Monotonic times; undefined if it never happened. */
+  readonly triedMs: number | undefined
+  readonly fetchedMs: number | undefined
+}
+
+export interface KeySetPlan {
+  readonly fetch: boolean
+  /** Whether the cached keys may be used. */
+  readonly usable: boolean
+}
+
+/** `isKnown`: whether the cached set contains the requested key. */
+export function planKeySetFetch(
+  { triedMs, fetchedMs }: KeySetAge,
+  isKnown: boolean,
+  nowMs: number,
+): KeySetPlan {
+  const mayFetch = triedMs === undefined || nowMs - triedMs >= MIN_FETCH_INTERVAL_MS
+  const ageMs = fetchedMs === undefined ? Number.POSITIVE_INFINITY : nowMs - fetchedMs
+  return { fetch: mayFetch && (!isKnown || ageMs >= FRESH_MS), usable: ageMs < MAX_STALE_MS }
+}

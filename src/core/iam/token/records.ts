@@ -1,17 +1,19 @@
-/** What is kept about tokens and followed by every node: keys, credentials, issuers, and what was taken back. Plain data. */
+/** The token records that every node caches: the key ring, credentials, issuers and revocations. */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { PrincipalRef } from '../types.ts'
 
-/** All keys that the cluster itself signs with: one record, so that all nodes make one of what must be one. */
+/**
+ * The cluster's signing keys. It is a single record, so concurrent creation yields one key ring.
+ */
 export interface KeyringRecord {
-  /** The root key, once under each of the cluster's secrets. */
+  /** The root key, encrypted under each cluster secret. */
   readonly roots: readonly SealedRoot[]
   readonly keys: readonly SigningKeyRecord[]
 }
 
 export interface SealedRoot {
-  /** Names the secret, and tells nothing of it. */
+  /** A fingerprint of the cluster secret. */
   readonly secret: string
   readonly sealed: Bytes
 }
@@ -19,40 +21,39 @@ export interface SealedRoot {
 export interface SigningKeyRecord {
   readonly kid: string
   readonly signsFromMs: number
-  /** The public half of an Ed25519 pair, as JWK has it. */
+  /** The Ed25519 public key, as the JWK parameter `x`. */
   readonly publicX: string
-  /** The private half, under the root key. */
+  /** The private key, encrypted under the root key. */
   readonly sealed: Bytes
 }
 
-/** What a principal proves itself with: an API key, or a key pair of which only the public half is here. */
+/** An API key, or the public key of a client's key pair. */
 export interface CredentialRecord {
   readonly kind: 'api-key' | 'key-pair'
   readonly principal: PrincipalRef
-  /** For people: where it is used. */
   readonly label: string
-  /** The hash of the API key's secret, or the public half of the pair: 32 bytes both. */
+  /** The hash of the API key's secret, or the public key. Both have 32 bytes. */
   readonly proof: Bytes
-  /** What it is narrowed to, as `scope` writes it; empty: nothing. */
+  /** An OAuth scope; empty if unrestricted. */
   readonly scope: string
   readonly createdMs: number
-  /** The principal's latest revoke-all at creation (`Revocations.voidUntil`). */
-  readonly cut: number
-  /** 0: never. */
+  /** The principal's revocation epoch at creation (`Revocations.epochOf`). */
+  readonly epoch: number
+  /** 0 if it never expires. */
   readonly expiresMs: number
 }
 
-/** Whom else the cluster believes: an issuer of OpenID Connect. */
+/** A trusted external OpenID Connect issuer. */
 export interface IssuerRecord {
-  /** Byte for byte as its tokens say it. */
+  /** Must equal the `iss` claim exactly. */
   readonly issuer: string
-  /** Whom its tokens must be for: the client's id there. */
+  /** The client ID that its tokens must be issued to. */
   readonly audience: string
-  /** The claim that names the principal; `sub` is never given to another. */
+  /** The claim that identifies the principal. `sub` is safest, because it is never reassigned. */
   readonly subjectClaim: string
   /** Claims that a token must have, each with one of these values. */
   readonly required: readonly RequiredClaim[]
-  /** Addresses inside the house that it may be reached at, as `https://host:port`; all others must be public. */
+  /** Origins (`https://host:port`) that may resolve to private addresses. */
   readonly origins: readonly string[]
 }
 
@@ -61,20 +62,33 @@ export interface RequiredClaim {
   readonly values: readonly string[]
 }
 
-/** A token or a session, by its id. */
+/** The revocation of a token, session or credential. */
 export interface RevokedRecord {
-  /** From then on it would be over anyway. */
+  /** The record may be deleted after this time. */
   readonly untilMs: number
 }
 
-/** All that a principal was given until then is void. */
-export interface CutRecord {
+/** Revokes everything issued to a principal so far. `untilMs` is its new revocation epoch. */
+export interface RevokeAllRecord {
   readonly untilMs: number
 }
 
-export type TokenChange =
-  | { readonly of: 'keyring'; readonly id: string; readonly now: KeyringRecord | undefined }
-  | { readonly of: 'credential'; readonly id: string; readonly now: CredentialRecord | undefined }
-  | { readonly of: 'issuer'; readonly id: string; readonly now: IssuerRecord | undefined }
-  | { readonly of: 'revoked'; readonly id: string; readonly now: RevokedRecord | undefined }
-  | { readonly of: 'cut'; readonly id: string; readonly now: CutRecord | undefined }
+/** Record types by the kind in their storage keys. */
+export interface TokenRecordTypes {
+  readonly keyring: KeyringRecord
+  readonly credential: CredentialRecord
+  readonly issuer: IssuerRecord
+  readonly revoked: RevokedRecord
+  readonly cut: RevokeAllRecord
+}
+
+export type TokenRecordKind = keyof TokenRecordTypes
+
+/** A record was written, or deleted if `record` is undefined. */
+export type TokenChange = {
+  [K in TokenRecordKind]: {
+    readonly of: K
+    readonly id: string
+    readonly record: TokenRecordTypes[K] | undefined
+  }
+}[TokenRecordKind]

@@ -1,37 +1,37 @@
 /**
- * What a token is narrowed to, as OAuth's `scope` writes it: words with spaces between, each a pattern of actions, and
- * after an `@` a pattern of resources: `compute:vm:* chainfire:kv:read@key/app/*`. What a scope may not say stands there
- * as in an URI: `key/two%20words`.
- *
- * A token can be narrowed further and never widened: `isWithin` is the whole rule.
+ * OAuth scopes. A scope is a space-separated list of action patterns, each with an optional `@` and
+ * a percent-encoded resource pattern: `compute:vm:* chainfire:kv:read@key/app/*`.
  */
 
 import { MalformedPolicy } from '../pattern.ts'
-import { covers } from '../policy/coverage.ts'
-import { compilePermission } from '../rule.ts'
+import { compilePermission, covers } from '../rules.ts'
 import type { Permission } from '../types.ts'
 
-const WORDS_MAX = 64
-export const SCOPE_MAX = 4096
+const MAX_ENTRIES = 64
+const MAX_SCOPE_LENGTH = 4096
 
-/** Throws `MalformedPolicy`. No words at all are no scope: one written as nothing would read as no bound. */
-export function permissionsIn(scope: string): readonly Permission[] {
-  const words = scope.split(' ').filter((word) => word !== '')
-  if (scope.length > SCOPE_MAX || words.length === 0 || words.length > WORDS_MAX) {
-    throw new MalformedPolicy(`a scope has 1 to ${WORDS_MAX} words and ${SCOPE_MAX} characters`)
+/**
+ * Throws `MalformedPolicy`. An empty scope is invalid, because it would be stored as unrestricted.
+ */
+export function parseScope(scope: string): readonly Permission[] {
+  const entries = scope.split(' ').filter((entry) => entry !== '')
+  if (scope.length > MAX_SCOPE_LENGTH || entries.length === 0 || entries.length > MAX_ENTRIES) {
+    throw new MalformedPolicy(
+      `a scope must have 1 to ${MAX_ENTRIES} entries and at most ${MAX_SCOPE_LENGTH} characters`,
+    )
   }
-  return words.map(permissionIn)
+  return entries.map(parseEntry)
 }
 
-export const scopeOf = (permissions: readonly Permission[]): string =>
+export const formatScope = (permissions: readonly Permission[]): string =>
   permissions
     .flatMap(({ actions, resources }) =>
-      actions.flatMap((action) => resources.map((resource) => wordOf(action, resource))),
+      actions.flatMap((action) => resources.map((resource) => formatEntry(action, resource))),
     )
     .join(' ')
 
-/** Whether whoever is held to `inner` can do nothing that `outer` would not let through. Conditions are refused. */
-export function isWithin(inner: readonly Permission[], outer: readonly Permission[]): boolean {
+/** Whether `outer` permits everything that `inner` does. Conditional permissions never qualify. */
+export function isScopeWithin(inner: readonly Permission[], outer: readonly Permission[]): boolean {
   const bounds = outer.filter(({ condition }) => condition === undefined).map(compilePermission)
   return inner.every(
     ({ actions, resources, condition }) =>
@@ -40,23 +40,23 @@ export function isWithin(inner: readonly Permission[], outer: readonly Permissio
   )
 }
 
-function permissionIn(word: string): Permission {
-  const at = word.indexOf('@')
+function parseEntry(entry: string): Permission {
+  const at = entry.indexOf('@')
   const permission =
     at < 0
-      ? { actions: [word], resources: ['*'] }
-      : { actions: [word.slice(0, at)], resources: [decoded(word.slice(at + 1))] }
+      ? { actions: [entry], resources: ['*'] }
+      : { actions: [entry.slice(0, at)], resources: [decodeResource(entry.slice(at + 1))] }
   compilePermission(permission)
   return permission
 }
 
-const wordOf = (action: string, resource: string): string =>
+const formatEntry = (action: string, resource: string): string =>
   resource === '*' ? action : `${action}@${encodeURI(resource)}`
 
-function decoded(text: string): string {
+function decodeResource(text: string): string {
   try {
     return decodeURI(text)
   } catch {
-    throw new MalformedPolicy(`${JSON.stringify(text)} has a percent sign that means nothing`)
+    throw new MalformedPolicy(`${JSON.stringify(text)} has invalid percent-encoding`)
   }
 }

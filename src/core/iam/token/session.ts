@@ -1,25 +1,25 @@
 /**
- * A session: what one login gave, from its first refresh token to its last. Each use of a refresh token makes the next
- * generation; using an old one again means that two have it, and ends the session for both. But clients that ask twice at
- * once, or that lost the answer, are honest: for a moment the last one used gives the same successor again.
+ * Sessions with refresh token rotation (RFC 9700, 4.14). Each refresh advances the generation.
+ * Reuse of an old token suggests theft and ends the session, except that the previous token returns
+ * the same successor for a grace period, for clients that retry.
  */
 
 import type { PrincipalRef } from '../types.ts'
 
 export interface Session {
   readonly principal: PrincipalRef
-  /** Whom it was issued to, if another than the principal itself: a client by its id. */
+  /** The OAuth client that it was issued to. */
   readonly client: string
-  /** What its tokens are narrowed to, as `scope` writes it; empty: nothing. */
+  /** An OAuth scope; empty if unrestricted. */
   readonly scope: string
   readonly createdMs: number
-  /** The principal's latest revoke-all at login (`Revocations.voidUntil`). */
-  readonly cut: number
+  /** The principal's revocation epoch at login (`Revocations.epochOf`). */
+  readonly epoch: number
   readonly expiresMs: number
-  /** Of the refresh token that is good now. */
+  /** The generation of the current refresh token. */
   readonly generation: number
   readonly rotatedMs: number
-  /** Why it was ended; it stays until its time is over, so that its access tokens are known to be void. */
+  /** Why the session ended early. The record is kept until it expires. */
   readonly ended: SessionEnd | undefined
 }
 
@@ -27,22 +27,22 @@ export type SessionEnd = 'revoked' | 'reused'
 
 export const GRACE_MS = 10_000
 
-export type Refreshed =
-  /** The session as it must be written; the token of its generation is the successor. */
-  | { readonly is: 'rotated' | 'reused'; readonly session: Session }
-  /** The successor is there already: the token of the session's generation. */
-  | { readonly is: 'again' }
-  | { readonly is: 'over' }
+export type RefreshResult =
+  /** `session` must be stored. */
+  | { readonly type: 'rotated' | 'reused'; readonly session: Session }
+  /** A retry within the grace period: return the current generation's token. */
+  | { readonly type: 'retried' }
+  | { readonly type: 'expired' }
 
-/** What a refresh token of a generation is good for. That it is genuine is for others to find out. */
-export function refresh(session: Session, generation: number, nowMs: number): Refreshed {
-  if (session.ended !== undefined || nowMs >= session.expiresMs) return { is: 'over' }
+/** Decides the result of presenting a refresh token whose MAC has been verified. */
+export function rotateSession(session: Session, generation: number, nowMs: number): RefreshResult {
+  if (session.ended !== undefined || nowMs >= session.expiresMs) return { type: 'expired' }
   if (generation === session.generation) {
     const next = { ...session, generation: generation + 1, rotatedMs: nowMs }
-    return { is: 'rotated', session: next }
+    return { type: 'rotated', session: next }
   }
-  // A clock behind the one that rotated it is no reason to suspect anybody.
+  // A negative age is clock skew and counts as within the grace period.
   const isFresh = nowMs - session.rotatedMs < GRACE_MS
-  if (generation === session.generation - 1 && isFresh) return { is: 'again' }
-  return { is: 'reused', session: { ...session, ended: 'reused' } }
+  if (generation === session.generation - 1 && isFresh) return { type: 'retried' }
+  return { type: 'reused', session: { ...session, ended: 'reused' } }
 }

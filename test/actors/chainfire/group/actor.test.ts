@@ -42,27 +42,27 @@ test('concurrent writes share a log entry, each with its own revision and result
   const leader = await cluster.leader()
   for (const node of cluster.names) {
     await write(cluster, node, 'a', '0')
-    const { lastIndex, revision } = await cluster.answer(cluster.face(leader).status())
-    const face = cluster.face(node)
+    const { lastIndex, revision } = await cluster.resolve(cluster.router(leader).status())
+    const router = cluster.router(node)
     const orphan = put('b', 'of no lease')
     assert.ok(orphan.op === 'put')
     const calls = [
-      face.write(put('a', '1')),
-      face.write({ op: 'put', request: { ...orphan.request, lease: 99n } }),
-      face.write({
+      router.write(put('a', '1')),
+      router.write({ op: 'put', request: { ...orphan.request, lease: 99n } }),
+      router.write({
         op: 'put',
         request: { ...(put('a', '2') as typeof orphan).request, prevKv: true },
       }),
     ]
-    const [first, second, third] = await Promise.all(calls.map((call) => cluster.answer(call)))
+    const [first, second, third] = await Promise.all(calls.map((call) => cluster.resolve(call)))
     assert.equal(first?.ok && first.header.revision, revision + 1)
     assert.ok(second?.ok === false && 'error' in second, inspect(second))
     assert.equal(second.error, 'lease-not-found')
     assert.equal(third?.ok && third.header.revision, revision + 2)
     const { prevKv } = (unwrap(third as Outcome<CommandResult>) as { response: PutResponse })
       .response
-    assert.equal(prevKv && text(prevKv.value), '1', 'it sees the earlier write of its bundle')
-    const after = await cluster.answer(cluster.face(leader).status())
+    assert.equal(prevKv && text(prevKv.value), '1', 'it sees the earlier write of its batch')
+    const after = await cluster.resolve(cluster.router(leader).status())
     assert.equal(after.lastIndex, lastIndex + 1)
   }
 })
@@ -88,7 +88,7 @@ test('a transaction behaves the same on a follower and on the leader', async () 
     [follower, true],
     [leader, false],
   ] as const) {
-    const result = unwrap(await cluster.answer(cluster.face(node).write(txn)))
+    const result = unwrap(await cluster.resolve(cluster.router(node).write(txn)))
     assert.ok(result.op === 'txn')
     assert.equal(result.response.succeeded, succeeded)
   }
@@ -100,9 +100,9 @@ test('many writes of one turn share one persist and one append', async () => {
   const node = cluster.node(leader)
   const batchesBefore = (node.shard(1).inspect() as { batch: number }).batch
   const calls = Array.from({ length: 200 }, (_, index) =>
-    cluster.face(leader).write(put(`k${index}`, 'v')),
+    cluster.router(leader).write(put(`k${index}`, 'v')),
   )
-  const outcomes = await cluster.answer(Promise.all(calls))
+  const outcomes = await cluster.resolve(Promise.all(calls))
   assert.ok(outcomes.every((outcome) => outcome.ok))
   const batches = (node.shard(1).inspect() as { batch: number }).batch - batchesBefore
   assert.ok(batches <= 4, `${batches} batches for 200 writes`)
@@ -139,21 +139,21 @@ test('a write that was replicated before the leader crashed succeeds under the n
 
 test('a write waits for a leader to be elected', async () => {
   const cluster = new InlineCluster({ nodes: 3 })
-  const call = cluster.face(cluster.names[0] as NodeName).write(put('early', 'bird'))
-  unwrap(await cluster.answer(call))
+  const call = cluster.router(cluster.names[0] as NodeName).write(put('early', 'bird'))
+  unwrap(await cluster.resolve(call))
 })
 
 test('without a quorum a write times out and only serializable reads succeed', async () => {
   const cluster = new InlineCluster({ nodes: 3 })
   const leader = await cluster.leader()
   for (const name of cluster.names) if (name !== leader) cluster.crash(name)
-  const outcome = await cluster.answer(cluster.face(leader).write(put('k', 'v')))
+  const outcome = await cluster.resolve(cluster.router(leader).write(put('k', 'v')))
   assert.ok(!outcome.ok && 'unavailable' in outcome, inspect(outcome))
   assert.ok(['leader-changed', 'timeout'].includes(outcome.unavailable), outcome.unavailable)
-  const reading = await cluster.answer(cluster.face(leader).range(range('k')))
+  const reading = await cluster.resolve(cluster.router(leader).range(range('k')))
   assert.ok(!reading.ok)
   const local = unwrap(
-    await cluster.answer(cluster.face(leader).range(range('k', { serializable: true }))),
+    await cluster.resolve(cluster.router(leader).range(range('k', { serializable: true }))),
   )
   assert.equal(local.count, 0)
 })
@@ -197,13 +197,13 @@ test('history beyond the retention limit is compacted automatically', async () =
   assert.equal(await read(cluster, leader, 'k0'), 'v98')
 })
 
-test('a founder with an empty disk rejects requests while it is alone, and never runs them later', async () => {
+test('an initial member with an empty disk rejects requests while it is alone, and never runs them later', async () => {
   const cluster = new InlineCluster({ nodes: 3 })
   const [alone, ...others] = cluster.names as [NodeName, ...NodeName[]]
   for (const name of others) cluster.crash(name)
-  const face = cluster.face(alone)
-  const calls = [face.range(range('k', { serializable: true })), face.write(put('k', 'v'))]
-  for (const outcome of await cluster.answer(Promise.all<Outcome<unknown>>(calls))) {
+  const router = cluster.router(alone)
+  const calls = [router.range(range('k', { serializable: true })), router.write(put('k', 'v'))]
+  for (const outcome of await cluster.resolve(Promise.all<Outcome<unknown>>(calls))) {
     assert.deepEqual(outcome, { ok: false, unavailable: 'no-leader' })
   }
   for (const name of others) cluster.start(name)
@@ -245,14 +245,14 @@ const sum = (numbers: Iterable<number>): number => [...numbers].reduce((a, b) =>
 
 test('a follower limits the forwarded bytes in flight, and all writes succeed', async () => {
   const peak = { bytes: 0 }
-  const cluster = new InlineCluster({ nodes: 3, watchKind: measureForwards(peak) })
+  const cluster = new InlineCluster({ nodes: 3, wrapActor: measureForwards(peak) })
   const leader = await cluster.leader()
   const follower = cluster.names.find((name) => name !== leader) as NodeName
   const value = randomBytes(75_000).toString('base64')
   const calls = Array.from({ length: 30 }, (_, i) =>
-    cluster.face(follower).write(put(`big${i}`, value)),
+    cluster.router(follower).write(put(`big${i}`, value)),
   )
-  for (const outcome of await cluster.answer(Promise.all(calls))) unwrap(outcome)
+  for (const outcome of await cluster.resolve(Promise.all(calls))) unwrap(outcome)
   assert.ok(peak.bytes > 500_000 && peak.bytes < 800_000, `${peak.bytes} bytes in flight`)
 })
 
@@ -261,7 +261,7 @@ test('the log is also compacted by size', async () => {
   const leader = await cluster.leader()
   const value = 'v'.repeat(1024 * 1024)
   for (let i = 0; i < 30; i++)
-    unwrap(await cluster.answer(cluster.face(leader).write(put('a', value))))
+    unwrap(await cluster.resolve(cluster.router(leader).write(put('a', value))))
   const { firstIndex, lastIndex } = cluster.group(leader).raft.status()
   assert.ok(firstIndex > 1, 'the log is compacted')
   assert.ok(lastIndex - firstIndex >= 15, 'entries are kept for slow followers')
@@ -286,15 +286,15 @@ const delayForwards =
   })
 
 for (const [replies, expectation] of [
-  [true, 'is sent to the next leader once, even if the refusal is late'],
+  [true, 'is sent to the next leader once, even if the rejection is late'],
   [false, 'fails with "leader changed" if there is no reply'],
 ] as const) {
   test(`a write forwarded during a leadership transfer ${expectation}`, async () => {
     const gate = { closed: true }
-    const cluster = new InlineCluster({ nodes: 3, watchKind: delayForwards(gate) })
+    const cluster = new InlineCluster({ nodes: 3, wrapActor: delayForwards(gate) })
     const leader = await cluster.leader()
     const [follower, next] = cluster.names.filter((name) => name !== leader) as [NodeName, NodeName]
-    const call = cluster.face(follower).write(put('k', 'v'))
+    const call = cluster.router(follower).write(put('k', 'v'))
     await cluster.world.advance(1)
     await cluster.ask(leader, groupActor.ref(leader, CHAINFIRE), {
       kind: 'transfer-leader',
@@ -303,7 +303,7 @@ for (const [replies, expectation] of [
     await cluster.world.advance(200)
     assert.equal(await cluster.leader(), next)
     gate.closed = !replies
-    const outcome = await cluster.answer(call)
+    const outcome = await cluster.resolve(call)
     if (replies) unwrap(outcome)
     else assert.deepEqual(outcome, { ok: false, unavailable: 'leader-changed' })
     assert.equal((await cluster.status(next)).revision, replies ? 2 : 1)

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { bundleOf, encodeCommand } from '../../../../src/actors/chainfire/command.ts'
+import { encodeBatch, encodeCommand } from '../../../../src/actors/chainfire/command.ts'
 import { hostLimits } from '../../../../src/actors/chainfire/group/replica.ts'
 import { needsSpace } from '../../../../src/actors/chainfire/group/writes.ts'
 import { GROUP_LIMITS } from '../../../../src/actors/options.ts'
@@ -64,10 +64,10 @@ test('N2 on a nearly full disk only commands that free space are admitted, down 
   assert.equal(admissionWith({ freeBytes: 100 * MIB }).check(remove), 'no-space')
 })
 
-test('N2 the commands of a bundle are checked too', () => {
+test('N2 the commands of a batch are checked too', () => {
   const { checkEncoded } = admissionWith({ freeBytes: 200 * MIB })
   const many = (command: Command): Bytes =>
-    bundleOf(Array.from({ length: 200 }, () => encodeCommand(command)))
+    encodeBatch(Array.from({ length: 200 }, () => encodeCommand(command)))
   assert.equal(checkEncoded(many(remove)), undefined)
   assert.equal(checkEncoded(many(put('k', 'v'))), 'no-space')
 })

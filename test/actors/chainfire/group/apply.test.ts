@@ -1,4 +1,4 @@
-/** Chainfire's apply path under arbitrary commands: bundles, decoding, stored values, watches and restarts. */
+/** Chainfire's apply path under arbitrary commands: batches, decoding, stored values, watches and restarts. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,28 +16,28 @@ import { put, range, watchFrom } from '../../../support/requests.ts'
 
 const ALL = { rangeEnd: Uint8Array.of(0) }
 /** Without a cache, apply reads every value from the store. */
-const limits = { valueCacheBytes: 1, scrubVersions: 2 }
+const limits = { valueCacheBytes: 1, compactionBatchLimit: 2 }
 
-test('P1 no sequence of bundles makes an actor throw or members diverge', async () => {
-  const bundles = fc.array(fc.array(acceptedCommand, { maxLength: 5 }), { minLength: 8 })
+test('P1 no sequence of batches makes an actor throw or members diverge', async () => {
+  const batches = fc.array(fc.array(acceptedCommand, { maxLength: 5 }), { minLength: 8 })
   await fc.assert(
-    fc.asyncProperty(bundles, async (rounds) => {
+    fc.asyncProperty(batches, async (rounds) => {
       const log = new ErrorLog()
       const cluster = new InlineCluster({ nodes: 2, limits, log })
       await cluster.leader()
       const [first, second] = cluster.names as [NodeName, NodeName]
-      const stream = cluster.face(second).watch(1 << 30, () => {})
+      const stream = cluster.router(second).watch(1 << 30, () => {})
       stream.create(watchFrom('\0', 1, { ...ALL, prevKv: true }))
       for (const commands of rounds) {
-        const face = cluster.face(first)
-        const outcomes = await cluster.answer(Promise.all(commands.map(face.write)))
+        const router = cluster.router(first)
+        const outcomes = await cluster.resolve(Promise.all(commands.map(router.write)))
         for (const outcome of outcomes) assert.ok(!('unavailable' in outcome), log.text)
       }
       stream.create(watchFrom('\0', 1, { ...ALL, prevKv: true }))
       await cluster.world.advance(300)
       cluster.start(second)
       await cluster.leader()
-      const read = (name: NodeName) => cluster.answer(cluster.face(name).range(range('\0', ALL)))
+      const read = (name: NodeName) => cluster.resolve(cluster.router(name).range(range('\0', ALL)))
       assert.deepEqual(await read(second), await read(first))
       assert.equal(cluster.group(second).kv.stateHash(), cluster.group(first).kv.stateHash())
       assert.equal(log.text, '')
@@ -49,9 +49,9 @@ test('P1 no sequence of bundles makes an actor throw or members diverge', async 
 test('P2 a command that members could not decode never reaches the log', async () => {
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 1, log })
-  const face = cluster.face(await cluster.leader())
+  const router = cluster.router(await cluster.leader())
   const write = async (command: Command) => {
-    const outcome = await cluster.answer(face.write(command))
+    const outcome = await cluster.resolve(router.write(command))
     return 'unavailable' in outcome ? outcome.unavailable : outcome.ok
   }
   const txnOf = (...ops: RequestOp[]): Command => ({ op: 'txn', request: txn([], ops) })

@@ -1,9 +1,9 @@
-/** When the disk space of scrubbed versions is reclaimed. */
+/** Reclaiming the disk space of compacted versions. */
 
-import { revisionKey } from '../../../../src/actors/chainfire/rows/keys.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SpaceReclaimer } from '../../../../src/actors/chainfire/group/compactor.ts'
+import { revisionKey } from '../../../../src/actors/chainfire/rows.ts'
 import { groupId } from '../../../../src/base/ids.ts'
 import { GroupKeys } from '../../../../src/storage/keyspace.ts'
 import type { KeyRange } from '../../../../src/storage/store.ts'
@@ -17,14 +17,16 @@ test('space is reclaimed once many versions are dead and enough was written', ()
     createTimer: (callback: () => void) => ({ pending: false, start: callback, cancel: () => {} }),
   }
   const reclaimer = new SpaceReclaimer(context, keys, 1000)
-  const scrub = (from: number, to: number): KeyRange[] => {
+  const compact = (from: number, to: number): KeyRange[] => {
     const versions = Array.from({ length: to - from }, (_, i) => ({ main: from + i, sub: 0 }))
     reclaimer.countDead(versions, 100)
-    reclaimer.onScrubbed()
+    reclaimer.onCompacted()
     return compacted.splice(0)
   }
   reclaimer.countApplied(5000)
-  assert.deepEqual(scrub(10, 20), [], 'only 10 dead versions for 100 live keys')
-  assert.deepEqual(scrub(30, 50), [{ from: revisionKey(keys, 10, 0), to: revisionKey(keys, 50, 0) }])
-  assert.deepEqual(scrub(50, 90), [], 'nothing was written since the last time')
+  assert.deepEqual(compact(10, 20), [], 'only 10 dead versions for 100 live keys')
+  assert.deepEqual(compact(30, 50), [
+    { from: revisionKey(keys, 10, 0), to: revisionKey(keys, 50, 0) },
+  ])
+  assert.deepEqual(compact(50, 90), [], 'nothing was written since the last time')
 })

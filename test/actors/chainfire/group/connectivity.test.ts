@@ -24,7 +24,7 @@ test('T9 a follower reports a lost connection if its leader was silent during th
   assert.equal(connectivity.timeoutReason(5000, following), 'timeout')
   connectivity.onSilent(two)
   assert.equal(connectivity.timeoutReason(5000, following), 'timeout-disconnected')
-  connectivity.onHeard(two, 6000)
+  connectivity.onConnected(two, 6000)
   assert.equal(connectivity.timeoutReason(5000, following), 'timeout-disconnected')
   assert.equal(connectivity.timeoutReason(6500, following), 'timeout')
 })

@@ -13,7 +13,7 @@ export function unwrap<T>(outcome: Outcome<T>): T {
 }
 
 export const write = async (cluster: InlineCluster, node: NodeName, key: string, value: string) =>
-  unwrap(await cluster.answer(cluster.face(node).write(put(key, value))))
+  unwrap(await cluster.resolve(cluster.router(node).write(put(key, value))))
 
 export async function read(
   cluster: InlineCluster,
@@ -21,6 +21,6 @@ export async function read(
   key: string,
   options = { serializable: false },
 ): Promise<string | undefined> {
-  const [kv] = unwrap(await cluster.answer(cluster.face(node).range(range(key, options)))).kvs
+  const [kv] = unwrap(await cluster.resolve(cluster.router(node).range(range(key, options)))).kvs
   return kv && text(kv.value)
 }

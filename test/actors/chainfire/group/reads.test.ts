@@ -1,4 +1,4 @@
-/** Read-only transactions, and compactions that wait for the scrub. */
+/** Read-only transactions, and waiting for a physical compaction. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,7 +16,7 @@ const readOnlyTxn = (serializable: boolean, ...keys: readonly string[]): TxnRequ
 })
 
 const values = async (cluster: InlineCluster, node: NodeName, request: TxnRequest) => {
-  const response = unwrap(await cluster.answer(cluster.face(node).view(request)))
+  const response = unwrap(await cluster.resolve(cluster.router(node).readTxn(request)))
   return response.responses.map((result) => {
     assert.ok(result.op === 'range')
     return result.response.kvs.map((kv) => text(kv.value)).join()
@@ -26,9 +26,9 @@ const values = async (cluster: InlineCluster, node: NodeName, request: TxnReques
 test('X11 every member serves a linearizable read-only transaction without a log entry', async () => {
   const cluster = new InlineCluster({ nodes: 3 })
   const leader = await cluster.leader()
-  unwrap(await cluster.answer(cluster.face(leader).write(put('a', '1'))))
+  unwrap(await cluster.resolve(cluster.router(leader).write(put('a', '1'))))
   for (let i = 0; i < 5; i++) {
-    unwrap(await cluster.answer(cluster.face(leader).write(put('b', `${i}`))))
+    unwrap(await cluster.resolve(cluster.router(leader).write(put('b', `${i}`))))
     const { lastIndex } = await cluster.status(leader)
     for (const name of cluster.names) {
       assert.deepEqual(await values(cluster, name, readOnlyTxn(false, 'a', 'b', 'c')), [
@@ -44,24 +44,24 @@ test('X11 every member serves a linearizable read-only transaction without a log
 test('X11 without a quorum only a transaction of serializable ranges succeeds', async () => {
   const cluster = new InlineCluster({ nodes: 3 })
   const leader = await cluster.leader()
-  unwrap(await cluster.answer(cluster.face(leader).write(put('a', '1'))))
+  unwrap(await cluster.resolve(cluster.router(leader).write(put('a', '1'))))
   for (const name of cluster.names) if (name !== leader) cluster.crash(name)
-  const lost = await cluster.answer(cluster.face(leader).view(readOnlyTxn(false, 'a')))
+  const lost = await cluster.resolve(cluster.router(leader).readTxn(readOnlyTxn(false, 'a')))
   assert.ok(!lost.ok && 'unavailable' in lost, inspect(lost))
   assert.deepEqual(await values(cluster, leader, readOnlyTxn(true, 'a')), ['1'])
 })
 
 test('K16 a physical compaction completes once the superseded rows are deleted', async () => {
-  const limits = { scrubVersions: 10, scrubPauseMs: 50 }
+  const limits = { compactionBatchLimit: 10, compactionPauseMs: 50 }
   const cluster = new InlineCluster({ nodes: 1, limits })
   const leader = await cluster.leader()
-  const face = cluster.face(leader)
-  for (let i = 0; i < 60; i++) unwrap(await cluster.answer(face.write(put('a', `${i}`))))
+  const router = cluster.router(leader)
+  for (let i = 0; i < 60; i++) unwrap(await cluster.resolve(router.write(put('a', `${i}`))))
   const { revision } = await cluster.status(leader)
-  unwrap(await cluster.answer(face.write({ op: 'compact', revision })))
+  unwrap(await cluster.resolve(router.write({ op: 'compact', revision })))
   const { kv } = cluster.group(leader)
-  assert.ok(kv.scrubbedRevision < revision, 'the scrub is still running')
-  unwrap(await cluster.answer(face.scrubbed(revision)))
-  assert.equal(kv.scrubbedRevision, revision)
-  unwrap(await cluster.answer(face.scrubbed(revision)))
+  assert.ok(kv.finishedCompactRevision < revision, 'the physical compaction is still running')
+  unwrap(await cluster.resolve(router.waitForCompaction(revision)))
+  assert.equal(kv.finishedCompactRevision, revision)
+  unwrap(await cluster.resolve(router.waitForCompaction(revision)))
 })

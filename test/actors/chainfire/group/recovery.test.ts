@@ -8,7 +8,7 @@ import {
   groupActor,
 } from '../../../../src/actors/chainfire/group/protocol.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
-import { NOOP_LOG } from '../../../../src/base/ports/log.ts'
+import { NOOP_LOG } from '../../../../src/base/ports.ts'
 import { CHAINFIRE, InlineCluster } from '../../../support/inline-cluster.ts'
 import { read, write } from './helpers.ts'
 
@@ -22,8 +22,8 @@ async function withLaggingFollower() {
   const cluster = new InlineCluster({ nodes: 3, limits: LIMITS })
   const leader = await cluster.leader()
   const follower = cluster.names.find((name) => name !== leader) as NodeName
-  await cluster.answer(
-    cluster.face(leader).write({ op: 'lease-grant', id: 9n, ttl: 600, owner: 'acme/shop' }),
+  await cluster.resolve(
+    cluster.router(leader).write({ op: 'lease-grant', id: 9n, ttl: 600, owner: 'acme/shop' }),
   )
   cluster.crash(follower)
   // The leader keeps a follower's entries until it knows that the follower is down.
@@ -36,7 +36,7 @@ function assertSameState(cluster: InlineCluster, a: NodeName, b: NodeName): void
   const [one, other] = [cluster.group(a).kv, cluster.group(b).kv]
   assert.deepEqual(other.meta(), one.meta())
   assert.deepEqual([...other.leases()], [...one.leases()])
-  other.audit()
+  other.checkInvariants()
 }
 
 test('a follower whose entries were compacted catches up by snapshot', async () => {
@@ -96,7 +96,7 @@ test('voters change through a joint configuration, and leadership can be transfe
   const group = groupActor.ref(leader, CHAINFIRE)
   const change = async (...steps: GroupChangeStep[]) => {
     const result = await cluster.ask(leader, group, { kind: 'change-members', steps })
-    assert.deepEqual(result, { ok: true, value: { refusal: undefined } })
+    assert.deepEqual(result, { ok: true, value: { rejection: undefined } })
     await cluster.world.advance(1000)
   }
   await change({ step: 'demote', node: a })
@@ -159,7 +159,7 @@ test('messages from a member with a different data directory are rejected', asyn
   cluster.crash(copied)
   cluster.start(copied, { incarnation: 'a copy' })
   await cluster.world.advance(5000)
-  assert.ok(cluster.marks.has('group.stranger-refused'))
+  assert.ok(cluster.marks.has('group.incarnation-rejected'))
   assert.match(cluster.node(copied).fatalReason, /another data directory/)
   assert.notEqual(
     (await cluster.status(leader)).role,

@@ -1,11 +1,18 @@
-import { revisionKey } from '../../../../src/actors/chainfire/rows/keys.ts'
+/** Encoding of leases, the applied state and batches of writes. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { kvOp, kvOps, readLease, readMeta } from '../../../../src/actors/chainfire/rows/kv.ts'
-import { RevisionRows } from '../../../../src/actors/chainfire/rows/revision-rows.ts'
+import {
+  kvOp,
+  kvOps,
+  RevisionRows,
+  readLease,
+  readMeta,
+  revisionKey,
+} from '../../../../src/actors/chainfire/rows.ts'
 import { groupId } from '../../../../src/base/ids.ts'
-import type { KvWrite, VersionWrite } from '../../../../src/core/chainfire/kv/applied.ts'
+import type { KvWrite, VersionWrite } from '../../../../src/core/chainfire/kv/types.ts'
 import { GroupKeys } from '../../../../src/storage/keyspace.ts'
 import { MemoryStore } from '../../../../src/storage/memory/memory-store.ts'
 import type { Row, Store } from '../../../../src/storage/store.ts'
@@ -26,7 +33,7 @@ const leases = async (store: Store): Promise<readonly Row[]> =>
   (await scan(store, keys.section('e'))).rows
 
 describe("Chainfire's rows on disk", () => {
-  it('drops what is dropped', async () => {
+  it('a revoked lease deletes its row', async () => {
     const store = await stored([
       { row: 'lease', lease: { id: 1n, granted: 3, ttl: 2, remaining: 0, owner: '' } },
       { row: 'lease-drop', id: 1n },
@@ -34,7 +41,7 @@ describe("Chainfire's rows on disk", () => {
     assert.equal((await leases(store)).length, 0)
   })
 
-  it('makes as many operations of a slice as it needs rows, its state the last of them', () => {
+  it('a batch of writes produces one operation per row, with the applied state last', () => {
     const version = (main: number): VersionWrite => ({
       row: 'tombstone',
       at: { main, sub: 0 },
@@ -45,7 +52,7 @@ describe("Chainfire's rows on disk", () => {
       appliedTerm: 2,
       revision: 3,
       compactRevision: 1,
-      scrubbedRevision: 1,
+      finishedCompactRevision: 1,
       hash: 0,
     }
     const writes: KvWrite[] = [version(2), version(3), { row: 'meta', meta }]
@@ -56,7 +63,7 @@ describe("Chainfire's rows on disk", () => {
     )
   })
 
-  it('reads back leases of any 64-bit id', async () => {
+  it('leases round-trip with any 64-bit ID', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
@@ -70,13 +77,13 @@ describe("Chainfire's rows on disk", () => {
     )
   })
 
-  it('reads back the applied state, also of a store never compacted', async () => {
+  it('the applied state round-trips, including that of an uncompacted store', async () => {
     const meta = {
       appliedIndex: 10,
       appliedTerm: 2,
       revision: 8,
       compactRevision: -1,
-      scrubbedRevision: -1,
+      finishedCompactRevision: -1,
       hash: 123,
     }
     const store = await stored([{ row: 'meta', meta }])

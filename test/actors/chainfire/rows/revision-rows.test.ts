@@ -1,14 +1,21 @@
-import { revisionKey } from '../../../../src/actors/chainfire/rows/keys.ts'
+/** Packing of versions into rows, and their physical compaction. */
+
 import assert from 'node:assert/strict'
 import { describe, it, test } from 'node:test'
 import fc from 'fast-check'
-import { pairAmong, readRevisions } from '../../../../src/actors/chainfire/rows/revision-block.ts'
-import { RevisionRows } from '../../../../src/actors/chainfire/rows/revision-rows.ts'
+import {
+  findKeyValue,
+  RevisionRows,
+  readRevisions,
+  revisionKey,
+} from '../../../../src/actors/chainfire/rows.ts'
 import { groupId } from '../../../../src/base/ids.ts'
-import type { VersionWrite } from '../../../../src/core/chainfire/kv/applied.ts'
-import type { HistoryRow } from '../../../../src/core/chainfire/kv/machine.ts'
-import type { KeyValue } from '../../../../src/core/chainfire/kv/types.ts'
-import { compareRevisions, type RevisionId } from '../../../../src/core/chainfire/mvcc/revision.ts'
+import type {
+  KeyValue,
+  StoredVersion,
+  VersionWrite,
+} from '../../../../src/core/chainfire/kv/types.ts'
+import { compareRevisions, type RevisionId } from '../../../../src/core/chainfire/mvcc/key-index.ts'
 import { GroupKeys } from '../../../../src/storage/keyspace.ts'
 import { MemoryStore } from '../../../../src/storage/memory/memory-store.ts'
 import { CorruptRecord } from '../../../../src/storage/record.ts'
@@ -37,7 +44,7 @@ const puts = (from: number, to: number, bytes = 2): VersionWrite[] =>
   Array.from({ length: to - from + 1 }, (_, i) => put(from + i, 0, bytes))
 const nameOf = ({ main, sub }: RevisionId): string => `${main}.${sub}`
 
-/** A store and the revisions table in it. */
+/** A revisions table in a memory store. */
 class Table {
   readonly store = new MemoryStore()
   rows = new RevisionRows(keys)
@@ -46,7 +53,7 @@ class Table {
     return commit(this.store, this.rows.append(versions))
   }
 
-  /** What lies there, row by row. */
+  /** Returns the stored versions of each row. */
   async content(): Promise<string[][]> {
     const { rows } = await scan(this.store, keys.section('R'))
     return rows.map((row) => readRevisions(keys, ...row).map(({ at }) => nameOf(at)))
@@ -54,31 +61,34 @@ class Table {
 
   find(at: RevisionId): KeyValue {
     const key = this.rows.keyOf(at)
-    return pairAmong(readRevisions(keys, key, this.store.get(key)), at)
+    return findKeyValue(readRevisions(keys, key, this.store.get(key)), at)
   }
 
-  /** Clears as many rows as hold so many versions; false when none is due. */
-  async clear(versions: number, living: ReadonlySet<string>): Promise<boolean> {
-    const due = this.rows.due(versions)
-    const found = due
+  /**
+   * Runs one compaction step over about `versions` versions. Returns false if no row has dead
+   * versions.
+   */
+  async compact(versions: number, live: ReadonlySet<string>): Promise<boolean> {
+    const compactable = this.rows.compactable(versions)
+    const found = compactable
       .filter(({ dead }) => !dead)
       .map(({ first }) => this.store.get(revisionKey(keys, first.main, first.sub)))
     await commit(
       this.store,
-      this.rows.clear(due, found, ({ at }) => living.has(nameOf(at))),
+      this.rows.compact(compactable, found, ({ at }) => live.has(nameOf(at))),
     )
-    return due.length > 0
+    return compactable.length > 0
   }
 
-  async restarted(): Promise<HistoryRow[]> {
+  async restarted(): Promise<StoredVersion[]> {
     this.rows = new RevisionRows(keys)
     const { rows } = await scan(this.store, keys.section('R'))
-    return rows.flatMap((row) => this.rows.found(row))
+    return rows.flatMap((row) => this.rows.load(row))
   }
 }
 
 describe('the revisions table', () => {
-  it('keeps versions written together in one row, and reads them back whole', async () => {
+  it('packs versions that are written together into one row, and reads them back', async () => {
     const table = new Table()
     await table.append(put(7), put(7, 1), deleted(8))
     assert.deepEqual(await table.content(), [['7.0', '7.1', '8.0']])
@@ -90,7 +100,7 @@ describe('the revisions table', () => {
     assert.deepEqual(table.find({ main: 7, sub: 1 }), kv)
   })
 
-  it('begins another row when one is full, also within one revision', async () => {
+  it('starts a new row when one is full, even within a revision', async () => {
     const table = new Table()
     await table.append(
       put(2, 0, 20_000),
@@ -104,7 +114,7 @@ describe('the revisions table', () => {
     assert.equal(table.find({ main: 3, sub: 0 }).value.length, 80_000)
   })
 
-  it('gives the rows between two revisions, the one that reaches over the first included', async () => {
+  it('returns the rows of a revision range, including one that starts before it', async () => {
     const table = new Table()
     await table.append(...puts(2, 5))
     await table.append(...puts(6, 9))
@@ -118,17 +128,17 @@ describe('the revisions table', () => {
     assert.equal(all.rows.length, 3)
   })
 
-  it('never takes a tombstone for a pair, and names what is missing', async () => {
+  it('reports a tombstone or a missing version as corruption', async () => {
     const table = new Table()
     await table.append(deleted(7))
     assert.throws(() => table.find({ main: 7, sub: 0 }), CorruptRecord)
     assert.throws(() => table.find({ main: 9, sub: 0 }), /version 9\.0 is missing/)
     await commit(table.store, [{ type: 'delete', key: revisionKey(keys, 7, 0) }])
-    assert.throws(() => table.find({ main: 7, sub: 0 }), /versions from revision 7 are missing/)
+    assert.throws(() => table.find({ main: 7, sub: 0 }), /row of revision 7 is missing/)
   })
 })
 
-test('rows lose their dead versions in order, whatever dies, and a restart finds the same ones', async () => {
+test('compacts rows in order for any set of dead versions, and a restart loads the same rows', async () => {
   const batches = fc.array(fc.tuple(fc.integer({ min: 1, max: 9 }), fc.constantFrom(2, 3000)), {
     maxLength: 8,
   })
@@ -141,33 +151,33 @@ test('rows lose their dead versions in order, whatever dies, and a restart finds
   await fc.assert(
     fc.asyncProperty(program, async (rounds) => {
       const table = new Table()
-      const living = new Map<string, RevisionId>()
+      const live = new Map<string, RevisionId>()
       let main = 1
-      for (const [appended, dying, step] of rounds) {
+      for (const [appended, deadIndexes, step] of rounds) {
         for (const [count, bytes] of appended) {
           const versions = puts(main + 1, main + count, bytes)
-          for (const { at } of versions) living.set(nameOf(at), at)
+          for (const { at } of versions) live.set(nameOf(at), at)
           await table.append(...versions)
           main += count
         }
-        const dead = new Set(dying.map((n) => [...living.keys()][n]))
-        const versions = [...dead].flatMap((name) => living.get(name ?? '') ?? [])
-        table.rows.died(versions)
-        for (const at of versions) living.delete(nameOf(at))
-        while (await table.clear(step, new Set(living.keys()))) {
-          // Whatever is left of the dead lies behind what was cleared.
-          const left = (await table.content()).flat()
-          const gone = versions.filter((at) => !left.includes(nameOf(at)))
-          const kept = versions.filter((at) => left.includes(nameOf(at)))
-          assert.ok(gone.every((a) => kept.every((b) => compareRevisions(a, b) < 0)))
+        const dead = new Set(deadIndexes.map((n) => [...live.keys()][n]))
+        const versions = [...dead].flatMap((name) => live.get(name ?? '') ?? [])
+        table.rows.markDead(versions)
+        for (const at of versions) live.delete(nameOf(at))
+        while (await table.compact(step, new Set(live.keys()))) {
+          // The remaining dead versions are all after the compacted rows.
+          const remaining = (await table.content()).flat()
+          const removed = versions.filter((at) => !remaining.includes(nameOf(at)))
+          const kept = versions.filter((at) => remaining.includes(nameOf(at)))
+          assert.ok(removed.every((a) => kept.every((b) => compareRevisions(a, b) < 0)))
         }
-        assert.deepEqual((await table.content()).flat(), [...living.keys()])
-        for (const at of living.values()) assert.equal(table.find(at).modRevision, at.main)
+        assert.deepEqual((await table.content()).flat(), [...live.keys()])
+        for (const at of live.values()) assert.equal(table.find(at).modRevision, at.main)
         if (step % 2 === 0) {
           const found = await table.restarted()
           assert.deepEqual(
             found.map(({ at }) => nameOf(at)),
-            [...living.keys()],
+            [...live.keys()],
           )
         }
       }
@@ -176,16 +186,16 @@ test('rows lose their dead versions in order, whatever dies, and a restart finds
   )
 })
 
-test('few rows are written anew in one go, and many are dropped', () => {
-  const dueWith = (dead: number): number => {
+test('limits the rows rewritten in one step, but not the rows deleted', () => {
+  const compactableWith = (dead: number): number => {
     const rows = new RevisionRows(keys)
     for (let main = 2; main < 600; main += 2) {
       const versions = puts(main, main + 1)
       rows.append(versions)
-      rows.died(versions.slice(0, dead).map(({ at }) => at))
+      rows.markDead(versions.slice(0, dead).map(({ at }) => at))
     }
-    return rows.due(1000).length
+    return rows.compactable(1000).length
   }
-  assert.equal(dueWith(1), 64)
-  assert.equal(dueWith(2), 299)
+  assert.equal(compactableWith(1), 64)
+  assert.equal(compactableWith(2), 299)
 })

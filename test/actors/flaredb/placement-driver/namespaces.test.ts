@@ -23,7 +23,7 @@ async function setUp() {
         load: { peers: 0, leaders: 0, bytes: 0, freeBytes: 2 ** 40, writes: 0, reads: 0 },
         driverEpoch: 0,
         reports: [],
-        left: [],
+        steppedDown: [],
         orphans: [],
       },
       node,

@@ -122,7 +122,7 @@ test('an administrator can split a region, transfer its leader and have it expla
   await driver.until('the target leads', async () => (await driver.region(id)).leader === to)
   const { verdicts } = await driver.call({ kind: 'explain-region', region: id })
   const replicaChecker = verdicts.find(({ rule }) => rule === 'enough-replicas')
-  assert.match(replicaChecker?.reason ?? '', /3 replicas, as it should/)
+  assert.match(replicaChecker?.reason ?? '', /3 replicas, as configured/)
   assert.ok(verdicts.every(({ acts }) => !acts))
   const moved = await driver.ask(operator(id, { action: 'move', from: to, to: nodeName('n9') }))
   assert.match(errorOf(moved).text, /n9 cannot accept a replica; no store can/)

@@ -8,10 +8,14 @@ import {
   type WriteOutcome,
 } from '../../../../src/actors/chainfire/system/requests.ts'
 import { StateWriter } from '../../../../src/actors/flaredb/placement-driver/persistence.ts'
-import type { Change } from '../../../../src/core/flaredb/placement/records.ts'
+import type { StateChange } from '../../../../src/core/flaredb/placement/records.ts'
 import { regionId } from '../../../../src/core/flaredb/region/types.ts'
 
-const deletion = (id: number): Change => ({ of: 'region', id: regionId(id), now: undefined })
+const deletion = (id: number): StateChange => ({
+  type: 'region',
+  id: regionId(id),
+  value: undefined,
+})
 
 /** A writer whose transactions the test completes. */
 class Fixture {

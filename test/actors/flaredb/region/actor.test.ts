@@ -14,7 +14,7 @@ import {
   FIRST,
   put,
   RegionCluster,
-  refusalOf,
+  rejectionOf,
   replyOf,
   scanAll,
 } from '../../../support/region-cluster.ts'
@@ -22,7 +22,8 @@ import {
 const isQuiescent = (cluster: RegionCluster): boolean =>
   cluster.names.every((name) => cluster.peer(name)?.status.quiescent === true)
 
-const write = (...ops: ReturnType<typeof put>[]) => ({ op: 'write', ops, idempotencyKeys: [] }) as const
+const write = (...ops: ReturnType<typeof put>[]) =>
+  ({ op: 'write', ops, idempotencyKeys: [] }) as const
 
 test('a bootstrapped region serves writes and reads, and its peers agree', async () => {
   const cluster = new RegionCluster({ nodes: 3 })
@@ -53,17 +54,17 @@ test('a command commits at the timestamp that it carries, or above a newer versi
   const cluster = new RegionCluster({ nodes: 3 })
   const { epoch } = await cluster.found()
   const leader = await cluster.serving()
-  const stamp = await cluster.timestamp()
+  const ts = await cluster.timestamp()
   const commit = async (command: RegionCommand): Promise<Timestamp | undefined> => {
     const result = replyOf(
-      await cluster.askRegion(leader, FIRST, { kind: 'write', epoch, command, stamp }),
+      await cluster.askRegion(leader, FIRST, { kind: 'write', epoch, command, timestamp: ts }),
     )
     return result.op === 'written' ? result.version : undefined
   }
-  assert.equal(await commit(write(put('k', '1'))), stamp)
-  assert.equal(await commit(write(put('other', '1'))), stamp)
+  assert.equal(await commit(write(put('k', '1'))), ts)
+  assert.equal(await commit(write(put('other', '1'))), ts)
   const again = await commit(write(put('k', '2')))
-  assert.ok(again !== undefined && again > stamp)
+  assert.ok(again !== undefined && again > ts)
   assert.equal(await cluster.get('k'), '2')
 })
 
@@ -73,9 +74,9 @@ test('followers redirect to the leader, and a stale epoch returns the current re
   const leader = await cluster.serving()
   await cluster.world.advance(500)
   const follower = cluster.names.find((name) => name !== leader) as NodeName
-  const refused = refusalOf(await cluster.tryWrite(follower, write(put('k', '1'))))
-  assert.deepEqual(refused, { reason: 'not-leader', leader })
-  const stale = refusalOf(await cluster.tryWrite(leader, write(put('k', '1')), FIRST, 0))
+  const error = rejectionOf(await cluster.tryWrite(follower, write(put('k', '1'))))
+  assert.deepEqual(error, { reason: 'not-leader', leader })
+  const stale = rejectionOf(await cluster.tryWrite(leader, write(put('k', '1')), FIRST, 0))
   assert.deepEqual(stale, { reason: 'epoch', regions: [{ descriptor, leader }] })
 })
 

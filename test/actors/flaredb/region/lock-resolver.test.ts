@@ -40,7 +40,10 @@ test('a lock whose primary is committed is committed', async () => {
   const { cluster, region } = await createRegion()
   const start = await abandonTxn(cluster, region)
   const commit = await cluster.timestamp()
-  await cluster.write({ op: 'commit', startTs: start, commitTs: commit, keys: [bytes('a')] }, region.id)
+  await cluster.write(
+    { op: 'commit', startTs: start, commitTs: commit, keys: [bytes('a')] },
+    region.id,
+  )
   await cluster.world.advance(2000)
   assert.equal(isUnlocked(cluster, region), false, 'a recent lock is left to its client')
   await cluster.until(() => isUnlocked(cluster, region), 'the lock is resolved')
@@ -60,11 +63,14 @@ test('an uncommitted transaction is rolled back, and the region quiesces', async
 test('a transaction whose client extends its TTL keeps its locks', async () => {
   const { cluster, region } = await createRegion()
   const start = await abandonTxn(cluster, region)
-  const alive = { op: 'txn-alive', primary: bytes('a'), startTs: start, ttlMs: 60_000 } as const
+  const alive = { op: 'txn-heartbeat', primary: bytes('a'), startTs: start, ttlMs: 60_000 } as const
   await cluster.write(alive, region.id)
   await cluster.world.advance(30_000)
   assert.equal(isUnlocked(cluster, region), false)
   const commit = await cluster.timestamp()
-  await cluster.write({ op: 'commit', startTs: start, commitTs: commit, keys: [bytes('a'), bytes('b')] }, region.id)
+  await cluster.write(
+    { op: 'commit', startTs: start, commitTs: commit, keys: [bytes('a'), bytes('b')] },
+    region.id,
+  )
   assert.deepEqual(await cluster.keys(region.id), ['a', 'b'])
 })

@@ -14,13 +14,13 @@ import { namespaceId, regionId, timestamp } from '../../../../src/core/flaredb/r
 const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>
 const bytes = fc.uint8Array({ maxLength: 40 })
-const stamp = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map(timestamp)
+const ts = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map(timestamp)
 const count = fc.nat()
 
 const version: fc.Arbitrary<VersionRow> = record({
   key: bytes,
-  commitTs: stamp,
-  startTs: stamp,
+  commitTs: ts,
+  startTs: ts,
   kind: fc.constantFrom('put', 'delete', 'lock', 'rollback'),
   overlapped: fc.boolean(),
   isPrimary: fc.boolean(),
@@ -32,9 +32,9 @@ const lock: fc.Arbitrary<LockRow> = record({
   key: bytes,
   primary: bytes,
   primaryNamespace: fc.nat().map(namespaceId),
-  startTs: stamp,
+  startTs: ts,
   ttlMs: count,
-  minCommitTs: stamp,
+  minCommitTs: ts,
   action: fc.constantFrom('put', 'delete', 'lock'),
   value: bytes,
 })
@@ -42,16 +42,16 @@ const lock: fc.Arbitrary<LockRow> = record({
 const write: fc.Arbitrary<RegionWrite> = fc.oneof(
   version.map((it): RegionWrite => ({ row: 'version', version: it })),
   version.map((it): RegionWrite => ({ row: 'version', version: { ...it, startTs: it.commitTs } })),
-  record({ row: fc.constant('drop' as const), key: bytes, commitTs: stamp }),
+  record({ row: fc.constant('drop' as const), key: bytes, commitTs: ts }),
   lock.map((it): RegionWrite => ({ row: 'lock', lock: it })),
   record({ row: fc.constant('unlock' as const), key: bytes }),
   record({
-    row: fc.constant('carried' as const),
-    carried: record({ key: bytes, version: stamp, expiryMs: count, value: bytes }),
+    row: fc.constant('converted' as const),
+    converted: record({ key: bytes, version: ts, expiryMs: count, value: bytes }),
   }),
 )
 
-const mark = record({ session: stamp, sequence: count, ackedBelow: count })
+const idempotencyKey = record({ session: ts, sequence: count, ackedBelow: count })
 const epoch = record({ version: count, confVer: count })
 
 const entry: fc.Arbitrary<RegionEntry> = fc.oneof(
@@ -62,8 +62,8 @@ const entry: fc.Arbitrary<RegionEntry> = fc.oneof(
       version: count,
       writes: fc.array(write, { maxLength: 8 }),
       freed: record({ rows: count, bytes: count }),
-      sessionResults: fc.array(record({ idempotencyKey: mark, version: stamp }), { maxLength: 3 }),
-      safePoint: fc.option(stamp, { nil: undefined }),
+      sessionResults: fc.array(record({ idempotencyKey, version: ts }), { maxLength: 3 }),
+      safePoint: fc.option(ts, { nil: undefined }),
     }),
   },
   record({
@@ -92,18 +92,18 @@ const entry: fc.Arbitrary<RegionEntry> = fc.oneof(
     type: fc.constant('mode' as const),
     version: count,
     driverEpoch: count,
-    step: fc.constantFrom('seal', 'unseal', 'carry', 'switch'),
+    step: fc.constantFrom('seal', 'unseal', 'convert', 'switch'),
     mode: fc.constantFrom('strong', 'eventual'),
     modeEpoch: count,
-    at: stamp,
+    at: ts,
     size: record({ rows: count, bytes: count }),
   }),
   record({ type: fc.constant('driver' as const), driverEpoch: count }),
-  record({ type: fc.constant('digest' as const), version: count, at: stamp }),
+  record({ type: fc.constant('digest' as const), version: count, at: ts }),
 )
 
 describe("A region's log entry", () => {
-  it('is read as it was written', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(entry, (it) => {
         assert.deepEqual(decodeRegionEntry(encodeRegionEntry(it)), it)
@@ -111,7 +111,7 @@ describe("A region's log entry", () => {
     )
   })
 
-  it('of one put takes little more than key and value', () => {
+  it('of one put is little larger than its key and value', () => {
     const [key, value] = [new Uint8Array(20), new Uint8Array(256)]
     const put = { key, commitTs: timestamp(9n), startTs: timestamp(9n), kind: 'put' as const }
     const row = { ...put, overlapped: false, isPrimary: false, expiryMs: 0, value }
@@ -126,7 +126,7 @@ describe("A region's log entry", () => {
     assert.ok(data.length <= 20 + 256 + 40, `${data.length} bytes`)
   })
 
-  it('is refused when cut short, made longer, or of another version', () => {
+  it('is rejected if truncated, extended or of another format version', () => {
     fc.assert(
       fc.property(entry, fc.nat(), (it, cut) => {
         const data = encodeRegionEntry(it)
@@ -138,7 +138,7 @@ describe("A region's log entry", () => {
     )
   })
 
-  it('never makes anything but an entry or an error of any bytes', () => {
+  it('decodes from arbitrary bytes to an entry or a MalformedMessage', () => {
     fc.assert(
       fc.property(
         entry,

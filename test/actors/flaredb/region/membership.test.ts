@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { storeActor } from '../../../../src/actors/flaredb/store/protocol.ts'
 import { type NodeName, nodeName, peerId } from '../../../../src/base/ids.ts'
-import { FIRST, RegionCluster, refusalOf, rowsOf } from '../../../support/region-cluster.ts'
+import { FIRST, RegionCluster, rejectionOf, rowsOf } from '../../../support/region-cluster.ts'
 
 const [n3, n4] = [nodeName('n3'), nodeName('n4')]
 const NEW = peerId(13)
@@ -75,8 +75,8 @@ test('a voter is replaced by joint consensus, and its tombstone prevents its rec
   assert.equal(cluster.peer(n3), undefined)
   const descriptor = cluster.descriptorOf(FIRST, n4)
   const create = { kind: 'create-peer', descriptor, peer: peerId(12) } as const
-  const refusal = refusalOf(await cluster.ask(n3, storeActor.ref(n3, n3), create))
-  assert.match(refusal ?? '', /peer 12 has a tombstone/)
+  const error = rejectionOf(await cluster.ask(n3, storeActor.ref(n3, n3), create))
+  assert.match(error ?? '', /peer 12 has a tombstone/)
   for (let i = 0; i < 30; i++) assert.equal(await cluster.get(`k${i}`), `value ${i}`)
 })
 

@@ -5,8 +5,15 @@ import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../../src/actors/flaredb/options.ts'
 import { type NodeName, peerId } from '../../../../src/base/ids.ts'
 import { regionId, timestamp } from '../../../../src/core/flaredb/region/types.ts'
-import { DrivenCluster, LEFT, MergeCluster } from '../../../support/merging.ts'
-import { FIRST, put, refusalOf, replyOf, rowsOf, scanAll } from '../../../support/region-cluster.ts'
+import { DrivenCluster, LEFT, MergeCluster } from '../../../support/merge-cluster.ts'
+import {
+  FIRST,
+  put,
+  rejectionOf,
+  replyOf,
+  rowsOf,
+  scanAll,
+} from '../../../support/region-cluster.ts'
 import { bytes } from '../../../support/requests.ts'
 
 async function assertMergedServes(cluster: MergeCluster, region = FIRST): Promise<void> {
@@ -86,8 +93,8 @@ test('a sealed source rejects reads and writes as retryable, and rejects operato
   await cluster.seal(LEFT, FIRST)
   const leader = await cluster.leading(LEFT)
   const write = { op: 'write', ops: [put('a', '2')], idempotencyKeys: [] } as const
-  assert.equal(refusalOf(await cluster.tryWrite(leader, write, LEFT))?.reason, 'not-ready')
-  assert.equal(refusalOf(await cluster.tryRead(leader, scanAll, LEFT))?.reason, 'not-ready')
+  assert.equal(rejectionOf(await cluster.tryWrite(leader, write, LEFT))?.reason, 'not-ready')
+  assert.equal(rejectionOf(await cluster.tryRead(leader, scanAll, LEFT))?.reason, 'not-ready')
   const transfer = { order: 'transfer', to: cluster.descriptorOf(LEFT, leader).peers[0]?.peer }
   assert.match(`${await cluster.direct(transfer as never, LEFT)}`, /sealed/)
   assert.deepEqual(await cluster.keys(FIRST), ['m', 'z'], 'the target serves as before')
@@ -108,8 +115,8 @@ test('a source serves again after a rollback if the epoch of its target has chan
 
 test('the target deduplicates retried writes that the source applied', async () => {
   const cluster = await MergeCluster.two()
-  const mark = { session: timestamp(1n), sequence: 1, ackedBelow: 1 }
-  const write = { op: 'write', ops: [put('b', 'once')], idempotencyKeys: [mark] } as const
+  const idempotencyKey = { session: timestamp(1n), sequence: 1, ackedBelow: 1 }
+  const write = { op: 'write', ops: [put('b', 'once')], idempotencyKeys: [idempotencyKey] } as const
   const first = await cluster.write(write, LEFT)
   await cluster.merge()
   await cluster.put('b', 'later')
@@ -134,8 +141,13 @@ test('locks of the source block readers of the target', async () => {
   )
   assert.equal(locked.op, 'prewritten')
   await cluster.merge()
-  const answer = await cluster.read({ op: 'get', keys: [bytes('a')], at: undefined, bypassTxns: [] })
-  assert.equal(answer.op, 'locked')
+  const result = await cluster.read({
+    op: 'get',
+    keys: [bytes('a')],
+    at: undefined,
+    bypassTxns: [],
+  })
+  assert.equal(result.op, 'locked')
   await assertPeersAgree(cluster)
 })
 
@@ -254,9 +266,12 @@ test('a manual merge first moves the source to the stores of the target', async 
   await cluster.world.advance(3000)
   replyOf(await cluster.act(left.id, { action: 'merge', into: right.id }))
   const again = await cluster.act(right.id, { action: 'merge', into: left.id })
-  assert.equal(refusalOf(again)?.reason, 'busy')
+  assert.equal(rejectionOf(again)?.reason, 'busy')
   const explanation = await cluster.explain(right.id)
-  assert.match(explanation.verdicts.map(({ reason }) => reason).join(), /is merged into region/)
+  assert.match(
+    explanation.verdicts.map(({ reason }) => reason).join(),
+    /merging region \d+ into region/,
+  )
   const [one] = await cluster.regions(1)
   assert.deepEqual(await cluster.keys(one?.descriptor.id), ['a', 'f', 'm', 'z'])
   await cluster.until(
@@ -264,13 +279,13 @@ test('a manual merge first moves the source to the stores of the target', async 
     'the source is destroyed',
   )
   await cluster.until(
-    () => cluster.marks.has('driver.source-buried'),
+    () => cluster.marks.has('driver.source-destroyed'),
     'the driver has finished the merge',
   )
 })
 
 test('small adjacent regions merge automatically if merging is enabled', async () => {
-  const merge = { ...FLARE_OPTIONS.placement.merge, enabled: true, restMs: 3000 }
+  const merge = { ...FLARE_OPTIONS.placement.merge, enabled: true, cooldownMs: 3000 }
   const placement = { ...FLARE_OPTIONS.placement, merge }
   const cluster = await DrivenCluster.two({ flare: { ...FLARE_OPTIONS, placement } })
   const [one] = await cluster.regions(1)

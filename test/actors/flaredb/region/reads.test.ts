@@ -21,11 +21,11 @@ import {
   scan,
   write,
 } from '../../../core/flaredb/region/commands.ts'
-import { RegionBed, textOf } from '../../../core/flaredb/region/region-bed.ts'
+import { RegionFixture, textOf } from '../../../core/flaredb/region/region-fixture.ts'
 
 /** The read path of a fake leader. The test confirms read indexes and applies entries. */
 class Bench {
-  readonly bed = new RegionBed()
+  readonly fixture = new RegionFixture()
   readonly answers: QueryResult[] = []
   /** Evaluated commands that are not in the log yet. */
   unflushed = 0
@@ -36,15 +36,15 @@ class Bench {
   readonly #scans: (() => void)[] = []
 
   constructor() {
-    const { bed } = this
-    const lastIndex = () => bed.replica.appliedIndex + bed.proposals.length - this.unflushed
+    const { fixture } = this
+    const lastIndex = () => fixture.replica.appliedIndex + fixture.proposals.length - this.unflushed
     const log = Object.defineProperty({}, 'lastIndex', { get: lastIndex })
     const replica = {
       context: {
         nowMs: 0,
-        read: (key: Bytes) => bed.disk.read(key),
+        read: (key: Bytes) => fixture.disk.read(key),
         scan: (range: KeyRange, _limit: object, onPage: (page: Page) => void) =>
-          this.#scans.push(() => onPage({ rows: bed.disk.range(range), more: false })),
+          this.#scans.push(() => onPage({ rows: fixture.disk.range(range), more: false })),
       },
       host: {
         pendingReads: 0,
@@ -54,17 +54,17 @@ class Bench {
       options: { limits: { maxWaiting: 10, requestTimeoutMs: 1000 } },
       raft: { core: { log } },
       load: { sampleKey() {} },
-      state: bed.replica,
-      descriptor: bed.replica.descriptor,
-      data: bed.disk.keys,
+      state: fixture.replica,
+      descriptor: fixture.replica.descriptor,
+      data: fixture.disk.keys,
       checkMode() {},
       checkEpoch() {},
     } as unknown as Replica
     const leadership = {
-      evaluator: bed.evaluator,
+      evaluator: fixture.evaluator,
       checkServing() {},
       get oracleMs() {
-        return physicalMs(bed.oracle.draw())
+        return physicalMs(fixture.oracle.next())
       },
     } as unknown as Leadership
     const evaluate = () => {
@@ -74,7 +74,7 @@ class Bench {
   }
 
   ask(query: RegionQuery): void {
-    const { epoch } = this.bed.replica.descriptor
+    const { epoch } = this.fixture.replica.descriptor
     const caller = {
       replyNow: (answer: QueryResult) => this.answers.push(answer),
       rejectNow: assert.fail,
@@ -83,13 +83,13 @@ class Bench {
   }
 
   /** Confirms the read index of all reads so far. */
-  confirm(index = this.bed.replica.appliedIndex): void {
+  confirm(index = this.fixture.replica.appliedIndex): void {
     this.#queue.onConfirmed(this.#queue.startBatch() ?? 0, index)
     this.#runReads()
   }
 
   applyNext(): void {
-    this.bed.applyNext()
+    this.fixture.applyNext()
     this.#runReads()
   }
 
@@ -103,7 +103,7 @@ class Bench {
   }
 
   #runReads(): void {
-    this.#queue.onApplied(this.bed.replica.appliedIndex)
+    this.#queue.onApplied(this.fixture.replica.appliedIndex)
     for (const deliverPage of this.#scans.splice(0)) {
       this.pages += 1
       deliverPage()
@@ -114,13 +114,13 @@ class Bench {
 test('a latest read sees a transaction whose commit was acknowledged before it arrived', () => {
   for (const query of [get(undefined, 'b'), scan(undefined)]) {
     const bench = new Bench()
-    const { bed } = bench
-    const start = bed.oracle.draw()
-    bed.result(prewrite(start, 'elsewhere', [mutation('b', 'new')]))
+    const { fixture } = bench
+    const startTs = fixture.oracle.next()
+    fixture.result(prewrite(startTs, 'elsewhere', [mutation('b', 'new')]))
     // The primary key has committed in another region.
-    const committed = bed.oracle.draw()
+    const committed = fixture.oracle.next()
     bench.ask(query)
-    bed.result(commit(start, committed, ['b']))
+    fixture.result(commit(startTs, committed, ['b']))
     bench.confirm()
     assert.deepEqual(bench.takeResult(), ['b=new'])
   }
@@ -128,8 +128,8 @@ test('a latest read sees a transaction whose commit was acknowledged before it a
 
 test('a lock that exists when a read begins blocks it', () => {
   const bench = new Bench()
-  const { bed } = bench
-  bed.result(prewrite(bed.oracle.draw(), 'b', [mutation('b', 'new')]))
+  const { fixture } = bench
+  fixture.result(prewrite(fixture.oracle.next(), 'b', [mutation('b', 'new')]))
   bench.ask(get(undefined, 'b'))
   bench.confirm()
   assert.deepEqual(bench.takeResult(), ['locked'])
@@ -137,9 +137,9 @@ test('a lock that exists when a read begins blocks it', () => {
 
 test('a read waits for a write at or below its timestamp that is not in the log yet', () => {
   const bench = new Bench()
-  const { bed } = bench
-  bed.submit(write([put('a', '1')]))
-  const at = bed.oracle.draw()
+  const { fixture } = bench
+  fixture.submit(write([put('a', '1')]))
+  const at = fixture.oracle.next()
   bench.unflushed = 1
   bench.ask(scan(at))
   bench.confirm()
@@ -150,11 +150,11 @@ test('a read waits for a write at or below its timestamp that is not in the log 
 
 test('a waiting read does not see writes that arrive after it began', () => {
   const bench = new Bench()
-  const { bed } = bench
-  bed.submit(write([put('a', '1')]))
-  bench.ask(scan(bed.oracle.draw()))
+  const { fixture } = bench
+  fixture.submit(write([put('a', '1')]))
+  bench.ask(scan(fixture.oracle.next()))
   bench.confirm()
-  bed.submit(write([put('b', '2')]))
+  fixture.submit(write([put('b', '2')]))
   bench.applyNext()
   bench.applyNext()
   assert.deepEqual(bench.takeResult(), ['a=1'])
@@ -162,12 +162,12 @@ test('a waiting read does not see writes that arrive after it began', () => {
 
 test('a lock that is applied while a read waits blocks it if it may commit below the read', () => {
   const bench = new Bench()
-  const { bed } = bench
-  const [start, early] = [bed.oracle.draw(), bed.oracle.draw()]
-  bed.read(scan(bed.oracle.draw()))
-  bed.submit(write([put('a', '1')]), early)
-  bed.submit(prewrite(start, 'b', [mutation('b', 'new')]))
-  bed.applyNext()
+  const { fixture } = bench
+  const [startTs, early] = [fixture.oracle.next(), fixture.oracle.next()]
+  fixture.read(scan(fixture.oracle.next()))
+  fixture.submit(write([put('a', '1')]), early)
+  fixture.submit(prewrite(startTs, 'b', [mutation('b', 'new')]))
+  fixture.applyNext()
   bench.ask(scan(undefined))
   bench.confirm()
   assert.deepEqual(bench.answers, [], 'the read waits')
@@ -177,10 +177,10 @@ test('a lock that is applied while a read waits blocks it if it may commit below
 
 test('a read waits until its read index is applied', () => {
   const bench = new Bench()
-  const { bed } = bench
-  bed.submit(write([put('a', '1')]))
+  const { fixture } = bench
+  fixture.submit(write([put('a', '1')]))
   bench.ask({ op: 'get', keys: [put('a', '').key], at: undefined, bypassTxns: [] })
-  bench.confirm(bed.replica.appliedIndex + 1)
+  bench.confirm(fixture.replica.appliedIndex + 1)
   assert.deepEqual(bench.answers, [])
   bench.applyNext()
   assert.deepEqual(bench.takeResult(), ['a=1'])
@@ -188,10 +188,10 @@ test('a read waits until its read index is applied', () => {
 
 test('a cached latest version is read without a scan, an older version with one', () => {
   const bench = new Bench()
-  const { bed } = bench
-  bed.result(write([put('a', 'old')]))
-  const before = bed.oracle.draw()
-  bed.result(write([put('a', 'new')]))
+  const { fixture } = bench
+  fixture.result(write([put('a', 'old')]))
+  const before = fixture.oracle.next()
+  fixture.result(write([put('a', 'new')]))
   bench.ask(get(undefined, 'a'))
   bench.confirm()
   assert.deepEqual(bench.takeResult(), ['a=new'])

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
 import { type NodeName, peerId } from '../../../../src/base/ids.ts'
-import { type Log, NOOP_LOG } from '../../../../src/base/ports/log.ts'
+import { type Log, NOOP_LOG } from '../../../../src/base/ports.ts'
 import { regionId } from '../../../../src/core/flaredb/region/types.ts'
 import { shardOfKey } from '../../../../src/runtime/index.ts'
 import {
@@ -12,7 +12,7 @@ import {
   put,
   RegionCluster,
   type RegionClusterOptions,
-  refusalOf,
+  rejectionOf,
   scanAll,
 } from '../../../support/region-cluster.ts'
 import { bytes, text } from '../../../support/requests.ts'
@@ -95,17 +95,17 @@ test('a request with the epoch before the split returns both regions', async () 
   const leader = await cluster.serving()
   await cluster.order(SPLIT)
   await cluster.serving(CHILD)
-  const refused = refusalOf(await cluster.tryRead(leader, scanAll, FIRST, 1))
-  assert.ok(refused?.reason === 'epoch')
+  const error = rejectionOf(await cluster.tryRead(leader, scanAll, FIRST, 1))
+  assert.ok(error?.reason === 'epoch')
   assert.deepEqual(
-    refused.regions.map(({ descriptor: { id, from, to } }) => [id, text(from), text(to)]),
+    error.regions.map(({ descriptor: { id, from, to } }) => [id, text(from), text(to)]),
     [
       [CHILD, '', 'm'],
       [FIRST, 'm', ''],
     ],
   )
   const outside = { op: 'write', ops: [put('a', '2')], idempotencyKeys: [] } as const
-  assert.equal(refusalOf(await cluster.tryWrite(leader, outside))?.reason, 'epoch')
+  assert.equal(rejectionOf(await cluster.tryWrite(leader, outside))?.reason, 'epoch')
 })
 
 test('a follower that was down during the split applies it after its restart', async () => {
@@ -226,7 +226,7 @@ test('an oversized region keeps trying to split although it rejects writes', asy
   for (const key of ['a', 'b', 'c']) await cluster.put(key, 'v'.repeat(2000))
   const command = { op: 'write', ops: [put('d', '1')], idempotencyKeys: [] } as const
   const full = await cluster.tryWrite(await cluster.serving(), command)
-  assert.equal(refusalOf(full)?.reason, 'busy')
+  assert.equal(rejectionOf(full)?.reason, 'busy')
   await cluster.world.advance(30_000)
   const attempts = logged.filter((message) => message === 'split abandoned')
   assert.ok(attempts.length >= 3, `${attempts.length} attempts`)

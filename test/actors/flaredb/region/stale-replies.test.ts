@@ -13,7 +13,11 @@ import { composeTs } from '../../../../src/core/flaredb/region/timestamps.ts'
 import { type RegionCommand, regionId } from '../../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Page } from '../../../../src/storage/store.ts'
 import { mutation, prewrite, put, write } from '../../../core/flaredb/region/commands.ts'
-import { bytesOf, descriptorOf, RegionBed } from '../../../core/flaredb/region/region-bed.ts'
+import {
+  bytesOf,
+  descriptorOf,
+  RegionFixture,
+} from '../../../core/flaredb/region/region-fixture.ts'
 
 interface Request {
   readonly message: object
@@ -23,7 +27,7 @@ interface Request {
 /** A fake leader. The test replies to its requests. */
 function fakeLeader() {
   const descriptor = descriptorOf()
-  const bed = new RegionBed(descriptor)
+  const fixture = new RegionFixture(descriptor)
   const requests: Request[] = []
   const context = {
     nowMs: 0,
@@ -32,20 +36,20 @@ function fakeLeader() {
     ask: (_to: unknown, message: object, _options: unknown, onResult: (result: object) => void) =>
       requests.push({ message, reply: (value) => onResult({ ok: true, value }) }),
     scan: (range: KeyRange, _limit: unknown, onPage: (page: Page) => void) =>
-      onPage({ rows: bed.disk.range(range), more: false }),
+      onPage({ rows: fixture.disk.range(range), more: false }),
   }
   const replica = {
     context,
     id: descriptor.id,
     isLeader: true,
     intact: true,
-    term: bed.replica.appliedTerm,
-    state: bed.replica,
+    term: fixture.replica.appliedTerm,
+    state: fixture.replica,
     get size() {
-      return bed.replica.size
+      return fixture.replica.size
     },
     descriptor,
-    data: bed.disk.keys,
+    data: fixture.disk.keys,
     flare: { region: { splitBytes: 1, splitRows: 1 } },
     load: { pollSplitKey() {} },
     host: { process() {} },
@@ -53,7 +57,7 @@ function fakeLeader() {
       requests.push({ message: { count }, reply }),
   } as unknown as Replica
   const lastRequest = () => must(requests.splice(0).at(-1), 'a request was sent')
-  return { bed, replica, context, lastRequest }
+  return { bed: fixture, replica, context, lastRequest }
 }
 
 test('a leader does not take its max_ts from an earlier request', () => {
@@ -71,17 +75,17 @@ test('a leader does not take its max_ts from an earlier request', () => {
 })
 
 test('the status of one transaction does not resolve the locks of another', () => {
-  const { bed, replica, context, lastRequest } = fakeLeader()
+  const { bed: fixture, replica, context, lastRequest } = fakeLeader()
   const submitted: RegionCommand[] = []
   const commands = {
     submitInternal: (command: RegionCommand) => submitted.push(command),
   } as unknown as Commands
-  const leadership = { evaluator: bed.evaluator, oracleMs: 1e6 } as unknown as Leadership
+  const leadership = { evaluator: fixture.evaluator, oracleMs: 1e6 } as unknown as Leadership
   const resolver = new LockResolver(replica, leadership, commands)
   const lock = (key: string) => {
-    const start = bed.oracle.draw()
-    bed.result(prewrite(start, key, [mutation(key, 'x')]))
-    return start
+    const startTs = fixture.oracle.next()
+    fixture.result(prewrite(startTs, key, [mutation(key, 'x')]))
+    return startTs
   }
   const [first, second] = [lock('a'), lock('b')]
   const checkStatus = (nowMs: number) => {
@@ -92,24 +96,26 @@ test('the status of one transaction does not resolve the locks of another', () =
   }
   const stale = checkStatus(1000)
   resolver.stop()
-  bed.result({ op: 'rollback', startTs: first, keys: [bytesOf('a')] })
+  fixture.result({ op: 'rollback', startTs: first, keys: [bytesOf('a')] })
   const current = checkStatus(3000)
-  stale.reply({ op: 'txn-is', fate: 'rolled-back', commit: undefined, ttlMs: 0 })
+  stale.reply({ op: 'txn-status', status: 'rolled-back', commitTs: undefined, ttlMs: 0 })
   assert.deepEqual(submitted, [])
-  const commit = bed.oracle.draw()
-  current.reply({ op: 'txn-is', fate: 'committed', commit, ttlMs: 0 })
-  assert.deepEqual(submitted, [{ op: 'commit', start: second, commit, keys: [bytesOf('b')] }])
+  const commit = fixture.oracle.next()
+  current.reply({ op: 'txn-status', status: 'committed', commitTs: commit, ttlMs: 0 })
+  assert.deepEqual(submitted, [
+    { op: 'commit', startTs: second, commitTs: commit, keys: [bytesOf('b')] },
+  ])
 })
 
 test('a split uses only the ids that were allocated for it', () => {
-  const { bed, replica, lastRequest } = fakeLeader()
+  const { bed: fixture, replica, lastRequest } = fakeLeader()
   const proposed: object[] = []
   const proposeAdmin = (entry: object) => void proposed.push(entry)
   const splits = new Splits(replica, {
-    evaluator: bed.evaluator,
+    evaluator: fixture.evaluator,
     proposeAdmin,
   } as unknown as Leadership)
-  for (const key of ['a', 'b', 'c', 'd']) bed.result(write([put(key, 'x'.repeat(5000))]))
+  for (const key of ['a', 'b', 'c', 'd']) fixture.result(write([put(key, 'x'.repeat(5000))]))
   splits.tick()
   const stale = lastRequest()
   splits.stop()

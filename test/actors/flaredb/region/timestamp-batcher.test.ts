@@ -15,8 +15,8 @@ function setUp() {
     host: { flushSoon() {} },
     requestTimestamps: (count: number, reply: () => void) => requests.push({ count, reply }),
   } as unknown as Replica
-  const batcher = new TimestampBatcher<number>(replica, (item, stamp) =>
-    results.push([item, stamp]),
+  const batcher = new TimestampBatcher<number>(replica, (item, timestamp) =>
+    results.push([item, timestamp]),
   )
   const add = (...items: readonly number[]): void => {
     for (const item of items) batcher.add(item)

@@ -1,4 +1,4 @@
-/** Eventual rows on disk: what is read is what was written, in the order of keys; damage is named. */
+/** The disk format of eventual rows: round trips, ordering and corruption. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -10,16 +10,13 @@ import {
   EventualKeys,
   eventualKeyOf,
   eventualRow,
+  putEventualState,
   readEventualRow,
+  readEventualState,
   stampIn,
 } from '../../../../src/actors/flaredb/rows/eventual.ts'
-import {
-  putEventualState,
-  readEventualState,
-} from '../../../../src/actors/flaredb/rows/eventual-state.ts'
 import { compareBytes, EMPTY } from '../../../../src/base/bytes.ts'
-import { founded } from '../../../../src/core/flaredb/eventual/state.ts'
-import type { EventualRow } from '../../../../src/core/flaredb/eventual/types.ts'
+import { bootstrapState, type EventualRow } from '../../../../src/core/flaredb/eventual/types.ts'
 import { namespaceId, regionId } from '../../../../src/core/flaredb/region/types.ts'
 import { GroupKeys } from '../../../../src/storage/keyspace.ts'
 import { CorruptRecord } from '../../../../src/storage/record.ts'
@@ -29,7 +26,7 @@ const someBytes = fc.uint8Array({ maxLength: 40 })
 const rows: fc.Arbitrary<EventualRow> = fc
   .record({
     key: someBytes,
-    stamp: fc.record({
+    timestamp: fc.record({
       ms: fc.integer({ min: 0, max: 2 ** 48 - 1 }),
       counter: fc.integer({ min: 0, max: 65_535 }),
       writer: fc.integer({ min: 0, max: 2 ** 48 - 1 }),
@@ -39,18 +36,18 @@ const rows: fc.Arbitrary<EventualRow> = fc
     value: someBytes,
   })
   .map((row) => {
-    const plain = { ...row, stamp: { ...row.stamp } }
+    const plain = { ...row, timestamp: { ...row.timestamp } }
     return row.kind === 'put' ? plain : { ...plain, value: EMPTY, expiryMs: 0 }
   })
 
-test('a row is read as it was written, by itself and out of a block', () => {
+test('a row round-trips, alone and through a block', () => {
   fc.assert(
     fc.property(fc.array(rows), (all) => {
       const packed = all.map((row) => eventualRow(keys, row))
       for (const [at, row] of all.entries()) {
         const [key, record] = packed[at] as (typeof packed)[number]
         assert.deepEqual(readEventualRow([key, record]), row)
-        assert.deepEqual(stampIn(record), row.stamp)
+        assert.deepEqual(stampIn(record), row.timestamp)
         assert.deepEqual(eventualKeyOf(key), row.key)
       }
       const unpacked = unpackRows(packRows(packed))
@@ -62,7 +59,7 @@ test('a row is read as it was written, by itself and out of a block', () => {
   )
 })
 
-test('rows lie in the order of their keys, within the range of their region and nowhere else', () => {
+test("rows sort by key and fall exactly within their region's range", () => {
   fc.assert(
     fc.property(someBytes, someBytes, someBytes, (a, b, key) => {
       const [from = EMPTY, to = EMPTY] = [a, b].sort(compareBytes)
@@ -75,10 +72,10 @@ test('rows lie in the order of their keys, within the range of their region and 
   )
 })
 
-test('a damaged row is named, wherever it is damaged', () => {
+test('corruption anywhere in a row is detected', () => {
   const row: EventualRow = {
     key: Uint8Array.of(1),
-    stamp: { ms: 5, counter: 1, writer: 2 },
+    timestamp: { ms: 5, counter: 1, writer: 2 },
     kind: 'put',
     expiryMs: 9,
     value: Uint8Array.of(3, 4),
@@ -91,9 +88,14 @@ test('a damaged row is named, wherever it is damaged', () => {
   }
 })
 
-test('what a replica knows of its rows is read as it was written', () => {
+test("a replica's local state round-trips", () => {
   const group = new GroupKeys(regionGroup(regionId(3)))
-  const state = { ...founded(1.5), boundMs: 77, oldestDeadMs: 5, size: { rows: 1, bytes: 2 } }
+  const state = {
+    ...bootstrapState(1.5),
+    boundMs: 77,
+    oldestDeadMs: 5,
+    size: { rows: 1, bytes: 2 },
+  }
   const op = putEventualState(group, state)
   assert.ok(op.type === 'put')
   assert.deepEqual(readEventualState(group, op.value), state)

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { descriptorKey } from '../../../../src/actors/flaredb/rows/group-keys.ts'
 import {
   lockedKeyOf,
   NamespaceKeys,
@@ -15,13 +16,16 @@ import {
   replicaOps,
 } from '../../../../src/actors/flaredb/rows/region.ts'
 import {
-  readPeerMarker,
   peerMarkerOp,
   peerMarkerRange,
-} from '../../../../src/actors/flaredb/rows/region-marks.ts'
+  readPeerMarker,
+} from '../../../../src/actors/flaredb/rows/store.ts'
 import { compareBytes, EMPTY } from '../../../../src/base/bytes.ts'
 import { groupId, nodeName, peerId } from '../../../../src/base/ids.ts'
-import type { ReplicaMeta, SessionRecord } from '../../../../src/core/flaredb/region/applied.ts'
+import type {
+  ReplicaMeta,
+  SessionRecord,
+} from '../../../../src/core/flaredb/region/replica-state.ts'
 import type { LockRow, RegionWrite, VersionRow } from '../../../../src/core/flaredb/region/rows.ts'
 import { MAX_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import {
@@ -39,11 +43,11 @@ import { commit, scan } from '../../../contracts/store.ts'
 const namespace = new NamespaceKeys(namespaceId(0x01ff00))
 const group = new GroupKeys(groupId('region-9'))
 
-/** Zeroes and 0xff often: where escaping goes wrong. */
+/** Favors 0x00 and 0xff, which exercise escaping. */
 const key = fc
   .array(fc.oneof(fc.constantFrom(0, 1, 0xff), fc.nat(255)), { maxLength: 8 })
   .map((bytes) => Uint8Array.from(bytes))
-const stamp = fc.bigInt({ min: 0n, max: MAX_TS }).map(timestamp)
+const ts = fc.bigInt({ min: 0n, max: MAX_TS }).map(timestamp)
 
 const row = (change: Partial<VersionRow>): VersionRow => ({
   key: Uint8Array.of(0, 1, 255),
@@ -68,12 +72,12 @@ const lock: LockRow = {
   value: EMPTY,
 }
 
-describe('Where the data of a namespace lies', () => {
-  it('is in the order of keys, the newest version of each first', () => {
+describe('The storage keys of a namespace', () => {
+  it('sort by key, newest version first', () => {
     const byKeyThenNewest = (a: readonly [Uint8Array, Timestamp], b: typeof a): number =>
       compareBytes(a[0], b[0]) || (a[1] > b[1] ? -1 : a[1] < b[1] ? 1 : 0)
     fc.assert(
-      fc.property(fc.tuple(key, stamp), fc.tuple(key, stamp), (a, b) => {
+      fc.property(fc.tuple(key, ts), fc.tuple(key, ts), (a, b) => {
         const disk = compareBytes(namespace.version(...a), namespace.version(...b))
         assert.equal(Math.sign(disk), Math.sign(byKeyThenNewest(a, b)))
         const locks = compareBytes(namespace.lock(a[0]), namespace.lock(b[0]))
@@ -82,23 +86,23 @@ describe('Where the data of a namespace lies', () => {
     )
   })
 
-  it('says which key and version it is', () => {
+  it('decode to their key and timestamp', () => {
     fc.assert(
-      fc.property(key, stamp, (it, at) => {
-        assert.deepEqual(versionOf(namespace.version(it, at)), { key: it, at })
-        assert.deepEqual(lockedKeyOf(namespace.lock(it)), it)
+      fc.property(key, ts, (item, at) => {
+        assert.deepEqual(versionOf(namespace.version(item, at)), { key: item, at })
+        assert.deepEqual(lockedKeyOf(namespace.lock(item)), item)
       }),
     )
   })
 
-  it('lets a range hold its keys with all their versions and no others', () => {
+  it('of a range cover exactly the versions of its keys', () => {
     fc.assert(
-      fc.property(key, key, key, stamp, (it, from, to, at) => {
+      fc.property(key, key, key, ts, (item, from, to, at) => {
         const open = to.length === 0
-        const inside = compareBytes(it, from) >= 0 && (open || compareBytes(it, to) < 0)
+        const inside = compareBytes(item, from) >= 0 && (open || compareBytes(item, to) < 0)
         for (const [where, range] of [
-          [namespace.version(it, at), namespace.versions({ from, to })],
-          [namespace.lock(it), namespace.locks({ from, to })],
+          [namespace.version(item, at), namespace.versions({ from, to })],
+          [namespace.lock(item), namespace.locks({ from, to })],
         ] as const) {
           const found = compareBytes(where, range.from) >= 0 && compareBytes(where, range.to) < 0
           assert.equal(found, inside)
@@ -107,7 +111,7 @@ describe('Where the data of a namespace lies', () => {
     )
   })
 
-  it('is never another namespace', () => {
+  it('never overlap another namespace', () => {
     const other = new NamespaceKeys(namespaceId(0x01ff01))
     const { from, to } = namespace.versions({ from: EMPTY, to: EMPTY })
     for (const at of [timestamp(0n), MAX_TS]) {
@@ -125,8 +129,11 @@ describe("A region's rows on disk", () => {
   }
   const everything = { from: EMPTY, to: EMPTY }
 
-  it('are read back as versions and locks, and gone when dropped', async () => {
-    const rows = [row({}), row({ kind: 'rollback', commitTs: timestamp(9n), startTs: timestamp(9n) })]
+  it('round-trip as versions and locks, and can be deleted', async () => {
+    const rows = [
+      row({}),
+      row({ kind: 'rollback', commitTs: timestamp(9n), startTs: timestamp(9n) }),
+    ]
     const writes: RegionWrite[] = rows.map((version) => ({ row: 'version', version }))
     const store = await stored([...writes, { row: 'lock', lock }])
     const found = await scan(store, namespace.versions(everything))
@@ -141,7 +148,7 @@ describe("A region's rows on disk", () => {
     assert.equal((await scan(store, namespace.locks(everything))).rows.length, 0)
   })
 
-  it('are named when a bit of them is wrong', async () => {
+  it('are reported as corrupt if a bit flips', async () => {
     const store = await stored([{ row: 'version', version: row({}) }])
     const [found] = (await scan(store, namespace.versions(everything))).rows
     assert.ok(found)
@@ -152,11 +159,11 @@ describe("A region's rows on disk", () => {
     }
     const elsewhere = namespace.version(Uint8Array.of(5), timestamp(1n))
     assert.throws(() => readVersionRow([elsewhere, found[1]]), /corrupt record under d/)
-    assert.throws(() => versionOf(elsewhere.subarray(0, 12)), /malformed key/)
+    assert.throws(() => versionOf(elsewhere.subarray(0, 12)), /malformed data key/)
   })
 
-  it('keep what a replica knows beside its data', async () => {
-    const neighbour: RegionDescriptor = {
+  it("store the replica's state and sessions", async () => {
+    const neighbor: RegionDescriptor = {
       id: regionId(8),
       namespace: namespaceId(3),
       from: Uint8Array.of(7),
@@ -176,8 +183,8 @@ describe("A region's rows on disk", () => {
       mode: { mode: 'eventual', epoch: 4, sealed: true },
       conversionTs: timestamp(77n),
       announced: [{ peer: peerId(5), store: nodeName('n2'), incarnation: 'cd', role: 'learner' }],
-      sealedFor: neighbour,
-      absorbed: neighbour,
+      sealedFor: neighbor,
+      absorbed: neighbor,
       appliedIndex: 17,
       appliedTerm: 6,
       size: { rows: 5, bytes: 600 },
@@ -196,26 +203,29 @@ describe("A region's rows on disk", () => {
     const sessions = { changed: [session], evicted: [] }
     await commit(store, replicaOps(group, { meta, descriptorChanged: true, sessions }))
     const later = { ...meta, appliedIndex: 18 }
-    const gone = { changed: [], evicted: [timestamp(5n)] }
-    await commit(store, replicaOps(group, { meta: later, descriptorChanged: false, sessions: gone }))
-    const [applied, shape] = [store.get(group.applied()), store.get(group.descriptor())]
-    assert.ok(applied && shape)
-    assert.deepEqual(readReplicaMeta(group, applied, shape), later)
+    const evictions = { changed: [], evicted: [timestamp(5n)] }
+    await commit(
+      store,
+      replicaOps(group, { meta: later, descriptorChanged: false, sessions: evictions }),
+    )
+    const [applied, descriptorRow] = [store.get(group.applied()), store.get(descriptorKey(group))]
+    assert.ok(applied && descriptorRow)
+    assert.deepEqual(readReplicaMeta(group, applied, descriptorRow), later)
     const rows = await scan(store, group.section('s'))
     assert.deepEqual(rows.rows.map(readSession), [session])
-    assert.throws(() => readReplicaMeta(group, shape, applied), CorruptRecord)
+    assert.throws(() => readReplicaMeta(group, descriptorRow, applied), CorruptRecord)
   })
 
-  it('say which regions have, or had, a peer here', async () => {
-    const marks = [
+  it('record which regions have or had a local peer', async () => {
+    const markers = [
       { region: regionId(9), peer: peerId(4), alive: true, absorbed: false },
-      { region: regionId(10), peer: peerId(2), living: false, absorbed: false },
-      { region: regionId(11), peer: peerId(3), living: false, absorbed: true },
+      { region: regionId(10), peer: peerId(2), alive: false, absorbed: false },
+      { region: regionId(11), peer: peerId(3), alive: false, absorbed: true },
     ]
     const store = new MemoryStore()
-    await commit(store, marks.map(peerMarkerOp))
+    await commit(store, markers.map(peerMarkerOp))
     const { rows } = await scan(store, peerMarkerRange())
     const found = rows.map(readPeerMarker).sort((a, b) => a.region - b.region)
-    assert.deepEqual(found, marks)
+    assert.deepEqual(found, markers)
   })
 })

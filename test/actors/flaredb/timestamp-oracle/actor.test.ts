@@ -52,7 +52,7 @@ function startLossyCluster(limits: Partial<GroupLimits>) {
     definition.kind === oracleActor.kind ? wrap(definition) : definition
   return {
     fault,
-    cluster: new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS, limits, watchKind }),
+    cluster: new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS, limits, wrapActor: watchKind }),
   }
 }
 
@@ -121,13 +121,13 @@ test('R-7 the oracle and driver send only the documented messages without waitin
   const record = recordUnbuffered(seen, 1)
   const watchKind = (definition: ActorDefinition) =>
     [oracleActor.kind, driverActor.kind].includes(definition.kind) ? record(definition) : definition
-  const cluster = new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS, watchKind })
+  const cluster = new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS, wrapActor: watchKind })
   for (const node of cluster.names) await getTimestamps(cluster, node, 1)
   await cluster.world.advance(3000)
   const leader = await cluster.leader(20_000, SYSTEM)
   for (const node of cluster.names) if (node !== leader) cluster.crash(node)
   await request(cluster, leader, 1, 12_000)
-  assert.deepEqual(seen, listed('flare.md', 'What leaves oracle and driver at once'))
+  assert.deepEqual(seen, listed('internals/flaredb.md', 'What leaves oracle and driver at once'))
 })
 
 test('timestamps keep increasing when leaders crash', async () => {

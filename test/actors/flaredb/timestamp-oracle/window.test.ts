@@ -4,28 +4,28 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeCommand } from '../../../../src/actors/chainfire/command.ts'
 import type { KvProtocol } from '../../../../src/actors/chainfire/group/protocol.ts'
-import { type RefusalReason, refused } from '../../../../src/actors/chainfire/schemas.ts'
+import { type RejectionReason, refused } from '../../../../src/actors/chainfire/schemas.ts'
 import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
 import { textOf } from '../../../../src/actors/chainfire/system/requests.ts'
 import { encodeEpoch, windowRecord } from '../../../../src/actors/flaredb/system-records.ts'
 import { oracleActor } from '../../../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { TimestampWindow } from '../../../../src/actors/flaredb/timestamp-oracle/window.ts'
 import { nodeName } from '../../../../src/base/ids.ts'
-import { NOOP_METER } from '../../../../src/base/ports/meter.ts'
+import { NOOP_METER } from '../../../../src/base/ports.ts'
 import type { KeyValue } from '../../../../src/core/chainfire/kv/types.ts'
-import { Oracle } from '../../../../src/core/flaredb/oracle/oracle.ts'
+import { TimestampAllocator } from '../../../../src/core/flaredb/oracle/allocator.ts'
 import type { Context, MessageOf, ResultOf } from '../../../../src/runtime/index.ts'
 import { bytes } from '../../../support/requests.ts'
 
 const NOW_MS = 1_700_000_000_000
 const header = { revision: 9, term: 3 }
 
-type Request = MessageOf<KvProtocol, 'view' | 'write'>
-type Result = ResultOf<KvProtocol, 'view' | 'write'>
+type Request = MessageOf<KvProtocol, 'read-txn' | 'write'>
+type Result = ResultOf<KvProtocol, 'read-txn' | 'write'>
 
 /** A window of 1000 ms whose requests and retry timer the test completes. */
 class Fixture {
-  readonly oracle = new Oracle(1000)
+  readonly oracle = new TimestampAllocator(1000)
   readonly requests: { request: Request; onResult: (result: Result) => void }[] = []
   readonly timer = {
     pending: false,
@@ -108,7 +108,7 @@ const written = (succeeded: boolean): Result => ({
   value: { header, result: { op: 'txn', response: { succeeded, responses: [] } } },
 })
 
-const rejected = (reason: RefusalReason): Result => ({
+const rejected = (reason: RejectionReason): Result => ({
   ok: false,
   reason: 'rejected',
   error: refused(reason),
@@ -135,7 +135,7 @@ test('the window is acquired only if the epoch and window are unchanged since th
   fixture.complete(storedWindow(NOW_MS + 2000, 8))
   fixture.complete(written(true))
   assert.equal(fixture.oracle.term, 3)
-  assert.ok((fixture.oracle.take(1, NOW_MS) as bigint) >> 16n >= BigInt(NOW_MS + 2000))
+  assert.ok((fixture.oracle.allocate(1, NOW_MS) as bigint) >> 16n >= BigInt(NOW_MS + 2000))
 })
 
 test('a higher epoch ends the attempt, and a result after release is ignored', () => {
@@ -152,14 +152,14 @@ test('a higher epoch ends the attempt, and a result after release is ignored', (
 test('after an extension with an unknown outcome, the window is read again', () => {
   const fixture = new Fixture()
   fixture.acquireAndAge()
-  fixture.oracle.take(1, NOW_MS)
+  fixture.oracle.allocate(1, NOW_MS)
   fixture.window.extend()
   assert.deepEqual(Object.keys(fixture.transaction.compared), ['flare/epoch'])
-  assert.equal(fixture.oracle.take(1, NOW_MS + 1100), undefined, 'the extension is not durable')
+  assert.equal(fixture.oracle.allocate(1, NOW_MS + 1100), undefined, 'the extension is not durable')
   fixture.complete(rejected('timeout'))
   assert.equal(fixture.oracle.term, undefined)
   fixture.fireRetry()
-  assert.equal(fixture.requests[0]?.request.kind, 'view')
+  assert.equal(fixture.requests[0]?.request.kind, 'read-txn')
 })
 
 test('a refused extension keeps the current window, and is retried after a delay', () => {
@@ -167,12 +167,12 @@ test('a refused extension keeps the current window, and is retried after a delay
   fixture.acquireAndAge()
   fixture.window.extend()
   fixture.complete(rejected('overloaded'))
-  assert.notEqual(fixture.oracle.take(1, NOW_MS + 900), undefined)
+  assert.notEqual(fixture.oracle.allocate(1, NOW_MS + 900), undefined)
   fixture.window.extend()
   fixture.fireRetry()
   assert.deepEqual(fixture.transaction.put, ['flare/tso'])
   fixture.complete(written(true))
-  assert.notEqual(fixture.oracle.take(1, NOW_MS + 1100), undefined)
+  assert.notEqual(fixture.oracle.allocate(1, NOW_MS + 1100), undefined)
 })
 
 test('failed reads are retried after a delay, until the window is released', () => {

@@ -1,40 +1,44 @@
-/** API keys, refresh tokens and the root key: what is kept tells nothing, and what is changed is refused. */
+/** The formats of API keys, refresh tokens and the encrypted root key. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import {
-  apiKeyParts,
-  isSameHash,
-  newApiKey,
-} from '../../../../src/api/iam/formats/tokens/api-key.ts'
-import { readRefresh, writeRefresh } from '../../../../src/api/iam/formats/tokens/refresh-token.ts'
-import {
   keyOfSecret,
   newRootKey,
   seal,
-  secretName,
+  secretFingerprint,
   unseal,
-} from '../../../../src/api/iam/formats/tokens/root-key.ts'
-import { secureRandomBytes } from '../../../../src/runtime/threads/real-clock.ts'
+} from '../../../../src/api/iam/formats/tokens/keys.ts'
+import {
+  encodeRefreshToken,
+  isSameHash,
+  newApiKey,
+  parseApiKey,
+  verifyRefreshToken,
+} from '../../../../src/api/iam/formats/tokens/opaque-tokens.ts'
+import { secureRandomBytes } from '../../../../src/runtime/threads/system.ts'
 
 const SESSION = 'ab'.repeat(16)
 
 describe('security 25, 29: an API key', () => {
-  const made = newApiKey(secureRandomBytes)
-  it('is known by the hash of its secret, which says nothing of it', () => {
-    const parts = apiKeyParts(made.text)
-    assert.deepEqual(parts, { id: made.id, hash: made.hash })
-    assert.ok(isSameHash(made.hash, made.hash))
-    assert.ok(!isSameHash(made.hash, newApiKey(secureRandomBytes).hash))
+  const apiKey = newApiKey(secureRandomBytes)
+  it('is identified by the hash of its secret', () => {
+    const parsed = parseApiKey(apiKey.text)
+    assert.deepEqual(parsed, { id: apiKey.id, hash: apiKey.hash })
+    assert.ok(isSameHash(apiKey.hash, apiKey.hash))
+    assert.ok(!isSameHash(apiKey.hash, newApiKey(secureRandomBytes).hash))
   })
-  it('that does not exist is compared all the same, and never right', () => {
-    assert.ok(!isSameHash(made.hash, undefined))
+  it('never matches a missing record', () => {
+    assert.ok(!isSameHash(apiKey.hash, undefined))
     assert.ok(!isSameHash(new Uint8Array(32), undefined))
   })
-  it('mistyped anywhere is none', () => {
-    for (let i = 0; i < made.text.length; i++) {
-      const other = made.text[i] === 'a' ? 'b' : 'a'
-      assert.equal(apiKeyParts(made.text.slice(0, i) + other + made.text.slice(i + 1)), undefined)
+  it('is rejected if any character is mistyped', () => {
+    for (let i = 0; i < apiKey.text.length; i++) {
+      const other = apiKey.text[i] === 'a' ? 'b' : 'a'
+      assert.equal(
+        parseApiKey(apiKey.text.slice(0, i) + other + apiKey.text.slice(i + 1)),
+        undefined,
+      )
     }
   })
 })
@@ -42,23 +46,23 @@ describe('security 25, 29: an API key', () => {
 describe('a refresh token', () => {
   const root = newRootKey(secureRandomBytes)
   const token = { session: SESSION, generation: 7 }
-  it('is the same whenever it is written, and read by the same root key alone', () => {
-    const text = writeRefresh(token, root)
-    assert.equal(writeRefresh(token, root), text)
-    assert.deepEqual(readRefresh(text, root), token)
-    assert.equal(readRefresh(text, newRootKey(secureRandomBytes)), undefined)
+  it('is deterministic and verifies only under its root key', () => {
+    const text = encodeRefreshToken(token, root)
+    assert.equal(encodeRefreshToken(token, root), text)
+    assert.deepEqual(verifyRefreshToken(text, root), token)
+    assert.equal(verifyRefreshToken(text, newRootKey(secureRandomBytes)), undefined)
   })
-  it('of another generation or session cannot be made from it', () => {
-    const text = writeRefresh(token, root)
-    assert.equal(readRefresh(text.replace('_7_', '_8_'), root), undefined)
-    assert.equal(readRefresh(text.replace(SESSION, 'cd'.repeat(16)), root), undefined)
-    assert.equal(readRefresh('', root), undefined)
+  it('cannot be altered to another generation or session', () => {
+    const text = encodeRefreshToken(token, root)
+    assert.equal(verifyRefreshToken(text.replace('_7_', '_8_'), root), undefined)
+    assert.equal(verifyRefreshToken(text.replace(SESSION, 'cd'.repeat(16)), root), undefined)
+    assert.equal(verifyRefreshToken('', root), undefined)
   })
 })
 
 describe('security 5: the root key', () => {
   const root = newRootKey(secureRandomBytes)
-  it('opens under the secret that sealed it, for what it was sealed', () => {
+  it('decrypts only with the right secret, label and ciphertext', () => {
     const sealed = seal(root, keyOfSecret('current'), 'root', secureRandomBytes)
     assert.deepEqual(unseal(sealed, keyOfSecret('current'), 'root'), root)
     assert.equal(unseal(sealed, keyOfSecret('next'), 'root'), undefined)
@@ -67,7 +71,7 @@ describe('security 5: the root key', () => {
     assert.equal(unseal(changed, keyOfSecret('current'), 'root'), undefined)
     assert.equal(unseal(new Uint8Array(3), keyOfSecret('current'), 'root'), undefined)
   })
-  it('secrets have names that differ', () => {
-    assert.notEqual(secretName('current'), secretName('next'))
+  it('has a different fingerprint for each secret', () => {
+    assert.notEqual(secretFingerprint('current'), secretFingerprint('next'))
   })
 })

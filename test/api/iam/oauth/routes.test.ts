@@ -1,4 +1,4 @@
-/** OAuth's routes as other people's clients use them: `openid-client`, and `oauth4webapi` below it. */
+/** The OAuth endpoints, tested with the client libraries `openid-client` and `oauth4webapi`. */
 
 import assert from 'node:assert/strict'
 import { createServer, type Server } from 'node:http'
@@ -8,17 +8,17 @@ import { exportJWK, generateKeyPair } from 'jose'
 import * as oauth from 'oauth4webapi'
 import * as openid from 'openid-client'
 import { oauthRoutes } from '../../../../src/api/iam/oauth/routes.ts'
-import { NOOP_LOG } from '../../../../src/base/ports/log.ts'
-import { serve } from '../../../../src/rpc/http/page.ts'
+import { NOOP_LOG } from '../../../../src/base/ports.ts'
+import { serve } from '../../../../src/rpc/http.ts'
 import { CLIENT, OidcIssuer } from '../../../support/oidc-issuer.ts'
-import { CI, must, NOTE, type TokenNode, TokenWorld } from '../../../support/token-world.ts'
+import { CI, NOTE, TokenCluster, type TokenNode, unwrap } from '../../../support/token-cluster.ts'
 
 const ME = 'service-account/ci'
 const EXCHANGE = 'urn:ietf:params:oauth:grant-type:token-exchange'
 const TYPE = 'urn:ietf:params:oauth:token-type'
 
-describe('the routes of OAuth', { timeout: 600_000 }, () => {
-  const world = new TokenWorld()
+describe('the OAuth endpoints', { timeout: 600_000 }, () => {
+  const world = new TokenCluster()
   let server: Server
   let node: TokenNode
   let secret: string
@@ -41,7 +41,7 @@ describe('the routes of OAuth', { timeout: 600_000 }, () => {
   async function newKey(scope: string): Promise<string> {
     const createdMs = world.clock.wallMs()
     const rest = { label: '', scope, createdMs, expiresMs: 0, publicKey: undefined }
-    return must(await node.credentials.create({ principal: CI, ...rest }, NOTE)).secret as string
+    return unwrap(await node.credentials.create({ principal: CI, ...rest }, NOTE)).secret as string
   }
   const clientBy = (auth: openid.ClientAuth): Promise<openid.Configuration> =>
     openid.discovery(new URL(world.issuer), ME, undefined, auth, {
@@ -55,50 +55,53 @@ describe('the routes of OAuth', { timeout: 600_000 }, () => {
     ((await response.json()) as { readonly error: string }).error,
   ]
 
-  it('client credentials: an API key as the secret, in the header or in the form', async () => {
+  it('accept an API key as client secret, in the header or the form', async () => {
     for (const auth of [openid.ClientSecretBasic(secret), openid.ClientSecretPost(secret)]) {
       const client = await clientBy(auth)
       const tokens = await openid.clientCredentialsGrant(client, { scope: 'kv:key:read' })
       assert.deepEqual([tokens.expires_in, tokens.scope], [900, 'kv:key:read'])
-      const told = await openid.tokenIntrospection(client, tokens.access_token)
-      assert.deepEqual([told.active, told.sub, told.scope], [true, ME, 'kv:key:read'])
+      const introspection = await openid.tokenIntrospection(client, tokens.access_token)
+      assert.deepEqual(
+        [introspection.active, introspection.sub, introspection.scope],
+        [true, ME, 'kv:key:read'],
+      )
       await openid.tokenRevocation(client, tokens.access_token)
       const gone = await openid.tokenIntrospection(client, tokens.access_token)
       assert.deepEqual({ ...gone }, { active: false })
     }
   })
 
-  it('a key pair: as the proof of a client, and as a grant of its own', async () => {
+  it('accept a client assertion signed by a key pair', async () => {
     const { publicKey, privateKey } = await generateKeyPair('EdDSA')
     const { x = '' } = await exportJWK(publicKey)
     const own = { kid: 'pair-1', bytes: new Uint8Array(Buffer.from(x, 'base64url')) }
     const createdMs = world.clock.wallMs()
     const rest = { label: '', scope: '', createdMs, expiresMs: 0, publicKey: own }
-    must(await node.credentials.create({ principal: CI, ...rest }, NOTE))
+    unwrap(await node.credentials.create({ principal: CI, ...rest }, NOTE))
     const client = await clientBy(openid.PrivateKeyJwt({ key: privateKey, kid: 'pair-1' }))
     const { access_token: token } = await openid.clientCredentialsGrant(client)
     assert.equal((await openid.tokenIntrospection(client, token)).sub, ME)
   })
 
-  it('what oauth4webapi reads of them is in order, its signature by the published keys too', async () => {
+  it('issue tokens that oauth4webapi validates against the published keys', async () => {
     const options = { [oauth.allowInsecureRequests]: true }
     const url = new URL(world.issuer)
     const found = await oauth.discoveryRequest(url, { ...options, algorithm: 'oauth2' })
     const server = await oauth.processDiscoveryResponse(url, found)
     const client = { client_id: ME }
     const auth = oauth.ClientSecretBasic(secret)
-    const answer = await oauth.clientCredentialsGrantRequest(server, client, auth, {}, options)
-    const { access_token } = await oauth.processClientCredentialsResponse(server, client, answer)
+    const response = await oauth.clientCredentialsGrantRequest(server, client, auth, {}, options)
+    const { access_token } = await oauth.processClientCredentialsResponse(server, client, response)
     const headers = { authorization: `Bearer ${access_token}` }
     const request = new Request(world.issuer, { headers })
     const claims = await oauth.validateJwtAccessToken(server, request, world.issuer, options)
     assert.equal(claims.sub, ME)
   })
 
-  it('somebody logs in at an outside issuer, whose ID token becomes ours and goes on by refresh', async () => {
-    const outside = await OidcIssuer.open()
+  it("exchange an external issuer's ID token for a refreshable session", async () => {
+    const provider = await OidcIssuer.open()
     try {
-      const { url: issuer } = outside
+      const { url: issuer } = provider
       const record = {
         issuer,
         audience: CLIENT,
@@ -106,52 +109,61 @@ describe('the routes of OAuth', { timeout: 600_000 }, () => {
         required: [],
         origins: [issuer],
       }
-      node.book.take({ of: 'issuer', id: 'corp', now: record })
-      const there = await openid.discovery(new URL(issuer), CLIENT, undefined, openid.None(), {
-        execute: [openid.allowInsecureRequests],
-      })
+      node.cache.apply({ of: 'issuer', id: 'corp', record })
+      const providerConfig = await openid.discovery(
+        new URL(issuer),
+        CLIENT,
+        undefined,
+        openid.None(),
+        {
+          execute: [openid.allowInsecureRequests],
+        },
+      )
       const verifier = openid.randomPKCECodeVerifier()
-      const link = openid.buildAuthorizationUrl(there, {
+      const link = openid.buildAuthorizationUrl(providerConfig, {
         redirect_uri: 'http://127.0.0.1:9/callback',
         scope: 'openid',
         code_challenge: await openid.calculatePKCECodeChallenge(verifier),
         code_challenge_method: 'S256',
       })
-      const back = new URL(await outside.browse(link.href, 'ada'))
-      const { id_token = '' } = await openid.authorizationCodeGrant(there, back, {
+      const back = new URL(await provider.browse(link.href, 'ada'))
+      const { id_token = '' } = await openid.authorizationCodeGrant(providerConfig, back, {
         pkceCodeVerifier: verifier,
       })
-      const guest = await clientBy(openid.None())
-      const wish = { subject_token: id_token, subject_token_type: `${TYPE}:id_token` }
-      const tokens = await openid.genericGrantRequest(guest, EXCHANGE, wish)
-      const who = await node.whoShows(tokens.access_token)
+      const publicClient = await clientBy(openid.None())
+      const params = { subject_token: id_token, subject_token_type: `${TYPE}:id_token` }
+      const tokens = await openid.genericGrantRequest(publicClient, EXCHANGE, params)
+      const who = await node.authenticate(tokens.access_token)
       assert.deepEqual(typeof who === 'string' ? who : who.principal, {
         kind: 'federated',
         id: 'corp#ada',
       })
-      const next = await openid.refreshTokenGrant(guest, tokens.refresh_token as string)
+      const next = await openid.refreshTokenGrant(publicClient, tokens.refresh_token as string)
       assert.notEqual(next.refresh_token, tokens.refresh_token)
-      // Our token is none of that issuer's, and the other way round.
-      assert.equal(await node.whoShows(id_token), 'etcdserver: invalid auth token')
+      // The ID token itself is not an access token.
+      assert.equal(await node.authenticate(id_token), 'etcdserver: invalid auth token')
     } finally {
-      outside.close()
+      provider.close()
     }
   })
 
-  it('a token is exchanged for a narrower one', async () => {
+  it('exchange a token only for a narrower one', async () => {
     const client = await clientBy(openid.ClientSecretBasic(secret))
     const { access_token } = await openid.clientCredentialsGrant(client, { scope: 'kv:*' })
-    const wish = { subject_token: access_token, subject_token_type: `${TYPE}:access_token` }
-    const narrow = await openid.genericGrantRequest(client, EXCHANGE, { ...wish, scope: 'kv:a:b' })
+    const params = { subject_token: access_token, subject_token_type: `${TYPE}:access_token` }
+    const narrow = await openid.genericGrantRequest(client, EXCHANGE, {
+      ...params,
+      scope: 'kv:a:b',
+    })
     assert.equal(narrow.scope, 'kv:a:b')
-    const wide = openid.genericGrantRequest(client, EXCHANGE, { ...wish, scope: 'other:a:b' })
+    const wide = openid.genericGrantRequest(client, EXCHANGE, { ...params, scope: 'other:a:b' })
     await assert.rejects(wide, { error: 'invalid_scope' })
   })
 
-  it('security 14, 26: there are no passwords, codes or implicit tokens, so nothing of them can go wrong', async () => {
+  it('security 14, 26: do not support the password, authorization code and implicit grants', async () => {
     for (const grant of ['password', 'authorization_code', 'implicit', '__proto__']) {
-      const answer = await post('token', { grant_type: grant, username: 'a', password: 'b' })
-      assert.deepEqual(await errorOf(answer), [400, 'unsupported_grant_type'])
+      const response = await post('token', { grant_type: grant, username: 'a', password: 'b' })
+      assert.deepEqual(await errorOf(response), [400, 'unsupported_grant_type'])
     }
     const { response_types_supported: types } = (await (
       await fetch(`${world.issuer}/.well-known/oauth-authorization-server`)
@@ -159,7 +171,7 @@ describe('the routes of OAuth', { timeout: 600_000 }, () => {
     assert.deepEqual(types, [])
   })
 
-  it('security 9, 25: whoever is nobody hears the same, whatever is wrong, and it is on record', async () => {
+  it('security 9, 25: give the same error for every failed authentication, and audit it', async () => {
     const grant = { grant_type: 'client_credentials' }
     const other = await newKey('')
     for (const proof of [
@@ -168,35 +180,35 @@ describe('the routes of OAuth', { timeout: 600_000 }, () => {
       { client_secret: 'x' },
       { client_id: 'eve', client_secret: other },
     ]) {
-      const answer = await post('token', { ...grant, ...(proof as Record<string, string>) })
-      assert.match(answer.headers.get('www-authenticate') ?? '', /Basic/)
-      assert.deepEqual(await errorOf(answer), [401, 'invalid_client'])
-      const { action, principal, refusal, source } = world.noted.at(-1) ?? {}
+      const response = await post('token', { ...grant, ...(proof as Record<string, string>) })
+      assert.match(response.headers.get('www-authenticate') ?? '', /Basic/)
+      assert.deepEqual(await errorOf(response), [401, 'invalid_client'])
+      const { action, principal, error, source } = world.events.at(-1) ?? {}
       assert.deepEqual([action, principal], ['iam:token:issue', undefined])
-      assert.match(`${refusal} from ${source}`, /^the proof is wrong, .* from .*127\.0\.0\.1$/)
+      assert.match(`${error} from ${source}`, /^the credential is invalid, .* from .*127\.0\.0\.1$/)
     }
     assert.deepEqual(await errorOf(await post('introspect', { token: 'x' })), [
       401,
       'invalid_client',
     ])
-    assert.equal(world.noted.at(-1)?.action, 'iam:token:introspect')
+    assert.equal(world.events.at(-1)?.action, 'iam:token:introspect')
     const exchange = { grant_type: EXCHANGE, subject_token_type: `${TYPE}:access_token` }
     await post('token', { ...exchange, subject_token: 'eyJ.e30.x' })
-    assert.equal(world.noted.at(-1)?.action, 'iam:token:exchange')
+    assert.equal(world.events.at(-1)?.action, 'iam:token:exchange')
   })
 
-  it('security 25: tells who fails all the time to wait, and how long', async () => {
+  it('security 25: rate limit failed logins and send Retry-After', async () => {
     const grant = { grant_type: 'client_credentials', client_id: 'mallory', client_secret: 'x' }
     for (let i = 0; i < 10; i++) assert.equal((await post('token', grant)).status, 401)
-    const answer = await post('token', grant)
-    assert.equal(answer.headers.get('retry-after'), '6')
-    assert.deepEqual(await errorOf(answer), [429, 'slow_down'])
+    const response = await post('token', grant)
+    assert.equal(response.headers.get('retry-after'), '6')
+    assert.deepEqual(await errorOf(response), [429, 'slow_down'])
     assert.equal((await post('token', { ...grant, client_id: 'eve' })).status, 401)
   })
 
-  it('a node that was cut off says so, instead of calling a good client or token bad', async () => {
+  it('report unavailability, not an invalid client, when the policy is stale', async () => {
     const { policy } = world
-    world.policy = { ...policy, isKnown: false }
+    world.policy = { ...policy, isFresh: false }
     const cutOff = createServer(serve(oauthRoutes(world.node(1)), NOOP_LOG))
     world.policy = policy
     await new Promise<void>((done) => cutOff.listen(0, '127.0.0.1', done))
@@ -204,21 +216,21 @@ describe('the routes of OAuth', { timeout: 600_000 }, () => {
       const { port } = cutOff.address() as AddressInfo
       const body = new URLSearchParams({ client_secret: secret, token: secret })
       const url = `http://127.0.0.1:${port}/oauth/introspect`
-      const answer = await fetch(url, { method: 'POST', body })
-      assert.deepEqual(await errorOf(answer), [503, 'temporarily_unavailable'])
+      const response = await fetch(url, { method: 'POST', body })
+      assert.deepEqual(await errorOf(response), [503, 'temporarily_unavailable'])
     } finally {
       cutOff.closeAllConnections()
       cutOff.close()
     }
   })
 
-  it('security 32: what they answer is for no cache, no frame and no other site', async () => {
-    const answer = await post('token', 'grant_type=a&grant_type=b')
-    assert.deepEqual(await errorOf(answer), [400, 'invalid_request'])
-    assert.equal(answer.headers.get('cache-control'), 'no-store')
-    assert.match(answer.headers.get('content-security-policy') ?? '', /default-src 'none'/)
-    assert.match(answer.headers.get('strict-transport-security') ?? '', /max-age/)
-    assert.equal(answer.headers.get('access-control-allow-origin'), null)
+  it('security 32: forbid caching, framing and cross-origin access', async () => {
+    const response = await post('token', 'grant_type=a&grant_type=b')
+    assert.deepEqual(await errorOf(response), [400, 'invalid_request'])
+    assert.equal(response.headers.get('cache-control'), 'no-store')
+    assert.match(response.headers.get('content-security-policy') ?? '', /default-src 'none'/)
+    assert.match(response.headers.get('strict-transport-security') ?? '', /max-age/)
+    assert.equal(response.headers.get('access-control-allow-origin'), null)
     assert.equal((await fetch(`${world.issuer}/oauth/token`)).status, 405)
   })
 })

@@ -1,9 +1,9 @@
-/** Client certificates: whom they name to the cluster. */
+/** Mapping of client certificates to principals. */
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
-import { principalOf } from '../../../../src/api/iam/tokens/authenticator.ts'
+import { certificatePrincipal } from '../../../../src/api/iam/tokens/authenticator.ts'
 import { TestCertificates } from '../../../support/certificates.ts'
 
 describe('security 13: a client certificate', () => {
@@ -13,19 +13,19 @@ describe('security 13: a client certificate', () => {
   })
   after(() => certificates.remove())
   const named = async (uri?: string) =>
-    principalOf(new X509Certificate((await certificates.client(uri)).cert))
+    certificatePrincipal(new X509Certificate((await certificates.client(uri)).cert))
 
   it('names a principal by its SPIFFE URI', async () => {
     const ci = { kind: 'service-account', id: 'acme/ci' }
     assert.deepEqual(await named('spiffe://demo/service-account/acme/ci'), ci)
   })
-  it('names nobody by its common name, by another sort of URI, or by a name that looks like two', async () => {
+  it('names no principal by its common name, another kind of URI, or an injected separator', async () => {
     assert.equal(await named(), undefined)
     for (const uri of ['https://demo/user/ada', 'spiffe://demo', 'spiffe://demo/group/all']) {
       assert.equal(await named(uri), undefined, uri)
     }
     assert.equal(await named('x:y, URI:spiffe://demo/user/root'), undefined)
     const server = new X509Certificate((await certificates.server()).cert)
-    assert.equal(principalOf(server), undefined)
+    assert.equal(certificatePrincipal(server), undefined)
   })
 })

@@ -13,12 +13,18 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { after, before, describe, it } from 'node:test'
 import { type JWTHeaderParameters, SignJWT } from 'jose'
-import { fetchJson } from '../../../../src/api/iam/tokens/outside/guarded-fetch.ts'
-import { Guests } from '../../../../src/api/iam/tokens/outside/guests.ts'
+import { Federation } from '../../../../src/api/iam/tokens/federation.ts'
+import { fetchJson } from '../../../../src/api/iam/tokens/guarded-fetch.ts'
 import { Authority } from '../../../../src/cli/certificates.ts'
-import { TokenBook } from '../../../../src/core/iam/token/book.ts'
+import { TokenCache } from '../../../../src/core/iam/token/cache.ts'
 import type { IssuerRecord } from '../../../../src/core/iam/token/records.ts'
-import { MovedClock, must, NOTE, TokenWorld, why } from '../../../support/token-world.ts'
+import {
+  ManualClock,
+  NOTE,
+  reasonOf,
+  TokenCluster,
+  unwrap,
+} from '../../../support/token-cluster.ts'
 
 const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 })
 const otherRsa = generateKeyPairSync('rsa', { modulusLength: 2048 })
@@ -43,7 +49,7 @@ interface Shape {
 }
 
 const ISSUER = 'https://login.example'
-const clock = new MovedClock()
+const clock = new ManualClock()
 const NOW = clock.wallMs() / 1000
 const requires = (...pairs: string[]) => ({
   required: pairs.map((pair) => {
@@ -72,16 +78,16 @@ function tokenOf({
     .sign(signer)
 }
 
-function verifierOf(shape: Shape, fetch?: typeof fetchJson): Guests {
+function verifierOf(shape: Shape, fetch?: typeof fetchJson): Federation {
   const { issuer = ISSUER, keys = [jwk(rsa, { kid: 'k' })] } = shape
   const pages = new Map<string, unknown>([
     [`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`, { issuer, jwks_uri: 'keys' }],
     ['keys', { keys }],
   ])
-  const book = new TokenBook()
-  book.take({ of: 'issuer', id: 'corp', now: recordOf(shape) })
-  return new Guests({
-    book,
+  const cache = new TokenCache()
+  cache.apply({ of: 'issuer', id: 'corp', record: recordOf(shape) })
+  return new Federation({
+    cache,
     clock,
     fetch: fetch ?? (async (url) => pages.get(url)),
     catchUp: async () => {},
@@ -89,7 +95,7 @@ function verifierOf(shape: Shape, fetch?: typeof fetchJson): Guests {
 }
 
 async function login(shape: Shape, verifier = verifierOf(shape)): Promise<string> {
-  const outcome = await verifier.known(`${await tokenOf(shape)}\n`)
+  const outcome = await verifier.authenticate(`${await tokenOf(shape)}\n`)
   return outcome.ok ? outcome.value.id : outcome.problem.text
 }
 
@@ -137,7 +143,7 @@ const ACCEPTED: Record<string, Shape> = {
     record: requires('https://corp.example/roles admin'),
     claims: { sub: 'samlp|corp|ada@corp.example', 'https://corp.example/roles': ['admin'] },
   },
-  'Zitadel: the whole project as audience, roles as an object': {
+  'Zitadel: the entire project as audience, roles as an object': {
     record: requires('urn:zitadel:iam:org:project:roles admin'),
     claims: {
       aud: ['1@shop', 'plasma', '2'],
@@ -276,7 +282,7 @@ describe('R5 an ID token', { timeout: 120_000 }, () => {
     const verifier = verifierOf({ keys })
     assert.match(await login({}, verifier), /invalid signature/)
     keys[0] = jwk(rsa, { kid: 'k' })
-    clock.pass(30_000)
+    clock.advance(30_000)
     assert.equal(await login({}, verifier), 'corp#u1')
   })
 
@@ -305,7 +311,7 @@ describe('R5 an ID token', { timeout: 120_000 }, () => {
 })
 
 describe('R5 a federated principal', { timeout: 300_000 }, () => {
-  const world = new TokenWorld()
+  const world = new TokenCluster()
   before(() => world.open())
   after(() => world.close())
 
@@ -327,22 +333,22 @@ describe('R5 a federated principal', { timeout: 300_000 }, () => {
     ]
     for (const sub of subjects) {
       const shape = { claims: { sub } }
-      const { id } = must(await verifierOf(shape).known(await tokenOf(shape)))
+      const { id } = unwrap(await verifierOf(shape).authenticate(await tokenOf(shape)))
       // The longest id that an issuer can have.
       const principal = { kind: 'federated', id: `${'c'.repeat(28)}${id}` } as const
-      const { refresh = '' } = must(await node.desk.forGuest(principal, ''))
-      const { token } = must(await node.desk.refresh(refresh, '')).access
-      const who = await node.whoShows(token)
+      const { refresh = '' } = unwrap(await node.service.issueForFederated(principal, ''))
+      const { token } = unwrap(await node.service.refresh(refresh, '')).access
+      const who = await node.authenticate(token)
       assert.deepEqual(typeof who === 'string' ? who : who.principal, principal)
-      must(await node.revoker.cut(principal, { ...NOTE, atMs: world.clock.wallMs() }))
-      assert.equal(typeof (await node.whoShows(token)), 'string')
+      unwrap(await node.revoker.revokeAll(principal, { ...NOTE, atMs: world.clock.wallMs() }))
+      assert.equal(typeof (await node.authenticate(token)), 'string')
     }
   })
 
-  it("loses its logins when the issuer's id comes to mean other people", async () => {
-    const { issuers, desk } = world.node(0)
+  it('loses its sessions when its issuer ID is reassigned', async () => {
+    const { issuers, service } = world.node(0)
     const note = () => ({ ...NOTE, atMs: world.clock.wallMs() })
-    const put = async (shape: Shape) => must(await issuers.put('corp', recordOf(shape), note()))
+    const put = async (shape: Shape) => unwrap(await issuers.put('corp', recordOf(shape), note()))
     const changes = [
       [() => put({ record: requires('groups staff') }), 'done'],
       [() => put({ issuer: 'https://other.example' }), 'denied'],
@@ -351,10 +357,12 @@ describe('R5 a federated principal', { timeout: 300_000 }, () => {
     ] as const
     for (const [change, expected] of changes) {
       await put({})
-      const { refresh = '' } = must(await desk.forGuest({ kind: 'federated', id: 'corp#u1' }, ''))
-      world.clock.pass(2_000)
+      const { refresh = '' } = unwrap(
+        await service.issueForFederated({ kind: 'federated', id: 'corp#u1' }, ''),
+      )
+      world.clock.advance(2_000)
       await change()
-      assert.equal(why(await desk.refresh(refresh, '')), expected)
+      assert.equal(reasonOf(await service.refresh(refresh, '')), expected)
     }
   })
 })

@@ -1,14 +1,17 @@
-/** Arbitrary commands that the API accepts, over so few keys, leases and revisions that they collide. */
+/**
+ * Generates commands that the API accepts. Keys, leases and revisions come from small sets, so that
+ * they collide.
+ */
 
 import fc from 'fast-check'
-import { checkPut, checkTxn } from '../../../../src/core/chainfire/kv/txn-check.ts'
 import type {
   Command,
   Compare,
   RequestOp,
   TxnRequest,
 } from '../../../../src/core/chainfire/kv/types.ts'
-import { keyBytes } from '../../../../src/core/chainfire/mvcc/key-text.ts'
+import { checkPut, checkTxn } from '../../../../src/core/chainfire/kv/validate.ts'
+import { keyBytes } from '../../../../src/base/bytes.ts'
 import { del, put, range, when } from './store.ts'
 
 const MAX = Number.MAX_SAFE_INTEGER

@@ -1,9 +1,11 @@
+/** The lease grant, revoke and checkpoint commands. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { LeaseRecord } from '../../../../src/core/chainfire/kv/applied.ts'
+import type { LeaseRecord } from '../../../../src/core/chainfire/kv/types.ts'
 import { errorOf, TestStore, text } from './store.ts'
 
-test('L1 a lease is granted once', () => {
+test('L1 granting an existing lease ID fails', () => {
   const store = new TestStore()
   const applied = store.apply({ op: 'lease-grant', id: 7n, ttl: 60 })
   assert.deepEqual(applied.result, { op: 'lease-grant', id: 7n, ttl: 60 })
@@ -14,7 +16,7 @@ test('L1 a lease is granted once', () => {
   assert.equal(store.machine.revision, 1)
 })
 
-test('L2 a revoke deletes its keys sorted, in one revision; without keys it makes none', () => {
+test('L2 a revoke deletes the keys in order in one revision, and creates no revision without keys', () => {
   const store = new TestStore()
   store.grant(7n)
   for (const key of ['b', 'c', 'a']) store.put(key, '', { lease: 7n })
@@ -31,10 +33,10 @@ test('L2 a revoke deletes its keys sorted, in one revision; without keys it make
   assert.equal(errorOf(store.revoke(7n)), 'lease-not-found')
   store.grant(8n)
   assert.deepEqual([store.revoke(8n).revision, store.machine.leaseCount], [5, 0])
-  store.machine.audit()
+  store.machine.checkInvariants()
 })
 
-test('L10 a revoke or checkpoint decided in another term is refused', () => {
+test('L10 a revoke or checkpoint proposed in another term is rejected', () => {
   const store = new TestStore()
   store.grant(7n, 600)
   const half = { id: 7n, granted: 1, seconds: 300 }
@@ -46,7 +48,7 @@ test('L10 a revoke or checkpoint decided in another term is refused', () => {
   assert.equal(errorOf(store.revoke(7n, 3)), undefined)
 })
 
-test('L9 a checkpoint keeps what remains of known leases, and never more than was granted', () => {
+test('L9 a checkpoint stores the remaining TTL of existing leases, capped at the granted TTL', () => {
   const store = new TestStore()
   store.grant(7n, 600)
   const remaining = [
@@ -64,7 +66,7 @@ test('L9 a checkpoint keeps what remains of known leases, and never more than wa
   assert.equal(store.machine.lease(7n)?.remaining, 600)
 })
 
-test('L10 a revoke or checkpoint decided for a lease is refused for the next one of its id', () => {
+test('L10 a revoke or checkpoint does not affect a later lease with the same ID', () => {
   const store = new TestStore()
   store.grant(7n, 600)
   const { granted } = store.machine.lease(7n) as LeaseRecord

@@ -3,9 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeCommand, encodeCommand } from '../../../../src/actors/chainfire/command.ts'
-import { EMPTY } from '../../../../src/base/bytes.ts'
+import { EMPTY, keyBytes } from '../../../../src/base/bytes.ts'
 import type { Command, RevokeGuard } from '../../../../src/core/chainfire/kv/types.ts'
-import { keyBytes } from '../../../../src/core/chainfire/mvcc/key-text.ts'
 import { TestStore } from './store.ts'
 
 function apply(store: TestStore, command: Command): string {
@@ -35,14 +34,14 @@ const revoke = (guard: RevokeGuard): Command => ({
 })
 const range = (key: string, end = '') => ({ key: keyBytes(key), rangeEnd: keyBytes(end) })
 
-test('the owner survives checkpoints and restarts, and counts in the state hash', () => {
+test('the owner survives checkpoints and restarts, and is part of the state hash', () => {
   const store = withLease('acme/shop')
   assert.notEqual(store.machine.stateHash(), withLease('acme/bank').machine.stateHash())
   apply(store, { op: 'lease-checkpoint', term: 1, remaining: [{ id: 7n, granted: 1, seconds: 9 }] })
   assert.equal(store.restarted().machine.lease(7n)?.owner, 'acme/shop')
 })
 
-test('a transaction fails if a lease has another owner than its guard', () => {
+test("a transaction fails if a lease's owner differs from its guard", () => {
   const store = withLease('acme/shop')
   assert.equal(apply(store, attach('a', 'acme/bank')), 'lease-changed')
   assert.equal(store.get('a'), undefined)

@@ -1,4 +1,4 @@
-/** The machine against a naive one: a plain list of all versions that ever were. */
+/** Compares the state machine with a naive model that keeps every version in a list. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -17,7 +17,6 @@ interface Version {
   readonly kv: KeyValue | undefined
 }
 
-/** Knows everything, forgets nothing, searches from the end. */
 class Model {
   versions: Version[] = []
   revision = 1
@@ -29,8 +28,8 @@ class Model {
   }
 
   alive(key: string, end: string, revision: number): KeyValue[] {
-    const known = [...new Set(this.versions.map((v) => v.key))].sort()
-    const within = known.filter((k) =>
+    const keys = [...new Set(this.versions.map((v) => v.key))].sort()
+    const within = keys.filter((k) =>
       end === '' ? k === key : end === '\0' ? k >= key : k >= key && k < end,
     )
     return within.flatMap((k) => this.at(k, revision) ?? [])
@@ -78,8 +77,8 @@ class Model {
     this.versions.push({ main, key, kv })
   }
 
-  delete(doomed: readonly KeyValue[], main: number): void {
-    for (const { key } of doomed) this.versions.push({ main, key: text(key), kv: undefined })
+  delete(targets: readonly KeyValue[], main: number): void {
+    for (const { key } of targets) this.versions.push({ main, key: text(key), kv: undefined })
   }
 
   apply(command: Command): void {
@@ -97,8 +96,8 @@ class Model {
     } else if (command.op === 'lease-grant') {
       this.leases.add(command.id)
     } else if (command.op === 'lease-revoke' && this.leases.delete(command.id)) {
-      const doomed = this.alive('\0', '\0', this.revision).filter((kv) => kv.lease === command.id)
-      this.delete(doomed, main)
+      const targets = this.alive('\0', '\0', this.revision).filter((kv) => kv.lease === command.id)
+      this.delete(targets, main)
     } else if (command.op === 'compact') {
       const { revision } = command
       if (revision > this.compacted && revision <= this.revision) this.compacted = revision
@@ -169,7 +168,7 @@ const request = fc
   } as const)
   .map(({ key: k, end: e, ...more }) => range(k, e, more as unknown as Partial<RangeRequest>))
 
-test('every read at every revision answers as a list of all versions would', () => {
+test('reads at every revision match the model', () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(command, fc.boolean()), { maxLength: 40, size: 'max' }),
@@ -177,21 +176,21 @@ test('every read at every revision answers as a list of all versions would', () 
       (steps, requests) => {
         const store = new TestStore()
         const model = new Model()
-        for (const [each, scrub] of steps) {
+        for (const [each, compact] of steps) {
           store.apply(each)
           model.apply(each)
           assert.equal(store.machine.revision, model.revision)
-          if (scrub) store.scrubStep(2)
-          store.machine.audit()
+          if (compact) store.compactionStep(2)
+          store.machine.checkInvariants()
         }
         for (const each of requests) {
-          assert.deepEqual(answer(store, each), model.range(each))
+          assert.deepEqual(readKeys(store, each), model.range(each))
         }
-        store.scrub(1)
-        for (const each of requests) assert.deepEqual(answer(store, each), model.range(each))
+        store.compactPhysically(1)
+        for (const each of requests) assert.deepEqual(readKeys(store, each), model.range(each))
         assert.deepEqual(
           store.sortedRows().map((row) => `${row.at.main}`),
-          kept(model),
+          remainingRevisions(model),
         )
       },
     ),
@@ -199,32 +198,32 @@ test('every read at every revision answers as a list of all versions would', () 
   )
 })
 
-test('a machine rebuilt from its rows is the machine that wrote them', () => {
+test('a machine restored from its rows behaves like the original', () => {
   fc.assert(
     fc.property(
       fc.array(command, { maxLength: 40, size: 'max' }),
       fc.array(command, { maxLength: 10 }),
       fc.nat(20),
-      (before, after, scrubbed) => {
+      (before, after, batchLimit) => {
         const store = new TestStore()
         for (const each of before) store.apply(each)
-        store.scrubStep(scrubbed)
-        const again = store.restarted()
-        again.machine.audit()
-        assert.deepEqual(again.machine.meta(), store.machine.meta())
-        for (const each of after) assert.deepEqual(again.apply(each), store.apply(each))
-        store.scrub()
-        again.scrub()
-        assert.deepEqual(again.sortedRows(), store.sortedRows())
-        assert.equal(again.machine.stateHash(), store.machine.stateHash())
-        assert.equal(again.machine.keyCount, store.machine.keyCount)
+        store.compactionStep(batchLimit)
+        const restarted = store.restarted()
+        restarted.machine.checkInvariants()
+        assert.deepEqual(restarted.machine.meta(), store.machine.meta())
+        for (const each of after) assert.deepEqual(restarted.apply(each), store.apply(each))
+        store.compactPhysically()
+        restarted.compactPhysically()
+        assert.deepEqual(restarted.sortedRows(), store.sortedRows())
+        assert.equal(restarted.machine.stateHash(), store.machine.stateHash())
+        assert.equal(restarted.machine.keyCount, store.machine.keyCount)
       },
     ),
     { numRuns: 300 },
   )
 })
 
-test('two machines given other values have other hashes', () => {
+test('different values produce different state hashes', () => {
   const [one, other] = [new TestStore(), new TestStore()]
   for (const store of [one, other]) store.put('a', 'same')
   assert.equal(one.machine.stateHash(), other.machine.stateHash())
@@ -234,15 +233,15 @@ test('two machines given other values have other hashes', () => {
   assert.equal(errorOf(one.put('b', '', { ignoreValue: true })), 'key-not-found')
 })
 
-function answer(store: TestStore, each: RangeRequest) {
+function readKeys(store: TestStore, each: RangeRequest) {
   const response = store.tryRange(text(each.key), text(each.rangeEnd), each)
   if (typeof response === 'string') return response
   const { kvs, more, count } = response
   return { keys: kvs.map((kv) => text(kv.key)), more, count }
 }
 
-/** The revisions of the rows that must be left once the scrub is through. */
-function kept(model: Model): string[] {
+/** Returns the revisions of the versions that must remain after physical compaction. */
+function remainingRevisions(model: Model): string[] {
   return model.versions
     .filter((version, i) => {
       if (version.main > model.compacted) return true

@@ -1,28 +1,30 @@
+/** Put and DeleteRange semantics. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { errorOf, only, TestStore, text } from './store.ts'
+import { errorOf, resultOf, TestStore, text } from './store.ts'
 
-test('K11 every put makes a revision, also of the same value; create and version as etcd counts', () => {
+test('K11 every put creates a revision, and create revision and version follow etcd', () => {
   const store = new TestStore()
   store.put('a', 'x')
   store.put('a', 'x')
-  assert.deepEqual(facts(store), [2, 3, 2])
+  assert.deepEqual(revisionsOf(store), [2, 3, 2])
   store.del('a')
   store.put('a', '')
-  assert.deepEqual(facts(store), [5, 5, 1])
+  assert.deepEqual(revisionsOf(store), [5, 5, 1])
   assert.equal(store.get('a')?.value.length, 0)
 })
 
-test('K11 an unknown lease is refused and nothing happens', () => {
+test('K11 a put with an unknown lease is rejected and changes nothing', () => {
   const store = new TestStore()
   const applied = store.put('a', 'x', { lease: 7n })
   assert.equal(errorOf(applied), 'lease-not-found')
   assert.deepEqual([applied.writes, applied.events, applied.revision], [[], [], 1])
   assert.equal(store.get('a'), undefined)
-  store.machine.audit()
+  store.machine.checkInvariants()
 })
 
-test('K11, L10 a put without a lease takes the key off the one it hung on; another moves it', () => {
+test('K11, L10 a put moves the key to its lease, or detaches it if it has none', () => {
   const store = new TestStore()
   store.grant(7n)
   store.grant(8n)
@@ -36,9 +38,10 @@ test('K11, L10 a put without a lease takes the key off the one it hung on; anoth
   assert.equal(store.get('a')?.lease, 0n)
 })
 
-test('K12 prev_kv is the pair replaced, absent if there was none', () => {
+test('K12 prev_kv is the replaced pair, and absent for a new key', () => {
   const store = new TestStore()
-  const previous = () => only(store.put('a', 'y', { prevKv: true }).result, 'put').response.prevKv
+  const previous = () =>
+    resultOf(store.put('a', 'y', { prevKv: true }).result, 'put').response.prevKv
   assert.equal(previous(), undefined)
   store.put('a', 'z')
   assert.equal(text(previous()?.value as Uint8Array), 'z')
@@ -46,7 +49,7 @@ test('K12 prev_kv is the pair replaced, absent if there was none', () => {
   assert.equal(previous(), undefined)
 })
 
-test('K13 ignore_value keeps the value; a missing key is "key not found"', () => {
+test('K13 ignore_value keeps the value, and fails for a missing key', () => {
   const store = new TestStore()
   assert.equal(errorOf(store.put('a', '', { ignoreValue: true })), 'key-not-found')
   store.put('a', 'kept')
@@ -58,7 +61,7 @@ test('K13 ignore_value keeps the value; a missing key is "key not found"', () =>
   assert.equal(errorOf(store.put('a', '', { ignoreValue: true })), 'key-not-found')
 })
 
-test('K14 ignore_lease keeps the lease; a missing key is "key not found"', () => {
+test('K14 ignore_lease keeps the lease, and fails for a missing key', () => {
   const store = new TestStore()
   assert.equal(errorOf(store.put('a', 'x', { ignoreLease: true })), 'key-not-found')
   store.grant(7n)
@@ -68,11 +71,11 @@ test('K14 ignore_lease keeps the lease; a missing key is "key not found"', () =>
   assert.deepEqual(store.machine.leaseKeys(7n).map(text), ['a'])
 })
 
-test('K15 one revision for all deletes, a sub for each key in order; nothing deleted, no revision', () => {
+test('K15 a delete uses one revision with a sub revision per key, and none if nothing matches', () => {
   const store = new TestStore()
   for (const key of ['c', 'a', 'b', 'd']) store.put(key, key)
   const applied = store.del('a', 'd', true)
-  const { deleted, prevKvs } = only(applied.result, 'delete-range').response
+  const { deleted, prevKvs } = resultOf(applied.result, 'delete-range').response
   assert.equal(deleted, 3)
   assert.deepEqual(
     prevKvs.map((kv) => text(kv.value)),
@@ -86,12 +89,12 @@ test('K15 one revision for all deletes, a sub for each key in order; nothing del
       ['c', 6, 2],
     ],
   )
-  const nothing = store.del('a', 'd')
-  assert.deepEqual([nothing.revision, nothing.writes.length], [6, 0])
+  const noMatch = store.del('a', 'd')
+  assert.deepEqual([noMatch.revision, noMatch.writes.length], [6, 0])
   assert.deepEqual(store.keys('\0', '\0'), ['d'])
 })
 
-test('K15 deleted keys come off their leases', () => {
+test('K15 deleted keys are detached from their leases', () => {
   const store = new TestStore()
   store.grant(7n)
   store.put('a', 'x', { lease: 7n })
@@ -100,7 +103,7 @@ test('K15 deleted keys come off their leases', () => {
   assert.equal(store.revoke(7n).events.length, 0)
 })
 
-test('W9 events carry what watchers need: the new pair, or key and revision of a deletion', () => {
+test('W9 a put event has the new pair, and a delete event has the key and revision', () => {
   const store = new TestStore()
   const [created] = store.put('a', 'x').events
   assert.deepEqual([created?.type, created?.kv.version, created?.previousRevision], ['put', 1, 0])
@@ -114,7 +117,7 @@ test('W9 events carry what watchers need: the new pair, or key and revision of a
   assert.deepEqual(store.machine.eventsOf(store.history(2, 4)), [created, changed, deleted])
 })
 
-function facts(store: TestStore): unknown[] {
+function revisionsOf(store: TestStore): unknown[] {
   const kv = store.get('a')
   return [kv?.createRevision, kv?.modRevision, kv?.version]
 }

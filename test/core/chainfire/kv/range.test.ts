@@ -1,3 +1,5 @@
+/** Range semantics: bounds, limits, sorting, filters and past revisions. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { range, TestStore, text } from './store.ts'
@@ -11,13 +13,13 @@ function abc(): TestStore {
   return store
 }
 
-test('an empty store is at revision 1 and its first write at 2', () => {
+test('an empty store is at revision 1, and its first write has revision 2', () => {
   const store = new TestStore()
   assert.equal(store.machine.revision, 1)
   assert.equal(store.put('a').revision, 2)
 })
 
-test('K1 ranges: one key, half open, from a key on, everything', () => {
+test('K1 a range selects one key, a half-open interval, all keys from one on, or all keys', () => {
   const store = abc()
   assert.deepEqual(store.keys('b'), ['b'])
   assert.deepEqual(store.keys('a', 'c'), ['a', 'b'])
@@ -25,19 +27,19 @@ test('K1 ranges: one key, half open, from a key on, everything', () => {
   assert.deepEqual(store.keys('\0', '\0'), ['a', 'b', 'c'])
 })
 
-test('K1 an end at or below the key is an empty answer, no error', () => {
+test('K1 a range end at or below the key returns no keys and no error', () => {
   const store = abc()
   assert.deepEqual(store.range('c', 'a'), { kvs: [], more: false, count: 0 })
   assert.deepEqual(store.range('b', 'b'), { kvs: [], more: false, count: 0 })
 })
 
-test('K1 order is bytewise, beyond 0x7f too', () => {
+test('K1 keys sort as unsigned bytes', () => {
   const store = new TestStore()
   for (const key of ['\xff', 'a\0', 'a', '\x80', 'a\xff', 'b']) store.put(key)
   assert.deepEqual(store.keys('\0', '\0'), ['a', 'a\0', 'a\xff', 'b', '\x80', '\xff'])
 })
 
-test('K2, K7 a limit truncates and says so; none or a negative one does not', () => {
+test('K2, K7 a positive limit truncates the result and sets more', () => {
   const store = abc()
   assert.deepEqual(store.keys('a', '\0', { limit: 2 }), ['a', 'b'])
   assert.equal(store.range('a', '\0', { limit: 2 }).more, true)
@@ -45,7 +47,7 @@ test('K2, K7 a limit truncates and says so; none or a negative one does not', ()
   assert.equal(store.range('a', '\0', { limit: -1 }).kvs.length, 3)
 })
 
-test('K3 reads in the past; the future and the compacted are refused', () => {
+test('K3 past revisions are readable, and future or compacted ones are rejected', () => {
   const store = abc()
   assert.equal(text(store.get('b', 3)?.value as Uint8Array), '1')
   assert.equal(store.get('b', 2), undefined)
@@ -56,7 +58,7 @@ test('K3 reads in the past; the future and the compacted are refused', () => {
   assert.equal(store.range('b', '', { revision: 4 }).kvs[0]?.version, 1)
 })
 
-test('K4 sorting by every target, both ways, before the limit', () => {
+test('K4 every sort target and order applies before the limit', () => {
   const store = abc()
   const sorted = (sortTarget: 'key' | 'version' | 'create' | 'mod' | 'value', limit = 0) => [
     store.keys('a', '\0', { sortTarget, sortOrder: 'ascend', limit }).join(''),
@@ -72,13 +74,13 @@ test('K4 sorting by every target, both ways, before the limit', () => {
   assert.equal(sorted('version')[1]?.at(0), 'b')
 })
 
-test('K4 a target other than the key without an order ascends', () => {
+test('K4 a sort target without an order sorts ascending', () => {
   const store = abc()
   assert.deepEqual(store.keys('a', '\0', { sortTarget: 'mod' }), ['a', 'c', 'b'])
   assert.deepEqual(store.keys('a', '\0', { sortTarget: 'value' }), ['c', 'a', 'b'])
 })
 
-test('K5 bounds of mod and create revisions are inclusive and come before the limit', () => {
+test('K5 mod and create revision filters are inclusive and apply before the limit', () => {
   const store = abc()
   assert.deepEqual(store.keys('a', '\0', { minModRevision: 4 }), ['b', 'c'])
   assert.deepEqual(store.keys('a', '\0', { maxModRevision: 4 }), ['a', 'c'])
@@ -95,17 +97,17 @@ test('K6 count ignores limit and filters', () => {
   assert.equal(store.range('a', '\0', { revision: 3 }).count, 2)
 })
 
-test('K8 count_only answers the count alone', () => {
+test('K8 count_only returns only the count', () => {
   const store = abc()
-  const answer = { kvs: [], more: false, count: 3 }
-  assert.deepEqual(store.range('a', '\0', { countOnly: true, limit: 1 }), answer)
+  const expected = { kvs: [], more: false, count: 3 }
+  assert.deepEqual(store.range('a', '\0', { countOnly: true, limit: 1 }), expected)
   assert.deepEqual(
     store.range('a', '\0', { countOnly: true, sortTarget: 'value', sortOrder: 'descend' }),
-    answer,
+    expected,
   )
 })
 
-test('K9 keys_only clears values, and still sorts by the real ones', () => {
+test('K9 keys_only omits values but can still sort by them', () => {
   const store = abc()
   const { kvs } = store.range('a', '\0', { keysOnly: true, sortTarget: 'value' })
   assert.deepEqual(
@@ -118,7 +120,7 @@ test('K9 keys_only clears values, and still sorts by the real ones', () => {
   )
 })
 
-test('a range in steps sees its own revision, whatever is written and compacted meanwhile', () => {
+test('an incremental scan is isolated from concurrent writes and compactions', () => {
   const store = new TestStore()
   for (let i = 0; i < 20; i++) store.put(`k${String(i).padStart(2, '0')}`, 'old')
   const scan = store.machine.beginRange({ ...range('\0', '\0') })
@@ -128,13 +130,13 @@ test('a range in steps sees its own revision, whatever is written and compacted 
   store.del('k15')
   store.put('k055', 'in between')
   store.compact(store.machine.revision)
-  store.scrub()
+  store.compactPhysically()
   while (!scan.step(5)) assert(!scan.done)
   const { kvs, count } = scan.finish(scan.rows.map((at) => store.value(at)))
   assert.equal(count, 20)
   assert(kvs.every((kv) => text(kv.value) === 'old'))
   scan.release()
   scan.release()
-  store.scrub()
+  store.compactPhysically()
   assert.equal(store.rows.size, 20)
 })

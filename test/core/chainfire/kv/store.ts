@@ -1,31 +1,33 @@
-/** A machine with its rows in a plain map, as a node would have them on disk. */
+/** Request builders, and a `KvMachine` whose rows are kept in a map. */
 
 import assert from 'node:assert/strict'
 import { rangeOf } from '../../../../sim/chainfire/workload/requests.ts'
 import type { Bytes } from '../../../../src/base/bytes.ts'
-import type { Applied, KvWrite, LeaseRecord } from '../../../../src/core/chainfire/kv/applied.ts'
-import { type HistoryRow, KvMachine } from '../../../../src/core/chainfire/kv/machine.ts'
-import { KvRestore } from '../../../../src/core/chainfire/kv/restore.ts'
+import { KvMachine, KvRestore } from '../../../../src/core/chainfire/kv/machine.ts'
 import type {
+  Applied,
   Command,
   CommandResult,
   Compare,
   DeleteRangeRequest,
   KeyValue,
   KvError,
+  KvWrite,
+  LeaseRecord,
   PutRequest,
   RangeRequest,
   RangeResponse,
   RequestOp,
+  StoredVersion,
   TxnRequest,
   TxnResponse,
 } from '../../../../src/core/chainfire/kv/types.ts'
-import { compareRevisions, type RevisionId } from '../../../../src/core/chainfire/mvcc/revision.ts'
+import { compareRevisions, type RevisionId } from '../../../../src/core/chainfire/mvcc/key-index.ts'
 
 export const bytes = (text: string): Bytes => Uint8Array.from(text, (c) => c.charCodeAt(0))
 export const text = (b: Bytes): string => String.fromCharCode(...b)
 
-export function put(key: string, value = '', more: Partial<PutRequest> = {}): PutRequest {
+export function put(key: string, value = '', overrides: Partial<PutRequest> = {}): PutRequest {
   return {
     key: bytes(key),
     value: bytes(value),
@@ -33,16 +35,16 @@ export function put(key: string, value = '', more: Partial<PutRequest> = {}): Pu
     prevKv: false,
     ignoreValue: false,
     ignoreLease: false,
-    ...more,
+    ...overrides,
   }
 }
 
-export function range(key: string, end = '', more: Partial<RangeRequest> = {}): RangeRequest {
+export function range(key: string, end = '', overrides: Partial<RangeRequest> = {}): RangeRequest {
   return {
     ...rangeOf(key),
     key: bytes(key),
     rangeEnd: bytes(end),
-    ...more,
+    ...overrides,
   }
 }
 
@@ -91,9 +93,9 @@ export function when(
 export class TestStore {
   machine = new KvMachine()
   term = 1
-  readonly rows = new Map<string, HistoryRow>()
+  readonly rows = new Map<string, StoredVersion>()
   readonly leases = new Map<bigint, LeaseRecord>()
-  readonly #dying: RevisionId[] = []
+  readonly #compacted: RevisionId[] = []
 
   apply(command: Command): Applied {
     const at = { index: this.machine.appliedIndex + 1, term: this.term }
@@ -131,28 +133,28 @@ export class TestStore {
   }
 
   txn(...args: Parameters<typeof txn>): TxnResponse {
-    return only(this.apply({ op: 'txn', request: txn(...args) }).result, 'txn').response
+    return resultOf(this.apply({ op: 'txn', request: txn(...args) }).result, 'txn').response
   }
 
   compact(revision: number): KvError | undefined {
     return errorOf(this.apply({ op: 'compact', revision }))
   }
 
-  scrub(atATime = 1000): void {
-    while (this.machine.scrubbing) this.scrubStep(atATime)
+  compactPhysically(batchLimit = 1000): void {
+    while (this.machine.compacting) this.compactionStep(batchLimit)
   }
 
-  /** First the index forgets, then rows go, the oldest first. */
-  scrubStep(most: number): void {
-    if (!this.machine.clearing) {
-      this.#dying.push(...this.machine.scrubStep(most))
-      this.#dying.sort(compareRevisions)
+  /** Compacts the index first, then deletes the rows, oldest first. */
+  compactionStep(limit: number): void {
+    if (!this.machine.canDeleteRows) {
+      this.#compacted.push(...this.machine.compactIndex(limit))
+      this.#compacted.sort(compareRevisions)
       return
     }
-    for (const at of this.#dying.splice(0, most)) {
-      assert(this.rows.delete(name(at)), 'a version dropped that is not there')
+    for (const at of this.#compacted.splice(0, limit)) {
+      assert(this.rows.delete(name(at)), 'a compacted version is not stored')
     }
-    if (this.#dying.length === 0) this.machine.scrubbed()
+    if (this.#compacted.length === 0) this.machine.finishCompaction()
   }
 
   grant(id: bigint, ttl = 60): KvError | undefined {
@@ -165,11 +167,11 @@ export class TestStore {
 
   range(...args: Parameters<typeof range>): RangeResponse {
     const response = this.tryRange(...args)
-    assert(typeof response !== 'string', `refused: ${String(response)}`)
+    assert(typeof response !== 'string', `range failed: ${String(response)}`)
     return response
   }
 
-  /** In small steps, as a node would. */
+  /** Scans in small steps. */
   tryRange(...args: Parameters<typeof range>): RangeResponse | KvError {
     const scan = this.machine.beginRange(range(...args))
     if (typeof scan === 'string') return scan
@@ -187,26 +189,26 @@ export class TestStore {
     return this.range(key, '', { revision }).kvs[0]
   }
 
-  sortedRows(): HistoryRow[] {
+  sortedRows(): StoredVersion[] {
     return [...this.rows.values()].sort((a, b) => compareRevisions(a.at, b.at))
   }
 
-  /** Rows of history as a watch reads them. */
-  history(from: number, to: number): HistoryRow[] {
+  /** Returns the versions of revisions `from` to `to`, inclusive. */
+  history(from: number, to: number): StoredVersion[] {
     return this.sortedRows().filter(({ at }) => at.main >= from && at.main <= to)
   }
 
-  /** The same store after a restart. */
+  /** Returns a copy restored from the rows. */
   restarted(meta = this.machine.meta()): TestStore {
-    const again = new TestStore()
+    const copy = new TestStore()
     const restore = new KvRestore(meta)
-    for (const lease of this.leases.values()) restore.lease(lease)
-    for (const row of this.sortedRows()) restore.version(row)
-    again.machine = restore.finish()
-    again.term = this.term
-    for (const [at, row] of this.rows) again.rows.set(at, row)
-    for (const [id, lease] of this.leases) again.leases.set(id, lease)
-    return again
+    for (const lease of this.leases.values()) restore.addLease(lease)
+    for (const row of this.sortedRows()) restore.addVersion(row)
+    copy.machine = restore.finish()
+    copy.term = this.term
+    for (const [at, row] of this.rows) copy.rows.set(at, row)
+    for (const [id, lease] of this.leases) copy.leases.set(id, lease)
+    return copy
   }
 }
 
@@ -214,7 +216,7 @@ export function errorOf(applied: Applied): KvError | undefined {
   return applied.result.op === 'error' ? applied.result.error : undefined
 }
 
-export function only<Op extends CommandResult['op']>(
+export function resultOf<Op extends CommandResult['op']>(
   result: CommandResult,
   op: Op,
 ): Extract<CommandResult, { op: Op }> {

@@ -1,3 +1,5 @@
+/** Transaction semantics: compares, nesting, revisions and errors. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Compare, TxnRequest } from '../../../../src/core/chainfire/kv/types.ts'
@@ -7,18 +9,18 @@ function holds(store: TestStore, ...compare: Compare[]): boolean {
   return store.txn(compare).succeeded
 }
 
-function refusal(store: TestStore, request: TxnRequest) {
+function txnError(store: TestStore, request: TxnRequest) {
   const before = store.machine.meta()
   const applied = store.apply({ op: 'txn', request })
   if (errorOf(applied) !== undefined) {
     assert.deepEqual([applied.writes, applied.events, applied.leaseEvents], [[], [], []])
     assert.equal(store.machine.revision, before.revision)
-    store.machine.audit()
+    store.machine.checkInvariants()
   }
   return errorOf(applied)
 }
 
-test('X1 all guards must hold, none is success; every target and result', () => {
+test('X1 a transaction succeeds if all compares hold, for every target and operator', () => {
   const store = new TestStore()
   store.grant(7n)
   store.put('a', 'm', { lease: 7n }) // 2
@@ -40,7 +42,7 @@ test('X1 all guards must hold, none is success; every target and result', () => 
   assert.equal(holds(store, when('a', 'value', 'not-equal', 'm')), false)
 })
 
-test('X2 a missing key compares as zeros, but never by value', () => {
+test('X2 a missing key compares as zero, but value compares fail', () => {
   const store = new TestStore()
   store.put('gone')
   store.del('gone')
@@ -58,7 +60,7 @@ test('X2 a missing key compares as zeros, but never by value', () => {
   }
 })
 
-test('X3 over a range every key must hold; an empty range is a missing key', () => {
+test('X3 a range compare must hold for every key, and an empty range counts as a missing key', () => {
   const store = new TestStore()
   for (const key of ['a', 'b', 'c']) store.put(key, 'x')
   store.put('b', 'y')
@@ -70,7 +72,7 @@ test('X3 over a range every key must hold; an empty range is a missing key', () 
   assert.equal(holds(store, when('x', 'value', 'not-equal', 'q', 'z')), false)
 })
 
-test('X4 guards of nested transactions see nothing of the outer one', () => {
+test('X4 nested compares do not see the writes of the outer transaction', () => {
   const store = new TestStore()
   const response = store.txn(
     [],
@@ -83,7 +85,7 @@ test('X4 guards of nested transactions see nothing of the outer one', () => {
   assert.deepEqual(store.keys('\0', '\0'), ['a', 'yes'])
 })
 
-test('X5 operations run in order and reads see those before; an old revision may be read', () => {
+test('X5 operations run in order, and reads see earlier writes or a past revision', () => {
   const store = new TestStore()
   store.put('a', 'old') // 2
   const { responses } = store.txn(
@@ -111,7 +113,7 @@ test('X5 operations run in order and reads see those before; an old revision may
   assert.equal(last.response.count, 2)
 })
 
-test('X6 one revision for a whole transaction, none when nothing changed', () => {
+test('X6 a transaction creates one revision, or none if it changes nothing', () => {
   const store = new TestStore()
   const applied = store.apply({
     op: 'txn',
@@ -127,56 +129,59 @@ test('X6 one revision for a whole transaction, none when nothing changed', () =>
     ],
   )
   for (const request of [txn([]), txn([], [opRange('a')]), txn([], [opDelete('x', 'z')])]) {
-    const quiet = store.apply({ op: 'txn', request })
-    assert.deepEqual([quiet.revision, quiet.writes.length, quiet.events.length], [2, 0, 0])
+    const unchanged = store.apply({ op: 'txn', request })
+    assert.deepEqual(
+      [unchanged.revision, unchanged.writes.length, unchanged.events.length],
+      [2, 0, 0],
+    )
   }
 })
 
-test('X10 nothing is applied when the chosen path cannot be: leases, revisions, missing keys', () => {
+test('X10 nothing is applied if an operation has a missing lease, key or revision', () => {
   const store = new TestStore()
   for (const value of ['1', '2', '3']) store.put('a', value)
   store.compact(3)
   const first = opPut('x')
-  assert.equal(refusal(store, txn([], [first, opPut('y', '', { lease: 9n })])), 'lease-not-found')
+  assert.equal(txnError(store, txn([], [first, opPut('y', '', { lease: 9n })])), 'lease-not-found')
   assert.equal(
-    refusal(store, txn([], [first, opPut('y', '', { ignoreValue: true })])),
+    txnError(store, txn([], [first, opPut('y', '', { ignoreValue: true })])),
     'key-not-found',
   )
   assert.equal(
-    refusal(store, txn([], [first, opPut('y', '', { ignoreLease: true })])),
+    txnError(store, txn([], [first, opPut('y', '', { ignoreLease: true })])),
     'key-not-found',
   )
   assert.equal(
-    refusal(store, txn([], [first, opRange('a', '', { revision: 5 })])),
+    txnError(store, txn([], [first, opRange('a', '', { revision: 5 })])),
     'future-revision',
   )
-  assert.equal(refusal(store, txn([], [first, opRange('a', '', { revision: 2 })])), 'compacted')
+  assert.equal(txnError(store, txn([], [first, opRange('a', '', { revision: 2 })])), 'compacted')
   assert.equal(
-    refusal(store, txn([], [first, opTxn([], [opRange('a', '', { revision: 2 })])])),
+    txnError(store, txn([], [first, opTxn([], [opRange('a', '', { revision: 2 })])])),
     'compacted',
   )
   assert.equal(store.get('x'), undefined)
-  // The path not taken is not looked at.
-  assert.equal(refusal(store, txn([], [first], [opRange('a', '', { revision: 2 })])), undefined)
+  // The other branch is not checked.
+  assert.equal(txnError(store, txn([], [first], [opRange('a', '', { revision: 2 })])), undefined)
 })
 
-test('X10, #18667 a negative revision inside a transaction is a compacted one', () => {
+test('X10, #18667 a negative revision inside a transaction counts as compacted', () => {
   const store = new TestStore()
   store.put('a')
   store.compact(1)
-  assert.equal(refusal(store, txn([], [opRange('a', '', { revision: -1 })])), 'compacted')
+  assert.equal(txnError(store, txn([], [opRange('a', '', { revision: -1 })])), 'compacted')
 })
 
-test('X10 a read at the future revision the transaction itself makes is refused', () => {
+test('X10 a read at the revision that the transaction creates is rejected', () => {
   const store = new TestStore()
   store.put('a')
   assert.equal(
-    refusal(store, txn([], [opPut('a', 'x'), opRange('a', '', { revision: 3 })])),
+    txnError(store, txn([], [opPut('a', 'x'), opRange('a', '', { revision: 3 })])),
     'future-revision',
   )
 })
 
-test('X12 answers stand in line with the operations of the branch taken', () => {
+test('X12 responses correspond to the operations of the executed branch', () => {
   const store = new TestStore()
   const response = store.txn([when('a', 'version', 'greater', 0)], [], [opPut('a'), opRange('a')])
   assert.equal(response.succeeded, false)
@@ -186,7 +191,7 @@ test('X12 answers stand in line with the operations of the branch taken', () => 
   )
 })
 
-test('a delete from a key on and a put of the same key in one transaction leave order to decide', () => {
+test('an unbounded delete and a put of the same key apply in order', () => {
   const store = new TestStore()
   store.put('a', 'old')
   const applied = store.apply({ op: 'txn', request: txn([], [opDelete('a', '\0'), opPut('a')]) })
@@ -195,19 +200,19 @@ test('a delete from a key on and a put of the same key in one transaction leave 
     ['delete', 'put'],
   )
   assert.deepEqual([store.get('a')?.version, store.get('a')?.createRevision], [1, 3])
-  store.machine.audit()
-  store.restarted().machine.audit()
-  const gone = store.apply({
+  store.machine.checkInvariants()
+  store.restarted().machine.checkInvariants()
+  const deleted = store.apply({
     op: 'txn',
     request: txn([], [opPut('a', 'x'), opDelete('a', '\0', true)]),
   })
   assert.deepEqual(
-    gone.events.map((e) => e.type),
+    deleted.events.map((e) => e.type),
     ['put', 'delete'],
   )
   assert.equal(store.get('a'), undefined)
   store.compact(store.machine.revision)
-  store.scrub()
+  store.compactPhysically()
   assert.equal(store.rows.size, 1)
-  store.machine.audit()
+  store.machine.checkInvariants()
 })

@@ -1,4 +1,4 @@
-/** The lease clock under any order of inputs, against what was promised to whom. */
+/** Runs the lease clock on random input sequences and checks the deadlines reported to clients. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -18,42 +18,42 @@ const step = fc.oneof(
 )
 const timed = fc.tuple(fc.constantFrom(0, 100, 500, 1000, 3000, 150_000), step)
 
-test('LEASE-I4..I7: nothing is revoked before what was promised is over, and everybody is answered', () => {
+test('LEASE-I4..I7: no lease is revoked before its deadline, and every keep-alive gets a reply', () => {
   fc.assert(
     fc.property(fc.array(timed, { maxLength: 120, size: 'max' }), (steps) => {
-      const world = new World()
+      const model = new Model()
       for (const [wait, each] of steps) {
-        world.pass(wait)
-        world.do(each)
-        world.clock.audit()
+        model.advance(wait)
+        model.do(each)
+        model.clock.checkInvariants()
       }
-      world.settle()
+      model.settle()
     }),
     { numRuns: 400 },
   )
 })
 
-test('LEASE-I5 a renewal whose checkpoint clears too late is not granted', () => {
-  const world = new World()
-  world.do({ do: 'grant', id: 3n, ttl: 400 })
-  world.pass(300_000)
-  world.do({ do: 'keep-alive', id: 3n })
-  world.pass(450_000)
-  for (let i = 0; i < 3; i++) world.do({ do: 'apply-checkpoint' })
-  assert.equal(world.waiting.size, 1)
-  world.do({ do: 'apply-revoke' })
-  assert.equal(world.waiting.size, 0)
+test('LEASE-I5 a renewal fails if the lease expires before its checkpoint is cleared', () => {
+  const model = new Model()
+  model.do({ do: 'grant', id: 3n, ttl: 400 })
+  model.advance(300_000)
+  model.do({ do: 'keep-alive', id: 3n })
+  model.advance(450_000)
+  for (let i = 0; i < 3; i++) model.do({ do: 'apply-checkpoint' })
+  assert.equal(model.waiting.size, 1)
+  model.do({ do: 'apply-revoke' })
+  assert.equal(model.waiting.size, 0)
 })
 
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
-/** What the log, the clients and the clock of the world would know. */
-class World {
+/** Models the log, the clients and time. */
+class Model {
   readonly clock = new LeaseClock({ electionTimeoutMs: 1000 })
   now = 0
   term = 1
   readonly granted = new Map<bigint, number>()
-  /** Until when a client was told its lease lives. */
+  /** The expiry time that each lease's client may rely on. */
   readonly promised = new Map<bigint, number>()
   readonly waiting = new Map<number, bigint>()
   revokes: bigint[] = []
@@ -64,11 +64,11 @@ class World {
     this.clock.promote(1, 0)
   }
 
-  pass(ms: number): void {
+  advance(ms: number): void {
     const until = this.now + ms
     while (this.now < until) {
       this.now = Math.min(until, this.now + 500)
-      this.take(this.clock.tick(this.now))
+      this.handle(this.clock.tick(this.now))
     }
   }
 
@@ -77,11 +77,11 @@ class World {
     if (each.do === 'grant' && !this.granted.has(each.id)) {
       this.granted.set(each.id, each.ttl)
       this.promised.set(each.id, now + each.ttl * 1000)
-      clock.granted({ id: each.id, granted: 1, ttl: each.ttl, remaining: 0, owner: '' }, now)
+      clock.onGranted({ id: each.id, granted: 1, ttl: each.ttl, remaining: 0, owner: '' }, now)
     } else if (each.do === 'keep-alive') {
       const ticket = ++this.#ticket
       this.waiting.set(ticket, each.id)
-      this.take(clock.keepAlive(each.id, ticket, now))
+      this.handle(clock.keepAlive(each.id, ticket, now))
     } else if (each.do === 'apply-revoke') {
       const first = this.revokes.shift()
       if (first !== undefined) this.#revoked(first)
@@ -89,20 +89,20 @@ class World {
       this.#revoked(each.id)
     } else if (each.do === 'fail-revoke') {
       const first = this.revokes.shift()
-      if (first !== undefined) this.take(clock.revokeFailed(first, now))
+      if (first !== undefined) this.handle(clock.onRevokeFailed(first, now))
     } else if (each.do === 'apply-checkpoint') {
       const first = this.checkpoints.shift()
-      if (first !== undefined) this.take(clock.checkpointed(...first))
+      if (first !== undefined) this.handle(clock.onCheckpointed(...first))
     } else if (each.do === 'demote') {
       this.#depose()
-      this.take(clock.demote())
+      this.handle(clock.demote())
     } else if (each.do === 'promote') {
       this.#depose()
-      this.take(clock.promote(++this.term, now))
+      this.handle(clock.promote(++this.term, now))
     }
   }
 
-  take(effects: readonly LeaseEffect[]): void {
+  handle(effects: readonly LeaseEffect[]): void {
     for (const effect of effects) {
       if (effect.type === 'revoke') {
         assert(this.now >= (this.promised.get(effect.id) ?? 0), 'LEASE-I4: revoked too early')
@@ -111,35 +111,38 @@ class World {
       } else if (effect.type === 'checkpoint') {
         for (const { id, seconds } of effect.remaining) this.checkpoints.push([id, seconds])
       } else {
-        this.#answered(effect.ticket, effect.ttl)
+        this.#onReply(effect.ticket, effect.ttl)
       }
     }
   }
 
-  /** With a leader and a log that works, all keep-alives are answered and all leases end. */
+  /** Checks that, with a stable leader, all keep-alives complete and all leases expire. */
   settle(): void {
     this.#depose()
-    this.take(this.clock.promote(++this.term, this.now))
+    this.handle(this.clock.promote(++this.term, this.now))
     for (let i = 0; i < 4000 && this.granted.size > 0; i++) {
-      this.pass(500)
-      for (const each of this.checkpoints.splice(0)) this.take(this.clock.checkpointed(...each))
+      this.advance(500)
+      for (const each of this.checkpoints.splice(0)) this.handle(this.clock.onCheckpointed(...each))
       for (const each of this.revokes.splice(0)) this.#revoked(each)
     }
     assert.deepEqual([this.granted.size, this.waiting.size, this.clock.size], [0, 0, 0])
   }
 
-  #answered(ticket: number, ttl: number | undefined): void {
+  #onReply(ticket: number, ttl: number | undefined): void {
     const lease = this.waiting.get(ticket)
-    assert(lease !== undefined, 'a keep-alive answered twice')
+    assert(lease !== undefined, 'a keep-alive got two replies')
     this.waiting.delete(ticket)
     if (ttl === undefined) return
-    assert(ttl !== 0 || !this.granted.has(lease), 'a living lease reported gone')
+    assert(ttl !== 0 || !this.granted.has(lease), 'an existing lease was reported missing')
     if (ttl === 0) return
     assert.equal(ttl, this.granted.get(lease))
-    assert(!this.revokes.includes(lease), 'LEASE-I5: a lease renewed after its revoke was proposed')
+    assert(
+      !this.revokes.includes(lease),
+      'LEASE-I5: a lease was renewed after its revoke was proposed',
+    )
     if (this.clock.timeToLive(lease, this.now) !== undefined) {
-      const left = (this.clock.timeToLive(lease, this.now)?.ttl ?? 0) * 1000
-      this.promised.set(lease, Math.max(this.promised.get(lease) ?? 0, this.now + left))
+      const remainingMs = (this.clock.timeToLive(lease, this.now)?.ttl ?? 0) * 1000
+      this.promised.set(lease, Math.max(this.promised.get(lease) ?? 0, this.now + remainingMs))
     }
   }
 
@@ -147,12 +150,12 @@ class World {
     if (!this.granted.delete(lease)) return
     this.promised.delete(lease)
     this.revokes = this.revokes.filter((each) => each !== lease)
-    // What was proposed for this lease stood before its revoke in the log.
+    // Checkpoints for this lease precede its revoke in the log.
     this.checkpoints = this.checkpoints.filter(([each]) => each !== lease)
-    this.take(this.clock.revoked(lease, this.now))
+    this.handle(this.clock.onRevoked(lease, this.now))
   }
 
-  /** What a deposed leader proposed and nobody committed is gone. */
+  /** The uncommitted proposals of a deposed leader are lost. */
   #depose(): void {
     this.revokes = []
     this.checkpoints = []

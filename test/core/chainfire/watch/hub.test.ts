@@ -1,3 +1,5 @@
+/** Fan-out of revisions to shards. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { WatchHub } from '../../../../src/core/chainfire/watch/hub.ts'
@@ -5,7 +7,7 @@ import { TestStore } from '../kv/store.ts'
 
 const status = (revision: number) => ({ revision, compactRevision: -1, term: 1 })
 
-test('WATCH-I1 a shard hears the status first, then each revision once', () => {
+test('WATCH-I1 a shard receives the status first, then each revision once', () => {
   const store = new TestStore()
   const hub = new WatchHub(status(1))
   const { events } = store.put('a')
@@ -13,9 +15,9 @@ test('WATCH-I1 a shard hears the status first, then each revision once', () => {
   assert.deepEqual(hub.subscribe(3), [{ type: 'status', shard: 3, status: status(2) }])
   hub.subscribe(4)
   hub.subscribe(4)
-  const told = hub.applied(3, 2, events)
+  const effects = hub.applied(3, 2, events)
   assert.deepEqual(
-    told.map((effect) => [effect.type, effect.shard]),
+    effects.map((effect) => [effect.type, effect.shard]),
     [
       ['revision', 3],
       ['revision', 4],

@@ -1,18 +1,18 @@
 /**
- * W17: etcd's nine guarantees of a watch, against the plain list of all events, under any mixture of
- * writes, gaps, restarts, compactions, slow consumers and late answers.
+ * W17: checks etcd's nine watch guarantees against a list of all events, under random writes, gaps,
+ * restarts, compactions, slow consumers and late replies.
  */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { checkTxn } from '../../../../src/core/chainfire/kv/txn-check.ts'
 import type { Event } from '../../../../src/core/chainfire/kv/types.ts'
-import { spanContains, spanOf } from '../../../../src/core/chainfire/mvcc/key-span.ts'
-import { keyText } from '../../../../src/core/chainfire/mvcc/key-text.ts'
+import { checkTxn } from '../../../../src/core/chainfire/kv/validate.ts'
+import { spanContains, spanOf } from '../../../../src/core/chainfire/mvcc/keys.ts'
+import { keyText } from '../../../../src/base/bytes.ts'
 import type { WatchCreate, WatchResponse } from '../../../../src/core/chainfire/watch/types.ts'
 import { opDelete, opPut, text, txn } from '../kv/store.ts'
-import { Door, short, watch } from './door.ts'
+import { formatEvent, WatchFixture, watch } from './fixture.ts'
 
 const key = fc.constantFrom('a', 'b', 'c', 'd')
 const end = fc.constantFrom('', '', 'c', '\0')
@@ -21,7 +21,7 @@ const step = fc.oneof(
   { weight: 8, arbitrary: fc.record({ do: fc.constant('put' as const), key }) },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('delete' as const), key, end }) },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('txn' as const), key }) },
-  // Applied, but never told to this door: only the numbers show it.
+  // Applied but not published, so the set sees a gap in the revisions.
   { weight: 1, arbitrary: fc.record({ do: fc.constant('missed' as const), key }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('snapshot' as const), key }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('repeat' as const) }) },
@@ -52,165 +52,169 @@ const step = fc.oneof(
 )
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
-test('W17 ordered, unique, reliable, atomic, resumable, bookmarkable, prev_kv, creations, filters', () => {
+test('W17 watches are ordered, unique, reliable, atomic, resumable and bookmarkable, with correct prev_kv, creations and filters', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {
-      const world = new World()
-      for (const each of steps) world.do(each)
-      world.settle()
+      const model = new Model()
+      for (const each of steps) model.do(each)
+      model.settle()
     }),
     { numRuns: 500 },
   )
 })
 
-/** What one watcher asked for, and what it has heard so far. */
-interface Heard {
+/** A watcher's request and the responses that it has received. */
+interface WatcherModel {
   readonly request: WatchCreate
   readonly from: number
   readonly events: string[]
-  /** Of the last progress: no event at or below it may come any more. */
+  /** The revision of the last progress notification. Later events must be above it. */
   bookmark: number
   last: number
-  /** The revision of a response that goes on in the next fragment. */
+  /** Whether the last response continues in another fragment. */
   open: boolean
   canceled: boolean
 }
 
-class World {
-  readonly door = new Door()
+class Model {
+  readonly fixture = new WatchFixture()
   readonly all: Event[] = []
-  readonly watchers = new Map<string, Heard>()
-  readonly underWay = new Map<number, number>()
-  /** Creations in order, until their answers come. */
-  readonly asked = new Map<number, WatchCreate[]>()
+  readonly watchers = new Map<string, WatcherModel>()
+  readonly inFlight = new Map<number, number>()
+  /** Create requests without a response, in order. */
+  readonly pendingCreates = new Map<number, WatchCreate[]>()
   #responses = 0
-  #lastTold: { revision: number; events: readonly Event[] } | undefined
+  #lastPublished: { revision: number; events: readonly Event[] } | undefined
 
   constructor() {
-    this.door.store.put('a')
-    this.all.push(...this.door.store.machine.eventsOf(this.door.store.history(2, 2)))
-    this.door.begin()
+    this.fixture.store.put('a')
+    this.all.push(...this.fixture.store.machine.eventsOf(this.fixture.store.history(2, 2)))
+    this.fixture.start()
     for (const [id, window] of [
       [1, 1],
       [2, 4],
       [3, 1000],
     ] as const) {
-      this.door.open(id, window)
-      this.underWay.set(id, 0)
-      this.asked.set(id, [])
+      this.fixture.open(id, window)
+      this.inFlight.set(id, 0)
+      this.pendingCreates.set(id, [])
     }
   }
 
   do(each: Step): void {
-    const { door } = this
-    const { set, store } = door
+    const { fixture } = this
+    const { set, store } = fixture
     if (each.do === 'put') this.#write([opPut(each.key, 'v')])
     else if (each.do === 'delete') this.#write([opDelete(each.key, each.end)])
     else if (each.do === 'txn') this.#write([opDelete('b', 'd'), opPut(`a${each.key}`), opPut('a')])
     else if (each.do === 'missed') this.#write([opPut(each.key)], false)
     else if (each.do === 'snapshot') {
       this.#write([opPut(each.key)], false)
-      door.take(set.status(door.status()))
-    } else if (each.do === 'repeat' && this.#lastTold !== undefined) {
-      door.take(set.revisionApplied(this.#lastTold.revision, 1, this.#lastTold.events))
-      door.take(set.status({ ...door.status(), revision: 1 }))
+      fixture.handle(set.onStatus(fixture.status()))
+    } else if (each.do === 'repeat' && this.#lastPublished !== undefined) {
+      fixture.handle(set.onRevision(this.#lastPublished.revision, 1, this.#lastPublished.events))
+      fixture.handle(set.onStatus({ ...fixture.status(), revision: 1 }))
     } else if (each.do === 'compact') {
-      if (store.compact(store.machine.revision - each.back) === undefined) store.scrub()
-      door.take(set.status({ ...door.status(), revision: 0 }))
+      if (store.compact(store.machine.revision - each.back) === undefined) store.compactPhysically()
+      fixture.handle(set.onStatus({ ...fixture.status(), revision: 0 }))
     } else if (each.do === 'retry') {
-      door.history = []
-      door.previous = []
-      door.take(set.retry())
+      fixture.history = []
+      fixture.previous = []
+      fixture.handle(set.retry())
     } else if (each.do === 'create') this.#create(each)
-    else if (each.do === 'cancel') door.take(set.cancel(each.stream, each.id))
-    else if (each.do === 'progress') door.take(set.progress(each.stream))
-    else if (each.do === 'tick') door.take(set.progressTick())
+    else if (each.do === 'cancel') fixture.handle(set.cancel(each.stream, each.id))
+    else if (each.do === 'progress') fixture.handle(set.progress(each.stream))
+    else if (each.do === 'tick') fixture.handle(set.progressTick())
     else if (each.do === 'consume') this.#consume(each.stream)
-    else if (each.do === 'history') door.answerHistory(each.rows + 1)
-    else if (each.do === 'previous') door.answerPrevious()
-    this.#listen()
+    else if (each.do === 'history') fixture.replyToHistory(each.rows + 1)
+    else if (each.do === 'previous') fixture.replyToPrevious()
+    this.#receive()
   }
 
-  /** When everything asked is answered and consumed, every watcher has heard all it should. */
+  /** Completes all requests, consumes all responses, and checks that no watcher missed an event. */
   settle(): void {
-    const { door } = this
-    door.take(door.set.status(door.status()))
-    door.take(door.set.retry())
-    for (let quiet = 0; quiet < 3; quiet++) {
+    const { fixture } = this
+    fixture.handle(fixture.set.onStatus(fixture.status()))
+    fixture.handle(fixture.set.retry())
+    for (let idleRounds = 0; idleRounds < 3; idleRounds++) {
       const before = this.#responses
-      door.settle()
-      this.#listen()
+      fixture.settle()
+      this.#receive()
       for (const id of [1, 2, 3]) this.#consume(id)
-      if (this.#responses > before) quiet = 0
+      if (this.#responses > before) idleRounds = 0
     }
-    for (const heard of this.watchers.values()) {
-      const owed = this.all.filter((event) => wants(heard, event)).map(short)
-      if (heard.canceled) assert.deepEqual(heard.events, owed.slice(0, heard.events.length))
-      else assert.deepEqual(heard.events, owed, 'W17 reliable: an event is missing')
+    for (const watcher of this.watchers.values()) {
+      const expected = this.all.filter((event) => matches(watcher, event)).map(formatEvent)
+      if (watcher.canceled)
+        assert.deepEqual(watcher.events, expected.slice(0, watcher.events.length))
+      else assert.deepEqual(watcher.events, expected, 'W17 reliable: an event is missing')
     }
-    assert.equal(door.set.unsyncedCount, 0)
+    assert.equal(fixture.set.unsyncedCount, 0)
   }
 
-  #write(ops: Parameters<typeof txn>[1], told = true): void {
+  #write(ops: Parameters<typeof txn>[1], publish = true): void {
     const request = txn([], ops)
-    assert.equal(checkTxn(request, 128), undefined, 'a door lets it in')
-    const applied = this.door.store.apply({ op: 'txn', request })
+    assert.equal(checkTxn(request, 128), undefined, 'the transaction must be valid')
+    const applied = this.fixture.store.apply({ op: 'txn', request })
     this.all.push(...applied.events)
-    if (!told || applied.events.length === 0) return
-    this.#lastTold = { revision: applied.revision, events: applied.events }
-    this.door.tell(applied)
+    if (!publish || applied.events.length === 0) return
+    this.#lastPublished = { revision: applied.revision, events: applied.events }
+    this.fixture.publish(applied)
   }
 
   #create(each: Step & { do: 'create' }): void {
     const { noPut, prevKv, fragment, back } = each
-    const startRevision = back === 12 ? 0 : Math.max(1, this.door.store.machine.revision - back)
+    const startRevision = back === 12 ? 0 : Math.max(1, this.fixture.store.machine.revision - back)
     const request = watch(each.key, each.end, { noPut, prevKv, fragment, startRevision })
-    this.asked.get(each.stream)?.push({ ...request, progressNotify: true })
-    this.door.take(this.door.set.create(each.stream, { ...request, progressNotify: true }))
+    this.pendingCreates.get(each.stream)?.push({ ...request, progressNotify: true })
+    this.fixture.handle(this.fixture.set.create(each.stream, { ...request, progressNotify: true }))
   }
 
   #consume(id: number): void {
-    const count = this.underWay.get(id) ?? 0
-    this.underWay.set(id, 0)
-    this.door.take(this.door.set.consumed(id, count))
-    this.#listen()
+    const count = this.inFlight.get(id) ?? 0
+    this.inFlight.set(id, 0)
+    this.fixture.handle(this.fixture.set.consumed(id, count))
+    this.#receive()
   }
 
-  #listen(): void {
+  #receive(): void {
     for (const id of [1, 2, 3]) {
-      for (const response of this.door.heard(id)) {
+      for (const response of this.fixture.responses(id)) {
         this.#responses++
-        this.underWay.set(id, (this.underWay.get(id) ?? 0) + 1)
-        this.#hear(id, response)
+        this.inFlight.set(id, (this.inFlight.get(id) ?? 0) + 1)
+        this.#onResponse(id, response)
       }
-      assert((this.underWay.get(id) ?? 0) <= [1, 4, 1000][id - 1]!, 'WATCH-I2: the window')
+      assert(
+        (this.inFlight.get(id) ?? 0) <= [1, 4, 1000][id - 1]!,
+        'WATCH-I2: the window was exceeded',
+      )
     }
   }
 
-  #hear(id: number, response: WatchResponse): void {
+  #onResponse(id: number, response: WatchResponse): void {
     if (response.created) this.#created(id, response)
     else if (response.watchId === -1) this.#progress(id, response)
-    else this.#told(id, response)
+    else this.#onWatcherResponse(id, response)
   }
 
   #progress(id: number, response: WatchResponse): void {
-    for (const [name, heard] of this.watchers) {
-      if (name.startsWith(`${id}/`) && !heard.canceled) bookmark(heard, response)
+    for (const [name, watcher] of this.watchers) {
+      if (name.startsWith(`${id}/`) && !watcher.canceled) bookmark(watcher, response)
     }
   }
 
-  #told(id: number, response: WatchResponse): void {
-    const heard = this.watchers.get(`${id}/${response.watchId}`)
-    assert(heard !== undefined, 'W2: heard before it was created')
-    assert(!heard.canceled, 'W6: heard after it was canceled')
-    if (response.canceled) heard.canceled = true
-    else if (response.events.length === 0) bookmark(heard, response)
-    for (const [i, event] of response.events.entries()) this.#event(heard, event, response, i)
-    heard.open = response.fragment
+  #onWatcherResponse(id: number, response: WatchResponse): void {
+    const watcher = this.watchers.get(`${id}/${response.watchId}`)
+    assert(watcher !== undefined, 'W2: a response preceded the created response')
+    assert(!watcher.canceled, 'W6: a response followed the cancellation')
+    if (response.canceled) watcher.canceled = true
+    else if (response.events.length === 0) bookmark(watcher, response)
+    for (const [i, event] of response.events.entries()) this.#event(watcher, event, response, i)
+    watcher.open = response.fragment
   }
 
   #created(id: number, response: WatchResponse): void {
-    const request = this.asked.get(id)?.shift()
+    const request = this.pendingCreates.get(id)?.shift()
     assert(request !== undefined)
     if (response.canceled) return
     const from = request.startRevision === 0 ? response.header.revision + 1 : request.startRevision
@@ -226,42 +230,46 @@ class World {
   }
 
   #event(
-    heard: Heard,
+    watcher: WatcherModel,
     event: WatchResponse['events'][number],
     response: WatchResponse,
     i: number,
   ): void {
     const { modRevision, createRevision } = event.kv
-    assert(!heard.events.includes(short(event)), 'W17 unique')
-    assert(wants(heard, event), 'W17 filter: an event nobody asked for')
-    assert(modRevision >= heard.last, 'W17 ordered')
-    assert(modRevision > heard.bookmark, 'W17 bookmarkable')
-    if (i === 0 && !heard.open) assert(modRevision > heard.last, 'W17 atomic: a revision torn')
-    const truth = this.all.find((each) => short(each) === short(event))
-    assert(truth !== undefined, 'W17: an event that never was')
+    assert(!watcher.events.includes(formatEvent(event)), 'W17 unique')
+    assert(matches(watcher, event), 'W17 filter: the event does not match the watcher')
+    assert(modRevision >= watcher.last, 'W17 ordered')
+    assert(modRevision > watcher.bookmark, 'W17 bookmarkable')
+    if (i === 0 && !watcher.open)
+      assert(modRevision > watcher.last, 'W17 atomic: a revision was split across responses')
+    const original = this.all.find((each) => formatEvent(each) === formatEvent(event))
+    assert(original !== undefined, 'W17: the event never happened')
     const created = event.type === 'put' && createRevision === modRevision
-    assert.equal(created, truth.type === 'put' && truth.kv.version === 1, 'W17 creations')
+    assert.equal(created, original.type === 'put' && original.kv.version === 1, 'W17 creations')
     const { prevKv } = event
-    if (!heard.request.prevKv) assert.equal(prevKv, undefined)
+    if (!watcher.request.prevKv) assert.equal(prevKv, undefined)
     if (prevKv !== undefined) {
-      assert.equal(prevKv.modRevision, truth.previousRevision, 'W17 prev_kv')
+      assert.equal(prevKv.modRevision, original.previousRevision, 'W17 prev_kv')
       assert.equal(text(prevKv.key), text(event.kv.key))
-    } else if (heard.request.prevKv && truth.previousRevision > 0) {
-      assert(this.door.store.machine.compactRevision >= modRevision, 'W17 prev_kv missing')
+    } else if (watcher.request.prevKv && original.previousRevision > 0) {
+      assert(this.fixture.store.machine.compactRevision >= modRevision, 'W17 prev_kv missing')
     }
-    heard.last = modRevision
+    watcher.last = modRevision
     assert(response.header.revision >= modRevision)
-    heard.events.push(short(event))
+    watcher.events.push(formatEvent(event))
   }
 }
 
-function bookmark(heard: Heard, response: WatchResponse): void {
-  assert(response.header.revision >= heard.bookmark, 'W17 bookmarkable: progress went back')
-  assert(response.header.revision >= heard.last, 'W17 bookmarkable: progress behind an event')
-  heard.bookmark = response.header.revision
+function bookmark(watcher: WatcherModel, response: WatchResponse): void {
+  assert(response.header.revision >= watcher.bookmark, 'W17 bookmarkable: progress moved backwards')
+  assert(
+    response.header.revision >= watcher.last,
+    'W17 bookmarkable: progress is behind a delivered event',
+  )
+  watcher.bookmark = response.header.revision
 }
 
-function wants({ request, from }: Heard, event: Event): boolean {
+function matches({ request, from }: WatcherModel, event: Event): boolean {
   const span = spanOf(request.key, request.rangeEnd)
   if (event.kv.modRevision < from || !spanContains(span, keyText(event.kv.key))) return false
   return event.type === 'put' ? !request.noPut : !request.noDelete

@@ -1,33 +1,33 @@
-/** What a watch stream hears, rule by rule (W1 to W12), while nothing goes wrong around it. */
+/** Watch semantics without faults (W1 to W12). */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text } from '../kv/store.ts'
-import { Door, door, short } from './door.ts'
+import { formatEvent, startFixture, WatchFixture } from './fixture.ts'
 
-test('W1 an empty range is created and canceled at once; an empty key means the first', () => {
-  const it = door()
-  it.create('b', 'a')
-  const [refused] = it.heard()
+test('W1 a watch on an empty range is canceled at creation, and an empty key means the lowest key', () => {
+  const fixture = startFixture()
+  fixture.create('b', 'a')
+  const [rejected] = fixture.responses()
   assert.deepEqual(
-    [refused?.created, refused?.canceled, refused?.watchId, refused?.cancelReason],
+    [rejected?.created, rejected?.canceled, rejected?.watchId, rejected?.cancelReason],
     [true, true, -1, 'mvcc: watcher range is empty'],
   )
-  it.create('', '\0')
-  it.put('a')
-  assert.deepEqual(it.events(), ['a@2'])
+  fixture.create('', '\0')
+  fixture.put('a')
+  assert.deepEqual(fixture.events(), ['a@2'])
 })
 
-test('W1 filters, single keys, ranges, from a key on', () => {
-  const it = door()
-  it.create('a')
-  it.create('a', 'c', { noPut: true })
-  it.create('b', '\0', { noDelete: true })
-  it.heard()
-  it.put('a')
-  it.put('b')
-  it.del('a', 'z')
-  const seen = it.heard().map((r) => [r.watchId, r.events.map(short).join()])
+test('W1 watchers match single keys, ranges and unbounded ranges, and apply filters', () => {
+  const fixture = startFixture()
+  fixture.create('a')
+  fixture.create('a', 'c', { noPut: true })
+  fixture.create('b', '\0', { noDelete: true })
+  fixture.responses()
+  fixture.put('a')
+  fixture.put('b')
+  fixture.del('a', 'z')
+  const seen = fixture.responses().map((r) => [r.watchId, r.events.map(formatEvent).join()])
   assert.deepEqual(seen, [
     [0, 'a@2'],
     [2, 'b@3'],
@@ -36,82 +36,82 @@ test('W1 filters, single keys, ranges, from a key on', () => {
   ])
 })
 
-test('W2 created comes first and says where the store is', () => {
-  const it = new Door()
-  it.open()
-  it.store.put('a')
-  it.create('a', '', { startRevision: 2 })
-  assert.deepEqual(it.heard(), [])
-  it.begin()
-  it.settle()
-  const [created, events] = it.heard()
+test("W2 the created response comes first and has the store's revision", () => {
+  const fixture = new WatchFixture()
+  fixture.open()
+  fixture.store.put('a')
+  fixture.create('a', '', { startRevision: 2 })
+  assert.deepEqual(fixture.responses(), [])
+  fixture.start()
+  fixture.settle()
+  const [created, events] = fixture.responses()
   assert.deepEqual([created?.created, created?.header.revision], [true, 2])
-  assert.deepEqual(events?.events.map(short), ['a@2'])
+  assert.deepEqual(events?.events.map(formatEvent), ['a@2'])
 })
 
-test('W3 ids: counted from 0 past used ones, picked ones kept, duplicates refused', () => {
-  const it = door()
-  it.create('a')
-  it.create('a', '', { watchId: 1 })
-  it.create('a')
-  it.create('a', '', { watchId: 2 })
-  const heard = it.heard()
+test('W3 watch IDs count from 0 and skip used ones, explicit IDs are kept, and duplicates are rejected', () => {
+  const fixture = startFixture()
+  fixture.create('a')
+  fixture.create('a', '', { watchId: 1 })
+  fixture.create('a')
+  fixture.create('a', '', { watchId: 2 })
+  const responses = fixture.responses()
   assert.deepEqual(
-    heard.map((r) => r.watchId),
+    responses.map((r) => r.watchId),
     [0, 1, 2, -1],
   )
-  assert.equal(heard[3]?.cancelReason, 'mvcc: duplicate watch ID provided on the WatchStream')
-  it.put('a')
+  assert.equal(responses[3]?.cancelReason, 'mvcc: duplicate watch ID provided on the WatchStream')
+  fixture.put('a')
   assert.deepEqual(
-    it.heard().map((r) => r.watchId),
+    fixture.responses().map((r) => r.watchId),
     [0, 1, 2],
   )
 })
 
-test('W4 from now, from the past, from the future, from below 0', () => {
-  const it = new Door()
-  it.store.put('a')
-  it.store.put('a')
-  it.begin()
-  it.open()
-  it.create('a', '', { startRevision: 2 })
-  it.create('a')
-  it.create('a', '', { startRevision: 5 })
-  it.create('a', '', { startRevision: -1 })
-  it.settle()
-  it.put('a')
-  it.put('a')
-  it.put('a')
+test('W4 a watch can start now, in the past or in the future, but not at a negative revision', () => {
+  const fixture = new WatchFixture()
+  fixture.store.put('a')
+  fixture.store.put('a')
+  fixture.start()
+  fixture.open()
+  fixture.create('a', '', { startRevision: 2 })
+  fixture.create('a')
+  fixture.create('a', '', { startRevision: 5 })
+  fixture.create('a', '', { startRevision: -1 })
+  fixture.settle()
+  fixture.put('a')
+  fixture.put('a')
+  fixture.put('a')
   const seen = (id: number) => all.filter((r) => r.watchId === id)
-  const all = it.heard()
+  const all = fixture.responses()
   assert.deepEqual(
-    seen(0).flatMap((r) => r.events.map(short)),
+    seen(0).flatMap((r) => r.events.map(formatEvent)),
     ['a@2', 'a@3', 'a@4', 'a@5', 'a@6'],
   )
   assert.deepEqual(
-    seen(1).flatMap((r) => r.events.map(short)),
+    seen(1).flatMap((r) => r.events.map(formatEvent)),
     ['a@4', 'a@5', 'a@6'],
   )
   assert.deepEqual(
-    seen(2).flatMap((r) => r.events.map(short)),
+    seen(2).flatMap((r) => r.events.map(formatEvent)),
     ['a@5', 'a@6'],
   )
   assert.equal(seen(-1)[0]?.cancelReason, 'mvcc: required revision has been compacted')
 })
 
-test('W5 a start below the compaction is created, then canceled with its revision; at it is valid', () => {
-  const it = new Door()
-  for (let i = 0; i < 5; i++) it.store.put('a')
-  it.store.compact(4)
-  it.store.scrub()
-  it.open()
-  it.begin()
-  it.create('a', '', { startRevision: 3 })
-  it.create('a', '', { startRevision: 4 })
-  it.settle()
-  const heard = it.heard()
+test('W5 a watch below the compact revision is created and then canceled, and one at it is valid', () => {
+  const fixture = new WatchFixture()
+  for (let i = 0; i < 5; i++) fixture.store.put('a')
+  fixture.store.compact(4)
+  fixture.store.compactPhysically()
+  fixture.open()
+  fixture.start()
+  fixture.create('a', '', { startRevision: 3 })
+  fixture.create('a', '', { startRevision: 4 })
+  fixture.settle()
+  const responses = fixture.responses()
   assert.deepEqual(
-    heard.map((r) => [r.watchId, r.created, r.canceled, r.compactRevision, r.cancelReason]),
+    responses.map((r) => [r.watchId, r.created, r.canceled, r.compactRevision, r.cancelReason]),
     [
       [0, true, false, 0, ''],
       [0, false, true, 4, ''],
@@ -119,175 +119,180 @@ test('W5 a start below the compaction is created, then canceled with its revisio
       [1, false, false, 0, ''],
     ],
   )
-  assert.equal(heard[1]?.header.revision, 0)
-  assert.deepEqual(heard[3]?.events.map(short), ['a@4', 'a@5', 'a@6'])
-  assert.equal(it.set.watcherCount, 1)
+  assert.equal(responses[1]?.header.revision, 0)
+  assert.deepEqual(responses[3]?.events.map(formatEvent), ['a@4', 'a@5', 'a@6'])
+  assert.equal(fixture.set.watcherCount, 1)
 })
 
-test('W5, #19179 a watch from the compact revision gets the deletion there', () => {
-  const it = new Door()
-  it.store.put('a')
-  it.store.del('a')
-  it.store.compact(3)
-  it.store.scrub()
-  it.open()
-  it.begin()
-  it.create('a', '', { startRevision: 3 })
-  it.settle()
-  assert.deepEqual(it.events(), ['-a@3'])
+test('W5, #19179 a watch from the compact revision receives a deletion at that revision', () => {
+  const fixture = new WatchFixture()
+  fixture.store.put('a')
+  fixture.store.del('a')
+  fixture.store.compact(3)
+  fixture.store.compactPhysically()
+  fixture.open()
+  fixture.start()
+  fixture.create('a', '', { startRevision: 3 })
+  fixture.settle()
+  assert.deepEqual(fixture.events(), ['-a@3'])
 })
 
-test('W5 a compaction the door has not heard of is learnt from the history', () => {
-  const it = new Door()
-  for (let i = 0; i < 5; i++) it.store.put('a')
-  it.open()
-  it.begin()
-  it.create('a', '', { startRevision: 2 })
-  it.store.compact(4)
-  it.settle()
-  const [, canceled] = it.heard()
+test('W5 a history read reports a compaction that the hub has not announced yet', () => {
+  const fixture = new WatchFixture()
+  for (let i = 0; i < 5; i++) fixture.store.put('a')
+  fixture.open()
+  fixture.start()
+  fixture.create('a', '', { startRevision: 2 })
+  fixture.store.compact(4)
+  fixture.settle()
+  const [, canceled] = fixture.responses()
   assert.deepEqual([canceled?.canceled, canceled?.compactRevision], [true, 4])
 })
 
-test('W6 cancel: a known id is answered and silent after, an unknown one is not answered', () => {
-  const it = door()
-  it.create('a')
-  it.heard()
-  it.take(it.set.cancel(1, 0))
-  it.take(it.set.cancel(1, 0))
-  it.take(it.set.cancel(1, 9))
-  const heard = it.heard()
-  assert.equal(heard.length, 1)
-  assert.deepEqual([heard[0]?.canceled, heard[0]?.watchId, heard[0]?.cancelReason], [true, 0, ''])
-  it.put('a')
-  assert.deepEqual(it.heard(), [])
+test('W6 a cancel is acknowledged and stops events, and is ignored for an unknown ID', () => {
+  const fixture = startFixture()
+  fixture.create('a')
+  fixture.responses()
+  fixture.handle(fixture.set.cancel(1, 0))
+  fixture.handle(fixture.set.cancel(1, 0))
+  fixture.handle(fixture.set.cancel(1, 9))
+  const responses = fixture.responses()
+  assert.equal(responses.length, 1)
+  assert.deepEqual(
+    [responses[0]?.canceled, responses[0]?.watchId, responses[0]?.cancelReason],
+    [true, 0, ''],
+  )
+  fixture.put('a')
+  assert.deepEqual(fixture.responses(), [])
 })
 
-test('W7 progress is answered when all watchers are synced, else not at all', () => {
-  const it = door()
-  it.put('a')
-  it.take(it.set.progress(1))
-  assert.deepEqual(it.heard(), [])
-  it.create('a', '', { startRevision: 2 })
-  it.heard()
-  it.take(it.set.status({ revision: 50, compactRevision: -1, term: 1 }))
-  it.take(it.set.progress(1))
+test('W7 a progress request is ignored unless all watchers are synced', () => {
+  const fixture = startFixture()
+  fixture.put('a')
+  fixture.handle(fixture.set.progress(1))
+  assert.deepEqual(fixture.responses(), [])
+  fixture.create('a', '', { startRevision: 2 })
+  fixture.responses()
+  fixture.handle(fixture.set.onStatus({ revision: 50, compactRevision: -1, term: 1 }))
+  fixture.handle(fixture.set.progress(1))
   assert.deepEqual(
-    it.heard().filter((r) => r.watchId === -1),
+    fixture.responses().filter((r) => r.watchId === -1),
     [],
   )
 })
 
-test('W7, #15220 progress comes behind events that wait for their previous values', () => {
-  const it = door()
-  it.create('a', '', { prevKv: true })
-  it.put('a', '1')
-  it.put('a', '2')
-  it.heard()
-  it.take(it.set.progress(1))
-  assert.deepEqual(it.heard(), [])
-  it.settle()
-  const [event, progress] = it.heard()
-  assert.deepEqual([event?.events.map(short), event?.header.revision], [['a@3'], 3])
+test('W7, #15220 a progress response follows events that wait for their previous values', () => {
+  const fixture = startFixture()
+  fixture.create('a', '', { prevKv: true })
+  fixture.put('a', '1')
+  fixture.put('a', '2')
+  fixture.responses()
+  fixture.handle(fixture.set.progress(1))
+  assert.deepEqual(fixture.responses(), [])
+  fixture.settle()
+  const [event, progress] = fixture.responses()
+  assert.deepEqual([event?.events.map(formatEvent), event?.header.revision], [['a@3'], 3])
   assert.deepEqual([progress?.watchId, progress?.header.revision], [-1, 3])
 })
 
-test('W7, #20221 no progress for a watcher of the future', () => {
-  const it = door()
-  it.create('a', '', { startRevision: 9, progressNotify: true })
-  it.heard()
-  it.take(it.set.progress(1))
-  it.take(it.set.progressTick())
-  it.put('a')
-  assert.deepEqual(it.heard(), [])
+test('W7, #20221 a watcher with a future start revision gets no progress notification', () => {
+  const fixture = startFixture()
+  fixture.create('a', '', { startRevision: 9, progressNotify: true })
+  fixture.responses()
+  fixture.handle(fixture.set.progress(1))
+  fixture.handle(fixture.set.progressTick())
+  fixture.put('a')
+  assert.deepEqual(fixture.responses(), [])
 })
 
-test('W8 progress_notify: its own id, and not in an interval in which it heard an event', () => {
-  const it = door()
-  it.create('a', '', { progressNotify: true })
-  it.create('b')
-  it.heard()
-  it.put('a')
-  it.heard()
-  it.take(it.set.progressTick())
-  assert.deepEqual(it.heard(), [])
-  it.put('b')
-  it.heard()
-  it.take(it.set.progressTick())
-  const [notice, ...more] = it.heard()
+test("W8 progress_notify uses the watcher's ID and skips intervals with events", () => {
+  const fixture = startFixture()
+  fixture.create('a', '', { progressNotify: true })
+  fixture.create('b')
+  fixture.responses()
+  fixture.put('a')
+  fixture.responses()
+  fixture.handle(fixture.set.progressTick())
+  assert.deepEqual(fixture.responses(), [])
+  fixture.put('b')
+  fixture.responses()
+  fixture.handle(fixture.set.progressTick())
+  const [notice, ...more] = fixture.responses()
   assert.deepEqual([notice?.watchId, notice?.header.revision, more.length], [0, 3, 0])
 })
 
-test('W9 prev_kv: the pair replaced, none for creations, none when compacted', () => {
-  const it = door()
-  it.create('a', '\0', { prevKv: true })
-  it.heard()
-  it.put('a', '1')
-  it.put('a', '2')
-  it.del('a')
-  it.settle()
-  const prev = it.heard().flatMap((r) => r.events.map((e) => e.prevKv && text(e.prevKv.value)))
+test('W9 prev_kv is the replaced pair, and absent for new keys and compacted pairs', () => {
+  const fixture = startFixture()
+  fixture.create('a', '\0', { prevKv: true })
+  fixture.responses()
+  fixture.put('a', '1')
+  fixture.put('a', '2')
+  fixture.del('a')
+  fixture.settle()
+  const prev = fixture
+    .responses()
+    .flatMap((r) => r.events.map((e) => e.prevKv && text(e.prevKv.value)))
   assert.deepEqual(prev, [undefined, '1', '2'])
-  it.store.compact(4)
-  it.store.scrub()
-  it.take(it.set.status(it.status()))
-  it.create('a', '', { prevKv: true, startRevision: 4 })
-  it.settle()
-  const [created, deleted] = it.heard()
+  fixture.store.compact(4)
+  fixture.store.compactPhysically()
+  fixture.handle(fixture.set.onStatus(fixture.status()))
+  fixture.create('a', '', { prevKv: true, startRevision: 4 })
+  fixture.settle()
+  const [created, deleted] = fixture.responses()
   assert.equal(created?.created, true)
   assert.deepEqual([deleted?.events[0]?.type, deleted?.events[0]?.prevKv], ['delete', undefined])
 })
 
-test('W9 a previous value many watchers want is asked for once', () => {
-  const it = door()
-  for (let i = 0; i < 10; i++) it.create('a', '', { prevKv: true })
-  it.put('a', '1')
-  it.put('a', '2')
+test('W9 a previous value is fetched once for all watchers', () => {
+  const fixture = startFixture()
+  for (let i = 0; i < 10; i++) fixture.create('a', '', { prevKv: true })
+  fixture.put('a', '1')
+  fixture.put('a', '2')
   assert.deepEqual(
-    it.previous.map((request) => request.pairs.length),
+    fixture.previous.map((request) => request.pairs.length),
     [1],
   )
-  it.heard()
-  it.settle()
-  const heard = it.heard()
-  assert.equal(heard.length, 10)
-  assert.equal(heard[0]?.events[0], heard[9]?.events[0])
+  fixture.responses()
+  fixture.settle()
+  const responses = fixture.responses()
+  assert.equal(responses.length, 10)
+  assert.equal(responses[0]?.events[0], responses[9]?.events[0])
 })
 
-test('W10 all events of a revision in one response; fragments only where asked, marked but the last', () => {
-  const it = door()
-  it.create('a', '\0')
-  it.create('a', '\0', { fragment: true })
-  it.heard()
-  for (const key of ['a', 'b', 'c', 'd', 'e']) it.store.put(key, 'x'.repeat(30))
-  it.take(it.set.status(it.status()))
-  it.settle()
-  it.heard()
-  it.del('a', '\0')
-  const [whole, ...pieces] = it.heard()
-  assert.deepEqual([whole?.watchId, whole?.events.length], [0, 5])
-  assert(pieces.length > 1)
+test('W10 a revision is split only for watchers that enable fragments, and all but the last are flagged', () => {
+  const fixture = startFixture()
+  fixture.create('a', '\0')
+  fixture.create('a', '\0', { fragment: true })
+  fixture.responses()
+  for (const key of ['a', 'b', 'c', 'd', 'e']) fixture.store.put(key, 'x'.repeat(30))
+  fixture.handle(fixture.set.onStatus(fixture.status()))
+  fixture.settle()
+  fixture.responses()
+  fixture.del('a', '\0')
+  const [unfragmented, ...fragments] = fixture.responses()
+  assert.deepEqual([unfragmented?.watchId, unfragmented?.events.length], [0, 5])
+  assert(fragments.length > 1)
   assert.deepEqual(
-    pieces.map((r) => r.fragment),
-    [...pieces.slice(1).map(() => true), false],
+    fragments.map((r) => r.fragment),
+    [...fragments.slice(1).map(() => true), false],
   )
   assert.deepEqual(
-    pieces.flatMap((r) => r.events.map(short)),
-    whole?.events.map(short),
+    fragments.flatMap((r) => r.events.map(formatEvent)),
+    unfragmented?.events.map(formatEvent),
   )
 })
 
-test('W11 header: live the revision of the events, caught up that of the store', () => {
-  const it = door()
-  it.put('a')
-  it.put('b')
-  it.create('a', '', { startRevision: 2 })
-  it.settle()
-  it.put('a')
-  it.put('b')
-  const heard = it.heard()
+test("W11 the header has the revision of live events, or the store's revision when catching up", () => {
+  const fixture = startFixture()
+  fixture.put('a')
+  fixture.put('b')
+  fixture.create('a', '', { startRevision: 2 })
+  fixture.settle()
+  fixture.put('a')
+  fixture.put('b')
+  const responses = fixture.responses()
   assert.deepEqual(
-    heard.map((r) => [r.header.revision, r.events.map(short).join()]),
+    responses.map((r) => [r.header.revision, r.events.map(formatEvent).join()]),
     [
       [3, ''],
       [3, 'a@2'],
@@ -296,10 +301,10 @@ test('W11 header: live the revision of the events, caught up that of the store',
   )
 })
 
-test('W12 what is filtered out sends nothing', () => {
-  const it = door()
-  it.create('a', '', { noPut: true })
-  it.heard()
-  it.put('a')
-  assert.deepEqual(it.heard(), [])
+test('W12 filtered events produce no response', () => {
+  const fixture = startFixture()
+  fixture.create('a', '', { noPut: true })
+  fixture.responses()
+  fixture.put('a')
+  assert.deepEqual(fixture.responses(), [])
 })

@@ -1,3 +1,5 @@
+/** The step filter and cluster time. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClusterTime } from '../../../../src/core/flaredb/clock/cluster-time.ts'
@@ -15,7 +17,7 @@ for (const step of [DAY, -DAY]) {
     assert.equal(errorAt(100, step), 0)
     assert.equal(errorAt(1000, 0), 0)
     assert.equal(errorAt(1200, step), 0, 'the correction restarted the wait')
-    assert.equal(errorAt(2100, 2 * step), 0, 'so does another step')
+    assert.equal(errorAt(2100, 2 * step), 0, 'another step restarts the wait')
     assert.equal(errorAt(3099, 2 * step), 0)
     assert.equal(errorAt(3100, 2 * step), 2 * step)
     assert.equal(errorAt(3101, 2 * step + 200), 2 * step + 200, 'a small change is followed')
@@ -33,7 +35,7 @@ test('K3 cluster time is the median date, and the earlier of two', () => {
   assert.equal(time.read(1010), DATE - DAY + 1000, 'old samples are dropped')
 })
 
-test('K3 two of five dates that are ahead have no effect, even if they are heard first', () => {
+test('K3 two of five dates that are ahead have no effect, even if they are sampled first', () => {
   const time = new ClusterTime(5, DAY)
   time.sample('a', DATE + DAY, 0)
   time.sample('b', DATE + DAY, 0)

@@ -1,31 +1,42 @@
-/** Merging rows is the same in any order and however often; stamps only go up; memory of stamps never lies. */
+/**
+ * Last-writer-wins merging, the hybrid logical clock, the timestamp cache and the purge horizon.
+ */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { ahead, HybridClock } from '../../../../src/core/flaredb/eventual/clock.ts'
-import { horizonOf, mayHandOver } from '../../../../src/core/flaredb/eventual/horizon.ts'
-import { BOUND_AHEAD_MS, RECENT_KEPT } from '../../../../src/core/flaredb/eventual/limits.ts'
-import { RecentStamps } from '../../../../src/core/flaredb/eventual/recent.ts'
-import { isBuried, isShown, laterRow } from '../../../../src/core/flaredb/eventual/rows.ts'
 import {
-  compareStamps,
-  stampOf,
+  compareTimestamps,
+  HybridClock,
+  isTooFarAhead,
+  timestampOfVersion,
   versionOf,
   writerOf,
-} from '../../../../src/core/flaredb/eventual/stamp.ts'
-import type { EventualRow, Stamp } from '../../../../src/core/flaredb/eventual/types.ts'
+} from '../../../../src/core/flaredb/eventual/hybrid-clock.ts'
+import {
+  BOUND_AHEAD_MS,
+  RECENT_GENERATION_SIZE,
+} from '../../../../src/core/flaredb/eventual/limits.ts'
+import { RecentTimestamps } from '../../../../src/core/flaredb/eventual/recent-timestamps.ts'
+import {
+  canHandOff,
+  isLive,
+  isPurgeable,
+  laterRow,
+  purgeHorizon,
+} from '../../../../src/core/flaredb/eventual/rows.ts'
+import type { EventualRow, HybridTimestamp } from '../../../../src/core/flaredb/eventual/types.ts'
 import { bytes } from '../../../support/requests.ts'
 
-/** Few different ones, so that they meet. */
-const stamps: fc.Arbitrary<Stamp> = fc.record({
+/** A small domain, so that timestamps collide. */
+const timestamps: fc.Arbitrary<HybridTimestamp> = fc.record({
   ms: fc.integer({ min: 1, max: 3 }),
   counter: fc.integer({ min: 0, max: 2 }),
   writer: fc.integer({ min: 1, max: 2 }),
 })
 const rows: fc.Arbitrary<EventualRow> = fc.record({
   key: fc.constant(bytes('k')),
-  stamp: stamps,
+  timestamp: timestamps,
   kind: fc.constantFrom('put', 'tombstone'),
   expiryMs: fc.constantFrom(0, 5),
   value: fc.constantFrom(bytes(''), bytes('a'), bytes('b')),
@@ -46,29 +57,35 @@ describe('merging rows of a key', () => {
     )
   })
 
-  it('comes to the same whatever the order and however often each arrives', () => {
+  it('converges regardless of order and duplicates', () => {
     check(
-      fc.property(fc.array(rows, { minLength: 1 }), fc.infiniteStream(fc.nat()), (all, draws) => {
+      fc.property(fc.array(rows, { minLength: 1 }), fc.infiniteStream(fc.nat()), (all, random) => {
         const merged = all.reduce(laterRow)
-        const shuffled = [...all, ...all].sort(() => (draws.next().value % 3) - 1)
+        const shuffled = [...all, ...all].sort(() => (random.next().value % 3) - 1)
         assert.deepEqual(shuffled.reduce(laterRow), merged)
       }),
     )
   })
 
-  it('shows puts until they expire, and buries what all have', () => {
-    const row = { stamp: { ms: 10, counter: 0, writer: 1 }, expiryMs: 20 }
-    assert.ok(isShown({ ...row, kind: 'put' }, 19))
-    assert.ok(!isShown({ ...row, kind: 'put' }, 20))
-    assert.ok(!isShown({ ...row, kind: 'tombstone' }, 5))
-    assert.ok(!isBuried({ ...row, kind: 'put' }, 20), 'not before its time')
-    assert.ok(isBuried({ ...row, kind: 'put' }, 21))
-    assert.ok(isBuried({ ...row, kind: 'tombstone' }, 11))
-    assert.ok(!isBuried({ ...row, kind: 'put', expiryMs: 0 }, 1000), 'what lives stays')
+  it('treats puts as live until they expire, and purges dead rows behind the horizon', () => {
+    const row = { timestamp: { ms: 10, counter: 0, writer: 1 }, expiryMs: 20 }
+    assert.ok(isLive({ ...row, kind: 'put' }, 19))
+    assert.ok(!isLive({ ...row, kind: 'put' }, 20))
+    assert.ok(!isLive({ ...row, kind: 'tombstone' }, 5))
+    assert.ok(
+      !isPurgeable({ ...row, kind: 'put' }, 20),
+      'an expired row is kept until the horizon has passed it',
+    )
+    assert.ok(isPurgeable({ ...row, kind: 'put' }, 21))
+    assert.ok(isPurgeable({ ...row, kind: 'tombstone' }, 11))
+    assert.ok(
+      !isPurgeable({ ...row, kind: 'put', expiryMs: 0 }, 1000),
+      'a live row is never purged',
+    )
   })
 })
 
-describe('a hybrid clock', () => {
+describe('a hybrid logical clock', () => {
   const events = fc.array(
     fc.oneof(
       fc.record({ type: fc.constant('next'), wallMs: fc.integer({ min: 0, max: 2000 }) }),
@@ -77,87 +94,88 @@ describe('a hybrid clock', () => {
     ),
   )
 
-  it('gives stamps above all that it gave or was shown, in every life, however dates jump', () => {
+  it('issues increasing timestamps across restarts and clock jumps', () => {
     check(
       fc.property(events, (all) => {
         let boundMs = 0
         let clock = new HybridClock(7, boundMs)
-        let highest: Stamp = { ms: -1, counter: 0, writer: 7 }
+        let highest: HybridTimestamp = { ms: -1, counter: 0, writer: 7 }
         for (const event of all) {
           if (event.type === 'die') {
             clock = new HybridClock(7, boundMs)
             continue
           }
-          if (event.type === 'show') clock.show({ ms: (event as { ms: number }).ms, counter: 3 })
+          if (event.type === 'show') clock.observe({ ms: (event as { ms: number }).ms, counter: 3 })
           else {
-            const stamp = clock.next((event as { wallMs: number }).wallMs)
-            assert.ok(compareStamps(stamp, highest) > 0)
-            highest = stamp
+            const timestamp = clock.next((event as { wallMs: number }).wallMs)
+            assert.ok(compareTimestamps(timestamp, highest) > 0)
+            highest = timestamp
           }
-          boundMs = clock.raise() ?? boundMs
+          boundMs = clock.raiseBound() ?? boundMs
           assert.ok(clock.ms < boundMs && boundMs <= clock.ms + BOUND_AHEAD_MS)
         }
       }),
     )
   })
 
-  it('goes on to the next millisecond when a counter is used up', () => {
+  it('advances to the next millisecond when the counter overflows', () => {
     const clock = new HybridClock(1, 0)
     let last = clock.next(5)
     for (let i = 0; i < 70_000; i++) {
       const next = clock.next(5)
-      assert.ok(compareStamps(next, last) > 0)
+      assert.ok(compareTimestamps(next, last) > 0)
       last = next
     }
     assert.equal(last.ms, 6)
   })
 
-  it('believes clocks that are half a second ahead, and no more', () => {
-    assert.ok(!ahead(1500, 1000))
-    assert.ok(ahead(1501, 1000))
+  it('accepts times up to half a second ahead', () => {
+    assert.ok(!isTooFarAhead(1500, 1000))
+    assert.ok(isTooFarAhead(1501, 1000))
   })
 
-  it('names writers apart, within 48 bits, and versions as clients see them', () => {
+  it('has distinct 48-bit writer IDs, and converts timestamps to versions and back', () => {
     const names = Array.from({ length: 2000 }, (_, i) => writerOf(`n${i}-${i.toString(16)}`))
     assert.equal(new Set(names).size, names.length)
     for (const name of names) assert.ok(Number.isSafeInteger(name) && name >= 0 && name < 2 ** 48)
-    const stamp = { ms: 1_700_000_000_000, counter: 9, writer: 3 }
-    assert.deepEqual(stampOf(versionOf(stamp)), { ...stamp, writer: 0 })
+    const timestamp = { ms: 1_700_000_000_000, counter: 9, writer: 3 }
+    assert.deepEqual(timestampOfVersion(versionOf(timestamp)), { ...timestamp, writer: 0 })
   })
 })
 
-describe('stamps of late', () => {
-  it('keep what they were told, or a floor above it', () => {
-    const recent = new RecentStamps({ ms: 1, counter: 0, writer: 0 })
-    for (let i = 0; i < 5 * RECENT_KEPT; i++) {
+describe('recent timestamps', () => {
+  it('are either cached or bounded by the floor', () => {
+    const recent = new RecentTimestamps({ ms: 1, counter: 0, writer: 0 })
+    for (let i = 0; i < 5 * RECENT_GENERATION_SIZE; i++) {
       recent.put(`k${i}`, { ms: 10 + i, counter: 0, writer: 1 })
     }
-    for (let i = 0; i < 5 * RECENT_KEPT; i++) {
-      const stamp = { ms: 10 + i, counter: 0, writer: 1 }
+    for (let i = 0; i < 5 * RECENT_GENERATION_SIZE; i++) {
+      const timestamp = { ms: 10 + i, counter: 0, writer: 1 }
       const known = recent.get(`k${i}`)
-      if (known !== undefined) assert.deepEqual(known, stamp)
-      else assert.ok(compareStamps(recent.floor, stamp) >= 0, `k${i}`)
+      if (known !== undefined) assert.deepEqual(known, timestamp)
+      else assert.ok(compareTimestamps(recent.floor, timestamp) >= 0, `k${i}`)
     }
-    assert.ok(recent.get(`k${5 * RECENT_KEPT - 1}`) !== undefined)
+    assert.ok(recent.get(`k${5 * RECENT_GENERATION_SIZE - 1}`) !== undefined)
   })
 
-  it('forget nothing while somebody reads', () => {
-    const recent = new RecentStamps({ ms: 0, counter: 0, writer: 0 })
-    recent.hold()
-    for (let i = 0; i < 3 * RECENT_KEPT; i++) recent.put(`k${i}`, { ms: i, counter: 0, writer: 1 })
+  it('are not evicted while the cache is pinned', () => {
+    const recent = new RecentTimestamps({ ms: 0, counter: 0, writer: 0 })
+    recent.pin()
+    for (let i = 0; i < 3 * RECENT_GENERATION_SIZE; i++)
+      recent.put(`k${i}`, { ms: i, counter: 0, writer: 1 })
     assert.equal(recent.floor.ms, 0)
     assert.ok(recent.get('k0') !== undefined)
     recent.release()
   })
 })
 
-describe('the horizon', () => {
-  it('waits for every replica, and for the time of retention', () => {
-    assert.equal(horizonOf(10_000, 1000, [9500, 9800]), 9000)
-    assert.equal(horizonOf(10_000, 1000, [4000, 9800]), 4000)
-    assert.equal(horizonOf(10_000, 1000, [0, 9800]), 0, 'one was not heard of')
-    assert.equal(horizonOf(500, 1000, []), 0)
-    assert.ok(mayHandOver(10_000, 4000, 9100))
-    assert.ok(!mayHandOver(10_000, 4000, 9000))
+describe('the purge horizon', () => {
+  it('waits for every replica and for the retention period', () => {
+    assert.equal(purgeHorizon(10_000, 1000, [9500, 9800]), 9000)
+    assert.equal(purgeHorizon(10_000, 1000, [4000, 9800]), 4000)
+    assert.equal(purgeHorizon(10_000, 1000, [0, 9800]), 0, 'one replica was never repaired')
+    assert.equal(purgeHorizon(500, 1000, []), 0)
+    assert.ok(canHandOff(10_000, 4000, 9100))
+    assert.ok(!canHandOff(10_000, 4000, 9000))
   })
 })

@@ -1,17 +1,17 @@
-/** The rule that merges small neighbours, and the steps of a merge: each is right whatever came before it. */
+/** The merge rule, and the steps of a merge. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nodeName, peerId } from '../../../../src/base/ids.ts'
-import { explain } from '../../../../src/core/flaredb/placement/decide.ts'
-import { takeWork } from '../../../../src/core/flaredb/placement/merge.ts'
-import { type MergeSide, nextMergeStep } from '../../../../src/core/flaredb/placement/merge-step.ts'
+import { recordLoad } from '../../../../src/core/flaredb/placement/heartbeats.ts'
+import { type MergeSide, nextMergeStep } from '../../../../src/core/flaredb/placement/merge.ts'
 import type { MergeRecord } from '../../../../src/core/flaredb/placement/records.ts'
+import { explain } from '../../../../src/core/flaredb/placement/rules.ts'
 import { type RegionDescriptor, regionId } from '../../../../src/core/flaredb/region/types.ts'
-import { LIMITS, ModelCluster, NAMESPACE } from './cluster.ts'
+import { LIMITS, ModelCluster, NAMESPACE } from './model-cluster.ts'
 
 const MIB = 1024 * 1024
-const merge = { ...LIMITS.merge, restMs: 5000 }
+const merge = { ...LIMITS.merge, cooldownMs: 5000 }
 
 function clusterOf(sizes: readonly number[], limits = merge): ModelCluster {
   const cluster = new ModelCluster({ merge: limits })
@@ -23,28 +23,32 @@ function clusterOf(sizes: readonly number[], limits = merge): ModelCluster {
   return cluster
 }
 
-/** All that is wanted until nothing more is, as source and target. */
+/** Runs the scheduler, and returns the merges that it started as `[source, target]`. */
 function mergesOf(cluster: ModelCluster): readonly (readonly [number, number])[] {
   for (let i = 0; i < 20; i++) cluster.round()
-  return [...cluster.picture.merges.values()].map(({ source, target }) => [source, target])
+  return [...cluster.state.merges.values()].map(({ source, target }) => [source, target])
 }
 
-test('small neighbours merge, the lighter into the heavier, each with one at a time', () => {
+test('small adjacent regions merge, the smaller into the larger, one merge per region', () => {
   assert.deepEqual(mergesOf(clusterOf([3, 5, 40, 1])), [[1, 2]])
   assert.deepEqual(mergesOf(clusterOf([5, 3])), [[2, 1]])
-  assert.deepEqual(mergesOf(clusterOf([0, 0])), [[2, 1]], 'of two alike, the newer goes')
-  assert.deepEqual(mergesOf(clusterOf([40, 3, 40])), [], 'no small neighbour')
+  assert.deepEqual(
+    mergesOf(clusterOf([0, 0])),
+    [[2, 1]],
+    'the newer of two equal regions is the source',
+  )
+  assert.deepEqual(mergesOf(clusterOf([40, 3, 40])), [], 'no adjacent region is small')
   assert.deepEqual(mergesOf(clusterOf([7])), [])
 })
 
-test('nothing merges where the rule is off, and it says so', () => {
+test('nothing is merged if merging is disabled, and the explanation names the option', () => {
   const cluster = clusterOf([1, 1], { ...merge, enabled: false })
   assert.deepEqual(mergesOf(cluster), [])
-  const verdicts = explain(cluster.seen(regionId(1)), cluster.view)
-  assert.match(verdicts.find(({ rule }) => rule === 'merge')?.reason ?? '', /flare\.merge/)
+  const explanations = explain(cluster.info(regionId(1)), cluster.view)
+  assert.match(explanations.find(({ rule }) => rule === 'merge')?.reason ?? '', /flare\.merge/)
 })
 
-test('whoever split not long ago, or lacks a replica, is left alone', () => {
+test('a region that split recently or has a replica down is not merged', () => {
   const cluster = clusterOf([1, 1])
   const region = cluster.regions.get(regionId(1))
   const store = cluster.stores.get(nodeName('n2'))
@@ -54,24 +58,24 @@ test('whoever split not long ago, or lacks a replica, is left alone', () => {
     region.descriptor = { ...region.descriptor, epoch: { version, confVer: 1 } }
     cluster.round()
   }
-  assert.equal(cluster.picture.merges.size, 0)
+  assert.equal(cluster.state.merges.size, 0)
   assert.deepEqual(mergesOf(cluster), [])
   store.alive = true
   assert.equal(mergesOf(cluster).length, 1)
 })
 
-test('whoever was busy is left alone for a while, also when its load has gone', () => {
+test('a hot region is not merged until the cooldown has passed', () => {
   const cluster = clusterOf([1, 1])
-  const { descriptor } = cluster.seen(regionId(2))
+  const { descriptor } = cluster.info(regionId(2))
   const report = { descriptor, term: 1, bytes: MIB, keys: 0, reads: 300, oldestLock: undefined }
   for (let i = 0; i < 10; i++) {
-    takeWork(cluster.picture, { ...report, writes: 300 }, merge, cluster.nowMs)
+    recordLoad(cluster.state, { ...report, writes: 300 }, merge, cluster.nowMs)
     cluster.round()
   }
-  assert.equal(cluster.picture.merges.size, 0)
-  takeWork(cluster.picture, { ...report, writes: 100 }, merge, cluster.nowMs)
+  assert.equal(cluster.state.merges.size, 0)
+  recordLoad(cluster.state, { ...report, writes: 100 }, merge, cluster.nowMs)
   for (let i = 0; i < 3; i++) cluster.round()
-  assert.equal(cluster.picture.merges.size, 0)
+  assert.equal(cluster.state.merges.size, 0)
   assert.equal(mergesOf(cluster).length, 1)
 })
 
@@ -106,7 +110,7 @@ const RECORD: MergeRecord = {
   rule: 'operator',
   reason: '',
   sinceMs: 0,
-  burial: undefined,
+  cleanup: undefined,
 }
 
 const side = (descriptor: RegionDescriptor, more: Partial<MergeSide> = {}): MergeSide => ({
@@ -122,15 +126,15 @@ const side = (descriptor: RegionDescriptor, more: Partial<MergeSide> = {}): Merg
 const step = (
   source: MergeSide | undefined,
   target: MergeSide | undefined,
-  late = false,
-  unwanted = false,
+  timedOut = false,
+  modeChanging = false,
 ) => {
-  const next = nextMergeStep(RECORD, { source, target, late, unwanted })
+  const next = nextMergeStep(RECORD, { source, target, timedOut, modeChanging })
   if (next.step !== 'order') return next.step
-  return `${next.of}: ${next.order.order} at ${next.epoch.version}.${next.epoch.confVer}`
+  return `${next.recipient}: ${next.order.order} at ${next.epoch.version}.${next.epoch.confVer}`
 }
 
-test('the next step of a merge follows from how both regions stand', () => {
+test('the next step of a merge follows from the status of both regions', () => {
   const sealed = side(SEALED, { sealedFor: TARGET })
   const everywhere = side(SEALED, { sealedFor: TARGET, sealedEverywhere: true })
   const moved = side({ ...TARGET, epoch: { version: 4, confVer: 5 } })
@@ -144,29 +148,30 @@ test('the next step of a merge follows from how both regions stand', () => {
     [step(everywhere, side(TARGET), true), 'target: commit-merge at 3.5'],
     [step(sealed, side(TARGET), true), 'target: refuse-merge at 3.5'],
     [step(everywhere, side(TARGET), false, true), 'target: refuse-merge at 3.5'],
-    [step(side(SOURCE), side(TARGET), false, true), 'over'],
+    [step(side(SOURCE), side(TARGET), false, true), 'cancel'],
     [step(sealed, moved), 'source: rollback-merge at 5.3'],
     [step(everywhere, moved), 'source: rollback-merge at 5.3'],
-    // Who speaks for the target knows less than the source was told: nothing follows from that.
+    // A target status that is older than the seal is stale, and decides nothing.
     [step(sealed, behind), 'wait'],
     [step(sealed, undefined, true), 'wait'],
     [step(undefined, side(TARGET)), 'wait'],
     [
       step(sealed, side({ ...TARGET, epoch: { version: 6, confVer: 5 } }, { absorbed: SEALED })),
-      'bury',
+      'committed',
     ],
-    [step(undefined, side(TARGET, { absorbed: SEALED })), 'bury'],
+    [step(undefined, side(TARGET, { absorbed: SEALED })), 'committed'],
   ]
-  for (const [at, [found, wanted]] of table.entries()) assert.equal(found, wanted, `row ${at}`)
+  for (const [index, [actual, expected]] of table.entries())
+    assert.equal(actual, expected, `row ${index}`)
 })
 
-test('replicas of the source are moved to where the target lies first', () => {
+test('the replicas of the source are first moved to the stores of the target', () => {
   const away = side({ ...SOURCE, peers: peersOf(80, ['n1', 'n2', 'n4']) })
   const next = nextMergeStep(RECORD, {
     source: away,
     target: side(TARGET),
-    late: false,
-    unwanted: false,
+    timedOut: false,
+    modeChanging: false,
   })
   assert.ok(next.step === 'move')
   assert.equal(next.to?.store, 'n3')

@@ -1,59 +1,65 @@
-/** Stores, ids, namespaces and the safe point: what the driver keeps, and keeps apart. */
+/** The placement driver's records: stores, IDs, namespaces and the GC safe point. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { decodeChange, encodeChange } from '../../../../src/actors/flaredb/system-records.ts'
 import { nodeName } from '../../../../src/base/ids.ts'
-import { Ids } from '../../../../src/core/flaredb/placement/ids.ts'
+import { ClusterState } from '../../../../src/core/flaredb/placement/cluster-state.ts'
+import { pickStores } from '../../../../src/core/flaredb/placement/cluster-view.ts'
+import {
+  applyStoreHeartbeat,
+  livenessOf,
+} from '../../../../src/core/flaredb/placement/heartbeats.ts'
+import { IdAllocator } from '../../../../src/core/flaredb/placement/id-allocator.ts'
 import {
   createNamespace,
+  deleteDroppedRegions,
   dropNamespace,
   isNamespaceName,
-  sweep,
 } from '../../../../src/core/flaredb/placement/namespaces.ts'
-import { Picture } from '../../../../src/core/flaredb/placement/picture.ts'
-import type { Change, StoreRecord } from '../../../../src/core/flaredb/placement/records.ts'
-import { advanced, held } from '../../../../src/core/flaredb/placement/safe-point.ts'
-import { pickStores } from '../../../../src/core/flaredb/placement/spread.ts'
-import { contactOf, takeBeat } from '../../../../src/core/flaredb/placement/stores.ts'
+import type { StateChange, StoreRecord } from '../../../../src/core/flaredb/placement/records.ts'
+import {
+  advanceSafePoint,
+  updateServiceSafePoint,
+} from '../../../../src/core/flaredb/placement/safe-point.ts'
 import { composeTs, MAX_TS, NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { Timestamp } from '../../../../src/core/flaredb/region/types.ts'
-import { LIMITS, LOAD, ModelCluster } from './cluster.ts'
+import { LIMITS, LOAD, ModelCluster } from './model-cluster.ts'
 
 const n1 = nodeName('n1')
-const beat = (incarnation: string) => ({ name: n1, incarnation, labels: [], load: LOAD })
+const heartbeat = (incarnation: string) => ({ name: n1, incarnation, labels: [], load: LOAD })
 
-/** What another driver would find on disk. */
-function reloaded(changes: readonly Change[]): Picture {
+/** Returns the state that a new leader would load after these changes. */
+function reloaded(changes: readonly StateChange[]): ClusterState {
   const rows = new Map<string, Uint8Array>()
   for (const change of changes) {
     const { key, value } = encodeChange(change)
     if (value === undefined) rows.delete(key)
     else rows.set(key, value)
   }
-  const picture = new Picture()
-  for (const [key, value] of rows) picture.load(decodeChange(key, value) as Change)
-  return picture
+  const state = new ClusterState()
+  for (const [key, value] of rows) state.load(decodeChange(key, value) as StateChange)
+  return state
 }
 
-test('ids are never given twice, whatever drivers come and go', () => {
+test('IDs are never reused across leaders', () => {
   fc.assert(
     fc.property(
       fc.array(fc.array(fc.integer({ min: 1, max: 700 }), { maxLength: 8 })),
       (drivers) => {
-        const changes: Change[] = []
-        const given = new Set<number>()
-        for (const takes of drivers) {
-          const picture = reloaded(changes)
-          const ids = new Ids(picture)
-          for (const count of takes) {
-            const first = ids.take(count)
-            changes.push(...picture.takeChanges())
-            assert.ok(picture.ids.next >= first + count, 'given before it was taken on disk')
+        const changes: StateChange[] = []
+        const allocated = new Set<number>()
+        for (const counts of drivers) {
+          const state = reloaded(changes)
+          const ids = new IdAllocator(state)
+          for (const count of counts) {
+            const first = ids.allocate(count)
+            changes.push(...state.takeChanges())
+            assert.ok(state.ids.next >= first + count, 'an ID was allocated before it was reserved')
             for (let id = first; id < first + count; id++) {
-              assert.ok(!given.has(id), `${id} twice`)
-              given.add(id)
+              assert.ok(!allocated.has(id), `${id} twice`)
+              allocated.add(id)
             }
           }
         }
@@ -63,43 +69,43 @@ test('ids are never given twice, whatever drivers come and go', () => {
   )
 })
 
-test('every id that is given lies below what is on disk', () => {
-  const picture = new Picture()
-  const ids = new Ids(picture)
-  for (let i = 0; i < 3000; i++) assert.ok(ids.take(1) < picture.ids.next)
+test('every allocated ID is below the reserved bound', () => {
+  const state = new ClusterState()
+  const ids = new IdAllocator(state)
+  for (let i = 0; i < 3000; i++) assert.ok(ids.allocate(1) < state.ids.next)
 })
 
-test('a disk that was emptied is another store, and the old one is never heard again', () => {
-  const picture = new Picture()
-  assert.equal(takeBeat(picture, beat('one'), 0), undefined)
-  assert.equal(takeBeat(picture, beat('two'), 1), undefined)
-  assert.equal(takeBeat(picture, beat('one'), 2), 'former-incarnation')
-  assert.equal(picture.stores.get(n1)?.incarnation, 'two')
-  assert.deepEqual(picture.stores.get(n1)?.former, ['one'])
+test('a new data directory is a new store, and heartbeats of the old one are rejected', () => {
+  const state = new ClusterState()
+  assert.equal(applyStoreHeartbeat(state, heartbeat('one'), 0), undefined)
+  assert.equal(applyStoreHeartbeat(state, heartbeat('two'), 1), undefined)
+  assert.equal(applyStoreHeartbeat(state, heartbeat('one'), 2), 'former-incarnation')
+  assert.equal(state.stores.get(n1)?.incarnation, 'two')
+  assert.deepEqual(state.stores.get(n1)?.formerIncarnations, ['one'])
 })
 
-test('a store that was taken out is heard again only once it is set up, or comes with another disk', () => {
-  const picture = new Picture()
-  takeBeat(picture, beat('one'), 0)
-  const record = picture.stores.get(n1) as StoreRecord
-  picture.put({ of: 'store', id: n1, now: { ...record, state: 'gone' } })
-  assert.equal(takeBeat(picture, beat('one'), 1), 'gone')
-  assert.equal(takeBeat(picture, beat('two'), 2), undefined)
-  assert.equal(picture.stores.get(n1)?.state, 'up')
+test('a removed store is rejected until it returns with a new data directory', () => {
+  const state = new ClusterState()
+  applyStoreHeartbeat(state, heartbeat('one'), 0)
+  const record = state.stores.get(n1) as StoreRecord
+  state.put({ type: 'store', id: n1, value: { ...record, state: 'gone' } })
+  assert.equal(applyStoreHeartbeat(state, heartbeat('one'), 1), 'gone')
+  assert.equal(applyStoreHeartbeat(state, heartbeat('two'), 2), undefined)
+  assert.equal(state.stores.get(n1)?.state, 'up')
 })
 
-test('a store is live, then silent, then dead; a new driver gives it as long from its own beginning', () => {
-  const picture = new Picture()
-  takeBeat(picture, beat('one'), 1000)
-  const at = (nowMs: number) => contactOf(picture, n1, LIMITS, 0, nowMs)
+test('a store becomes silent and then dead, and a new leader restarts the timeouts', () => {
+  const state = new ClusterState()
+  applyStoreHeartbeat(state, heartbeat('one'), 1000)
+  const at = (nowMs: number) => livenessOf(state, n1, LIMITS, 0, nowMs)
   assert.equal(at(1000 + LIMITS.silentMs - 1), 'live')
   assert.equal(at(1000 + LIMITS.silentMs), 'silent')
   assert.equal(at(1000 + LIMITS.deadMs), 'dead')
-  const fresh = reloaded(picture.takeChanges())
-  assert.equal(contactOf(fresh, n1, LIMITS, 50_000_000, 50_000_000), 'live')
+  const fresh = reloaded(state.takeChanges())
+  assert.equal(livenessOf(fresh, n1, LIMITS, 50_000_000, 50_000_000), 'live')
 })
 
-test('a namespace is made over stores in different zones and goes with all its regions', () => {
+test('a namespace is created across zones, and dropped with all its regions', () => {
   const cluster = new ModelCluster()
   for (const [name, zone] of [
     ['n1', 'a'],
@@ -109,65 +115,69 @@ test('a namespace is made over stores in different zones and goes with all its r
   ] as const) {
     cluster.store(name, zone)
   }
-  cluster.beat()
-  const { picture, ids } = cluster
+  cluster.sendHeartbeats()
+  const { state, ids } = cluster
   const stores = pickStores(cluster.view, 3)
   assert.deepEqual(new Set(stores.map(({ labels }) => labels[0]?.value)), new Set(['a', 'b', 'c']))
-  const namespace = createNamespace(picture, ids, 'cache', 'eventual', stores)
-  const changes = picture.takeChanges()
+  const namespace = createNamespace(state, ids, 'cache', 'eventual', stores)
+  const changes = state.takeChanges()
   const later = reloaded(changes)
   assert.deepEqual(later.namespaces.get('cache')?.namespace, namespace)
   assert.equal(later.regions.of(namespace.id).length, 1)
   assert.deepEqual(
-    [...later.foundings.values()][0]?.waits,
+    [...later.bootstraps.values()][0]?.pending,
     stores.map(({ name }) => name),
   )
-  // Only the first of it reached the disk: the next driver finds regions of nothing.
-  const half = reloaded([...changes, { of: 'namespace', id: 'cache', now: undefined }])
-  assert.equal(sweep(half).length, 1)
-  assert.equal(half.regions.size + half.foundings.size, 0)
+  // Only the deletion of the namespace was written, so the next leader finds its regions.
+  const half = reloaded([...changes, { type: 'namespace', id: 'cache', value: undefined }])
+  assert.equal(deleteDroppedRegions(half).length, 1)
+  assert.equal(half.regions.size + half.bootstraps.size, 0)
   const dropped = dropNamespace(later, 'cache')
   assert.equal(dropped.length, 1)
   const empty = reloaded([...changes, ...later.takeChanges()])
-  assert.equal(empty.regions.size + empty.foundings.size, 0)
+  assert.equal(empty.regions.size + empty.bootstraps.size, 0)
   assert.equal(empty.namespaceOf(namespace.id), undefined)
 })
 
-test('names of namespaces', () => {
+test('namespace names are validated', () => {
   for (const good of ['a', 'default', 'k8s.io_x-1']) assert.ok(isNamespaceName(good), good)
   for (const bad of ['', 'A', '-a', 'a-', 'a/b', 'a'.repeat(64)]) {
     assert.ok(!isNamespaceName(bad), bad)
   }
 })
 
-const AT_ONCE = { keepMs: 0, oldestLock: MAX_TS }
+const NO_BOUNDS = { keepMs: 0, oldestLock: MAX_TS }
 
-test('the safe point trails the clock, waits for whoever holds it, and never goes back', () => {
+test('the safe point trails the clock, respects service safe points, and never decreases', () => {
   const now = 1_000_000
-  const none = { safePoint: composeTs(0, 0), holds: [] }
-  const first = advanced(none, composeTs(now, 5), { keepMs: 600_000, oldestLock: MAX_TS })
+  const none = { safePoint: composeTs(0, 0), services: [] }
+  const first = advanceSafePoint(none, composeTs(now, 5), { keepMs: 600_000, oldestLock: MAX_TS })
   assert.equal(first.safePoint, composeTs(400_000, 0))
   const hold = { service: 'backup', at: composeTs(450_000, 0), untilMs: now + 60_000 }
-  const kept = held(first, hold)
+  const kept = updateServiceSafePoint(first, hold)
   assert.ok(kept)
-  const waiting = advanced(kept, composeTs(now + 59_000, 0), AT_ONCE)
+  const waiting = advanceSafePoint(kept, composeTs(now + 59_000, 0), NO_BOUNDS)
   assert.equal(waiting.safePoint, hold.at)
-  const over = advanced(waiting, composeTs(now + 60_000, 0), AT_ONCE)
-  assert.equal(over.safePoint, composeTs(now + 60_000, 0))
-  assert.deepEqual(over.holds, [])
-  assert.equal(advanced(over, composeTs(now, 0), AT_ONCE).safePoint, over.safePoint, 'it went back')
-  assert.equal(held(over, hold), undefined, 'too late')
-  const released = held(kept, { ...hold, untilMs: 0 })
-  assert.deepEqual(released?.holds, [])
+  const expired = advanceSafePoint(waiting, composeTs(now + 60_000, 0), NO_BOUNDS)
+  assert.equal(expired.safePoint, composeTs(now + 60_000, 0))
+  assert.deepEqual(expired.services, [])
+  assert.equal(
+    advanceSafePoint(expired, composeTs(now, 0), NO_BOUNDS).safePoint,
+    expired.safePoint,
+    'the safe point decreased',
+  )
+  assert.equal(updateServiceSafePoint(expired, hold), undefined, 'too late')
+  const released = updateServiceSafePoint(kept, { ...hold, untilMs: 0 })
+  assert.deepEqual(released?.services, [])
 })
 
-test('the safe point stays below the oldest lock, and where it is while nobody can tell', () => {
-  const before = { safePoint: composeTs(100, 0), holds: [] }
+test('the safe point stays below the oldest lock, and does not advance while that is unknown', () => {
+  const before = { safePoint: composeTs(100, 0), services: [] }
   const to = (oldestLock: Timestamp) =>
-    advanced(before, composeTs(1000, 0), { keepMs: 0, oldestLock }).safePoint
+    advanceSafePoint(before, composeTs(1000, 0), { keepMs: 0, oldestLock }).safePoint
   assert.equal(to(composeTs(2000, 0)), composeTs(1000, 0))
   assert.equal(to(composeTs(500, 1)), composeTs(500, 0))
   assert.equal(to(composeTs(1000, 0)), composeTs(999, 65_535))
-  assert.equal(to(composeTs(50, 0)), before.safePoint, 'it went back')
+  assert.equal(to(composeTs(50, 0)), before.safePoint, 'the safe point decreased')
   assert.equal(to(NO_TS), before.safePoint)
 })

@@ -1,4 +1,4 @@
-/** Arbitrary commands for a region, over so few keys, timestamps and sessions that they collide. */
+/** Arbitrary region commands over few keys, timestamps and sessions, so that they collide. */
 
 import fc from 'fast-check'
 import { EMPTY } from '../../../../src/base/bytes.ts'
@@ -7,7 +7,7 @@ import {
   type RegionCommand,
   timestamp,
 } from '../../../../src/core/flaredb/region/types.ts'
-import { bytesOf } from './region-bed.ts'
+import { bytesOf } from './region-fixture.ts'
 
 const MAX = Number.MAX_SAFE_INTEGER
 
@@ -17,16 +17,16 @@ const keys = fc.uniqueArray(key, { minLength: 1, maxLength: 3, selector: String 
 export const value = fc.constantFrom('', 'x', 'y').map(bytesOf)
 export const ttlMs = fc.constantFrom(0, 0, 1, 3000, 2 ** 40)
 
-/** Around those of `RegionBed`'s oracle, which starts at 1000 ms. */
-const stamp = fc
+/** Close to the timestamps of `FakeOracle`, which starts at 1000 ms. */
+const ts = fc
   .oneof(
     { weight: 8, arbitrary: fc.bigInt(0n, 8n).map((n) => (1000n << 16n) + n) },
     fc.constantFrom(0n, 1n, 1002n << 16n, 9000n << 16n),
   )
   .map(timestamp)
 
-const mark = fc.record({
-  session: stamp,
+const idempotencyKey = fc.record({
+  session: ts,
   sequence: fc.constantFrom(0, 1, 2, MAX),
   ackedBelow: fc.constantFrom(0, 0, 2, MAX),
 })
@@ -46,15 +46,15 @@ export const regionCommand: fc.Arbitrary<RegionCommand> = fc.oneof(
         action: fc.constantFrom('put', 'delete'),
         value,
         ttlMs,
-        expect: fc.oneof({ weight: 4, arbitrary: fc.constant(undefined) }, stamp),
+        expect: fc.oneof({ weight: 4, arbitrary: fc.constant(undefined) }, ts),
       }),
     ),
-    idempotencyKeys: fc.array(mark, { maxLength: 2 }),
+    idempotencyKeys: fc.array(idempotencyKey, { maxLength: 2 }),
   }),
   fc.record({ op: fc.constant('delete-range'), from: bound, to: bound, limit }),
   fc.record({
     op: fc.constant('prewrite'),
-    startTs: stamp,
+    startTs: ts,
     primary: key,
     primaryNamespace: fc.constant(namespaceId(3)),
     ttlMs: fc.constantFrom(0, 3000, MAX),
@@ -63,15 +63,15 @@ export const regionCommand: fc.Arbitrary<RegionCommand> = fc.oneof(
     ),
     onePhase: fc.boolean(),
   }),
-  fc.record({ op: fc.constant('commit'), startTs: stamp, commitTs: stamp, keys }),
-  fc.record({ op: fc.constant('rollback'), startTs: stamp, keys }),
+  fc.record({ op: fc.constant('commit'), startTs: ts, commitTs: ts, keys }),
+  fc.record({ op: fc.constant('rollback'), startTs: ts, keys }),
   fc.record({
     op: fc.constant('check-txn'),
     primary: key,
-    startTs: stamp,
-    now: stamp,
-    readerTs: fc.option(stamp, { nil: undefined }),
+    startTs: ts,
+    now: ts,
+    readerTs: fc.option(ts, { nil: undefined }),
   }),
-  fc.record({ op: fc.constant('txn-alive'), primary: key, startTs: stamp, ttlMs }),
-  fc.record({ op: fc.constant('collect'), safePoint: stamp, from: bound, limit }),
+  fc.record({ op: fc.constant('txn-heartbeat'), primary: key, startTs: ts, ttlMs }),
+  fc.record({ op: fc.constant('collect'), safePoint: ts, from: bound, limit }),
 )

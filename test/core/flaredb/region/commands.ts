@@ -1,16 +1,16 @@
-/** Commands and queries as tests write them. */
+/** Builders for commands and queries. */
 
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import {
+  type IdempotencyKey,
   type Mutation,
   namespaceId,
   type RegionCommand,
   type RegionQuery,
-  type IdempotencyKey,
   type Timestamp,
   type WriteOp,
 } from '../../../../src/core/flaredb/region/types.ts'
-import { bytesOf } from './region-bed.ts'
+import { bytesOf } from './region-fixture.ts'
 
 type Command<Op extends RegionCommand['op']> = Extract<RegionCommand, { op: Op }>
 
@@ -41,13 +41,13 @@ export const mutation = (key: string, value: string | undefined): Mutation => ({
 })
 
 export const prewrite = (
-  start: Timestamp,
+  startTs: Timestamp,
   primary: string,
   mutations: readonly Mutation[],
   change: Partial<Command<'prewrite'>> = {},
 ): Command<'prewrite'> => ({
   op: 'prewrite',
-  startTs: start,
+  startTs,
   primary: bytesOf(primary),
   primaryNamespace: namespaceId(3),
   ttlMs: 3000,
@@ -57,23 +57,23 @@ export const prewrite = (
 })
 
 export const commit = (
-  start: Timestamp,
+  startTs: Timestamp,
   at: Timestamp,
   keys: readonly string[],
-): Command<'commit'> => ({ op: 'commit', startTs: start, commitTs: at, keys: keys.map(bytesOf) })
+): Command<'commit'> => ({ op: 'commit', startTs, commitTs: at, keys: keys.map(bytesOf) })
 
-export const rollback = (start: Timestamp, keys: readonly string[]): Command<'rollback'> => ({
+export const rollback = (startTs: Timestamp, keys: readonly string[]): Command<'rollback'> => ({
   op: 'rollback',
-  startTs: start,
+  startTs,
   keys: keys.map(bytesOf),
 })
 
 export const checkTxn = (
   primary: string,
-  start: Timestamp,
+  startTs: Timestamp,
   now: Timestamp,
-  reader?: Timestamp,
-): Command<'check-txn'> => ({ op: 'check-txn', primary: bytesOf(primary), startTs: start, now, readerTs: reader })
+  readerTs?: Timestamp,
+): Command<'check-txn'> => ({ op: 'check-txn', primary: bytesOf(primary), startTs, now, readerTs })
 
 export const scan = (
   at: Timestamp | undefined,

@@ -5,10 +5,10 @@ import fc from 'fast-check'
 import type { VersionRow } from '../../../../src/core/flaredb/region/rows.ts'
 import { NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { Timestamp } from '../../../../src/core/flaredb/region/types.ts'
-import { type Txn, World } from './history-world.ts'
-import { textOf } from './region-bed.ts'
+import { type Txn, Workload } from './history-workload.ts'
+import { textOf } from './region-fixture.ts'
 
-/** What a reader at a timestamp must see, from all versions there are. */
+/** Returns the rows that a read at a timestamp must see. */
 function visible(
   versions: readonly VersionRow[],
   keys: readonly string[],
@@ -23,82 +23,88 @@ function visible(
   })
 }
 
-function checkReads(world: World, versions: readonly VersionRow[]): void {
-  for (const { at, keys, rows } of world.seen) {
-    const told = rows.map((row) => `${textOf(row.key)}=${textOf(row.value)}@${row.version}`)
-    assert.deepEqual(told, visible(versions, keys, at), `what was read at ${at} was so`)
+function checkReads(workload: Workload, versions: readonly VersionRow[]): void {
+  for (const { at, keys, rows } of workload.seen) {
+    const actual = rows.map((row) => `${textOf(row.key)}=${textOf(row.value)}@${row.version}`)
+    assert.deepEqual(actual, visible(versions, keys, at), `the read at ${at} saw its snapshot`)
   }
 }
 
-function checkWrites(world: World, versions: readonly VersionRow[]): void {
-  for (const { key, value, version, expected } of world.acked) {
-    const row = versions.find((it) => textOf(it.key) === key && it.commitTs === version)
+function checkWrites(workload: Workload, versions: readonly VersionRow[]): void {
+  for (const { key, value, version, expected } of workload.acked) {
+    const row = versions.find(
+      (candidate) => textOf(candidate.key) === key && candidate.commitTs === version,
+    )
     assert.equal(row && textOf(row.value), value, `${key}@${version} was acknowledged`)
     if (expected === undefined) continue
     const [before] = visible(versions, [key], (version - 1n) as Timestamp)
     const found = before === undefined ? NO_TS : BigInt(before.slice(before.indexOf('@') + 1))
-    assert.equal(found, expected, `${key}@${version} came straight after what it expected`)
+    assert.equal(found, expected, `${key}@${version} directly follows its expected version`)
   }
 }
 
-function checkTxns(world: World, versions: readonly VersionRow[]): void {
+function checkTxns(workload: Workload, versions: readonly VersionRow[]): void {
   const written = (txn: Txn): VersionRow[] =>
-    versions.filter((row) => row.startTs === txn.start && row.commitTs !== txn.start)
+    versions.filter((row) => row.startTs === txn.startTs && row.commitTs !== txn.startTs)
   const ended: { txn: Txn; at: Timestamp }[] = []
-  for (const txn of world.txns) {
+  for (const txn of workload.txns) {
     const rows = written(txn)
     const keys = rows.map(({ key }) => textOf(key)).sort()
-    if (txn.known === 'rolled-back') assert.deepEqual(keys, [], `${txn.start} was rolled back`)
-    if (txn.known === 'committed') assert.deepEqual(keys, [...txn.keys].sort(), 'all of it')
+    if (txn.outcome === 'rolled-back') assert.deepEqual(keys, [], `${txn.startTs} was rolled back`)
+    if (txn.outcome === 'committed')
+      assert.deepEqual(keys, [...txn.keys].sort(), 'a committed transaction wrote all its keys')
     if (rows[0] === undefined) continue
-    assert.deepEqual(keys, [...txn.keys].sort(), `${txn.start} is there in full or not at all`)
+    assert.deepEqual(keys, [...txn.keys].sort(), `${txn.startTs} is atomic`)
     const at = rows[0].commitTs
     assert.ok(
       rows.every((row) => row.commitTs === at),
-      'at one timestamp',
+      'a transaction has one commit timestamp',
     )
     if (txn.committed !== undefined) assert.equal(at, txn.committed)
     ended.push({ txn, at })
     for (const [key, value] of txn.seen) {
-      const [before] = visible(versions, [key], txn.start)
+      const [before] = visible(versions, [key], txn.startTs)
       const found = before?.slice(before.indexOf('=') + 1, before.lastIndexOf('@'))
-      assert.equal(value, found, `${txn.start} read its snapshot of ${key}`)
+      assert.equal(value, found, `${txn.startTs} read its snapshot of ${key}`)
     }
     for (const row of versions) {
-      if (row.startTs === txn.start || row.kind === 'rollback') continue
-      const between = row.commitTs > txn.start && row.commitTs < at
-      const clash = between && txn.keys.includes(textOf(row.key))
+      if (row.startTs === txn.startTs || row.kind === 'rollback') continue
+      const between = row.commitTs > txn.startTs && row.commitTs < at
+      const conflict = between && txn.keys.includes(textOf(row.key))
       assert.equal(
-        clash,
+        conflict,
         false,
-        `${txn.start}..${at} overwrote ${textOf(row.key)}@${row.commitTs} unseen`,
+        `${txn.startTs}..${at} missed a write conflict with ${textOf(row.key)}@${row.commitTs}`,
       )
     }
   }
 }
 
-describe('Histories', () => {
-  it('of swaps, transactions and readers agree with what is on disk', () => {
+describe('Random histories', () => {
+  it('of compare-and-swaps, transactions and reads match the versions on disk', () => {
     let committed = 0
     let reads = 0
     const ends = { committed: 0, aborted: 0, undetermined: 0 }
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 31 - 1 }), (seed) => {
-        const world = new World(seed)
-        world.run(400)
-        const versions = world.disk.versions()
-        checkReads(world, versions)
-        checkWrites(world, versions)
-        checkTxns(world, versions)
-        committed += world.txns.filter(({ known }) => known === 'committed').length
-        reads += world.seen.length
+        const workload = new Workload(seed)
+        workload.run(400)
+        const versions = workload.disk.versions()
+        checkReads(workload, versions)
+        checkWrites(workload, versions)
+        checkTxns(workload, versions)
+        committed += workload.txns.filter(({ outcome }) => outcome === 'committed').length
+        reads += workload.seen.length
         for (const type of ['committed', 'aborted', 'undetermined'] as const) {
-          ends[type] += world.ends[type]
+          ends[type] += workload.outcomeCounts[type]
         }
       }),
       { numRuns: 150 },
     )
-    assert.ok(committed > 300 && reads > 300, `${committed} transactions, ${reads} reads: too few`)
+    assert.ok(
+      committed > 300 && reads > 300,
+      `too little coverage: ${committed} transactions, ${reads} reads`,
+    )
     assert.ok(ends.committed > 100 && ends.aborted > 30 && ends.undetermined > 3, inspect(ends))
   })
 })

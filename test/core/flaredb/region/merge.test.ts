@@ -1,21 +1,24 @@
-/** Merging in the machine: what sealing stops, what a target takes over, and that only the target's log decides. */
+/**
+ * Merges in the region state machine: sealing the source, absorbing it, and the epoch checks that
+ * make the target's log decide.
+ */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { nodeName, peerId } from '../../../../src/base/ids.ts'
-import type { MergeSourceState } from '../../../../src/core/flaredb/region/applied.ts'
 import type { RegionEntry } from '../../../../src/core/flaredb/region/entry.ts'
 import { validateMerge } from '../../../../src/core/flaredb/region/merge.ts'
 import { RegionReplica } from '../../../../src/core/flaredb/region/replica.ts'
+import type { MergeSourceState } from '../../../../src/core/flaredb/region/replica-state.ts'
 import { SessionTable } from '../../../../src/core/flaredb/region/sessions.ts'
 import {
   type RegionDescriptor,
   regionId,
   timestamp,
 } from '../../../../src/core/flaredb/region/types.ts'
-import { bytesOf, descriptorOf, metaOf } from './region-bed.ts'
+import { bytesOf, descriptorOf, metaOf } from './region-fixture.ts'
 
 const peersOf = (first: number): RegionDescriptor['peers'] =>
   [0, 1, 2].map((i) => ({
@@ -50,7 +53,7 @@ class Log {
     return this.replica.apply({ index: this.#index, term: 6 }, entry, source)
   }
 
-  /** What lies on its disk. */
+  /** The state that a target would load from disk. */
   get sealed(): MergeSourceState {
     const locks: MergeSourceState['locks'][number][] = []
     this.replica.locks.walk({ from: EMPTY, to: EMPTY }, (lock) => locks.push(lock) > 0)
@@ -79,7 +82,7 @@ const commit = (target: Log, source: Log) => {
 }
 
 describe('A sealed source', () => {
-  it('has another epoch, in both numbers, and what comes after changes nothing', () => {
+  it('raises both epoch numbers and rejects later entries', () => {
     const source = new Log(LEFT)
     assert.equal(seal(source, RIGHT).outcome, 'done')
     const { epoch } = source.replica.descriptor
@@ -103,7 +106,7 @@ describe('A sealed source', () => {
     assert.deepEqual({ ...source.replica.meta(), appliedIndex: 0 }, before)
   })
 
-  it('goes on only under the very epoch under which it was sealed', () => {
+  it('is rolled back only at its sealed epoch', () => {
     const source = new Log(LEFT)
     seal(source, RIGHT)
     const rollback = { type: 'rollback-merge', driverEpoch: 0 } as const
@@ -116,8 +119,8 @@ describe('A sealed source', () => {
   })
 })
 
-describe('A target', () => {
-  it('has all that its source had, under a version above both', () => {
+describe('A merge target', () => {
+  it("takes over the source's state, with an epoch version above both", () => {
     const [source, target] = [new Log(LEFT), new Log(RIGHT)]
     seal(source, RIGHT)
     assert.equal(commit(target, source).outcome, 'done')
@@ -126,7 +129,7 @@ describe('A target', () => {
     assert.deepEqual(absorbed, source.replica.descriptor)
   })
 
-  it('takes nobody in once its epoch moved, whoever is sealed', () => {
+  it('rejects the merge after its epoch has changed', () => {
     const [source, target] = [new Log(LEFT), new Log(RIGHT)]
     seal(source, RIGHT)
     const refuse = { type: 'refuse-merge', epoch: RIGHT.epoch, driverEpoch: 0 } as const
@@ -136,7 +139,7 @@ describe('A target', () => {
     assert.equal(target.replica.descriptor.epoch.version, RIGHT.epoch.version + 1)
   })
 
-  it('takes nobody in who was sealed for it as it was before', () => {
+  it('rejects a source that was sealed for an earlier epoch', () => {
     const [source, target] = [new Log(LEFT), new Log(RIGHT)]
     seal(source, { ...RIGHT, epoch: { version: 2, confVer: 5 } })
     const { descriptor } = source.replica
@@ -145,84 +148,84 @@ describe('A target', () => {
     assert.equal(target.replica.descriptor, RIGHT)
   })
 
-  it('refuses strangers: other stores, other namespaces, no neighbours, learners', () => {
+  it('rejects different stores or namespaces, non-adjacent regions and learners', () => {
     const [first, ...rest] = LEFT.peers
     assert.ok(first)
     const table: readonly (readonly [Partial<RegionDescriptor>, RegExp])[] = [
-      [{ to: bytesOf('k') }, /no neighbours/],
-      [{ namespace: 9 as never }, /two namespaces/],
+      [{ to: bytesOf('k') }, /not adjacent/],
+      [{ namespace: 9 as never }, /different namespaces/],
       [{ peers: rest }, /different stores/],
       [{ peers: [{ ...first, incarnation: 'another' }, ...rest] }, /different stores/],
       [{ peers: [{ ...first, role: 'learner' }, ...rest] }, /learner/],
       [{ id: RIGHT.id }, /itself/],
     ]
-    for (const [change, why] of table) {
-      assert.match(`${validateMerge({ ...LEFT, ...change }, RIGHT)}`, why)
+    for (const [change, expected] of table) {
+      assert.match(`${validateMerge({ ...LEFT, ...change }, RIGHT)}`, expected)
     }
     assert.equal(validateMerge(LEFT, RIGHT), undefined)
   })
 })
 
-const markOf = (session: number, sequence: number) => ({
+const idempotencyKeyOf = (session: number, sequence: number) => ({
   session: timestamp(BigInt(session)),
   sequence,
   ackedBelow: 0,
 })
 
-describe('Sessions of two regions', () => {
-  for (const forgetful of ['the target', 'the source']) {
-    it(`are forgotten where ${forgetful} forgot some answer, whatever the other knows`, () => {
+describe('Merging session tables', () => {
+  for (const evicting of ['the target', 'the source']) {
+    it(`evicts a session that ${evicting} may have evicted, even if the other has it`, () => {
       const [full, other] = [new SessionTable(), new SessionTable()]
       const version = timestamp(1n)
       for (let session = 1; session <= 1100; session++) {
-        full.add({ idempotencyKey: markOf(session, 2), version })
+        full.add({ idempotencyKey: idempotencyKeyOf(session, 2), version })
       }
-      // Used so often that it is not the first to go.
-      for (let i = 0; i < 2000; i++) other.add({ idempotencyKey: markOf(5, 1), version })
-      const [target, source] = forgetful === 'the target' ? [full, other] : [other, full]
+      // Use it often, so that it is not the first to be evicted.
+      for (let i = 0; i < 2000; i++) other.add({ idempotencyKey: idempotencyKeyOf(5, 1), version })
+      const [target, source] = evicting === 'the target' ? [full, other] : [other, full]
       target.merge(source.records(), source.evicted)
-      assert.equal(target.lookup(markOf(5, 2)).known, 'forgotten')
-      assert.equal(target.lookup(markOf(1100, 2)).known, 'answered')
-      assert.equal(target.lookup(markOf(1101, 1)).known, 'new')
+      assert.equal(target.lookup(idempotencyKeyOf(5, 2)).status, 'evicted')
+      assert.equal(target.lookup(idempotencyKeyOf(1100, 2)).status, 'applied')
+      assert.equal(target.lookup(idempotencyKeyOf(1101, 1)).status, 'new')
     })
   }
 
-  const marks = fc.array(
+  const idempotencyKeys = fc.array(
     fc.record({
       here: fc.boolean(),
       session: fc.bigInt({ min: 1n, max: 1400n }),
       sequence: fc.nat({ max: 400 }),
-      answeredBelow: fc.nat({ max: 40 }),
+      ackedBelow: fc.nat({ max: 40 }),
     }),
     { maxLength: 3000, size: 'max' },
   )
 
-  it('never call a write new that either has answered', () => {
+  it('never reports a write as new that either region has applied', () => {
     fc.assert(
-      fc.property(marks, (drawn) => {
+      fc.property(idempotencyKeys, (generated) => {
         const [one, other] = [new SessionTable(), new SessionTable()]
-        for (const { here, session, sequence, answeredBelow } of drawn) {
-          const mark = {
+        for (const { here, session, sequence, ackedBelow } of generated) {
+          const idempotencyKey = {
             session: timestamp(session),
-            sequence: sequence + answeredBelow,
-            ackedBelow: answeredBelow,
+            sequence: sequence + ackedBelow,
+            ackedBelow: ackedBelow,
           }
           const region = here ? one : other
-          if (region.lookup(mark).known !== 'new') continue
-          region.add({ idempotencyKey: mark, version: timestamp(BigInt(sequence)) })
+          if (region.lookup(idempotencyKey).status !== 'new') continue
+          region.add({ idempotencyKey, version: timestamp(BigInt(sequence)) })
         }
         one.merge(other.records(), other.evicted)
         one.audit()
-        for (const { session, sequence, answeredBelow } of drawn) {
-          const mark = {
+        for (const { session, sequence, ackedBelow } of generated) {
+          const idempotencyKey = {
             session: timestamp(session),
-            sequence: sequence + answeredBelow,
-            ackedBelow: answeredBelow,
+            sequence: sequence + ackedBelow,
+            ackedBelow: ackedBelow,
           }
-          assert.notEqual(one.lookup(mark).known, 'new')
+          assert.notEqual(one.lookup(idempotencyKey).status, 'new')
         }
-        const again = new SessionTable(one.records(), one.evicted)
-        assert.deepEqual(again.records(), one.records(), 'as a new life finds them')
+        const recovered = new SessionTable(one.records(), one.evicted)
+        assert.deepEqual(recovered.records(), one.records(), 'a restart restores the same order')
       }),
       { numRuns: 60 },
     )

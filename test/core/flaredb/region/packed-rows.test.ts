@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { rowOf } from '../../../../src/api/flaredb/shapes.ts'
+import { rowOf } from '../../../../src/api/flaredb/conversions.ts'
 import { packRows, unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
 import { type FoundRow, timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { ScanResponse } from '../../../../src/rpc/proto/flaredb/v1/flaredb.ts'
 
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength, size: 'max' })
 
-/** Versions are never 0, whose field others leave out. */
+/** Versions are never 0, which protobuf encoders would omit. */
 const row: fc.Arbitrary<FoundRow> = fc.record(
   {
     key: bytes(200),
@@ -19,32 +19,35 @@ const row: fc.Arbitrary<FoundRow> = fc.record(
   { noNullPrototype: true },
 )
 
-test('packed rows come back as they were, and are what the API says they are', () => {
+test('packed rows round-trip and match the protobuf encoding', () => {
   fc.assert(
     fc.property(fc.array(row, { maxLength: 20 }), (rows) => {
       const packed = packRows(rows)
       assert.equal(packed.count, rows.length)
       assert.deepEqual(unpackRows(packed), rows)
-      const answer = ScanResponse.encode({
+      const response = ScanResponse.encode({
         rows: rows.map(rowOf),
         hasMore: false,
         nextKey: new Uint8Array(),
       })
-      assert.deepEqual(Buffer.concat(packed.parts), Buffer.from(answer.finish()))
+      assert.deepEqual(Buffer.concat(packed.parts), Buffer.from(response.finish()))
     }),
     { numRuns: 30 },
   )
 })
 
-test('packed rows that end too early are a bug, and no row', () => {
+test('truncated packed rows throw', () => {
   const one = {
     key: Uint8Array.of(1),
     value: Uint8Array.of(2, 3),
     version: timestamp(7n),
     expiryMs: 9,
   }
-  const [whole] = packRows([one]).parts as [Uint8Array]
-  for (let end = 1; end < whole.length; end++) {
-    assert.throws(() => unpackRows({ count: 1, parts: [whole.slice(0, end)] }), `cut at ${end}`)
+  const [encoded] = packRows([one]).parts as [Uint8Array]
+  for (let end = 1; end < encoded.length; end++) {
+    assert.throws(
+      () => unpackRows({ count: 1, parts: [encoded.slice(0, end)] }),
+      `truncated at ${end}`,
+    )
   }
 })

@@ -4,12 +4,12 @@ import { EMPTY } from '../../../../src/base/bytes.ts'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
 import type { Timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { checkTxn, commit, del, mutation, prewrite, put, scan, write } from './commands.ts'
-import { bytesOf, RegionBed, textOf } from './region-bed.ts'
+import { bytesOf, RegionFixture, textOf } from './region-fixture.ts'
 
-const keysOf = (bed: RegionBed, at?: Timestamp): string[] => {
-  const answer = bed.read(scan(at))
-  assert.ok(answer.op === 'scan', answer.op)
-  return unpackRows(answer.rows).map(({ key }) => textOf(key))
+const keysOf = (fixture: RegionFixture, at?: Timestamp): string[] => {
+  const response = fixture.read(scan(at))
+  assert.ok(response.op === 'scan', response.op)
+  return unpackRows(response.rows).map(({ key }) => textOf(key))
 }
 
 const deleteRange = (from: string, to: string, limit = 100) =>
@@ -17,101 +17,114 @@ const deleteRange = (from: string, to: string, limit = 100) =>
 const collect = (safePoint: Timestamp, limit = 100, from = EMPTY) =>
   ({ op: 'collect', safePoint, from, limit }) as const
 
-describe('Deleting a range', () => {
-  it('deletes what is visible there, so many at a time, and nothing else', () => {
-    const bed = new RegionBed()
-    for (const key of ['a', 'b', 'c', 'd', 'e']) bed.result(write([put(key, key)]))
-    bed.result(write([del('c')]))
-    const before = bed.oracle.draw()
-    const first = bed.result(deleteRange('b', 'e', 1))
+describe('DeleteRange', () => {
+  it('deletes only the visible keys of the range, up to the limit', () => {
+    const fixture = new RegionFixture()
+    for (const key of ['a', 'b', 'c', 'd', 'e']) fixture.result(write([put(key, key)]))
+    fixture.result(write([del('c')]))
+    const before = fixture.oracle.next()
+    const first = fixture.result(deleteRange('b', 'e', 1))
     assert.ok(first.op === 'deleted' && first.keys === 1 && first.next !== undefined)
-    const second = bed.result(deleteRange(textOf(first.next), 'e'))
+    const second = fixture.result(deleteRange(textOf(first.next), 'e'))
     assert.deepEqual(second, { op: 'deleted', keys: 1, next: undefined })
-    assert.deepEqual(keysOf(bed), ['a', 'e'])
-    assert.deepEqual(keysOf(bed, before), ['a', 'b', 'd', 'e'])
-    assert.deepEqual(bed.result(deleteRange('b', 'e')), { op: 'deleted', keys: 0, next: undefined })
+    assert.deepEqual(keysOf(fixture), ['a', 'e'])
+    assert.deepEqual(keysOf(fixture, before), ['a', 'b', 'd', 'e'])
+    assert.deepEqual(fixture.result(deleteRange('b', 'e')), {
+      op: 'deleted',
+      keys: 0,
+      next: undefined,
+    })
   })
 
-  it('waits for whoever writes what it found, and deletes that too', () => {
-    const bed = new RegionBed()
-    bed.result(write([put('a', '1')]))
-    const late = bed.submit(write([put('a', '2')]))
-    const ticket = bed.submit(deleteRange('', ''))
-    bed.settle()
-    for (const each of [late, ticket]) assert.equal(bed.outcomes.get(each)?.type, 'result')
-    assert.deepEqual(keysOf(bed), [])
+  it('waits for a concurrent write to a scanned key and deletes it too', () => {
+    const fixture = new RegionFixture()
+    fixture.result(write([put('a', '1')]))
+    const late = fixture.submit(write([put('a', '2')]))
+    const taskId = fixture.submit(deleteRange('', ''))
+    fixture.settle()
+    for (const each of [late, taskId]) assert.equal(fixture.outcomes.get(each)?.type, 'result')
+    assert.deepEqual(keysOf(fixture), [])
   })
 
-  it('stops at locks, even of keys that nobody can see yet', () => {
-    const bed = new RegionBed()
-    bed.result(write([put('a', '1')]))
-    bed.result(prewrite(bed.oracle.draw(), 'b', [mutation('b', '1')]))
-    assert.equal(bed.result(deleteRange('', '')).op, 'locked')
-    assert.equal(bed.result(deleteRange('', 'b')).op, 'deleted')
+  it('is blocked by locks, even on keys that do not exist yet', () => {
+    const fixture = new RegionFixture()
+    fixture.result(write([put('a', '1')]))
+    fixture.result(prewrite(fixture.oracle.next(), 'b', [mutation('b', '1')]))
+    assert.equal(fixture.result(deleteRange('', '')).op, 'locked')
+    assert.equal(fixture.result(deleteRange('', 'b')).op, 'deleted')
   })
 })
 
-describe('Collecting below a safe point', () => {
-  it('drops what nobody at or above it can read, and tells others that it is gone', () => {
-    const bed = new RegionBed()
-    for (let i = 0; i < 5; i++) bed.result(write([put('a', `${i}`), put('b', `${i}`)]))
-    bed.result(write([del('b')]))
-    const safePoint = bed.oracle.draw()
-    bed.result(write([put('a', 'last')]))
-    const before = bed.replica.size
-    const result = bed.result(collect(safePoint))
+describe('GC', () => {
+  it('drops unreadable versions and raises the safe point', () => {
+    const fixture = new RegionFixture()
+    for (let i = 0; i < 5; i++) fixture.result(write([put('a', `${i}`), put('b', `${i}`)]))
+    fixture.result(write([del('b')]))
+    const safePoint = fixture.oracle.next()
+    fixture.result(write([put('a', 'last')]))
+    const before = fixture.replica.size
+    const result = fixture.result(collect(safePoint))
     assert.deepEqual(result, { op: 'collected', rows: 10, next: undefined })
-    assert.equal(bed.disk.versions().length, 2)
-    assert.equal(bed.replica.size.rows, before.rows - 10)
-    assert.equal(bed.replica.safePoint, safePoint)
-    assert.deepEqual(keysOf(bed, safePoint), ['a'])
-    assert.equal(bed.result(write([put('b', 'new', { expect: 0n as Timestamp })])).op, 'written')
+    assert.equal(fixture.disk.versions().length, 2)
+    assert.equal(fixture.replica.size.rows, before.rows - 10)
+    assert.equal(fixture.replica.safePoint, safePoint)
+    assert.deepEqual(keysOf(fixture, safePoint), ['a'])
+    assert.equal(
+      fixture.result(write([put('b', 'new', { expect: 0n as Timestamp })])).op,
+      'written',
+    )
   })
 
-  it('waits for the fate of transactions from before', () => {
-    const bed = new RegionBed()
-    const start = bed.oracle.draw()
-    bed.result(prewrite(start, 'a', [mutation('a', '1')]))
-    const safePoint = bed.oracle.draw()
-    const result = bed.result(collect(safePoint))
-    assert.ok(result.op === 'locked' && result.locks[0]?.startTs === start)
-    bed.oracle.pass(5000)
-    bed.result(checkTxn('a', start, bed.oracle.draw()))
-    assert.equal(bed.result(collect(safePoint)).op, 'collected')
-    assert.deepEqual(bed.disk.versions(), [], 'the record of the rollback is gone too')
+  it('waits for locks below the safe point to be resolved', () => {
+    const fixture = new RegionFixture()
+    const startTs = fixture.oracle.next()
+    fixture.result(prewrite(startTs, 'a', [mutation('a', '1')]))
+    const safePoint = fixture.oracle.next()
+    const result = fixture.result(collect(safePoint))
+    assert.ok(result.op === 'locked' && result.locks[0]?.startTs === startTs)
+    fixture.oracle.advance(5000)
+    fixture.result(checkTxn('a', startTs, fixture.oracle.next()))
+    assert.equal(fixture.result(collect(safePoint)).op, 'collected')
+    assert.deepEqual(fixture.disk.versions(), [], 'the rollback record is dropped too')
   })
 
-  it('keeps it known for an hour that a transaction was committed, and no longer', () => {
-    const bed = new RegionBed()
-    const start = bed.oracle.draw()
-    bed.result(prewrite(start, 'a', [mutation('a', '1'), mutation('b', '1')]))
-    const at = bed.oracle.draw()
-    bed.result(commit(start, at, ['a', 'b']))
-    bed.result(write([del('a'), put('b', '2')]))
-    const safePoint = bed.oracle.draw()
-    const result = bed.result(collect(safePoint))
+  it('keeps a commit record for exactly the retention period', () => {
+    const fixture = new RegionFixture()
+    const startTs = fixture.oracle.next()
+    fixture.result(prewrite(startTs, 'a', [mutation('a', '1'), mutation('b', '1')]))
+    const at = fixture.oracle.next()
+    fixture.result(commit(startTs, at, ['a', 'b']))
+    fixture.result(write([del('a'), put('b', '2')]))
+    const safePoint = fixture.oracle.next()
+    const result = fixture.result(collect(safePoint))
     assert.deepEqual(result, { op: 'collected', rows: 3, next: undefined })
-    assert.deepEqual(keysOf(bed), ['b'])
-    assert.equal(bed.disk.versions().length, 2)
-    const fate = bed.result(checkTxn('a', start, bed.oracle.draw()))
-    assert.deepEqual(fate, { op: 'txn-is', status: 'committed', commitTs: at, ttlMs: 0 })
-    assert.deepEqual(bed.result(collect(safePoint)), { op: 'collected', rows: 0, next: undefined })
-    bed.oracle.pass(60 * 60 * 1000)
-    assert.equal(bed.result(collect(bed.oracle.draw())).op, 'collected')
-    assert.equal(bed.disk.versions().length, 1)
+    assert.deepEqual(keysOf(fixture), ['b'])
+    assert.equal(fixture.disk.versions().length, 2)
+    const status = fixture.result(checkTxn('a', startTs, fixture.oracle.next()))
+    assert.deepEqual(status, { op: 'txn-status', status: 'committed', commitTs: at, ttlMs: 0 })
+    assert.deepEqual(fixture.result(collect(safePoint)), {
+      op: 'collected',
+      rows: 0,
+      next: undefined,
+    })
+    fixture.oracle.advance(60 * 60 * 1000)
+    assert.equal(fixture.result(collect(fixture.oracle.next())).op, 'collected')
+    assert.equal(fixture.disk.versions().length, 1)
   })
 
-  it('lets nothing begin below it any more: records of rollbacks need not stay', () => {
-    const bed = new RegionBed()
-    const start = bed.oracle.draw()
-    bed.result(collect(bed.oracle.draw()))
-    bed.depose(0)
-    const late = bed.result(prewrite(start, 'a', [mutation('a', '1')]))
+  it('rejects prewrites below the safe point, so rollback records can be dropped', () => {
+    const fixture = new RegionFixture()
+    const startTs = fixture.oracle.next()
+    fixture.result(collect(fixture.oracle.next()))
+    fixture.changeLeader(0)
+    const late = fixture.result(prewrite(startTs, 'a', [mutation('a', '1')]))
     assert.ok(late.op === 'conflict' && late.reason === 'rolled-back')
-    const onePhase = bed.result(prewrite(start, 'a', [mutation('a', '1')], { onePhase: true }))
+    const onePhase = fixture.result(
+      prewrite(startTs, 'a', [mutation('a', '1')], { onePhase: true }),
+    )
     assert.equal(onePhase.op, 'undetermined')
-    const fate = bed.result(checkTxn('a', start, bed.oracle.draw()))
-    assert.ok(fate.op === 'txn-is' && fate.status === 'rolled-back')
-    assert.deepEqual(bed.disk.versions(), [])
+    const status = fixture.result(checkTxn('a', startTs, fixture.oracle.next()))
+    assert.ok(status.op === 'txn-status' && status.status === 'rolled-back')
+    assert.deepEqual(fixture.disk.versions(), [])
   })
 })

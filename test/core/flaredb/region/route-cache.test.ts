@@ -1,4 +1,4 @@
-/** A router's memory of regions: newer epochs win, nothing overlaps, the number is bounded. */
+/** The route cache prefers newer epochs, holds no overlapping regions and is bounded. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -28,7 +28,7 @@ function region(id: number, from: string, to: string, version: number, confVer =
 const idAt = (cache: RouteCache, text: string) => cache.find(NS, key(text))?.descriptor.id
 const idBelow = (cache: RouteCache, text: string) => cache.findBefore(NS, key(text))?.descriptor.id
 
-test('finds the region of a key, and the one right below a key', () => {
+test('finds the region that contains a key and the region just before it', () => {
   const cache = new RouteCache(10)
   for (const one of [region(1, '', 'g', 2), region(2, 'g', 'p', 2), region(3, 'p', '', 2)]) {
     assert.equal(cache.update(one), true)
@@ -43,7 +43,7 @@ test('finds the region of a key, and the one right below a key', () => {
   assert.equal(cache.size, 0)
 })
 
-test('a split’s parts put its old range aside; the old range never comes back', () => {
+test('the results of a split permanently replace the parent', () => {
   const cache = new RouteCache(10)
   cache.update(region(1, '', '', 1))
   cache.update(region(2, '', 'm', 2))
@@ -54,7 +54,7 @@ test('a split’s parts put its old range aside; the old range never comes back'
   assert.equal(cache.size, 2)
 })
 
-test('each number of an epoch is compared by itself', () => {
+test('compares the epoch numbers separately', () => {
   const cache = new RouteCache(10)
   cache.update(region(1, '', '', 3, 5))
   assert.equal(cache.update(region(1, '', '', 4, 4)), false)
@@ -62,7 +62,7 @@ test('each number of an epoch is compared by itself', () => {
   assert.equal(cache.update(region(1, '', '', 3, 6)), true)
 })
 
-test('a leader is learned, doubted, and kept where news do not name one', () => {
+test('sets and clears the leader, and keeps it if an update has none', () => {
   const cache = new RouteCache(10)
   cache.update(region(1, '', '', 1))
   cache.setLeader(regionId(1), n2)
@@ -73,7 +73,7 @@ test('a leader is learned, doubted, and kept where news do not name one', () => 
   cache.setLeader(regionId(7), n1)
 })
 
-test('what was learned longest ago is forgotten first', () => {
+test('evicts the least recently updated region', () => {
   const cache = new RouteCache(2)
   cache.update(region(1, '', 'b', 1))
   cache.update(region(2, 'b', 'c', 1))
@@ -82,11 +82,14 @@ test('what was learned longest ago is forgotten first', () => {
   assert.deepEqual([idAt(cache, 'a'), idAt(cache, 'b'), idAt(cache, 'c')], [1, undefined, 3])
 })
 
-test('in whatever order the news of splits come, the newest known wins and nothing overlaps', () => {
-  const cuts = fc.uniqueArray(fc.integer({ min: 1, max: 200 }), { minLength: 1, maxLength: 12 })
+test('keeps the newest descriptors without overlap for any order of updates', () => {
+  const splitKeys = fc.uniqueArray(fc.integer({ min: 1, max: 200 }), {
+    minLength: 1,
+    maxLength: 12,
+  })
   const orders = fc.array(fc.nat(), { maxLength: 40 })
   fc.assert(
-    fc.property(cuts, orders, (at, order) => {
+    fc.property(splitKeys, orders, (at, order) => {
       const history = splits(at)
       const cache = new RouteCache(100)
       for (const pick of order) cache.update(history[pick % history.length] as RoutedRegion)
@@ -100,9 +103,11 @@ test('in whatever order the news of splits come, the newest known wins and nothi
   )
 })
 
-/** Every descriptor there ever was while one region was cut at these places, in the order they came to be. */
-function splits(cuts: readonly number[]): RoutedRegion[] {
-  const text = (cut: number | undefined) => (cut === undefined ? '' : String(cut).padStart(3, '0'))
+/**
+ * Returns every descriptor that results from splitting a region at these keys, in creation order.
+ */
+function splits(splitKeys: readonly number[]): RoutedRegion[] {
+  const text = (splitKey: number | undefined) => (splitKey === undefined ? '' : String(splitKey).padStart(3, '0'))
   let regions = [
     {
       id: 1,
@@ -112,14 +117,14 @@ function splits(cuts: readonly number[]): RoutedRegion[] {
     },
   ]
   const history = [region(1, '', '', 1)]
-  for (const [i, cut] of cuts.entries()) {
+  for (const [i, splitKey] of splitKeys.entries()) {
     const parent = regions.find(
-      ({ from, to }) => (from === undefined || from < cut) && (to === undefined || cut < to),
+      ({ from, to }) => (from === undefined || from < splitKey) && (to === undefined || splitKey < to),
     )
     if (parent === undefined) continue
     const version = parent.version + 1
-    const child = { id: i + 2, from: parent.from, to: cut as number | undefined, version }
-    const rest = { ...parent, from: cut as number | undefined, version }
+    const child = { id: i + 2, from: parent.from, to: splitKey as number | undefined, version }
+    const rest = { ...parent, from: splitKey as number | undefined, version }
     regions = [...regions.filter((one) => one !== parent), child, rest]
     for (const one of [child, rest]) {
       history.push(region(one.id, text(one.from), text(one.to), one.version))

@@ -1,4 +1,4 @@
-/** The chain: whole as it was written, and what was done to it named by the record it was done to. */
+/** Hash chain verification locates each kind of tampering. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -6,24 +6,24 @@ import fc from 'fast-check'
 import type { Bytes } from '../../../../src/base/bytes.ts'
 import { sha256 } from '../../../../src/base/crypto.ts'
 import {
-  beginningOf,
-  type Head,
+  type ChainHead,
+  genesisOf,
   headOf,
   nextLink,
   readLink,
 } from '../../../../src/core/iam/audit/chain.ts'
 import {
-  type ChainVerdict,
+  type ChainReport,
   ChainVerifier,
   type Claim,
 } from '../../../../src/core/iam/audit/verify.ts'
 
-const BEGIN = beginningOf('n1', sha256)
+const BEGIN = genesisOf('n1', sha256)
 
-/** Links 1 to `length`; from `from` on with another content. */
+/** Builds links 1 to `length`. Those from `from` on have altered content. */
 function chainOf(length: number, from = Infinity): Bytes[] {
   const links: Bytes[] = []
-  let head: Head = BEGIN
+  let head: ChainHead = BEGIN
   for (let seq = 1; seq <= length; seq++) {
     const body = new TextEncoder().encode(`record ${seq}${seq >= from ? ' changed' : ''}`)
     const link = nextLink(head, body, sha256)
@@ -34,86 +34,87 @@ function chainOf(length: number, from = Infinity): Bytes[] {
 }
 
 type Stored = readonly (readonly [seq: number, link: Bytes | undefined])[]
-const placed = (links: readonly Bytes[]): [number, Bytes][] => links.map((link, i) => [i + 1, link])
+const numbered = (links: readonly Bytes[]): [number, Bytes][] =>
+  links.map((link, i) => [i + 1, link])
 
-function verify(stored: Stored, claims: readonly Claim[] = [], begin = BEGIN): ChainVerdict {
+function verify(stored: Stored, claims: readonly Claim[] = [], begin = BEGIN): ChainReport {
   const verifier = new ChainVerifier(begin, claims, sha256)
-  for (const [seq, link] of stored) verifier.take(seq, link)
-  return verifier.close()
+  for (const [seq, link] of stored) verifier.add(seq, link)
+  return verifier.finish()
 }
 
-const claimOf = (link: Bytes): Claim => ({ ...headOf(link), by: 'a checkpoint' })
-const named = ({ findings }: ChainVerdict): string[] =>
+const claimOf = (link: Bytes): Claim => ({ ...headOf(link), source: 'a checkpoint' })
+const faultsOf = ({ findings }: ChainReport): string[] =>
   findings.map(({ fault, seq, to }) => `${fault} ${seq}${to === seq ? '' : `-${to}`}`)
 
-describe('security 28: a chain of audit records', () => {
-  it('is whole as it was written, and its claims hold', () => {
+describe('security 28: audit chain verification', () => {
+  it('accepts an intact chain with matching claims', () => {
     const links = chainOf(20)
-    const verdict = verify(placed(links), [claimOf(links[9]!), claimOf(links[19]!)])
-    assert.deepEqual(verdict, { findings: [], found: 0, first: 1, last: 20, records: 20 })
+    const report = verify(numbered(links), [claimOf(links[9]!), claimOf(links[19]!)])
+    assert.deepEqual(report, { findings: [], found: 0, first: 1, last: 20, records: 20 })
   })
 
-  it('names the record of every byte that was changed', () => {
+  it('locates a change of any byte', () => {
     const links = chainOf(5)
     const length = links[2]!.length
     for (let at = 0; at < length; at++) {
       const changed = links[2]!.slice()
       changed[at]! ^= 1
-      const stored = placed(links)
+      const stored = numbered(links)
       stored[2] = [3, changed]
-      assert.deepEqual(named(verify(stored)), ['edited 3'], `byte ${at}`)
+      assert.deepEqual(faultsOf(verify(stored)), ['edited 3'], `byte ${at}`)
     }
   })
 
-  it('names one that was changed and given its right hash', () => {
+  it('locates an edited record whose hash was recomputed', () => {
     const links = chainOf(9)
     const forged = nextLink(headOf(links[3]!), new TextEncoder().encode('never happened'), sha256)
-    const stored = placed(links)
+    const stored = numbered(links)
     stored[4] = [5, forged]
-    assert.deepEqual(named(verify(stored)), ['edited 5'])
+    assert.deepEqual(faultsOf(verify(stored)), ['edited 5'])
   })
 
-  it('names those that are gone, and what stands in the place of another', () => {
-    const stored = placed(chainOf(12))
-    const gone = stored.filter(([seq]) => seq !== 4 && seq !== 8 && seq !== 9)
-    assert.deepEqual(named(verify(gone)), ['missing 4', 'missing 8-9'])
+  it('locates missing and swapped records', () => {
+    const stored = numbered(chainOf(12))
+    const remaining = stored.filter(([seq]) => seq !== 4 && seq !== 8 && seq !== 9)
+    assert.deepEqual(faultsOf(verify(remaining)), ['missing 4', 'missing 8-9'])
     const swapped = stored.map(([seq, link]): [number, Bytes] => [
       seq,
       seq === 3 ? stored[6]![1] : seq === 7 ? stored[2]![1] : link,
     ])
-    assert.deepEqual(named(verify(swapped)), ['misplaced 3', 'misplaced 7'])
+    assert.deepEqual(faultsOf(verify(swapped)), ['misplaced 3', 'misplaced 7'])
   })
 
-  it('names the first that a cut off end lacks, by what others know of it', () => {
+  it('detects truncation through a claim', () => {
     const links = chainOf(12)
-    const cut = placed(links.slice(0, 7))
-    assert.deepEqual(named(verify(cut)), [])
-    assert.deepEqual(named(verify(cut, [claimOf(links[11]!)])), ['missing 8-12'])
-    assert.deepEqual(named(verify([], [claimOf(links[11]!)])), ['missing 1-12'])
+    const truncated = numbered(links.slice(0, 7))
+    assert.deepEqual(faultsOf(verify(truncated)), [])
+    assert.deepEqual(faultsOf(verify(truncated, [claimOf(links[11]!)])), ['missing 8-12'])
+    assert.deepEqual(faultsOf(verify([], [claimOf(links[11]!)])), ['missing 1-12'])
   })
 
-  it('sees that all was written anew from some record on, between the claims around it', () => {
+  it('locates a rewritten suffix between the surrounding claims', () => {
     const links = chainOf(30)
     const claims = [10, 20, 30].map((seq) => claimOf(links[seq - 1]!))
-    const verdict = verify(placed(chainOf(30, 14)), claims)
-    assert.deepEqual(named(verdict), ['rewritten 11-20', 'rewritten 21-30'])
+    const report = verify(numbered(chainOf(30, 14)), claims)
+    assert.deepEqual(faultsOf(report), ['rewritten 11-20', 'rewritten 21-30'])
   })
 
-  it('goes on behind what was removed for its age', () => {
+  it('starts after the records that retention deleted', () => {
     const links = chainOf(10)
-    const kept = placed(links).slice(6)
-    const verdict = verify(kept, [claimOf(links[2]!), claimOf(links[9]!)], headOf(links[5]!))
-    assert.deepEqual(named(verdict), [])
-    assert.equal(verdict.first, 7)
-    assert.deepEqual(named(verify(kept)), ['missing 1-6'])
+    const kept = numbered(links).slice(6)
+    const report = verify(kept, [claimOf(links[2]!), claimOf(links[9]!)], headOf(links[5]!))
+    assert.deepEqual(faultsOf(report), [])
+    assert.equal(report.first, 7)
+    assert.deepEqual(faultsOf(verify(kept)), ['missing 1-6'])
   })
 
-  it('another chain is no continuation', () => {
+  it('rejects the links of another chain', () => {
     const links = chainOf(3)
-    assert.deepEqual(named(verify(placed(links), [], beginningOf('n2', sha256))), ['edited 1'])
+    assert.deepEqual(faultsOf(verify(numbered(links), [], genesisOf('n2', sha256))), ['edited 1'])
   })
 
-  it('takes any bytes for a link without falling over them', () => {
+  it('rejects arbitrary bytes without throwing', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
         assert.equal(readLink(bytes, sha256), undefined)
@@ -121,7 +122,7 @@ describe('security 28: a chain of audit records', () => {
     )
   })
 
-  it('names the first damage done to a chain, whatever it was', () => {
+  it('reports the first damaged record for any kind of tampering', () => {
     const links = chainOf(16)
     const claims = [claimOf(links[15]!)]
     fc.assert(
@@ -129,17 +130,17 @@ describe('security 28: a chain of audit records', () => {
         fc.integer({ min: 1, max: 16 }),
         fc.constantFrom('edit', 'drop', 'swap', 'truncate'),
         fc.nat(),
-        (seq, deed, chance) => {
-          let stored = placed(links)
+        (seq, damage, random) => {
+          let stored = numbered(links)
           const at = seq - 1
-          if (deed === 'edit') {
+          if (damage === 'edit') {
             const changed = links[at]!.slice()
-            changed[chance % changed.length]! ^= 1 + (chance % 255)
+            changed[random % changed.length]! ^= 1 + (random % 255)
             stored[at] = [seq, changed]
-          } else if (deed === 'drop') stored.splice(at, 1)
-          else if (deed === 'truncate') stored = stored.slice(0, at)
+          } else if (damage === 'drop') stored.splice(at, 1)
+          else if (damage === 'truncate') stored = stored.slice(0, at)
           else {
-            const other = (at + 1 + (chance % 15)) % 16
+            const other = (at + 1 + (random % 15)) % 16
             stored[at] = [seq, links[other]!]
             stored[other] = [other + 1, links[at]!]
             assert.equal(verify(stored, claims).findings[0]?.seq, Math.min(seq, other + 1))

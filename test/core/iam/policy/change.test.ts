@@ -1,20 +1,22 @@
-/** Changes of a policy: who may make them, and what may never come of them. Numbers are rows of docs/security.md. */
+/**
+ * Validation of policy changes. The numbers refer to the checklist in docs/internals/security.md.
+ */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { PolicyBook } from '../../../../src/core/iam/policy/book.ts'
-import { change, type Operation } from '../../../../src/core/iam/policy/change.ts'
+import { type Operation, validateChange } from '../../../../src/core/iam/policy/change.ts'
 import type { PolicyRecord, RecordKind } from '../../../../src/core/iam/policy/records.ts'
+import { PolicyStore } from '../../../../src/core/iam/policy/store.ts'
 import type { Permission, PrincipalRef, Scope } from '../../../../src/core/iam/types.ts'
 import { account, binding, org, project, role, user } from '../../../support/policy-requests.ts'
 
-const create = (record: PolicyRecord): Operation => ({ does: 'create', record })
+const create = (record: PolicyRecord): Operation => ({ type: 'create', record })
 const update = (record: PolicyRecord, revision = 0): Operation => ({
-  does: 'update',
+  type: 'update',
   record,
   revision,
 })
-const remove = (of: RecordKind, id: string): Operation => ({ does: 'delete', of, id, revision: 0 })
+const remove = (of: RecordKind, id: string): Operation => ({ type: 'delete', of, id, revision: 0 })
 
 const ACME: Scope = { org: 'acme' }
 const SHOP: Scope = { org: 'acme', project: 'shop' }
@@ -27,9 +29,9 @@ const group = (id: string, ...members: readonly PrincipalRef[]): PolicyRecord =>
 })
 const groupRef = (id: string): PrincipalRef => ({ kind: 'group', id })
 
-/** A system with root; acme with its admin olga, shop's admin pia, and ivan with nothing. */
-class World {
-  readonly book = new PolicyBook()
+/** root administers the system, olga org acme, and pia project shop. ivan has no role. */
+class Fixture {
+  readonly store = new PolicyStore()
   #revision = 0
 
   constructor() {
@@ -42,62 +44,68 @@ class World {
       binding('acme/olga', user('olga'), 'OrgAdmin', ACME),
       binding('acme/shop/pia', user('pia'), 'ProjectAdmin', SHOP),
     ]
-    assert.equal(this.asks(undefined, ...records.map(create)), 'done')
+    assert.equal(this.change(undefined, ...records.map(create)), 'done')
   }
 
-  /** `done`, or why not. */
-  asks(who: string | undefined, ...operations: readonly Operation[]): string {
-    const { snapshot } = this.book
-    const principal = who === undefined ? undefined : user(who)
-    const giver = principal && { principal, snapshot, ceiling: undefined, nowMs: 10 }
-    const done = change(this.book, operations, giver)
-    if (!done.ok) return done.problem.reason
+  /** Returns `done`, or the reason for the rejection. */
+  change(author: string | undefined, ...operations: readonly Operation[]): string {
+    const { snapshot } = this.store
+    const principal = author === undefined ? undefined : user(author)
+    const grantor = principal && { principal, snapshot, ceiling: undefined, nowMs: 10 }
+    const outcome = validateChange(this.store, operations, grantor)
+    if (!outcome.ok) return outcome.problem.reason
     this.#revision++
-    for (const { of, id, now } of done.draft.changes) {
-      if (now === undefined) this.book.remove(of, id, this.#revision)
-      else this.book.put(now, this.#revision)
+    for (const { of, id, after } of outcome.draft.changes) {
+      if (after === undefined) this.store.remove(of, id, this.#revision)
+      else this.store.put(after, this.#revision)
     }
     return 'done'
   }
 }
 
 describe('a change of the policy', () => {
-  it('security 15: gives nobody what the giver does not hold, by whatever way', () => {
-    const world = new World()
+  it('security 15: cannot grant a permission that its author lacks', () => {
+    const fixture = new Fixture()
     const ways: readonly [string, Operation][] = [
       ['a binding', create(binding('acme/shop/b', user('olga'), 'OrgAdmin', SHOP))],
       ['a role', create(role('acme/shop/r', { actions: ['*'], resources: ['*'] }))],
     ]
-    for (const [, way] of ways) assert.equal(world.asks('pia', way), 'done')
+    for (const [, way] of ways) assert.equal(fixture.change('pia', way), 'done')
     assert.equal(
-      world.asks('pia', create(binding('acme/b', user('pia'), 'OrgAdmin', ACME))),
+      fixture.change('pia', create(binding('acme/b', user('pia'), 'OrgAdmin', ACME))),
       'denied',
     )
     assert.equal(
-      world.asks('ivan', create(binding('acme/shop/i', user('ivan'), 'ProjectViewer', SHOP))),
+      fixture.change('ivan', create(binding('acme/shop/i', user('ivan'), 'ProjectViewer', SHOP))),
       'denied',
     )
-    assert.equal(world.asks('olga', create(binding('o', user('olga'), 'SystemAdmin'))), 'denied')
-    // The group holds the org: whoever gets in holds it too.
-    assert.equal(world.asks(undefined, create(group('acme/leads', user('olga')))), 'done')
     assert.equal(
-      world.asks(
+      fixture.change('olga', create(binding('o', user('olga'), 'SystemAdmin'))),
+      'denied',
+    )
+    // The group administers the org, so joining it grants that too.
+    assert.equal(fixture.change(undefined, create(group('acme/leads', user('olga')))), 'done')
+    assert.equal(
+      fixture.change(
         undefined,
         create(binding('acme/leads', groupRef('acme/leads'), 'OrgAdmin', ACME)),
       ),
       'done',
     )
     assert.equal(
-      world.asks('pia', update(group('acme/leads', user('olga'), user('pia')))),
+      fixture.change('pia', update(group('acme/leads', user('olga'), user('pia')))),
       'denied',
     )
-    assert.equal(world.asks('olga', update(group('acme/leads', user('olga'), user('pia')))), 'done')
+    assert.equal(
+      fixture.change('olga', update(group('acme/leads', user('olga'), user('pia')))),
+      'done',
+    )
   })
 
-  it('security 15: takes no deny, guardrail or condition away from who is held by it', () => {
-    const world = new World()
+  it('security 15: cannot remove a deny or guardrail that restricts its author', () => {
+    const fixture = new Fixture()
     assert.equal(
-      world.asks(
+      fixture.change(
         undefined,
         create(role('stopping', STOP)),
         create(binding('acme/shop/no', user('pia'), 'stopping', SHOP, 'deny')),
@@ -108,50 +116,50 @@ describe('a change of the policy', () => {
       ),
       'done',
     )
-    assert.equal(world.asks('pia', remove('binding', 'acme/shop/no')), 'denied')
+    assert.equal(fixture.change('pia', remove('binding', 'acme/shop/no')), 'denied')
     assert.equal(
-      world.asks('pia', create(binding('acme/shop/x', user('ivan'), 'stopping', SHOP))),
+      fixture.change('pia', create(binding('acme/shop/x', user('ivan'), 'stopping', SHOP))),
       'denied',
     )
-    assert.equal(world.asks('pia', remove('guardrail', 'acme/frozen')), 'denied')
-    assert.equal(world.asks('olga', remove('guardrail', 'acme/frozen')), 'done')
+    assert.equal(fixture.change('pia', remove('guardrail', 'acme/frozen')), 'denied')
+    assert.equal(fixture.change('olga', remove('guardrail', 'acme/frozen')), 'done')
   })
 
-  it('security 15: lets nobody out of a group that is denied something, nor delete it, who is denied that too', () => {
-    const world = new World()
+  it('security 15: cannot take its author out of a denied group, or delete that group', () => {
+    const fixture = new Fixture()
     const held = 'acme/shop/held'
     assert.equal(
-      world.asks(
+      fixture.change(
         'olga',
         create(group(held, user('pia'), user('ivan'))),
         create(binding('acme/shop/no', groupRef(held), 'ProjectMember', SHOP, 'deny')),
       ),
       'done',
     )
-    assert.equal(world.asks('pia', update(group(held, user('ivan')))), 'denied')
-    assert.equal(world.asks('pia', remove('group', held)), 'denied')
-    assert.equal(world.asks('olga', remove('group', held)), 'done')
+    assert.equal(fixture.change('pia', update(group(held, user('ivan')))), 'denied')
+    assert.equal(fixture.change('pia', remove('group', held)), 'denied')
+    assert.equal(fixture.change('olga', remove('group', held)), 'done')
   })
 
-  it('security 15: lets bind and escalate only whom a role names for it, whatever stars he has', () => {
-    const world = new World()
+  it('security 15: needs bind and escalate to be granted by name, not by wildcard', () => {
+    const fixture = new Fixture()
     const security = create(binding('s', user('ivan'), 'SecurityAdmin'))
-    assert.equal(world.asks('root', security), 'done')
-    // He may not read a key, and may let others.
+    assert.equal(fixture.change('root', security), 'done')
+    // ivan cannot read keys himself, but may grant that.
     assert.equal(
-      world.asks('ivan', create(binding('acme/v', user('pia'), 'ProjectViewer', ACME))),
+      fixture.change('ivan', create(binding('acme/v', user('pia'), 'ProjectViewer', ACME))),
       'done',
     )
-    assert.equal(world.asks('ivan', create(role('reading', READ))), 'denied')
+    assert.equal(fixture.change('ivan', create(role('reading', READ))), 'denied')
     const escalating = role('acme/sly', { actions: ['iam:role:escalate'], resources: ['*'] })
-    assert.equal(world.asks('olga', create(escalating)), 'denied')
-    assert.equal(world.asks('root', create(escalating)), 'done')
+    assert.equal(fixture.change('olga', create(escalating)), 'denied')
+    assert.equal(fixture.change('root', create(escalating)), 'done')
   })
 
-  it('security 17: binds no role or group of another tenant, and puts nobody of his groups into others', () => {
-    const world = new World()
+  it('security 17: cannot use the roles, groups or keys of another tenant', () => {
+    const fixture = new Fixture()
     assert.equal(
-      world.asks(
+      fixture.change(
         undefined,
         create(role('other/reader', READ)),
         create(group('other/people', user('ivan'))),
@@ -163,23 +171,23 @@ describe('a change of the policy', () => {
       binding('acme/b2', groupRef('other/people'), 'OrgMember', ACME),
       group('acme/mixed', groupRef('other/people')),
     ]
-    for (const record of foreign) assert.equal(world.asks('root', create(record)), 'invalid')
-    assert.equal(world.asks('root', create(project('other/shop', 'key/shop/mine'))), 'invalid')
+    for (const record of foreign) assert.equal(fixture.change('root', create(record)), 'invalid')
+    assert.equal(fixture.change('root', create(project('other/shop', 'key/shop/mine'))), 'invalid')
   })
 
-  it('security 19: never gives a deleted id again, and what was bound to it holds nothing', () => {
-    const world = new World()
-    assert.equal(world.asks('root', remove('user', 'olga')), 'done')
-    assert.equal(world.asks('root', create(account('olga'))), 'exists')
-    assert.equal(world.asks('olga', create(account('acme/new'))), 'done')
+  it('security 19: never reuses a deleted ID, whose bindings lose their effect', () => {
+    const fixture = new Fixture()
+    assert.equal(fixture.change('root', remove('user', 'olga')), 'done')
+    assert.equal(fixture.change('root', create(account('olga'))), 'exists')
+    assert.equal(fixture.change('olga', create(account('acme/new'))), 'done')
     assert.equal(
-      world.asks('olga', create(binding('acme/n', user('ivan'), 'OrgMember', ACME))),
+      fixture.change('olga', create(binding('acme/n', user('ivan'), 'OrgMember', ACME))),
       'denied',
     )
   })
 
-  it('security 21: leaves somebody who may administer the system, whatever is taken away', () => {
-    const world = new World()
+  it('security 21: always leaves a system administrator', () => {
+    const fixture = new Fixture()
     const everything: Permission = { actions: ['*'], resources: ['*'] }
     const ways = [
       remove('binding', 'root'),
@@ -202,15 +210,15 @@ describe('a change of the policy', () => {
         },
       }),
     ]
-    for (const way of ways) assert.equal(world.asks('root', way), 'in-use', JSON.stringify(way))
+    for (const way of ways) assert.equal(fixture.change('root', way), 'in-use', JSON.stringify(way))
     const groups = [create(group('inner', user('root'))), create(group('outer', groupRef('inner')))]
     const no = create(binding('no', groupRef('outer'), 'SecurityAdmin', {}, 'deny'))
-    assert.equal(world.asks('root', ...groups, no), 'in-use')
+    assert.equal(fixture.change('root', ...groups, no), 'in-use')
     const leads = create(binding('leads', groupRef('outer'), 'SystemAdmin'))
-    assert.equal(world.asks('root', ...groups, leads, remove('binding', 'root')), 'done')
-    assert.equal(world.asks('root', update(group('inner'))), 'in-use')
+    assert.equal(fixture.change('root', ...groups, leads, remove('binding', 'root')), 'done')
+    assert.equal(fixture.change('root', update(group('inner'))), 'in-use')
     assert.equal(
-      world.asks(
+      fixture.change(
         'root',
         create(binding('root2', user('root'), 'SystemAdmin')),
         remove('binding', 'leads'),
@@ -218,60 +226,60 @@ describe('a change of the policy', () => {
       'done',
     )
     const second = create(binding('two', user('ivan'), 'SystemAdmin'))
-    assert.equal(world.asks('root', second, remove('binding', 'root2')), 'done')
+    assert.equal(fixture.change('root', second, remove('binding', 'root2')), 'done')
   })
 
-  it('security 22: lets no group be in itself, nor be nested without end', () => {
-    const world = new World()
+  it('security 22: rejects group cycles and excessive nesting', () => {
+    const fixture = new Fixture()
     const chain = Array.from({ length: 16 }, (_, i) =>
       create(group(`g${i}`, ...(i === 0 ? [] : [groupRef(`g${i - 1}`)]))),
     )
-    assert.equal(world.asks('root', ...chain), 'done')
-    assert.equal(world.asks('root', create(group('g16', groupRef('g15')))), 'invalid')
-    assert.equal(world.asks('root', update(group('g0', groupRef('g3')))), 'invalid')
+    assert.equal(fixture.change('root', ...chain), 'done')
+    assert.equal(fixture.change('root', create(group('g16', groupRef('g15')))), 'invalid')
+    assert.equal(fixture.change('root', update(group('g0', groupRef('g3')))), 'invalid')
     assert.equal(
-      world.asks('root', create(group('new')), update(group('g0', groupRef('new')))),
+      fixture.change('root', create(group('new')), update(group('g0', groupRef('new')))),
       'invalid',
-      'those around count too',
+      'enclosing groups count toward the depth',
     )
   })
 
-  it('security 22: looks at a group once, however many ways lead to it', () => {
-    const world = new World()
+  it('security 22: validates densely nested groups in polynomial time', () => {
+    const fixture = new Fixture()
     const layers = Array.from({ length: 12 }, (_, deep) =>
       Array.from({ length: 10 }, (_, i) => `layer${deep}-${i}`),
     )
     for (const [deep, names] of layers.entries()) {
       const below = (layers[deep - 1] ?? []).map(groupRef)
       assert.equal(
-        world.asks('root', ...names.map((name) => create(group(name, ...below)))),
+        fixture.change('root', ...names.map((name) => create(group(name, ...below)))),
         'done',
       )
     }
   })
 
-  it('is all or nothing, says which operation and field was wrong, and what is in use stays', () => {
-    const world = new World()
+  it('is atomic, names the invalid operation and field, and keeps records that are in use', () => {
+    const fixture = new Fixture()
     const wrong = [
       create(account('nina')),
       create(binding('acme/x', user('nobody'), 'OrgMember', ACME)),
     ]
-    const done = change(world.book, wrong, undefined)
-    assert.ok(!done.ok)
+    const outcome = validateChange(fixture.store, wrong, undefined)
+    assert.ok(!outcome.ok)
     assert.deepEqual(
-      [done.operation, done.problem.field, done.problem.reason],
+      [outcome.operation, outcome.problem.field, outcome.problem.reason],
       [1, 'principal', 'invalid'],
     )
-    assert.equal(world.book.get('user', 'nina'), undefined)
-    assert.equal(world.asks('root', remove('org', 'acme')), 'in-use')
+    assert.equal(fixture.store.get('user', 'nina'), undefined)
+    assert.equal(fixture.change('root', remove('org', 'acme')), 'in-use')
     assert.equal(
-      world.asks('root', create(role('r', READ)), create(binding('r', user('ivan'), 'r'))),
+      fixture.change('root', create(role('r', READ)), create(binding('r', user('ivan'), 'r'))),
       'done',
     )
-    assert.equal(world.asks('root', remove('role', 'r')), 'in-use')
-    assert.equal(world.asks('root', remove('binding', 'r'), remove('role', 'r')), 'done')
-    const revision = world.book.entry('user', 'ivan')?.revision as number
-    assert.equal(world.asks('root', update(account('ivan'), revision + 1)), 'conflict')
-    assert.equal(world.asks('root', update(account('ivan'), revision)), 'done')
+    assert.equal(fixture.change('root', remove('role', 'r')), 'in-use')
+    assert.equal(fixture.change('root', remove('binding', 'r'), remove('role', 'r')), 'done')
+    const revision = fixture.store.entry('user', 'ivan')?.revision as number
+    assert.equal(fixture.change('root', update(account('ivan'), revision + 1)), 'conflict')
+    assert.equal(fixture.change('root', update(account('ivan'), revision)), 'done')
   })
 })

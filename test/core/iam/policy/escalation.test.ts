@@ -6,11 +6,11 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import fc from 'fast-check'
-import { BUILT_IN_ROLES } from '../../../../src/core/iam/policy/built-in.ts'
+import { BUILT_IN_ROLES } from '../../../../src/core/iam/policy/built-in-roles.ts'
 import type { Operation } from '../../../../src/core/iam/policy/change.ts'
 import type { PolicyRecord } from '../../../../src/core/iam/policy/records.ts'
 import type {
-  Asked,
+  AuthorizationRequest,
   Binding,
   Condition,
   Policy,
@@ -18,7 +18,7 @@ import type {
   Scope,
 } from '../../../../src/core/iam/types.ts'
 import { account, org, project, role, user } from '../../../support/policy-requests.ts'
-import { naive } from '../naive.ts'
+import { naive } from '../reference.ts'
 import {
   ACME,
   bound,
@@ -136,10 +136,10 @@ const step = fc.record({
 
 type Edit = typeof edit extends fc.Arbitrary<infer T> ? T : never
 
-function operationsOf(each: Edit, { book }: GatedPolicy): readonly Operation[] {
-  if ('of' in each) return [book.get(each.of, each.record.id) ? update(each) : create(each)]
+function operationsOf(each: Edit, { records }: GatedPolicy): readonly Operation[] {
+  if ('of' in each) return [records.get(each.of, each.record.id) ? update(each) : create(each)]
   const all = (['binding', 'guardrail', 'role', 'group'] as const).flatMap((of) =>
-    book.all(of).map(({ id }) => ({ of, id })),
+    records.all(of).map(({ id }) => ({ of, id })),
   )
   const { of, id } = all[each.index % all.length] as (typeof all)[number]
   const again = of === 'role' && each.replacement ? [create(role(id, each.replacement))] : []
@@ -147,17 +147,17 @@ function operationsOf(each: Edit, { book }: GatedPolicy): readonly Operation[] {
 }
 
 /** The records as the naive model reads them. */
-function modelOf({ book }: GatedPolicy) {
+function modelOf({ records }: GatedPolicy) {
   const isOn = ({ kind, id }: PrincipalRef): boolean =>
-    kind === 'group' ? !book.get(kind, id)?.deleted : !book.get('user', id)?.disabled
+    kind === 'group' ? !records.get(kind, id)?.deleted : !records.get('user', id)?.disabled
   const policy: Policy = {
     revision: 0,
-    roles: [...BUILT_IN_ROLES, ...book.all('role').map((it) => ({ ...it, name: it.id }))],
-    groups: book.all('group').map(({ id, members }) => ({ id, members: members.filter(isOn) })),
-    bindings: book.all('binding').filter((it) => isOn(it.principal)),
-    guardrails: book.all('guardrail'),
+    roles: [...BUILT_IN_ROLES, ...records.all('role').map((it) => ({ ...it, name: it.id }))],
+    groups: records.all('group').map(({ id, members }) => ({ id, members: members.filter(isOn) })),
+    bindings: records.all('binding').filter((it) => isOn(it.principal)),
+    guardrails: records.all('guardrail'),
   }
-  return { policy, projects: book.all('project') }
+  return { policy, projects: records.all('project') }
 }
 type Model = ReturnType<typeof modelOf>
 
@@ -195,13 +195,15 @@ function entitlement(model: Model, levels: ReadonlyMap<string, number>, nowMs: n
   const allows = policy.bindings.filter(({ effect }) => effect === 'allow')
   const administers = (kind: string, level: number): boolean => {
     const resource = { kind, id: 'x', ...SCOPES[level], labels: { 'principal.id': eve.id } }
-    const asked: Asked = {
+    const request: AuthorizationRequest = {
       principal: eve,
       action: `iam:${kind}:delete`,
       resource,
       context: { nowMs },
     }
-    return level >= 0 && naive({ ...policy, bindings: allows, guardrails: [] }, asked) === 'allowed'
+    return (
+      level >= 0 && naive({ ...policy, bindings: allows, guardrails: [] }, request) === 'allowed'
+    )
   }
   const levelOf = (kind: string, id: string) => levels.get(`${kind}/${id}`) as number
   const bindings = policy.bindings.filter(
@@ -297,7 +299,7 @@ it('after any sequence of calls by a tenant, the system administrator can remove
       const tenants = records.filter(([level]) => level > 0)
       const { policy } = prepared([bound('eve', eve, 'ProjectAdmin', at)], tenants)
       Array.from(run(policy, steps))
-      const { book } = policy
+      const { records: book } = policy
       const denies = book.all('binding').filter(({ effect }) => effect === 'deny')
       const removals = [
         ...denies.map(({ id }) => remove('binding', id)),

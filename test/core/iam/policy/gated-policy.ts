@@ -1,28 +1,28 @@
 /** A policy with the gate's rules in front of it, as a node has it, but without I/O and with a settable time. */
 
-import { wantedBy } from '../../../../src/api/gate/rules/iam.ts'
+import { accessForOperation } from '../../../../src/api/gate/rules/iam.ts'
 import {
-  recordBytes,
-  recordIn,
+  decodeRecord,
+  encodeRecord,
   recordKey,
   wireRecord,
 } from '../../../../src/api/iam/formats/records.ts'
 import { decide } from '../../../../src/core/iam/decide.ts'
 import type { Outcome } from '../../../../src/core/iam/outcome.ts'
-import { PolicyBook } from '../../../../src/core/iam/policy/book.ts'
-import { change, type Operation } from '../../../../src/core/iam/policy/change.ts'
+import { type Operation, validateChange } from '../../../../src/core/iam/policy/change.ts'
 import {
   checkIssuer,
   checkNewCredential,
   checkRevocation,
 } from '../../../../src/core/iam/policy/credentials.ts'
-import type { Giver } from '../../../../src/core/iam/policy/holding.ts'
+import type { Grantor } from '../../../../src/core/iam/policy/escalation.ts'
 import {
   homeOf,
+  idPrefixOf,
   type PolicyRecord,
-  prefixOf,
   type RecordKind,
 } from '../../../../src/core/iam/policy/records.ts'
+import { PolicyStore } from '../../../../src/core/iam/policy/store.ts'
 import type {
   Binding,
   Guardrail,
@@ -35,10 +35,10 @@ import type {
 export const ACME: Scope = { org: 'acme' }
 export const SHOP: Scope = { org: 'acme', project: 'shop' }
 
-export const create = (record: PolicyRecord): Operation => ({ does: 'create', record })
-export const update = (record: PolicyRecord): Operation => ({ does: 'update', record, revision: 0 })
+export const create = (record: PolicyRecord): Operation => ({ type: 'create', record })
+export const update = (record: PolicyRecord): Operation => ({ type: 'update', record, revision: 0 })
 export const remove = (of: RecordKind, id: string): Operation => ({
-  does: 'delete',
+  type: 'delete',
   of,
   id,
   revision: 0,
@@ -54,7 +54,7 @@ export const bound = (
   more: Partial<Binding> = {},
 ): PolicyRecord => ({
   of: 'binding',
-  record: { id: prefixOf(scope) + name, principal, role, scope, effect: 'allow', ...more },
+  record: { id: idPrefixOf(scope) + name, principal, role, scope, effect: 'allow', ...more },
 })
 
 export const guardrail = (
@@ -64,7 +64,7 @@ export const guardrail = (
   more: Partial<Guardrail> = {},
 ): PolicyRecord => ({
   of: 'guardrail',
-  record: { id: prefixOf(scope) + name, scope, kind: 'deny', permissions: [permission], ...more },
+  record: { id: idPrefixOf(scope) + name, scope, kind: 'deny', permissions: [permission], ...more },
 })
 
 export const group = (id: string, ...members: readonly PrincipalRef[]): PolicyRecord => ({
@@ -79,7 +79,7 @@ export const switched = (id: string, disabled: boolean): PolicyRecord => ({
 
 /** Each call returns `done`, or the reason for the rejection. */
 export class GatedPolicy {
-  readonly book = new PolicyBook()
+  readonly records = new PolicyStore()
   nowMs = 10
   /** The message of the last rejected change. */
   error = ''
@@ -90,43 +90,43 @@ export class GatedPolicy {
 
   /** Writes a record unchecked, as bootstrap and recovery do, through the stored format. */
   store(record: PolicyRecord): void {
-    const stored = recordIn(recordKey(record.of, record.record.id), recordBytes(record))
-    this.book.put(stored as PolicyRecord, this.book.revision + 1)
+    const stored = decodeRecord(recordKey(record.of, record.record.id), encodeRecord(record))
+    this.records.put(stored as PolicyRecord, this.records.revision + 1)
   }
 
   allows(principal: PrincipalRef, action: string, resource: ResourceRef): boolean {
     const context = { nowMs: this.nowMs }
-    const asked = { principal, action, context, ...this.book.tenancy.located(resource) }
-    return decide(this.book.snapshot, asked).allowed
+    const request = { principal, action, context, ...this.records.tenancy.locate(resource) }
+    return decide(this.records.snapshot, request).allowed
   }
 
   change(caller: PrincipalRef, ...operations: readonly Operation[]): string {
-    const wanted = operations.flatMap((it) =>
-      wantedBy({
+    const required = operations.flatMap((it) =>
+      accessForOperation({
         does:
-          it.does === 'delete'
+          it.type === 'delete'
             ? { $case: 'delete', value: { kind: it.of, id: it.id, revision: 0n } }
-            : { $case: it.does, value: wireRecord(it.record, 0) },
+            : { $case: it.type, value: wireRecord(it.record, 0) },
       }),
     )
-    if (!wanted.every(({ action, resource }) => this.allows(caller, action, resource)))
+    if (!required.every(({ action, resource }) => this.allows(caller, action, resource)))
       return 'gate'
-    const done = change(this.book, operations, this.giver(caller))
+    const done = validateChange(this.records, operations, this.grantor(caller))
     if (!done.ok) {
       this.error = done.problem.text
       return done.problem.reason
     }
-    for (const { of, id, now } of done.draft.changes) {
-      if (now === undefined) this.book.remove(of, id, this.book.revision + 1)
-      else this.store(now)
+    for (const { of, id, after } of done.draft.changes) {
+      if (after === undefined) this.records.remove(of, id, this.records.revision + 1)
+      else this.store(after)
     }
     return 'done'
   }
 
   createKey(caller: PrincipalRef, principal: PrincipalRef): string {
     const key = { principal, scope: '', expiresMs: this.nowMs + 1 }
-    return this.#gated(caller, 'iam:credential:create', principal, (giver) =>
-      checkNewCredential(this.book, giver, key, {
+    return this.#gated(caller, 'iam:credential:create', principal, (grantor) =>
+      checkNewCredential(this.records, grantor, key, {
         untilMs: Number.POSITIVE_INFINITY,
         isRenewable: false,
       }),
@@ -135,29 +135,29 @@ export class GatedPolicy {
 
   revokeAll(caller: PrincipalRef, principal: PrincipalRef): string {
     const action = 'iam:token:revoke-all'
-    return this.#gated(caller, action, principal, (giver) =>
-      checkRevocation(this.book, giver, principal, action),
+    return this.#gated(caller, action, principal, (grantor) =>
+      checkRevocation(this.records, grantor, principal, action),
     )
   }
 
   putIssuer(caller: PrincipalRef, id: string): string {
-    return this.#gated(caller, 'iam:issuer:update', { kind: 'system', id: 'cluster' }, (giver) =>
-      checkIssuer(this.book, giver, id),
+    return this.#gated(caller, 'iam:issuer:update', { kind: 'system', id: 'cluster' }, (grantor) =>
+      checkIssuer(this.records, grantor, id),
     )
   }
 
-  giver(principal: PrincipalRef): Giver {
-    return { principal, snapshot: this.book.snapshot, ceiling: undefined, nowMs: this.nowMs }
+  grantor(principal: PrincipalRef): Grantor {
+    return { principal, snapshot: this.records.snapshot, ceiling: undefined, nowMs: this.nowMs }
   }
 
   #gated(
     caller: PrincipalRef,
     action: string,
     on: ResourceRef,
-    check: (giver: Giver) => Outcome<undefined>,
+    check: (grantor: Grantor) => Outcome<undefined>,
   ): string {
     if (!this.allows(caller, action, { ...on, ...homeOf(on.id) })) return 'gate'
-    const checked = check(this.giver(caller))
+    const checked = check(this.grantor(caller))
     return checked.ok ? 'done' : checked.problem.reason
   }
 }

@@ -6,7 +6,7 @@ import { explain } from '../../../../src/core/iam/explain.ts'
 import type { Operation } from '../../../../src/core/iam/policy/change.ts'
 import { checkNewCredential } from '../../../../src/core/iam/policy/credentials.ts'
 import type { PolicyRecord } from '../../../../src/core/iam/policy/records.ts'
-import { isWithin, permissionsIn } from '../../../../src/core/iam/token/scope.ts'
+import { isScopeWithin, parseScope } from '../../../../src/core/iam/token/scope.ts'
 import type { Condition, PrincipalRef } from '../../../../src/core/iam/types.ts'
 import { account, org, project, role, user } from '../../../support/policy-requests.ts'
 import {
@@ -99,10 +99,10 @@ describe('a temporary administrator', () => {
     })
   }
 
-  it('can grant until its own expiry, and is told so', () => {
+  it('can grant until its own expiry, as the error explains', () => {
     const policy = policyWith()
     policy.change(temp, create(member))
-    assert.match(policy.error, /for longer than you hold it: set an expiry/)
+    assert.match(policy.error, /for longer than you hold it; set an expiry/)
     accepts(policy, temp, create(bound('app', app, 'ProjectAdmin', SHOP, UNTIL)))
     assert.equal(policy.createKey(temp, app), 'done')
   })
@@ -238,7 +238,7 @@ describe('a restriction that a higher level placed on a project', () => {
   it('has the owner that the server determines, whatever the request says', () => {
     const policy = policyWith()
     accepts(policy, pia, create(guardrail('rail', SHOP, WRITE, { imposedBy: 'system' })))
-    assert.equal(policy.book.get('guardrail', rail.record.id)?.imposedBy, undefined)
+    assert.equal(policy.records.get('guardrail', rail.record.id)?.imposedBy, undefined)
   })
 })
 
@@ -271,7 +271,12 @@ describe('a tenant', () => {
     accepts(policy, pia, create(guardrail('lock', SHOP, may('*'))))
     const resource = { kind: 'key', id: 'shop/a', ...SHOP }
     const rules = (action: string) =>
-      explain(policy.book.snapshot, { principal: root, action, resource, context: { nowMs: 10 } })
+      explain(policy.records.snapshot, {
+        principal: root,
+        action,
+        resource,
+        context: { nowMs: 10 },
+      })
     assert.equal(rules('chainfire:kv:read').decision.reason, 'guardrail')
     assert.deepEqual(
       rules('iam:decision:ask').considered.map(({ rule }) => rule),
@@ -336,11 +341,11 @@ describe('a credential', () => {
 
   it('creates no key for its own principal that is wider or lasts longer', () => {
     const policy = policyWith()
-    const giver = { ...policy.giver(root), ceiling: permissionsIn('*') }
+    const grantor = { ...policy.grantor(root), ceiling: parseScope('*') }
     const rejected = (scope: string, expiresMs: number) => {
       const checked = checkNewCredential(
-        policy.book,
-        giver,
+        policy.records,
+        grantor,
         { principal: root, scope, expiresMs },
         { untilMs: 50, isRenewable: true },
       )
@@ -356,7 +361,7 @@ describe('a credential', () => {
     const policy = policyWith(bound('app', app, 'ProjectAdmin', SHOP))
     const creates = (caller: PrincipalRef, expiresMs: number, isRenewable = false) => {
       const key = { principal: app, scope: '', expiresMs }
-      return checkNewCredential(policy.book, policy.giver(caller), key, {
+      return checkNewCredential(policy.records, policy.grantor(caller), key, {
         untilMs: 50,
         isRenewable,
       }).ok
@@ -367,8 +372,8 @@ describe('a credential', () => {
   })
 
   it('with a wildcard scope is not exchanged for one that names iam:role:bind', () => {
-    assert.ok(!isWithin(permissionsIn('iam:role:bind'), permissionsIn('*')))
-    assert.ok(isWithin(permissionsIn('iam:role:bind'), permissionsIn('* iam:role:bind')))
+    assert.ok(!isScopeWithin(parseScope('iam:role:bind'), parseScope('*')))
+    assert.ok(isScopeWithin(parseScope('iam:role:bind'), parseScope('* iam:role:bind')))
   })
 
   it('is not obtained by redirecting the issuer of a stronger user', () => {

@@ -1,28 +1,28 @@
-/** Scopes of tokens: what they say, and that narrowing never widens. */
+/** Parsing, formatting and narrowing of OAuth scopes. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { MalformedPolicy } from '../../../../src/core/iam/pattern.ts'
-import { Permissions } from '../../../../src/core/iam/rule.ts'
-import { isWithin, permissionsIn, scopeOf } from '../../../../src/core/iam/token/scope.ts'
+import { PermissionSet } from '../../../../src/core/iam/rules.ts'
+import { formatScope, isScopeWithin, parseScope } from '../../../../src/core/iam/token/scope.ts'
 
 describe('a scope', () => {
-  it('is patterns of actions, and of resources behind an @', () => {
-    assert.deepEqual(permissionsIn('compute:vm:*  kv:key:read@key/app/*'), [
+  it('lists action patterns with optional resource patterns', () => {
+    assert.deepEqual(parseScope('compute:vm:*  kv:key:read@key/app/*'), [
       { actions: ['compute:vm:*'], resources: ['*'] },
       { actions: ['kv:key:read'], resources: ['key/app/*'] },
     ])
   })
-  it('comes back as it was written, whatever stands in a name', () => {
+  it('round-trips resource names with special characters', () => {
     for (const id of ['two words', '"quoted"', 'back\\slash', '50%', '%2F', 'käse', 'a@b']) {
       const permissions = [{ actions: ['a:b:c'], resources: [`key/${id}`] }]
-      const scope = scopeOf(permissions)
+      const scope = formatScope(permissions)
       assert.match(scope, /^[\x21\x23-\x5b\x5d-\x7e]+$/)
-      assert.deepEqual(permissionsIn(scope), permissions)
+      assert.deepEqual(parseScope(scope), permissions)
     }
   })
-  it('that is none is refused', () => {
+  it('is rejected if malformed', () => {
     for (const wrong of [
       '',
       ' ',
@@ -32,7 +32,7 @@ describe('a scope', () => {
       'a:b:c@key/%',
       'a:b:c '.repeat(65),
     ]) {
-      assert.throws(() => permissionsIn(wrong), MalformedPolicy, wrong)
+      assert.throws(() => parseScope(wrong), MalformedPolicy, wrong)
     }
   })
 })
@@ -56,23 +56,23 @@ const RESOURCES = ['k', 'l', 'm'].flatMap((kind) =>
 )
 
 describe('security 8: narrowing', () => {
-  it('within another, nothing fits that did not fit before', () => {
+  it('a narrower scope matches no request that the wider one rejects', () => {
     const property = fc.property(permissions, permissions, (inner, outer) => {
-      if (!isWithin(inner, outer)) return
-      const [narrow, wide] = [new Permissions(inner), new Permissions(outer)]
-      for (const asked of ACTIONS) {
+      if (!isScopeWithin(inner, outer)) return
+      const [narrow, wide] = [new PermissionSet(inner), new PermissionSet(outer)]
+      for (const action of ACTIONS) {
         for (const one of RESOURCES) {
           const principal = { kind: 'user', id: 'u' } as const
-          const question = { principal, action: asked, resource: one, context: { nowMs: 0 } }
-          if (narrow.fit(question, false)) assert.ok(wide.fit(question, false))
+          const request = { principal, action, resource: one, context: { nowMs: 0 } }
+          if (narrow.matches(request, false)) assert.ok(wide.matches(request, false))
         }
       }
     })
     fc.assert(property, { numRuns: 300 })
   })
-  it('a scope is within itself and within what is wider', () => {
+  it('a scope is within wider scopes only', () => {
     const within = (inner: string, outer: string): boolean =>
-      isWithin(permissionsIn(inner), permissionsIn(outer))
+      isScopeWithin(parseScope(inner), parseScope(outer))
     assert.ok(within('a:b:c@k/x a:b:d', 'a:b:*'))
     assert.ok(within('a:b:c@k/ab*', 'x:y:z a:*@k/a*'))
     assert.ok(!within('a:b:c@k/a*', 'a:b:c@k/ab*'))

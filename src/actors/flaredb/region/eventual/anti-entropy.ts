@@ -5,14 +5,14 @@
  */
 
 import type { NodeName } from '../../../../base/ids.ts'
-import { answerRanges } from '../../../../core/flaredb/eventual/answer.ts'
+import { diffRanges } from '../../../../core/flaredb/eventual/anti-entropy.ts'
 import {
-  BLOCK_BYTES_MAX,
   COMPARE_BYTES,
   COMPARE_ROWS,
+  MAX_BLOCK_BYTES,
 } from '../../../../core/flaredb/eventual/limits.ts'
-import { deadSince, isBuried } from '../../../../core/flaredb/eventual/rows.ts'
-import type { ReplicaWord, Stamp } from '../../../../core/flaredb/eventual/types.ts'
+import { deadSince, isPurgeable } from '../../../../core/flaredb/eventual/rows.ts'
+import type { HybridTimestamp, ReplicaSummary } from '../../../../core/flaredb/eventual/types.ts'
 import { containsRange, type Range } from '../../../../core/flaredb/region/descriptor.ts'
 import type { RegionError } from '../../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, SenderOf, Timer } from '../../../../runtime/index.ts'
@@ -132,8 +132,8 @@ export class AntiEntropy {
         return
       }
       const listing = listRows(rows, horizonMs)
-      const marks = listing.map(({ key, stamp, checksum }) => ({ key, stamp, checksum }))
-      caller.reply(answerRanges(ranges, marks, lastKeyOf(rows), more))
+      const digests = listing.map(({ key, timestamp, checksum }) => ({ key, timestamp, checksum }))
+      caller.reply(diffRanges(ranges, digests, lastKeyOf(rows), more))
     })
   }
 
@@ -150,7 +150,7 @@ export class AntiEntropy {
       let bytes = 0
       let keysRead = 0
       for (const key of keys) {
-        if (bytes >= BLOCK_BYTES_MAX) break
+        if (bytes >= MAX_BLOCK_BYTES) break
         const value = values[keysRead]
         keysRead += 1
         if (value === undefined) continue
@@ -210,7 +210,7 @@ export class AntiEntropy {
     this.#recordCompletion(peer, start)
     this.#context.send(this.#replica.peerAt(peer.store), {
       kind: 'end-repair',
-      generation: start.remote.life,
+      generation: start.remote.generation,
       writes: start.remote.writes,
       summary: this.#rows.summary(),
     })
@@ -223,9 +223,9 @@ export class AntiEntropy {
     const { state } = this.#rows
     const synced = state.synced || start.remote.synced
     const intervalMs = this.#replica.flare.region.tombstoneMs / REPAIR_TIME_WRITES
-    if (synced === state.synced && start.clockMs - state.contactMs < intervalMs) return
+    if (synced === state.synced && start.clockMs - state.repairedAtMs < intervalMs) return
     if (!state.synced) this.#context.mark('eventual.synced')
-    this.#rows.updateState({ synced, contactMs: start.clockMs })
+    this.#rows.updateState({ synced, repairedAtMs: start.clockMs })
   }
 
   #canPurge(): boolean {
@@ -234,7 +234,11 @@ export class AntiEntropy {
   }
 }
 
-function sessionStart(startMs: number, local: ReplicaWord, remote: ReplicaWord): SessionStart {
+function sessionStart(
+  startMs: number,
+  local: ReplicaSummary,
+  remote: ReplicaSummary,
+): SessionStart {
   const sealed = local.mode.sealed && remote.mode.sealed && local.mode.epoch === remote.mode.epoch
   return {
     startMs,
@@ -262,11 +266,11 @@ class TombstoneSweep {
   }
 
   visit(page: readonly Row[]): void {
-    const purgeable: (readonly [Row, Stamp])[] = []
+    const purgeable: (readonly [Row, HybridTimestamp])[] = []
     for (const stored of page) {
       const row = readEventualRow(stored)
-      if (isBuried(row, this.#horizonMs)) {
-        purgeable.push([stored, row.stamp])
+      if (isPurgeable(row, this.#horizonMs)) {
+        purgeable.push([stored, row.timestamp])
         continue
       }
       this.#size.rows += 1

@@ -4,31 +4,37 @@
  */
 
 import { type Bytes, EMPTY, equalBytes } from '../../../../base/bytes.ts'
-import { ahead } from '../../../../core/flaredb/eventual/clock.ts'
-import { OPS_MAX } from '../../../../core/flaredb/eventual/limits.ts'
-import { isShown } from '../../../../core/flaredb/eventual/rows.ts'
-import { stampOf, versionOf } from '../../../../core/flaredb/eventual/stamp.ts'
+import {
+  isTooFarAhead,
+  timestampOfVersion,
+  versionOf,
+} from '../../../../core/flaredb/eventual/hybrid-clock.ts'
+import { MAX_EVENTUAL_OPS } from '../../../../core/flaredb/eventual/limits.ts'
+import { isLive } from '../../../../core/flaredb/eventual/rows.ts'
 import type {
   EventualAnswer,
   EventualOp,
   EventualQuery,
   EventualRow,
-  Stamp,
+  HybridTimestamp,
 } from '../../../../core/flaredb/eventual/types.ts'
 import { containsKey, intersect, keyAfter } from '../../../../core/flaredb/region/descriptor.ts'
-import { expiryOf } from '../../../../core/flaredb/region/expiry.ts'
+import { RowHash } from '../../../../core/flaredb/region/digest.ts'
 import {
   MAX_PAGE_BYTES,
   MAX_PAGE_ROWS,
   MAX_WRITE_BYTES,
 } from '../../../../core/flaredb/region/limits.ts'
 import { packRows } from '../../../../core/flaredb/region/packed-rows.ts'
-import { RowHash } from '../../../../core/flaredb/region/read/row-hash.ts'
+import { expiryOf } from '../../../../core/flaredb/region/timestamps.ts'
 import type { FoundRow, RegionEpoch, RegionError } from '../../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, SenderOf } from '../../../../runtime/index.ts'
-import { keyToString } from '../../../../storage/key-name.ts'
-import { rangeAfter, DEFAULT_PAGE_LIMIT } from '../../../../storage/pages.ts'
-import type { KeyRange } from '../../../../storage/store.ts'
+import {
+  DEFAULT_PAGE_LIMIT,
+  type KeyRange,
+  keyToString,
+  rangeAfter,
+} from '../../../../storage/store.ts'
 import { DateVerification } from '../../clock/verification.ts'
 import { eventualKeyOf, readEventualRow } from '../../rows/eventual.ts'
 import type { Admission } from '../admission.ts'
@@ -72,7 +78,7 @@ export class ClientRequests {
     this.#onWritten = onWritten
   }
 
-  /** A write needs no read, because its stamp exceeds that of every local row. */
+  /** A write needs no read, because its timestamp exceeds that of every local row. */
   write(request: WriteRequest, caller: WriteCaller): void {
     const error = this.#checkWritable(request.epoch) ?? this.#checkOps(request)
     if (error !== undefined) caller.rejectNow(error)
@@ -105,7 +111,7 @@ export class ClientRequests {
   #checkReadable(epoch: RegionEpoch): RegionError | undefined {
     const replica = this.#replica
     if (!replica.writable || !this.#rows.synced) return { reason: 'not-ready' }
-    // Stamps and expiry depend on cluster time.
+    // Timestamps and expiry depend on cluster time.
     if (this.#verification.isPending(this.#context)) return { reason: 'not-ready' }
     return replica.checkMode('eventual', 'read') ?? replica.checkEpoch(epoch, 'data')
   }
@@ -121,10 +127,11 @@ export class ClientRequests {
 
   #checkOps({ ops, after }: WriteRequest): RegionError | undefined {
     const bytes = ops.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
-    if (ops.length > OPS_MAX || bytes > MAX_WRITE_BYTES) return { reason: 'too-large' }
+    if (ops.length > MAX_EVENTUAL_OPS || bytes > MAX_WRITE_BYTES) return { reason: 'too-large' }
     const { descriptor } = this.#replica
-    if (!ops.every(({ key }) => containsKey(descriptor, key))) return this.#replica.staleEpochError()
-    if (after !== undefined && ahead(stampOf(after).ms, this.#context.wallMs)) {
+    if (!ops.every(({ key }) => containsKey(descriptor, key)))
+      return this.#replica.staleEpochError()
+    if (after !== undefined && isTooFarAhead(timestampOfVersion(after).ms, this.#context.wallMs)) {
       this.#context.mark('eventual.future-version')
       return { reason: 'future-version' }
     }
@@ -147,16 +154,16 @@ export class ClientRequests {
   #write({ ops, after }: WriteRequest, caller: WriteCaller, existed: readonly boolean[]): void {
     this.#replica.load.writes += 1
     const { clock } = this.#rows
-    if (after !== undefined) clock.show(stampOf(after))
-    const stamp = clock.next(this.#context.wallMs)
-    this.#onWritten(this.#rows.write(lastPerKey(ops).map((op) => rowOf(op, stamp))))
-    caller.reply({ version: versionOf(stamp), existed })
+    if (after !== undefined) clock.observe(timestampOfVersion(after))
+    const timestamp = clock.next(this.#context.wallMs)
+    this.#onWritten(this.#rows.write(lastPerKey(ops).map((op) => rowOf(op, timestamp))))
+    caller.reply({ version: versionOf(timestamp), existed })
   }
 
   /** Decodes a stored row, unless it is absent, deleted or expired. */
   #liveRow(key: Bytes, value: Bytes | undefined): EventualRow | undefined {
     const row = value && readEventualRow([key, value])
-    return row && isShown(row, this.#context.wallMs) ? row : undefined
+    return row && isLive(row, this.#context.wallMs) ? row : undefined
   }
 
   #get(query: Query<'get'>, onAnswer: OnAnswer): void {
@@ -182,7 +189,8 @@ export class ClientRequests {
     const rows: FoundRow[] = []
     let bytes = 0
     this.#iterate(query, {
-      pageRows: () => Math.min(DEFAULT_PAGE_LIMIT.rows, query.limit - rows.length + EXTRA_SCAN_ROWS),
+      pageRows: () =>
+        Math.min(DEFAULT_PAGE_LIMIT.rows, query.limit - rows.length + EXTRA_SCAN_ROWS),
       visit: (row) => {
         rows.push(query.keysOnly ? { ...row, value: EMPTY } : row)
         bytes += row.key.length + (query.keysOnly ? 0 : row.value.length)
@@ -225,18 +233,22 @@ export class ClientRequests {
   #iterate(query: Query<'scan' | 'checksum'>, visitor: RowVisitor): void {
     const reverse = query.op === 'scan' && query.reverse
     const readPage = (range: KeyRange, page: number): void =>
-      this.#context.scan(range, { ...DEFAULT_PAGE_LIMIT, rows: visitor.pageRows() }, ({ rows, more }) => {
-        for (const [key, value] of rows) {
-          const row = this.#liveRow(key, value)
-          if (row === undefined || visitor.visit(foundRowOf(row))) continue
-          visitor.onEnd(row.key)
-          return
-        }
-        const last = rows.at(-1)
-        if (!more || last === undefined) visitor.onEnd(undefined)
-        else if (page >= MAX_PAGES_PER_SCAN) visitor.onEnd(eventualKeyOf(last[0]))
-        else readPage(reverse ? { ...range, to: last[0] } : rangeAfter(range, rows), page + 1)
-      })
+      this.#context.scan(
+        range,
+        { ...DEFAULT_PAGE_LIMIT, rows: visitor.pageRows() },
+        ({ rows, more }) => {
+          for (const [key, value] of rows) {
+            const row = this.#liveRow(key, value)
+            if (row === undefined || visitor.visit(foundRowOf(row))) continue
+            visitor.onEnd(row.key)
+            return
+          }
+          const last = rows.at(-1)
+          if (!more || last === undefined) visitor.onEnd(undefined)
+          else if (page >= MAX_PAGES_PER_SCAN) visitor.onEnd(eventualKeyOf(last[0]))
+          else readPage(reverse ? { ...range, to: last[0] } : rangeAfter(range, rows), page + 1)
+        },
+      )
     const range = intersect(query, this.#replica.descriptor)
     if (range === undefined) visitor.onEnd(undefined)
     else readPage({ ...this.#rows.keys.range(range), reverse }, 1)
@@ -252,20 +264,20 @@ interface RowVisitor {
   onEnd(lastKey: Bytes | undefined): void
 }
 
-const foundRowOf = ({ key, value, stamp, expiryMs }: EventualRow): FoundRow => ({
+const foundRowOf = ({ key, value, timestamp, expiryMs }: EventualRow): FoundRow => ({
   key,
   value,
-  version: versionOf(stamp),
+  version: versionOf(timestamp),
   expiryMs,
 })
 
-function rowOf(op: EventualOp, stamp: Stamp): EventualRow {
+function rowOf(op: EventualOp, timestamp: HybridTimestamp): EventualRow {
   const { key, action, value } = op
-  if (action === 'delete') return { key, stamp, kind: 'tombstone', expiryMs: 0, value: EMPTY }
-  return { key, stamp, kind: 'put', expiryMs: expiryOf(op, stamp.ms), value }
+  if (action === 'delete') return { key, timestamp, kind: 'tombstone', expiryMs: 0, value: EMPTY }
+  return { key, timestamp, kind: 'put', expiryMs: expiryOf(op, timestamp.ms), value }
 }
 
-/** All operations of a batch share one stamp, so each key may be written only once. */
+/** All operations of a batch share one timestamp, so each key may be written only once. */
 function lastPerKey(ops: readonly EventualOp[]): readonly EventualOp[] {
   if (ops.length === 1) return ops
   const last = new Map(ops.map((op) => [keyToString(op.key), op]))

@@ -9,7 +9,7 @@ import { intersect, type Range } from '../../../../core/flaredb/region/descripto
 import type { RegionDescriptor } from '../../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../../runtime/index.ts'
 import { ScopedContext } from '../../../../runtime/index.ts'
-import { DEFAULT_PAGE_LIMIT } from '../../../../storage/pages.ts'
+import { DEFAULT_PAGE_LIMIT } from '../../../../storage/store.ts'
 import { SYSTEM } from '../../../chainfire/system/group.ts'
 import { driverActor } from '../../placement-driver/protocol.ts'
 import { regionActor } from '../protocol.ts'

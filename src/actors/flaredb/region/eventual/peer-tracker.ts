@@ -2,12 +2,12 @@
 
 import type { NodeName, PeerId } from '../../../../base/ids.ts'
 import {
-  ROUND_AGAIN_MS,
-  ROUND_AGAIN_MS_MAX,
-  ROUND_MS,
-  ROUND_SPREAD_MS,
+  MAX_REPAIR_BACKOFF_MS,
+  REPAIR_BACKOFF_MS,
+  REPAIR_INTERVAL_MS,
+  REPAIR_JITTER_MS,
 } from '../../../../core/flaredb/eventual/limits.ts'
-import type { PeerLag, ReplicaWord } from '../../../../core/flaredb/eventual/types.ts'
+import type { PeerLag, ReplicaSummary } from '../../../../core/flaredb/eventual/types.ts'
 import type { Context } from '../../../../runtime/index.ts'
 import type { Replica } from '../replica.ts'
 import type { RowStore } from './row-store.ts'
@@ -16,11 +16,11 @@ import type { RowStore } from './row-store.ts'
 export interface SessionStart {
   /** Monotonic time. */
   readonly startMs: number
-  /** The lower of the two hybrid logical clocks. Later writes on either side have higher stamps. */
+  /** The lower of the two hybrid logical clocks. Later writes on either side have higher timestamps. */
   readonly clockMs: number
   /** The local `RowStore.writes`. */
   readonly writes: number
-  readonly remote: ReplicaWord
+  readonly remote: ReplicaSummary
   /** The mode epoch in which both replicas were sealed; 0 if either was not. */
   readonly sealedEpoch: number
 }
@@ -80,7 +80,7 @@ export class PeerTracker {
   /** The peer may have missed rows. Drops its queued rows and schedules a repair instead. */
   markBehind(peer: TrackedPeer): void {
     const { nowMs } = this.#context
-    this.#rows.outbox.lost(peer.peer)
+    this.#rows.outbox.drop(peer.peer)
     peer.behindSinceMs ??= nowMs
     peer.nextRepairMs = Math.min(peer.nextRepairMs, nowMs + this.#backoffMs(peer))
   }
@@ -103,10 +103,10 @@ export class PeerTracker {
   }
 
   /** Whether neither replica has written since their last completed session. */
-  isUnchanged({ lastCompleted: last }: TrackedPeer, remote: ReplicaWord): boolean {
+  isUnchanged({ lastCompleted: last }: TrackedPeer, remote: ReplicaSummary): boolean {
     return (
       last?.writes === this.#rows.writes &&
-      last.remote.life === remote.life &&
+      last.remote.generation === remote.generation &&
       last.remote.writes === remote.writes
     )
   }
@@ -118,7 +118,7 @@ export class PeerTracker {
     if (start.sealedEpoch !== 0) peer.sealedEpoch = start.sealedEpoch
     const stillBehind = peer.behindSinceMs !== undefined && peer.behindSinceMs > start.startMs
     if (!stillBehind) peer.behindSinceMs = undefined
-    const delayMs = stillBehind ? this.#backoffMs(peer) : ROUND_MS + this.#jitterMs()
+    const delayMs = stillBehind ? this.#backoffMs(peer) : REPAIR_INTERVAL_MS + this.#jitterMs()
     peer.nextRepairMs = this.#context.nowMs + delayMs
     this.#publishRepairTimes()
   }
@@ -165,13 +165,16 @@ export class PeerTracker {
   }
 
   #jitterMs(): number {
-    return this.#context.random(ROUND_SPREAD_MS)
+    return this.#context.random(REPAIR_JITTER_MS)
   }
 
   /** Exponential backoff with jitter. */
   #backoffMs({ failures }: TrackedPeer): number {
     if (failures === 0) return this.#jitterMs() >> 2
-    const baseMs = Math.min(ROUND_AGAIN_MS_MAX, ROUND_AGAIN_MS * 2 ** Math.min(failures - 1, 10))
+    const baseMs = Math.min(
+      MAX_REPAIR_BACKOFF_MS,
+      REPAIR_BACKOFF_MS * 2 ** Math.min(failures - 1, 10),
+    )
     return (baseMs >> 1) + this.#context.random(baseMs)
   }
 }

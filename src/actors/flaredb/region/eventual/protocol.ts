@@ -20,9 +20,9 @@ import type {
   EventualAnswer,
   EventualOp,
   EventualQuery,
+  HybridTimestamp,
   RangeHash,
-  ReplicaWord,
-  Stamp,
+  ReplicaSummary,
 } from '../../../../core/flaredb/eventual/types.ts'
 import { message, request } from '../../../../runtime/index.ts'
 import {
@@ -38,12 +38,16 @@ const MAX_ROWS = 1 << 16
 const MAX_RANGES = 1024
 
 const value = bytes(2 * 1024 * 1024)
-/** Rows packed by `wire/row-block.ts`. */
+/** Rows packed by `row-block.ts`. */
 const block = bytes(4 * 1024 * 1024)
 /** A key or its immediate successor. */
 const bound = bytes(16 * 1024 + 1)
 
-const stamp: Schema<Stamp> = struct({ ms: count, counter: count, writer: count })
+const hybridTimestamp: Schema<HybridTimestamp> = struct({
+  ms: count,
+  counter: count,
+  writer: count,
+})
 
 const op = struct<EventualOp>({
   key,
@@ -59,8 +63,8 @@ const query: Schema<EventualQuery> = union('op', {
   checksum: struct({ from: key, to: key }),
 })
 
-const summary: Schema<ReplicaWord> = struct({
-  life: count,
+const summary: Schema<ReplicaSummary> = struct({
+  generation: count,
   writes: count,
   clockMs: count,
   synced: bool,
@@ -74,7 +78,7 @@ const differingRange = struct({
   /** An index into the request's `ranges`. */
   range: count,
   /** All of the receiver's rows in that range, in key order. */
-  marks: list(struct({ key, stamp, checksum: count }), MAX_ROWS),
+  digests: list(struct({ key, timestamp: hybridTimestamp, checksum: count }), MAX_ROWS),
 })
 
 export const eventualProtocol = {

@@ -7,12 +7,12 @@
 import type { Bytes } from '../../../../base/bytes.ts'
 import {
   Comparison,
-  type ReadRow,
-  type Wish,
-} from '../../../../core/flaredb/eventual/comparison.ts'
+  type ComparisonStep,
+  type LocalRow,
+} from '../../../../core/flaredb/eventual/anti-entropy.ts'
 import { COMPARE_BYTES, COMPARE_ROWS } from '../../../../core/flaredb/eventual/limits.ts'
-import { isBuried } from '../../../../core/flaredb/eventual/rows.ts'
-import type { ReplicaWord } from '../../../../core/flaredb/eventual/types.ts'
+import { isPurgeable } from '../../../../core/flaredb/eventual/rows.ts'
+import type { ReplicaSummary } from '../../../../core/flaredb/eventual/types.ts'
 import type { Range } from '../../../../core/flaredb/region/descriptor.ts'
 import {
   type ActorRef,
@@ -38,8 +38,8 @@ export interface RepairSessionOptions {
   /** Checked after each reply and page. The session fails once it returns false. */
   isValid?(): boolean
   /** Receives the target's summary. Returns false to skip the comparison. */
-  onBegin(remote: ReplicaWord): boolean
-  /** Receives each page of local rows, while `RowStore.recent` is held. */
+  onBegin(remote: ReplicaSummary): boolean
+  /** Receives each page of local rows, while `RowStore.recent` is pinned. */
   onPage?(rows: readonly Row[]): void
   /** Called once, unless the session is cancelled. */
   onEnd(outcome: 'completed' | 'skipped' | 'failed'): void
@@ -71,7 +71,7 @@ export class RepairSession {
 
   /** The number of rows pushed or fetched. */
   get transferred(): number {
-    return this.#comparison.moved
+    return this.#comparison.transferred
   }
 
   cancel(): void {
@@ -79,19 +79,19 @@ export class RepairSession {
     this.#releaseRecent()
   }
 
-  #perform(step: Wish<Row>): void {
+  #perform(step: ComparisonStep<Row>): void {
     const comparison = this.#comparison
-    switch (step.wish) {
+    switch (step.type) {
       case 'page':
         this.#readPage(step.from)
         return
       case 'compare':
         this.#ask(
           { kind: 'compare-ranges', ranges: step.ranges, horizonMs: this.#horizonMs },
-          (differences) => this.#perform(comparison.compared(differences)),
+          (differences) => this.#perform(comparison.onDiff(differences)),
         )
         return
-      case 'give':
+      case 'push':
         this.#ask(
           { kind: 'push-rows', block: packRows(step.rows), handoff: this.#options.handoff },
           () => this.#perform(comparison.next()),
@@ -109,7 +109,7 @@ export class RepairSession {
     const { keys, recent } = this.#rows
     const range = keys.range({ from, to: this.#options.range.to })
     this.#holdsRecent = true
-    recent.hold()
+    recent.pin()
     this.#context.scan(range, { rows: COMPARE_ROWS, bytes: COMPARE_BYTES }, ({ rows, more }) => {
       if (!this.#checkActive()) return
       const listing = listRows(rows, this.#horizonMs)
@@ -126,7 +126,7 @@ export class RepairSession {
     }
     this.#rows.merge(block, (error) => {
       if (this.#ended) return
-      if (error === undefined) this.#perform(this.#comparison.fetched(keysRead))
+      if (error === undefined) this.#perform(this.#comparison.onFetched(keysRead))
       else this.#fail(error.reason)
     })
   }
@@ -167,15 +167,15 @@ export class RepairSession {
 }
 
 /** Prepares stored rows for comparison, omitting those deleted or expired before `horizonMs`. */
-export function listRows(rows: readonly Row[], horizonMs: number): readonly ReadRow<Row>[] {
-  const listing: ReadRow<Row>[] = []
+export function listRows(rows: readonly Row[], horizonMs: number): readonly LocalRow<Row>[] {
+  const listing: LocalRow<Row>[] = []
   for (const row of rows) {
     const decoded = readEventualRow(row)
-    if (isBuried(decoded, horizonMs)) continue
+    if (isPurgeable(decoded, horizonMs)) continue
     const bytes = row[0].length + row[1].length
     listing.push({
       key: decoded.key,
-      stamp: decoded.stamp,
+      timestamp: decoded.timestamp,
       checksum: checksumIn(row[1]),
       row,
       bytes,

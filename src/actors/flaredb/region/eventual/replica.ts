@@ -4,20 +4,23 @@
  * and anti-entropy repairs lost pushes. The Raft log still decides the range, peers and mode.
  */
 
-import { eventualStateKey } from '../../rows/group-keys.ts'
 import type { Bytes } from '../../../../base/bytes.ts'
 import type { NodeName } from '../../../../base/ids.ts'
-import { mayHandOver } from '../../../../core/flaredb/eventual/horizon.ts'
-import { type EventualState, GUEST } from '../../../../core/flaredb/eventual/state.ts'
-import type { EventualStatus } from '../../../../core/flaredb/eventual/types.ts'
-import type { ChildState } from '../../../../core/flaredb/region/applied.ts'
+import { canHandOff } from '../../../../core/flaredb/eventual/rows.ts'
+import {
+  type EventualState,
+  type EventualStatus,
+  UNSYNCED_STATE,
+} from '../../../../core/flaredb/eventual/types.ts'
 import type { Range } from '../../../../core/flaredb/region/descriptor.ts'
-import type { RegionId, RegionError } from '../../../../core/flaredb/region/types.ts'
+import type { ChildState } from '../../../../core/flaredb/region/replica-state.ts'
+import type { RegionError, RegionId } from '../../../../core/flaredb/region/types.ts'
 import type { Caller, Context, Handlers, Task } from '../../../../runtime/index.ts'
 import { ScopedContext } from '../../../../runtime/index.ts'
 import type { Row, StoreOp } from '../../../../storage/store.ts'
 import { regionKeys } from '../../peer-bootstrap.ts'
-import { putEventualState, readEventualState } from '../../rows/eventual-state.ts'
+import { putEventualState, readEventualState } from '../../rows/eventual.ts'
+import { eventualStateKey } from '../../rows/group-keys.ts'
 import type { Admission } from '../admission.ts'
 import type { Replica } from '../replica.ts'
 import { AntiEntropy } from './anti-entropy.ts'
@@ -55,7 +58,7 @@ export class EventualReplica {
   /** Loads the persisted state and sets `replica.eventualData`. Call `onPeersChanged` next. */
   constructor(replica: Replica, admission: Admission) {
     const context = new ScopedContext(replica.context)
-    const state = readState(context, replica.id) ?? GUEST
+    const state = readState(context, replica.id) ?? UNSYNCED_STATE
     replica.eventualData = { size: state.size, lagMs: (nowMs) => this.#peers.maxLagMs(nowMs) }
     this.#replica = replica
     this.#context = context
@@ -141,9 +144,9 @@ export class EventualReplica {
    * it was never synced or has been out of contact so long that it could resurrect deleted rows.
    */
   handOffAll(onDone: () => void): boolean {
-    const { synced, contactMs } = this.rows.state
+    const { synced, repairedAtMs } = this.rows.state
     if (!synced) return false
-    if (!mayHandOver(this.#context.wallMs, this.#replica.flare.region.tombstoneMs, contactMs)) {
+    if (!canHandOff(this.#context.wallMs, this.#replica.flare.region.tombstoneMs, repairedAtMs)) {
       this.#context.mark('eventual.away-too-long')
       return false
     }
@@ -219,7 +222,7 @@ export class EventualReplica {
     const peer = this.#peers.get(id)
     if (peer === undefined) return
     if (acknowledged) {
-      this.rows.outbox.confirmed(id)
+      this.rows.outbox.acknowledge(id)
       this.#pushQueuedRows()
     } else {
       this.#context.mark('eventual.push-lost')

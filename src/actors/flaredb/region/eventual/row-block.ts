@@ -1,17 +1,15 @@
 /**
- * Rows packed into one byte string, as they lie on disk: what replicas of eventual regions send each other.
+ * The format in which replicas of an eventual region exchange stored rows. Each row is encoded as
  *
- *     each: key, sized (4) | record, sized (4)
+ *     key length (4) | key | record length (4) | record
  */
 
-import { ByteReader } from '../../../../base/byte-reader.ts'
-import { ByteWriter } from '../../../../base/byte-writer.ts'
+import { ByteReader, ByteWriter } from '../../../../base/binary.ts'
 import type { Bytes } from '../../../../base/bytes.ts'
 
 type Row = readonly [key: Bytes, record: Bytes]
 
-/** Of the two sizes of a row. */
-export const SIZES_BYTES = 8
+const SIZES_BYTES = 8
 
 export const rowBytes = ([key, record]: Row): number => SIZES_BYTES + key.length + record.length
 
@@ -26,7 +24,7 @@ export function packRows(rows: readonly Row[]): Bytes {
   return writer.end()
 }
 
-/** Views of the block. Throws `MalformedMessage`. */
+/** Returns views into `block`. Throws `MalformedMessage` if it is truncated. */
 export function unpackRows(block: Bytes): readonly Row[] {
   const reader = new ByteReader(block)
   const rows: Row[] = []

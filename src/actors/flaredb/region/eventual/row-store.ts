@@ -1,33 +1,46 @@
 /**
  * The rows of an eventual replica. Every write passes through `RowStore`, which keeps the hybrid
- * logical clock, its persisted bound, the cache of recent stamps, the size estimate and the outbox
+ * logical clock, its persisted bound, the cache of recent timestamps, the size estimate and the outbox
  * consistent with what is written to disk.
  */
 
-import { eventualStateKey } from '../../rows/group-keys.ts'
 import { must } from '../../../../base/assert.ts'
 import type { Bytes } from '../../../../base/bytes.ts'
 import { MalformedMessage } from '../../../../base/schema.ts'
-import { ahead, HybridClock } from '../../../../core/flaredb/eventual/clock.ts'
-import { horizonOf } from '../../../../core/flaredb/eventual/horizon.ts'
+import { RowSetHash } from '../../../../core/flaredb/eventual/anti-entropy.ts'
+import {
+  compareTimestamps,
+  HybridClock,
+  isTooFarAhead,
+  writerOf,
+} from '../../../../core/flaredb/eventual/hybrid-clock.ts'
 import { Outbox } from '../../../../core/flaredb/eventual/outbox.ts'
-import { MarkHash } from '../../../../core/flaredb/eventual/range-hash.ts'
-import { RecentStamps } from '../../../../core/flaredb/eventual/recent.ts'
-import { deadSince, laterRow } from '../../../../core/flaredb/eventual/rows.ts'
-import { compareStamps, writerOf } from '../../../../core/flaredb/eventual/stamp.ts'
-import { type EventualState, founded, GUEST } from '../../../../core/flaredb/eventual/state.ts'
-import type { EventualRow, ReplicaWord, Stamp } from '../../../../core/flaredb/eventual/types.ts'
+import { RecentTimestamps } from '../../../../core/flaredb/eventual/recent-timestamps.ts'
+import { deadSince, laterRow, purgeHorizon } from '../../../../core/flaredb/eventual/rows.ts'
+import {
+  bootstrapState,
+  type EventualRow,
+  type EventualState,
+  type HybridTimestamp,
+  type ReplicaSummary,
+  UNSYNCED_STATE,
+} from '../../../../core/flaredb/eventual/types.ts'
 import type { DigestSum } from '../../../../core/flaredb/region/digest.ts'
 import type { Size } from '../../../../core/flaredb/region/entry.ts'
 import { physicalMs } from '../../../../core/flaredb/region/timestamps.ts'
 import type { RegionError, Timestamp } from '../../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../../runtime/index.ts'
-import { keyToString } from '../../../../storage/key-name.ts'
 import type { GroupKeys } from '../../../../storage/keyspace.ts'
 import { CorruptRecord } from '../../../../storage/record.ts'
-import type { Row, StoreOp } from '../../../../storage/store.ts'
-import { checksumIn, EventualKeys, eventualRow, readEventualRow } from '../../rows/eventual.ts'
-import { putEventualState } from '../../rows/eventual-state.ts'
+import { keyToString, type Row, type StoreOp } from '../../../../storage/store.ts'
+import {
+  checksumIn,
+  EventualKeys,
+  eventualRow,
+  putEventualState,
+  readEventualRow,
+} from '../../rows/eventual.ts'
+import { eventualStateKey } from '../../rows/group-keys.ts'
 import type { EventualData, Replica } from '../replica.ts'
 import { rowBytes, unpackRows } from './row-block.ts'
 
@@ -41,14 +54,14 @@ export const diskBytesOf = ([key, value]: Row): number =>
 interface DecodedRow {
   readonly stored: Row
   readonly row: EventualRow
-  /** Its key in `RecentStamps`. */
+  /** Its key in `RecentTimestamps`. */
   readonly name: string
 }
 
 export class RowStore {
   readonly keys: EventualKeys
   readonly clock: HybridClock
-  readonly recent: RecentStamps
+  readonly recent: RecentTimestamps
   readonly outbox = new Outbox<Row>()
   /** The number of rows written since the replica was loaded. */
   writes = 0
@@ -68,7 +81,7 @@ export class RowStore {
     this.#data = data
     this.keys = new EventualKeys(replica.descriptor.namespace)
     this.clock = new HybridClock(writerOf(replica.options.incarnation), boundMs)
-    this.recent = new RecentStamps({ ms: boundMs, counter: 0, writer: 0 })
+    this.recent = new RecentTimestamps({ ms: boundMs, counter: 0, writer: 0 })
   }
 
   get state(): EventualState {
@@ -87,13 +100,13 @@ export class RowStore {
   /** Tombstones older than this have reached all replicas and may be purged. */
   get horizonMs(): number {
     const { tombstoneMs } = this.#replica.flare.region
-    return horizonOf(this.#context.wallMs, tombstoneMs, this.repairTimesMs)
+    return purgeHorizon(this.#context.wallMs, tombstoneMs, this.repairTimesMs)
   }
 
-  summary(): ReplicaWord {
+  summary(): ReplicaSummary {
     const { generation, wallMs } = this.#context
     return {
-      life: generation,
+      generation,
       writes: this.writes,
       clockMs: Math.max(this.clock.ms, Math.floor(wallMs)),
       synced: this.synced,
@@ -104,22 +117,22 @@ export class RowStore {
 
   /** Advances the clock to another replica's, unless that is implausibly far ahead. */
   observeClock(clockMs: number): void {
-    if (ahead(clockMs, this.#context.wallMs)) return
-    this.clock.show({ ms: clockMs, counter: 0 })
-    const boundMs = this.clock.raise()
+    if (isTooFarAhead(clockMs, this.#context.wallMs)) return
+    this.clock.observe({ ms: clockMs, counter: 0 })
+    const boundMs = this.clock.raiseBound()
     if (boundMs !== undefined) this.updateState({ boundMs })
   }
 
-  /** Takes over a merged region's rows: new stamps must exceed that region's bound too. */
+  /** Takes over a merged region's rows: new timestamps must exceed that region's bound too. */
   inherit({ boundMs, synced }: EventualState): void {
-    this.clock.show({ ms: boundMs, counter: 0 })
-    this.recent.raise({ ms: boundMs, counter: 0, writer: 0 })
-    const raised = this.clock.raise() ?? this.#state.boundMs
+    this.clock.observe({ ms: boundMs, counter: 0 })
+    this.recent.raiseFloor({ ms: boundMs, counter: 0, writer: 0 })
+    const raised = this.clock.raiseBound() ?? this.#state.boundMs
     this.updateState({ boundMs: raised, synced: synced && this.synced })
   }
 
   /**
-   * Writes a client's rows, whose stamp must be the latest on this replica, and queues them for the
+   * Writes a client's rows, whose timestamp must be the latest on this replica, and queues them for the
    * other replicas. Returns the peers whose queued rows were dropped because the outbox is full.
    */
   write(rows: readonly EventualRow[]): ReadonlySet<number> {
@@ -140,7 +153,7 @@ export class RowStore {
    * Merges a block of another replica's rows by last-writer-wins. Calls `onDone` once, possibly
    * synchronously; without an error, every row has been written or is superseded.
    *
-   * A block with a damaged or foreign row is rejected entirely. Rows stamped in the future are
+   * A block with a damaged or foreign row is rejected entirely. Rows timestamped in the future are
    * skipped and cause an error, so that the sender offers them again later.
    */
   merge(block: Bytes, onDone: (error?: RegionError) => void): void {
@@ -150,28 +163,28 @@ export class RowStore {
       onDone({ reason: 'not-here' })
       return
     }
-    const rows = received.filter(({ row }) => !ahead(row.stamp.ms, context.wallMs))
+    const rows = received.filter(({ row }) => !isTooFarAhead(row.timestamp.ms, context.wallMs))
     const skipped = received.length - rows.length
     this.#mergeRows(rows, skipped === 0 ? onDone : () => {})
     if (skipped === 0) return
     context.mark('eventual.future')
     context.meter.count('plasma_flare_eventual_future_rows_total', skipped)
-    context.log.debug({ rows: skipped }, 'skipped rows stamped in the future')
+    context.log.debug({ rows: skipped }, 'skipped rows timestamped in the future')
     onDone({ reason: 'future-version' })
   }
 
-  /** Deletes rows unless they were overwritten. The caller must have held `recent` since its read. */
-  purge(rows: readonly (readonly [stored: Row, stamp: Stamp])[]): void {
+  /** Deletes rows unless they were overwritten. The caller must have pinned `recent` since its read. */
+  purge(rows: readonly (readonly [stored: Row, timestamp: HybridTimestamp])[]): void {
     const ops: StoreOp[] = []
     let bytes = 0
-    for (const [stored, stamp] of rows) {
+    for (const [stored, timestamp] of rows) {
       const latest = this.recent.get(keyToString(stored[0]))
-      if (latest !== undefined && compareStamps(latest, stamp) !== 0) continue
+      if (latest !== undefined && compareTimestamps(latest, timestamp) !== 0) continue
       ops.push({ type: 'delete', key: stored[0] })
       bytes += diskBytesOf(stored)
     }
     if (ops.length === 0) return
-    this.#context.mark('eventual.buried')
+    this.#context.mark('eventual.purged')
     this.addSize(-ops.length, -bytes)
     this.#context.write(ops)
   }
@@ -218,7 +231,7 @@ export class RowStore {
       onDone()
       return
     }
-    this.recent.hold()
+    this.recent.pin()
     const keys = undecided.map(({ stored }) => stored[0])
     this.#context.fetch(keys, (values) => {
       this.recent.release()
@@ -234,10 +247,10 @@ export class RowStore {
     })
   }
 
-  /** Returns false if the recent stamps cannot decide, so that the local row must be read. */
+  /** Returns false if the recent timestamps cannot decide, so that the local row must be read. */
   #mergeByCache(incoming: DecodedRow, ops: StoreOp[]): boolean {
     const cached = this.recent.get(incoming.name)
-    const order = compareStamps(incoming.row.stamp, cached ?? this.recent.floor)
+    const order = compareTimestamps(incoming.row.timestamp, cached ?? this.recent.floor)
     if (order > 0) this.#accept(incoming, cached !== undefined, ops)
     if (cached !== undefined) return order !== 0
     if (order > 0) this.#context.mark('eventual.blind')
@@ -246,22 +259,22 @@ export class RowStore {
 
   #mergeByValue(incoming: DecodedRow, value: Bytes | undefined, ops: StoreOp[]): void {
     const { stored, row, name } = incoming
-    // The key may have been written since it was read; then its stamp is cached.
+    // The key may have been written since it was read; then its timestamp is cached.
     const cached = this.recent.get(name)
-    if (cached !== undefined && compareStamps(row.stamp, cached) < 0) return
+    if (cached !== undefined && compareTimestamps(row.timestamp, cached) < 0) return
     const local = value && readEventualRow([stored[0], value])
     if (local !== undefined && laterRow(local, row) === local) return
     this.#accept(incoming, local !== undefined, ops)
   }
 
   #accept(incoming: DecodedRow, overwrites: boolean, ops: StoreOp[]): void {
-    this.clock.show(incoming.row.stamp)
+    this.clock.observe(incoming.row.timestamp)
     this.#put(incoming, overwrites, ops)
   }
 
   #put({ stored, row, name }: DecodedRow, overwrites: boolean, ops: StoreOp[]): void {
     ops.push({ type: 'put', key: stored[0], value: stored[1] })
-    this.recent.put(name, row.stamp)
+    this.recent.put(name, row.timestamp)
     this.writes += 1
     if (!overwrites) this.addSize(1, diskBytesOf(stored))
     const deadMs = deadSince(row)
@@ -271,9 +284,9 @@ export class RowStore {
     }
   }
 
-  /** Writes rows in one batch with the clock bound that covers their stamps. */
+  /** Writes rows in one batch with the clock bound that covers their timestamps. */
   #commit(ops: StoreOp[]): void {
-    const boundMs = this.clock.raise()
+    const boundMs = this.clock.raiseBound()
     if (boundMs !== undefined) {
       this.#state = { ...this.#state, boundMs }
       ops.push(this.stateOp())
@@ -292,18 +305,18 @@ export function convertedStateOps(
 ): readonly StoreOp[] {
   if (context.read(eventualStateKey(keys)) !== undefined) return []
   const boundMs = physicalMs(must(convertedAt, 'rows are converted before a mode switch')) + 1
-  return [putEventualState(keys, { ...founded(context.wallMs), boundMs, size: state.size })]
+  return [putEventualState(keys, { ...bootstrapState(context.wallMs), boundMs, size: state.size })]
 }
 
 /** Records that a replica may lack rows, so that it serves no clients before its first repair. */
-export const unsyncedStateOp = (keys: GroupKeys): StoreOp => putEventualState(keys, GUEST)
+export const unsyncedStateOp = (keys: GroupKeys): StoreOp => putEventualState(keys, UNSYNCED_STATE)
 
 /**
  * Hashes a replica's rows for a consistency check. It skips tombstones and rows with an expiry, which
  * replicas purge at different times. The result is valid only if nothing was written meanwhile.
  */
 export class EventualDigest {
-  readonly #hash = new MarkHash()
+  readonly #hash = new RowSetHash()
   #bytes = 0
 
   get sum(): DigestSum {
@@ -313,7 +326,7 @@ export class EventualDigest {
   add(stored: Row): void {
     const row = readEventualRow(stored)
     if (deadSince(row) !== undefined) return
-    this.#hash.add({ stamp: row.stamp, checksum: checksumIn(stored[1]) })
+    this.#hash.add({ timestamp: row.timestamp, checksum: checksumIn(stored[1]) })
     this.#bytes += diskBytesOf(stored)
   }
 }

@@ -1,7 +1,6 @@
 /**
- * JSON Web Tokens, signed and read. Whoever reads one says beforehand what it must be: its type, by whom, for whom, and
- * with which algorithms each key may be used. Of the token's own header only `kid` counts, as a name to look up; keys and
- * addresses that it brings along are not looked at.
+ * Signs and verifies JSON Web Tokens. The verifier fixes the type, issuer, audience and algorithms
+ * (RFC 8725). Only `kid` selects the key; keys and URLs in the header are ignored.
  */
 
 import {
@@ -14,10 +13,15 @@ import {
   type ProtectedHeaderParameters,
   SignJWT,
 } from 'jose'
-import { hasTwinKeys } from './twin-keys.ts'
+import { jsonMembers } from '../../../../base/json-members.ts'
+import type { AccessClaims } from '../../../../core/iam/token/claims.ts'
 
-export const TOKEN_MAX = 8_192
-/** How far the clocks of two machines may differ. */
+/** Whether valid JSON repeats a key in one object. Parsers disagree on such input. */
+export const hasDuplicateKeys = (json: string): boolean =>
+  [...jsonMembers(json)].some(({ isDuplicate }) => isDuplicate)
+
+export const MAX_TOKEN_LENGTH = 8_192
+/** The tolerated clock skew. */
 export const SKEW_SECONDS = 30
 
 export interface SigningKey {
@@ -26,7 +30,7 @@ export interface SigningKey {
   readonly algorithm: string
 }
 
-/** A public key, and the algorithms that it may be used with: never chosen by a token. */
+/** A public key and its permitted algorithms. */
 export interface VerifyingKey {
   readonly key: CryptoKey | KeyObject
   readonly algorithms: readonly string[]
@@ -36,14 +40,14 @@ export type KeyLookup = (
   kid: string,
 ) => VerifyingKey | undefined | Promise<VerifyingKey | undefined>
 
-export interface Expected {
-  /** Of `typ`; undefined: it may be absent, as in ID tokens. */
+export interface JwtChecks {
+  /** The `typ` header; undefined skips the check. */
   readonly type: string | undefined
-  /** Undefined: whoever says so is judged by who reads it. */
+  /** Undefined leaves the check to the caller. */
   readonly issuer: string | undefined
-  /** Undefined: whoever it is for. */
+  /** Undefined accepts any audience. */
   readonly audience: string | undefined
-  /** Claims without which it is none. */
+  /** Required claims. */
   readonly claims: readonly string[]
   readonly nowMs: number
   /** Skips the checks of `exp` and `nbf`. */
@@ -53,50 +57,52 @@ export interface Expected {
 export type TokenFault =
   | 'malformed'
   | 'unknown-key'
-  /** The signature is wrong, or made in a way that the key is not for. */
+  /** The signature is wrong, or its algorithm is not permitted for the key. */
   | 'forged'
   | 'expired'
-  /** Of another issuer, for another audience, of another type, or without a claim that it needs. */
-  | 'unfit'
+  /** The issuer, audience or type is wrong, or a required claim is missing. */
+  | 'invalid-claims'
 
-export type Read<T> = { readonly ok: true; readonly claims: T } | Unread
-export interface Unread {
+export type JwtResult<T> = { readonly ok: true; readonly claims: T } | JwtFailure
+export interface JwtFailure {
   readonly ok: false
   readonly fault: TokenFault
 }
 
-const unread = (fault: TokenFault): Unread => ({ ok: false, fault })
+const invalid = (fault: TokenFault): JwtFailure => ({ ok: false, fault })
 
 export function signJwt(claims: object, type: string, signer: SigningKey): Promise<string> {
   const header = { alg: signer.algorithm, typ: type, kid: signer.kid }
   return new SignJWT(claims as JWTPayload).setProtectedHeader(header).sign(signer.key)
 }
 
-/** Reads a token of this cluster or of a registered key pair. Never rejects for what a token is. */
-export async function readJwt(
+/**
+ * Verifies a token signed by this cluster or a registered key pair. Invalid tokens do not throw.
+ */
+export async function verifyOwnJwt(
   token: string,
   keyOf: KeyLookup,
-  expected: Expected,
-): Promise<Read<JWTPayload>> {
-  const kid = headerOf(token, TOKEN_MAX)?.kid
+  expected: JwtChecks,
+): Promise<JwtResult<JWTPayload>> {
+  const kid = headerOf(token, MAX_TOKEN_LENGTH)?.kid
   // The IDs of these keys are base64url thumbprints.
-  if (typeof kid !== 'string' || !/^[\w.~=+-]{1,128}$/.test(kid)) return unread('malformed')
+  if (typeof kid !== 'string' || !/^[\w.~=+-]{1,128}$/.test(kid)) return invalid('malformed')
   const found = await keyOf(kid)
-  if (found === undefined) return unread('unknown-key')
-  const read = await verifyJwt(token, found, expected)
-  if (!read.ok) return read
-  // One audience alone: a token for several is good for each of them against the others.
-  const [aud, ...others] = [read.claims.aud ?? []].flat()
-  if (aud === undefined || others.length > 0) return unread('unfit')
-  return { ok: true, claims: { ...read.claims, aud } }
+  if (found === undefined) return invalid('unknown-key')
+  const result = await verifyJwt(token, found, expected)
+  if (!result.ok) return result
+  // With several audiences, each of them could replay the token against the others.
+  const [aud, ...others] = [result.claims.aud ?? []].flat()
+  if (aud === undefined || others.length > 0) return invalid('invalid-claims')
+  return { ok: true, claims: { ...result.claims, aud } }
 }
 
 /** Checks the signature and the standard claims. */
 export async function verifyJwt(
   token: string,
   { key, algorithms }: VerifyingKey,
-  { type, issuer, audience, claims, nowMs, allowExpired }: Expected,
-): Promise<Read<JWTPayload>> {
+  { type, issuer, audience, claims, nowMs, allowExpired }: JwtChecks,
+): Promise<JwtResult<JWTPayload>> {
   try {
     const { payload } = await jwtVerify(token, key, {
       algorithms: [...algorithms],
@@ -108,9 +114,9 @@ export async function verifyJwt(
       currentDate: new Date(nowMs),
     })
     const early = typeof payload.iat === 'number' && payload.iat > nowMs / 1000 + SKEW_SECONDS
-    return early ? unread('unfit') : { ok: true, claims: payload }
+    return early ? invalid('invalid-claims') : { ok: true, claims: payload }
   } catch (error) {
-    return unread(faultOf(error))
+    return invalid(faultOf(error))
   }
 }
 
@@ -120,14 +126,14 @@ export function headerOf(token: string, maxLength: number): ProtectedHeaderParam
   const parts = token.split('.')
   if (parts.length !== 3) return undefined
   try {
-    const twins = parts.slice(0, 2).some((part) => hasTwinKeys(textIn(part)))
-    return twins ? undefined : decodeProtectedHeader(token)
+    const hasDuplicates = parts.slice(0, 2).some((part) => hasDuplicateKeys(decodeJson(part)))
+    return hasDuplicates ? undefined : decodeProtectedHeader(token)
   } catch {
     return undefined
   }
 }
 
-function textIn(part: string): string {
+function decodeJson(part: string): string {
   const text = Buffer.from(part, 'base64url').toString('utf8')
   JSON.parse(text)
   return text
@@ -135,14 +141,42 @@ function textIn(part: string): string {
 
 function faultOf(error: unknown): TokenFault {
   if (error instanceof errors.JWTExpired) return 'expired'
-  if (error instanceof errors.JWTClaimValidationFailed) return 'unfit'
+  if (error instanceof errors.JWTClaimValidationFailed) return 'invalid-claims'
   if (error instanceof errors.JWSSignatureVerificationFailed) return 'forged'
   if (error instanceof errors.JOSEAlgNotAllowed) return 'forged'
   if (error instanceof errors.JOSEError) return 'malformed'
-  // The key is of another kind than the algorithm.
+  // The key's type does not match the algorithm.
   if (error instanceof TypeError) return 'forged'
   throw error
 }
 
-/** Whether a text could be one at all. */
 export const looksLikeJwt = (text: string): boolean => text.startsWith('eyJ')
+
+const ACCESS_TOKEN_TYPE = 'at+jwt'
+export const ALGORITHM = 'EdDSA'
+const ACCESS_TOKEN_CLAIMS = ['iss', 'sub', 'aud', 'exp', 'iat', 'jti', 'client_id']
+
+/** Signs an access token (RFC 9068) with EdDSA. */
+export const signAccessToken = (claims: AccessClaims, signer: SigningKey): Promise<string> =>
+  signJwt(claims, ACCESS_TOKEN_TYPE, signer)
+
+export interface AccessTokenChecks {
+  readonly issuer: string
+  /** Undefined accepts any audience. */
+  readonly audience: string | undefined
+  readonly nowMs: number
+  readonly allowExpired?: boolean
+}
+
+export function verifyAccessToken(
+  token: string,
+  keyOf: KeyLookup,
+  expected: AccessTokenChecks,
+): Promise<JwtResult<AccessClaims>> {
+  // Only this cluster can sign these tokens, so the claims have the expected types.
+  return verifyOwnJwt(token, keyOf, {
+    ...expected,
+    type: ACCESS_TOKEN_TYPE,
+    claims: ACCESS_TOKEN_CLAIMS,
+  }) as Promise<JwtResult<AccessClaims>>
+}

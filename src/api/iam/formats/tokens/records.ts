@@ -1,6 +1,8 @@
-/** How records about tokens lie in group `system`: followed ones under `iam/`, sessions under `iam-kept/`. */
+/**
+ * The stored formats of token records in the system group. Sessions are the only ones not cached.
+ */
 
-import { FOLLOWED, KEPT } from '../../../../actors/iam/rows.ts'
+import { CACHED_RECORDS, type RowWrite, UNCACHED_RECORDS } from '../../../../actors/iam/rows.ts'
 import type { Bytes } from '../../../../base/bytes.ts'
 import { type RecordCodec, recordCodec } from '../../../../base/record-codec.ts'
 import {
@@ -13,22 +15,22 @@ import {
   struct,
   text,
 } from '../../../../base/schema.ts'
-import type { TokenChange } from '../../../../core/iam/token/records.ts'
+import type {
+  TokenChange,
+  TokenRecordKind,
+  TokenRecordTypes,
+} from '../../../../core/iam/token/records.ts'
 import type { Session } from '../../../../core/iam/token/session.ts'
 import type { PrincipalRef } from '../../../../core/iam/types.ts'
 
 const name = text(512)
-const words = text(4_096)
+const longText = text(4_096)
 const principal: Schema<PrincipalRef> = struct({
   kind: oneOf('user', 'service-account', 'group', 'federated'),
   id: name,
 })
 
-type RecordOf<Of extends TokenChange['of']> = NonNullable<
-  Extract<TokenChange, { readonly of: Of }>['now']
->
-
-const SHAPES: { readonly [Of in TokenChange['of']]: RecordCodec<RecordOf<Of>> } = {
+const CODECS: { readonly [K in TokenRecordKind]: RecordCodec<TokenRecordTypes[K]> } = {
   keyring: recordCodec(
     struct({
       roots: list(struct({ secret: name, sealed: bytes(256) }), 16),
@@ -44,9 +46,9 @@ const SHAPES: { readonly [Of in TokenChange['of']]: RecordCodec<RecordOf<Of>> } 
       principal,
       label: name,
       proof: bytes(64),
-      scope: words,
+      scope: longText,
       createdMs: count,
-      cut: count,
+      epoch: count,
       expiresMs: count,
     }),
   ),
@@ -63,33 +65,44 @@ const SHAPES: { readonly [Of in TokenChange['of']]: RecordCodec<RecordOf<Of>> } 
   cut: recordCodec(struct({ untilMs: count })),
 }
 
-export interface TokenRow {
-  readonly key: string
-  readonly value: Bytes | undefined
+/** The ID of the only key ring. */
+export const KEYRING_ID = 'cluster'
+
+export const tokenRecordKey = (of: TokenRecordKind, id: string): string =>
+  `${CACHED_RECORDS.from}${of}/${id}`
+
+export function encodeTokenChange({ of, id, record }: TokenChange): RowWrite {
+  const codec = CODECS[of] as RecordCodec<unknown>
+  return {
+    key: tokenRecordKey(of, id),
+    value: record === undefined ? undefined : codec.encode(record),
+  }
 }
 
-/** There is one. */
-export const KEYRING = 'cluster'
-
-export const keyOfToken = (of: TokenChange['of'], id: string): string =>
-  `${FOLLOWED.from}${of}/${id}`
-
-export function tokenRow({ of, id, now }: TokenChange): TokenRow {
-  const shape = SHAPES[of] as RecordCodec<unknown>
-  return { key: keyOfToken(of, id), value: now === undefined ? undefined : shape.encode(now) }
+/** Returns undefined if the row is not a token record. An undefined `value` is a deletion. */
+export function decodeTokenChange(key: string, value: Bytes | undefined): TokenChange | undefined {
+  const slash = key.indexOf('/', CACHED_RECORDS.from.length)
+  const of = key.slice(CACHED_RECORDS.from.length, slash)
+  if (slash < 0 || !Object.hasOwn(CODECS, of)) return undefined
+  const codec = CODECS[of as TokenRecordKind]
+  const record = value === undefined ? undefined : codec.decode(value)
+  return { of, id: key.slice(slash + 1), record } as TokenChange
 }
 
-/** Undefined: the row is about something else. A value that is none: it was deleted. */
-export function tokenChange(key: string, value: Bytes | undefined): TokenChange | undefined {
-  const slash = key.indexOf('/', FOLLOWED.from.length)
-  const of = key.slice(FOLLOWED.from.length, slash)
-  if (slash < 0 || !Object.hasOwn(SHAPES, of)) return undefined
-  const shape = SHAPES[of as TokenChange['of']]
-  const now = value === undefined ? undefined : shape.decode(value)
-  return { of, id: key.slice(slash + 1), now } as TokenChange
+/** Decodes one record among the rows that a transaction has read. */
+export function findTokenRecord<K extends TokenRecordKind>(
+  rows: ReadonlyMap<string, { readonly value: Bytes }>,
+  of: K,
+  id: string,
+): TokenRecordTypes[K] | undefined {
+  const row = rows.get(tokenRecordKey(of, id))
+  return row && CODECS[of].decode(row.value)
 }
 
-export const SESSIONS = { from: `${KEPT.from}session/`, to: `${KEPT.from}session0` } as const
+export const SESSIONS = {
+  from: `${UNCACHED_RECORDS.from}session/`,
+  to: `${UNCACHED_RECORDS.from}session0`,
+} as const
 
 export const sessionKey = (id: string): string => SESSIONS.from + id
 
@@ -97,12 +110,26 @@ export const sessionRecord: RecordCodec<Session> = recordCodec(
   struct({
     principal,
     client: name,
-    scope: words,
+    scope: longText,
     createdMs: count,
-    cut: count,
+    epoch: count,
     expiresMs: count,
     generation: count,
     rotatedMs: count,
     ended: optional(oneOf('revoked', 'reused')),
   }),
+)
+
+/** The row that stores the hash of the bootstrap credential. */
+export const BOOTSTRAP_KEY = `${CACHED_RECORDS.from}bootstrap/credential`
+
+export interface BootstrapRecord {
+  /** SHA-256 of the credential. */
+  readonly hash: Bytes
+  /** Unix time in milliseconds. */
+  readonly expiresMs: number
+}
+
+export const bootstrapRecord: RecordCodec<BootstrapRecord> = recordCodec(
+  struct({ hash: bytes(32), expiresMs: count }),
 )

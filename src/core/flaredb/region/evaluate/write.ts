@@ -3,14 +3,12 @@
  * commits in one phase.
  */
 
-import type { Bytes } from '../../../../base/bytes.ts'
-import type { KeyText } from '../../../chainfire/mvcc/key-text.ts'
-import { expiryOf } from '../expiry.ts'
+import type { Bytes, KeyText } from '../../../../base/bytes.ts'
 import { lockInfo } from '../lock-table.ts'
 import { newVersion, type RegionWrite } from '../rows.ts'
-import { NO_TS, physicalMs } from '../timestamps.ts'
+import { expiryOf, NO_TS, physicalMs } from '../timestamps.ts'
 import type { Lock, RegionCommand, Timestamp, WriteOp } from '../types.ts'
-import { reply, type EvalContext, NEEDS_TIMESTAMP, type Decision, NEEDS_READ } from './verdict.ts'
+import { type Decision, type EvalContext, NEEDS_READ, NEEDS_TIMESTAMP, reply } from './context.ts'
 
 type Write = Extract<RegionCommand, { op: 'write' }>
 
@@ -20,9 +18,11 @@ export function evaluateWrite(
   keyTexts: readonly KeyText[],
   context: EvalContext,
 ): Decision {
-  const known = idempotencyKeys.map((idempotencyKey) => context.sessions.lookup(idempotencyKey)).find(({ known }) => known !== 'new')
+  const known = idempotencyKeys
+    .map((key) => context.sessions.lookup(key))
+    .find(({ status }) => status !== 'new')
   if (known !== undefined) {
-    const isDuplicate = idempotencyKeys.length === 1 && known.known === 'answered'
+    const isDuplicate = idempotencyKeys.length === 1 && known.status === 'applied'
     return reply(isDuplicate ? { op: 'written', version: known.version } : { op: 'undetermined' })
   }
   if (ops.length === 0) return reply({ op: 'written', version: context.ts })
@@ -38,11 +38,14 @@ export function evaluateWrite(
     writes: ops.map((op) => writeRow(op, commitTs)),
     result: { op: 'written', version: commitTs },
     commitTs,
-    sessionResults: idempotencyKeys.map((idempotencyKey) => ({ idempotencyKey, version: commitTs })),
+    sessionResults: idempotencyKeys.map((idempotencyKey) => ({
+      idempotencyKey,
+      version: commitTs,
+    })),
   }
 }
 
-export function findLocks(keyTexts: readonly KeyText[], { locks }: EvalContext): Lock[] {
+function findLocks(keyTexts: readonly KeyText[], { locks }: EvalContext): Lock[] {
   if (locks.size === 0) return []
   const found: Lock[] = []
   for (const text of keyTexts) {

@@ -3,17 +3,101 @@
  * page.
  */
 
-import { type Bytes, EMPTY } from '../../../../base/bytes.ts'
+import { type Bytes, compareBytes, EMPTY, keyText } from '../../../../base/bytes.ts'
 import { intersect, keyAfter, type Range } from '../descriptor.ts'
-import { MAX_PAGE_BYTES, MAX_PAGE_ROWS } from '../limits.ts'
-import type { LockTable } from '../lock-table.ts'
+import { RowHash } from '../digest.ts'
+import { MAX_LOCKS_PER_REPLY, MAX_PAGE_BYTES, MAX_PAGE_ROWS } from '../limits.ts'
+import { type LockTable, lockInfo } from '../lock-table.ts'
 import { NO_ROWS, packRows } from '../packed-rows.ts'
-import type { VersionRow } from '../rows.ts'
-import type { FoundRow, QueryResult, Timestamp } from '../types.ts'
-import { type DataQuery, locksOnKeys, type RangeQuery, readableRange } from './locks.ts'
-import type { PageReader, PageRequest } from './page-reader.ts'
-import { RowHash } from './row-hash.ts'
-import { MvccScan } from './visible-scan.ts'
+import type { LockRow, VersionRow, VersionSpan } from '../rows.ts'
+import type { FoundRow, Lock, QueryResult, RegionQuery, Timestamp } from '../types.ts'
+import { MvccScan } from './mvcc-scan.ts'
+
+type LocksQuery = Extract<RegionQuery, { op: 'locks' }>
+export type DataQuery = Exclude<RegionQuery, { op: 'locks' } | { op: 'changes' }>
+type RangeQuery = Exclude<DataQuery, { op: 'get' }>
+
+/** The part of a range that can be read without meeting a blocking lock. */
+interface ReadableRange {
+  /** Undefined if the first key is blocked. */
+  readonly readable: Range | undefined
+  /** Where the caller's next page starts, or undefined if nothing blocks. */
+  readonly next: Bytes | undefined
+  /** The blocking locks, from `next` on. */
+  readonly locks: readonly Lock[]
+}
+
+/**
+ * Returns the locks that block a get: those that may commit at or below its timestamp, or all for a
+ * read of the latest values. Check when the read takes its timestamp; later locks commit above it.
+ */
+function locksOnKeys(locks: LockTable, query: Extract<DataQuery, { op: 'get' }>): Lock[] {
+  if (locks.size === 0) return []
+  const blocks = blockingPredicate(query)
+  const found: Lock[] = []
+  for (const key of query.keys) {
+    const lock = locks.get(keyText(key))
+    if (lock !== undefined && blocks(lock)) found.push(lockInfo(lock))
+    if (found.length >= MAX_LOCKS_PER_REPLY) break
+  }
+  return found
+}
+
+/** Ends a page before the first blocking lock, so that distant locks do not delay the read. */
+function readableRange(locks: LockTable, query: RangeQuery, range: Range): ReadableRange {
+  const found: Lock[] = []
+  if (locks.size > 0) {
+    const blocks = blockingPredicate(query)
+    const reverse = isReverse(query)
+    locks.walk(range, (lock) => {
+      if (blocks(lock)) found.push(lockInfo(lock))
+      if (reverse && found.length > MAX_LOCKS_PER_REPLY) found.shift()
+      return reverse || found.length < MAX_LOCKS_PER_REPLY
+    })
+  }
+  const nearest = isReverse(query) ? found.at(-1) : found[0]
+  if (nearest === undefined) return { readable: range, next: undefined, locks: [] }
+  const next = isReverse(query) ? keyAfter(nearest.key) : nearest.key
+  const remaining = isReverse(query) ? { from: next, to: range.to } : { from: range.from, to: next }
+  return { readable: isEmpty(remaining) ? undefined : remaining, next, locks: found }
+}
+
+/**
+ * Checks locks again after a read has waited for pending entries, now at the read's actual
+ * timestamp.
+ */
+export function recheckLocks(locks: LockTable, query: DataQuery, at: Timestamp, region: Range) {
+  const pinned = { ...query, at }
+  if (pinned.op === 'get') return locksOnKeys(locks, pinned)
+  const range = intersect(pinned, region)
+  return range === undefined ? [] : readableRange(locks, pinned, range).locks
+}
+
+const isReverse = (query: RangeQuery): boolean => query.op === 'scan' && query.reverse
+
+const isEmpty = ({ from, to }: Range): boolean => to.length > 0 && compareBytes(from, to) >= 0
+
+/** ScanLock: lists the locks with a start timestamp at or below `query.before`, in key order. */
+export function scanLocks(locks: LockTable, query: LocksQuery, range: Range): QueryResult {
+  const limit = Math.min(Math.max(1, query.limit), MAX_LOCKS_PER_REPLY)
+  const found: Lock[] = []
+  const to = query.to.length === 0 ? range.to : query.to
+  const complete = locks.walk({ from: query.from, to }, (lock) => {
+    if (lock.startTs <= query.before) found.push(lockInfo(lock))
+    return found.length < limit
+  })
+  const last = found.at(-1)
+  return { op: 'locks', locks: found, next: complete || !last ? undefined : keyAfter(last.key) }
+}
+
+function blockingPredicate({
+  at,
+  bypassTxns,
+}: Pick<DataQuery, 'at' | 'bypassTxns'>): (lock: LockRow) => boolean {
+  if (at === undefined) return () => true
+  const pushed = new Set<Timestamp>(bypassTxns)
+  return ({ startTs, minCommitTs }) => minCommitTs <= at && !pushed.has(startTs)
+}
 
 /** The snapshot timestamp of a read, and the time at which it evaluates expiry. */
 export interface ReadPoint {
@@ -25,7 +109,7 @@ const MAX_CONCURRENT_GETS = 32
 
 export type ReadStart =
   | { readonly type: 'reader'; readonly reader: PageReader }
-  | { readonly type: 'answer'; readonly answer: QueryResult }
+  | { readonly type: 'result'; readonly result: QueryResult }
 
 /** Starts a query, limited to the region's range. */
 export function beginRead(
@@ -43,7 +127,10 @@ export function beginRead(
   if (range === undefined) return immediate(emptyResult(query))
   const unblocked = readableRange(locks, query, range)
   if (unblocked.readable === undefined) return immediate({ op: 'locked', locks: unblocked.locks })
-  return { type: 'reader', reader: rangeReader(query, unblocked.readable, unblocked.next, readPoint) }
+  return {
+    type: 'reader',
+    reader: rangeReader(query, unblocked.readable, unblocked.next, readPoint),
+  }
 }
 
 function rangeReader(
@@ -60,7 +147,7 @@ function rangeReader(
   return new ChecksumReader(new MvccScan({ ...range, ...readPoint, ...all }), next)
 }
 
-const immediate = (answer: QueryResult): ReadStart => ({ type: 'answer', answer })
+const immediate = (result: QueryResult): ReadStart => ({ type: 'result', result })
 
 const emptyResult = ({ op }: RangeQuery): QueryResult =>
   op === 'scan'
@@ -132,7 +219,7 @@ class ChecksumReader extends RangeReader {
 /** Looks up keys concurrently until the result reaches the page size. */
 class GetReader implements PageReader {
   readonly #keys: readonly Bytes[]
-  readonly #moment: ReadPoint
+  readonly #readPoint: ReadPoint
   readonly #found: (FoundRow | undefined)[]
   readonly #scans = new Map<number, MvccScan>()
   readonly #pendingReads: number[] = []
@@ -141,7 +228,7 @@ class GetReader implements PageReader {
 
   constructor(keys: readonly Bytes[], readPoint: ReadPoint) {
     this.#keys = keys
-    this.#moment = readPoint
+    this.#readPoint = readPoint
     this.#found = new Array(keys.length)
   }
 
@@ -184,8 +271,27 @@ class GetReader implements PageReader {
     const key = this.#keys[this.#started] ?? EMPTY
     const range = { from: key, to: keyAfter(key) }
     const single = { limit: 1, reverse: false, keysOnly: false }
-    this.#scans.set(this.#started, new MvccScan({ ...range, ...this.#moment, ...single }))
+    this.#scans.set(this.#started, new MvccScan({ ...range, ...this.#readPoint, ...single }))
     this.#pendingReads.push(this.#started)
     this.#started += 1
   }
+}
+
+export interface PageRequest {
+  readonly readId: number
+  readonly span: VersionSpan
+}
+
+/**
+ * A state machine that requests pages of versions until it has a result. The caller performs the
+ * reads and checks the region's epoch between them.
+ */
+export interface PageReader {
+  /** Returns the reads to start. Call initially and after each `onRead`. */
+  nextReads(): readonly PageRequest[]
+  /** Delivers a page in the span's order. `more`: the span continues after the last row. */
+  onRead(readId: number, rows: readonly VersionRow[], more: boolean): void
+  readonly done: boolean
+  /** Valid once `done` is true. */
+  result(): QueryResult
 }

@@ -10,7 +10,7 @@ import { type NodeName, nodeName, peerId } from '../../../../../src/base/ids.ts'
 import type { OperatorStep } from '../../../../../src/core/flaredb/region/types.ts'
 import { type ActorDefinition, defineActor, handleAll } from '../../../../../src/runtime/index.ts'
 import { EVENTUAL, EventualCluster } from '../../../../support/eventual-cluster.ts'
-import { refusalOf } from '../../../../support/region-cluster.ts'
+import { rejectionOf } from '../../../../support/region-cluster.ts'
 
 const n4 = nodeName('n4')
 const NEW_PEER = peerId(13)
@@ -33,7 +33,7 @@ async function startWithThreeReplicas(): Promise<EventualCluster> {
   })
   const watchKind = (definition: ActorDefinition): ActorDefinition =>
     definition.kind === driverActor.kind ? { ...definition, create } : definition
-  const cluster = new EventualCluster({ nodes: 4, watchKind })
+  const cluster = new EventualCluster({ nodes: 4, wrapActor: watchKind })
   await cluster.found(cluster.names.slice(0, 3), EVENTUAL)
   await cluster.serving()
   await cluster.writeAt(cluster.names[0] as NodeName, rows)
@@ -65,7 +65,7 @@ test('a new replica serves and counts as caught up only after it has received al
   )
   if (cluster.peer(n4)?.status.eventual?.synced === false) {
     const early = await cluster.tryWriteAt(n4, [['early', 'x']])
-    assert.equal(refusalOf(early)?.reason, 'not-ready')
+    assert.equal(rejectionOf(early)?.reason, 'not-ready')
   }
   await cluster.until(() => progress() === 'replicate', 'n4 counts as caught up')
   assert.equal(await cluster.readAt(n4, 'key 1600'), 'value 600')

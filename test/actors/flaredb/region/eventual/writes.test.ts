@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { NodeName } from '../../../../../src/base/ids.ts'
 import { unpackRows } from '../../../../../src/core/flaredb/region/packed-rows.ts'
 import { EventualCluster } from '../../../../support/eventual-cluster.ts'
-import { put, refusalOf, scanAll } from '../../../../support/region-cluster.ts'
+import { put, rejectionOf, scanAll } from '../../../../support/region-cluster.ts'
 import { bytes, text } from '../../../../support/requests.ts'
 
 type Three = [NodeName, NodeName, NodeName]
@@ -61,7 +61,7 @@ test('a write exceeds the version that the client has read, unless that is far i
   assert.ok(next.version > ahead)
   const far = (version + (60_000n << 16n)) as typeof version
   const rejected = await cluster.tryWriteAt(n2, [['k', 'never']], { after: far })
-  assert.equal(refusalOf(rejected)?.reason, 'future-version')
+  assert.equal(rejectionOf(rejected)?.reason, 'future-version')
   await cluster.converge()
   assert.equal(await cluster.readAt(n1, 'k'), 'written')
 })
@@ -120,8 +120,8 @@ test('an eventual region rejects strong requests and stale epochs', async () => 
   const cluster = await EventualCluster.with()
   const [n1] = cluster.names as Three
   const command = { op: 'write', ops: [put('k', 'v')], idempotencyKeys: [] } as const
-  assert.equal(refusalOf(await cluster.tryWrite(n1, command))?.reason, 'eventual-namespace')
-  assert.equal(refusalOf(await cluster.tryRead(n1, scanAll))?.reason, 'eventual-namespace')
+  assert.equal(rejectionOf(await cluster.tryWrite(n1, command))?.reason, 'eventual-namespace')
+  assert.equal(rejectionOf(await cluster.tryRead(n1, scanAll))?.reason, 'eventual-namespace')
   const stale = await cluster.tryWriteAt(n1, [['k', 'v']], { version: 0 })
-  assert.equal(refusalOf(stale)?.reason, 'epoch')
+  assert.equal(rejectionOf(stale)?.reason, 'epoch')
 })

@@ -1,0 +1,360 @@
+/**
+ * Checks Raft's invariants, as numbered in docs/raft.md: RAFT-I1 to RAFT-I12 for one peer, and the
+ * safety properties R1 to R6 for a group. The checks are cheap enough to run after every step.
+ */
+
+import { must } from '../../../src/base/assert.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
+import type { PeerId } from '../../../src/base/ids.ts'
+import { isMember, isVoter, membersOf } from '../../../src/core/raft/configuration.ts'
+import type { Leadership, RaftCore } from '../../../src/core/raft/core.ts'
+import type { RaftMachine } from '../../../src/core/raft/machine.ts'
+import { majority } from '../../../src/core/raft/quorum.ts'
+import type { Configuration, Entry } from '../../../src/core/raft/types.ts'
+
+/** Returns the violated invariants of one peer, each starting with its number. */
+export function checkPeerInvariants(machine: RaftMachine): readonly string[] {
+  const violations: string[] = []
+  const check = (holds: boolean, invariant: string): void => {
+    if (!holds) violations.push(`${invariant} (peer ${machine.core.self})`)
+  }
+  checkIndexes(machine.core, check)
+  checkRole(machine.core, check)
+  checkConfigurations(machine.core, check)
+  if (machine.core.leadership) checkLeader(machine.core, machine.core.leadership, check)
+  return violations
+}
+
+type Check = (holds: boolean, invariant: string) => void
+
+function checkIndexes(core: RaftCore, check: Check): void {
+  const { log, unstable, commit, applied, applying } = core
+  check(
+    log.baseIndex <= applied && applied <= applying && applying <= commit,
+    'RAFT-I1: base <= applied <= applying <= commit',
+  )
+  check(commit <= log.lastIndex, 'RAFT-I1: commit <= last')
+  check(
+    unstable.persisted <= unstable.submitted && unstable.submitted <= log.lastIndex,
+    'RAFT-I2: persisted <= submitted <= last',
+  )
+  check(applying <= unstable.persisted, 'RAFT-I3: only persisted entries are applied')
+  check(log.lastTerm <= core.term, 'RAFT-I4: no entry has a term above the current term')
+  check(
+    log.tailFirst <= Math.min(applied, unstable.persisted) + 1,
+    'RAFT-I5: unapplied and unstable entries are in memory',
+  )
+}
+
+function checkRole(core: RaftCore, check: Check): void {
+  const leads = core.role === 'leader'
+  const campaigns = core.role === 'candidate' || core.role === 'pre-candidate'
+  check(leads === (core.leadership !== undefined), 'RAFT-I6: exactly the leader has leader state')
+  check(
+    campaigns === (core.campaign !== undefined),
+    'RAFT-I6: exactly the candidates have campaign state',
+  )
+  check(leads === (core.leader === core.self), 'RAFT-I6: exactly the leader names itself as leader')
+  const votedSelf = core.vote === core.self
+  check(!leads || votedSelf, 'RAFT-I7: a leader voted for itself in its term')
+  check(core.role !== 'candidate' || votedSelf, 'RAFT-I7: a candidate votes for itself')
+  check(
+    !leads || core.unstable.term === core.term,
+    'RAFT-I7: a leader has its term and vote on disk',
+  )
+}
+
+function checkConfigurations(core: RaftCore, check: Check): void {
+  const history = core.configurations.all
+  const pending = history.filter(({ index }) => index > core.commit).length
+  check(pending <= 1, 'RAFT-I8: at most one configuration change is uncommitted')
+  for (let i = 1; i < history.length; i++) {
+    const before = history[i - 1] as (typeof history)[number]
+    const after = history[i] as (typeof history)[number]
+    check(before.index < after.index, 'RAFT-I8: configurations ascend')
+    check(
+      quorumsIntersect(before.configuration, after.configuration),
+      'RAFT-I8: the quorums of consecutive configurations intersect',
+    )
+  }
+}
+
+/** Whether every quorum of `before` shares a voter with every quorum of `after`. */
+export function quorumsIntersect(before: Configuration, after: Configuration): boolean {
+  const halves = (c: Configuration) => [c.voters, c.outgoing].filter((half) => half.length > 0)
+  if (halves(before).length === 0) return true
+  return halves(before).some((a) =>
+    halves(after).some((b) => {
+      const union = new Set([...a, ...b]).size
+      return majority(a.length) + majority(b.length) > union
+    }),
+  )
+}
+
+function checkLeader(core: RaftCore, leadership: Leadership, check: Check): void {
+  const { log, configuration, self, config } = core
+  const others = membersOf(configuration).filter((peer) => peer !== self)
+  check(
+    others.length === leadership.progress.size &&
+      others.every((peer) => leadership.progress.has(peer)),
+    'RAFT-I9: a leader tracks the progress of exactly the other members',
+  )
+  for (const progress of leadership.progress.values()) {
+    const { match, next, inflight, sentCommit } = progress
+    check(match < next && next <= log.lastIndex + 1, 'RAFT-I10: match < next <= last + 1')
+    check(inflight <= config.maxInflight, 'RAFT-I10: inflight appends are within the limit')
+    check(sentCommit <= core.commit, 'RAFT-I10: the commit index sent is at most the commit index')
+  }
+  for (const round of leadership.reads.unconfirmed) {
+    check(
+      round.index >= leadership.noopIndex && round.index <= core.commit,
+      'RAFT-I11: reads wait at an index committed in this term',
+    )
+  }
+  check(
+    !core.quiescent || (core.commit === log.lastIndex && leadership.reads.isIdle),
+    'RAFT-I12: a quiescent leader is idle',
+  )
+  check(
+    isVoter(configuration, self) || core.configurations.current.index > core.commit,
+    'RAFT-I12: a removed leader steps down once its removal is committed',
+  )
+  check(
+    leadership.transferee === undefined || isMember(configuration, leadership.transferee),
+    'RAFT-I12: the transferee is a member',
+  )
+}
+
+/**
+ * The promises of a whole group, R1 to R6 of docs/internals/raft.md, over all its peers and all its history.
+ * `observe` after each step; the work is that of the entries which are new since the last look. A
+ * running hash per index stands for the whole log up to it, so comparing two logs is comparing two
+ * numbers.
+ */
+
+interface ObservedEntry {
+  readonly term: number
+  /** The hash of the log up to and including this entry. */
+  readonly hash: number
+}
+
+/** The last observed state of one peer. It survives restarts. */
+interface ObservedPeer {
+  /** By index, starting at the peer's log base. */
+  log: Map<number, ObservedEntry>
+  lastIndex: number
+  base: number
+  commit: number
+  term: number
+  vote: PeerId | undefined
+  leaderTerm: number
+  durableTerm: number
+  durableVote: PeerId | undefined
+}
+
+/**
+ * Checks R1 to R6 over all peers and the group's entire history. Call `observe` after each step; it
+ * examines only new entries. Logs are compared by a running hash per index.
+ */
+export class RaftSafetyChecker {
+  readonly #peers = new Map<PeerId, ObservedPeer>()
+  readonly #leaders = new Map<number, PeerId>()
+  /** The committed log, on which all peers must agree. */
+  readonly #committed = new Map<number, ObservedEntry>()
+  /** By term: the highest commit index observed in it. */
+  readonly #committedIn = new Map<number, number>()
+  /** By term and index: the hash of the log that ends there. */
+  readonly #prefixes = new Map<string, number>()
+  #violations: string[] = []
+
+  /** `base` is non-zero for a group that was created by a split. */
+  constructor(base: { readonly index: number; readonly term: number } = { index: 0, term: 0 }) {
+    if (base.index > 0) this.#prefixes.set(`${base.term} ${base.index}`, base.term)
+  }
+
+  /** Returns the violations visible at this peer, including those of its own invariants. */
+  observe(machine: RaftMachine): readonly string[] {
+    this.#violations = [...checkPeerInvariants(machine)]
+    const observed = this.#observedPeer(machine)
+    this.#checkTerms(machine, observed)
+    this.#checkLog(machine, observed)
+    this.#checkCommit(machine, observed)
+    this.#checkLeadership(machine, observed)
+    this.#forgetBelow(observed, machine.core.log.baseIndex)
+    return this.#violations
+  }
+
+  /** Checks a peer after a restart, in which it may lose only unsynced state. */
+  restarted(machine: RaftMachine): readonly string[] {
+    this.#violations = []
+    const { core } = machine
+    const observed = this.#peers.get(core.self)
+    if (observed) {
+      this.#check(core.term >= observed.durableTerm, `R6: peer ${core.self} forgot its term`)
+      const kept = core.term > observed.durableTerm || core.vote === observed.durableVote
+      this.#check(kept, `R6: peer ${core.self} forgot its vote`)
+      observed.term = core.term
+      observed.vote = core.vote
+      observed.commit = core.log.baseIndex
+      observed.leaderTerm = 0
+    }
+    return this.#violations
+  }
+
+  /** Discards a peer that starts again from scratch without ever having sent a message. */
+  forget(peer: PeerId): void {
+    this.#peers.delete(peer)
+  }
+
+  #check(holds: boolean, violation: string): void {
+    if (!holds) this.#violations.push(violation)
+  }
+
+  #observedPeer(machine: RaftMachine): ObservedPeer {
+    const { core } = machine
+    const known = this.#peers.get(core.self)
+    if (known) return known
+    const observed: ObservedPeer = {
+      log: new Map(),
+      lastIndex: core.log.baseIndex,
+      base: core.log.baseIndex,
+      commit: core.log.baseIndex,
+      term: core.term,
+      vote: core.vote,
+      leaderTerm: 0,
+      durableTerm: core.unstable.term,
+      durableVote: core.unstable.vote,
+    }
+    this.#peers.set(core.self, observed)
+    return observed
+  }
+
+  #checkTerms({ core }: RaftMachine, observed: ObservedPeer): void {
+    this.#check(core.term >= observed.term, `R6: the term of peer ${core.self} decreased`)
+    const revoted = core.term === observed.term && observed.vote !== undefined
+    this.#check(!revoted || core.vote === observed.vote, `R6: peer ${core.self} changed its vote`)
+    observed.term = core.term
+    observed.vote = core.vote
+    observed.durableTerm = core.unstable.term
+    observed.durableVote = core.unstable.vote
+  }
+
+  /** R3 (Log Matching) and R2 (Leader Append-Only). */
+  #checkLog({ core }: RaftMachine, observed: ObservedPeer): void {
+    const { log } = core
+    this.#checkBase(core, observed)
+    let agree = Math.min(observed.lastIndex, log.lastIndex)
+    while (agree > log.baseIndex && observed.log.get(agree)?.term !== log.termAt(agree)) agree--
+    this.#check(
+      agree >= observed.lastIndex || observed.leaderTerm !== core.term || core.role !== 'leader',
+      `R2: leader ${core.self} of term ${core.term} changed its own log`,
+    )
+    let { hash } = must(observed.log.get(agree), 'the observed log is complete from its base')
+    for (let index = agree + 1; index <= log.lastIndex; index++) {
+      const term = log.termAt(index) as number
+      const entry = log.get(index)
+      hash = entry ? hashEntry(hash, entry) : (this.#prefixes.get(`${term} ${index}`) ?? hash)
+      this.#checkPrefix(core.self, index, term, hash)
+      observed.log.set(index, { term, hash })
+    }
+    for (let index = log.lastIndex + 1; index <= observed.lastIndex; index++)
+      observed.log.delete(index)
+    observed.lastIndex = log.lastIndex
+  }
+
+  /**
+   * R5: a log base must be an entry that some peer had in its log. Its hash is taken from that
+   * peer.
+   */
+  #checkBase({ self, log }: RaftCore, observed: ObservedPeer): void {
+    const { baseIndex: index, baseTerm: term } = log
+    observed.lastIndex = Math.max(observed.lastIndex, index)
+    if (observed.log.get(index)?.term === term) return
+    // A snapshot replaced the earlier entries, which this peer never committed.
+    this.#forgetBelow(observed, index)
+    const hash = index === 0 ? term : this.#prefixes.get(`${term} ${index}`)
+    this.#check(
+      hash !== undefined,
+      `R5: no log contained the base of peer ${self} at index ${index}, term ${term}`,
+    )
+    observed.log.set(index, { term, hash: hash ?? term })
+  }
+
+  /** Runs last, so that entries committed and compacted in the same step are still checked. */
+  #forgetBelow(observed: ObservedPeer, base: number): void {
+    for (let index = observed.base; index < base; index++) observed.log.delete(index)
+    observed.base = base
+  }
+
+  #checkPrefix(self: PeerId, index: number, term: number, hash: number): void {
+    const key = `${term} ${index}`
+    const known = this.#prefixes.get(key)
+    if (known === undefined) this.#prefixes.set(key, hash)
+    else {
+      this.#check(
+        known === hash,
+        `R3: peer ${self} has a different log up to index ${index}, term ${term}`,
+      )
+    }
+  }
+
+  /** R5 (State Machine Safety). */
+  #checkCommit({ core }: RaftMachine, observed: ObservedPeer): void {
+    this.#check(
+      core.commit >= observed.commit,
+      `R6: the commit index of peer ${core.self} decreased`,
+    )
+    for (let index = observed.commit + 1; index <= core.commit; index++) {
+      const seen = observed.log.get(index)
+      const known = this.#committed.get(index)
+      if (!seen) continue
+      if (!known) this.#committed.set(index, seen)
+      this.#check(
+        !known || known.hash === seen.hash,
+        `R5: peer ${core.self} committed a different log up to index ${index}`,
+      )
+    }
+    observed.commit = core.commit
+    const highest = this.#committedIn.get(core.term) ?? 0
+    if (core.commit > highest) this.#committedIn.set(core.term, core.commit)
+  }
+
+  /** R1 (Election Safety) and R4 (Leader Completeness). */
+  #checkLeadership({ core }: RaftMachine, observed: ObservedPeer): void {
+    if (core.role !== 'leader' || observed.leaderTerm === core.term) return
+    observed.leaderTerm = core.term
+    const other = this.#leaders.get(core.term)
+    this.#leaders.set(core.term, core.self)
+    this.#check(
+      other === undefined || other === core.self,
+      `R1: peers ${other} and ${core.self} both led term ${core.term}`,
+    )
+    let committed = 0
+    for (const [term, index] of this.#committedIn) {
+      if (term < core.term && index > committed) committed = index
+    }
+    this.#check(core.log.lastIndex >= committed, this.#incomplete(core.self, committed))
+    const known = this.#committed.get(committed)
+    const own = observed.log.get(committed)
+    this.#check(!known || !own || known.hash === own.hash, this.#incomplete(core.self, committed))
+  }
+
+  #incomplete(self: PeerId, index: number): string {
+    return `R4: leader ${self} lacks committed entries up to index ${index}`
+  }
+}
+
+function hashEntry(before: number, entry: Entry): number {
+  let hash = mix(before, entry.term)
+  hash = mix(hash, entry.kind.length)
+  return hashBytes(hash, entry.data)
+}
+
+function hashBytes(before: number, bytes: Bytes): number {
+  let hash = before
+  for (let i = 0; i < bytes.length; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193)
+  return hash
+}
+
+const mix = (hash: number, value: number): number =>
+  Math.imul(hash ^ value, 0x9e3779b1) ^ (hash >>> 13)

@@ -1,0 +1,199 @@
+/**
+ * The part of a run that all suites share: the world, fault injection, the event loop, the
+ * operation budget and the report. A suite adds its workloads and history checkers.
+ */
+
+import type { Log } from '../../src/base/ports.ts'
+import type { Shard } from '../../src/runtime/shard.ts'
+import { Counters } from './coverage.ts'
+import { Injector, type InjectorEvents } from './faults/injector.ts'
+import type { Schedule } from './faults/schedule.ts'
+import { type Counts, type RunReport, type Violation, verdictOf } from './report.ts'
+import type { SimNode } from './world/node.ts'
+import type { RandomStream } from './world/random.ts'
+import { World } from './world/world.ts'
+
+const SHUTDOWN_TIMEOUT_US = 10_000_000
+/** Sampling the leader and testing for completion are too expensive to do after every event. */
+const EVENTS_PER_POLL = 64
+
+/** What the engine needs from a suite. */
+export interface SuiteHooks extends Pick<InjectorEvents, 'operate'> {
+  /** A node's process or one of its shards has exited. */
+  onExit(node: string, shard: number | undefined): void
+  /** Returns the node of each client call that is in flight. */
+  nodesWithCalls(): readonly string[]
+  /** Whether client calls depend on this node as a leader. */
+  isLeader(node: SimNode): boolean
+}
+
+/** A client-facing shard of a node. */
+export interface ShardTarget {
+  readonly node: string
+  readonly number: number
+  readonly shard: Shard
+}
+
+interface TimedCall {
+  readonly invokeUs: number
+  readonly returnUs: number | undefined
+}
+
+/** A suite's contribution to the report. */
+export interface HistorySummary extends Pick<Counts, 'indeterminate' | 'totals'> {
+  readonly calls: readonly TimedCall[]
+}
+
+export class Simulation {
+  readonly world: World
+  readonly injector: Injector
+  /** The violations to report. The suite adds the world's violations before it checks the history. */
+  readonly violations: Violation[] = []
+  /** The virtual times at which faults were injected. */
+  readonly faultTimesUs: number[] = []
+  readonly #schedule: Schedule
+  readonly #hooks: SuiteHooks
+  readonly #marks = new Counters()
+  readonly #faults = new Counters()
+  readonly #leadersSeen = new Set<string>()
+  #operations = 0
+  #disruptiveFaults = 0
+  #healed = false
+  #idle = false
+
+  constructor(schedule: Schedule, log: Log, hooks: SuiteHooks) {
+    this.#schedule = schedule
+    this.#hooks = hooks
+    const mark = (name: string, node: string): void => {
+      this.#marks.add(name)
+      this.injector.onMark({ mark: name, time: this.#marks.times(name) }, node)
+    }
+    this.world = new World(schedule, { onExit: hooks.onExit, mark }, log)
+    this.injector = new Injector(this.world, schedule, {
+      onFault: (kind, nodes) => this.#onFault(kind, nodes),
+      operate: (fault) => hooks.operate?.(fault),
+      setIdle: (idle) => {
+        this.#idle = idle
+      },
+    })
+  }
+
+  /** Whether the schedule has paused the workload. */
+  get isIdle(): boolean {
+    return this.#idle
+  }
+
+  /** Consumes one operation from the budget. Returns false once the workload is over. */
+  takeOperation(): boolean {
+    const { until, operations } = this.#schedule.workload
+    if (this.#healed || (until !== undefined && this.#marks.reached(until))) return false
+    return this.#operations++ < operations
+  }
+
+  /** Picks a random client-facing shard of a random running node. */
+  pickShard(random: RandomStream): ShardTarget | undefined {
+    const running = this.world.nodes.filter((node) => node.up && !node.paused)
+    if (running.length === 0) return undefined
+    const node = random.pick(running)
+    const { workers } = node.setup
+    const number = workers === 0 ? 0 : random.between(1, workers)
+    const shard = node.shards[number]
+    return shard && { node: node.name, number, shard }
+  }
+
+  /** Runs events until `done` returns true, `limitUs` is reached or an invariant is violated. */
+  async runUntil(limitUs: number, done: () => boolean): Promise<void> {
+    const { scheduler, microtasks } = this.world
+    let events = 0
+    while (scheduler.step(limitUs)) {
+      if (microtasks.drainRequested) await microtasks.drain()
+      if (this.world.hasViolation) return
+      if (++events % EVENTS_PER_POLL !== 0) continue
+      this.#recordLeader()
+      if (done()) return
+    }
+  }
+
+  /** Ends the workload and all faults. */
+  heal(): void {
+    this.#healed = true
+    this.injector.heal()
+  }
+
+  /** Stops all nodes gracefully, which flushes their lazy writes. */
+  async shutDown(): Promise<void> {
+    const { scheduler, nodes } = this.world
+    const limitUs = scheduler.nowUs + SHUTDOWN_TIMEOUT_US
+    this.injector.end()
+    for (const node of nodes) node.stop(() => {})
+    await this.runUntil(limitUs, () => nodes.every((node) => !node.up))
+    for (const node of nodes) if (node.up) this.reportLiveness(`${node.name} did not shut down`)
+  }
+
+  /** Records a liveness violation, unless another violation has already aborted the run. */
+  reportLiveness(message: string): void {
+    if (this.world.hasViolation) return
+    this.violations.push({ invariant: 'liveness', message, atUs: this.world.scheduler.nowUs })
+  }
+
+  /** Records an exception from the simulator itself. */
+  reportHarnessError(error: unknown): void {
+    const message = error instanceof Error ? (error.stack ?? error.message) : String(error)
+    this.violations.push({ invariant: 'harness', message, atUs: this.world.scheduler.nowUs })
+  }
+
+  report({ calls, indeterminate, totals }: HistorySummary): RunReport {
+    const { scheduler, nodes } = this.world
+    const verdict = verdictOf(this.violations)
+    return {
+      name: this.#schedule.name,
+      seed: this.#schedule.seed,
+      verdict,
+      hash: scheduler.hash,
+      counts: {
+        operations: calls.length,
+        completed: calls.filter((call) => call.returnUs !== undefined).length,
+        concurrentPairs: countConcurrentPairs(calls),
+        indeterminate,
+        faults: this.faultTimesUs.length,
+        disruptive: this.#disruptiveFaults,
+        leaderChanges: Math.max(0, this.#leadersSeen.size - 1),
+        totals,
+        syncs: nodes.reduce((sum, node) => sum + node.setup.disk.syncs, 0),
+        events: scheduler.events,
+        virtualMs: Math.round(scheduler.nowUs / 1000),
+      },
+      marks: this.#marks.counts(),
+      faults: this.#faults.counts(),
+      violations: this.violations,
+      traceTail: verdict === 'pass' ? [] : scheduler.recent(),
+    }
+  }
+
+  #onFault(kind: string, nodes: readonly string[]): void {
+    this.#faults.add(kind)
+    this.faultTimesUs.push(this.world.scheduler.nowUs)
+    const busy = this.#hooks.nodesWithCalls()
+    const affectsCalls = (name: string): boolean =>
+      busy.includes(name) || this.#hooks.isLeader(this.world.node(name))
+    if (busy.length > 0 && nodes.some(affectsCalls)) this.#disruptiveFaults++
+  }
+
+  #recordLeader(): void {
+    const leader = this.world.leader()
+    const term = leader && this.world.member(leader)?.raft.core.term
+    if (leader) this.#leadersSeen.add(`${leader.name} ${term}`)
+  }
+}
+
+/** A history without concurrent calls says little about linearizability. */
+function countConcurrentPairs(calls: readonly TimedCall[]): number {
+  let returnTimesUs: number[] = []
+  let pairs = 0
+  for (const call of calls.toSorted((a, b) => a.invokeUs - b.invokeUs)) {
+    returnTimesUs = returnTimesUs.filter((returnUs) => returnUs > call.invokeUs)
+    pairs += returnTimesUs.length
+    returnTimesUs.push(call.returnUs ?? call.invokeUs)
+  }
+  return pairs
+}

@@ -1,0 +1,52 @@
+/**
+ * Service options for simulated nodes: production defaults with limits scaled down for short runs.
+ */
+
+import { FLARE_OPTIONS, type FlareOptions } from '../../../src/actors/flaredb/options.ts'
+import type { AuditOptions } from '../../../src/actors/iam/audit/protocol.ts'
+import { keyBytes } from '../../../src/base/bytes.ts'
+import { sha256 } from '../../../src/base/crypto.ts'
+import type { ClusterSpec, FlareSpec } from '../faults/schedule.ts'
+
+/** A region rejects writes at this multiple of its split size. */
+const MAX_SIZE_FACTOR = 4
+
+export function flareOptions(spec: FlareSpec, cluster: ClusterSpec): FlareOptions {
+  const { compactEntries, keepEntries } = cluster
+  const { splitBytes, deadMs, keepVersionsMs, windowMs, merge, tombstonesMs } = spec
+  return {
+    ...FLARE_OPTIONS,
+    clock: { stepAfterMs: 2000, sampleLifeMs: 2000 },
+    oracle: { windowMs },
+    placement: {
+      ...FLARE_OPTIONS.placement,
+      silentMs: Math.min(3000, deadMs / 2),
+      deadMs,
+      keepVersionsMs,
+      settleMs: 1500,
+      moveTimeoutMs: 15_000,
+      merge: {
+        ...FLARE_OPTIONS.placement.merge,
+        enabled: merge,
+        bytes: splitBytes / 3,
+        cooldownMs: 2000,
+      },
+    },
+    region: {
+      ...FLARE_OPTIONS.region,
+      splitBytes,
+      maxBytes: splitBytes * MAX_SIZE_FACTOR,
+      logEntries: compactEntries,
+      keepEntries,
+      tombstoneMs: tombstonesMs || FLARE_OPTIONS.region.tombstoneMs,
+    },
+  }
+}
+
+/** Small limits, so that a short run signs many checkpoints and trims old audit records. */
+export const auditOptions = (node: string): AuditOptions => ({
+  signingSeed: sha256(keyBytes(`key of ${node}`)),
+  checkpointMs: 700,
+  checkpointRecords: 40,
+  keepBytes: 200_000,
+})

@@ -1,0 +1,444 @@
+/**
+ * Chainfire's state on disk. Row keys follow the group prefix of storage/keyspace.ts.
+ *
+ *     R | main (8) | sub (4)   consecutive versions, starting at this revision
+ *     e | lease ID (8)         a lease
+ *     a                        the applied state
+ *
+ * Versions that are written together share a row, because a row per version takes LevelDB three
+ * times as long. Each is encoded as follows, with version 0 for a tombstone:
+ *
+ *     main - row's main (4) | sub (4) | create revision (8) | version (8) | lease (8)
+ *     key length (4) | key | value length (4) | value
+ *
+ * Decoding a damaged row throws `CorruptRecord`.
+ */
+
+import { assert } from '../../base/assert.ts'
+import { ByteReader, ByteWriter } from '../../base/binary.ts'
+import { type Bytes, getUint32, getUint64, ownBytes, putBigUint64, putUint32, putUint64, keyBytes, keyText } from '../../base/bytes.ts'
+import type { GroupId } from '../../base/ids.ts'
+import { MalformedMessage } from '../../base/schema.ts'
+import type {
+  KeyValue,
+  KvMeta,
+  KvWrite,
+  LeaseRecord,
+  StoredVersion,
+  VersionWrite,
+} from '../../core/chainfire/kv/types.ts'
+import { compareRevisions, type RevisionId } from '../../core/chainfire/mvcc/key-index.ts'
+import { GroupKeys } from '../../storage/keyspace.ts'
+import {
+  allocateRecord,
+  CorruptRecord,
+  openRecord,
+  RECORD_HEADER_BYTES,
+  sealInPlace,
+  sealRecord,
+} from '../../storage/record.ts'
+import type { KeyRange, Row, StoreOp } from '../../storage/store.ts'
+
+/** The key of the row whose first version has this revision. */
+export function revisionKey(keys: GroupKeys, main: number, sub: number): Bytes {
+  const key = keys.key('R', 12)
+  putUint64(key, keys.suffixOffset, main)
+  putUint32(key, keys.suffixOffset + 8, sub)
+  return key
+}
+
+function decodeRevisionKey(keys: GroupKeys, key: Bytes): RevisionId {
+  return { main: getUint64(key, keys.suffixOffset), sub: getUint32(key, keys.suffixOffset + 8) }
+}
+
+function leaseKey(keys: GroupKeys, id: bigint): Bytes {
+  const key = keys.key('e', 8)
+  putBigUint64(key, keys.suffixOffset, BigInt.asUintN(64, id))
+  return key
+}
+
+/** The fixed part of a lease row. The owner follows, one byte per character. */
+const LEASE_BYTES = 24
+const META_BYTES = 48
+
+/** Encodes the writes of consecutive commands. The operations must be committed atomically. */
+export function kvOps(
+  keys: GroupKeys,
+  revisions: RevisionRows,
+  writes: readonly KvWrite[],
+): StoreOp[] {
+  const versions: VersionWrite[] = []
+  const others: StoreOp[] = []
+  for (const write of writes) {
+    if (write.row === 'put' || write.row === 'tombstone') versions.push(write)
+    else others.push(kvOp(keys, write))
+  }
+  return [...revisions.append(versions), ...others]
+}
+
+/** Encodes a lease or the applied state. */
+export function kvOp(keys: GroupKeys, write: Exclude<KvWrite, VersionWrite>): StoreOp {
+  switch (write.row) {
+    case 'lease':
+      return putLease(leaseKey(keys, write.lease.id), write.lease)
+    case 'lease-drop':
+      return { type: 'delete', key: leaseKey(keys, write.id) }
+    case 'meta':
+      return putMeta(keys.applied(), write.meta)
+  }
+}
+
+export function readLease(keys: GroupKeys, [key, value]: Row): LeaseRecord {
+  const payload = openRecord(key, value)
+  if (payload.length < LEASE_BYTES) throw new CorruptRecord('the lease row is too short')
+  return {
+    id: BigInt.asIntN(64, new ByteReader(key, keys.suffixOffset).uint64()),
+    ttl: getUint64(payload, 0),
+    remaining: getUint64(payload, 8),
+    granted: getUint64(payload, 16),
+    owner: keyText(payload.subarray(LEASE_BYTES)),
+  }
+}
+
+export function readMeta(keys: GroupKeys, value: Bytes): KvMeta {
+  const payload = openRecord(keys.applied(), value)
+  if (payload.length !== META_BYTES) throw new CorruptRecord('the applied state has the wrong size')
+  return {
+    appliedIndex: getUint64(payload, 0),
+    appliedTerm: getUint64(payload, 8),
+    revision: getUint64(payload, 16),
+    compactRevision: getUint64(payload, 24) - 1,
+    finishedCompactRevision: getUint64(payload, 32) - 1,
+    hash: getUint64(payload, 40),
+  }
+}
+
+function putLease(key: Bytes, lease: LeaseRecord): StoreOp {
+  const payload = new Uint8Array(LEASE_BYTES + lease.owner.length)
+  putUint64(payload, 0, lease.ttl)
+  putUint64(payload, 8, lease.remaining)
+  putUint64(payload, 16, lease.granted)
+  payload.set(keyBytes(lease.owner), LEASE_BYTES)
+  return { type: 'put', key, value: sealRecord(key, payload) }
+}
+
+/** The compact revisions can be -1, so they are stored plus one. */
+function putMeta(key: Bytes, meta: KvMeta): StoreOp {
+  const payload = new Uint8Array(META_BYTES)
+  putUint64(payload, 0, meta.appliedIndex)
+  putUint64(payload, 8, meta.appliedTerm)
+  putUint64(payload, 16, meta.revision)
+  putUint64(payload, 24, meta.compactRevision + 1)
+  putUint64(payload, 32, meta.finishedCompactRevision + 1)
+  putUint64(payload, 40, meta.hash)
+  return { type: 'put', key, value: sealRecord(key, payload) }
+}
+
+/** Size of a version without its key and value. */
+const VERSION_HEADER_BYTES = 40
+const TOMBSTONE_HEADER = new Uint8Array(24)
+const NO_VALUE = 0
+
+/** Returns the encoded size of a version. */
+const versionBytes = (write: VersionWrite): number =>
+  write.row === 'put'
+    ? VERSION_HEADER_BYTES + write.kv.key.length + write.kv.value.length
+    : VERSION_HEADER_BYTES + write.key.length
+
+/** Encodes `versions[from..to)` as the row with key `first`. No version may precede `first`. */
+function revisionsOp(
+  keys: GroupKeys,
+  first: RevisionId,
+  versions: readonly VersionWrite[],
+  from = 0,
+  to = versions.length,
+): StoreOp {
+  let bytes = 0
+  for (let i = from; i < to; i++) bytes += versionBytes(versions[i] as VersionWrite)
+  const key = revisionKey(keys, first.main, first.sub)
+  const record = allocateRecord(bytes)
+  const writer = new ByteWriter(record, RECORD_HEADER_BYTES)
+  for (let i = from; i < to; i++) writeVersion(writer, versions[i] as VersionWrite, first.main)
+  return { type: 'put', key, value: sealInPlace(key, writer.end()) }
+}
+
+/**
+ * Decodes a row. Keys and values are views of `value`. Throws `CorruptRecord` if it is damaged or
+ * missing.
+ */
+export function readRevisions(
+  keys: GroupKeys,
+  key: Bytes,
+  value: Bytes | undefined,
+): StoredVersion[] {
+  const { main } = decodeRevisionKey(keys, key)
+  if (value === undefined) throw new CorruptRecord(`the row of revision ${main} is missing`)
+  const reader = new ByteReader(openRecord(key, value))
+  const versions: StoredVersion[] = []
+  try {
+    while (reader.remaining > 0) versions.push(readVersion(reader, main))
+  } catch (error) {
+    if (!(error instanceof MalformedMessage)) throw error
+    throw new CorruptRecord(`the row of revision ${main} is malformed`)
+  }
+  return versions
+}
+
+/**
+ * Returns a copy of one version of a row. Throws `CorruptRecord` if it is missing or a tombstone.
+ */
+export function findKeyValue(
+  versions: readonly StoredVersion[],
+  { main, sub }: RevisionId,
+): KeyValue {
+  const version = versions.find(({ at }) => at.main === main && at.sub === sub)
+  if (version?.kv === undefined) throw new CorruptRecord(`version ${main}.${sub} is missing`)
+  return copyVersion(version).kv as KeyValue
+}
+
+/** Copies a version, so that keeping it does not retain its whole row. */
+export function copyVersion({ at, key: keyView, kv }: StoredVersion): StoredVersion {
+  const key = ownBytes(keyView)
+  return { at, key, kv: kv && { ...kv, key, value: ownBytes(kv.value) } }
+}
+
+function writeVersion(writer: ByteWriter, write: VersionWrite, baseRevision: number): void {
+  writer.uint32(write.at.main - baseRevision)
+  writer.uint32(write.at.sub)
+  if (write.row === 'tombstone') {
+    writer.bytes(TOMBSTONE_HEADER)
+    writer.sized(write.key)
+    writer.uint32(NO_VALUE)
+    return
+  }
+  const { kv } = write
+  writer.count(kv.createRevision)
+  writer.count(kv.version)
+  writer.uint64(kv.lease)
+  writer.sized(kv.key)
+  writer.sized(kv.value)
+}
+
+function readVersion(reader: ByteReader, baseRevision: number): StoredVersion {
+  const at = { main: baseRevision + reader.uint32(), sub: reader.uint32() }
+  const createRevision = reader.count()
+  const version = reader.count()
+  const lease = BigInt.asIntN(64, reader.uint64())
+  const key = reader.sized()
+  const value = reader.sized()
+  if (version === 0) return { at, key, kv: undefined }
+  return { at, key, kv: { key, value, createRevision, modRevision: at.main, version, lease } }
+}
+
+/** Maximum size of a row with several versions. Reading such a row takes about 50 µs. */
+const MAX_ROW_BYTES = 32 * 1024
+/** Bounds the I/O of one compaction step: even a few versions can be large. */
+const MAX_REWRITES_PER_STEP = 64
+
+/** A row that contains dead versions. */
+export interface CompactableRow {
+  /** The row's key. */
+  readonly first: RevisionId
+  /** Whether all its versions are dead. */
+  readonly dead: boolean
+}
+
+/**
+ * The in-memory index of a group's revision rows. A version is in the last row that starts at or
+ * before it. The index counts each row's dead (compacted) versions until the row is deleted or
+ * rewritten.
+ */
+export class RevisionRows {
+  readonly #keys: GroupKeys
+  /** The key of each row, ascending. */
+  #mains: number[] = []
+  #subs: number[] = []
+  /** The number of versions in each row, and how many of them are dead. */
+  #total: number[] = []
+  #dead: number[] = []
+  /** No row before this index has dead versions. */
+  #firstDirty = 0
+
+  constructor(keys: GroupKeys) {
+    this.#keys = keys
+  }
+
+  /** Indexes an existing row and returns its versions. Rows must be loaded in order. */
+  load(row: Row): readonly StoredVersion[] {
+    const versions = readRevisions(this.#keys, ...row)
+    this.#add(decodeRevisionKey(this.#keys, row[0]), versions.length)
+    return versions
+  }
+
+  /** Packs `versions`, which must be ascending, into new rows. */
+  append(versions: readonly VersionWrite[]): StoreOp[] {
+    const ops: StoreOp[] = []
+    for (let from = 0; from < versions.length; ) {
+      const { at } = versions[from] as VersionWrite
+      const to = endOfRow(versions, from)
+      this.#add(at, to - from)
+      ops.push(revisionsOp(this.#keys, at, versions, from, to))
+      from = to
+    }
+    return ops
+  }
+
+  /** Returns the key of the row that contains a version. */
+  keyOf(at: RevisionId): Bytes {
+    const row = this.#rowAt(at)
+    const { main, sub } = row < 0 ? at : this.#firstOf(row)
+    return revisionKey(this.#keys, main, sub)
+  }
+
+  /**
+   * Returns the rows of revisions `from` to `to`, inclusive. The first row may also contain earlier
+   * versions.
+   */
+  range(from: number, to: number): KeyRange {
+    return { from: this.keyOf({ main: from, sub: 0 }), to: revisionKey(this.#keys, to + 1, 0) }
+  }
+
+  /** Records that compaction removed these versions from the key index. */
+  markDead(versions: readonly RevisionId[]): void {
+    for (const at of versions) {
+      const row = this.#rowAt(at)
+      assert(row >= 0, 'every version is in a row')
+      this.#dead[row] = (this.#dead[row] as number) + 1
+      this.#firstDirty = Math.min(this.#firstDirty, row)
+    }
+  }
+
+  /** Returns the first rows with dead versions, until they contain at least `versions` versions. */
+  compactable(versions: number): readonly CompactableRow[] {
+    const rows: CompactableRow[] = []
+    let total = 0
+    let rewritten = 0
+    for (let row = this.#firstDirty; row < this.#mains.length && total < versions; row++) {
+      if (this.#dead[row] === 0) continue
+      const dead = this.#dead[row] === this.#total[row]
+      if (!dead && ++rewritten > MAX_REWRITES_PER_STEP) break
+      rows.push({ first: this.#firstOf(row), dead })
+      total += this.#total[row] as number
+    }
+    if (rows.length === 0) this.#removeEmptyRows()
+    return rows
+  }
+
+  /**
+   * Deletes the completely dead rows among `rows`, and rewrites the others without their dead
+   * versions. `values` are the stored values of those others.
+   */
+  compact(
+    rows: readonly CompactableRow[],
+    values: readonly (Bytes | undefined)[],
+    isLive: (version: StoredVersion) => boolean,
+  ): StoreOp[] {
+    let next = 0
+    return rows.map(({ first, dead }): StoreOp => {
+      const key = revisionKey(this.#keys, first.main, first.sub)
+      const live = dead ? [] : readRevisions(this.#keys, key, values[next++]).filter(isLive)
+      const row = this.#rowAt(first)
+      this.#total[row] = live.length
+      this.#dead[row] = 0
+      // `compactable` returns the first such rows, in order.
+      this.#firstDirty = row + 1
+      if (live.length === 0) return { type: 'delete', key }
+      return revisionsOp(this.#keys, first, live.map(toWrite))
+    })
+  }
+
+  #add(first: RevisionId, versions: number): void {
+    const last = this.#firstOf(this.#mains.length - 1)
+    assert(compareRevisions(last, first) < 0, 'rows must be added in order')
+    this.#mains.push(first.main)
+    this.#subs.push(first.sub)
+    this.#total.push(versions)
+    this.#dead.push(0)
+  }
+
+  #removeEmptyRows(): void {
+    const isKept = (_: number, row: number): boolean => this.#total[row] !== 0
+    this.#mains = this.#mains.filter(isKept)
+    this.#subs = this.#subs.filter(isKept)
+    this.#dead = this.#dead.filter(isKept)
+    this.#total = this.#total.filter(isKept)
+    this.#firstDirty = this.#total.length
+  }
+
+  #firstOf(row: number): RevisionId {
+    return { main: this.#mains[row] ?? 0, sub: this.#subs[row] ?? 0 }
+  }
+
+  /** Returns the index of the last row that starts at or before a version, or -1. */
+  #rowAt({ main, sub }: RevisionId): number {
+    let low = 0
+    let high = this.#mains.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      const rowMain = this.#mains[middle] as number
+      if (rowMain < main || (rowMain === main && (this.#subs[middle] as number) <= sub)) {
+        low = middle + 1
+      } else high = middle
+    }
+    return low - 1
+  }
+}
+
+/** Returns the exclusive end of the row that starts with `versions[from]`. */
+function endOfRow(versions: readonly VersionWrite[], from: number): number {
+  let to = from
+  let bytes = 0
+  do bytes += versionBytes(versions[to++] as VersionWrite)
+  while (
+    to < versions.length &&
+    bytes + versionBytes(versions[to] as VersionWrite) <= MAX_ROW_BYTES
+  )
+  return to
+}
+
+const toWrite = ({ at, key, kv }: StoredVersion): VersionWrite =>
+  kv === undefined ? { row: 'tombstone', at, key } : { row: 'put', at, kv }
+
+const decoder = new TextDecoder()
+
+/**
+ * Collects the latest values of a group's keys from its rows, for tools that read a stopped node's
+ * disk.
+ */
+export class LatestValues {
+  readonly #keys: GroupKeys
+  readonly #prefixes: readonly string[]
+  readonly #values = new Map<string, Bytes>()
+  #revision = 0
+
+  /** Only keys with one of the `prefixes` are collected. */
+  constructor(group: GroupId, prefixes: readonly string[]) {
+    this.#keys = new GroupKeys(group)
+    this.#prefixes = prefixes
+  }
+
+  /** The range whose rows must be passed to `add`, in order. */
+  get range(): KeyRange {
+    return this.#keys.section('R')
+  }
+
+  add(rows: readonly Row[]): void {
+    const versions = rows.flatMap((row) => readRevisions(this.#keys, ...row))
+    for (const { at, key: bytes, kv } of versions) {
+      this.#revision = Math.max(this.#revision, at.main)
+      const key = decoder.decode(bytes)
+      if (!this.#prefixes.some((prefix) => key.startsWith(prefix))) continue
+      if (kv === undefined) this.#values.delete(key)
+      else this.#values.set(key, ownBytes(kv.value))
+    }
+  }
+
+  /** The highest revision seen, of any key. */
+  get revision(): number {
+    return this.#revision
+  }
+
+  get values(): ReadonlyMap<string, Bytes> {
+    return this.#values
+  }
+}

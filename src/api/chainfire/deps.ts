@@ -1,0 +1,21 @@
+/** The dependencies that all etcd services share. */
+
+import type { Random } from '../../base/ports.ts'
+import type { Chainfire } from '../chainfire/router/chainfire.ts'
+import type { Gate } from '../gate/gate.ts'
+import type { TokenComponents } from '../iam/tokens/components.ts'
+import type { ClientLimits } from '../limits.ts'
+import type { LeaderMonitor } from './interceptor.ts'
+import type { Membership } from './membership.ts'
+
+export interface EtcdServiceDeps {
+  readonly chainfire: Chainfire
+  readonly membership: Membership
+  readonly random: Random
+  readonly gate: Gate
+  readonly limits: ClientLimits
+  readonly leaders: LeaderMonitor
+  readonly tokens: TokenComponents
+  /** Whether clients must authenticate. */
+  readonly authEnabled: boolean
+}

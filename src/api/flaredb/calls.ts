@@ -1,0 +1,46 @@
+/**
+ * Connects gRPC calls to the router: deadlines and traces on the way in, error statuses on the way
+ * out.
+ */
+
+import { parseTimeout } from '../../rpc/grpc/deadlines.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
+import { LEADER_HINT_REQUEST } from './formats/leader-hint.ts'
+import type { AsyncFlareRouter, Problem, ProblemReason } from './router/async-router.ts'
+import { RequestTrace } from './router/request-trace.ts'
+
+/** Reserved for sending the response, so that it arrives before the client's deadline. */
+const RESPONSE_MARGIN_MS = 100
+
+/** Returns a router that observes the call's deadline and records its trace. */
+export function routerFor(flare: AsyncFlareRouter, call: Call): AsyncFlareRouter {
+  const trace = new RequestTrace(call.fields[LEADER_HINT_REQUEST] !== undefined)
+  call.story = trace
+  const header = call.fields['grpc-timeout']
+  const timeoutMs = header === undefined ? undefined : parseTimeout(header)
+  const budgetMs =
+    timeoutMs === undefined ? undefined : Math.max(timeoutMs - RESPONSE_MARGIN_MS, timeoutMs / 2)
+  return flare.within(budgetMs ?? Number.POSITIVE_INFINITY, trace)
+}
+
+const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {
+  unavailable: Code.UNAVAILABLE,
+  undetermined: Code.UNKNOWN,
+  overloaded: Code.RESOURCE_EXHAUSTED,
+  'no-space': Code.RESOURCE_EXHAUSTED,
+  quota: Code.RESOURCE_EXHAUSTED,
+  locked: Code.ABORTED,
+  'namespace-mode': Code.FAILED_PRECONDITION,
+  'too-old': Code.OUT_OF_RANGE,
+  'not-found': Code.NOT_FOUND,
+  exists: Code.ALREADY_EXISTS,
+  invalid: Code.INVALID_ARGUMENT,
+  busy: Code.FAILED_PRECONDITION,
+}
+
+/** The message is `flaredb: REASON: explanation`. Clients parse the reason. */
+export const statusOf = ({ reason, text }: Problem): Status =>
+  new Status(CODES[reason], `flaredb: ${reason}: ${text}`)
+
+export const invalid = (text: string): Status => statusOf({ reason: 'invalid', text })

@@ -1,0 +1,190 @@
+/**
+ * Authorization rules for Chainfire's etcd API, such as `chainfire:kv:read` on `key/...`. Keys
+ * become resource IDs as Latin-1. A range request needs permission for the entire range; results
+ * are never filtered.
+ */
+
+import type { Bytes } from '../../../base/bytes.ts'
+import type { ResourceRef, Scope } from '../../../core/iam/types.ts'
+import { AuthDefinition } from '../../../rpc/proto/etcdserverpb/auth.ts'
+import { ClusterDefinition } from '../../../rpc/proto/etcdserverpb/cluster.ts'
+import {
+  type DeleteRangeRequest,
+  KVDefinition,
+  type PutRequest,
+  type RangeRequest,
+  type RequestOp,
+  type TxnRequest,
+} from '../../../rpc/proto/etcdserverpb/kv.ts'
+import { LeaseDefinition } from '../../../rpc/proto/etcdserverpb/lease.ts'
+import {
+  AlarmRequest_AlarmAction,
+  MaintenanceDefinition,
+} from '../../../rpc/proto/etcdserverpb/maintenance.ts'
+import { type WatchCreateRequest, WatchDefinition } from '../../../rpc/proto/etcdserverpb/watch.ts'
+import { ElectionDefinition } from '../../../rpc/proto/v3electionpb/v3election.ts'
+import { LockDefinition } from '../../../rpc/proto/v3lockpb/v3lock.ts'
+import {
+  ANONYMOUS,
+  AUTHENTICATED,
+  onSystem,
+  type RequiredAccess,
+  type Rule,
+  rulesFor,
+} from './rule.ts'
+
+export interface Keys {
+  readonly key: Bytes
+  readonly rangeEnd: Bytes
+}
+
+const NO_END: Bytes = new Uint8Array(0)
+export const ALL_KEYS: Keys = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) }
+
+const textOf = (bytes: Bytes): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
+
+/** In etcd a single zero byte means the first key, or a range without an end. */
+function resourceOf({ key, rangeEnd }: Keys): ResourceRef {
+  const id = key.length === 1 && key[0] === 0 ? '' : textOf(key)
+  if (rangeEnd.length === 0) return { kind: 'key', id }
+  const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0
+  return { kind: 'key', id, end: isOpen ? '' : textOf(rangeEnd) }
+}
+
+const on = (verb: string, keys: Keys): RequiredAccess => ({
+  action: `chainfire:kv:${verb}`,
+  resource: resourceOf(keys),
+})
+
+export { on as onKeys }
+
+const range = (request: RangeRequest): readonly RequiredAccess[] => [on('read', request)]
+
+export type LeaseVerb = 'grant' | 'revoke' | 'keep-alive' | 'read'
+
+export const onLease = (
+  verb: LeaseVerb,
+  id: bigint | 'any',
+  scope: Scope = {},
+): RequiredAccess => ({
+  action: `chainfire:lease:${verb}`,
+  resource: { kind: 'lease', id: String(id), ...scope },
+})
+
+/** `LeaseAccess` checks the same permission against the owner of the lease. */
+const lease = (verb: LeaseVerb, id: bigint | 'any'): readonly RequiredAccess[] => [
+  { ...onLease(verb, id), inAnyScope: true },
+]
+
+/** Returning the previous value is a read. Attaching a lease schedules a delete. */
+function put({ key, prevKv, lease: id }: PutRequest): readonly RequiredAccess[] {
+  const keys = { key, rangeEnd: NO_END }
+  const required = [on('write', keys)]
+  if (prevKv) required.push(on('read', keys))
+  if (id !== 0n) required.push(on('delete', keys), ...lease('grant', id))
+  return required
+}
+
+const watch = (request: WatchCreateRequest): readonly RequiredAccess[] =>
+  request.prevKv ? [on('watch', request), on('read', request)] : [on('watch', request)]
+
+const deleteRange = (request: DeleteRangeRequest): readonly RequiredAccess[] =>
+  request.prevKv ? [on('delete', request), on('read', request)] : [on('delete', request)]
+
+/** Either branch may run, and a comparison is a read. */
+const txn = ({ compare, success, failure }: TxnRequest): readonly RequiredAccess[] => [
+  ...compare.map((each) => on('read', each)),
+  ...[...success, ...failure].flatMap(operation),
+]
+
+function operation({ request }: RequestOp): readonly RequiredAccess[] {
+  switch (request?.$case) {
+    case 'requestRange':
+      return range(request.value)
+    case 'requestPut':
+      return put(request.value)
+    case 'requestDeleteRange':
+      return deleteRange(request.value)
+    case 'requestTxn':
+      return txn(request.value)
+    case undefined:
+      return []
+  }
+}
+
+const members = onSystem('chainfire:member:write')
+const operate = onSystem('chainfire:server:operate')
+const accounts = onSystem('chainfire:auth:write')
+const election: Rule<object> = (request) => {
+  const name = 'name' in request ? (request.name as Bytes) : NO_END
+  return name.length === 0
+    ? [on('write', ALL_KEYS)]
+    : [on('write', { key: name, rangeEnd: NO_END })]
+}
+
+export const CHAINFIRE_RULES = [
+  ...rulesFor(KVDefinition, {
+    range,
+    put,
+    deleteRange,
+    txn,
+    compact: onSystem('chainfire:server:compact'),
+  }),
+  ...rulesFor(WatchDefinition, {
+    watch: ({ requestUnion: request }) =>
+      request?.$case === 'createRequest' ? watch(request.value) : [],
+  }),
+  ...rulesFor(LeaseDefinition, {
+    leaseGrant: ({ ID }) => lease('grant', ID),
+    leaseRevoke: ({ ID }) => lease('revoke', ID),
+    leaseKeepAlive: ({ ID }) => lease('keep-alive', ID),
+    leaseTimeToLive: ({ ID }) => lease('read', ID),
+    leaseLeases: () => lease('read', 'any'),
+  }),
+  ...rulesFor(ClusterDefinition, {
+    memberAdd: members,
+    memberRemove: members,
+    memberUpdate: members,
+    memberList: AUTHENTICATED,
+    memberPromote: members,
+  }),
+  ...rulesFor(MaintenanceDefinition, {
+    // `etcdctl endpoint health` lists the alarms.
+    alarm: (request) => (request.action === AlarmRequest_AlarmAction.GET ? [] : operate(request)),
+    status: AUTHENTICATED,
+    defragment: operate,
+    hash: onSystem('chainfire:server:read'),
+    hashKV: onSystem('chainfire:server:read'),
+    snapshot: () => [on('read', ALL_KEYS)],
+    moveLeader: operate,
+    downgrade: operate,
+  }),
+  ...rulesFor(AuthDefinition, {
+    authEnable: accounts,
+    authDisable: accounts,
+    authStatus: AUTHENTICATED,
+    authenticate: ANONYMOUS,
+    userAdd: accounts,
+    userGet: accounts,
+    userList: accounts,
+    userDelete: accounts,
+    userChangePassword: accounts,
+    userGrantRole: accounts,
+    userRevokeRole: accounts,
+    roleAdd: accounts,
+    roleGet: accounts,
+    roleList: accounts,
+    roleDelete: accounts,
+    roleGrantPermission: accounts,
+    roleRevokePermission: accounts,
+  }),
+  ...rulesFor(LockDefinition, { lock: election, unlock: election }),
+  ...rulesFor(ElectionDefinition, {
+    campaign: election,
+    proclaim: election,
+    leader: election,
+    observe: election,
+    resign: election,
+  }),
+]

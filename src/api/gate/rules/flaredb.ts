@@ -1,0 +1,99 @@
+/**
+ * Authorization rules for FlareDB. Rows are authorized by namespace, such as `flare:row:read` on
+ * `namespace/orders`. Regions and stores belong to the system.
+ */
+
+import { DEFAULT_NAMESPACE } from '../../../core/flaredb/placement/namespaces.ts'
+import {
+  AdminDefinition,
+  KvCasDefinition,
+  KvDefinition,
+  KvRawDefinition,
+  TxnDefinition,
+} from '../../../rpc/proto/flaredb/v1/flaredb.ts'
+import { BULK_TIMESTAMPS_THRESHOLD } from '../../flaredb/validation.ts'
+import {
+  AUTHENTICATED,
+  onSystem,
+  type RequiredAccess,
+  type Rule,
+  rulesFor,
+  SYSTEM_RESOURCE,
+} from './rule.ts'
+
+const on = (action: string, namespace: string): RequiredAccess => ({
+  action,
+  resource: { kind: 'namespace', id: namespace || DEFAULT_NAMESPACE },
+})
+
+const rows =
+  (verb: string): Rule<{ readonly namespace: string }> =>
+  ({ namespace }) => [on(`flare:row:${verb}`, namespace)]
+
+const named =
+  (verb: string): Rule<{ readonly name: string }> =>
+  ({ name }) => [on(`flare:namespace:${verb}`, name)]
+
+const read = rows('read')
+const write = rows('write')
+const readRegions = onSystem('flare:region:read')
+const moveRegions = onSystem('flare:region:move')
+
+/** Limits protect the cluster from the owner of a namespace, so they belong to the system. */
+export const SET_LIMITS: RequiredAccess = {
+  action: 'flare:namespace:update',
+  resource: SYSTEM_RESOURCE,
+}
+
+export const FLARE_RULES = [
+  ...rulesFor(KvRawDefinition, {
+    rawPut: write,
+    rawGet: read,
+    rawScan: read,
+    rawDelete: write,
+    rawBatchGet: read,
+    rawBatchWrite: write,
+  }),
+  ...rulesFor(KvCasDefinition, { compareAndSwap: write, get: read, scan: read, delete: write }),
+  ...rulesFor(KvDefinition, {
+    get: read,
+    put: write,
+    delete: write,
+    batch: write,
+    scan: read,
+    deleteRange: write,
+    checksum: read,
+    watch: (request) => [...rows('watch')(request), ...(request.previous ? read(request) : [])],
+  }),
+  ...rulesFor(TxnDefinition, {
+    begin: AUTHENTICATED,
+    get: read,
+    scan: read,
+    commit: ({ mutations }) =>
+      [...new Set(mutations.map(({ namespace }) => namespace))].map((namespace) =>
+        on('flare:row:write', namespace),
+      ),
+  }),
+  ...rulesFor(AdminDefinition, {
+    // An empty name lists all namespaces.
+    namespaces: ({ name }) =>
+      name === '' ? onSystem('flare:namespace:read')(name) : [on('flare:namespace:read', name)],
+    createNamespace: named('create'),
+    dropNamespace: named('drop'),
+    limitNamespace: () => [SET_LIMITS],
+    getMode: ({ namespace }) => [on('flare:namespace:read', namespace)],
+    updateNamespaceMode: ({ namespace }) => [on('flare:namespace:update', namespace)],
+    listNamespaceModes: onSystem('flare:namespace:read'),
+    regions: readRegions,
+    split: moveRegions,
+    transfer: moveRegions,
+    move: moveRegions,
+    merge: moveRegions,
+    explain: readRegions,
+    digest: readRegions,
+    stores: onSystem('flare:store:read'),
+    setStore: onSystem('flare:store:update'),
+    timestamps: ({ count }) =>
+      count > BULK_TIMESTAMPS_THRESHOLD ? onSystem('flare:timestamp:reserve')(count) : [],
+  }),
+]

@@ -1,0 +1,206 @@
+/**
+ * Converts authorization requests and decisions to and from protobuf. A client-supplied context is
+ * trusted only if the caller has `iam:decision:ask`; otherwise the call's own address and time
+ * apply.
+ */
+
+import { decide } from '../../core/iam/decide.ts'
+import type { ConsideredRule, Explanation } from '../../core/iam/explain.ts'
+import { parseResource } from '../../core/iam/resource-id.ts'
+import type { HeldPermission } from '../../core/iam/reverse.ts'
+import type { Snapshot } from '../../core/iam/snapshot.ts'
+import type {
+  AuthorizationRequest,
+  Decision,
+  PrincipalRef,
+  RequestContext,
+  ResourceRef,
+  Scalar,
+} from '../../core/iam/types.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import { Status } from '../../rpc/grpc/status.ts'
+import * as wire from '../../rpc/proto/iam/v1/iam.ts'
+import { callerOf } from '../gate/gate.ts'
+import {
+  InvalidField,
+  inField,
+  mapField,
+  principalOf,
+  timeOf,
+  wireCondition,
+  wirePermission,
+  wirePrincipal,
+  wireScope,
+} from './formats/fields.ts'
+import { invalid, statusOf } from './handler-support.ts'
+import type { PolicyCache } from './state/policy-cache.ts'
+
+type Locator = Pick<PolicyCache, 'locate'>
+type Target = Pick<AuthorizationRequest, 'resource' | 'subranges'>
+type CallInfo = Pick<Call, 'caller' | 'peer'>
+
+/** Per batch. Each range is evaluated per project subrange, and there may be thousands of those. */
+const MAX_RANGES = 20
+
+/** Parses the authorization requests of one call and checks that the caller may make them. */
+export class RequestParser {
+  readonly #call: CallInfo
+  readonly #snapshot: Snapshot
+  readonly #locator: Locator
+  readonly #context: RequestContext
+
+  constructor(call: CallInfo, snapshot: Snapshot, locator: Locator) {
+    this.#call = call
+    this.#snapshot = snapshot
+    this.#locator = locator
+    this.#context = contextOf(undefined, call)
+  }
+
+  /** Throws `InvalidField`. Returns a status if the caller may not make this request. */
+  parse({
+    principal,
+    action,
+    resource,
+    context,
+  }: wire.AuthorizeRequest): AuthorizationRequest | Status {
+    const subject = subjectOfRequest(principal, this.#call)
+    const target = parseTarget(resource, this.#locator)
+    const isTrusted = this.mayQuery(target)
+    const self = isSelf(subject, this.#call)
+    if (!isTrusted && !self) return QUERY_DENIED
+    const given =
+      isTrusted && context !== undefined ? contextOf(context, this.#call) : this.#context
+    const ceiling = self ? callerOf(this.#call)?.ceiling : undefined
+    const request = { principal: subject, action, ...target, context: given }
+    return ceiling === undefined ? request : { ...request, ceiling }
+  }
+
+  parseAll(
+    field: string,
+    requests: readonly wire.AuthorizeRequest[],
+  ): readonly AuthorizationRequest[] | Status {
+    const ranges = requests.filter(({ resource }) => resource?.end !== undefined)
+    if (ranges.length > MAX_RANGES)
+      return invalid(field, `must have at most ${MAX_RANGES} requests about ranges`)
+    const parsed = mapField(field, requests, (each) => this.parse(each))
+    return parsed.find((each) => each instanceof Status) ?? (parsed as AuthorizationRequest[])
+  }
+
+  /** Whether the caller may query other principals' access to the entire resource. */
+  mayQuery({ resource, subranges }: Target): boolean {
+    const caller = callerOf(this.#call)
+    if (caller === undefined) return true
+    const { principal, ceiling } = caller
+    const base = { principal, action: 'iam:decision:ask', resource, context: this.#context }
+    const request = subranges === undefined ? base : { ...base, subranges }
+    return decide(this.#snapshot, ceiling === undefined ? request : { ...request, ceiling }).allowed
+  }
+}
+
+/** The named principal, or by default the caller. */
+export function subjectOfRequest(
+  named: wire.PrincipalRef | undefined,
+  call: CallInfo,
+): PrincipalRef {
+  const caller = callerOf(call)
+  if (named === undefined && caller !== undefined) return caller.principal
+  return inField('principal', () => principalOf(named))
+}
+
+/**
+ * Resource kinds that this cluster stores. For other kinds, the client names the org and project.
+ */
+const STORED_KINDS = new Set(['key', 'lease', 'namespace', 'system'])
+
+/** Parses a resource and resolves its owning project, as the gate does. */
+export const parseTarget = (resource: wire.ResourceRef | undefined, policy: Locator) =>
+  policy.locate(parseResource(inField('resource', () => resourceOf(resource))))
+
+function resourceOf(resource: wire.ResourceRef | undefined): ResourceRef {
+  if (resource === undefined) throw new InvalidField('', 'is required')
+  const { kind, id, orgId, projectId, ownerId, labels, attributes, end } = resource
+  // This dominates the cost of a batch, so absent fields are not allocated.
+  const ref: { -readonly [K in keyof ResourceRef]: ResourceRef[K] } = { kind, id, labels }
+  if (end !== undefined) ref.end = end
+  // Ownership comes from the policy. A caller who could claim it would learn other tenants' rules.
+  if (!STORED_KINDS.has(kind) && end === undefined) {
+    if (orgId !== '') ref.org = orgId
+    if (projectId !== '') ref.project = projectId
+  }
+  if (ownerId !== '') ref.owner = ownerId
+  if (Object.keys(attributes).length > 0) ref.attributes = scalarsOf(attributes)
+  return ref
+}
+
+const scalarsOf = (attributes: wire.ResourceRef['attributes']): Record<string, Scalar> =>
+  Object.fromEntries(
+    Object.entries(attributes).flatMap(([name, { value }]): [string, Scalar][] =>
+      value === undefined ? [] : [[name, value.value]],
+    ),
+  )
+
+export function contextOf(
+  given: wire.AuthzContext | undefined,
+  { peer }: Pick<CallInfo, 'peer'>,
+): RequestContext {
+  if (given === undefined) return { nowMs: Date.now(), sourceIp: peer.address }
+  const { sourceIp, timestamp, httpMethod, requestPath, metadata } = given
+  return {
+    nowMs: timestamp === 0n ? Date.now() : timeOf('context.timestamp', timestamp * 1000n),
+    ...(sourceIp !== '' && { sourceIp }),
+    attributes: {
+      ...metadata,
+      ...(httpMethod !== '' && { 'http-method': httpMethod }),
+      ...(requestPath !== '' && { 'request-path': requestPath }),
+    },
+  }
+}
+
+export function isSelf({ kind, id }: PrincipalRef, call: CallInfo): boolean {
+  const caller = callerOf(call)
+  return caller?.principal.kind === kind && caller.principal.id === id
+}
+
+export const QUERY_DENIED: Status = statusOf({
+  reason: 'denied',
+  text: "querying another principal's access requires iam:decision:ask on the resource",
+})
+
+export const wireDecision = (
+  decision: Decision,
+  revision = BigInt(decision.revision),
+): wire.AuthorizeResponse => ({
+  allowed: decision.allowed,
+  reason: decision.allowed ? '' : decision.reason,
+  matchedBinding: decision.rule ?? '',
+  matchedRole: decision.role ?? '',
+  revision,
+})
+
+export const wireExplanation = (explanation: Explanation): wire.ExplainResponse => ({
+  decision: wireDecision(explanation.decision),
+  considered: explanation.considered.map(wireConsideredRule),
+  changes: [...explanation.changes],
+})
+
+const wireConsideredRule = ({ principal, scope, role, missing, ...rest }: ConsideredRule) => ({
+  ...rest,
+  scope: wireScope(scope),
+  principal: principal && wirePrincipal(principal),
+  role: role ?? '',
+  missing: [...missing],
+})
+
+export const wireHeldPermission = ({
+  effect,
+  scope,
+  permission,
+  condition,
+  ...rest
+}: HeldPermission): wire.HeldPermission => ({
+  ...rest,
+  effect: effect === 'deny' ? wire.Effect.DENY : wire.Effect.ALLOW,
+  scope: wireScope(scope),
+  permission: wirePermission(permission),
+  condition: condition && wireCondition(condition),
+})

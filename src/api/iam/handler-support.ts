@@ -1,0 +1,108 @@
+/** Helpers shared by IAM's gRPC handlers. Errors have the form `iam: REASON: [FIELD: ]message`. */
+
+import { randomBytes } from 'node:crypto'
+import type { AdminNote } from '../../actors/iam/rows.ts'
+import type { Problem, ProblemReason } from '../../core/iam/outcome.ts'
+import type { ChangeOutcome, Operation } from '../../core/iam/policy/change.ts'
+import { idPrefixOf, isRecordKind, type PolicyRecord } from '../../core/iam/policy/records.ts'
+import { subjectOf } from '../../core/iam/token/claims.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
+import type * as wire from '../../rpc/proto/iam/v1/iam.ts'
+import { callerOf } from '../gate/gate.ts'
+import { toNumber } from '../limits.ts'
+import { InvalidField, inField } from './formats/fields.ts'
+import { policyRecordOf } from './formats/records.ts'
+
+const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {
+  unavailable: Code.UNAVAILABLE,
+  undetermined: Code.UNKNOWN,
+  conflict: Code.ABORTED,
+  denied: Code.PERMISSION_DENIED,
+  'too-often': Code.RESOURCE_EXHAUSTED,
+  invalid: Code.INVALID_ARGUMENT,
+  'not-found': Code.NOT_FOUND,
+  exists: Code.ALREADY_EXISTS,
+  'in-use': Code.FAILED_PRECONDITION,
+}
+
+export function statusOf({ reason, text, field }: Problem, within = ''): Status {
+  const path = [within, field ?? ''].filter((each) => each !== '').join('.')
+  return new Status(CODES[reason], `iam: ${reason}: ${path === '' ? '' : `${path}: `}${text}`)
+}
+
+export const invalid = (field: string, text: string): Status =>
+  statusOf({ reason: 'invalid', text, field })
+
+/** Runs a handler and converts `InvalidField` to a status. */
+export async function catchInvalidField<T>(handle: () => Promise<T | Status>): Promise<T | Status> {
+  try {
+    return await handle()
+  } catch (error) {
+    if (error instanceof InvalidField) return invalid(error.field, error.message)
+    throw error
+  }
+}
+
+const DEFAULT_PAGE_SIZE = 100
+const MAX_PAGE_SIZE = 1_000
+
+export interface Page {
+  readonly limit: number
+  /** The last ID of the previous page; empty for the first page. */
+  readonly after: string
+}
+
+export function pageOf(request: { readonly pageSize: number; readonly pageToken: string }): Page {
+  const { pageSize, pageToken } = request
+  if (pageSize > MAX_PAGE_SIZE)
+    throw new InvalidField('page_size', `must be at most ${MAX_PAGE_SIZE}`)
+  return { limit: pageSize === 0 ? DEFAULT_PAGE_SIZE : pageSize, after: pageToken }
+}
+
+/** Throws `InvalidField`. */
+export function parseOperation({ does }: wire.Operation): Operation {
+  switch (does?.$case) {
+    case 'create':
+      return {
+        type: 'create',
+        record: withGeneratedId(inField('create', () => policyRecordOf(does.value))),
+      }
+    case 'update': {
+      const record = inField('update', () => policyRecordOf(does.value))
+      return { type: 'update', record, revision: toNumber(does.value.revision) }
+    }
+    case 'delete': {
+      const { kind, id, revision } = does.value
+      if (!isRecordKind(kind)) throw new InvalidField('delete.kind', `unknown record kind ${kind}`)
+      return { type: 'delete', of: kind, id, revision: toNumber(revision) }
+    }
+    case undefined:
+      throw new InvalidField('does', 'must set one of create, update or delete')
+  }
+}
+
+/** Generates an ID for a binding that has none. */
+function withGeneratedId(record: PolicyRecord): PolicyRecord {
+  if (record.of !== 'binding' || record.record.id !== '') return record
+  const id = `${idPrefixOf(record.record.scope)}${randomBytes(8).toString('hex')}`
+  return { of: 'binding', record: { ...record.record, id } }
+}
+
+export const changeErrorStatus = ({
+  problem,
+  operation,
+}: Extract<ChangeOutcome, { readonly ok: false }>): Status =>
+  statusOf(problem, operation === undefined ? '' : `operations[${operation}]`)
+
+export const noteOf = (action: string, target: string, call: Call): AdminNote => {
+  const caller = callerOf(call)
+  return {
+    atMs: Date.now(),
+    actor: caller === undefined ? 'anybody' : subjectOf(caller.principal),
+    action,
+    target,
+    source: call.peer.address,
+    reason: '',
+  }
+}

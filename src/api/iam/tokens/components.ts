@@ -1,0 +1,147 @@
+/** Assembles the token components of one thread. */
+
+import type { Clock, Meter } from '../../../base/ports.ts'
+import { RECORD_DEFAULTS } from '../../../core/iam/audit/record.ts'
+import { decide } from '../../../core/iam/decide.ts'
+import { isActive } from '../../../core/iam/policy/record-source.ts'
+import { homeOf } from '../../../core/iam/policy/records.ts'
+import { FailedLogins } from '../../../core/iam/rate-limiter.ts'
+import { TokenCache } from '../../../core/iam/token/cache.ts'
+import { parseScope } from '../../../core/iam/token/scope.ts'
+import type { Bootstrap } from '../../gate/bootstrap.ts'
+import { decodeTokenChange } from '../formats/tokens/records.ts'
+import type { AuditClient } from '../state/audit-client.ts'
+import type { PolicyCache } from '../state/policy-cache.ts'
+import { TokenMinter, TokenVerifier } from './access-tokens.ts'
+import { AuditedTokenService, type TokenAuditor } from './audited-service.ts'
+import { TokenAuthenticator } from './authenticator.ts'
+import { ClientAuthenticator } from './client-authenticator.ts'
+import { Credentials } from './credentials.ts'
+import type { TokenDeps, TokenPolicy } from './deps.ts'
+import { Federation, Issuers } from './federation.ts'
+import { Keyring } from './keyring.ts'
+import { Revoker } from './revoker.ts'
+import { TokenService } from './service.ts'
+import { Sessions } from './sessions.ts'
+
+interface TokenComponentsDeps extends TokenDeps {
+  readonly recordEvent: TokenAuditor
+}
+
+export class TokenComponents {
+  readonly issuer: string
+  readonly keyring: Keyring
+  readonly credentials: Credentials
+  readonly authenticator: TokenAuthenticator
+  readonly clients: ClientAuthenticator
+  readonly federation: Federation
+  readonly issuers: Issuers
+  readonly revoker: Revoker
+  readonly service: TokenService
+  readonly #deps: TokenComponentsDeps
+  readonly #failures = new FailedLogins()
+
+  constructor(deps: TokenComponentsDeps) {
+    const keyring = new Keyring(deps)
+    const revoker = new Revoker(deps)
+    const credentials = new Credentials({ ...deps, revoker })
+    const verifier = new TokenVerifier(deps, keyring)
+    const sessions = new Sessions({ ...deps, keyring, revoker })
+    this.#deps = deps
+    this.issuer = deps.issuer
+    this.keyring = keyring
+    this.credentials = credentials
+    this.revoker = revoker
+    this.authenticator = new TokenAuthenticator({ ...deps, verifier, credentials })
+    this.clients = new ClientAuthenticator({
+      ...deps,
+      credentials,
+      authenticator: this.authenticator,
+    })
+    this.federation = new Federation(deps)
+    this.issuers = new Issuers(deps)
+    const minter = new TokenMinter(deps, keyring)
+    this.service = new TokenService({ ...deps, minter, verifier, sessions, revoker })
+  }
+
+  /** Returns the token service for a client at this address. */
+  serviceFor(source: string | undefined): AuditedTokenService {
+    const { service, clients } = this
+    return new AuditedTokenService(
+      { ...this.#deps, service, clients, failures: this.#failures },
+      source ?? '',
+    )
+  }
+}
+
+export interface NodeTokenDeps
+  extends Pick<
+    TokenDeps,
+    'clock' | 'randomBytes' | 'fetch' | 'issuer' | 'meter' | 'secrets' | 'trustDomain'
+  > {
+  readonly policy: PolicyCache
+  /** Absent with `access: open`. */
+  readonly audit: AuditClient | undefined
+  readonly bootstrap: Bootstrap
+}
+
+/** Creates the token components on top of this thread's policy cache and audit client. */
+export function createTokenComponents(deps: NodeTokenDeps): TokenComponents {
+  const { policy, clock, meter, bootstrap, audit } = deps
+  const cache = new TokenCache()
+  policy.poller.listen({
+    onReload: () => cache.startReload(),
+    onRevision: () => cache.finishReload(),
+    onRow(key, value) {
+      const change = decodeTokenChange(key, value)
+      if (change !== undefined) cache.apply(change)
+    },
+  })
+  return new TokenComponents({
+    ...deps,
+    store: policy.store,
+    cache,
+    catchUp: () => new Promise((done) => policy.poller.awaitNextPoll(done)),
+    policy: tokenPolicy(deps, cache),
+    recordEvent: createTokenAuditor(audit, clock, meter),
+    bootstrap: (credential) => bootstrap.authenticate(credential),
+  })
+}
+
+/** Successes wait until their record is durable. Denials are buffered and merged. */
+const createTokenAuditor =
+  (audit: AuditClient | undefined, clock: Clock, meter: Meter): TokenAuditor =>
+  async ({ error, ...event }) => {
+    const outcome = error === '' ? 'allowed' : 'denied'
+    const verb = event.action.slice('iam:token:'.length)
+    meter.count(`plasma_iam_tokens_total{does="${verb}",outcome="${outcome}"}`)
+    if (audit === undefined) return true
+    const atMs = clock.wallMs()
+    const times = { atMs, untilMs: atMs }
+    const kind = 'token'
+    const record = { ...RECORD_DEFAULTS, ...event, ...times, kind, outcome, reason: error } as const
+    if (error === '') return new Promise((done) => audit.recordEvent(record, done))
+    audit.recordDenied(record)
+    return true
+  }
+
+const tokenPolicy = (
+  { policy, bootstrap, clock }: NodeTokenDeps,
+  cache: TokenCache,
+): TokenPolicy => ({
+  get isFresh() {
+    return policy.snapshot !== undefined
+  },
+  isActive: (principal) =>
+    isActive(policy.records, principal) &&
+    cache.hasTrustedIssuer(principal) &&
+    bootstrap.permits(principal),
+  isAllowed({ principal, scope }, action, resource) {
+    const { snapshot } = policy
+    const located = { ...resource, ...homeOf(resource.id) }
+    const context = { nowMs: clock.wallMs() }
+    const ceiling = scope === '' ? {} : { ceiling: parseScope(scope) }
+    const request = { principal, action, resource: located, context, ...ceiling }
+    return snapshot !== undefined && decide(snapshot, request).allowed
+  },
+})

@@ -1,0 +1,54 @@
+/** The dependencies and types that the token components share. */
+
+import type { Clock, Meter, RandomBytes } from '../../../base/ports.ts'
+import { failure } from '../../../core/iam/outcome.ts'
+import type { TokenCache } from '../../../core/iam/token/cache.ts'
+import type { PrincipalRef, ResourceRef } from '../../../core/iam/types.ts'
+import type { Caller } from '../../gate/gate.ts'
+import type { RecordStore } from '../state/record-store.ts'
+import type { FetchJson } from './guarded-fetch.ts'
+
+export interface TokenDeps {
+  readonly store: RecordStore
+  readonly cache: TokenCache
+  /**
+   * Resolves once the cache has all earlier writes. It waits for a regular poll, so it adds no
+   * load.
+   */
+  readonly catchUp: () => Promise<unknown>
+  readonly policy: TokenPolicy
+  readonly clock: Clock
+  readonly randomBytes: RandomBytes
+  /** The `iss` claim of issued tokens, and their default audience. */
+  readonly issuer: string
+  /** The SPIFFE trust domain that a client certificate must have to name a principal. Undefined: any. */
+  readonly trustDomain?: string | undefined
+  /** The cluster secrets, the current one first. */
+  readonly secrets: readonly string[]
+  /** Authenticates the bootstrap credential, which is valid while no administrator exists. */
+  readonly bootstrap: (credential: string) => Caller | undefined
+  readonly meter: Meter
+
+  readonly fetch: FetchJson
+}
+
+/** A principal and the OAuth scope of its credential, which is empty if unrestricted. */
+export interface ScopedPrincipal {
+  readonly principal: PrincipalRef
+  readonly scope: string
+}
+
+/** The part of the policy that the token components use. */
+export interface TokenPolicy {
+  /** False if the policy is not loaded or is too stale. */
+  readonly isFresh: boolean
+  /** Whether the principal exists and is enabled. */
+  isActive(principal: PrincipalRef): boolean
+  /** Decides a request within the credential's scope. */
+  isAllowed(caller: ScopedPrincipal, action: string, resource: ResourceRef): boolean
+}
+
+export const STALE_POLICY = failure(
+  'unavailable',
+  "this node's copy of the policy is stale; try another node",
+)

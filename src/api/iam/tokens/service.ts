@@ -1,0 +1,233 @@
+/**
+ * Issues, refreshes, exchanges, revokes and introspects tokens for authenticated clients. The OAuth
+ * endpoints, gRPC and etcd's `Authenticate` all use it through `AuditedTokenService`.
+ */
+
+import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
+import { MalformedPolicy } from '../../../core/iam/pattern.ts'
+import {
+  type AccessClaims,
+  narrow,
+  parseSubject,
+  streamEndMs,
+  subjectOf,
+} from '../../../core/iam/token/claims.ts'
+import { isScopeWithin, parseScope } from '../../../core/iam/token/scope.ts'
+import type { PrincipalRef } from '../../../core/iam/types.ts'
+import { looksLikeRefreshToken } from '../formats/tokens/opaque-tokens.ts'
+import type { IssuedToken, TokenMinter, TokenVerifier } from './access-tokens.ts'
+import { type ScopedPrincipal, STALE_POLICY, type TokenDeps } from './deps.ts'
+import type { Revoker } from './revoker.ts'
+import type { ActiveSession, Sessions } from './sessions.ts'
+
+/** An authenticated OAuth client. */
+export interface OAuthClient extends ScopedPrincipal {
+  /** The ID of its credential. Deleting the credential revokes its tokens. */
+  readonly session: string | undefined
+  /** Unix time in milliseconds. */
+  readonly expiresMs: number
+  /** The access token that it authenticated with, if any. */
+  readonly token: string | undefined
+}
+
+export interface TokenGrant {
+  readonly access: IssuedToken
+  readonly refresh: string | undefined
+}
+
+export interface ExchangeOptions {
+  /** Empty keeps the token's scope. */
+  readonly scope: string
+  /** A principal such as `service-account/billing`, or empty for the cluster. */
+  readonly audience: string
+}
+
+export interface TokenServiceDeps extends Pick<TokenDeps, 'issuer' | 'policy'> {
+  readonly minter: TokenMinter
+  readonly verifier: TokenVerifier
+  readonly sessions: Sessions
+  readonly revoker: Revoker
+}
+
+export class TokenService {
+  readonly #deps: TokenServiceDeps
+
+  constructor(deps: TokenServiceDeps) {
+    this.#deps = deps
+  }
+
+  /** The client credentials grant. The token never exceeds the credential's scope or lifetime. */
+  async issueForClient(client: OAuthClient, requestedScope: string): Promise<Outcome<TokenGrant>> {
+    const { principal, session, expiresMs, token } = client
+    if (token !== undefined)
+      return this.exchange(client, token, { scope: requestedScope, audience: '' })
+    const scope = narrowScope(client.scope, requestedScope)
+    if (!scope.ok) return scope
+    const access = await this.#deps.minter.issue({
+      principal,
+      client: subjectOf(principal),
+      scope: scope.value,
+      session,
+      notAfter: Math.floor(expiresMs / 1000),
+      streamEndMs: expiresMs,
+    })
+    return access.ok ? success({ access: access.value, refresh: undefined }) : access
+  }
+
+  /** Starts a session for a principal that an external issuer has authenticated. */
+  async issueForFederated(
+    principal: PrincipalRef,
+    requestedScope: string,
+  ): Promise<Outcome<TokenGrant>> {
+    const { minter, policy, sessions } = this.#deps
+    const now = minter.now()
+    if (!now.ok) return now
+    const scope = narrowScope('', requestedScope)
+    if (!scope.ok) return scope
+    if (!policy.isActive(principal)) return INACTIVE_FEDERATED
+    const login = { principal, client: subjectOf(principal), scope: scope.value ?? '' }
+    const session = await sessions.begin(login, now.value)
+    return session.ok ? this.#issueForSession(session.value, scope.value) : session
+  }
+
+  async refresh(token: string, requestedScope: string): Promise<Outcome<TokenGrant>> {
+    const now = this.#deps.minter.now()
+    if (!now.ok) return now
+    const rotated = await this.#deps.sessions.rotate(token, now.value, ({ scope }) =>
+      narrowScope(scope, requestedScope),
+    )
+    if (!rotated.ok) return rotated
+    const scope = narrowScope(rotated.value.session.scope, requestedScope)
+    return scope.ok ? this.#issueForSession(rotated.value, scope.value) : scope
+  }
+
+  /**
+   * Token exchange (RFC 8693). It never widens or extends a token. Delegation needs
+   * `iam:token:act-for`.
+   */
+  async exchange(
+    client: OAuthClient,
+    token: string,
+    options: ExchangeOptions,
+  ): Promise<Outcome<TokenGrant>> {
+    const { minter, issuer, policy } = this.#deps
+    if (!policy.isFresh) return STALE_POLICY
+    const claims = await this.#verifySubjectToken(token, client)
+    const principal = claims && parseSubject(claims.sub)
+    if (claims === undefined || principal === undefined) return INVALID_SUBJECT_TOKEN
+    const self = subjectOf(client.principal)
+    const actor = self === claims.sub ? undefined : self
+    const { kind, id } = principal
+    if (actor !== undefined && !policy.isAllowed(client, ACT_FOR, { kind, id }))
+      return DELEGATION_DENIED
+    const narrowed = catchInvalidScope(() =>
+      success(narrow(claims, { scope: options.scope, actor })),
+    )
+    if (!narrowed.ok) return narrowed
+    if (!narrowed.value.ok)
+      return narrowed.value.reason === 'wider' ? SCOPE_TOO_WIDE : TOO_MANY_ACTORS
+    const { scope, act, exp } = narrowed.value
+    const access = await minter.issue({
+      principal,
+      client: self,
+      scope,
+      audience: options.audience === '' ? issuer : options.audience,
+      session: claims.sid,
+      actor: act,
+      notAfter: exp,
+      // A delegated token does not name the actor's credential, so nothing could extend its streams.
+      streamEndMs: act === undefined ? streamEndMs(claims) : undefined,
+    })
+    return access.ok ? success({ access: access.value, refresh: undefined }) : access
+  }
+
+  /** Possession of a token suffices to revoke it. An invalid token is not an error (RFC 7009). */
+  async revoke(token: string): Promise<Outcome<undefined>> {
+    const { minter, verifier, revoker, sessions } = this.#deps
+    const now = minter.now()
+    if (!now.ok) return now
+    if (looksLikeRefreshToken(token)) {
+      const id = await sessions.idOf(token, now.value)
+      if (!id.ok || id.value === undefined) return id.ok ? success(undefined) : id
+      return sessions.end(id.value, 'revoked')
+    }
+    const claims = await verifier.verifyRevocable(token)
+    return claims === undefined ? success(undefined) : revoker.revoke(claims)
+  }
+
+  /** Returns undefined if the token is invalid or the client may not inspect it (RFC 7662). */
+  async introspect(client: OAuthClient, token: string): Promise<Outcome<AccessClaims | undefined>> {
+    const { policy, verifier } = this.#deps
+    if (!policy.isFresh) return STALE_POLICY
+    const claims = await verifier.verify(token)
+    const self = subjectOf(client.principal)
+    if (claims === undefined || [claims.aud, claims.sub, claims.client_id].includes(self)) {
+      return success(claims)
+    }
+    const { kind, id } = parseSubject(claims.sub) as PrincipalRef
+    return success(policy.isAllowed(client, INTROSPECT, { kind, id }) ? claims : undefined)
+  }
+
+  /** Accepts only tokens whose audience is the cluster or the client. */
+  async #verifySubjectToken(
+    token: string,
+    { principal }: OAuthClient,
+  ): Promise<AccessClaims | undefined> {
+    const claims = await this.#deps.verifier.verify(token)
+    const isAcceptable = claims?.aud === this.#deps.issuer || claims?.aud === subjectOf(principal)
+    return isAcceptable ? claims : undefined
+  }
+
+  async #issueForSession(
+    { id, session: { principal, client, expiresMs, epoch }, token }: ActiveSession,
+    scope: string | undefined,
+  ): Promise<Outcome<TokenGrant>> {
+    const access = await this.#deps.minter.issue({
+      principal,
+      client,
+      scope,
+      session: id,
+      epoch,
+      streamEndMs: expiresMs,
+    })
+    return access.ok ? success({ access: access.value, refresh: token }) : access
+  }
+}
+
+/** Checked on the principal being impersonated. */
+const ACT_FOR = 'iam:token:act-for'
+const INTROSPECT = 'iam:token:introspect'
+
+/** Returns the requested scope if it is within the held one. Undefined means unrestricted. */
+const narrowScope = (held: string, requestedScope: string): Outcome<string | undefined> =>
+  catchInvalidScope(() => {
+    if (requestedScope === '') return success(held === '' ? undefined : held)
+    const requested = parseScope(requestedScope)
+    const isNarrower = held === '' || isScopeWithin(requested, parseScope(held))
+    return isNarrower ? success(requestedScope) : SCOPE_TOO_WIDE
+  })
+
+function catchInvalidScope<T>(read: () => Outcome<T>): Outcome<T> {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof MalformedPolicy) return failure('invalid', error.message, 'scope')
+    throw error
+  }
+}
+
+const SCOPE_TOO_WIDE = failure(
+  'invalid',
+  'the requested scope exceeds that of the credential',
+  'scope',
+)
+const INACTIVE_FEDERATED = failure('denied', 'the federated principal is not active')
+const INVALID_SUBJECT_TOKEN = failure(
+  'denied',
+  'the subject token is invalid or has another audience',
+)
+const DELEGATION_DENIED = failure(
+  'denied',
+  'acting for the subject of this token requires iam:token:act-for',
+)
+const TOO_MANY_ACTORS = failure('denied', 'the token has been delegated too many times')

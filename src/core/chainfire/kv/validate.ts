@@ -1,0 +1,148 @@
+/**
+ * Stateless validation of transactions, in etcd's order: operation limits, then each operation,
+ * then keys that are written twice.
+ */
+
+import { type KeySpan, spanContains, spanIsEmpty, spanOf } from '../mvcc/keys.ts'
+import { type KeyText, keyText } from '../../../base/bytes.ts'
+import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from './types.ts'
+
+/** A growing union of key spans with logarithmic lookup. */
+
+class KeyIntervals {
+  /** Sorted and disjoint while `#normalized` is true. */
+  #spans: KeySpan[] = []
+  #normalized = true
+
+  add(span: KeySpan): void {
+    if (spanIsEmpty(span)) return
+    this.#spans.push(span)
+    this.#normalized = false
+  }
+
+  addAll(other: KeyIntervals): void {
+    for (const span of other.#spans) this.add(span)
+  }
+
+  contains(key: KeyText): boolean {
+    if (!this.#normalized) this.#normalize()
+    let low = 0
+    let high = this.#spans.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.#spans[middle] as KeySpan).from <= key) low = middle + 1
+      else high = middle
+    }
+    const span = this.#spans[low - 1]
+    return span !== undefined && spanContains(span, key)
+  }
+
+  #normalize(): void {
+    this.#spans.sort((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : 0))
+    const merged: KeySpan[] = []
+    for (const span of this.#spans) {
+      const last = merged.at(-1)
+      if (last === undefined || (last.to !== undefined && last.to < span.from)) merged.push(span)
+      else merged[merged.length - 1] = { ...last, to: maxEnd(last.to, span.to) }
+    }
+    this.#spans = merged
+    this.#normalized = true
+  }
+}
+
+function maxEnd(a: KeyText | undefined, b: KeyText | undefined): KeyText | undefined {
+  if (a === undefined || b === undefined) return undefined
+  return a > b ? a : b
+}
+
+export type RequestError =
+  | 'empty-key'
+  | 'value-provided'
+  | 'lease-provided'
+  | 'too-many-operations'
+  | 'duplicate-key'
+
+/** `maxOps` bounds each list. Nested transactions get what the longest list leaves of it. */
+export function checkTxn(request: TxnRequest, maxOps: number): RequestError | undefined {
+  const shape = checkShape(request, maxOps)
+  if (shape !== undefined) return shape
+  for (const ops of [request.success, request.failure]) {
+    if (writeSetOf(ops) === undefined) return 'duplicate-key'
+  }
+  return undefined
+}
+
+export function checkPut(request: PutRequest): RequestError | undefined {
+  if (request.key.length === 0) return 'empty-key'
+  if (request.ignoreValue && request.value.length !== 0) return 'value-provided'
+  if (request.ignoreLease && request.lease !== 0n) return 'lease-provided'
+  return undefined
+}
+
+function checkShape(request: TxnRequest, maxOps: number): RequestError | undefined {
+  const { compare, success, failure } = request
+  const longest = Math.max(compare.length, success.length, failure.length)
+  if (longest > maxOps) return 'too-many-operations'
+  if (compare.some((each) => each.key.length === 0)) return 'empty-key'
+  for (const op of [...success, ...failure]) {
+    const error = checkOp(op, maxOps - longest)
+    if (error !== undefined) return error
+  }
+  return undefined
+}
+
+function checkOp(op: RequestOp, opsLeft: number): RequestError | undefined {
+  if (op.op === 'txn') return checkShape(op.request, opsLeft)
+  if (op.op === 'put') return checkPut(op.request)
+  return op.request.key.length === 0 ? 'empty-key' : undefined
+}
+
+interface WriteSet {
+  readonly puts: Set<KeyText>
+  readonly deletes: KeyIntervals
+}
+
+/**
+ * Collects the keys that `ops` may put or delete. Returns undefined if a put conflicts with another
+ * write.
+ */
+function writeSetOf(ops: readonly RequestOp[]): WriteSet | undefined {
+  const writes: WriteSet = { puts: new Set(), deletes: new KeyIntervals() }
+  for (const { op, request } of ops) {
+    if (op === 'delete-range') addDelete(writes, request)
+  }
+  for (const { op, request } of ops) {
+    if (op === 'txn' && !addNested(writes, request)) return undefined
+  }
+  for (const { op, request } of ops) {
+    if (op === 'put' && !addPut(writes, keyText(request.key))) return undefined
+  }
+  return writes
+}
+
+/** As in etcd, a delete without an upper bound conflicts with nothing. */
+function addDelete(writes: WriteSet, request: DeleteRangeRequest): void {
+  const span = spanOf(request.key, request.rangeEnd)
+  if (span.to !== undefined) writes.deletes.add(span)
+}
+
+function addNested(writes: WriteSet, request: TxnRequest): boolean {
+  const success = writeSetOf(request.success)
+  const failure = writeSetOf(request.failure)
+  if (success === undefined || failure === undefined) return false
+  for (const key of success.puts) if (!addPut(writes, key)) return false
+  for (const key of failure.puts) {
+    // Only one branch runs, so both may put the same key.
+    if (success.puts.has(key)) continue
+    if (!addPut(writes, key)) return false
+  }
+  writes.deletes.addAll(success.deletes)
+  writes.deletes.addAll(failure.deletes)
+  return true
+}
+
+function addPut(writes: WriteSet, key: KeyText): boolean {
+  if (writes.puts.has(key) || writes.deletes.contains(key)) return false
+  writes.puts.add(key)
+  return true
+}

@@ -1,0 +1,81 @@
+/**
+ * The timestamp allocator of the TSO, as in PD. It allocates ranges of timestamps below the end of
+ * a durable window. If cluster time stalls or goes back, the logical counter keeps advancing.
+ *
+ * Three invariants make timestamps increase across leaders:
+ * 1. Each timestamp exceeds all earlier ones of the same term.
+ * 2. No timestamp reaches the durable end of the window.
+ * 3. A term starts at or above the end of the previous window.
+ */
+
+import { assert } from '../../../base/assert.ts'
+import { composeTs, laterTs, physicalMs } from '../region/timestamps.ts'
+import { type Timestamp, timestamp } from '../region/types.ts'
+
+/** The most timestamps that one request may allocate. */
+export const MAX_TIMESTAMPS_PER_REQUEST = 1 << 20
+
+interface Window {
+  readonly term: number
+  next: Timestamp
+  /** The exclusive end of the durable window. */
+  endMs: number
+}
+
+export class TimestampAllocator {
+  readonly #windowMs: number
+  #window: Window | undefined
+
+  constructor(windowMs: number) {
+    assert(windowMs >= 100, 'the window is large enough for several maximal requests')
+    this.#windowMs = windowMs
+  }
+
+  /** The term in which it allocates timestamps, if any. */
+  get term(): number | undefined {
+    return this.#window?.term
+  }
+
+  /** Starts a term whose durable window ends at `endMs`. The previous one ended at `startMs`. */
+  startTerm(term: number, startMs: number, endMs: number): void {
+    assert(endMs > startMs, 'a new window ends after the previous one')
+    this.#window = { term, next: composeTs(startMs, 0), endMs }
+  }
+
+  /** Discards the window, because leadership was lost or the outcome of a write is unknown. */
+  endTerm(): void {
+    this.#window = undefined
+  }
+
+  /** Returns the first of `count` timestamps, or undefined if they do not fit in the window. */
+  allocate(count: number, wallMs: number): Timestamp | undefined {
+    const window = this.#window
+    assert(
+      window !== undefined && count > 0,
+      'timestamps are allocated only during a term, and at least one at a time',
+    )
+    const first = laterTs(composeTs(wallMs, 0), window.next)
+    const next = timestamp(first + BigInt(count))
+    if (next > composeTs(window.endMs, 0)) return undefined
+    window.next = next
+    return first
+  }
+
+  /** Returns the new end of the window once half of it is used. */
+  nextEnd(wallMs: number): number | undefined {
+    if (this.#window === undefined) return undefined
+    const { next, endMs } = this.#window
+    const usedMs = Math.max(wallMs, physicalMs(next))
+    return usedMs < endMs - this.#windowMs / 2 ? undefined : this.endFor(wallMs, usedMs)
+  }
+
+  /** Returns the end of a window that starts at the later of the two times. */
+  endFor(wallMs: number, startMs: number): number {
+    return Math.max(wallMs, startMs) + this.#windowMs
+  }
+
+  /** Records that a new end of the window is durable. */
+  extend(endMs: number): void {
+    if (this.#window !== undefined) this.#window.endMs = Math.max(this.#window.endMs, endMs)
+  }
+}

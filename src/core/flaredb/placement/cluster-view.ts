@@ -1,0 +1,194 @@
+/**
+ * A snapshot of store liveness and load for one scheduling round, and the selection of stores for
+ * new replicas. Operators created during the round are added to it, like PD's operator influence.
+ */
+
+import type { NodeName } from '../../../base/ids.ts'
+import type { RegionDescriptor, RegionPeer } from '../region/types.ts'
+import type { ClusterState } from './cluster-state.ts'
+import { livenessOf, storeOf } from './heartbeats.ts'
+import type { PlacementLimits } from './limits.ts'
+import type { MoveRecord, StoreRecord } from './records.ts'
+import type { RegionInfo } from './region-index.ts'
+import type { StoreLiveness } from './types.ts'
+
+/** A store's load, as it will be once the moves in progress have completed. */
+interface ProjectedLoad {
+  peers: number
+  leaders: number
+  bytes: number
+  /** The sum of its regions' scores. Replica balancing evens this out. */
+  score: number
+  /** Moves in progress to or from this store. */
+  moves: number
+}
+
+interface ViewTime {
+  readonly nowMs: number
+  /** When this placement driver became leader. */
+  readonly sinceMs: number
+}
+
+/** This many bytes weigh as much as a peer, so that both full and empty regions are spread. */
+const SCORE_BYTES = 64 * 1024 * 1024
+
+export const scoreOf = ({ bytes }: RegionInfo): number => 1 + bytes / SCORE_BYTES
+
+export class ClusterView {
+  readonly cluster: ClusterState
+  readonly limits: PlacementLimits
+  readonly #time: ViewTime
+  readonly #loads = new Map<NodeName, ProjectedLoad>()
+  /** The stores that accept new replicas, computed on first use. */
+  #available: readonly StoreRecord[] | undefined
+
+  constructor(cluster: ClusterState, limits: PlacementLimits, time: ViewTime) {
+    this.cluster = cluster
+    this.limits = limits
+    this.#time = time
+    for (const name of cluster.stores.keys()) this.load(name)
+    for (const region of cluster.regions.all()) {
+      for (const peer of region.descriptor.peers) {
+        if (storeOf(cluster, peer) === undefined) continue
+        this.#countPeer(peer.store, region, 1)
+        if (region.leader === peer.store) this.load(peer.store).leaders += 1
+      }
+    }
+    for (const move of cluster.moves.values()) this.addMove(move)
+  }
+
+  load(name: NodeName): ProjectedLoad {
+    const known = this.#loads.get(name)
+    if (known !== undefined) return known
+    const load = { peers: 0, leaders: 0, bytes: 0, score: 0, moves: 0 }
+    this.#loads.set(name, load)
+    return load
+  }
+
+  addTransfer(from: NodeName, to: NodeName): void {
+    this.load(from).leaders -= 1
+    this.load(to).leaders += 1
+  }
+
+  liveness(name: NodeName): StoreLiveness {
+    const { nowMs, sinceMs } = this.#time
+    return livenessOf(this.cluster, name, this.limits, sinceMs, nowMs)
+  }
+
+  /** Whether the leader has had time to receive heartbeats from all stores. */
+  get settled(): boolean {
+    return this.#time.nowMs - this.#time.sinceMs >= this.limits.settleMs
+  }
+
+  /** How long the region has been neither hot nor split or merged, as far as this leader knows. */
+  idleMs({ rangeChangedAtMs, hotAtMs }: RegionInfo): number {
+    const { nowMs, sinceMs } = this.#time
+    return nowMs - Math.max(rangeChangedAtMs ?? sinceMs, hotAtMs ?? sinceMs)
+  }
+
+  /** Whether the peer's store has lost its disk, was removed, or is dead. */
+  isLost(peer: RegionPeer): boolean {
+    const store = storeOf(this.cluster, peer)
+    return store === undefined || store.state === 'gone' || this.liveness(peer.store) === 'dead'
+  }
+
+  isLive(peer: RegionPeer): boolean {
+    return storeOf(this.cluster, peer) !== undefined && this.liveness(peer.store) === 'live'
+  }
+
+  /** Returns the stores that are up and live, have free space, and have no peer of the region. */
+  candidates(descriptor: RegionDescriptor | undefined): readonly StoreRecord[] {
+    this.#available ??= [...this.cluster.stores.values()].filter((store) =>
+      this.#isAvailable(store),
+    )
+    if (descriptor === undefined) return this.#available
+    return this.#available.filter(
+      ({ name }) => !descriptor.peers.some((peer) => peer.store === name),
+    )
+  }
+
+  #isAvailable({ name, state }: StoreRecord): boolean {
+    if (state !== 'up' || this.liveness(name) !== 'live') return false
+    return (this.cluster.lastHeartbeat(name)?.load.freeBytes ?? 0) >= this.limits.minFreeBytes
+  }
+
+  /** Accounts for a move as if it had completed. */
+  addMove({ region, add, remove }: MoveRecord): void {
+    const info = this.cluster.regions.get(region)
+    const leaving = info?.descriptor.peers.find(({ peer }) => peer === remove)
+    if (info !== undefined && leaving !== undefined) {
+      if (storeOf(this.cluster, leaving) !== undefined) this.#countPeer(leaving.store, info, -1)
+      this.load(leaving.store).moves += 1
+    }
+    if (info === undefined || add === undefined) return
+    this.load(add.store).moves += 1
+    const alreadyAdded = info.descriptor.peers.some(({ peer }) => peer === add.peer)
+    if (!alreadyAdded) this.#countPeer(add.store, info, 1)
+  }
+
+  #countPeer(name: NodeName, region: RegionInfo, sign: 1 | -1): void {
+    const load = this.load(name)
+    load.peers += sign
+    load.bytes += sign * region.bytes
+    load.score += sign * scoreOf(region)
+  }
+}
+
+/** Counts the labels, and thus failure domains, that two stores have in common. */
+const sharedLabels = (a: StoreRecord, b: StoreRecord): number =>
+  a.labels.filter(({ name, value }) =>
+    b.labels.some((label) => label.name === name && label.value === value),
+  ).length
+
+/** Counts the labels that a store shares with each of `others`. Lower is better isolated. */
+export const labelOverlap = (store: StoreRecord, others: readonly StoreRecord[]): number =>
+  others.reduce((sum, other) => sum + sharedLabels(store, other), 0)
+
+/** Returns the stores of a region's voters, except for peer `without` and lost data directories. */
+export function voterStores(
+  view: ClusterView,
+  { peers }: RegionDescriptor,
+  without?: number,
+): readonly StoreRecord[] {
+  return peers
+    .filter(({ peer, role }) => role === 'voter' && peer !== without)
+    .flatMap((peer) => storeOf(view.cluster, peer) ?? [])
+}
+
+/** Returns the candidate that shares the fewest labels with `others`, or else the emptiest. */
+export function bestStore(
+  view: ClusterView,
+  candidates: readonly StoreRecord[],
+  others: readonly StoreRecord[],
+): StoreRecord | undefined {
+  let best: StoreRecord | undefined
+  for (const store of candidates) {
+    if (best === undefined || isBetterStore(view, store, best, others)) best = store
+  }
+  return best
+}
+
+/** Greedily picks up to `count` stores for a new region. */
+export function pickStores(view: ClusterView, count: number): readonly StoreRecord[] {
+  const picked: StoreRecord[] = []
+  const candidates = view.candidates(undefined)
+  while (picked.length < count) {
+    const remaining = candidates.filter((store) => !picked.includes(store))
+    const next = bestStore(view, remaining, picked)
+    if (next === undefined) break
+    picked.push(next)
+  }
+  return picked
+}
+
+function isBetterStore(
+  view: ClusterView,
+  a: StoreRecord,
+  b: StoreRecord,
+  others: readonly StoreRecord[],
+): boolean {
+  const byOverlap = labelOverlap(a, others) - labelOverlap(b, others)
+  if (byOverlap !== 0) return byOverlap < 0
+  const byScore = view.load(a.name).score - view.load(b.name).score
+  return byScore === 0 ? a.name < b.name : byScore < 0
+}

@@ -1,0 +1,361 @@
+/**
+ * The scheduling rules, which correspond to PD's checkers and schedulers. Each inspects one region
+ * and either proposes an operator or explains why it does not. The first proposal wins.
+ *
+ * Checkers restore the replica count. Schedulers improve the balance: each strictly improves its
+ * own measure without worsening that of an earlier rule, so scheduling converges.
+ */
+
+import type { PeerId } from '../../../base/ids.ts'
+import type { RegionId, RegionPeer } from '../region/types.ts'
+import { bestStore, type ClusterView, labelOverlap, scoreOf, voterStores } from './cluster-view.ts'
+import { storeOf } from './heartbeats.ts'
+import { mergeObstacle } from './merge.ts'
+import type { StoreRecord } from './records.ts'
+import type { RegionInfo } from './region-index.ts'
+import { explainLocks } from './safe-point.ts'
+import type { RuleExplanation } from './types.ts'
+
+/** A proposed change to a region. A move adds a replica, removes one, or both. */
+type Operator =
+  | {
+      readonly type: 'move'
+      readonly to: StoreRecord | undefined
+      readonly remove: PeerId | undefined
+      readonly reason: string
+    }
+  | { readonly type: 'transfer'; readonly to: PeerId; readonly reason: string }
+  | { readonly type: 'merge'; readonly into: RegionId; readonly reason: string }
+
+type RuleResult = Operator | { readonly type: 'none'; readonly reason: string }
+
+interface Rule {
+  readonly name: string
+  check(region: RegionInfo, view: ClusterView): RuleResult
+}
+
+const noOperator = (reason: string): RuleResult => ({ type: 'none', reason })
+
+const votersOf = ({ descriptor }: RegionInfo): readonly RegionPeer[] =>
+  descriptor.peers.filter(({ role }) => role === 'voter')
+
+/** Removes the learner that a cancelled move left behind. */
+const strayLearners: Rule = {
+  name: 'stray-learners',
+  check({ descriptor }) {
+    const stray = descriptor.peers.find(({ role }) => role === 'learner')
+    if (stray === undefined) return noOperator('it has no stray learner')
+    const reason = `the learner on ${stray.store} belongs to no move`
+    return { type: 'move', to: undefined, remove: stray.peer, reason }
+  },
+}
+
+const replaceLost: Rule = {
+  name: 'replace-lost',
+  check(region, view) {
+    const voters = votersOf(region)
+    const lost = voters.find((peer) => view.isLost(peer))
+    if (lost === undefined) return noOperator('no replica is lost')
+    const live = voters.filter((peer) => view.isLive(peer)).length
+    const cause = describeLoss(lost, view)
+    if (live * 2 <= voters.length) {
+      return noOperator(
+        `${cause}, but a membership change needs a quorum and only ${live} of ${voters.length} voters are live`,
+      )
+    }
+    const to = bestStore(
+      view,
+      view.candidates(region.descriptor),
+      voterStores(view, region.descriptor, lost.peer),
+    )
+    if (to !== undefined) return { type: 'move', to, remove: lost.peer, reason: cause }
+    // A store that lost its disk can receive a new peer, but only after its old one is removed.
+    const emptied = view.cluster.stores.get(lost.store)
+    if (emptied !== undefined && emptied.incarnation !== lost.incarnation && voters.length > 1) {
+      return { type: 'move', to: undefined, remove: lost.peer, reason: cause }
+    }
+    return noOperator(`${cause}, but no other store can accept a replica`)
+  },
+}
+
+const drain: Rule = {
+  name: 'drain',
+  check(region, view) {
+    const { descriptor } = region
+    const leaving = votersOf(region).find(
+      (peer) => storeOf(view.cluster, peer)?.state === 'draining',
+    )
+    if (leaving === undefined) return noOperator('no replica is on a draining store')
+    const reason = `store ${leaving.store} is draining`
+    const to = bestStore(
+      view,
+      view.candidates(descriptor),
+      voterStores(view, descriptor, leaving.peer),
+    )
+    if (to === undefined) return noOperator(`${reason}, but no other store can accept a replica`)
+    return { type: 'move', to, remove: leaving.peer, reason }
+  },
+}
+
+const enoughReplicas: Rule = {
+  name: 'enough-replicas',
+  check(region, view) {
+    const voters = votersOf(region).length
+    const { replicas } = view.limits
+    if (voters === replicas) return noOperator(`it has ${voters} replicas, as configured`)
+    return voters < replicas
+      ? addReplica(region, view, voters)
+      : removeReplica(region, view, voters)
+  },
+}
+
+function addReplica({ descriptor }: RegionInfo, view: ClusterView, voters: number): RuleResult {
+  const reason = `it has ${voters} of ${view.limits.replicas} replicas`
+  const to = bestStore(view, view.candidates(descriptor), voterStores(view, descriptor))
+  if (to === undefined) return noOperator(`${reason}, but no other store can accept one`)
+  return { type: 'move', to, remove: undefined, reason }
+}
+
+/**
+ * Removes the voter that shares most labels with the others, or else the one on the fullest store.
+ */
+function removeReplica(region: RegionInfo, view: ClusterView, voters: number): RuleResult {
+  const cost = (peer: RegionPeer): readonly [number, number] => {
+    const store = storeOf(view.cluster, peer)
+    if (store === undefined) return [Number.POSITIVE_INFINITY, 0]
+    const others = voterStores(view, region.descriptor, peer.peer)
+    return [labelOverlap(store, others), view.load(peer.store).score]
+  }
+  const [surplus] = [...votersOf(region)].sort((a, b) => {
+    const [costA, costB] = [cost(a), cost(b)]
+    return costB[0] - costA[0] || costB[1] - costA[1] || a.peer - b.peer
+  })
+  const reason = `it has ${voters} replicas but needs only ${view.limits.replicas}`
+  return { type: 'move', to: undefined, remove: surplus?.peer, reason }
+}
+
+function describeLoss(peer: RegionPeer, view: ClusterView): string {
+  const store = view.cluster.stores.get(peer.store)
+  if (store === undefined) return `store ${peer.store} is unknown`
+  if (store.incarnation !== peer.incarnation) return `store ${peer.store} lost its disk`
+  if (store.state === 'gone') return `store ${peer.store} was removed`
+  return `store ${peer.store} has sent no heartbeat for ${Math.round(view.limits.deadMs / 60_000)} minutes`
+}
+
+const allLive = ({ descriptor }: RegionInfo, view: ClusterView): boolean =>
+  descriptor.peers.every((peer) => view.isLive(peer))
+
+const NOT_ALL_LIVE = 'not all of its replicas are live'
+
+/** Spreads a region's replicas over failure domains. */
+const spread: Rule = {
+  name: 'spread',
+  check(region, view) {
+    if (!allLive(region, view)) return noOperator(NOT_ALL_LIVE)
+    const { descriptor } = region
+    for (const peer of descriptor.peers) {
+      const store = storeOf(view.cluster, peer)
+      if (store === undefined) continue
+      const others = voterStores(view, descriptor, peer.peer)
+      const current = labelOverlap(store, others)
+      const to = current === 0 ? undefined : bestStore(view, view.candidates(descriptor), others)
+      if (to === undefined) continue
+      const proposed = labelOverlap(to, others)
+      if (proposed >= current) continue
+      const reason = `${peer.store} shares ${current} labels with the other replicas, ${to.name} ${proposed}`
+      return { type: 'move', to, remove: peer.peer, reason }
+    }
+    return noOperator('no store shares fewer labels with the other replicas')
+  },
+}
+
+/**
+ * The minimum gain in score. A move copies the region, so it must outweigh normal size
+ * fluctuations.
+ */
+const MIN_SCORE_GAIN = 0.5
+
+/** Moves a replica only if its store stays fuller than the target, so that no move is reversed. */
+const balanceReplicas: Rule = {
+  name: 'balance-replicas',
+  check(region, view) {
+    if (!allLive(region, view)) return noOperator(NOT_ALL_LIVE)
+    const { descriptor } = region
+    const score = scoreOf(region)
+    const byScore = [...descriptor.peers].sort((a, b) => storeScore(b, view) - storeScore(a, view))
+    for (const peer of byScore) {
+      const store = storeOf(view.cluster, peer)
+      if (store === undefined) continue
+      const others = voterStores(view, descriptor, peer.peer)
+      const candidates = view
+        .candidates(descriptor)
+        .filter((candidate) => labelOverlap(candidate, others) <= labelOverlap(store, others))
+        .filter(
+          ({ name }) => storeScore(peer, view) - view.load(name).score > score + MIN_SCORE_GAIN,
+        )
+      const to = bestStore(view, candidates, others)
+      if (to === undefined) continue
+      const reason = `${peer.store} has score ${formatScore(storeScore(peer, view))}, ${to.name} ${formatScore(view.load(to.name).score)}`
+      return { type: 'move', to, remove: peer.peer, reason }
+    }
+    return noOperator('no store has a low enough score to receive this region')
+  },
+}
+
+/** Evens out the number of leaders per store, and evicts leaders from draining stores. */
+const balanceLeaders: Rule = {
+  name: 'balance-leaders',
+  check(region, view) {
+    const { descriptor, leader } = region
+    if (leader === undefined) return noOperator('its leader is unknown')
+    const [to] = descriptor.peers
+      .filter((peer) => peer.role === 'voter' && peer.store !== leader && canLead(peer, view))
+      .sort((a, b) => leaderCount(a, view) - leaderCount(b, view) || a.peer - b.peer)
+    if (to === undefined) return noOperator('no other replica is eligible to lead')
+    const [from, target] = [view.load(leader).leaders, leaderCount(to, view)]
+    if (view.cluster.stores.get(leader)?.state === 'draining') {
+      return { type: 'transfer', to: to.peer, reason: `store ${leader} is draining` }
+    }
+    const reason = `${leader} leads ${from} regions, ${to.store} ${target}`
+    return from - target < 2 ? noOperator(reason) : { type: 'transfer', to: to.peer, reason }
+  },
+}
+
+const canLead = (peer: RegionPeer, view: ClusterView): boolean =>
+  view.isLive(peer) && storeOf(view.cluster, peer)?.state === 'up'
+
+const leaderCount = (peer: RegionPeer, view: ClusterView): number => view.load(peer.store).leaders
+
+const storeScore = (peer: RegionPeer, view: ClusterView): number => view.load(peer.store).score
+
+const formatScore = (score: number): string => `${Math.round(score * 10) / 10}`
+
+/** Merges a small, idle region into an adjacent one. */
+const merge: Rule = {
+  name: 'merge',
+  check(region, view) {
+    const { enabled, maxConcurrent } = view.limits.merge
+    if (!enabled) return noOperator('automatic merging is disabled (flare.merge)')
+    const obstacle = checkMergeable(region, view)
+    if (obstacle !== undefined) return noOperator(obstacle)
+    const active = [...view.cluster.merges.values()].filter(({ cleanup }) => cleanup === undefined)
+    if (active.length >= maxConcurrent)
+      return noOperator(`${maxConcurrent} merges are already in progress`)
+    return (
+      proposeMerge(region, view) ??
+      noOperator('no adjacent region is small, idle and at least as large')
+    )
+  },
+}
+
+function proposeMerge(region: RegionInfo, view: ClusterView): RuleResult | undefined {
+  for (const target of view.cluster.regions.adjacent(region.descriptor)) {
+    if (!isSmaller(region, target) || checkMergeable(target, view) !== undefined) continue
+    if (mergeObstacle(region, target, view) !== undefined) continue
+    const { id } = target.descriptor
+    return { type: 'merge', into: id, reason: `it and the adjacent region ${id} are small` }
+  }
+  return undefined
+}
+
+/** Of two regions of equal size, the newer one is the source. */
+const isSmaller = (a: RegionInfo, b: RegionInfo): boolean =>
+  a.bytes < b.bytes || (a.bytes === b.bytes && a.descriptor.id > b.descriptor.id)
+
+function checkMergeable(region: RegionInfo, view: ClusterView): string | undefined {
+  const { bytes, keys, cooldownMs } = view.limits.merge
+  const { leader, heartbeatAtMs } = region
+  if (leader === undefined || heartbeatAtMs === undefined)
+    return 'its leader has not sent a heartbeat'
+  if (region.bytes >= bytes || region.keys >= keys) return 'it is not small'
+  if (view.idleMs(region) < cooldownMs) return 'it was recently split, merged or hot'
+  return allLive(region, view) ? undefined : NOT_ALL_LIVE
+}
+
+/** In order of priority. */
+const RULES: readonly Rule[] = [
+  strayLearners,
+  replaceLost,
+  drain,
+  enoughReplicas,
+  spread,
+  balanceReplicas,
+  balanceLeaders,
+  merge,
+]
+
+export interface Decision {
+  readonly rule: string
+  readonly operator: Operator
+}
+
+/** Returns the operator of the first rule that proposes one, if any. */
+export function decide(region: RegionInfo, view: ClusterView): Decision | undefined {
+  if (findBlocker(region, view) !== undefined) return undefined
+  for (const rule of RULES) {
+    const result = applyLimits(rule.check(region, view), region, view)
+    if (result.type !== 'none') return { rule: rule.name, operator: result }
+  }
+  return undefined
+}
+
+/** Evaluates every rule without acting, and adds the region's effect on the GC safe point. */
+export function explain(region: RegionInfo, view: ClusterView): readonly RuleExplanation[] {
+  const blocker = findBlocker(region, view)
+  const explanations = RULES.map((rule): RuleExplanation => {
+    const result = applyLimits(rule.check(region, view), region, view)
+    return { rule: rule.name, acts: result.type !== 'none', reason: result.reason }
+  })
+  const locks = explainLocks(region, view)
+  if (blocker === undefined) return [...explanations, locks]
+  return [blocker, ...explanations.map((explanation) => ({ ...explanation, acts: false })), locks]
+}
+
+/** Explains why no rule may act on the region at present. */
+function findBlocker(
+  { descriptor, leader }: RegionInfo,
+  view: ClusterView,
+): RuleExplanation | undefined {
+  const move = view.cluster.moves.get(descriptor.id)
+  if (move !== undefined)
+    return { rule: move.rule, acts: true, reason: `in progress: ${move.reason}` }
+  const merging = view.cluster.mergeOf(descriptor.id)
+  if (merging !== undefined && merging.cleanup === undefined) {
+    const { rule, source, target, reason } = merging
+    return {
+      rule,
+      acts: true,
+      reason: `merging region ${source} into region ${target}: ${reason}`,
+    }
+  }
+  const change = view.cluster.namespaceOf(descriptor.namespace)?.change
+  if (change !== undefined) {
+    const reason = `replicas are not moved while the namespace changes to mode ${change.to}`
+    return { rule: 'mode', acts: false, reason }
+  }
+  const notReady = (reason: string): RuleExplanation => ({ rule: 'ready', acts: false, reason })
+  if (!view.settled)
+    return notReady('the placement driver was just elected and is waiting for heartbeats')
+  if (leader === undefined) return notReady('its leader is unknown')
+  return undefined
+}
+
+/** Replaces a move that would exceed the concurrency limits with the reason why it must wait. */
+function applyLimits(
+  result: RuleResult,
+  { descriptor }: RegionInfo,
+  view: ClusterView,
+): RuleResult {
+  if (result.type !== 'move') return result
+  const { maxMoves, maxMovesPerStore } = view.limits
+  const postpone = (cause: string): RuleResult => noOperator(`${result.reason}, but ${cause}`)
+  if (view.cluster.moves.size >= maxMoves)
+    return postpone(`${maxMoves} moves are already in progress`)
+  const from = descriptor.peers.find(({ peer }) => peer === result.remove)?.store
+  for (const name of [from, result.to?.name]) {
+    if (name !== undefined && view.load(name).moves >= maxMovesPerStore) {
+      return postpone(`store ${name} is already part of ${maxMovesPerStore} moves`)
+    }
+  }
+  return result
+}

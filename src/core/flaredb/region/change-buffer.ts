@@ -1,0 +1,127 @@
+/**
+ * A region's most recent changes, kept in memory while it has change feed subscribers.
+ *
+ * RING-I1: the buffer holds every put and delete above the floor, by ascending commit timestamp and
+ * then by descending key, like a reverse scan.
+ */
+
+import { assert } from '../../../base/assert.ts'
+import { compareBytes } from '../../../base/bytes.ts'
+import { containsKey, type Range } from './descriptor.ts'
+import { MAX_BUFFERED_CHANGE_BYTES, MAX_BUFFERED_CHANGES } from './limits.ts'
+import { isPutOrDelete, type RegionWrite, type VersionRow, versionBytes } from './rows.ts'
+import { laterTs } from './timestamps.ts'
+import type { Timestamp } from './types.ts'
+
+export class ChangeBuffer {
+  /** The region's epoch version. The buffer is invalid for any other key range. */
+  version: number
+  #floor: Timestamp
+  readonly #rows: VersionRow[] = []
+  #bytes = 0
+
+  /** `floor` must be at least the highest applied commit timestamp. */
+  constructor(floor: Timestamp, version: number) {
+    this.#floor = floor
+    this.version = version
+  }
+
+  /** Changes at or below this may be missing. */
+  get floor(): Timestamp {
+    return this.#floor
+  }
+
+  get rows(): number {
+    return this.#rows.length
+  }
+
+  /** Adds the changes among an entry's writes, and returns them. */
+  add(writes: readonly RegionWrite[]): readonly VersionRow[] {
+    const added: VersionRow[] = []
+    for (const write of writes) {
+      if (write.row !== 'version') continue
+      const { version } = write
+      // An overlapped rollback rewrites a version that was already added.
+      if (!isPutOrDelete(version) || version.overlapped) continue
+      // Copy, so as not to retain the entry's buffer.
+      const row = { ...version, key: version.key.slice(), value: version.value.slice() }
+      this.#rows.splice(this.#insertionIndex(row), 0, row)
+      this.#bytes += versionBytes(row)
+      added.push(row)
+    }
+    this.#trim()
+    return added
+  }
+
+  /** Returns the changes in (since, until]. `since` must not be below the floor. */
+  within(range: Range, since: Timestamp, until: Timestamp): VersionRow[] {
+    const found: VersionRow[] = []
+    for (let index = this.#firstAbove(since); index < this.#rows.length; index++) {
+      const row = this.#rows[index] as VersionRow
+      if (row.commitTs > until) break
+      if (containsKey(range, row.key)) found.push(row)
+    }
+    return found
+  }
+
+  /** Returns the lowest commit timestamp above `since` in the range. */
+  lowest(range: Range, since: Timestamp): Timestamp | undefined {
+    for (let index = this.#firstAbove(since); index < this.#rows.length; index++) {
+      const row = this.#rows[index] as VersionRow
+      if (containsKey(range, row.key)) return row.commitTs
+    }
+    return undefined
+  }
+
+  /** Checks RING-I1. */
+  audit(): void {
+    let bytes = 0
+    for (const [index, row] of this.#rows.entries()) {
+      const previous = this.#rows[index - 1]
+      assert(
+        previous === undefined || compareChanges(previous, row) < 0,
+        'RING-I1: rows must be sorted',
+      )
+      bytes += versionBytes(row)
+    }
+    assert(bytes === this.#bytes, 'RING-I1: the byte count must match the rows')
+  }
+
+  #trim(): void {
+    let evicted = 0
+    for (const row of this.#rows) {
+      if (
+        this.#rows.length - evicted <= MAX_BUFFERED_CHANGES &&
+        this.#bytes <= MAX_BUFFERED_CHANGE_BYTES
+      )
+        break
+      this.#bytes -= versionBytes(row)
+      this.#floor = laterTs(this.#floor, row.commitTs)
+      evicted++
+    }
+    if (evicted > 0) this.#rows.splice(0, evicted)
+  }
+
+  /** Searches from the end, where most rows belong. */
+  #insertionIndex(row: VersionRow): number {
+    let index = this.#rows.length
+    while (index > 0 && compareChanges(this.#rows[index - 1] as VersionRow, row) > 0) index--
+    return index
+  }
+
+  #firstAbove(since: Timestamp): number {
+    let low = 0
+    let high = this.#rows.length
+    while (low < high) {
+      const middle = (low + high) >> 1
+      if ((this.#rows[middle] as VersionRow).commitTs > since) high = middle
+      else low = middle + 1
+    }
+    return low
+  }
+}
+
+function compareChanges(a: VersionRow, b: VersionRow): number {
+  if (a.commitTs !== b.commitTs) return a.commitTs < b.commitTs ? -1 : 1
+  return compareBytes(b.key, a.key)
+}

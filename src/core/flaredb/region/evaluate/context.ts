@@ -1,0 +1,262 @@
+/**
+ * The inputs and outputs of command evaluation. Evaluation is a pure function from a command and an
+ * `EvalContext` to a `Decision`. Versions come from the leader's cache, or are loaded on demand.
+ */
+
+import { type Bytes, type KeyText, keyText } from '../../../../base/bytes.ts'
+import { keyAfter } from '../descriptor.ts'
+import type { SessionResult, Size } from '../entry.ts'
+import { VERSION_CACHE_KEYS } from '../limits.ts'
+import type { LockTable } from '../lock-table.ts'
+import { isPutOrDelete, type RegionWrite, type VersionRow, type VersionSpan } from '../rows.ts'
+import type { SessionTable } from '../sessions.ts'
+import { laterTs, MAX_TS, NO_TS } from '../timestamps.ts'
+import { type CommandResult, type RegionError, type Timestamp, timestamp } from '../types.ts'
+
+export interface EvalContext {
+  readonly locks: LockTable
+  readonly sessions: SessionTable
+  readonly loader: VersionLoader
+  /** Allocated after the command arrived. `NO_TS` if the command needs none. */
+  readonly ts: Timestamp
+  /** Transactions that started at or below this can no longer lock or commit. */
+  readonly safePoint: Timestamp
+  /** New locks must commit above this, because earlier reads did not see them. */
+  readonly maxReadTs: Timestamp
+  /**
+   * Returns the lowest valid commit timestamp for these keys, or undefined if a newer timestamp is
+   * needed.
+   */
+  chooseCommitTs(keyTexts: readonly KeyText[], atLeast: Timestamp): Timestamp | undefined
+}
+
+export type Decision =
+  /** Evaluate again after loading the missing versions. */
+  | { readonly type: 'read' }
+  | { readonly type: 'timestamp' }
+  | { readonly type: 'reply'; readonly result: CommandResult }
+  | { readonly type: 'reject'; readonly error: RegionError }
+  | Proposal
+
+export interface Proposal {
+  readonly type: 'propose'
+  readonly writes: readonly RegionWrite[]
+  /** The reply to send once the entry is applied. */
+  readonly result: CommandResult
+  /** Set if the region chose the commit timestamp. Reads at or above it must wait for the entry. */
+  readonly commitTs?: Timestamp
+  readonly sessionResults?: readonly SessionResult[]
+  readonly freed?: Size
+  readonly safePoint?: Timestamp
+  /** Set if the command does not fit in one entry: it resumes at this key index. */
+  readonly resumeIndex?: number
+}
+
+export const NEEDS_READ: Decision = { type: 'read' }
+export const NEEDS_TIMESTAMP: Decision = { type: 'timestamp' }
+export const reply = (result: CommandResult): Decision => ({ type: 'reply', result })
+
+interface KeyState {
+  /** An upper bound on the key's put, delete and lock records. */
+  readonly newestTs: Timestamp
+  /** An upper bound on the key's rollback records. */
+  readonly rollbackTs: Timestamp
+  /** Undefined if it must be read from disk. */
+  readonly live: LiveVersion | undefined
+}
+
+/** The newest put. `version` is 0 if the key is deleted or was never written. */
+export interface LiveVersion {
+  readonly version: Timestamp
+  readonly expiryMs: number
+}
+
+const ABSENT: LiveVersion = { version: NO_TS, expiryMs: 0 }
+
+/**
+ * Caches the newest version of recently used keys and an upper bound for all other keys, so an
+ * unconditional write at a fresh timestamp needs no read.
+ *
+ * NEWEST-I1: a cached key has no version above its `newestTs` and no rollback above its
+ * `rollbackTs`.
+ *
+ * NEWEST-I2: an uncached key has neither above `#floor`.
+ */
+export class VersionCache {
+  /**
+   * Two generations approximate LRU. The old one is evicted at once, which avoids per-key deletes.
+   */
+  #young = new Map<KeyText, KeyState>()
+  #old: ReadonlyMap<KeyText, KeyState> = new Map()
+  #floor: Timestamp
+
+  /** `floor` must be at or above every version on disk. */
+  constructor(floor: Timestamp) {
+    this.#floor = floor
+  }
+
+  get(key: KeyText): KeyState | undefined {
+    return this.#young.get(key) ?? this.#old.get(key)
+  }
+
+  bound(key: KeyText): Timestamp {
+    const state = this.get(key)
+    return state === undefined ? this.#floor : laterTs(state.newestTs, state.rollbackTs)
+  }
+
+  /**
+   * Caches a key's state. `rows` runs from the newest version to at least the newest put or delete,
+   * if there is one.
+   */
+  fill(key: KeyText, rows: readonly VersionRow[]): KeyState {
+    const state = stateOf(rows)
+    this.#insert(key, state)
+    return state
+  }
+
+  /** Call for each applied entry that this leader proposed. */
+  onApplied(writes: readonly RegionWrite[]): void {
+    for (const write of writes) {
+      if (write.row === 'version') this.#addVersion(write.version)
+    }
+  }
+
+  #addVersion(version: VersionRow): void {
+    const text = keyText(version.key)
+    const before = this.get(text) ?? {
+      newestTs: this.#floor,
+      rollbackTs: this.#floor,
+      live: undefined,
+    }
+    this.#insert(text, stateAfter(before, version))
+  }
+
+  #insert(key: KeyText, state: KeyState): void {
+    this.#young.set(key, state)
+    if (this.#young.size < VERSION_CACHE_KEYS / 2) return
+    for (const { newestTs, rollbackTs } of this.#old.values()) {
+      this.#floor = laterTs(this.#floor, laterTs(newestTs, rollbackTs))
+    }
+    this.#old = this.#young
+    this.#young = new Map()
+  }
+}
+
+function stateAfter(
+  before: KeyState,
+  { kind, commitTs, overlapped, expiryMs }: VersionRow,
+): KeyState {
+  if (kind === 'rollback' || overlapped)
+    return { ...before, rollbackTs: laterTs(before.rollbackTs, commitTs) }
+  const newestTs = laterTs(before.newestTs, commitTs)
+  if (kind === 'lock') return { ...before, newestTs }
+  const live = kind === 'put' ? { version: commitTs, expiryMs } : ABSENT
+  return { newestTs, rollbackTs: before.rollbackTs, live }
+}
+
+function stateOf(rows: readonly VersionRow[]): KeyState {
+  let newestTs = NO_TS
+  let rollbackTs = NO_TS
+  for (const { kind, commitTs, overlapped, expiryMs } of rows) {
+    if (kind === 'rollback' || overlapped) rollbackTs = laterTs(rollbackTs, commitTs)
+    if (kind !== 'rollback') newestTs = laterTs(newestTs, commitTs)
+    if (kind === 'put')
+      return boundRollbacks({ newestTs, rollbackTs, live: { version: commitTs, expiryMs } })
+    if (kind === 'delete') return boundRollbacks({ newestTs, rollbackTs, live: ABSENT })
+  }
+  return { newestTs, rollbackTs, live: ABSENT }
+}
+
+/** Rollbacks below the newest put or delete were not read, so that version is their bound. */
+const boundRollbacks = (state: KeyState): KeyState => ({
+  ...state,
+  rollbackTs: laterTs(state.rollbackTs, state.newestTs),
+})
+
+interface VersionRequest {
+  readonly text: KeyText
+  readonly span: VersionSpan
+}
+
+interface LoadedVersions {
+  readonly rows: VersionRow[]
+  /** `rows` holds all versions at or above this timestamp. */
+  oldestTs: Timestamp
+}
+
+const PAGE_ROWS = 16
+const UNREAD: LoadedVersions = { rows: [], oldestTs: MAX_TS }
+
+/**
+ * The versions that one command has loaded. Looking up a version that is not loaded records a read
+ * request, and the command is evaluated again when the rows arrive. The command's latches keep the
+ * versions from changing.
+ */
+export class VersionLoader {
+  readonly #cache: VersionCache
+  /** Allocated lazily, because most commands read nothing. */
+  #loadedByKey: Map<KeyText, LoadedVersions> | undefined
+  #requests: VersionRequest[] = []
+
+  constructor(cache: VersionCache) {
+    this.#cache = cache
+  }
+
+  /** Whether a lookup needed rows that are not loaded. */
+  get needsRead(): boolean {
+    return this.#requests.length > 0
+  }
+
+  takeRequests(): readonly VersionRequest[] {
+    const requests = this.#requests
+    this.#requests = []
+    return requests
+  }
+
+  /** An upper bound on the timestamps of the key's versions and rollbacks. Needs no read. */
+  bound(text: KeyText): Timestamp {
+    return this.#cache.bound(text)
+  }
+
+  /**
+   * Returns the newest value's version, even if it has expired, or undefined if it is not loaded.
+   */
+  live(key: Bytes, text: KeyText): LiveVersion | undefined {
+    const cached = this.#cache.get(text)?.live
+    if (cached !== undefined) return cached
+    const loaded = this.#loadedByKey?.get(text) ?? UNREAD
+    const complete = loaded.oldestTs === NO_TS || loaded.rows.some(isPutOrDelete)
+    if (complete) return this.#cache.fill(text, loaded.rows).live
+    this.#request(key, text, loaded)
+    return undefined
+  }
+
+  /**
+   * Returns the versions at or above `startTs`, newest first, or undefined if they are not loaded.
+   */
+  versionsSince(key: Bytes, text: KeyText, startTs: Timestamp): readonly VersionRow[] | undefined {
+    if (this.bound(text) < startTs) return []
+    const loaded = this.#loadedByKey?.get(text) ?? UNREAD
+    if (loaded.oldestTs <= startTs) return loaded.rows.filter(({ commitTs }) => commitTs >= startTs)
+    this.#request(key, text, loaded)
+    return undefined
+  }
+
+  add(key: KeyText, rows: readonly VersionRow[], more: boolean): void {
+    this.#loadedByKey ??= new Map()
+    let loaded = this.#loadedByKey.get(key)
+    if (loaded === undefined) {
+      loaded = { rows: [], oldestTs: MAX_TS }
+      this.#loadedByKey.set(key, loaded)
+    }
+    for (const row of rows) loaded.rows.push(row)
+    loaded.oldestTs = more ? (rows.at(-1)?.commitTs ?? loaded.oldestTs) : NO_TS
+  }
+
+  #request(key: Bytes, text: KeyText, { oldestTs }: LoadedVersions): void {
+    if (this.#requests.some((request) => request.text === text)) return
+    const at = oldestTs === MAX_TS ? MAX_TS : timestamp(oldestTs - 1n)
+    const to = { key: keyAfter(key), at: MAX_TS }
+    this.#requests.push({ text, span: { from: { key, at }, to, reverse: false, rows: PAGE_ROWS } })
+  }
+}

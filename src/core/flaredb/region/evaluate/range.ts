@@ -1,0 +1,167 @@
+/**
+ * Evaluates DeleteRange and GC. Both first scan their range without latches, and then write
+ * tombstones for the visible keys or drop the obsolete versions.
+ */
+
+import { type Bytes, EMPTY, type KeyText } from '../../../../base/bytes.ts'
+import { intersect, type Range } from '../descriptor.ts'
+import { MAX_LOCKS_PER_REPLY, MAX_PAGE_ROWS } from '../limits.ts'
+import { lockInfo } from '../lock-table.ts'
+import { GcScan } from '../read/gc-scan.ts'
+import { MvccScan } from '../read/mvcc-scan.ts'
+import {
+  type LockRow,
+  newVersion,
+  type RegionWrite,
+  type VersionRow,
+  type VersionSpan,
+} from '../rows.ts'
+import { MAX_TS, NO_TS, physicalMs } from '../timestamps.ts'
+import type { Lock, RegionCommand, Timestamp } from '../types.ts'
+import { type Decision, type EvalContext, NEEDS_TIMESTAMP, reply } from './context.ts'
+
+export type RangeCommand = Extract<RegionCommand, { op: 'delete-range' | 'collect' }>
+
+export interface RangeScan {
+  readonly done: boolean
+  span(): VersionSpan
+  add(rows: readonly VersionRow[], more: boolean): void
+  /** The keys to latch before evaluation. */
+  keys(): readonly Bytes[]
+  evaluate(keyTexts: readonly KeyText[], context: EvalContext): Decision
+}
+
+/** Returns undefined if the command's range does not overlap the region. */
+export function createRangeScan(
+  command: RangeCommand,
+  region: Range,
+  ts: Timestamp,
+  appliedSafePoint: Timestamp,
+): RangeScan | undefined {
+  const requested = command.op === 'collect' ? { from: command.from, to: EMPTY } : command
+  const range = intersect(requested, region)
+  if (range === undefined) return undefined
+  const limit = Math.min(command.limit, MAX_PAGE_ROWS)
+  if (command.op === 'delete-range') return new DeleteRangeScan(range, limit, ts)
+  const { safePoint } = command
+  return new GcRangeScan(new GcScan(range, safePoint, limit), safePoint, appliedSafePoint)
+}
+
+/**
+ * Locks from at or below the safe point must be resolved before GC, which could remove the records
+ * of their outcome.
+ */
+export function checkLocksBeforeGc(
+  safePoint: Timestamp,
+  context: Pick<EvalContext, 'locks'>,
+): Decision | undefined {
+  const everywhere = { from: EMPTY, to: EMPTY }
+  const locks = locksIn(everywhere, context, ({ startTs }) => startTs <= safePoint)
+  return locks.length === 0 ? undefined : reply({ op: 'locked', locks })
+}
+
+/**
+ * A value written between the scan and the evaluation is deleted too: it is ordered before the
+ * delete.
+ */
+class DeleteRangeScan implements RangeScan {
+  readonly #range: Range
+  readonly #scan: MvccScan
+  #keys: readonly Bytes[] = []
+
+  constructor(range: Range, limit: number, ts: Timestamp) {
+    this.#range = range
+    const readPoint = { at: MAX_TS, nowMs: physicalMs(ts) }
+    this.#scan = new MvccScan({ ...range, ...readPoint, limit, reverse: false, keysOnly: true })
+  }
+
+  get done(): boolean {
+    return this.#scan.done
+  }
+
+  span(): VersionSpan {
+    return this.#scan.span()
+  }
+
+  add(rows: readonly VersionRow[], more: boolean): void {
+    this.#scan.add(rows, more)
+    if (this.done) this.#keys = this.#scan.take().map(({ key }) => key.slice())
+  }
+
+  keys(): readonly Bytes[] {
+    return this.#keys
+  }
+
+  evaluate(keyTexts: readonly KeyText[], context: EvalContext): Decision {
+    const { next } = this.#scan
+    const scanned = { from: this.#range.from, to: next ?? this.#range.to }
+    const locks = locksIn(scanned, context, () => true)
+    if (locks.length > 0) return reply({ op: 'locked', locks })
+    const keys = this.#keys.length
+    if (keys === 0) return reply({ op: 'deleted', keys, next })
+    const commitTs = context.chooseCommitTs(keyTexts, NO_TS)
+    if (commitTs === undefined) return NEEDS_TIMESTAMP
+    const writes = this.#keys.map((key): RegionWrite => tombstone(key, commitTs))
+    return { type: 'propose', writes, result: { op: 'deleted', keys, next }, commitTs }
+  }
+}
+
+class GcRangeScan implements RangeScan {
+  readonly #scan: GcScan
+  readonly #safePoint: Timestamp
+  readonly #appliedSafePoint: Timestamp
+
+  constructor(scan: GcScan, safePoint: Timestamp, appliedSafePoint: Timestamp) {
+    this.#scan = scan
+    this.#safePoint = safePoint
+    this.#appliedSafePoint = appliedSafePoint
+  }
+
+  get done(): boolean {
+    return this.#scan.done
+  }
+
+  span(): VersionSpan {
+    return this.#scan.span()
+  }
+
+  add(rows: readonly VersionRow[], more: boolean): void {
+    this.#scan.add(rows, more)
+  }
+
+  /** Needs no latches, because no other command writes below the safe point. */
+  keys(): readonly Bytes[] {
+    return []
+  }
+
+  evaluate(): Decision {
+    const { drops, stripped, freed, next } = this.#scan
+    const result = { op: 'collected', rows: freed.rows, next } as const
+    if (freed.rows === 0 && this.#safePoint <= this.#appliedSafePoint) return reply(result)
+    const writes = drops.map(({ key, commitTs }): RegionWrite => ({ row: 'drop', key, commitTs }))
+    for (const row of stripped) writes.push({ row: 'version', version: commitRecordOnly(row) })
+    return { type: 'propose', writes, result, freed, safePoint: this.#safePoint }
+  }
+}
+
+function locksIn(
+  range: Range,
+  { locks }: Pick<EvalContext, 'locks'>,
+  matches: (lock: LockRow) => boolean,
+): Lock[] {
+  const found: Lock[] = []
+  locks.walk(range, (lock) => {
+    if (matches(lock)) found.push(lockInfo(lock))
+    return found.length < MAX_LOCKS_PER_REPLY
+  })
+  return found
+}
+
+const tombstone = (key: Bytes, commitTs: Timestamp): RegionWrite => ({
+  row: 'version',
+  version: newVersion({ key, commitTs, kind: 'delete' }),
+})
+
+/** Strips the value from a primary's version but keeps the record of the commit. */
+const commitRecordOnly = ({ key, commitTs, startTs }: VersionRow): VersionRow =>
+  newVersion({ key, commitTs, startTs, kind: 'lock', isPrimary: true })

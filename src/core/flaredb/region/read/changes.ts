@@ -1,0 +1,415 @@
+/**
+ * Change data capture (CDC) for one region: computes the resolved ts and reads pages of changes,
+ * from the change buffer if it reaches back far enough and otherwise from disk.
+ */
+
+import { type Bytes, compareBytes, EMPTY } from '../../../../base/bytes.ts'
+import type { ChangeBuffer } from '../change-buffer.ts'
+import { intersect, keyAfter, type Range } from '../descriptor.ts'
+import { MAX_FEED_BYTES, MAX_FEED_ROWS, MAX_LOCKS_PER_REPLY, MAX_PAGE_VERSIONS } from '../limits.ts'
+import { type LockTable, lockInfo } from '../lock-table.ts'
+import {
+  isPutOrDelete,
+  type LockRow,
+  type Position,
+  type VersionRow,
+  type VersionSpan,
+} from '../rows.ts'
+import { laterTs, MAX_TS, physicalMs } from '../timestamps.ts'
+import {
+  type Change,
+  type ChangesCursor,
+  type ChangesPage,
+  type ChangesRequest,
+  type FoundRow,
+  type Lock,
+  type QueryResult,
+  type RegionDescriptor,
+  type Timestamp,
+  timestamp,
+} from '../types.ts'
+import { MvccScan } from './mvcc-scan.ts'
+import type { PageReader, PageRequest, ReadStart } from './readers.ts'
+
+interface ResolvedTs {
+  readonly resolved: Timestamp
+  /** Some of the locks that keep it below the limit. */
+  readonly locks: readonly Lock[]
+}
+
+/**
+ * Computes the resolved ts: at most `limit`, and below the lowest possible commit of any lock. The
+ * oracle has already issued `limit`, so future locks commit above it, as do the transactions in
+ * `bypassTxns`.
+ */
+export function computeResolvedTs(
+  locks: LockTable,
+  range: Range,
+  limit: Timestamp,
+  bypassTxns: readonly Timestamp[] = [],
+): ResolvedTs {
+  if (locks.size === 0) return { resolved: limit, locks: [] }
+  const bypassed = new Set(bypassTxns)
+  const found: Lock[] = []
+  let resolved = limit
+  locks.walk(range, (lock: LockRow) => {
+    if (lock.minCommitTs > limit || bypassed.has(lock.startTs)) return true
+    if (lock.minCommitTs <= resolved) resolved = timestamp(lock.minCommitTs - 1n)
+    if (found.length < MAX_LOCKS_PER_REPLY) found.push(lockInfo(lock))
+    return true
+  })
+  return { resolved, locks: found }
+}
+
+const SPAN_ROWS = 1024
+
+/**
+ * Scans changes from disk in reverse: last key first, and each key's oldest version first. A page
+ * can therefore end anywhere without reordering a key's changes.
+ */
+class ChangeScan {
+  readonly #rows: VersionRow[] = []
+  readonly #from: Position
+  readonly #since: Timestamp
+  readonly #until: Timestamp
+  #to: Position | undefined
+  #bytes = 0
+  #scanned = 0
+  #done = false
+  #end: Position | undefined
+
+  /** Resumes before the position `before`, if given. */
+  constructor(range: Range, since: Timestamp, until: Timestamp, before: Position | undefined) {
+    this.#from = { key: range.from, at: MAX_TS }
+    this.#to = before ?? (range.to.length === 0 ? undefined : { key: range.to, at: MAX_TS })
+    this.#since = since
+    this.#until = until
+  }
+
+  get done(): boolean {
+    return this.#done
+  }
+
+  get result() {
+    return { rows: this.#rows, since: this.#since, until: this.#until, end: this.#end }
+  }
+
+  span(): VersionSpan {
+    return { from: this.#from, to: this.#to, reverse: true, rows: SPAN_ROWS }
+  }
+
+  add(rows: readonly VersionRow[], more: boolean): void {
+    for (const row of rows) {
+      this.#scanned++
+      this.#to = { key: row.key, at: row.commitTs }
+      if (this.#matches(row)) this.#collect(row)
+      if (this.#isFull()) {
+        this.#done = true
+        this.#end = this.#to
+        return
+      }
+    }
+    this.#done = !more
+  }
+
+  #matches(row: VersionRow): boolean {
+    return row.commitTs > this.#since && row.commitTs <= this.#until && isPutOrDelete(row)
+  }
+
+  #collect(row: VersionRow): void {
+    this.#rows.push(row)
+    this.#bytes += row.key.length + row.value.length
+  }
+
+  #isFull(): boolean {
+    const { length } = this.#rows
+    if (length >= MAX_FEED_ROWS || this.#bytes >= MAX_FEED_BYTES) return true
+    return this.#scanned >= MAX_PAGE_VERSIONS
+  }
+}
+
+/**
+ * Changes with commit timestamps in (since, until], in commit order from the buffer or in reverse
+ * order from disk.
+ */
+interface CollectedChanges {
+  readonly since: Timestamp
+  readonly until: Timestamp
+  readonly rows: readonly VersionRow[]
+  readonly order: 'commits' | 'backwards'
+  /** Where a reverse scan stopped, or undefined if it is complete. */
+  readonly end: Position | undefined
+}
+
+/** Returns how many rows fit in one page: at least one, unless there are none. */
+function countFitting(rows: readonly VersionRow[], keysOnly: boolean): number {
+  let bytes = 0
+  let count = 0
+  for (const row of rows) {
+    if (count > 0 && (count >= MAX_FEED_ROWS || bytes >= MAX_FEED_BYTES)) break
+    bytes += row.key.length + (keysOnly ? 0 : row.value.length)
+    count++
+  }
+  return count
+}
+
+/**
+ * Builds a page from `changes`, a prefix of the collected rows. In commit order, the page ends
+ * between two commits if possible.
+ */
+function buildPage(
+  collected: CollectedChanges,
+  changes: readonly Change[],
+  blockingLocks: readonly Lock[],
+): ChangesPage {
+  const { rows, since, until, order, end } = collected
+  const next = rows[changes.length]
+  if (next === undefined && end === undefined) {
+    return { changes, resolved: until, cursor: undefined, locks: blockingLocks }
+  }
+  if (next !== undefined && order === 'commits') return pageBefore(changes, next.commitTs)
+  const last = changes.at(-1)
+  const at = next === undefined ? end : last && { key: last.key, at: last.version }
+  return partialPage(changes, { since, until, ...(at as Position) })
+}
+
+/** Ends the page before `commitTs`, whose changes do not all fit. */
+function pageBefore(changes: readonly Change[], commitTs: Timestamp): ChangesPage {
+  const end = changes.findIndex(({ version }) => version === commitTs)
+  const complete = end < 0 ? changes : changes.slice(0, end)
+  const last = complete.at(-1)
+  if (last !== undefined) {
+    return { changes: complete, resolved: last.version, cursor: undefined, locks: [] }
+  }
+  // A single commit exceeds the page, so continue it by key.
+  const { key } = changes.at(-1) as Change
+  return partialPage(changes, {
+    since: timestamp(commitTs - 1n),
+    until: commitTs,
+    key,
+    at: commitTs,
+  })
+}
+
+const partialPage = (changes: readonly Change[], cursor: ChangesCursor): ChangesPage => ({
+  changes,
+  resolved: cursor.until,
+  cursor,
+  locks: [],
+})
+
+function changeOf(
+  { key, commitTs, kind, value, expiryMs }: VersionRow,
+  keysOnly: boolean,
+  previous: FoundRow | undefined,
+): Change {
+  const action = kind === 'put' ? 'put' : 'delete'
+  return { key, action, value: keysOnly ? EMPTY : value, version: commitTs, expiryMs, previous }
+}
+
+interface FeedContext {
+  readonly descriptor: RegionDescriptor
+  readonly locks: LockTable
+  readonly buffer: ChangeBuffer | undefined
+}
+
+/** Concurrent lookups of previous values. */
+const MAX_CONCURRENT_LOOKUPS = 32
+/** The read id of the disk scan. Lookups use the index of their change. */
+const SCAN_READ_ID = -1
+
+/**
+ * Starts a read of changes up to `at`. Only existing locks and pending log entries may still commit
+ * at or below it. The caller must apply those entries before it first checks `done`.
+ */
+export function beginChanges(
+  request: ChangesRequest,
+  at: Timestamp,
+  context: FeedContext,
+): ReadStart {
+  const range = intersect(request, context.descriptor)
+  const { since, cursor } = request
+  const resolution =
+    range && !cursor ? computeResolvedTs(context.locks, range, at, request.bypassTxns) : undefined
+  const until = cursor?.until ?? resolution?.resolved ?? at
+  const blockingLocks = resolution?.locks ?? []
+  if (range === undefined || until <= since) {
+    const page = { changes: [], resolved: until, cursor: undefined, locks: blockingLocks }
+    return { type: 'result', result: { op: 'changes', ...page } }
+  }
+  const readRecent = () => readBuffer(request, range, until, context)
+  const diskScan = new ChangeScan(range, since, until, cursor)
+  return { type: 'reader', reader: new ChangesReader(request, readRecent, diskScan, blockingLocks) }
+}
+
+/**
+ * Returns undefined if the buffer cannot serve the request. A cursor matches the buffer's order
+ * only within a single commit.
+ */
+function readBuffer(
+  { since, cursor }: ChangesRequest,
+  range: Range,
+  until: Timestamp,
+  { buffer, descriptor }: FeedContext,
+): CollectedChanges | undefined {
+  if (buffer === undefined || buffer.version !== descriptor.epoch.version) return undefined
+  if (since < buffer.floor || (cursor !== undefined && until - since > 1n)) return undefined
+  const rows = buffer.within({ from: range.from, to: cursor?.key ?? range.to }, since, until)
+  return { rows, since, until, order: 'commits', end: undefined }
+}
+
+class ChangesReader implements PageReader {
+  readonly #request: ChangesRequest
+  readonly #readRecent: () => CollectedChanges | undefined
+  readonly #diskScan: ChangeScan
+  readonly #blockingLocks: readonly Lock[]
+  #source: 'none' | 'buffer' | 'disk' = 'none'
+  #collected: CollectedChanges | undefined
+  /** How many collected rows fit in the page, not counting previous values. */
+  #fittingCount = 0
+  readonly #lookups = new Map<number, MvccScan>()
+  readonly #previous: (FoundRow | undefined)[] = []
+  readonly #pendingReads: number[] = []
+  #started = 0
+  #bytes = 0
+  #readInFlight = false
+
+  constructor(
+    request: ChangesRequest,
+    readRecent: () => CollectedChanges | undefined,
+    diskScan: ChangeScan,
+    blockingLocks: readonly Lock[],
+  ) {
+    this.#request = request
+    this.#readRecent = readRecent
+    this.#diskScan = diskScan
+    this.#blockingLocks = blockingLocks
+  }
+
+  get done(): boolean {
+    if (this.#source === 'none') this.#chooseSource()
+    if (this.#collected === undefined) return false
+    return !this.#request.previous || (this.#lookups.size === 0 && !this.#hasMoreLookups())
+  }
+
+  nextReads(): readonly PageRequest[] {
+    if (this.#collected === undefined) return this.#nextScanRead()
+    while (this.#hasMoreLookups() && this.#lookups.size < MAX_CONCURRENT_LOOKUPS)
+      this.#startLookup()
+    return this.#pendingReads.splice(0).map((readId) => ({
+      readId,
+      span: (this.#lookups.get(readId) as MvccScan).span(),
+    }))
+  }
+
+  onRead(readId: number, rows: readonly VersionRow[], more: boolean): void {
+    if (readId === SCAN_READ_ID) this.#onScanPage(rows, more)
+    else this.#onLookupPage(readId, rows, more)
+  }
+
+  result(): QueryResult {
+    const collected = this.#collected as CollectedChanges
+    const { keysOnly, previous } = this.#request
+    const count = previous ? this.#started : this.#fittingCount
+    const changes = collected.rows
+      .slice(0, count)
+      .map((row, at) => changeOf(row, keysOnly, this.#previous[at]))
+    return { op: 'changes', ...buildPage(collected, changes, this.#blockingLocks) }
+  }
+
+  #chooseSource(): void {
+    const buffered = this.#readRecent()
+    this.#source = buffered === undefined ? 'disk' : 'buffer'
+    if (buffered !== undefined) this.#setCollected(buffered)
+  }
+
+  #nextScanRead(): readonly PageRequest[] {
+    if (this.#readInFlight) return []
+    this.#readInFlight = true
+    return [{ readId: SCAN_READ_ID, span: this.#diskScan.span() }]
+  }
+
+  #onScanPage(rows: readonly VersionRow[], more: boolean): void {
+    const diskScan = this.#diskScan
+    this.#readInFlight = false
+    diskScan.add(rows, more)
+    if (diskScan.done) this.#setCollected({ ...diskScan.result, order: 'backwards' })
+  }
+
+  #setCollected(collected: CollectedChanges): void {
+    this.#collected = collected
+    this.#fittingCount = countFitting(collected.rows, this.#request.keysOnly)
+  }
+
+  #hasMoreLookups(): boolean {
+    const { previous } = this.#request
+    return previous && this.#started < this.#fittingCount && this.#bytes < MAX_FEED_BYTES
+  }
+
+  /** Looks up the value that a read just before the change would have returned. */
+  #startLookup(): void {
+    const row = this.#collected?.rows[this.#started] as VersionRow
+    const { keysOnly } = this.#request
+    const scan = new MvccScan({
+      from: row.key,
+      to: keyAfter(row.key),
+      at: timestamp(row.commitTs - 1n),
+      nowMs: physicalMs(row.commitTs),
+      reverse: false,
+      keysOnly,
+      limit: 1,
+    })
+    this.#lookups.set(this.#started, scan)
+    this.#pendingReads.push(this.#started)
+    this.#bytes += row.key.length + row.value.length
+    this.#started += 1
+  }
+
+  #onLookupPage(readId: number, rows: readonly VersionRow[], more: boolean): void {
+    const scan = this.#lookups.get(readId)
+    if (scan === undefined) return
+    scan.add(rows, more)
+    if (!scan.done) {
+      this.#pendingReads.push(readId)
+      return
+    }
+    this.#lookups.delete(readId)
+    const [row] = scan.take()
+    this.#previous[readId] = row
+    this.#bytes += row?.value.length ?? 0
+  }
+}
+
+/** A subscriber's progress in the part of its range that one region serves. */
+export interface FeedProgress extends Range {
+  /** All changes at or below this have been delivered. */
+  readonly since: Timestamp
+  /** Set after a partial page. Changes beyond the cursor have been delivered too. */
+  readonly cursor: ChangesCursor | undefined
+}
+
+/**
+ * Splits the progress at a new region boundary. A partial page has covered the keys above its
+ * cursor.
+ */
+export function splitProgress(
+  progress: FeedProgress,
+  key: Bytes,
+): readonly [below: FeedProgress, above: FeedProgress] {
+  const { since, cursor } = progress
+  const below = { ...progress, to: key }
+  const above = { ...progress, from: key }
+  if (cursor === undefined) return [below, above]
+  const cursorIsBelow = compareBytes(cursor.key, key) < 0
+  return cursorIsBelow
+    ? [below, { ...above, since: cursor.until, cursor: undefined }]
+    : [{ ...below, since: laterTs(since, cursor.since), cursor: undefined }, above]
+}
+
+export function advanceProgress(
+  progress: FeedProgress,
+  { resolved, cursor }: ChangesPage,
+): FeedProgress {
+  if (cursor === undefined) return { ...progress, since: laterTs(progress.since, resolved), cursor }
+  return { ...progress, since: laterTs(progress.since, cursor.since), cursor }
+}

@@ -1,0 +1,149 @@
+/**
+ * Buffers access decisions until they are appended to the node's audit chain. Allowed requests may
+ * be sampled. Denials never are, but identical ones within a second merge into one record. On
+ * overflow, dropped records are counted and the count is logged as a record of its own.
+ */
+
+import type { AuditRecord } from './record.ts'
+import { RECORD_DEFAULTS } from './record.ts'
+
+export interface AuditBufferOptions {
+  /** Records one in this many allowed requests. 0 records none. */
+  readonly allowsEvery: number
+  /** Whether a full buffer rejects requests or drops their records. */
+  readonly whenFull: 'deny' | 'drop-allows'
+  /** In records. */
+  readonly capacity: number
+}
+
+/** Identical denials within this window merge into one record. */
+const MERGE_WINDOW_MS = 1000
+/** The key in `details` that holds the sampling rate. */
+const SAMPLED = 'sampled'
+
+interface DroppedRecords {
+  readonly count: number
+  readonly atMs: number
+  readonly untilMs: number
+}
+
+export class AuditBuffer {
+  readonly #options: AuditBufferOptions
+  /** Denials whose merge window is open, oldest first. */
+  readonly #merging = new Map<string, { record: AuditRecord; untilMs: number }>()
+  #ready: AuditRecord[] = []
+  /** Records taken but not yet acknowledged. */
+  #inFlight = 0
+  #allowed = 0
+  readonly #dropped = new Map<'allowed' | 'denied', DroppedRecords>()
+
+  constructor(options: AuditBufferOptions) {
+    this.#options = options
+  }
+
+  get size(): number {
+    return this.#ready.length + this.#merging.size + this.#inFlight
+  }
+
+  /** Returns false if the buffer is full and the request must be rejected. */
+  allowed(createRecord: () => AuditRecord): boolean {
+    const { allowsEvery, capacity, whenFull } = this.#options
+    // Checked before sampling, so that no request bypasses a stalled audit log.
+    if (this.size >= capacity && whenFull === 'deny') return false
+    this.#allowed += 1
+    if (allowsEvery === 0 || this.#allowed % allowsEvery !== 0) return true
+    const record = createRecord()
+    if (this.size >= capacity) this.#countDropped('allowed', record)
+    else if (allowsEvery === 1) this.#ready.push(record)
+    else {
+      const details = { ...record.details, [SAMPLED]: allowsEvery }
+      this.#ready.push({ ...record, details })
+    }
+    return true
+  }
+
+  /** Records a denied or failed request. `nowMs` is monotonic. */
+  denied(record: AuditRecord, nowMs: number): void {
+    const key = mergeKey(record)
+    const merging = this.#merging.get(key)
+    if (merging !== undefined && merging.untilMs > nowMs) {
+      const { count } = merging.record
+      merging.record = { ...merging.record, count: count + 1, untilMs: record.untilMs }
+      return
+    }
+    if (merging !== undefined) {
+      this.#merging.delete(key)
+      this.#ready.push(merging.record)
+    }
+    // Denials may use twice the capacity.
+    if (this.size >= 2 * this.#options.capacity) this.#countDropped('denied', record)
+    else this.#merging.set(key, { record, untilMs: nowMs + MERGE_WINDOW_MS })
+  }
+
+  /** Removes the next batch to append. `all` includes denials whose merge window is still open. */
+  take(nowMs: number, limit: number, all = false): readonly AuditRecord[] {
+    for (const [key, { record, untilMs }] of this.#merging) {
+      if (!all && untilMs > nowMs) break
+      this.#merging.delete(key)
+      this.#ready.push(record)
+    }
+    const losses = this.#takeLossRecords()
+    const batch = this.#ready.slice(0, limit - losses.length)
+    this.#ready = this.#ready.slice(batch.length)
+    this.#inFlight += batch.length
+    return [...batch, ...losses]
+  }
+
+  /** Reports that a batch from `take` is durable. */
+  acknowledge(records: readonly AuditRecord[]): void {
+    this.#inFlight -= records.filter(isDecision).length
+  }
+
+  /** Returns a batch from `take` to the front of the buffer. */
+  requeue(records: readonly AuditRecord[]): void {
+    const kept = records.filter(isDecision)
+    this.#inFlight -= kept.length
+    this.#ready = [...kept, ...this.#ready]
+    for (const { outcome, count, atMs, untilMs } of records.filter((each) => !isDecision(each))) {
+      this.#countDropped(outcome === 'allowed' ? 'allowed' : 'denied', { count, atMs, untilMs })
+    }
+  }
+
+  #countDropped(outcome: 'allowed' | 'denied', { count, atMs, untilMs }: DroppedRecords): void {
+    const before = this.#dropped.get(outcome)
+    this.#dropped.set(outcome, {
+      count: count + (before?.count ?? 0),
+      atMs: Math.min(atMs, before?.atMs ?? atMs),
+      untilMs: Math.max(untilMs, before?.untilMs ?? untilMs),
+    })
+  }
+
+  #takeLossRecords(): readonly AuditRecord[] {
+    const losses = [...this.#dropped].map(([outcome, lost]) => ({
+      ...LOSS_RECORD,
+      ...lost,
+      outcome,
+    }))
+    this.#dropped.clear()
+    return losses
+  }
+}
+
+const LOSS_RECORD = {
+  ...RECORD_DEFAULTS,
+  kind: 'audit',
+  action: 'audit:record:lose',
+  reason: 'the audit buffer overflowed; these decisions were not recorded individually',
+} as const
+
+const isDecision = ({ action }: AuditRecord): boolean => action !== LOSS_RECORD.action
+
+const mergeKey = ({
+  kind,
+  principal,
+  action,
+  resource,
+  reason,
+  rule,
+  source,
+}: AuditRecord): string => JSON.stringify([kind, principal, action, resource, reason, rule, source])

@@ -1,0 +1,205 @@
+/**
+ * Indexes grants by principal. A principal's grants are merged with those of its groups on first
+ * use, so a decision does one lookup per scope regardless of the number of groups.
+ */
+
+import type { Grant } from './rules.ts'
+import { isInScope, type ScopeHashes } from './scope-hash.ts'
+import type { AuthorizationRequest, Effect, ResourceRef, Scope } from './types.ts'
+
+/** The offset of two empty rows, for principals without grants. */
+export const NO_ROWS = 0
+const FIRST_OFFSET = 2
+/** About 24 MB. A single principal with more grants gets a table to itself. */
+const MAX_SLOTS = 2 << 20
+const MIN_SLOTS = 1 << 10
+const LINEAR_SEARCH_LIMIT = 8
+
+/** Each principal has a deny row and an allow row: a length followed by sorted scope hashes. */
+interface Slots {
+  hashes: Int32Array
+  /** Parallel to `hashes`. */
+  readonly grants: (Grant | undefined)[]
+}
+
+const newSlots = (): Slots => ({
+  hashes: new Int32Array(MIN_SLOTS),
+  grants: new Array(FIRST_OFFSET).fill(undefined),
+})
+
+/**
+ * A bounded cache of effective grants. With many principals a decision is dominated by CPU cache
+ * misses, so the scope hashes of all grants are packed into one typed array, and a grant is only
+ * dereferenced if its hash matches.
+ */
+export class GrantTable {
+  #slots: Slots
+  /** Row offsets by principal number; `NO_ROWS` if not cached. */
+  #offsets: Int32Array
+
+  constructor(slots = newSlots(), offsets = new Int32Array(MIN_SLOTS)) {
+    this.#slots = slots
+    this.#offsets = offsets
+  }
+
+  /** A table that shares this one's storage, with these principals evicted. */
+  without(principals: Iterable<number>): GrantTable {
+    const offsets = this.#offsets.slice()
+    for (const principal of principals) offsets[principal] = NO_ROWS
+    return new GrantTable(this.#slots, offsets)
+  }
+
+  offsetOf(principal: number): number {
+    return this.#offsets[principal] ?? NO_ROWS
+  }
+
+  write(principal: number, denies: readonly Grant[], allows: readonly Grant[]): number {
+    const length = 2 + denies.length + allows.length
+    if (this.#slots.grants.length + length > MAX_SLOTS) {
+      // Allocate new storage, because older snapshots still share the current one.
+      this.#slots = newSlots()
+      this.#offsets = new Int32Array(this.#offsets.length)
+    }
+    const slots = this.#slots
+    const offset = slots.grants.length
+    slots.hashes = ensureLength(offset + length, slots.hashes)
+    append(slots, denies)
+    append(slots, allows)
+    this.#offsets = ensureLength(principal + 1, this.#offsets)
+    this.#offsets[principal] = offset
+    return offset
+  }
+
+  /** The first matching grant, from the resource up. */
+  findMatch(
+    offset: number,
+    effect: Effect,
+    path: ScopeHashes,
+    request: AuthorizationRequest,
+  ): Grant | undefined {
+    const { hashes } = this.#slots
+    const row = effect === 'deny' ? offset : offset + 1 + (hashes[offset] as number)
+    if (hashes[row] === 0) return undefined
+    for (let depth = path.length - 1; depth >= 0; depth--) {
+      const found = this.#findInRow(row, path[depth] as number, request)
+      if (found !== undefined) return found
+    }
+    return undefined
+  }
+
+  #findInRow(row: number, hash: number, request: AuthorizationRequest): Grant | undefined {
+    const { hashes, grants } = this.#slots
+    let low = row + 1
+    const end = low + (hashes[row] as number)
+    for (let high = end; high - low > LINEAR_SEARCH_LIMIT; ) {
+      const middle = (low + high) >>> 1
+      if ((hashes[middle] as number) < hash) low = middle + 1
+      else high = middle
+    }
+    for (; low < end; low++) {
+      const found = hashes[low] as number
+      if (found > hash) return undefined
+      if (found < hash) continue
+      const grant = grants[low] as Grant
+      if (grant.matches(request) && isInScope(request.resource, grant.scope)) return grant
+    }
+    return undefined
+  }
+}
+
+function append({ hashes, grants }: Slots, row: readonly Grant[]): void {
+  hashes[grants.length] = row.length
+  grants.push(undefined)
+  for (const grant of row.toSorted((a, b) => a.scopeHash - b.scopeHash)) {
+    hashes[grants.length] = grant.scopeHash
+    grants.push(grant)
+  }
+}
+
+function ensureLength(length: number, numbers: Int32Array): Int32Array {
+  if (length <= numbers.length) return numbers
+  const larger = new Int32Array(Math.max(length, 2 * numbers.length))
+  larger.set(numbers)
+  return larger
+}
+
+export interface EffectiveGrants {
+  readonly allows: readonly Grant[]
+  readonly denies: readonly Grant[]
+}
+
+/** The grants that apply to a resource, from the resource up to the system. */
+export const grantsAbove = (grants: readonly Grant[], resource: ResourceRef): readonly Grant[] =>
+  grants
+    .filter(({ scope }) => isInScope(resource, scope))
+    .sort((a, b) => depthOf(b.scope) - depthOf(a.scope))
+
+/** The depth of a resource in a project. */
+export const MAX_SCOPE_DEPTH = 3
+export const depthOf = ({ org, project, resource }: Scope): number =>
+  Number(org !== undefined) + Number(project !== undefined) + Number(resource !== undefined)
+
+const NO_GRANTS: readonly Grant[] = []
+
+export class GrantIndex {
+  /** Direct grants by principal number. Immutable once the index is in use. */
+  readonly #direct: (readonly Grant[])[]
+  readonly table: GrantTable
+
+  constructor(direct: (readonly Grant[])[] = [], table = new GrantTable()) {
+    this.#direct = direct
+    this.table = table
+  }
+
+  /** Only for building the index. */
+  add(principal: number, grant: Grant): void {
+    const direct = this.#direct[principal]
+    if (direct === undefined) this.#direct[principal] = [grant]
+    else (direct as Grant[]).push(grant)
+  }
+
+  /**
+   * A copy with replaced grants. `affected` lists every principal whose effective grants change.
+   */
+  with(changed: ReadonlyMap<number, readonly Grant[]>, affected: Iterable<number>): GrantIndex {
+    const direct = this.#direct.slice()
+    for (const [principal, grants] of changed) direct[principal] = grants
+    return new GrantIndex(direct, this.table.without(affected))
+  }
+
+  directGrants(principal: number): readonly Grant[] {
+    return this.#direct[principal] ?? NO_GRANTS
+  }
+
+  /** The principals that are directly bound to one of these roles. */
+  boundTo(roles: ReadonlyMap<string, unknown>): number[] {
+    if (roles.size === 0) return []
+    return this.#direct.flatMap((direct, principal) =>
+      direct.some(({ role }) => roles.has(role.name)) ? [principal] : [],
+    )
+  }
+
+  /** `principals` are a principal and its groups. */
+  of(principals: readonly number[]): EffectiveGrants {
+    const grants = principals.flatMap((principal) => this.directGrants(principal))
+    return {
+      allows: grants.filter(({ denies }) => !denies),
+      denies: grants.filter(({ denies }) => denies),
+    }
+  }
+
+  /** The offset of a principal's rows in the table. Writes them on first use. */
+  offsetOf(principal: number, withGroups: (principal: number) => readonly number[]): number {
+    const offset = this.table.offsetOf(principal)
+    if (offset !== NO_ROWS) return offset
+    const { denies, allows } = this.of(withGroups(principal))
+    return this.table.write(principal, denies, allows)
+  }
+
+  /** The principals that have a direct grant at the resource or above it. */
+  grantedAbove(resource: ResourceRef): number[] {
+    return this.#direct.flatMap((direct, principal) =>
+      direct.some(({ scope }) => isInScope(resource, scope)) ? [principal] : [],
+    )
+  }
+}

@@ -1,0 +1,248 @@
+/**
+ * Prevents privilege escalation: a caller must hold every permission that it grants, for as long as
+ * it grants it. A permission is not held if it is conditional, or if a restriction that the caller
+ * cannot remove forbids any part of it.
+ */
+
+import { evaluateForPrincipal, testsPrincipal } from '../condition.ts'
+import { decide } from '../decide.ts'
+import { grantsAbove } from '../grants.ts'
+import { parseId } from '../resource-id.ts'
+import {
+  allowingLevel,
+  applicableGuardrails,
+  grantLevel,
+  ownerLevel,
+  type Restriction,
+} from '../restrictions.ts'
+import {
+  type CompiledPermission,
+  compilePermission,
+  covers,
+  type Grant,
+  overlaps,
+} from '../rules.ts'
+import type { Snapshot } from '../snapshot.ts'
+import type {
+  AuthorizationRequest,
+  Binding,
+  Permission,
+  PrincipalRef,
+  ResourceRef,
+  Scope,
+} from '../types.ts'
+import type { RecordSource } from './record-source.ts'
+import { homeOf } from './records.ts'
+import { ChangeRejected } from './validate.ts'
+
+/** The caller who makes a change. */
+export interface Grantor {
+  readonly snapshot: Snapshot
+  readonly principal: PrincipalRef
+  readonly ceiling: readonly Permission[] | undefined
+  readonly nowMs: number
+  readonly sourceIp?: string | undefined
+}
+
+/** Permissions that a change grants or restores at a scope. */
+export interface Requirement {
+  readonly permissions: readonly Permission[]
+  readonly scope: Scope
+  /** The caller must hold them until this Unix time in milliseconds. 0 means only now. */
+  readonly untilMs: number
+  /** If set, only bindings of this administrative level or a higher one count. */
+  readonly level?: number
+  /** The accounts that receive them. Default: any account. */
+  readonly receivers?: (() => readonly PrincipalRef[]) | undefined
+  /** Replaces the default error message. */
+  readonly error?: string
+}
+
+/**
+ * A binding's expiry for escalation checks. Break-glass access exists to appoint administrators, so
+ * it counts as permanent.
+ */
+export const effectiveExpiry = ({ expiresAt, breakGlass }: Binding): number =>
+  breakGlass || expiresAt === undefined ? Number.POSITIVE_INFINITY : expiresAt
+
+/** A restriction that applies to the caller but might not apply to another principal. */
+interface Limit {
+  readonly restriction: Restriction
+  readonly restricts: (action: string, resource: string) => boolean
+  /** Whether it certainly applies to this account, too. */
+  readonly appliesTo?: (account: PrincipalRef) => boolean
+}
+
+export class EscalationGuard {
+  readonly #grantor: Grantor
+  readonly #allows: readonly Grant[]
+  readonly #limits: readonly Limit[]
+  readonly #ceiling: readonly CompiledPermission[] | undefined
+
+  /** `records` are those that the grantor's snapshot was compiled from. */
+  constructor(grantor: Grantor, records: RecordSource) {
+    const { allows, denies } = grantor.snapshot.grantsOf(grantor.principal)
+    const isLive = (grant: Grant): boolean => !grant.isExpired(grantor.nowMs)
+    this.#grantor = grantor
+    this.#allows = allows.filter((grant) => isLive(grant) && grant.condition === undefined)
+    this.#ceiling = grantor.ceiling?.map(compilePermission)
+    this.#limits = [
+      ...denies.filter(isLive).map(({ binding, role }) => ({
+        restriction: binding,
+        restricts: (action: string, resource: string) =>
+          overlaps(role.permissions.all, action, resource),
+      })),
+      ...guardrailLimits(records, grantor.principal),
+    ]
+  }
+
+  get nowMs(): number {
+    return this.#grantor.nowMs
+  }
+
+  /**
+   * Throws `ChangeRejected` unless the caller holds `required` or the escalation action `unless`.
+   */
+  require(required: Requirement, unless?: string): void {
+    const missing = this.#missing(required)
+    if (missing === undefined) return
+    const holdsInstead = (requirement: Requirement) =>
+      unless !== undefined && this.holdsEscalation(unless, requirement)
+    if (holdsInstead(required)) return
+    const { org, project } = required.scope
+    const place = project !== undefined ? `${org}/${project}` : (org ?? 'the system')
+    const now = { ...required, untilMs: 0 }
+    const isHeldNow = this.#missing(now) === undefined || holdsInstead(now)
+    const text = isHeldNow
+      ? `the change grants ${missing} at ${place} for longer than you hold it; set an expiry no later than that of your own binding, or ask a permanent administrator`
+      : `the change grants ${missing} at ${place}, which you do not hold yourself`
+    throw new ChangeRejected('denied', required.error ?? text)
+  }
+
+  /**
+   * Whether the caller holds one of `ESCALATION_ACTIONS`. The gate never checks those, so
+   * guardrails are applied here.
+   */
+  holdsEscalation(
+    action: string,
+    where: Pick<Requirement, 'scope' | 'untilMs' | 'level'>,
+  ): boolean {
+    const requirement = {
+      ...where,
+      permissions: singlePermission(action, '*'),
+      receivers: undefined,
+    }
+    if (this.#missing(requirement) !== undefined) return false
+    const { resource: _one, ...place } = where.scope
+    const request = this.#createRequest(action, { kind: 'role', id: '*', ...place })
+    return applicableGuardrails(this.#grantor.snapshot, request).every(
+      ({ rule }) => !rule.forbids(request) || this.#canRemove(rule.guardrail, where.untilMs),
+    )
+  }
+
+  /** The level at which the caller is allowed this request now. */
+  levelFor(action: string, resource: ResourceRef): number {
+    return allowingLevel(this.#grantor.snapshot, this.#createRequest(action, resource))
+  }
+
+  /** The first permission that is not held. */
+  #missing({ permissions, scope, untilMs, level, receivers }: Requirement): string | undefined {
+    const held = this.#granted(scope, untilMs, level)
+    const limits = this.#limits.filter(
+      ({ restriction, appliesTo }) =>
+        areNested(restriction.scope, scope) &&
+        !this.#canRemove(restriction, untilMs) &&
+        !(appliesTo && receivers?.().every(appliesTo)),
+    )
+    for (const { actions, resources } of permissions) {
+      for (const action of actions) {
+        for (const resource of resources) {
+          const isHeld =
+            covers(held, action, resource) &&
+            (this.#ceiling === undefined || covers(this.#ceiling, action, resource)) &&
+            !limits.some(({ restricts }) => restricts(action, resource))
+          if (!isHeld) return resource === '*' ? action : `${action} on ${resource}`
+        }
+      }
+    }
+    return undefined
+  }
+
+  #granted(scope: Scope, untilMs: number, level = Number.POSITIVE_INFINITY) {
+    return grantsAbove(this.#allows, { ...scope, ...resourceOf(scope) })
+      .filter(({ binding }) => effectiveExpiry(binding) >= untilMs && grantLevel(binding) <= level)
+      .flatMap(({ role }) => role.permissions.all)
+      .filter(({ condition }) => condition === undefined)
+  }
+
+  /**
+   * A guardrail can be removed by its own level. A deny binding needs a higher level, or it would
+   * restrict no administrator.
+   */
+  #canRemove(restriction: Restriction, untilMs: number): boolean {
+    const { id } = restriction
+    const kind = kindOf(restriction)
+    const level = ownerLevel(restriction) - (kind === 'binding' ? 1 : 0)
+    const action = `iam:${kind}:delete`
+    return (
+      covers(this.#granted(homeOf(id), untilMs, level), action, `${kind}/${id}`) &&
+      decide(this.#grantor.snapshot, this.#createRequest(action, { kind, id, ...homeOf(id) }))
+        .allowed
+    )
+  }
+
+  #createRequest(action: string, resource: ResourceRef): AuthorizationRequest {
+    const { principal, ceiling, nowMs, sourceIp } = this.#grantor
+    const context = { nowMs, ...(sourceIp !== undefined && { sourceIp }) }
+    return { principal, action, resource, context, ...(ceiling && { ceiling }) }
+  }
+}
+
+export const kindOf = (restriction: Restriction): 'binding' | 'guardrail' =>
+  'kind' in restriction ? 'guardrail' : 'binding'
+
+export const singlePermission = (action: string, resource: string): readonly Permission[] => [
+  { actions: [action], resources: [resource] },
+]
+
+/**
+ * Most guardrails restrict the receiver and the grantor alike. One that tests the principal could
+ * be evaded by granting.
+ */
+function guardrailLimits(records: RecordSource, principal: PrincipalRef): readonly Limit[] {
+  return records.all('guardrail').flatMap((restriction) => {
+    const { kind, permissions } = restriction
+    const [passes, stops] = kind === 'deny' ? ['false', 'true'] : ['true', 'false']
+    const common = permissions
+      .filter(({ condition }) => kind === 'ceiling' && condition === undefined)
+      .map(compilePermission)
+    return permissions.flatMap((permission) => {
+      const { condition } = permission
+      if (
+        !condition ||
+        !testsPrincipal(condition) ||
+        evaluateForPrincipal(condition, principal) === passes
+      ) {
+        return []
+      }
+      const personal = [compilePermission(permission)]
+      const restricts = (action: string, resource: string): boolean =>
+        overlaps(personal, action, resource) && !covers(common, action, resource)
+      const appliesTo = (account: PrincipalRef): boolean =>
+        evaluateForPrincipal(condition, account) === stops
+      return [{ restriction, restricts, appliesTo }]
+    })
+  })
+}
+
+/** No binding is attached to a range, so this matches only the bindings of the enclosing scopes. */
+const NO_RESOURCE = { kind: 'org', id: '', end: '' }
+const resourceOf = ({ resource }: Scope) =>
+  resource === undefined
+    ? NO_RESOURCE
+    : { kind: resource.kind, id: parseId(resource.kind, resource.id) }
+
+/** Whether one scope contains the other. */
+export const areNested = (a: Scope, b: Scope): boolean =>
+  (a.org === undefined || b.org === undefined || a.org === b.org) &&
+  (a.project === undefined || b.project === undefined || a.project === b.project)

@@ -1,0 +1,83 @@
+/**
+ * Prevents lockout. The system must keep one permanent administrator whom no system-owned
+ * restriction can stop, at any time or from any address. Tenant-owned restrictions never apply to
+ * that administrator.
+ */
+
+import { evaluateForPrincipal } from '../condition.ts'
+import { depthOf } from '../grants.ts'
+import { ownerLevel } from '../restrictions.ts'
+import { compilePermission, covers, overlaps } from '../rules.ts'
+import type { Condition, Guardrail, Permission, PrincipalRef } from '../types.ts'
+import { SYSTEM_ADMIN } from './built-in-roles.ts'
+import { activeAccountsOf, type Draft, permissionsOf, type RecordSource } from './record-source.ts'
+import type { PolicyStore } from './store.ts'
+import { ChangeRejected } from './validate.ts'
+
+export function checkAdministratorRemains(before: PolicyStore, draft: Draft): void {
+  if (!draft.changes.some(({ of }) => RELEVANT_KINDS.has(of))) return
+  if (!hasAdministrator(draft) && hasAdministrator(before)) {
+    const text =
+      'the change would leave no system administrator; grant SystemAdmin to another account first'
+    throw new ChangeRejected('in-use', text)
+  }
+}
+
+const RELEVANT_KINDS: ReadonlySet<string> = new Set([
+  'binding',
+  'group',
+  'guardrail',
+  'role',
+  'user',
+  'service-account',
+])
+
+/** With these an administrator can undo any other restriction. */
+const ESSENTIAL = [
+  ['iam:binding:create', 'binding/*'],
+  ['iam:binding:delete', 'binding/*'],
+  ['iam:guardrail:delete', 'guardrail/*'],
+] as const
+
+/** Whether an account has `SystemAdmin` without expiry or condition, and can always use its essential permissions. */
+export function hasAdministrator(records: RecordSource): boolean {
+  const bindings = records.all('binding')
+  const guardrails = records.all('guardrail').filter(({ scope }) => depthOf(scope) === 0)
+  const denies = bindings
+    .filter((binding) => binding.effect === 'deny' && ownerLevel(binding) === 0)
+    .filter(({ role }) => touchesEssential(permissionsOf(records, role)))
+    .map((binding) => ({ ...binding, accounts: activeAccountsOf(binding.principal, records) }))
+  const isUnrestricted = ([name, account]: readonly [string, PrincipalRef]): boolean =>
+    !guardrails.some((guardrail) => mayStop(guardrail, account)) &&
+    !denies.some(({ accounts, condition }) => accounts.has(name) && mayHold(condition, account))
+  return bindings.some(
+    ({ scope, effect, role, condition, expiresAt, principal }) =>
+      role === SYSTEM_ADMIN &&
+      effect === 'allow' &&
+      depthOf(scope) === 0 &&
+      condition === undefined &&
+      expiresAt === undefined &&
+      [...activeAccountsOf(principal, records)].some(isUnrestricted),
+  )
+}
+
+const mayHold = (condition: Condition | undefined, account: PrincipalRef): boolean =>
+  condition === undefined || evaluateForPrincipal(condition, account) !== 'false'
+
+function touchesEssential(permissions: readonly Permission[]): boolean {
+  const compiled = permissions.map(compilePermission)
+  return ESSENTIAL.some(([action, resource]) => overlaps(compiled, action, resource))
+}
+
+function mayStop({ kind, permissions }: Guardrail, account: PrincipalRef): boolean {
+  if (kind === 'deny') {
+    return touchesEssential(permissions.filter(({ condition }) => mayHold(condition, account)))
+  }
+  const certain = permissions
+    .filter(
+      ({ condition }) =>
+        condition === undefined || evaluateForPrincipal(condition, account) === 'true',
+    )
+    .map(compilePermission)
+  return !ESSENTIAL.every(([action, resource]) => covers(certain, action, resource))
+}

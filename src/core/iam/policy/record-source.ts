@@ -1,0 +1,126 @@
+/** Read access to policy records, and drafts of uncommitted changes. */
+
+import type { Binding, Permission, Policy, PrincipalRef, Role } from '../types.ts'
+import { BUILT_IN_RECORDS, BUILT_IN_ROLES } from './built-in-roles.ts'
+import type { PolicyRecord, RecordKind, RecordTypes, RoleRecord } from './records.ts'
+
+export interface RecordSource {
+  get<K extends RecordKind>(kind: K, id: string): RecordTypes[K] | undefined
+  all<K extends RecordKind>(kind: K): readonly RecordTypes[K][]
+}
+
+/** Federated principals have no record; their issuer decides whether they exist. */
+export function isActive(records: RecordSource, { kind, id }: PrincipalRef): boolean {
+  if (kind === 'federated') return true
+  if (kind === 'group') return records.get(kind, id)?.deleted === false
+  const account = records.get(kind, id)
+  return account !== undefined && !account.disabled && !account.deleted
+}
+
+export const permissionsOf = (records: RecordSource, role: string): readonly Permission[] =>
+  (BUILT_IN_RECORDS.find(({ id }) => id === role) ?? records.get('role', role))?.permissions ?? []
+
+/** Bindings of the matching principals and of their groups. Unlike a snapshot, it includes disabled accounts. */
+export function bindingsOf(
+  records: RecordSource,
+  matches: (principal: PrincipalRef) => boolean,
+): readonly Binding[] {
+  const all = records.all('group')
+  const groups = new Set<string>()
+  const isIn = (principal: PrincipalRef) =>
+    matches(principal) || (principal.kind === 'group' && groups.has(principal.id))
+  for (let known = -1; known < groups.size; ) {
+    known = groups.size
+    for (const { id, members } of all) if (!groups.has(id) && members.some(isIn)) groups.add(id)
+  }
+  return records.all('binding').filter(({ principal }) => isIn(principal))
+}
+
+/** The active accounts of a principal, by subject: itself, or a group's transitive members. */
+export function activeAccountsOf(
+  principal: PrincipalRef,
+  records: RecordSource,
+): ReadonlyMap<string, PrincipalRef> {
+  const accounts = new Map<string, PrincipalRef>()
+  const groups = new Set<string>()
+  const visit = (each: PrincipalRef): void => {
+    if (!isActive(records, each)) return
+    if (each.kind !== 'group') accounts.set(`${each.kind}/${each.id}`, each)
+    else if (!groups.has(each.id)) {
+      groups.add(each.id)
+      for (const member of records.get('group', each.id)?.members ?? []) visit(member)
+    }
+  }
+  visit(principal)
+  return accounts
+}
+
+export const toRole = ({ id, permissions }: RoleRecord): Role => ({ name: id, permissions })
+
+/**
+ * The effective policy. Inactive principals are left out, and built-in roles override stored ones.
+ */
+export function policyOf(
+  records: RecordSource,
+  revision: number,
+  active: (principal: PrincipalRef) => boolean = (principal) => isActive(records, principal),
+): Policy {
+  return {
+    revision,
+    roles: [...records.all('role').map(toRole), ...BUILT_IN_ROLES],
+    groups: records
+      .all('group')
+      .filter(({ deleted }) => !deleted)
+      .map(({ id, members }) => ({ id, members: members.filter(active) })),
+    bindings: records.all('binding').filter(({ principal }) => active(principal)),
+    guardrails: records.all('guardrail'),
+  }
+}
+
+export interface RecordChange {
+  readonly of: RecordKind
+  readonly id: string
+  /** Undefined if the record is deleted. */
+  readonly after: PolicyRecord | undefined
+}
+
+/** Uncommitted changes overlaid on a set of records. */
+export class Draft implements RecordSource {
+  readonly #base: RecordSource
+  /** Keyed by `kind/id`. */
+  readonly #changed = new Map<string, RecordChange>()
+
+  constructor(base: RecordSource) {
+    this.#base = base
+  }
+
+  get changes(): readonly RecordChange[] {
+    return [...this.#changed.values()]
+  }
+
+  put(after: PolicyRecord): void {
+    const { id } = after.record
+    this.#changed.set(`${after.of}/${id}`, { of: after.of, id, after })
+  }
+
+  remove(of: RecordKind, id: string): void {
+    this.#changed.set(`${of}/${id}`, { of, id, after: undefined })
+  }
+
+  get<K extends RecordKind>(kind: K, id: string): RecordTypes[K] | undefined {
+    const changed = this.#changed.get(`${kind}/${id}`)
+    if (changed === undefined) return this.#base.get(kind, id)
+    return changed.after?.record as RecordTypes[K] | undefined
+  }
+
+  all<K extends RecordKind>(kind: K): readonly RecordTypes[K][] {
+    const changes = this.changes.filter(({ of }) => of === kind)
+    if (changes.length === 0) return this.#base.all(kind)
+    const ids = new Set(changes.map(({ id }) => id))
+    const kept = this.#base.all(kind).filter(({ id }) => !ids.has(id))
+    return [
+      ...kept,
+      ...changes.flatMap(({ after }) => (after ? [after.record as RecordTypes[K]] : [])),
+    ]
+  }
+}

@@ -1,0 +1,282 @@
+/**
+ * Validates policy records: names, scopes, patterns, group nesting and references between records.
+ */
+
+import { unreachable } from '../../../base/assert.ts'
+import { compileCondition } from '../condition.ts'
+import type { Problem, ProblemReason } from '../outcome.ts'
+import { isKind, MalformedPolicy, ResourcePattern } from '../pattern.ts'
+import { MAX_GROUP_DEPTH } from '../principals.ts'
+import { PermissionSet } from '../rules.ts'
+import type { Binding, Guardrail, Permission, PrincipalRef, Scope } from '../types.ts'
+import { isBuiltIn } from './built-in-roles.ts'
+import { type Draft, isActive, type RecordSource } from './record-source.ts'
+import {
+  type GroupRecord,
+  homeOf,
+  idPrefixOf,
+  type PolicyRecord,
+  type ProjectRecord,
+  RECORD_KINDS,
+} from './records.ts'
+
+/** Aborts the validation of a change. Entry points convert it to an `Outcome`. */
+export class ChangeRejected extends Error {
+  override readonly name = 'ChangeRejected'
+  readonly problem: Problem
+
+  constructor(reason: ProblemReason, text: string, field?: string) {
+    super(text)
+    this.problem = field === undefined ? { reason, text } : { reason, text, field }
+  }
+}
+
+function checkField(isValid: boolean, field: string, text: string): asserts isValid {
+  if (!isValid) throw new ChangeRejected('invalid', text, field)
+}
+
+/** Runs `compile` and attributes a `MalformedPolicy` error to `field`. */
+function compileField<T>(field: string, compile: () => T): T {
+  try {
+    return compile()
+  } catch (error) {
+    if (!(error instanceof MalformedPolicy)) throw error
+    throw new ChangeRejected('invalid', error.message, field)
+  }
+}
+
+const SCOPE_NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/
+const RECORD_NAME = /^[A-Za-z0-9][A-Za-z0-9._@+-]{0,127}$/
+const MAX_TITLE_LENGTH = 256
+const MAX_MEMBERS = 5_000
+const MAX_PROJECT_PATTERNS = 100
+
+/** Throws `ChangeRejected` naming the invalid field. References are resolved in `records`. */
+export function validateRecord(record: PolicyRecord, records: RecordSource): void {
+  const { id } = record.record
+  checkId(record, records)
+  if ('title' in record.record) {
+    checkField(
+      record.record.title.length <= MAX_TITLE_LENGTH,
+      'title',
+      `must be at most ${MAX_TITLE_LENGTH} characters`,
+    )
+  }
+  switch (record.of) {
+    case 'org':
+    case 'user':
+    case 'service-account':
+      return
+    case 'project':
+      checkProjectResources(record.record, records)
+      return
+    case 'group':
+      checkMembers(record.record, records)
+      return
+    case 'role':
+      checkField(!isBuiltIn(id), 'id', `${id} is built in: choose another name`)
+      checkPermissions(record.record.permissions)
+      return
+    case 'binding':
+      checkBinding(record.record, records)
+      return
+    case 'guardrail':
+      checkScope(record.record, records)
+      checkPermissions(record.record.permissions)
+      return
+    default:
+      unreachable(record)
+  }
+}
+
+function checkId({ of, record }: PolicyRecord, records: RecordSource): void {
+  const parts = record.id.split('/')
+  const name = parts.at(-1) ?? ''
+  const isScope = of === 'org' || of === 'project'
+  checkField(
+    (isScope ? SCOPE_NAME : RECORD_NAME).test(name),
+    'id',
+    isScope
+      ? `${JSON.stringify(name)} is not a valid name; use up to 63 lowercase letters, digits and inner dashes`
+      : `${JSON.stringify(name)} is not a valid name; use up to 128 letters, digits and . _ @ + -`,
+  )
+  const isValid = isScope ? parts.length === (of === 'org' ? 1 : 2) : parts.length <= 3
+  checkField(isValid, 'id', of === 'project' ? 'must be ORG/PROJECT' : 'has too many slashes')
+  const home = of === 'project' ? { org: parts[0] as string } : homeOf(record.id)
+  checkScopeExists(home, 'id', records)
+}
+
+function checkScopeExists({ org, project }: Scope, field: string, records: RecordSource): void {
+  if (org === undefined) return
+  checkField(records.get('org', org) !== undefined, field, `org ${org} does not exist`)
+  if (project === undefined) return
+  const id = `${org}/${project}`
+  checkField(records.get('project', id) !== undefined, field, `project ${id} does not exist`)
+}
+
+function checkScope({ id, scope }: Binding | Guardrail, records: RecordSource): void {
+  checkScopeExists(scope, 'scope', records)
+  const prefix = idPrefixOf(scope)
+  const isValid = id.startsWith(prefix) && !id.slice(prefix.length).includes('/')
+  checkField(isValid, 'id', `must be ${prefix}NAME to match its scope`)
+  const { resource } = scope
+  if (resource === undefined) return
+  checkField(
+    isKind(resource.kind) && resource.id !== '',
+    'scope.resource',
+    'needs a kind and an id',
+  )
+}
+
+/** A resource may belong to only one project. */
+function checkProjectResources({ id, resources }: ProjectRecord, records: RecordSource): void {
+  checkField(
+    resources.length <= MAX_PROJECT_PATTERNS,
+    'resources',
+    `must have at most ${MAX_PROJECT_PATTERNS} patterns`,
+  )
+  const patterns = resources.map((text, index) =>
+    compileField(`resources[${index}]`, () => new ResourcePattern(text)),
+  )
+  checkField(!resources.includes('*'), 'resources', 'must name a kind, like key/acme/shop/*')
+  for (const other of records.all('project')) {
+    if (other.id === id) continue
+    for (const text of other.resources) {
+      const index = patterns.findIndex((pattern) => pattern.overlaps(new ResourcePattern(text)))
+      checkField(
+        index < 0,
+        `resources[${index}]`,
+        `overlaps ${text}, which belongs to project ${other.id}`,
+      )
+    }
+  }
+}
+
+function checkPermissions(permissions: readonly Permission[]): void {
+  checkField(permissions.length > 0, 'permissions', 'must not be empty')
+  compileField('permissions', () => new PermissionSet(permissions))
+}
+
+function checkBinding(binding: Binding, records: RecordSource): void {
+  const { principal, role, scope, condition } = binding
+  checkScope(binding, records)
+  checkField(
+    isActive(records, principal),
+    'principal',
+    `${principal.kind} ${principal.id} does not exist or is disabled`,
+  )
+  checkField(
+    isBuiltIn(role) || records.get('role', role) !== undefined,
+    'role',
+    `role ${role} does not exist`,
+  )
+  checkField(
+    isVisibleFrom(role, scope),
+    'role',
+    `role ${role} is not visible from the binding's scope`,
+  )
+  if (principal.kind === 'group') {
+    const text = `group ${principal.id} is not visible from the binding's scope`
+    checkField(isVisibleFrom(principal.id, scope), 'principal', text)
+  }
+  if (condition !== undefined) compileField('condition', () => compileCondition(condition))
+}
+
+function checkMembers({ id, members }: GroupRecord, records: RecordSource): void {
+  checkField(
+    members.length <= MAX_MEMBERS,
+    'members',
+    `must have at most ${MAX_MEMBERS} entries; use nested groups for more`,
+  )
+  const before = records.get('group', id)?.members ?? []
+  for (const [index, member] of members.entries()) {
+    const field = `members[${index}]`
+    // Existing members may stay after being disabled or deleted: they hold no permissions.
+    const isExisting = before.some((each) => each.kind === member.kind && each.id === member.id)
+    const isAllowed = isExisting || isActive(records, member)
+    checkField(isAllowed, field, `${member.kind} ${member.id} does not exist or is disabled`)
+    const isForeign = member.kind === 'group' && !isVisibleFrom(member.id, homeOf(id))
+    checkField(!isForeign, field, `group ${member.id} is not visible from this group's scope`)
+  }
+  const childrenOf = (group: string): readonly string[] =>
+    groupsAmong(group === id ? members : (records.get('group', group)?.members ?? []))
+  const parents = indexParents(records)
+  const depthBelow = longestPath(id, childrenOf)
+  checkField(depthBelow !== 'cycle', 'members', 'would create a cycle of groups')
+  const all = depthBelow + Number(longestPath(id, (group) => parents.get(group) ?? []))
+  checkField(
+    all < MAX_GROUP_DEPTH,
+    'members',
+    `groups may be nested at most ${MAX_GROUP_DEPTH} deep`,
+  )
+}
+
+const groupsAmong = (members: readonly PrincipalRef[]): readonly string[] =>
+  members.filter(({ kind }) => kind === 'group').map(({ id }) => id)
+
+/** Maps each group to the groups that contain it. */
+function indexParents(records: RecordSource): ReadonlyMap<string, readonly string[]> {
+  const parents = new Map<string, string[]>()
+  for (const { id, members } of records.all('group')) {
+    for (const inner of groupsAmong(members)) {
+      const known = parents.get(inner)
+      if (known === undefined) parents.set(inner, [id])
+      else known.push(id)
+    }
+  }
+  return parents
+}
+
+/** The length of the longest path from a group, found breadth first to stay polynomial. */
+function longestPath(id: string, next: (group: string) => readonly string[]): number | 'cycle' {
+  let layer: ReadonlySet<string> = new Set([id])
+  for (let length = 0; length < MAX_GROUP_DEPTH; length++) {
+    layer = new Set([...layer].flatMap(next))
+    if (layer.has(id)) return 'cycle'
+    if (layer.size === 0) return length
+  }
+  return MAX_GROUP_DEPTH
+}
+
+/** A role or group is visible in its own scope and all scopes below. */
+function isVisibleFrom(id: string, { org, project }: Scope): boolean {
+  const home = homeOf(id)
+  return (
+    (home.org === undefined || home.org === org) &&
+    (home.project === undefined || home.project === project)
+  )
+}
+
+/** Throws `ChangeRejected` if the draft deletes a record that others still refer to. */
+
+export function checkReferences(draft: Draft): void {
+  for (const { of, id, after } of draft.changes) {
+    if (after !== undefined) continue
+    if (of === 'role') checkRoleUnbound(id, draft)
+    else if (of === 'org') checkScopeEmpty(of, id, idPrefixOf({ org: id }), draft)
+    else if (of === 'project') checkScopeEmpty(of, id, `${id}/`, draft)
+  }
+}
+
+function checkRoleUnbound(role: string, draft: Draft): void {
+  const binding = draft.all('binding').find((each) => each.role === role)
+  if (binding === undefined) return
+  throw new ChangeRejected(
+    'in-use',
+    `role ${role} is used by binding ${binding.id}; delete the binding first`,
+  )
+}
+
+/** Tombstones do not prevent the deletion. */
+function checkScopeEmpty(of: string, id: string, prefix: string, draft: Draft): void {
+  for (const kind of RECORD_KINDS) {
+    const child = draft
+      .all(kind)
+      .find((each) => each.id.startsWith(prefix) && !('deleted' in each && each.deleted))
+    if (child === undefined) continue
+    throw new ChangeRejected(
+      'in-use',
+      `${of} ${id} still contains ${kind} ${child.id}; delete that first`,
+    )
+  }
+}

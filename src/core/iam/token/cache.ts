@@ -1,0 +1,119 @@
+/**
+ * One thread's cache of the key ring, credentials, issuers and revocations. During a full reload
+ * the old copy stays in use, so a revoked token never becomes valid in between.
+ */
+
+import type { PrincipalRef } from '../types.ts'
+import type { Revocations } from './claims.ts'
+import type { CredentialRecord, IssuerRecord, KeyringRecord, TokenChange } from './records.ts'
+
+class Tables {
+  keyring: KeyringRecord | undefined
+  readonly credentials = new Map<string, CredentialRecord>()
+  readonly issuers = new Map<string, IssuerRecord>()
+  /** The time until which each revocation is retained. */
+  readonly revoked = new Map<string, number>()
+  readonly epochs = new Map<string, number>()
+
+  apply(change: TokenChange): void {
+    const { id } = change
+    switch (change.of) {
+      case 'keyring':
+        this.keyring = change.record
+        return
+      case 'credential':
+        put(this.credentials, id, change.record)
+        return
+      case 'issuer':
+        put(this.issuers, id, change.record)
+        return
+      case 'revoked':
+        put(this.revoked, id, change.record?.untilMs)
+        return
+      case 'cut':
+        put(this.epochs, id, change.record?.untilMs)
+    }
+  }
+}
+
+export class TokenCache implements Revocations {
+  #current = new Tables()
+  #loading: Tables | undefined
+
+  apply(change: TokenChange): void {
+    this.#current.apply(change)
+    this.#loading?.apply(change)
+  }
+
+  startReload(): void {
+    this.#loading = new Tables()
+  }
+
+  finishReload(): void {
+    this.#current = this.#loading ?? this.#current
+    this.#loading = undefined
+  }
+
+  /** Undefined until the first token is issued. */
+  get keyring(): KeyringRecord | undefined {
+    return this.#current.keyring
+  }
+
+  get credentials(): ReadonlyMap<string, CredentialRecord> {
+    return this.#current.credentials
+  }
+
+  get issuers(): ReadonlyMap<string, IssuerRecord> {
+    return this.#current.issuers
+  }
+
+  isRevoked(id: string): boolean {
+    return this.#current.revoked.has(id)
+  }
+
+  epochOf(subject: string): number {
+    const { epochs } = this.#current
+    // A record for `federated/corp#` covers every subject of that issuer.
+    const issuer = subject.startsWith('federated/')
+      ? epochs.get(subject.slice(0, subject.indexOf('#') + 1))
+      : 0
+    // A sum grows with either record, whichever has the later date.
+    return (epochs.get(subject) ?? 0) + (issuer ?? 0)
+  }
+
+  revokedIds(): readonly string[] {
+    return [...this.#current.revoked.keys()]
+  }
+
+  /** Up to `limit` of the `candidates` whose retention has ended. */
+  expiredRevocations(
+    candidates: readonly string[],
+    nowMs: number,
+    limit: number,
+  ): readonly string[] {
+    const expired: string[] = []
+    for (const id of candidates) {
+      if (expired.length === limit) break
+      const untilMs = this.#current.revoked.get(id)
+      if (untilMs === undefined) continue
+      if (untilMs <= nowMs) expired.push(id)
+    }
+    return expired
+  }
+
+  /** False for a federated principal whose issuer is no longer registered. */
+  hasTrustedIssuer({ kind, id }: PrincipalRef): boolean {
+    return kind !== 'federated' || this.issuers.has(id.slice(0, Math.max(0, id.indexOf('#'))))
+  }
+
+  /** Finds an issuer by its `iss` claim. */
+  findIssuer(issuer: string): readonly [id: string, record: IssuerRecord] | undefined {
+    for (const entry of this.issuers) if (entry[1].issuer === issuer) return entry
+    return undefined
+  }
+}
+
+function put<T>(map: Map<string, T>, id: string, value: T | undefined): void {
+  if (value === undefined) map.delete(id)
+  else map.set(id, value)
+}

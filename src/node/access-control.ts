@@ -1,0 +1,144 @@
+/**
+ * Wires up IAM on one thread: the policy cache, tokens, audit and gate, with their readiness checks
+ * and bootstrap.
+ */
+
+import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Check } from '../api/admin/health.ts'
+import type { AccessStats } from '../api/admin/metrics.ts'
+import { Bootstrap } from '../api/gate/bootstrap.ts'
+import { IamGate } from '../api/gate/iam-gate.ts'
+import { guardMonitoringPage } from '../api/iam/rest/monitoring.ts'
+import { AuditClient } from '../api/iam/state/audit-client.ts'
+import type { PolicyCache } from '../api/iam/state/policy-cache.ts'
+import { createTokenComponents, type TokenComponents } from '../api/iam/tokens/components.ts'
+import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
+import { tryUpdateFile } from '../base/best-effort.ts'
+import type { Clock, Log, Meter } from '../base/ports.ts'
+import type { ExternalCaller } from '../runtime/index.ts'
+import { secureRandomBytes } from '../runtime/threads/system.ts'
+import { writeAtomically } from './data-directory.ts'
+import { policyCache } from './routers.ts'
+import type { NodeSpec } from './spec.ts'
+
+export interface AccessControl {
+  readonly policy: PolicyCache
+  readonly bootstrap: Bootstrap
+  readonly tokens: TokenComponents
+  /** Undefined with `access: open`, like `gate`. */
+  readonly audit: AuditClient | undefined
+  readonly gate: IamGate | undefined
+  /** Wraps a monitoring endpoint with authorization. */
+  readonly protect: ReturnType<typeof guardMonitoringPage> | undefined
+}
+
+export interface AccessControlDeps {
+  readonly external: ExternalCaller
+  readonly meter: Meter
+  readonly clock: Clock
+}
+
+export function createAccessControl(
+  spec: NodeSpec,
+  { external, meter, clock }: AccessControlDeps,
+): AccessControl {
+  const policy = policyCache(spec, external)
+  const host = { clock, meter, randomBytes: secureRandomBytes, fetch: fetchJson }
+  const bootstrap = new Bootstrap({ ...host, policy })
+  const audit = createAuditClient(spec, external)
+  const tokens = createTokenComponents({ ...spec.tokens, ...host, policy, bootstrap, audit })
+  const { authenticator } = tokens
+  const { callsPerSecond } = spec
+  const gate = audit && new IamGate({ policy, authenticator, audit, meter, callsPerSecond })
+  const protect = gate && guardMonitoringPage({ gate, clock, secrets: spec.tokens.secrets })
+  return { policy, bootstrap, tokens, audit, gate, protect }
+}
+
+function createAuditClient(
+  { tree, audit: buffer }: NodeSpec,
+  external: ExternalCaller,
+): AuditClient | undefined {
+  if (tree.audit === undefined) return undefined
+  const { node, initialMembers } = tree
+  return new AuditClient({ node, founders: initialMembers, external, buffer })
+}
+
+/** Flushes buffered audit records. Call it after the thread's servers have closed. */
+export const closeAudit = ({ audit }: Pick<AccessControl, 'audit'>): Promise<void> =>
+  new Promise((done) => (audit === undefined ? done() : audit.close(done)))
+
+/** Readiness checks for the state without which the node rejects all clients. */
+export function accessChecks(
+  { gate, policy, tokens }: AccessControl,
+  clock: Clock,
+): readonly Check[] {
+  if (gate === undefined) return []
+  return [
+    {
+      name: 'iam_policy',
+      async run() {
+        if (policy.snapshot !== undefined) return undefined
+        return Number.isFinite(policy.ageMs)
+          ? `stale: last confirmed ${Math.round(policy.ageMs / 1000)} s ago`
+          : 'missing: not loaded yet'
+      },
+    },
+    { name: 'iam_signing_keys', run: () => tokens.keyring.signingError(clock.wallMs()) },
+  ]
+}
+
+export function accessStats({ audit, policy }: AccessControl): AccessStats | undefined {
+  if (audit === undefined) return undefined
+  const { ageMs, records } = policy
+  const known = Number.isFinite(ageMs) ? { revision: records.revision, ageMs } : undefined
+  return { policy: known, auditWaiting: audit.pendingRecords }
+}
+
+const BOOTSTRAP_FILE = 'bootstrap-credential'
+/**
+ * Long enough for the change to reach this node's policy cache. Also the retry interval while the
+ * cluster is unavailable.
+ */
+const BOOTSTRAP_POLL_MS = 1_000
+/** The retry interval after a failure to write the file. */
+const BOOTSTRAP_RETRY_MS = 5_000
+
+/**
+ * Writes the bootstrap credential to the data directory, unless the cluster needs none or another
+ * node created it. Retries until the cluster responds. The file appears only once the credential is
+ * valid, even across a crash.
+ */
+export async function writeBootstrapCredential(
+  bootstrap: Bootstrap,
+  data: string,
+  log: Log,
+): Promise<void> {
+  const file = join(data, BOOTSTRAP_FILE)
+  const draft = join(data, `${BOOTSTRAP_FILE}.draft`)
+  const publish = (): void => {
+    if (!existsSync(draft)) return
+    if (bootstrap.authenticate(readFileSync(draft, 'utf8').trim()) === undefined) {
+      rmSync(draft)
+      return
+    }
+    renameSync(draft, file)
+    log.warn(
+      { file },
+      'no administrator exists; create one with "plasma iam bootstrap" and the credential in this file',
+    )
+  }
+  for (let pauseMs = BOOTSTRAP_POLL_MS; ; ) {
+    const attempt = (update: () => void): boolean => {
+      const done = tryUpdateFile(file, log, update)
+      pauseMs = done ? BOOTSTRAP_POLL_MS : BOOTSTRAP_RETRY_MS
+      return done
+    }
+    const created = await bootstrap.create((text) =>
+      attempt(() => writeAtomically(draft, `${text}\n`, 0o600)),
+    )
+    await pause(pauseMs, undefined, { ref: false })
+    if (created.ok && attempt(publish)) return
+  }
+}

@@ -1,0 +1,171 @@
+/** Wires up and opens the client server of one thread. */
+
+import type { Check } from '../api/admin/health.ts'
+import { publicPages } from '../api/admin/pages.ts'
+import {
+  CLUSTER_VERSION,
+  ETCD_VERSION,
+  type Member,
+  type Membership,
+  memberId,
+  STORAGE_VERSION,
+} from '../api/chainfire/membership.ts'
+import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
+import { isFlareHealthy } from '../api/flaredb/services.ts'
+import { type Gate, OPEN_GATE } from '../api/gate/gate.ts'
+import { type ClientServer, openClientServer } from '../api/server.ts'
+import { Http2Transport } from '../rpc/h2/transport.ts'
+import type { ReadyShard } from '../runtime/threads/deps.ts'
+import type { StoreStats } from '../storage/store.ts'
+import {
+  type AccessControl,
+  accessChecks,
+  closeAudit,
+  createAccessControl,
+  writeBootstrapCredential,
+} from './access-control.ts'
+import type { ClientUrls } from './client-urls.ts'
+import { requestMetrics } from './metrics-channel.ts'
+import { applyPendingRecovery } from './recovery.ts'
+import { chainfireRouter, flareRouter } from './routers.ts'
+import { CHAINFIRE, type NodeSpec } from './spec.ts'
+
+/** The health checks that depend on the node's disk and role. */
+export interface NodeChecks {
+  readonly space: Check
+  readonly storeOnly: Check | undefined
+}
+
+export function nodeChecks(
+  { tree }: NodeSpec,
+  disk: () => StoreStats,
+  flare: AsyncFlareRouter,
+): NodeChecks {
+  // The threshold below which Raft groups and regions reject puts.
+  const { minFreeBytes } = tree.limits
+  const space: Check = {
+    name: 'disk_space',
+    run: async () =>
+      disk().freeBytes < minFreeBytes
+        ? `less than limits.minFreeBytes (${minFreeBytes}) is free, so writes are rejected`
+        : undefined,
+  }
+  const timestamps: Check = {
+    name: 'flaredb_timestamp',
+    run: async () =>
+      (await isFlareHealthy(flare)) ? undefined : 'the timestamp oracle is unreachable',
+  }
+  return { space, storeOnly: tree.groups.includes(CHAINFIRE) ? undefined : timestamps }
+}
+
+/** The shard request that delivers the members' client URLs. */
+export const MEMBERS = 'members'
+
+export const VERSIONS = {
+  etcdserver: ETCD_VERSION,
+  etcdcluster: CLUSTER_VERSION,
+  storage: STORAGE_VERSION,
+}
+
+/** Selects the gate, and starts the background work that `access: iam` needs. */
+function startGate(
+  spec: NodeSpec,
+  shard: number,
+  access: AccessControl,
+  { host, log }: ReadyShard,
+): Gate {
+  const { policy, bootstrap, gate, tokens } = access
+  if (gate === undefined) return OPEN_GATE
+  policy.poller.ensurePolling()
+  // One thread per node is enough.
+  if (shard <= 1) {
+    // Create the signing keys ahead of the first login, which etcdctl allows only two seconds.
+    void writeBootstrapCredential(bootstrap, spec.data, log).then(() =>
+      tokens.keyring.signingError(host.clock.wallMs()),
+    )
+    void applyPendingRecovery(access, spec, log)
+  }
+  return gate
+}
+
+export interface NodeClientServer extends ClientServer {
+  readonly access: AccessControl
+}
+
+export async function startClientServer(
+  spec: NodeSpec,
+  shard: number,
+  ready: ReadyShard,
+): Promise<NodeClientServer> {
+  const { tree, client } = spec
+  const { log, meter, host } = ready
+  const chainfire = chainfireRouter(spec, shard, ready.external)
+  const access = createAccessControl(spec, { ...ready, clock: host.clock })
+  const { policy, tokens, audit } = access
+  const flare = flareRouter(spec, ready.external)
+  const health = nodeChecks(spec, () => host.store.stats(), flare)
+  const server = await openClientServer({
+    host: spec.clientAddress,
+    port: client.port,
+    reusePort: tree.workers > 1,
+    tls: spec.tls?.identity,
+    chainfire,
+    flare,
+    policy,
+    tokens,
+    audit,
+    authEnabled: spec.access === 'iam',
+    membership: createMembership(spec, ready),
+    random: host.random,
+    gate: startGate(spec, shard, access, ready),
+    Transport: Http2Transport,
+    limits: spec.clientLimits,
+    hasSpace: async () => (await health.space.run()) === undefined,
+    meter,
+    log,
+    httpHandler: publicPages({
+      chainfire,
+      versions: VERSIONS,
+      meter,
+      log,
+      metrics: () => requestMetrics(spec),
+      ...health,
+      checks: accessChecks(access, host.clock),
+      guarded: access.protect,
+    }),
+  })
+  if (audit === undefined) return { ...server, access }
+  const close = async (): Promise<void> => {
+    await server.close()
+    await closeAudit(access)
+  }
+  return { ...server, access, close }
+}
+
+function createMembership(spec: NodeSpec, ready: ReadyShard): Membership {
+  const { cluster, tree } = spec
+  const ids = new Map(tree.initialMembers.map((name) => [name as string, memberId(cluster, name)]))
+  let urls: ClientUrls = spec.clientUrls
+  ready.serve(MEMBERS, (data) => {
+    urls = data as ClientUrls
+  })
+  const member = (name: string): Member => ({
+    id: memberId(cluster, name),
+    name,
+    peerUrls: [],
+    clientUrls: urls[name] === undefined ? [] : [urls[name]],
+    learner: false,
+  })
+  return {
+    get clusterId() {
+      return Atomics.load(spec.clusterId, 0)
+    },
+    memberId: memberId(cluster, tree.node),
+    members: () => tree.initialMembers.map(member),
+    idOf: (name) => ids.get(name),
+    sizes: () => {
+      const { diskBytes } = ready.host.store.stats()
+      return { allocatedBytes: diskBytes, inUseBytes: diskBytes, quotaBytes: 0 }
+    },
+  }
+}

@@ -1,0 +1,182 @@
+/**
+ * Wires up the HTTP port on the main thread: health, metrics, status, the dashboard, IAM's HTTP
+ * APIs and debug endpoints.
+ */
+
+import { SYSTEM } from '../actors/chainfire/system/group.ts'
+import { type ClusterReportDeps, clusterReport } from '../api/admin/cluster-report.ts'
+import { dashboardPages } from '../api/admin/dashboard.ts'
+import type { Faults } from '../api/admin/faults.ts'
+import { MetricText } from '../api/admin/metric-text.ts'
+import { HELP, type NodeStats, readingsOf } from '../api/admin/metrics.ts'
+import { adminPages } from '../api/admin/pages.ts'
+import { CLUSTER_VERSION, ETCD_VERSION, memberId } from '../api/chainfire/membership.ts'
+import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
+import { oauthRoutes } from '../api/iam/oauth/routes.ts'
+import { restRoutes } from '../api/iam/rest/handler.ts'
+import { iamServices } from '../api/iam/services.ts'
+import type { GroupId, NodeName } from '../base/ids.ts'
+import { MetricsRegistry, type MetricsSnapshot } from '../base/metrics-registry.ts'
+import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
+import type { HttpRoutes } from '../rpc/http.ts'
+import type { NodeShards } from '../runtime/threads/node-shards.ts'
+import type { ControlResponse } from '../runtime/threads/protocol.ts'
+import { SYSTEM_CLOCK } from '../runtime/threads/system.ts'
+import type { StoreStats } from '../storage/store.ts'
+import { type AccessControl, accessChecks, createAccessControl } from './access-control.ts'
+import { nodeChecks, VERSIONS } from './client-server.ts'
+import { ownFile } from './config/own-files.ts'
+import { groupLoadHandler } from './group-load.ts'
+import { serveMetrics } from './metrics-channel.ts'
+import { type ReportDeps, shardReports, statusReport } from './report.ts'
+import { chainfireRouter, flareRouter } from './routers.ts'
+import { CHAINFIRE, type NodeSpec } from './spec.ts'
+import { DISK_FAULT, type DiskFault, type NodeThread, READINGS } from './thread.ts'
+
+export interface MetricsDeps extends ReportDeps {
+  readonly chainfire: Chainfire
+  disk(): StoreStats
+}
+
+/** Serves `/metrics`. Each scrape drains the meters of all threads into the running totals. */
+export function createMetrics(deps: MetricsDeps): MetricText {
+  const totals = new MetricsRegistry()
+  return new MetricText(async () => {
+    for (const response of await deps.shards.requestAll(READINGS)) {
+      if (response.ok) totals.merge(response.data as MetricsSnapshot)
+    }
+    return readingsOf(await collectMetrics(deps, totals))
+  }, HELP)
+}
+
+async function collectMetrics(deps: MetricsDeps, totals: MetricsRegistry): Promise<NodeStats> {
+  const { spec, links, chainfire } = deps
+  const { diskBytes } = deps.disk()
+  const shards = await shardReports(deps.shards)
+  return {
+    node: spec.tree.node,
+    etcdVersion: ETCD_VERSION,
+    clusterVersion: CLUSTER_VERSION,
+    memberId: memberId(spec.cluster, spec.tree.node),
+    chainfire: await chainfire.status(),
+    allocatedBytes: diskBytes,
+    inUseBytes: diskBytes,
+    quotaBytes: 0,
+    shards: shards.map(({ fallen, ...shard }) => ({ ...shard, failedActors: fallen.length })),
+    links: links.peers(),
+    meters: totals.snapshot(),
+  }
+}
+
+export interface NodeRoutesDeps {
+  readonly spec: NodeSpec
+  readonly thread: NodeThread
+  readonly shards: NodeShards
+  readonly links: SwarmLinks
+}
+
+/** The HTTP port has its own access control, separate from that of the client port. */
+export function startHttpAccessControl({
+  spec,
+  thread,
+  shards,
+}: Omit<NodeRoutesDeps, 'links'>): AccessControl {
+  const { external } = shards
+  const accessControl = createAccessControl(spec, {
+    external,
+    meter: thread.meter,
+    clock: SYSTEM_CLOCK,
+  })
+  if (accessControl.gate !== undefined) accessControl.policy.poller.ensurePolling()
+  return accessControl
+}
+
+export function nodeRoutes(
+  { spec, thread, shards, links }: NodeRoutesDeps,
+  accessControl: AccessControl,
+): HttpRoutes {
+  const { log, meter } = thread
+  const chainfire = chainfireRouter(spec, 0, shards.external)
+  const metrics = createMetrics({ spec, shards, links, chainfire, disk: () => thread.disk() })
+  serveMetrics(spec, () => metrics.render())
+  return adminPages({
+    chainfire,
+    versions: VERSIONS,
+    meter,
+    log,
+    metrics: () => metrics.render(),
+    ...nodeChecks(spec, () => thread.disk(), flareRouter(spec, shards.external)),
+    checks: accessChecks(accessControl, SYSTEM_CLOCK),
+    guarded: accessControl.protect,
+    reports: {
+      '/status': () => statusReport({ spec, shards, links }),
+      '/cluster': clusterReport(clusterReportDeps(spec, shards)),
+    },
+    tools: {
+      ...dashboardPages(ownFile('src/api/admin/dashboard')),
+      ...iamRoutes(spec, accessControl),
+      ...(spec.faults || loadableGroups(spec).length > 1
+        ? { '/debug/groups': groupLoadHandler(groupRouters(spec, shards)) }
+        : {}),
+    },
+    ...(spec.faults ? { faults: faultInjector(shards, links) } : {}),
+  })
+}
+
+function clusterReportDeps(spec: NodeSpec, { external }: NodeShards): ClusterReportDeps {
+  const { cluster, version, access, sync, tree } = spec
+  return {
+    reporter: { cluster, node: tree.node, version, access, noSync: !sync },
+    initialMembers: tree.initialMembers,
+    groups: tree.groups.filter((group) => group === CHAINFIRE || group === SYSTEM),
+    external,
+    flare: tree.flare && flareRouter(spec, external),
+  }
+}
+
+function iamRoutes(
+  { clientLimits }: NodeSpec,
+  { gate, policy, tokens, audit }: AccessControl,
+): HttpRoutes {
+  if (gate === undefined) return {}
+  const services = iamServices({ policy, tokens, audit })
+  const { maxRequestBytes } = clientLimits
+  return { ...oauthRoutes(tokens), ...restRoutes({ gate, services, maxRequestBytes }) }
+}
+
+function groupRouters(spec: NodeSpec, shards: NodeShards): ReadonlyMap<GroupId, Chainfire> {
+  return new Map(
+    loadableGroups(spec).map((group) => [group, chainfireRouter(spec, 0, shards.external, group)]),
+  )
+}
+
+/** Excludes the system group, whose keys belong to the placement driver and IAM. */
+const loadableGroups = ({ tree }: NodeSpec): readonly GroupId[] =>
+  tree.groups.filter((group) => group !== SYSTEM)
+
+function faultInjector(shards: NodeShards, { faults }: SwarmLinks): Faults {
+  const onDisk = async (fault: DiskFault): Promise<void> => {
+    for (const response of await shards.requestAll(DISK_FAULT, fault)) checkResponse(response)
+  }
+  return {
+    crashShard: async (shard) => {
+      checkResponse(await shards.request(shard, 'crash'))
+    },
+    throwInActor: async (kind, key) => {
+      const responses = await shards.requestAll('throw', { kind, key })
+      if (!responses.some((response) => response.ok && response.data === true)) {
+        throw new Error(`no actor ${kind}/${key} runs on this node`)
+      }
+    },
+    blockLink: async (peer, blocked) => {
+      if (blocked) faults.block(peer as NodeName, 'out')
+      else faults.unblock(peer as NodeName)
+    },
+    stallDisk: (stallMs) => onDisk({ stallMs }),
+    fillDisk: (full) => onDisk({ full }),
+  }
+}
+
+function checkResponse(response: ControlResponse): void {
+  if (!response.ok) throw new Error(response.reason)
+}

@@ -1,0 +1,41 @@
+/**
+ * Creates the promise-based clients through which one thread's request handlers reach the actors.
+ */
+
+import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
+import { createChainfireRouter } from '../api/chainfire/router/router.ts'
+import {
+  type AsyncFlareRouter,
+  createAsyncFlareRouter,
+} from '../api/flaredb/router/async-router.ts'
+import { PolicyCache } from '../api/iam/state/policy-cache.ts'
+import type { GroupId } from '../base/ids.ts'
+import type { ExternalCaller } from '../runtime/index.ts'
+import { CHAINFIRE, type NodeSpec } from './spec.ts'
+
+/** Added to the groups' request timeout, so that their more specific error arrives first. */
+const TIMEOUT_MARGIN_MS = 500
+
+export function chainfireRouter(
+  { tree }: NodeSpec,
+  shard: number,
+  external: ExternalCaller,
+  group: GroupId = CHAINFIRE,
+): Chainfire {
+  const timeoutMs = tree.limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
+  return createChainfireRouter(external, { node: tree.node, group, shard, timeoutMs })
+}
+
+export function flareRouter({ tree }: NodeSpec, external: ExternalCaller): AsyncFlareRouter {
+  const timeoutMs = tree.limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
+  return createAsyncFlareRouter(external, { node: tree.node, timeoutMs })
+}
+
+export function policyCache(
+  { tree, maxStalenessMs }: NodeSpec,
+  external: ExternalCaller,
+): PolicyCache {
+  const timeoutMs = tree.limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
+  const { node, initialMembers } = tree
+  return new PolicyCache(external, { node, founders: initialMembers, timeoutMs, maxStalenessMs })
+}

@@ -1,0 +1,177 @@
+/**
+ * The `NodeSpec`: everything a thread needs to set itself up, derived from the config, the data
+ * directory and the bound ports. It is plain data, so that it can be posted to workers.
+ */
+
+import { SYSTEM } from '../actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS, type FlareOptions } from '../actors/flaredb/options.ts'
+import { AUDIT_DEFAULTS, type AuditOptions } from '../actors/iam/audit/protocol.ts'
+import { GROUP_LIMITS, type GroupLimits, type NodeActorOptions } from '../actors/options.ts'
+import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
+import { type GroupId, groupId, nodeName } from '../base/ids.ts'
+import type { LogLevel } from '../base/ports.ts'
+import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
+import type { CurrentTls } from './certificates.ts'
+import type { ClientUrls } from './client-urls.ts'
+import { advertisedAddress, localAddress } from './config/addresses.ts'
+import type { NodeConfig } from './config/schema.ts'
+import type { Identity } from './data-directory.ts'
+import type { ConnectionLimits } from './file-limit.ts'
+
+export interface NodeTokens {
+  /** The `iss` claim of the cluster's tokens. */
+  readonly issuer: string
+  readonly trustDomain: string | undefined
+  /** The cluster secrets, current one first. They encrypt the signing keys. */
+  readonly secrets: readonly string[]
+}
+
+export interface NodeSpec {
+  readonly cluster: string
+  /** One element, shared by all threads: the cluster ID, or 0 until it is known. */
+  readonly clusterId: BigUint64Array
+  readonly version: string
+  readonly tree: NodeActorOptions
+  readonly data: string
+  readonly storeDirectory: string
+  /** False only with `unsafe.noSync`. */
+  readonly sync: boolean
+  readonly client: { readonly host: string; readonly port: number }
+  /** The IP address that `client.host` resolved to at start. */
+  readonly clientAddress: string
+  /** Undefined for plaintext. */
+  readonly tls: CurrentTls | undefined
+  readonly compressLinks: boolean
+  /** The `host:port` of the HTTP port for clients on this machine. */
+  readonly http: string
+  /** The `host:port` of each port for clients on other machines. */
+  readonly advertised: { readonly client: string; readonly http: string }
+  /** The members' client URLs as known at start. */
+  readonly clientUrls: ClientUrls
+  readonly access: NodeConfig['access']
+  readonly maxStalenessMs: number
+  readonly callsPerSecond: number
+  readonly tokens: NodeTokens
+  readonly audit: AuditBufferOptions
+  readonly clientLimits: ClientLimits
+  readonly logLevel: LogLevel
+  readonly faults: boolean
+}
+
+/** The ID of Chainfire's Raft group. */
+export const CHAINFIRE = groupId('chainfire')
+
+export interface NodeSpecInput {
+  readonly config: NodeConfig
+  readonly identity: Identity
+  /** The seed of the node's key pair, in hex. */
+  readonly keySeed: string
+  readonly clientAddress: string
+  readonly maxConnections: ConnectionLimits
+  readonly clusterId: BigUint64Array
+  readonly clientPort: number
+  readonly httpPort: number
+  readonly clientUrls: ClientUrls
+  readonly tls: CurrentTls | undefined
+  readonly version: string
+}
+
+export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
+  const { config, identity, clientPort, httpPort, clientUrls, tls, version } = input
+  return {
+    cluster: config.cluster.name,
+    clusterId: input.clusterId,
+    version,
+    tree: {
+      node: nodeName(config.node),
+      initialMembers: config.cluster.nodes.map(nodeName),
+      groups: hostedGroups(config),
+      workers: config.shards,
+      incarnation: identity.incarnation,
+      rejoin: identity.rejoined,
+      limits: groupLimits(config),
+      flare: flareOptions(config),
+      ...(config.access === 'iam' && { audit: auditOptions(config, input.keySeed) }),
+    },
+    audit: {
+      allowsEvery: config.audit.allows,
+      whenFull: config.audit.whenFull,
+      capacity: AUDIT_BUFFER_RECORDS,
+    },
+    data: config.data,
+    storeDirectory: `${config.data}/store`,
+    sync: !config.unsafe.noSync,
+    client: { host: config.client.host, port: clientPort },
+    clientAddress: input.clientAddress,
+    tls,
+    compressLinks: config.links.compress,
+    http: localAddress(config.http.host, httpPort),
+    advertised: {
+      client: advertisedAddress({ ...config.client, port: clientPort }, config.links.host),
+      http: advertisedAddress({ ...config.http, port: httpPort }, config.links.host),
+    },
+    clientUrls,
+    access: config.access,
+    maxStalenessMs: config.iam.maxStaleness * 1000,
+    callsPerSecond: config.iam.callsPerSecond,
+    tokens: {
+      issuer: config.iam.issuer ?? `urn:plasma:${config.cluster.name}`,
+      trustDomain: config.iam.trustDomain,
+      secrets: [config.cluster.secret].flat(),
+    },
+    clientLimits: { ...clientLimits(config), maxConnections: input.maxConnections.client },
+    logLevel: config.log.level,
+    faults: config.debug.faults,
+  }
+}
+
+/** Audit records buffered per thread, which amounts to a few megabytes. */
+const AUDIT_BUFFER_RECORDS = 8_192
+
+function auditOptions({ audit }: NodeConfig, keySeed: string): AuditOptions {
+  const signingSeed = new Uint8Array(Buffer.from(keySeed, 'hex'))
+  return { ...AUDIT_DEFAULTS, keepBytes: audit.keepBytes, signingSeed }
+}
+
+function flareOptions({ flare }: NodeConfig): FlareOptions | undefined {
+  if (!flare.enabled) return undefined
+  const labels = flare.labels.map((label) => {
+    const [name = '', value = ''] = label.split('=')
+    return { name, value }
+  })
+  const { replicas, deadSeconds, regionBytes: splitBytes } = flare
+  const scale = splitBytes / FLARE_OPTIONS.region.splitBytes
+  const { region, placement: defaults } = FLARE_OPTIONS
+  const merge = { ...defaults.merge, enabled: flare.merge, bytes: defaults.merge.bytes * scale }
+  const deadMs = deadSeconds * 1000
+  const silentMs = Math.min(defaults.silentMs, deadMs / 2)
+  const placement = { ...defaults, replicas, deadMs, silentMs, merge }
+  const scaled = { ...region, splitBytes, maxBytes: region.maxBytes * scale }
+  return { ...FLARE_OPTIONS, labels, placement, region: scaled }
+}
+
+/**
+ * A node that is not in `cluster.nodes` is only a FlareDB store, and hosts none of these groups.
+ */
+function hostedGroups({ cluster, node, flare, access, debug }: NodeConfig): readonly GroupId[] {
+  if (!cluster.nodes.includes(node)) return []
+  const extra = Array.from({ length: debug.groups }, (_, i) => groupId(`g${i + 1}`))
+  return [CHAINFIRE, ...(flare.enabled || access === 'iam' ? [SYSTEM] : []), ...extra]
+}
+
+function clientLimits({ limits, log }: NodeConfig): ClientLimits {
+  const { maxRequestBytes, maxTxnOps, maxConcurrentStreams } = limits
+  const { slowMs } = log
+  return { ...ETCD_LIMITS, maxRequestBytes, maxTxnOps, maxConcurrentStreams, slowMs }
+}
+
+function groupLimits({ raft, limits }: NodeConfig): GroupLimits {
+  return {
+    ...GROUP_LIMITS,
+    ...limits,
+    tickMs: raft.tickMs,
+    electionTicks: raft.electionTicks,
+    compactEntries: raft.snapshotCount,
+    keepEntries: raft.catchUpEntries,
+  }
+}

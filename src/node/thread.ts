@@ -1,0 +1,81 @@
+/** Sets up one thread of a node, main or worker: its actors, store, telemetry and client server. */
+
+import { defineActors, PORTS } from '../actors/tree.ts'
+import { MetricsRegistry } from '../base/metrics-registry.ts'
+import type { LogLevel } from '../base/ports.ts'
+import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
+import type { TlsIdentity } from '../rpc/tls.ts'
+import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
+import { openLevelStore } from '../storage/level/level-store.ts'
+import type { Store, StoreStats } from '../storage/store.ts'
+import { CERTIFICATES } from './certificates.ts'
+import { startClientServer } from './client-server.ts'
+import { FaultyStore } from './faulty-store.ts'
+import { openLogger } from './logger.ts'
+import { REPORT, shardReport } from './report.ts'
+import type { NodeSpec } from './spec.ts'
+
+/** The shard request that drains the thread's meter. */
+export const READINGS = 'readings'
+/** The shard request that injects a `DiskFault`. */
+export const DISK_FAULT = 'disk-fault'
+
+export type DiskFault = { readonly stallMs: number } | { readonly full: boolean }
+
+/** Reported until the store is open. Nothing writes before then. */
+const NO_DISK: StoreStats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 0 }
+
+export interface NodeThread extends ShardDeps {
+  readonly meter: MetricsRegistry
+  disk(): StoreStats
+}
+
+/** Call once per thread. */
+export function openTelemetry(
+  level: LogLevel,
+  node: string,
+  shard: number,
+): Pick<NodeThread, 'log' | 'meter'> {
+  const meter = new MetricsRegistry()
+  return { meter, log: openLogger({ level, node, meter, ...(shard > 0 ? { shard } : {}) }) }
+}
+
+export function setUpThread(
+  spec: NodeSpec,
+  shard: number,
+  { log, meter } = openTelemetry(spec.logLevel, spec.tree.node, shard),
+): NodeThread {
+  const { tree } = spec
+  let store: Store | undefined
+  let faulty: FaultyStore | undefined
+  const disk = (): StoreStats => store?.stats() ?? NO_DISK
+  return {
+    program: { actors: defineActors(tree, { disk }), ports: PORTS },
+    frames: spec.compressLinks ? FRAMES : PLAIN_FRAMES,
+    log,
+    meter,
+    disk,
+    openStore: async () => {
+      const opened = await openLevelStore({ directory: spec.storeDirectory, sync: spec.sync })
+      if (spec.faults) faulty = new FaultyStore(opened)
+      store = faulty ?? opened
+      return { store, close: () => opened.close() }
+    },
+    onReady: async (ready) => {
+      if (faulty !== undefined) serveDiskFaults(ready, faulty)
+      // Workers serve the clients. The main thread does so only if there are no workers.
+      const servesClients = shard > 0 || tree.workers === 0
+      const server = servesClients ? await startClientServer(spec, shard, ready) : undefined
+      ready.serve(REPORT, () => shardReport(ready, server))
+      ready.serve(READINGS, () => meter.drain())
+      ready.serve(CERTIFICATES, (identity) => server?.renew(identity as TlsIdentity))
+      return server && (() => server.close())
+    },
+  }
+}
+
+function serveDiskFaults(ready: ReadyShard, store: FaultyStore): void {
+  ready.serve(DISK_FAULT, (data) => {
+    Object.assign(store, data as DiskFault)
+  })
+}

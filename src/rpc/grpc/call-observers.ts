@@ -1,0 +1,68 @@
+/** Observers of completed unary calls: the slow log and the latency histogram. */
+
+import type { Log, Meter } from '../../base/ports.ts'
+import type { CompletedCall } from './calls.ts'
+import type { Method } from './service.ts'
+
+const MAX_LINES_PER_SECOND = 10
+
+/**
+ * Logs slow calls, without keys or values. The rate is limited, and the next line reports how many
+ * were skipped.
+ */
+export class SlowLog {
+  readonly #log: Log
+  readonly #thresholdMs: number
+  #second = 0
+  #lines = 0
+  #unlogged = 0
+
+  /** A threshold of 0 disables the log. */
+  constructor(log: Log, thresholdMs: number) {
+    this.#log = log
+    this.#thresholdMs = thresholdMs === 0 ? Number.POSITIVE_INFINITY : thresholdMs
+  }
+
+  /** `nowMs` is monotonic. */
+  record({ method, code, durationMs, trace }: CompletedCall, nowMs: number): void {
+    if (durationMs < this.#thresholdMs) return
+    if (!this.#withinRateLimit(nowMs)) {
+      this.#unlogged += 1
+      return
+    }
+    const unlogged = this.#unlogged === 0 ? undefined : this.#unlogged
+    this.#unlogged = 0
+    const call = `${method.service}/${method.name}`
+    const fields = { call, ms: Math.round(durationMs), code, ...trace?.fields(), unlogged }
+    this.#log.warn(fields, 'slow call')
+  }
+
+  #withinRateLimit(nowMs: number): boolean {
+    const second = Math.floor(nowMs / 1000)
+    if (second !== this.#second) {
+      this.#second = second
+      this.#lines = 0
+    }
+    this.#lines += 1
+    return this.#lines <= MAX_LINES_PER_SECOND
+  }
+}
+
+/** Records the latency of unary calls by method, under the metric name of go-grpc-prometheus. */
+export class CallLatency {
+  readonly #meter: Meter
+  readonly #names = new Map<Method, string>()
+
+  constructor(meter: Meter) {
+    this.#meter = meter
+  }
+
+  record({ method, durationMs }: CompletedCall): void {
+    let name = this.#names.get(method)
+    if (name === undefined) {
+      name = `grpc_server_handling_seconds{${method.labels}}`
+      this.#names.set(method, name)
+    }
+    this.#meter.observe(name, durationMs / 1000)
+  }
+}

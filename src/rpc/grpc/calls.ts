@@ -1,0 +1,556 @@
+import type { Bytes } from '../../base/bytes.ts'
+import type { Log, Meter } from '../../base/ports.ts'
+import type { ConnectionSlots, Slot } from '../connection-slots.ts'
+import { InvalidMessage } from '../protobuf.ts'
+import type {
+  AbortReason,
+  HeaderFields,
+  Peer,
+  StreamReceiver,
+  TransportStream,
+} from '../transport.ts'
+import type { Deadlines } from './deadlines.ts'
+import { isPoolable, MessageDeframer, releaseBuffer } from './framing.ts'
+import type {
+  CallInterceptor,
+  InterceptedCall,
+  InterceptedStream,
+  MessageInterceptor,
+  Rejection,
+} from './interceptor.ts'
+import type {
+  Call,
+  CallTrace,
+  Method,
+  StreamingCall,
+  StreamingHandler,
+  StreamingListener,
+  UnaryHandler,
+} from './service.ts'
+import { Code, type CodeNumber, OK_TRAILERS, RESPONSE_HEADERS, Status } from './status.ts'
+
+export interface Expiring {
+  expired(): void
+}
+
+export interface Stoppable {
+  stop(): void
+}
+
+/** A completed unary call. */
+export interface CompletedCall {
+  readonly method: Method
+  readonly code: CodeNumber
+  readonly durationMs: number
+  readonly trace: CallTrace | undefined
+}
+
+/** State shared by all calls of a server. */
+export interface CallContext {
+  /** The size limit of a request message. */
+  readonly maxMessageBytes: number
+  readonly callInterceptor: CallInterceptor
+  readonly messageInterceptor: MessageInterceptor
+  onCompleted(call: CompletedCall, nowMs: number): void
+  readonly deadlines: Deadlines<Expiring>
+  /** Open streaming calls, which are ended when the server stops. */
+  readonly openStreams: Set<Stoppable>
+  /** An admitted call protects its connection from eviction. */
+  readonly slots?: ConnectionSlots
+  readonly meter: Meter
+  readonly log: Log
+}
+
+export const DEADLINE_EXCEEDED = new Status(Code.DEADLINE_EXCEEDED, 'context deadline exceeded')
+export const SERVER_STOPPED = new Status(Code.UNAVAILABLE, 'etcdserver: server stopped')
+
+const CODE_NAMES: Readonly<Record<CodeNumber, string>> = {
+  0: 'OK',
+  1: 'Canceled',
+  2: 'Unknown',
+  3: 'InvalidArgument',
+  4: 'DeadlineExceeded',
+  5: 'NotFound',
+  6: 'AlreadyExists',
+  7: 'PermissionDenied',
+  8: 'ResourceExhausted',
+  9: 'FailedPrecondition',
+  10: 'Aborted',
+  11: 'OutOfRange',
+  12: 'Unimplemented',
+  13: 'Internal',
+  14: 'Unavailable',
+  15: 'DataLoss',
+  16: 'Unauthenticated',
+}
+
+const handledNames = new Map<string, string[]>()
+
+export function countStarted(context: CallContext, method: Method): void {
+  context.meter.count(method.startedMetric)
+}
+
+export function countHandled(context: CallContext, method: Method, code: CodeNumber): void {
+  let names = handledNames.get(method.labels)
+  if (!names) {
+    names = []
+    handledNames.set(method.labels, names)
+  }
+  let name = names[code]
+  if (name === undefined) {
+    name = `grpc_server_handled_total{${method.labels},grpc_code="${CODE_NAMES[code]}"}`
+    names[code] = name
+  }
+  context.meter.count(name)
+}
+
+/** For an exception in a handler. As in etcd, the client receives its message. */
+export function unexpectedErrorStatus(
+  context: CallContext,
+  method: Method,
+  error: unknown,
+): Status {
+  context.log.error({ error, method: method.name }, 'gRPC handler failed unexpectedly')
+  return new Status(Code.UNKNOWN, error instanceof Error ? error.message : String(error))
+}
+
+/** For a request that cannot be decoded. */
+export function decodeErrorStatus(error: unknown): Status {
+  const text = error instanceof Error ? error.message : String(error)
+  if (error instanceof InvalidMessage) return new Status(Code.INVALID_ARGUMENT, text)
+  return new Status(Code.INTERNAL, `grpc: error unmarshalling request: ${text}`)
+}
+
+const NO_MESSAGE = new Status(
+  Code.INTERNAL,
+  'cardinality violation: received no request message from non-server-streaming RPC',
+)
+const TWO_MESSAGES = new Status(
+  Code.INTERNAL,
+  'cardinality violation: received multiple request messages for non-client-streaming RPC',
+)
+export const UNEXPECTED_EOF = new Status(Code.INTERNAL, 'unexpected EOF')
+
+/** The hot path: the request is copied once, and the response is sent in one write. */
+export class UnaryCall implements StreamReceiver, Call, InterceptedCall, Expiring {
+  readonly fields: HeaderFields
+  readonly peer: Peer
+  readonly method: Method
+  caller: unknown
+  requestBytes = 0
+  releasesRequest = false
+  story: CallTrace | undefined
+  readonly #startMs = performance.now()
+  readonly #context: CallContext
+  readonly #handler: UnaryHandler<unknown, unknown>
+  readonly #stream: TransportStream
+  #message: Bytes | undefined
+  #deframer: MessageDeframer | undefined
+  #deadline: number | undefined
+  #slot: Slot | undefined
+  #done = false
+
+  constructor(
+    context: CallContext,
+    method: Method,
+    handler: UnaryHandler<unknown, unknown>,
+    stream: TransportStream,
+    timeoutMs: number | undefined,
+  ) {
+    this.fields = stream.fields
+    this.peer = stream.peer
+    this.#context = context
+    this.method = method
+    this.#handler = handler
+    this.#stream = stream
+    if (timeoutMs !== undefined) this.#deadline = context.deadlines.set(this, timeoutMs)
+  }
+
+  data(chunk: Bytes): void {
+    if (this.#done) return
+    this.#deframer ??= new MessageDeframer(
+      this.#context.maxMessageBytes,
+      this.fields['grpc-encoding'],
+    )
+    this.#deframer.add(chunk)
+    this.#readMessages(this.#deframer)
+  }
+
+  end(): void {
+    if (this.#done) return
+    if (this.#deframer?.partial) this.#fail(UNEXPECTED_EOF)
+    else if (this.#message === undefined) this.#fail(NO_MESSAGE)
+    else this.#intercept(this.#message)
+    // The response may take long. Dropping these now keeps them from being promoted to the old
+    // generation.
+    this.#message = undefined
+    this.#deframer = undefined
+  }
+
+  drained(): void {}
+
+  aborted(reason: AbortReason): void {
+    this.#finish(reason === 'reset-by-peer' ? Code.CANCELLED : Code.UNAVAILABLE)
+  }
+
+  expired(): void {
+    this.#deadline = undefined
+    this.#fail(DEADLINE_EXCEEDED)
+  }
+
+  #readMessages(deframer: MessageDeframer): void {
+    while (!this.#done) {
+      const next = deframer.next()
+      if (next === undefined) return
+      if (next instanceof Status) this.#fail(next)
+      else if (this.#message !== undefined) this.#fail(TWO_MESSAGES)
+      else this.#message = next
+    }
+  }
+
+  #intercept(message: Bytes): void {
+    const rejection = this.#context.callInterceptor(this.fields, this.method)
+    if (rejection === undefined) this.#admit(message)
+    else if (rejection instanceof Status) this.#fail(rejection)
+    else {
+      rejection.then(
+        (status) => (status ? this.#fail(status) : this.#admit(message)),
+        (error: unknown) => this.#fail(unexpectedErrorStatus(this.#context, this.method, error)),
+      )
+    }
+  }
+
+  #admit(message: Bytes): void {
+    if (this.#done) return
+    let request: unknown
+    try {
+      request = this.method.decode(message)
+    } catch (error) {
+      this.#fail(decodeErrorStatus(error))
+      return
+    }
+    this.requestBytes = message.length
+    const rejection = this.#context.messageInterceptor.admit(this, request)
+    if (rejection === undefined) this.#handle(request, message)
+    else if (rejection instanceof Status) this.#fail(rejection)
+    else {
+      rejection.then(
+        (status) => (status ? this.#fail(status) : this.#handle(request, message)),
+        (error: unknown) => this.#fail(unexpectedErrorStatus(this.#context, this.method, error)),
+      )
+    }
+  }
+
+  #handle(request: unknown, message: Bytes): void {
+    if (this.#done) return
+    this.#slot = this.#context.slots?.acquire(this.peer.connection)
+    const handled = this.#handler(request, this).then(
+      (result) => this.#respond(result),
+      (error: unknown) => this.#fail(unexpectedErrorStatus(this.#context, this.method, error)),
+    )
+    if (this.releasesRequest && isPoolable(message)) releaseAfter(handled, message)
+  }
+
+  #respond(result: unknown): void {
+    if (this.#done) return
+    if (result instanceof Status) {
+      this.#fail(result)
+      return
+    }
+    let frame: Bytes
+    try {
+      frame = this.method.encode(result)
+    } catch (error) {
+      this.#fail(unexpectedErrorStatus(this.#context, this.method, error))
+      return
+    }
+    this.#finish(Code.OK)
+    const metadata = this.story?.metadata
+    const headers = metadata === undefined ? RESPONSE_HEADERS : { ...RESPONSE_HEADERS, ...metadata }
+    this.#stream.sendResponse(headers, frame, OK_TRAILERS)
+  }
+
+  #fail(status: Status): void {
+    if (this.#done) return
+    this.#finish(status.code)
+    this.#stream.sendTrailersOnly(status.trailersOnly())
+  }
+
+  #finish(code: CodeNumber): void {
+    if (this.#done) return
+    this.#done = true
+    this.#context.slots?.release(this.#slot)
+    if (this.#deadline !== undefined) this.#context.deadlines.cancel(this, this.#deadline)
+    countHandled(this.#context, this.method, code)
+    const nowMs = performance.now()
+    const durationMs = nowMs - this.#startMs
+    this.#context.onCompleted({ method: this.method, code, durationMs, trace: this.story }, nowMs)
+  }
+}
+
+/**
+ * Waits for the handler rather than the call, because a handler keeps running after its client
+ * disconnects.
+ */
+function releaseAfter(handled: Promise<unknown>, message: Bytes): void {
+  void handled.then(() => releaseBuffer(message))
+}
+
+/**
+ * A call that streams in either or both directions. Response headers are sent as soon as the call
+ * interceptor accepts it, because some clients wait for them before sending.
+ */
+export class ServerStream
+  implements StreamReceiver, StreamingCall<unknown>, InterceptedStream, Expiring
+{
+  readonly fields: HeaderFields
+  readonly peer: Peer
+  readonly method: Method
+  caller: unknown
+  granted: readonly unknown[] = []
+  readonly retained = new Set<readonly unknown[]>()
+  readonly #context: CallContext
+  readonly #stream: TransportStream
+  readonly #deframer: MessageDeframer
+  /** Precomputed, because it is used for every message. */
+  readonly #sentMetric: string
+  #listener: StreamingListener<unknown> | undefined
+  #deadline: number | undefined
+  #slot: Slot | undefined
+  #halfClosed = false
+  #halfCloseDelivered = false
+  #headersSent = false
+  #slowReader = false
+  #heldByHandler = false
+  /** A message is waiting for the interceptor, and later ones wait behind it. */
+  #heldByInterceptor = false
+  #done = false
+
+  constructor(
+    context: CallContext,
+    method: Method,
+    stream: TransportStream,
+    timeoutMs: number | undefined,
+  ) {
+    this.fields = stream.fields
+    this.peer = stream.peer
+    this.#context = context
+    this.method = method
+    this.#sentMetric = `grpc_server_msg_sent_total{${method.labels}}`
+    this.#stream = stream
+    this.#deframer = new MessageDeframer(context.maxMessageBytes, this.fields['grpc-encoding'])
+    if (timeoutMs !== undefined) this.#deadline = context.deadlines.set(this, timeoutMs)
+  }
+
+  get isClosed(): boolean {
+    return this.#done
+  }
+
+  retain(): () => void {
+    const { granted } = this
+    this.retained.add(granted)
+    return () => this.retained.delete(granted)
+  }
+
+  /** Called when the server shuts down. */
+  stop(): void {
+    this.abort(SERVER_STOPPED)
+  }
+
+  /** Runs the call interceptor, then the handler. Messages are buffered until then. */
+  start(handler: StreamingHandler<unknown, unknown>): void {
+    this.#context.openStreams.add(this)
+    const result = this.#context.callInterceptor(this.fields, this.method)
+    if (result === undefined) this.#startHandler(handler)
+    else if (result instanceof Status) this.finish(result)
+    else {
+      result.then(
+        (status) => (status ? this.finish(status) : this.#startHandler(handler)),
+        (error: unknown) => this.finish(unexpectedErrorStatus(this.#context, this.method, error)),
+      )
+    }
+  }
+
+  data(chunk: Bytes): void {
+    if (this.#done) return
+    this.#deframer.add(chunk)
+    this.#readMessages()
+  }
+
+  end(): void {
+    if (this.#done) return
+    this.#halfClosed = true
+    this.#deliverHalfClose()
+  }
+
+  /** Delivers the half-close once, after all messages. */
+  #deliverHalfClose(): void {
+    if (
+      !this.#halfClosed ||
+      this.#halfCloseDelivered ||
+      !this.#listener ||
+      this.#held ||
+      this.#done
+    )
+      return
+    this.#halfCloseDelivered = true
+    if (this.#deframer.partial) this.finish(UNEXPECTED_EOF)
+    else this.#notify((listener) => listener.halfClosed())
+  }
+
+  drained(): void {
+    this.#slowReader = false
+    this.#updateFlowControl()
+    if (!this.#done) this.#notify((listener) => listener.drained())
+  }
+
+  aborted(reason: AbortReason): void {
+    this.#abandon(reason === 'reset-by-peer' ? Code.CANCELLED : Code.UNAVAILABLE)
+  }
+
+  expired(): void {
+    this.#deadline = undefined
+    this.abort(DEADLINE_EXCEEDED)
+  }
+
+  send(message: unknown): boolean {
+    return this.#done || this.sendFrame(this.method.encode(message))
+  }
+
+  sendFrame(frame: Bytes): boolean {
+    if (this.#done) return true
+    if (!this.#headersSent) this.#sendHeaders()
+    this.#context.meter.count(this.#sentMetric)
+    const writable = this.#stream.sendData(frame)
+    // A client that does not read its responses may not send more requests.
+    if (!writable) {
+      this.#slowReader = true
+      this.#updateFlowControl()
+    }
+    return writable
+  }
+
+  hold(on: boolean): void {
+    this.#heldByHandler = on
+    this.#updateFlowControl()
+    if (!on) this.#deliverBuffered()
+  }
+
+  get #held(): boolean {
+    return this.#heldByHandler || this.#heldByInterceptor
+  }
+
+  #updateFlowControl(): void {
+    if (this.#slowReader || this.#held) this.#stream.pause()
+    else this.#stream.resume()
+  }
+
+  finish(status?: Status): void {
+    if (this.#done) return
+    this.#close(status?.code ?? Code.OK)
+    if (status && !this.#headersSent) this.#stream.sendTrailersOnly(status.trailersOnly())
+    else {
+      if (!this.#headersSent) this.#sendHeaders()
+      this.#stream.sendTrailers(status?.trailers() ?? OK_TRAILERS)
+    }
+  }
+
+  #startHandler(handler: StreamingHandler<unknown, unknown>): void {
+    if (this.#done) return
+    this.#sendHeaders()
+    this.#listener = handler(this)
+    this.#deliverBuffered()
+  }
+
+  /** Delivers what was buffered before the handler started or while delivery was suspended. */
+  #deliverBuffered(): void {
+    this.#readMessages()
+    this.#deliverHalfClose()
+  }
+
+  #sendHeaders(): void {
+    this.#headersSent = true
+    this.#stream.sendHeaders(RESPONSE_HEADERS)
+  }
+
+  #readMessages(): void {
+    while (this.#listener && !this.#done && !this.#held) {
+      const next = this.#deframer.next()
+      if (next === undefined) return
+      if (next instanceof Status) this.abort(next)
+      else this.#onMessage(next)
+    }
+  }
+
+  #onMessage(bytes: Bytes): void {
+    let request: unknown
+    try {
+      request = this.method.decode(bytes)
+    } catch (error) {
+      this.abort(decodeErrorStatus(error))
+      return
+    }
+    this.#context.meter.count(`grpc_server_msg_received_total{${this.method.labels}}`)
+    const result = this.#context.messageInterceptor.admit(this, request)
+    if (result instanceof Promise) this.#awaitAdmission(result, request)
+    else this.#deliver(request, result)
+  }
+
+  #deliver(request: unknown, rejection: Rejection): void {
+    if (rejection === undefined && !this.#done) {
+      this.#slot ??= this.#context.slots?.acquire(this.peer.connection)
+    }
+    this.#notify((listener) => {
+      if (rejection === undefined) listener.message(request)
+      else if (!listener.rejected?.(request, rejection)) this.abort(rejection)
+    })
+  }
+
+  #awaitAdmission(result: Promise<Rejection>, request: unknown): void {
+    this.#heldByInterceptor = true
+    this.#updateFlowControl()
+    result.then(
+      (status) => {
+        this.#heldByInterceptor = false
+        this.#updateFlowControl()
+        this.#deliver(request, status)
+        this.#deliverBuffered()
+      },
+      (error: unknown) => this.abort(unexpectedErrorStatus(this.#context, this.method, error)),
+    )
+  }
+
+  #notify(callback: (listener: StreamingListener<unknown>) => void): void {
+    if (!this.#listener) return
+    try {
+      callback(this.#listener)
+    } catch (error) {
+      this.abort(unexpectedErrorStatus(this.#context, this.method, error))
+    }
+  }
+
+  /** Ends the call and notifies the handler. */
+  abort(status: Status): void {
+    if (this.#done) return
+    const listener = this.#listener
+    this.finish(status)
+    this.#listener = undefined
+    listener?.aborted()
+  }
+
+  #abandon(code: CodeNumber): void {
+    if (this.#done) return
+    this.#close(code)
+    const listener = this.#listener
+    this.#listener = undefined
+    listener?.aborted()
+  }
+
+  #close(code: CodeNumber): void {
+    this.#done = true
+    this.#context.slots?.release(this.#slot)
+    this.#context.openStreams.delete(this)
+    if (this.#deadline !== undefined) this.#context.deadlines.cancel(this, this.#deadline)
+    countHandled(this.#context, this.method, code)
+  }
+}

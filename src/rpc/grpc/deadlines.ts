@@ -1,0 +1,67 @@
+/** Call deadlines: parses `grpc-timeout` and expires many calls with one timer. */
+
+const UNIT_MS: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1_000,
+  m: 1,
+  u: 1e-3,
+  n: 1e-6,
+}
+
+/** Returns milliseconds, or undefined for a malformed value. */
+export function parseTimeout(text: string): number | undefined {
+  const match = /^(\d{1,8})([HMSmun])$/.exec(text)
+  return match ? Number(match[1]) * (UNIT_MS[match[2] as string] as number) : undefined
+}
+
+const TICK_MS = 50
+
+/**
+ * A timer wheel. Deadlines are rounded up to a tick, so a call costs a set entry instead of a
+ * timer. The interval timer runs only while there are deadlines.
+ */
+export class Deadlines<Call extends { expired(): void }> {
+  readonly #byTick = new Map<number, Set<Call>>()
+  #timer: NodeJS.Timeout | undefined
+  #lastTick = 0
+
+  /** Returns the tick to pass to `cancel`. */
+  set(call: Call, afterMs: number): number {
+    const tick = Math.ceil((performance.now() + afterMs) / TICK_MS) + 1
+    let calls = this.#byTick.get(tick)
+    if (!calls) {
+      calls = new Set()
+      this.#byTick.set(tick, calls)
+    }
+    calls.add(call)
+    if (!this.#timer) this.#startTimer()
+    return tick
+  }
+
+  cancel(call: Call, tick: number): void {
+    const calls = this.#byTick.get(tick)
+    if (!calls?.delete(call) || calls.size > 0) return
+    this.#byTick.delete(tick)
+  }
+
+  #startTimer(): void {
+    this.#lastTick = Math.floor(performance.now() / TICK_MS)
+    this.#timer = setInterval(() => this.#tick(), TICK_MS)
+    this.#timer.unref()
+  }
+
+  #tick(): void {
+    const now = Math.floor(performance.now() / TICK_MS)
+    while (this.#lastTick < now) {
+      this.#lastTick++
+      const calls = this.#byTick.get(this.#lastTick)
+      if (!calls) continue
+      this.#byTick.delete(this.#lastTick)
+      for (const call of calls) call.expired()
+    }
+    if (this.#byTick.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
+  }
+}

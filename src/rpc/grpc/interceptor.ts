@@ -1,0 +1,44 @@
+/**
+ * The hooks through which a gRPC server lets other code reject calls, like grpc-go's server interceptors. The server
+ * attaches no meaning to identities or permissions: it only stores them on the call.
+ */
+
+import type { HeaderFields, Peer } from '../transport.ts'
+import type { Method, MethodName } from './service.ts'
+import type { Status } from './status.ts'
+
+/** A status rejects the call or message; undefined lets it proceed. */
+export type Rejection = Status | undefined
+
+/** Runs once per call, before any message is decoded. */
+export type CallInterceptor = (
+  fields: HeaderFields,
+  method: Method,
+) => Rejection | Promise<Rejection>
+
+export interface MessageInterceptor {
+  /**
+   * Runs for each decoded request message, before the handler receives it. While the promise is pending, later messages
+   * of the call wait.
+   */
+  admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection>
+}
+
+export interface InterceptedCall {
+  readonly method: MethodName
+  /** Request metadata and pseudo-header fields. */
+  readonly fields: HeaderFields
+  readonly peer: Peer
+  /** The authenticated identity, set by the interceptor for the handler. */
+  caller: unknown
+}
+
+/** A streaming call, which an interceptor may reauthorize and abort for as long as it is open. */
+export interface InterceptedStream<Permission = unknown> extends InterceptedCall {
+  readonly isClosed: boolean
+  /** The permissions that the latest admitted message needed. Set by the interceptor. */
+  granted: readonly Permission[]
+  /** The permissions of earlier messages that are still being served, such as active watches. */
+  readonly retained: Iterable<readonly Permission[]>
+  abort(status: Status): void
+}

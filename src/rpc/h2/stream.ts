@@ -1,0 +1,230 @@
+/**
+ * An HTTP/2 stream: flow control in both directions, the send queue, and data received while the
+ * stream is paused.
+ */
+
+import type { Bytes } from '../../base/bytes.ts'
+import type {
+  AbortReason,
+  HeaderFields,
+  Peer,
+  ResetCode,
+  StreamReceiver,
+  TransportStream,
+} from '../transport.ts'
+import { ConnectionError, ErrorCode, MAX_WINDOW } from './frames.ts'
+import { encodeHeaders } from './hpack.ts'
+import { contentLength } from './request-fields.ts'
+
+/** The initial receive window of a stream, in bytes. */
+export const STREAM_WINDOW = 1 << 20
+
+const CODES: Readonly<Record<ResetCode, number>> = {
+  'no-error': ErrorCode.none,
+  cancel: ErrorCode.cancel,
+  internal: ErrorCode.internal,
+  refused: ErrorCode.refused,
+}
+
+/** The connection as its streams see it. */
+export interface StreamConnection {
+  readonly peer: Peer
+  /** False while the write buffer is full. */
+  readonly writable: boolean
+  writeHeaders(stream: number, block: Bytes, end: boolean): void
+  /**
+   * Sends bytes starting at `from`, limited by the stream and connection windows. Returns how many
+   * were sent.
+   */
+  writeData(stream: number, bytes: Bytes, from: number, streamWindow: number): number
+  writeResponse(stream: number, writeHeaders: Bytes, bytes: Bytes, trailers: Bytes): boolean
+  writeWindowUpdate(stream: number, bytes: number): void
+  /** The response has been sent completely. */
+  onStreamEnded(stream: Http2Stream): void
+  reset(stream: Http2Stream, code: number): void
+  onSent(): void
+}
+
+export class Http2Stream implements TransportStream {
+  readonly id: number
+  readonly fields: HeaderFields
+  receiver: StreamReceiver | undefined
+  /** The peer sent END_STREAM. */
+  requestEnded = false
+  readonly #carrier: StreamConnection
+  /** The bytes still expected according to `content-length`, if there is one. */
+  #remainingLength: number | undefined
+  #window: number
+  #sendQueue: Bytes[] = []
+  #sentOfFirst = 0
+  #trailers: Bytes | undefined
+  #needsDrain = false
+  /** The response was ended, or the stream was aborted. */
+  #ended = false
+  #paused = false
+  #endDelivered = false
+  #receiveQueue: Bytes[] = []
+  #unacknowledgedBytes = 0
+  #received = 0
+
+  constructor(id: number, fields: HeaderFields, connection: StreamConnection, window: number) {
+    this.id = id
+    this.fields = fields
+    this.#carrier = connection
+    this.#window = window
+    this.#remainingLength = contentLength(fields)
+  }
+
+  get peer(): Peer {
+    return this.#carrier.peer
+  }
+
+  sendHeaders(fields: HeaderFields): void {
+    if (this.#ended) return
+    this.#carrier.onSent()
+    this.#carrier.writeHeaders(this.id, encodeHeaders(fields), false)
+  }
+
+  sendData(bytes: Bytes): boolean {
+    if (this.#ended) return true
+    this.#carrier.onSent()
+    if (bytes.length > 0) this.#sendQueue.push(bytes)
+    this.#writeQueued()
+    this.#needsDrain = this.#sendQueue.length > 0 || !this.#carrier.writable
+    return !this.#needsDrain
+  }
+
+  sendTrailers(trailers: HeaderFields): void {
+    if (this.#ended) return
+    this.#ended = true
+    this.#trailers = encodeHeaders(trailers)
+    this.#writeQueued()
+  }
+
+  sendResponse(headers: HeaderFields, bytes: Bytes, trailers: HeaderFields): void {
+    if (this.#ended) return
+    const [head, tail] = [encodeHeaders(headers), encodeHeaders(trailers)]
+    if (bytes.length <= this.#window && this.#carrier.writeResponse(this.id, head, bytes, tail)) {
+      this.#ended = true
+      this.#carrier.onSent()
+      this.#carrier.onStreamEnded(this)
+      return
+    }
+    this.sendHeaders(headers)
+    this.sendData(bytes)
+    this.sendTrailers(trailers)
+  }
+
+  sendTrailersOnly(headers: HeaderFields): void {
+    if (this.#ended) return
+    this.#ended = true
+    this.#carrier.onSent()
+    this.#carrier.writeHeaders(this.id, encodeHeaders(headers), true)
+    this.#carrier.onStreamEnded(this)
+  }
+
+  reset(code: ResetCode): void {
+    this.#ended = true
+    this.#dropUnsent()
+    this.#carrier.reset(this, CODES[code])
+  }
+
+  pause(): void {
+    this.#paused = true
+  }
+
+  resume(): void {
+    this.#paused = false
+    while (!this.#paused && this.#receiveQueue.length > 0)
+      this.#deliver(this.#receiveQueue.shift() as Bytes)
+    this.#deliverEnd()
+  }
+
+  /** Accounts for body bytes. Returns false if the body contradicts `content-length`. */
+  checkContentLength(bytes: number, end: boolean): boolean {
+    if (this.#remainingLength === undefined) return true
+    this.#remainingLength -= bytes
+    return end ? this.#remainingLength === 0 : this.#remainingLength >= 0
+  }
+
+  /** Handles a DATA frame. `flowBytes` is its length including padding. */
+  onData(bytes: Bytes, flowBytes: number): void {
+    this.#received += flowBytes
+    if (this.#received > STREAM_WINDOW) {
+      throw new ConnectionError(ErrorCode.flowControl, 'stream flow-control window exceeded')
+    }
+    if (flowBytes > bytes.length) this.#acknowledge(flowBytes - bytes.length)
+    if (bytes.length === 0) return
+    if (this.#paused) this.#receiveQueue.push(Buffer.from(bytes))
+    else this.#deliver(bytes)
+  }
+
+  onEndStream(): void {
+    this.requestEnded = true
+    this.#deliverEnd()
+  }
+
+  /** Returns false if the window overflows (RFC 9113, section 6.9.1). */
+  updateWindow(delta: number): boolean {
+    this.#window += delta
+    return this.#window <= MAX_WINDOW
+  }
+
+  /** Resumes sending after a window update or after the socket drained. */
+  flush(): void {
+    this.#writeQueued()
+    if (!this.#needsDrain || this.#sendQueue.length > 0 || !this.#carrier.writable) return
+    this.#needsDrain = false
+    if (!this.#ended) this.receiver?.drained()
+  }
+
+  abort(reason: AbortReason): void {
+    const wasEnded = this.#ended
+    this.#ended = true
+    this.#dropUnsent()
+    if (!wasEnded) this.receiver?.aborted(reason)
+  }
+
+  #dropUnsent(): void {
+    this.#trailers = undefined
+    this.#sendQueue = []
+  }
+
+  #writeQueued(): void {
+    while (this.#sendQueue.length > 0) {
+      const first = this.#sendQueue[0] as Bytes
+      const sent = this.#carrier.writeData(this.id, first, this.#sentOfFirst, this.#window)
+      this.#window -= sent
+      this.#sentOfFirst += sent
+      if (sent === 0) return
+      if (this.#sentOfFirst < first.length) continue
+      this.#sendQueue.shift()
+      this.#sentOfFirst = 0
+    }
+    if (this.#trailers === undefined) return
+    this.#carrier.writeHeaders(this.id, this.#trailers, true)
+    this.#trailers = undefined
+    this.#carrier.onStreamEnded(this)
+  }
+
+  #deliver(bytes: Bytes): void {
+    if (!this.#ended) this.receiver?.data(bytes)
+    this.#acknowledge(bytes.length)
+  }
+
+  #deliverEnd(): void {
+    if (!this.requestEnded || this.#endDelivered || this.#receiveQueue.length > 0 || this.#ended)
+      return
+    this.#endDelivered = true
+    this.receiver?.end()
+  }
+
+  /** Window updates are batched, because one per frame would cost more than the frame. */
+  #acknowledge(bytes: number): void {
+    this.#unacknowledgedBytes += bytes
+    if (this.requestEnded || this.#unacknowledgedBytes * 2 < STREAM_WINDOW) return
+    this.#carrier.writeWindowUpdate(this.id, this.#unacknowledgedBytes)
+    this.#received -= this.#unacknowledgedBytes
+    this.#unacknowledgedBytes = 0
+  }
+}

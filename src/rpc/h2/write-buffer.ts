@@ -1,0 +1,100 @@
+/**
+ * Buffers a connection's outgoing frames and writes them together at the end of the current tick.
+ */
+
+import type { Socket } from 'node:net'
+import type { Bytes } from '../../base/bytes.ts'
+import { FRAME_HEADER_BYTES, FrameType, writeFrameHeader } from './frames.ts'
+
+/** Unsent bytes at which backpressure starts. */
+const HIGH_WATER_BYTES = 256 * 1024
+/** Unsent bytes at which a peer that never reads its responses is disconnected. */
+const MAX_UNSENT_BYTES = 64 * 1024 * 1024
+const MAX_CONCAT_BYTES = 64 * 1024
+
+/** A DATA frame whose header is written on flush, so that many streams can share the payload. */
+interface DataFrame {
+  readonly stream: number
+  readonly data: Bytes
+}
+
+export class WriteBuffer {
+  readonly #socket: Socket
+  #frames: (Buffer | DataFrame)[] = []
+  #bytes = 0
+
+  readonly #onDrain: () => void
+  /** A writer found the buffer full and must be notified when it drains. */
+  #needsDrain = false
+
+  constructor(socket: Socket, onDrain: () => void) {
+    this.#socket = socket
+    this.#onDrain = onDrain
+    socket.on('drain', () => this.#notifyDrain())
+  }
+
+  get writable(): boolean {
+    const writable = this.#bytes + this.#socket.writableLength < HIGH_WATER_BYTES
+    this.#needsDrain ||= !writable
+    return writable
+  }
+
+  put(frame: Buffer): void {
+    this.#add(frame, frame.length)
+  }
+
+  putData(stream: number, data: Bytes): void {
+    this.#add({ stream, data }, FRAME_HEADER_BYTES + data.length)
+  }
+
+  flush(): void {
+    const frames = this.#frames
+    const bytes = this.#bytes
+    if (frames.length === 0) return
+    this.#frames = []
+    this.#bytes = 0
+    if (this.#socket.destroyed || !this.#socket.writable) return
+    const [first] = frames
+    if (frames.length === 1 && first instanceof Uint8Array) this.#socket.write(first)
+    else if (bytes <= MAX_CONCAT_BYTES) this.#socket.write(concatFrames(frames, bytes))
+    else {
+      this.#socket.cork()
+      for (const frame of frames) this.#socket.write(concatFrames([frame], bytesOf(frame)))
+      this.#socket.uncork()
+    }
+    if (this.#socket.writableLength > MAX_UNSENT_BYTES) this.#socket.destroy()
+    else this.#notifyDrain()
+  }
+
+  #add(frame: Buffer | DataFrame, bytes: number): void {
+    if (this.#frames.length === 0) process.nextTick(() => this.flush())
+    this.#frames.push(frame)
+    this.#bytes += bytes
+  }
+
+  #notifyDrain(): void {
+    if (!this.#needsDrain || this.#socket.writableLength >= HIGH_WATER_BYTES) return
+    this.#needsDrain = false
+    this.#onDrain()
+  }
+}
+
+const bytesOf = (frame: Buffer | DataFrame): number =>
+  frame instanceof Uint8Array ? frame.length : FRAME_HEADER_BYTES + frame.data.length
+
+function concatFrames(frames: readonly (Buffer | DataFrame)[], bytes: number): Buffer {
+  const buffer = Buffer.allocUnsafe(bytes)
+  let offset = 0
+  for (const frame of frames) {
+    if (frame instanceof Uint8Array) {
+      buffer.set(frame, offset)
+      offset += frame.length
+    } else {
+      const { stream, data } = frame
+      offset = writeFrameHeader(buffer, offset, data.length, FrameType.data, 0, stream)
+      buffer.set(data, offset)
+      offset += data.length
+    }
+  }
+  return buffer
+}

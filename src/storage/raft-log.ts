@@ -1,0 +1,231 @@
+/**
+ * Stores a group's Raft state: the hard state, the log base and the log entries.
+ *
+ * Entries that are persisted together share a row, keyed by the index of the first, so a large
+ * batch needs few puts and few deletes. Rows have no gaps or overlaps: a truncation inside a row
+ * rewrites its remaining prefix. Compaction deletes only complete rows, so the first row may start
+ * before the log does.
+ */
+
+import { type Bytes, getUint64, putUint64 } from '../base/bytes.ts'
+import { type PeerId, peerId } from '../base/ids.ts'
+import { decodeEntries, encodedEntryBytes, encodeEntriesInto } from '../core/raft/entry-block.ts'
+import type { Entry, HardState, SnapshotMeta } from '../core/raft/types.ts'
+import type { GroupKeys } from './keyspace.ts'
+import {
+  allocateRecord,
+  CorruptRecord,
+  openRecord,
+  RECORD_HEADER_BYTES,
+  sealInPlace,
+  sealRecord,
+} from './record.ts'
+import type { KeyRange, Row, StoreOp } from './store.ts'
+
+/** Peer IDs start at 1. */
+const NO_VOTE = 0
+
+/** Writes only the log base. For bootstrap and snapshot installation. */
+export function baseOp(keys: GroupKeys, base: SnapshotMeta): StoreOp {
+  return putRow(keys.logBase(), packBase(base))
+}
+
+export function hardStateOp(keys: GroupKeys, state: HardState): StoreOp {
+  return putRow(keys.hardState(), packHardState(state))
+}
+
+export function readHardState(keys: GroupKeys, value: Bytes): HardState {
+  const key = keys.hardState()
+  const payload = openRecord(key, value)
+  if (payload.length !== 24)
+    throw new CorruptRecord(`hard state has ${payload.length} bytes, not 24`)
+  const vote = getUint64(payload, 8)
+  return {
+    term: getUint64(payload, 0),
+    vote: vote === NO_VOTE ? undefined : peerId(vote),
+    commit: getUint64(payload, 16),
+  }
+}
+
+export function readBase(keys: GroupKeys, value: Bytes): SnapshotMeta {
+  const payload = openRecord(keys.logBase(), value)
+  return JSON.parse(new TextDecoder().decode(payload)) as SnapshotMeta
+}
+
+function putRow(key: Bytes, payload: Bytes): StoreOp {
+  return { type: 'put', key, value: sealRecord(key, payload) }
+}
+
+function packHardState(state: HardState): Bytes {
+  const payload = new Uint8Array(24)
+  putUint64(payload, 0, state.term)
+  putUint64(payload, 8, state.vote ?? (NO_VOTE as PeerId))
+  putUint64(payload, 16, state.commit)
+  return payload
+}
+
+/** JSON, because the row is small and rarely written. */
+function packBase(base: SnapshotMeta): Bytes {
+  return new TextEncoder().encode(JSON.stringify(base))
+}
+
+/**
+ * The maximum size of a row with several entries. It bounds read amplification for slow followers.
+ */
+const ROW_BYTES = 16 * 1024
+
+/** The contents of Raft's `persist` effect. */
+export interface LogUpdate {
+  readonly hardState: HardState | undefined
+  /** The inclusive range of conflicting entries to delete. */
+  readonly truncate: { readonly from: number; readonly to: number } | undefined
+  /** Appended after the truncation. */
+  readonly entries: readonly Entry[]
+}
+
+/** Reads a value, including writes that are not durable yet. */
+type ReadValue = (key: Bytes) => Bytes | undefined
+
+export class LogRows {
+  readonly #keys: GroupKeys
+  /** The index of each row's first entry, ascending. */
+  #firstIndexes: number[]
+
+  /** `firstIndexes` describes the existing rows. */
+  constructor(keys: GroupKeys, firstIndexes: readonly number[] = []) {
+    this.#keys = keys
+    this.#firstIndexes = [...firstIndexes]
+  }
+
+  /** Returns the operations for a `persist` effect. They must be written atomically. */
+  persist({ truncate, entries, hardState }: LogUpdate, read: ReadValue): StoreOp[] {
+    const ops = truncate === undefined ? [] : this.#truncate(truncate.from, read)
+    this.#append(entries, ops)
+    if (hardState) ops.push(hardStateOp(this.#keys, hardState))
+    return ops
+  }
+
+  /** Records the new log base, and deletes the rows that have no entry after it. */
+  compact(base: SnapshotMeta): StoreOp[] {
+    // The row that contains the first entry after the base stays, and so does the last row.
+    const obsolete = Math.max(0, this.#rowAt(base.index + 1))
+    const ops = this.#firstIndexes.splice(0, obsolete).map((first) => this.#delete(first))
+    ops.push(baseOp(this.#keys, base))
+    return ops
+  }
+
+  /** The key range of the rows that contain entries `from` to `to`, inclusive. */
+  range(from: number, to: number): KeyRange {
+    const first = this.#firstIndexes[this.#rowAt(from)] ?? from
+    return { from: this.#keys.entry(first), to: this.#keys.entry(to + 1) }
+  }
+
+  /** Forgets all rows, after a snapshot has replaced the log. */
+  clear(): void {
+    this.#firstIndexes = []
+  }
+
+  #truncate(from: number, read: ReadValue): StoreOp[] {
+    const row = this.#rowAt(from)
+    const first = this.#firstIndexes[row]
+    if (first === undefined) return []
+    const ops = this.#firstIndexes.splice(row).map((index) => this.#delete(index))
+    if (first < from) this.#append(this.#readPrefix(first, from, read), ops)
+    return ops
+  }
+
+  /** Reads the entries of a row whose index is below `end`. */
+  #readPrefix(first: number, end: number, read: ReadValue): readonly Entry[] {
+    const key = this.#keys.entry(first)
+    const value = read(key)
+    if (value === undefined) throw new CorruptRecord(`log entries from ${first} are missing`)
+    return readEntries(this.#keys, [key, value]).filter((entry) => entry.index < end)
+  }
+
+  #append(entries: readonly Entry[], ops: StoreOp[]): void {
+    for (let from = 0; from < entries.length; ) {
+      let to = from
+      let bytes = 0
+      do bytes += encodedEntryBytes(entries[to++] as Entry)
+      while (to < entries.length && bytes + encodedEntryBytes(entries[to] as Entry) <= ROW_BYTES)
+      ops.push(this.#put(entries, from, to, bytes))
+      from = to
+    }
+  }
+
+  #put(entries: readonly Entry[], from: number, to: number, bytes: number): StoreOp {
+    const { index } = entries[from] as Entry
+    const key = this.#keys.entry(index)
+    const record = allocateRecord(bytes)
+    encodeEntriesInto(record, RECORD_HEADER_BYTES, entries, from, to)
+    this.#firstIndexes.push(index)
+    return { type: 'put', key, value: sealInPlace(key, record) }
+  }
+
+  #delete(first: number): StoreOp {
+    return { type: 'delete', key: this.#keys.entry(first) }
+  }
+
+  /** The position of the last row that starts at or before `index`, or -1. */
+  #rowAt(index: number): number {
+    let low = 0
+    let high = this.#firstIndexes.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.#firstIndexes[middle] as number) <= index) low = middle + 1
+      else high = middle
+    }
+    return low - 1
+  }
+}
+
+/** Decodes one log row. Throws `CorruptRecord`. */
+export function readEntries(keys: GroupKeys, row: Row): readonly Entry[] {
+  const [key, value] = row
+  const entries = decodeEntries(openRecord(key, value), keys.entryIndex(key))
+  if (entries === undefined) throw new CorruptRecord('a log row cannot be decoded')
+  return entries
+}
+
+/** Rebuilds the log from its rows, in key order. Throws `CorruptRecord` on a gap or an overlap. */
+export class RaftLogReader {
+  readonly #keys: GroupKeys
+  readonly #base: SnapshotMeta
+  readonly #entries: Entry[] = []
+  readonly #firstIndexes: number[] = []
+
+  constructor(keys: GroupKeys, base: SnapshotMeta) {
+    this.#keys = keys
+    this.#base = base
+  }
+
+  /** Skips entries at or before the base, which the first row may still contain. */
+  add(rows: readonly Row[]): void {
+    for (const row of rows) {
+      this.#firstIndexes.push(this.#keys.entryIndex(row[0]))
+      for (const entry of readEntries(this.#keys, row)) this.#addEntry(entry)
+    }
+  }
+
+  /** Returns the log after the base. Throws if it ends before the applied index. */
+  finish(applied: number): { readonly entries: readonly Entry[]; readonly rows: LogRows } {
+    const last = this.#base.index + this.#entries.length
+    if (last < applied) {
+      throw new CorruptRecord(`the log ends at ${last}, but ${applied} was already applied`)
+    }
+    return { entries: this.#entries, rows: new LogRows(this.#keys, this.#firstIndexes) }
+  }
+
+  #addEntry(entry: Entry): void {
+    if (entry.index <= this.#base.index) return
+    const expected = this.#base.index + this.#entries.length + 1
+    if (entry.index !== expected) {
+      const problem =
+        entry.index < expected
+          ? `log entry ${entry.index} is duplicated`
+          : `log entries ${expected} to ${entry.index - 1} are missing`
+      throw new CorruptRecord(problem)
+    }
+    this.#entries.push(entry)
+  }
+}

@@ -1,0 +1,346 @@
+/** The token service on a three-node cluster: issuance, rotation, revocation and credentials. */
+
+import assert from 'node:assert/strict'
+import { generateKeyPairSync } from 'node:crypto'
+import { after, before, describe, it } from 'node:test'
+import { signJwt } from '../../../../src/api/iam/formats/tokens/jwt.ts'
+import type { TokenEvent } from '../../../../src/api/iam/tokens/audited-service.ts'
+import type { OAuthClient, TokenGrant } from '../../../../src/api/iam/tokens/service.ts'
+import { failure, type Outcome } from '../../../../src/core/iam/outcome.ts'
+import { KEY_ROTATION } from '../../../../src/core/iam/token/key-rotation.ts'
+import { GRACE_MS } from '../../../../src/core/iam/token/session.ts'
+import type { PrincipalRef } from '../../../../src/core/iam/types.ts'
+import { Status } from '../../../../src/rpc/grpc/status.ts'
+import {
+  ADA,
+  CI,
+  ISSUER,
+  NO_PEER,
+  NOTE,
+  reasonOf,
+  TokenCluster,
+  type TokenNode,
+  unwrap,
+} from '../../../support/token-cluster.ts'
+
+const INVALID = 'etcdserver: invalid auth token'
+const as = (principal: PrincipalRef, scope = ''): OAuthClient => {
+  const expiresMs = Number.POSITIVE_INFINITY
+  return { principal, scope, session: undefined, expiresMs, token: undefined }
+}
+const accessOf = (grant: Outcome<TokenGrant>): string => unwrap(grant).access.token
+const refreshOf = (grant: Outcome<TokenGrant>): string => unwrap(grant).refresh as string
+
+describe('tokens', { timeout: 600_000 }, () => {
+  const world = new TokenCluster()
+  let first: TokenNode
+  let second: TokenNode
+  let third: TokenNode
+  before(async () => {
+    await world.open()
+    ;[first, second, third] = [world.node(0), world.node(1), world.node(2)]
+  })
+  after(() => world.close())
+  const principalOf = async (node: TokenNode, token: string): Promise<PrincipalRef | string> => {
+    const who = await node.authenticate(token)
+    return typeof who === 'string' ? who : who.principal
+  }
+
+  it('issued concurrently on a new cluster share one key and are accepted by other nodes', async () => {
+    const grants = await Promise.all(
+      [first, second].map((node) => node.service.issueForClient(as(CI), '')),
+    )
+    for (const grant of grants) assert.deepEqual(await principalOf(third, accessOf(grant)), CI)
+    assert.equal(third.keyring.published.length, 1)
+  })
+
+  it('security 5: are signed by a new key only after it has been published in advance', async () => {
+    const old = first.keyring.published[0]?.kid
+    world.clock.advance(KEY_ROTATION.periodMs - KEY_ROTATION.cacheMs)
+    const before = accessOf(await first.service.issueForClient(as(CI), ''))
+    while (first.keyring.published.length < 2) await first.sync()
+    await second.sync()
+    assert.equal(second.keyring.published.length, 2)
+    world.clock.advance(2 * KEY_ROTATION.cacheMs)
+    const after = accessOf(await second.service.issueForClient(as(CI), ''))
+    const kidOf = (token: string) =>
+      JSON.parse(Buffer.from(token.split('.')[0] ?? '', 'base64url').toString()).kid
+    assert.deepEqual([kidOf(before), kidOf(after) === old], [old, false])
+    assert.deepEqual(await principalOf(first, after), CI)
+  })
+
+  it('security 5: are issued under a new cluster secret only after a node had both secrets', async () => {
+    assert.equal(
+      reasonOf(await world.node(1, ['next']).service.issueForClient(as(CI), '')),
+      'unavailable',
+    )
+    const both = world.node(1, ['secret', 'next'])
+    unwrap(await both.service.issueForClient(as(CI), ''))
+    const next = world.node(2, ['next'])
+    assert.deepEqual(
+      await principalOf(first, accessOf(await next.service.issueForClient(as(CI), ''))),
+      CI,
+    )
+  })
+
+  it('security 6: are invalid on the revoking node at once, and on others after a poll', async () => {
+    const token = accessOf(await first.service.issueForClient(as(CI), ''))
+    assert.deepEqual(await principalOf(second, token), CI)
+    unwrap(await first.service.revoke(token))
+    assert.equal(await principalOf(first, token), INVALID)
+    await second.sync()
+    assert.equal(await principalOf(second, token), INVALID)
+    assert.equal(
+      await principalOf(
+        world.node(2),
+        `${accessOf(await first.service.issueForClient(as(CI), ''))}x`,
+      ),
+      INVALID,
+    )
+  })
+
+  it('revoked while their principal is disabled stay invalid after it is enabled', async () => {
+    const token = accessOf(await first.service.issueForClient(as(ADA), ''))
+    world.disabled.add('user/ada')
+    unwrap(await first.service.revoke(token))
+    world.disabled.delete('user/ada')
+    assert.equal(await principalOf(first, token), INVALID)
+  })
+
+  it('security 6, 19: are invalid if their principal is disabled or after a revoke-all', async () => {
+    const token = accessOf(await first.service.issueForClient(as(ADA), ''))
+    assert.deepEqual(await principalOf(first, token), ADA)
+    world.disabled.add('user/ada')
+    assert.equal(await principalOf(first, token), INVALID)
+    assert.equal(reasonOf(await first.service.issueForClient(as(ADA), '')), 'denied')
+    world.disabled.delete('user/ada')
+    unwrap(await first.revoker.revokeAll(ADA, { ...NOTE, atMs: world.clock.wallMs() }))
+    assert.equal(await principalOf(first, token), INVALID)
+    world.clock.advance(1_000)
+    assert.deepEqual(
+      await principalOf(first, accessOf(await first.service.issueForClient(as(ADA), ''))),
+      ADA,
+    )
+  })
+
+  it('security 7: refreshed concurrently on two nodes get the same successor', async () => {
+    const refreshToken = refreshOf(await first.service.issueForFederated(ADA, ''))
+    const answers = await Promise.all(
+      [first, second].map((node) => node.service.refresh(refreshToken, '')),
+    )
+    const [one, two] = answers.map(refreshOf)
+    assert.equal(one, two)
+    assert.notEqual(one, refreshToken)
+    for (const answer of answers) assert.deepEqual(await principalOf(third, accessOf(answer)), ADA)
+  })
+
+  it('security 7: of a session are all revoked when a refresh token is reused', async () => {
+    const refreshToken = refreshOf(await first.service.issueForFederated(ADA, ''))
+    const next = await second.service.refresh(refreshToken, '')
+    world.clock.advance(GRACE_MS)
+    assert.equal(reasonOf(await third.service.refresh(refreshToken, '')), 'denied')
+    assert.equal(reasonOf(await first.service.refresh(refreshOf(next), '')), 'denied')
+    await first.sync()
+    assert.equal(await principalOf(first, accessOf(next)), INVALID)
+  })
+
+  it('are not consumed by a node that lacks the policy', async () => {
+    const refreshToken = refreshOf(await first.service.issueForFederated(ADA, ''))
+    const { policy } = world
+    world.policy = { ...policy, isFresh: false, isActive: () => false }
+    const staleNode = world.node(1)
+    world.policy = policy
+    assert.equal(reasonOf(await staleNode.service.refresh(refreshToken, '')), 'unavailable')
+    assert.equal(reasonOf(await staleNode.service.revoke(refreshToken)), 'unavailable')
+    unwrap(await first.service.refresh(refreshToken, ''))
+  })
+
+  it('are not reported as invalid by a node whose policy is stale', async () => {
+    const token = accessOf(await first.service.issueForClient(as(CI), ''))
+    const { policy } = world
+    world.policy = { ...policy, isFresh: false }
+    const { service, clients } = world.node(1)
+    world.policy = policy
+    const options = { scope: '', audience: '' }
+    const answers = [
+      await service.introspect(as(CI), token),
+      await service.exchange(as(CI), token, options),
+      await clients.bySecret(token),
+      await clients.byAssertion(token),
+    ]
+    assert.deepEqual(answers.map(reasonOf), Array(4).fill('unavailable'))
+  })
+
+  it('are not consumed by a refresh that requests too wide a scope', async () => {
+    const refreshToken = refreshOf(await first.service.issueForFederated(ADA, 'kv:key:read'))
+    assert.equal(reasonOf(await first.service.refresh(refreshToken, 'kv:*')), 'invalid')
+    world.clock.advance(GRACE_MS)
+    const { access } = unwrap(await first.service.refresh(refreshToken, 'kv:key:read@key/a*'))
+    assert.equal(access.scope, 'kv:key:read@key/a*')
+    unwrap(await first.service.revoke(refreshToken))
+    assert.equal(await principalOf(first, access.token), INVALID)
+  })
+
+  it('security 8: are exchanged only for narrower ones, and delegation needs iam:token:act-for', async () => {
+    const token = accessOf(await first.service.issueForClient(as(ADA), 'kv:*'))
+    const options = { scope: 'kv:key:read', audience: '' }
+    assert.equal(reasonOf(await first.service.exchange(as(CI), token, options)), 'denied')
+    world.rights.add('service-account/ci iam:token:act-for user/ada')
+    assert.equal(reasonOf(await first.service.exchange(as(CI, 'kv:*'), token, options)), 'denied')
+    for (const scope of ['*', ' ']) {
+      assert.equal(
+        reasonOf(await first.service.exchange(as(CI), token, { ...options, scope })),
+        'invalid',
+      )
+    }
+    world.clock.advance(600_000)
+    const { access } = unwrap(await first.service.exchange(as(CI), token, options))
+    assert.deepEqual([access.scope, access.seconds], ['kv:key:read', 300])
+    const claims = unwrap(await first.service.introspect(as(ADA), access.token))
+    assert.deepEqual([claims?.sub, claims?.act], ['user/ada', { sub: 'service-account/ci' }])
+  })
+
+  it('security 8: cannot be extended by using them as client credentials', async () => {
+    const token = accessOf(await first.service.issueForClient(as(CI), 'kv:*'))
+    world.clock.advance(800_000)
+    const client = unwrap(await first.clients.bySecret(token))
+    const { access } = unwrap(await first.service.issueForClient(client, ''))
+    assert.deepEqual([access.seconds, access.scope], [100, 'kv:*'])
+  })
+
+  it('security 9: can be introspected only by their subject, client or audience', async () => {
+    const token = accessOf(await first.service.issueForClient(as(CI), ''))
+    const eve = as({ kind: 'user', id: 'eve' })
+    assert.equal(unwrap(await first.service.introspect(as(CI), token))?.sub, 'service-account/ci')
+    assert.equal(unwrap(await first.service.introspect(eve, token)), undefined)
+    const billing = { scope: '', audience: 'user/eve' }
+    const hers = accessOf(await first.service.exchange(as(CI), token, billing))
+    assert.equal(unwrap(await first.service.introspect(eve, hers))?.sub, 'service-account/ci')
+    assert.equal(await principalOf(first, hers), INVALID)
+  })
+
+  it('security 25, 29: come from API keys that are stored hashed and valid on all nodes until deleted', async () => {
+    const nowMs = world.clock.wallMs()
+    const rest = {
+      label: 'build',
+      createdMs: nowMs,
+      expiresMs: nowMs + 60_000,
+      publicKey: undefined,
+    }
+    const request = { principal: CI, scope: 'kv:key:*', ...rest }
+    const { id, secret = '' } = unwrap(await first.credentials.create(request, NOTE))
+    await second.sync()
+    const who = await second.authenticate(secret)
+    assert.ok(typeof who !== 'string')
+    assert.deepEqual(who.ceiling, [{ actions: ['kv:key:*'], resources: ['*'] }])
+    assert.ok(!JSON.stringify([...second.cache.credentials.values()]).includes(secret.slice(-30)))
+    assert.equal(await principalOf(second, `${secret.slice(0, -4)}AAAA`), INVALID)
+    const next = unwrap(await first.credentials.create(request, NOTE))
+    assert.deepEqual(
+      await principalOf(second, next.secret ?? ''),
+      CI,
+      'a key just created on another node is accepted',
+    )
+    const client = unwrap(await first.clients.bySecret(secret, 'ci'))
+    assert.equal(reasonOf(await first.clients.bySecret(secret, 'eve')), 'denied')
+    const token = accessOf(await first.service.issueForClient(client, ''))
+    assert.deepEqual(await principalOf(second, token), CI)
+    assert.equal(reasonOf(await first.credentials.remove(ADA, id, NOTE)), 'not-found')
+    unwrap(await first.credentials.remove(CI, id, { ...NOTE, atMs: nowMs }))
+    await second.sync()
+    for (const gone of [secret, token]) assert.equal(await principalOf(second, gone), INVALID)
+    assert.equal(reasonOf(await first.credentials.remove(CI, id, NOTE)), 'not-found')
+  })
+
+  it('security 13: cannot be replaced by a forwarded certificate header', async () => {
+    const subject = 'URI=spiffe://demo/service-account/ci'
+    const fields = { 'x-forwarded-client-cert': subject, 'x-ssl-client-s-dn': subject }
+    const who = await first.authenticator.authenticate({ fields, peer: NO_PEER })
+    assert.ok(who instanceof Status)
+  })
+
+  it('security 25: are denied after too many failed logins, except for a valid key', async () => {
+    const fields = {
+      label: '',
+      createdMs: world.clock.wallMs(),
+      expiresMs: 0,
+      publicKey: undefined,
+    }
+    const request = { principal: CI, scope: '', ...fields }
+    const { secret = '' } = unwrap(await first.credentials.create(request, NOTE))
+    const wrong = `${secret.slice(0, -4)}AAAA`
+    const login = async (credential: string, from: string): Promise<string> =>
+      reasonOf(await first.serviceFor(from).authenticate({ secret: credential, account: 'ci' }))
+    const tries: string[] = []
+    for (let i = 0; i < 12; i++) tries.push(await login(wrong, '10.9.9.9'))
+    assert.deepEqual(tries, [...new Array(10).fill('denied'), 'too-often', 'too-often'])
+    assert.match(world.events.at(-1)?.error ?? '', /^too many logins from your address/)
+    // A valid key works from the same address, and other addresses are unaffected.
+    assert.equal(await login(secret, '10.9.9.9'), 'done')
+    assert.equal(await login(wrong, '10.9.9.8'), 'denied')
+    // An uncached key would need a poll.
+    const { secret: uncached = '' } = unwrap(await second.credentials.create(request, NOTE))
+    assert.equal(await login(uncached, '10.9.9.9'), 'too-often')
+    world.clock.advance(60_000)
+    assert.equal(await login(uncached, '10.9.9.9'), 'done')
+  })
+
+  it('security 27: are returned only after their audit record is durable', async () => {
+    const desk = first.serviceFor('10.0.0.1')
+    const { access } = unwrap(await desk.issueForClient(as(CI), 'kv:*'))
+    const { action, principal, source, details } = world.events.at(-1) as TokenEvent
+    assert.deepEqual([action, principal, source], ['iam:token:issue', CI, '10.0.0.1'])
+    assert.deepEqual(details, { token: access.id, scope: 'kv:*' })
+    assert.ok(!JSON.stringify(world.events).includes(access.token))
+    assert.equal(reasonOf(await desk.refresh('none', '')), 'denied')
+    assert.match(world.events.at(-1)?.error ?? '', /log in again/)
+    world.audit.isFull = true
+    assert.equal(reasonOf(await desk.issueForClient(as(CI), '')), 'unavailable')
+    world.audit.isFull = false
+  })
+
+  it('are issued for assertions signed by a registered key pair', async () => {
+    const { publicKey, privateKey } = generateKeyPairSync('ed25519')
+    const { x = '' } = publicKey.export({ format: 'jwk' })
+    const nowMs = world.clock.wallMs()
+    const own = { kid: 'ci-1', bytes: new Uint8Array(Buffer.from(x, 'base64url')) }
+    const rest = { label: '', scope: '', createdMs: nowMs, expiresMs: 0, publicKey: own }
+    unwrap(await first.credentials.create({ principal: CI, ...rest }, NOTE))
+    const iat = Math.floor(nowMs / 1000)
+    const me = 'service-account/ci'
+    const claims = { iss: me, sub: me, aud: ISSUER, iat, exp: iat + 60, jti: 'a1' }
+    const signer = { kid: 'ci-1', key: privateKey as never, algorithm: 'EdDSA' }
+    const prove = async (more: object) =>
+      first.clients.byAssertion(await signJwt({ ...claims, ...more }, 'JWT', signer))
+    assert.deepEqual(unwrap(await prove({})).principal, CI)
+    const signed = await signJwt(claims, 'JWT', signer)
+    assert.equal(
+      reasonOf(await second.clients.byAssertion(signed, true)),
+      'denied',
+      'the key is not cached yet',
+    )
+    assert.deepEqual(
+      unwrap(await second.clients.byAssertion(signed)).principal,
+      CI,
+      'the key is found after a poll',
+    )
+    for (const wrong of [{ sub: 'user/ada' }, { aud: 'x' }, { exp: iat + 3_600 }, { iss: 'x' }]) {
+      assert.equal(reasonOf(await prove(wrong)), 'denied', JSON.stringify(wrong))
+    }
+  })
+
+  it('can still be signed while key rotation fails, and retries are rate limited', async () => {
+    const node = world.node(0)
+    await node.sync()
+    world.clock.advance(KEY_ROTATION.periodMs - KEY_ROTATION.cacheMs)
+    let tries = 0
+    node.store.change = async () => {
+      tries++
+      return failure('unavailable', 'no leader')
+    }
+    for (let i = 0; i < 3; i++) {
+      assert.equal(await node.keyring.signingError(world.clock.wallMs()), undefined)
+    }
+    assert.equal(tries, 1)
+  })
+})

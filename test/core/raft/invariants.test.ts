@@ -1,0 +1,169 @@
+/** The invariant checkers detect each kind of violation. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  checkPeerInvariants,
+  RaftSafetyChecker,
+} from '../../../sim/engine/checkers/raft-invariants.ts'
+import { peerId } from '../../../src/base/ids.ts'
+import type { RaftCore } from '../../../src/core/raft/core.ts'
+import { configurationOf, Network, textBytes } from './network.ts'
+
+function healthyGroup(): Network {
+  const network = new Network([1, 2, 3])
+  network.elect(1)
+  for (const text of ['a', 'b', 'c']) network.propose(1, text)
+  network.settle()
+  return network
+}
+
+const CORRUPTIONS: Record<string, (core: RaftCore) => void> = {
+  'RAFT-I1': (core) => {
+    core.applied = core.commit + 1
+  },
+  'RAFT-I2': (core) => {
+    core.unstable.persisted = core.log.lastIndex + 1
+  },
+  'RAFT-I3': (core) => {
+    core.unstable.persisted = 1
+  },
+  'RAFT-I4': (core) => {
+    core.term = 0
+  },
+  'RAFT-I5': (core) => {
+    core.applied = 0
+    core.log.evict(4, 0)
+  },
+  'RAFT-I6': (core) => {
+    core.role = 'follower'
+  },
+  'RAFT-I7': (core) => {
+    core.vote = peerId(2)
+  },
+  'RAFT-I8': (core) => {
+    core.configurations.append(3, configurationOf([7, 8, 9]))
+  },
+  'RAFT-I9': (core) => {
+    core.leadership?.progress.delete(peerId(2))
+  },
+  'RAFT-I10': (core) => {
+    const progress = core.leadership?.progress.get(peerId(2))
+    if (progress) progress.match = 99
+  },
+  'RAFT-I11': (core) => {
+    core.leadership?.reads.begin(core.commit + 5)
+  },
+  'RAFT-I12': (core) => {
+    core.quiescent = true
+    core.leadership?.reads.wait({ origin: 'local', token: 1 })
+  },
+}
+
+for (const [number, corrupt] of Object.entries(CORRUPTIONS)) {
+  test(`a violation of ${number} is detected`, () => {
+    const { machine } = healthyGroup().peer(1)
+    assert.deepEqual(checkPeerInvariants(machine), [])
+    corrupt(machine.core)
+    const violations = checkPeerInvariants(machine)
+    assert.ok(
+      violations.some((line) => line.startsWith(`${number}:`)),
+      violations.join('\n'),
+    )
+  })
+}
+
+/** Observes a healthy group, corrupts one peer, and returns the reported violations. */
+function observed(corrupt: (network: Network) => number): string {
+  const network = healthyGroup()
+  const checker = new RaftSafetyChecker()
+  for (const peer of network.all) assert.deepEqual(checker.observe(peer.machine), [])
+  const id = corrupt(network)
+  return checker.observe(network.peer(id).machine).join('\n')
+}
+
+test('R1: detects two leaders in one term', () => {
+  const violations = observed((network) => {
+    const { core } = network.peer(2).machine
+    core.role = 'leader'
+    return 2
+  })
+  assert.match(violations, /R1: peers 1 and 2 both led term 1/)
+})
+
+test('R2: detects a leader that overwrites its own log', () => {
+  const violations = observed((network) => {
+    const { log } = network.peer(1).machine.core
+    log.truncateFrom(log.lastIndex)
+    return 1
+  })
+  assert.match(violations, /R2: leader 1/)
+})
+
+const entry = (index: number, term: number, text: string) =>
+  ({ index, term, kind: 'data', data: textBytes(text) }) as const
+
+/** Returns the violations of a newly observed peer whose log differs at index 2. */
+function divergentPeer(): string {
+  const network = healthyGroup()
+  const checker = new RaftSafetyChecker()
+  checker.observe(network.peer(1).machine)
+  const { core } = network.peer(2).machine
+  core.log.truncateFrom(2)
+  core.log.append(entry(2, 1, 'other'))
+  for (const index of [3, 4]) core.log.append(entry(index, 1, index === 3 ? 'b' : 'c'))
+  return checker.observe(network.peer(2).machine).join('\n')
+}
+
+test('R3: detects logs that match at an entry but differ before it', () => {
+  assert.match(divergentPeer(), /R3: peer 2 has a different log up to index 4, term 1/)
+})
+
+test('R3: accepts entries that were committed and compacted between two observations', () => {
+  const network = new Network([1, 2, 3], { catchUpEntries: 0 })
+  const leader = network.elect(1)
+  const checker = new RaftSafetyChecker()
+  network.propose(1, 'a')
+  assert.deepEqual(checker.observe(leader.machine), [])
+  network.settle()
+  leader.step({ type: 'compact', index: 2 })
+  network.propose(1, 'b')
+  network.settle()
+  for (const peer of network.all) assert.deepEqual(checker.observe(peer.machine), [])
+})
+
+test('R5: detects a log base that no log contained', () => {
+  const violations = observed((network) => {
+    network.peer(2).machine.core.log.reset(9, 1)
+    return 2
+  })
+  assert.match(violations, /R5: no log contained the base of peer 2 at index 9, term 1/)
+})
+
+test('R5: detects peers that commit different entries', () => {
+  assert.match(divergentPeer(), /R5: peer 2 committed a different log up to index 2/)
+})
+
+test('R4: detects a leader that lacks committed entries', () => {
+  const violations = observed((network) => {
+    const { core } = network.peer(2).machine
+    core.log.truncateFrom(3)
+    core.term = 2
+    core.role = 'leader'
+    return 2
+  })
+  assert.match(violations, /R4: leader 2 lacks/)
+})
+
+test('R6: detects a decreased commit index and a changed vote', () => {
+  const back = observed((network) => {
+    network.peer(2).machine.core.commit = 1
+    return 2
+  })
+  assert.match(back, /R6: the commit index of peer 2 decreased/)
+  const revoted = observed((network) => {
+    network.peer(2).machine.core.vote = peerId(3)
+    return 2
+  })
+  assert.match(revoted, /R6: peer 2 changed its vote/)
+})

@@ -1,0 +1,30 @@
+/** Every route of the HTTP port is either deliberately public or authorized by the gate. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
+import { NOOP_LOG } from '../../src/base/ports.ts'
+import {
+  type NodeRoutesDeps,
+  nodeRoutes,
+  startHttpAccessControl,
+} from '../../src/node/http-routes.ts'
+import { UNREACHABLE_CALLER } from '../support/client-server.ts'
+import { GUARDED_PAGES, PUBLIC_PAGES } from '../support/http-routes.ts'
+import { testSpec } from '../support/node-spec.ts'
+
+it('with access: iam, each HTTP route is listed as public or protected', () => {
+  const telemetry = { log: NOOP_LOG, meter: new MetricsRegistry() }
+  const node = {
+    spec: testSpec({ access: 'iam' }),
+    thread: telemetry,
+    shards: { external: UNREACHABLE_CALLER },
+    links: {},
+  }
+  const deps = node as unknown as NodeRoutesDeps
+  const routes = nodeRoutes(deps, startHttpAccessControl(deps))
+  assert.deepEqual(
+    Object.keys(routes).sort(),
+    [...Object.keys(PUBLIC_PAGES), ...GUARDED_PAGES].sort(),
+  )
+})

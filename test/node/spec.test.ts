@@ -1,0 +1,35 @@
+/** Config settings reach the actors and the client server. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { setUpThread } from '../../src/node/thread.ts'
+import { testSpec } from '../support/node-spec.ts'
+
+test('limits reach the Raft groups and the client server', () => {
+  const { tree, clientLimits } = testSpec({
+    raft: { catchUpEntries: 7 },
+    flare: { regionBytes: 4 * 1024 * 1024 },
+    limits: { maxWaiting: 11, minFreeBytes: 12, maxRequestBytes: 2000, maxTxnOps: 3 },
+  })
+  const { keepEntries, maxWaiting, minFreeBytes, requestTimeoutMs } = tree.limits
+  assert.deepEqual([keepEntries, maxWaiting, minFreeBytes, requestTimeoutMs], [7, 11, 12, 7000])
+  const { region, placement } = tree.flare ?? {}
+  const sizes = [region?.splitBytes, region?.maxBytes, placement?.merge.bytes]
+  assert.deepEqual(
+    sizes.map((bytes) => (bytes ?? 0) / 1024 / 1024),
+    [4, 6, 1],
+    'size thresholds scale with flare.regionBytes',
+  )
+  assert.deepEqual(
+    [clientLimits.maxRequestBytes, clientLimits.maxTxnOps, clientLimits.minLeaseSeconds],
+    [2000, 3, 2],
+  )
+})
+
+test('large link frames are compressed unless links.compress is false', () => {
+  for (const compress of [true, false]) {
+    const { frames } = setUpThread(testSpec({ links: { host: '127.0.0.1', port: 0, compress } }), 0)
+    const [frame] = frames.encodeFrames(0, 'raft', [['v'.repeat(10_000)]])
+    assert.equal((frame?.length ?? 0) < 1000, compress)
+  }
+})

@@ -1,0 +1,122 @@
+/** A client server on one inline node, for tests of the API and the client libraries. */
+
+import { type Membership, memberId } from '../../src/api/chainfire/membership.ts'
+import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
+import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
+import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
+import { OPEN_GATE } from '../../src/api/gate/gate.ts'
+import { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
+import { createTokenComponents } from '../../src/api/iam/tokens/components.ts'
+import { fetchJson } from '../../src/api/iam/tokens/guarded-fetch.ts'
+import { ETCD_LIMITS } from '../../src/api/limits.ts'
+import {
+  type ClientServer,
+  type ClientServerOptions,
+  openClientServer,
+} from '../../src/api/server.ts'
+import { nodeName } from '../../src/base/ids.ts'
+import { NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
+import { Http2Transport } from '../../src/rpc/h2/transport.ts'
+import type { ExternalCaller } from '../../src/runtime/index.ts'
+import { SeededRandom } from '../../src/runtime/inline/inline-world.ts'
+
+import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
+import { type RunningInline, runInline } from './inline-cluster.ts'
+
+export interface RunningServer {
+  readonly endpoint: string
+  readonly port: number
+  readonly chainfire: Chainfire
+  readonly server: ClientServer
+  close(): Promise<void>
+}
+
+export const MEMBERSHIP: Membership = {
+  clusterId: 0xc1n,
+  memberId: memberId('demo', 'n1'),
+  members: () => [
+    {
+      id: memberId('demo', 'n1'),
+      name: 'n1',
+      peerUrls: ['http://127.0.0.1:24791'],
+      clientUrls: ['http://127.0.0.1:2379'],
+      learner: false,
+    },
+  ],
+  idOf: (name) => (name === 'n1' ? memberId('demo', 'n1') : undefined),
+  sizes: () => ({ allocatedBytes: 4096, inUseBytes: 1024, quotaBytes: 0 }),
+}
+
+/** An external caller that reaches no actor. */
+export const UNREACHABLE_CALLER: ExternalCaller = {
+  send() {},
+  ask: (_to, _message, _timeoutMs, onResult) => onResult({ ok: false, reason: 'unreachable' }),
+  openPort: (kind) => ({ ref: kind.ref(nodeName('n1'), '0'), send() {}, close() {} }),
+  nowMs: () => 0,
+  isConnected: () => true,
+  after: () => false,
+}
+
+const SINGLE_NODE = {
+  node: nodeName('n1'),
+  founders: [nodeName('n1')],
+  timeoutMs: 1_000,
+  maxStalenessMs: 5_000,
+}
+
+const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }
+
+/** Opens a client server on the given router, with test defaults for everything else. */
+export function openServerOn(
+  chainfire: Chainfire,
+  overrides: Partial<ClientServerOptions> = {},
+): Promise<ClientServer> {
+  const policy = new PolicyCache(UNREACHABLE_CALLER, SINGLE_NODE)
+  const host = {
+    clock: SYSTEM_CLOCK,
+    randomBytes: secureRandomBytes,
+    fetch: fetchJson,
+    meter: NOOP_METER,
+  }
+  const bootstrap = new Bootstrap({ ...host, policy })
+  return openClientServer({
+    host: '127.0.0.1',
+    port: 0,
+    reusePort: false,
+    tls: undefined,
+    chainfire,
+    flare: createAsyncFlareRouter(UNREACHABLE_CALLER, { node: nodeName('n1'), timeoutMs: 1000 }),
+    policy,
+    tokens: createTokenComponents({ ...identity, ...host, policy, bootstrap, audit: undefined }),
+    authEnabled: false,
+    membership: MEMBERSHIP,
+    random: new SeededRandom(1),
+    gate: OPEN_GATE,
+    Transport: Http2Transport,
+    limits: ETCD_LIMITS,
+    meter: NOOP_METER,
+    log: NOOP_LOG,
+    httpHandler: (_request, response) => response.end('a page\n'),
+    ...overrides,
+  })
+}
+
+export async function startServer(
+  overrides: Partial<ClientServerOptions> = {},
+): Promise<RunningServer> {
+  const inline: RunningInline = await runInline()
+  const server = await openServerOn(inline.chainfire, overrides).catch(async (error: unknown) => {
+    await inline.close()
+    throw error
+  })
+  return {
+    endpoint: `127.0.0.1:${server.port}`,
+    port: server.port,
+    chainfire: inline.chainfire,
+    server,
+    async close() {
+      await server.close()
+      await inline.close()
+    },
+  }
+}

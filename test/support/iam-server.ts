@@ -1,0 +1,130 @@
+/**
+ * A client server with `IamGate` on one inline node. By default the bearer token is taken as the
+ * user's name.
+ */
+
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
+import { AUDIT_DEFAULTS } from '../../src/actors/iam/audit/protocol.ts'
+import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
+import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
+import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
+import type { Authenticator } from '../../src/api/gate/gate.ts'
+import { IamGate } from '../../src/api/gate/iam-gate.ts'
+import { iamServices } from '../../src/api/iam/services.ts'
+import { AuditClient } from '../../src/api/iam/state/audit-client.ts'
+import { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
+import { createTokenComponents, type TokenComponents } from '../../src/api/iam/tokens/components.ts'
+import { fetchJson } from '../../src/api/iam/tokens/guarded-fetch.ts'
+import { type Clock, NOOP_METER } from '../../src/base/ports.ts'
+import { connect, type PlasmaClient } from '../../src/client/connect.ts'
+import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
+import type { Method } from '../../src/rpc/grpc/service.ts'
+import { Code, Status } from '../../src/rpc/grpc/status.ts'
+import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
+import { openServerOn } from './client-server.ts'
+import { autoAdvanceTime, InlineCluster } from './inline-cluster.ts'
+
+export interface IamServer {
+  readonly endpoint: string
+  readonly chainfire: Chainfire
+  readonly policy: PolicyCache
+  readonly gate: IamGate
+  readonly tokens: TokenComponents
+  /** IAM's gRPC services. */
+  readonly services: readonly (readonly Method[])[]
+  /** A client that calls as this user, or anonymously. */
+  as(user?: string): PlasmaClient
+  close(): Promise<void>
+}
+
+export const trustingAuthenticator: Authenticator = {
+  authenticate({ fields }) {
+    const id = fields.authorization?.replace('Bearer ', '')
+    if (id === undefined) return new Status(Code.UNAUTHENTICATED, 'missing bearer token')
+    const principal = { kind: 'user', id } as const
+    return { principal, ceiling: undefined, expiresMs: Number.POSITIVE_INFINITY, method: 'token' }
+  },
+}
+
+export const startIamServer = (...records: readonly PolicyRecord[]): Promise<IamServer> =>
+  run(records, undefined)
+
+/** Uses real authentication: clients need API keys or tokens, which expire by `clock`. */
+export const startAuthenticatingServer = (
+  clock: Clock,
+  ...records: readonly PolicyRecord[]
+): Promise<IamServer> => run(records, clock)
+
+async function run(records: readonly PolicyRecord[], clock: Clock | undefined): Promise<IamServer> {
+  const signed = { ...AUDIT_DEFAULTS, signingSeed: new Uint8Array(32) }
+  const cluster = new InlineCluster({ nodes: 1, flare: FLARE_OPTIONS, audit: signed })
+  const node = await cluster.leader()
+  await cluster.leader(20_000, SYSTEM)
+  const time = autoAdvanceTime(cluster)
+  const options = { node, founders: [node], timeoutMs: 8_000, maxStalenessMs: 30_000 }
+  const external = cluster.node(node).external(1)
+  const policy = new PolicyCache(external, options)
+  const buffer = { allowsEvery: 1, whenFull: 'deny', capacity: 1_000 } as const
+  const audit = new AuditClient({ node, founders: [node], external, buffer })
+  const gate: IamGate = new IamGate({
+    policy,
+    authenticator: clock
+      ? { authenticate: (...args) => tokens.authenticator.authenticate(...args) }
+      : trustingAuthenticator,
+    audit,
+    meter: NOOP_METER,
+    callsPerSecond: 0,
+  })
+  const host = {
+    clock: clock ?? SYSTEM_CLOCK,
+    randomBytes: secureRandomBytes,
+    fetch: fetchJson,
+    meter: NOOP_METER,
+  }
+  const bootstrap = new Bootstrap({ ...host, policy })
+  const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }
+  const tokens = createTokenComponents({ ...identity, ...host, policy, bootstrap, audit })
+  const note = {
+    atMs: 1,
+    actor: 'a test',
+    action: 'iam:policy:change',
+    target: '',
+    source: '',
+    reason: '',
+  }
+  const operations = records.map((record) => ({ type: 'create', record }) as const)
+  const made = await policy.change({ operations, note, by: undefined })
+  if (!made.ok) throw new Error(made.problem.text)
+  // Otherwise the first request may arrive before the policy is loaded.
+  await policy.newest()
+  const chainfire = cluster.router(node)
+  const flare = createAsyncFlareRouter(external, { node, timeoutMs: 30_000 })
+  const server = await openServerOn(chainfire, {
+    policy,
+    gate,
+    flare,
+    ...(clock && { tokens, authEnabled: true }),
+  })
+  const clients: PlasmaClient[] = []
+  const endpoint = `127.0.0.1:${server.port}`
+  return {
+    endpoint,
+    chainfire,
+    policy,
+    gate,
+    tokens,
+    services: iamServices({ policy, tokens, audit }),
+    as(token) {
+      const client = connect({ endpoints: [endpoint], token, timeoutMs: 60_000 })
+      clients.push(client)
+      return client
+    },
+    async close() {
+      for (const client of clients) client.close()
+      await server.close()
+      await time.stop()
+      cluster.crash(node)
+    },
+  }
+}
