@@ -21,7 +21,7 @@ export class RecoveryChecker {
   readonly #clients: readonly Client[]
   readonly #watchers: readonly Watcher[]
   readonly #write: (node: SimNode, value: string) => Promise<boolean>
-  readonly #more: () => readonly string[]
+  readonly #extraConditions: () => readonly string[]
   #done = false
   #probes = 0
   #probing = false
@@ -37,7 +37,7 @@ export class RecoveryChecker {
     this.#clients = clients
     this.#watchers = watchers
     this.#write = write
-    this.#more = extraConditions
+    this.#extraConditions = extraConditions
     this.deadlineUs = world.scheduler.nowUs + RECOVERY_TIMEOUT_US
     this.#poll()
   }
@@ -48,7 +48,7 @@ export class RecoveryChecker {
 
   violations(): Violation[] {
     if (this.#done) return []
-    return this.#lacking().map((message) => ({
+    return this.#unmet().map((message) => ({
       invariant: 'liveness',
       message,
       atUs: this.#world.scheduler.nowUs,
@@ -56,7 +56,7 @@ export class RecoveryChecker {
   }
 
   #poll(): void {
-    this.#done = this.#lacking().length === 0
+    this.#done = this.#unmet().length === 0
     if (this.#done) return
     this.#probe()
     for (const watcher of this.#watchers) watcher.requestProgress()
@@ -64,7 +64,7 @@ export class RecoveryChecker {
     this.#world.scheduler.after(POLL_INTERVAL_US, label, () => this.#poll())
   }
 
-  #lacking(): string[] {
+  #unmet(): string[] {
     const world = this.#world
     const unmet: string[] = []
     if (world.leader() === undefined) unmet.push('there is no leader')
@@ -80,7 +80,7 @@ export class RecoveryChecker {
         )
       }
     }
-    return [...unmet, ...this.#more()]
+    return [...unmet, ...this.#extraConditions()]
   }
 
   /** Describes the members that are down or behind the leader's applied index. */

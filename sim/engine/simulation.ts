@@ -3,6 +3,7 @@
  * operation budget and the report. A suite adds its workloads and history checkers.
  */
 
+import type { NodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import { Counters } from './coverage.ts'
@@ -29,7 +30,7 @@ export interface SuiteHooks extends Pick<InjectorEvents, 'operate'> {
 
 /** A client-facing shard of a node. */
 export interface ShardTarget {
-  readonly node: string
+  readonly node: NodeName
   readonly number: number
   readonly shard: Shard
 }

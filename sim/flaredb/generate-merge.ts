@@ -58,12 +58,12 @@ const TARGETS = ['there', 'there', 'there', 'region-leader', 'leader', 'random']
 
 /** The stages of a merge. Marks with `perReplica` are reached once by every replica. */
 const MERGE_STAGES = [
-  { mark: 'region.prepare-merge', each: false },
-  { mark: 'region.sealed', each: true },
-  { mark: 'region.commit-merge', each: false },
-  { mark: 'region.absorbing', each: true },
-  { mark: 'region.merged', each: true },
-  { mark: 'driver.merged', each: false },
+  { mark: 'region.prepare-merge', perReplica: false },
+  { mark: 'region.sealed', perReplica: true },
+  { mark: 'region.commit-merge', perReplica: false },
+  { mark: 'region.absorbing', perReplica: true },
+  { mark: 'region.merged', perReplica: true },
+  { mark: 'driver.merged', perReplica: false },
 ] as const
 /** The early stages are often only 1 ms apart. */
 const BEFORE_SEALED_US = 0.004 * SECOND
@@ -109,7 +109,7 @@ function generateMerges(seed: number, operations: number): Schedule {
  */
 function withLongOutage(schedule: Schedule, random: RandomStream): Schedule {
   const { cluster, workload, timeline } = schedule
-  const { mark, each: perReplica } = random.pick(MERGE_STAGES.slice(0, 4))
+  const { mark, perReplica } = random.pick(MERGE_STAGES.slice(0, 4))
   const time = perReplica ? random.between(1, REPLICAS) : 1
   const restartUs = random.between(4 * SECOND, 14 * SECOND)
   const point = random.pick(PERSIST_POINTS)
@@ -147,7 +147,7 @@ function generateCluster(base: ClusterSpec, random: RandomStream): ClusterSpec {
 function generateFaults(random: RandomStream, cluster: ClusterSpec, merges: number): Step[] {
   return Array.from({ length: merges }, (_, merge) =>
     Array.from({ length: random.between(1, 3) }, (_, i) => {
-      const { mark, each: perReplica } = random.pick(i === 0 ? SEALED_STAGES : MERGE_STAGES)
+      const { mark, perReplica } = random.pick(i === 0 ? SEALED_STAGES : MERGE_STAGES)
       const time = perReplica ? merge * REPLICAS + random.between(1, REPLICAS) : merge + 1
       return { ...afterMark(random, mark, time), ...generateFault(random, cluster) }
     }),

@@ -26,8 +26,8 @@ export class FlareRecoveryChecker {
   readonly #world: World
   readonly #clients: readonly FlareClient[]
   readonly #keys: KeySpace
-  readonly #face: () => AsyncFlareRouter | undefined
-  readonly #more: () => readonly string[]
+  readonly #router: () => AsyncFlareRouter | undefined
+  readonly #extraConditions: () => readonly string[]
   #done = false
   #writing = false
   #written = false
@@ -43,8 +43,8 @@ export class FlareRecoveryChecker {
     this.#world = world
     this.#clients = clients
     this.#keys = keys
-    this.#face = router
-    this.#more = extraConditions
+    this.#router = router
+    this.#extraConditions = extraConditions
     this.deadlineUs = world.scheduler.nowUs + RECOVERY_TIMEOUT_US
     this.#poll()
   }
@@ -56,18 +56,18 @@ export class FlareRecoveryChecker {
   violations(): Violation[] {
     if (this.#done) return []
     const atUs = this.#world.scheduler.nowUs
-    return this.#lacking().map((message) => ({ invariant: 'liveness', message, atUs }))
+    return this.#unmet().map((message) => ({ invariant: 'liveness', message, atUs }))
   }
 
   #poll(): void {
-    this.#done = this.#lacking().length === 0
+    this.#done = this.#unmet().length === 0
     if (this.#done) return
     this.#write()
     const label = { node: '', kind: 'recovery' }
     this.#world.scheduler.after(POLL_INTERVAL_US, label, () => this.#poll())
   }
 
-  #lacking(): string[] {
+  #unmet(): string[] {
     const unmet: string[] = []
     if (this.#world.leader() === undefined) unmet.push('the system group has no leader')
     for (const client of this.#clients) {
@@ -75,7 +75,7 @@ export class FlareRecoveryChecker {
       unmet.push(`client ${client.name} is still waiting for a response to ${client.pending?.type}`)
     }
     if (!this.#written) unmet.push('no write across all regions succeeded after faults were healed')
-    return [...unmet, ...this.#regions(), ...this.#more()]
+    return [...unmet, ...this.#regions(), ...this.#extraConditions()]
   }
 
   #regions(): string[] {
@@ -102,7 +102,7 @@ export class FlareRecoveryChecker {
   #write(): void {
     const { scheduler } = this.#world
     if (this.#written || (this.#writing && scheduler.nowUs - this.#startedUs < 6_000_000)) return
-    const flare = this.#face()
+    const flare = this.#router()
     if (flare === undefined) return
     this.#writing = true
     this.#startedUs = scheduler.nowUs
@@ -170,13 +170,13 @@ export class TimeAdvanceChecker {
 
   constructor(world: World) {
     this.#world = world
-    this.#ask()
+    this.#sample()
   }
 
-  #ask(): void {
+  #sample(): void {
     if (this.done) return
     const { scheduler } = this.#world
-    scheduler.after(INTERVAL_MS * 1000, { node: '', kind: 'time-runs' }, () => this.#ask())
+    scheduler.after(INTERVAL_MS * 1000, { node: '', kind: 'time-runs' }, () => this.#sample())
     const leader = this.#world.leader()
     if (leader === undefined) return
     const oracle = oracleActor.ref(leader.name, SYSTEM)

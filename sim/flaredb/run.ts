@@ -8,7 +8,6 @@ import {
   createAsyncFlareRouter,
 } from '../../src/api/flaredb/router/async-router.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
-import { nodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { MERGES_UNDER_FAULT, type RunReport } from '../engine/report.ts'
@@ -189,7 +188,7 @@ export class FlareRun {
     return (
       target &&
       FlareRouter.create(target.shard.external, {
-        node: nodeName(target.node),
+        node: target.node,
         timeoutMs: TIMEOUT_MS,
       })
     )
@@ -199,8 +198,7 @@ export class FlareRun {
     const target = this.#sim.pickShard(this.#random)
     const external = target && this.#world.microtasks.wrap(target.shard.external)
     return (
-      external &&
-      createAsyncFlareRouter(external, { node: nodeName(target.node), timeoutMs: TIMEOUT_MS })
+      external && createAsyncFlareRouter(external, { node: target.node, timeoutMs: TIMEOUT_MS })
     )
   }
 

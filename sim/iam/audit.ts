@@ -31,35 +31,35 @@ const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 export class AuditWorkload {
   readonly #world: World
   readonly #random: RandomStream
-  readonly #doors: Endpoints
+  readonly #endpoints: Endpoints
   /** Number of denials per endpoint. */
-  readonly #refused = new Map<Endpoint, number>()
+  readonly #denials = new Map<Endpoint, number>()
   /** Acknowledged events by node. */
   readonly #acknowledged = new Map<string, string[]>()
   /** Endpoints that were still running after recovery. */
   #survivors: readonly Endpoint[] = []
-  #noted = 0
+  #recorded = 0
   #pending = 0
   #stopped = false
 
   constructor(world: World, endpoints: Endpoints) {
     this.#world = world
-    this.#doors = endpoints
+    this.#endpoints = endpoints
     this.#random = world.randomness.stream('audit', '')
   }
 
   start(): void {
     if (this.finished) return
     this.#schedule(THINK_TIME_US, () => this.start())
-    const endpoint = this.#doors.pick(this.#random)
+    const endpoint = this.#endpoints.pick(this.#random)
     if (endpoint === undefined) return
-    this.#noted++
-    if (this.#random.below(4) === 0) this.#recordEvent(endpoint, `event ${this.#noted}`)
+    this.#recorded++
+    if (this.#random.below(4) === 0) this.#recordEvent(endpoint, `event ${this.#recorded}`)
     else this.#recordDecision(endpoint)
   }
 
   get finished(): boolean {
-    return this.#stopped || this.#noted >= DECISIONS
+    return this.#stopped || this.#recorded >= DECISIONS
   }
 
   stop(): void {
@@ -68,7 +68,7 @@ export class AuditWorkload {
 
   unmet(): readonly string[] {
     if (this.#pending > 0) return [`${this.#pending} audit events are not acknowledged yet`]
-    this.#survivors = this.#doors.running
+    this.#survivors = this.#endpoints.running
     const waiting = this.#survivors.find(({ audit }) => audit.pendingRecords > 0)
     if (waiting !== undefined)
       return [`an endpoint on ${waiting.node.name} still has buffered audit records`]
@@ -86,10 +86,10 @@ export class AuditWorkload {
 
   check(): Violation[] {
     const checkpoints = this.#known()
-    return this.#world.nodes.flatMap((node) => this.#judge(node, checkpoints))
+    return this.#world.nodes.flatMap((node) => this.#checkNode(node, checkpoints))
   }
 
-  #judge(node: SimNode, checkpoints: readonly Checkpoint[]): Violation[] {
+  #checkNode(node: SimNode, checkpoints: readonly Checkpoint[]): Violation[] {
     const { name, setup } = node
     const chain = `${name}/${`${name}-0`.padEnd(32, '0')}`
     const { publicKey } = createSigner(auditOptions(name).signingSeed)
@@ -101,16 +101,16 @@ export class AuditWorkload {
     )
     const rows = this.#rows(node, linkRange(1, 1e9))
     auditCheck.add(rows)
-    const { findings: violations, first } = auditCheck.finish()
-    const messages = violations.map(
+    const { findings, first } = auditCheck.finish()
+    const messages = findings.map(
       ({ fault, seq, says }) => `record ${seq} of ${name} (${fault}) ${says}`,
     )
     // Completeness can be checked only if no records were trimmed.
-    if (messages.length === 0 && first === 1) messages.push(...this.#lost(node, rows))
+    if (messages.length === 0 && first === 1) messages.push(...this.#missingRecords(node, rows))
     return messages.map((message) => ({ invariant: 'audit', message }))
   }
 
-  #lost(node: SimNode, rows: readonly Row[]): string[] {
+  #missingRecords(node: SimNode, rows: readonly Row[]): string[] {
     const records = rows.map((row) =>
       decodeAuditRecord(bodyOf(readLinkRow(row).link as Uint8Array)),
     )
@@ -126,7 +126,7 @@ export class AuditWorkload {
         ({ source, outcome }) => source === endpoint.name && outcome === 'denied',
       )
       const recorded = denied.reduce((sum, { count }) => sum + count, 0)
-      const denials = this.#refused.get(endpoint) ?? 0
+      const denials = this.#denials.get(endpoint) ?? 0
       if (recorded < denials) {
         messages.push(
           `${node.name} denied ${denials} requests at ${endpoint.name} but recorded ${recorded}`,
@@ -162,7 +162,7 @@ export class AuditWorkload {
       endpoint.audit.recordAllowed(() => decision)
       return
     }
-    this.#refused.set(endpoint, (this.#refused.get(endpoint) ?? 0) + 1)
+    this.#denials.set(endpoint, (this.#denials.get(endpoint) ?? 0) + 1)
     endpoint.audit.recordDenied(decision)
   }
 

@@ -33,14 +33,14 @@ const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 export class ChangeWorkload {
   readonly #world: World
   readonly #random: RandomStream
-  readonly #doors: Endpoints
+  readonly #endpoints: Endpoints
   readonly #results = new Map<string, 'made' | 'refused' | 'unknown'>()
   #pending = 0
   #stopped = false
 
   constructor(world: World, endpoints: Endpoints) {
     this.#world = world
-    this.#doors = endpoints
+    this.#endpoints = endpoints
     this.#random = world.randomness.stream('changes', '')
   }
 
@@ -81,7 +81,7 @@ export class ChangeWorkload {
   #change(): void {
     if (this.finished) return
     this.#schedule(this.#random.below(2 * THINK_TIME_US), () => this.#change())
-    const endpoint = this.#doors.pick(this.#random)
+    const endpoint = this.#endpoints.pick(this.#random)
     if (endpoint !== undefined) this.#submit(endpoint, `change ${this.#results.size + 1}`)
   }
 

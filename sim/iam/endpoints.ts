@@ -44,7 +44,7 @@ export interface Endpoint {
 
 export class Endpoints {
   readonly #world: World
-  readonly #doors = new Map<Shard, Endpoint>()
+  readonly #endpoints = new Map<Shard, Endpoint>()
 
   constructor(world: World) {
     this.#world = world
@@ -62,24 +62,25 @@ export class Endpoints {
     const { workers } = node.setup
     const shard = node.shards[workers === 0 ? 0 : random.between(1, workers)]
     if (shard === undefined) return undefined
-    let endpoint = this.#doors.get(shard)
+    let endpoint = this.#endpoints.get(shard)
     if (endpoint === undefined) {
       endpoint = this.#create(node, shard)
-      this.#doors.set(shard, endpoint)
+      this.#endpoints.set(shard, endpoint)
     }
     return endpoint
   }
 
   /** Endpoints whose shards are still running. */
   get running(): readonly Endpoint[] {
-    return [...this.#doors.values()].filter(isRunning)
+    return [...this.#endpoints.values()].filter(isRunning)
   }
 
   #create(node: SimNode, shard: Shard): Endpoint {
     const { initialMembers, randomness, microtasks } = this.#world
-    const name = `door ${this.#doors.size}`
+    // The name also labels a random stream.
+    const name = `door ${this.#endpoints.size}`
     const external = microtasks.wrap(shard.external)
-    const group = { node: nodeName(node.name), founders: initialMembers }
+    const group = { node: nodeName(node.name), initialMembers }
     const times = { timeoutMs: TIMEOUT_MS, maxStalenessMs: STALE_MS }
     const policy = new PolicyCache(external, { ...group, ...times })
     const audit = new AuditClient({ ...group, external, buffer: AUDIT_BUFFER })

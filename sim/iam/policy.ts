@@ -48,8 +48,8 @@ const NOTE = { actor: 'a run', action: 'iam:policy:change', target: '', source: 
 export class PolicyWorkload {
   readonly #world: World
   readonly #random: RandomStream
-  readonly #doors: Endpoints
-  readonly #findings: Violation[] = []
+  readonly #endpoints: Endpoints
+  readonly #violations: Violation[] = []
   #changes = 0
   #changing = false
   #stopped = false
@@ -59,7 +59,7 @@ export class PolicyWorkload {
 
   constructor(world: World, endpoints: Endpoints) {
     this.#world = world
-    this.#doors = endpoints
+    this.#endpoints = endpoints
     this.#random = world.randomness.stream('policy', '')
   }
 
@@ -83,7 +83,7 @@ export class PolicyWorkload {
     if (nowUs - (this.#revokedUs ?? 0) < FRESH_US)
       return ['the last revocation is still propagating']
     return this.#world.nodes.flatMap((node) => {
-      const endpoint = this.#doors.pickOn(node, this.#random)
+      const endpoint = this.#endpoints.pickOn(node, this.#random)
       const allowed = endpoint && this.#isAllowed(endpoint)
       if (allowed === undefined) return [`${node.name} has no current policy`]
       const stale = allowed && this.#revokedUs !== undefined
@@ -92,13 +92,13 @@ export class PolicyWorkload {
   }
 
   check(): readonly Violation[] {
-    return this.#findings
+    return this.#violations
   }
 
   #administer(): void {
     if (this.finished) return
     this.#schedule(CHANGE_US, () => this.#administer())
-    const endpoint = this.#changing ? undefined : this.#doors.pick(this.#random)
+    const endpoint = this.#changing ? undefined : this.#endpoints.pick(this.#random)
     if (endpoint === undefined) return
     this.#changes++
     this.#changing = true
@@ -137,12 +137,12 @@ export class PolicyWorkload {
   #checkRandomEndpoint(): void {
     if (this.#stopped) return
     this.#schedule(DECIDE_US, () => this.#checkRandomEndpoint())
-    const endpoint = this.#doors.pick(this.#random)
+    const endpoint = this.#endpoints.pick(this.#random)
     if (endpoint === undefined || this.#revokedUs === undefined) return
     const sinceUs = this.#world.scheduler.nowUs - this.#revokedUs
     if (sinceUs <= STALE_US || !this.#isAllowed(endpoint)) return
     const message = `${endpoint.node.name} allows access that was revoked ${sinceUs / 1000} ms ago`
-    this.#findings.push({ invariant: 'policy', message, atUs: this.#world.scheduler.nowUs })
+    this.#violations.push({ invariant: 'policy', message, atUs: this.#world.scheduler.nowUs })
   }
 
   /** Returns undefined if the endpoint has no sufficiently fresh policy. */
@@ -155,7 +155,7 @@ export class PolicyWorkload {
     }
     const { allowed } = decide(snapshot, request)
     if (explain(snapshot, request).decision.allowed !== allowed) {
-      this.#findings.push({ invariant: 'policy', message: 'explain() and decide() disagree' })
+      this.#violations.push({ invariant: 'policy', message: 'explain() and decide() disagree' })
     }
     return allowed
   }

@@ -11,7 +11,7 @@ import { type Endpoint, STALE_US } from './endpoints.ts'
 export class Validity {
   /** The session or API key that this was derived from. Revoking the parent revokes this too. */
   readonly parent: Validity | undefined
-  #overUs: number | undefined
+  #revokedUs: number | undefined
   /** The endpoint that revoked it, and so must reject it immediately. */
   #revokedBy: Endpoint | undefined
   #maybeRevoked = false
@@ -22,12 +22,12 @@ export class Validity {
 
   /** True if no revocation was ever attempted. */
   get isValid(): boolean {
-    return this.#overUs === undefined && !this.#maybeRevoked && (this.parent?.isValid ?? true)
+    return this.#revokedUs === undefined && !this.#maybeRevoked && (this.parent?.isValid ?? true)
   }
 
   /** The time at which its revocation was acknowledged. */
   get revokedUs(): number | undefined {
-    return this.#overUs ?? this.parent?.revokedUs
+    return this.#revokedUs ?? this.parent?.revokedUs
   }
 
   /** Records a revocation attempt, which may take effect whatever its result. */
@@ -37,14 +37,14 @@ export class Validity {
 
   /** Records an acknowledged revocation. */
   markRevoked(nowUs: number, by?: Endpoint): void {
-    this.#overUs ??= nowUs
+    this.#revokedUs ??= nowUs
     this.#revokedBy ??= by
   }
 
   /** Whether the endpoint must reject a request that was made at this time. */
   mustBeRejected(endpoint: Endpoint, requestedUs: number): boolean {
     const propagationUs = this.#revokedBy === endpoint ? 0 : STALE_US
-    const isRevoked = this.#overUs !== undefined && requestedUs > this.#overUs + propagationUs
+    const isRevoked = this.#revokedUs !== undefined && requestedUs > this.#revokedUs + propagationUs
     return isRevoked || (this.parent?.mustBeRejected(endpoint, requestedUs) ?? false)
   }
 }

@@ -37,9 +37,9 @@ type CallResult<T> = { readonly response: T } | 'dead' | 'silent'
 
 export class TokenWorkload {
   readonly #world: World
-  readonly #doors: Endpoints
+  readonly #endpoints: Endpoints
   readonly #random: RandomStream
-  readonly #findings: Violation[] = []
+  readonly #violations: Violation[] = []
   readonly #bootstrapSecrets: string[] = []
   readonly #issued: Credential[] = []
   readonly #sessions: SessionModel[] = []
@@ -52,12 +52,12 @@ export class TokenWorkload {
   #minOffsetMs = Number.POSITIVE_INFINITY
   #maxOffsetMs = Number.NEGATIVE_INFINITY
   /** Conditions that were unmet in the last verification pass. */
-  #wanting: readonly string[] = ['tokens have not been verified yet']
+  #unmetConditions: readonly string[] = ['tokens have not been verified yet']
   #isVerifying = false
 
   constructor(world: World, endpoints: Endpoints) {
     this.#world = world
-    this.#doors = endpoints
+    this.#endpoints = endpoints
     this.#random = world.randomness.stream('tokens', '')
   }
 
@@ -65,16 +65,16 @@ export class TokenWorkload {
     if (this.finished) return
     this.#schedule(THINK_TIME_US, () => this.start())
     this.#readClocks()
-    const endpoint = this.#doors.pick(this.#random)
+    const endpoint = this.#endpoints.pick(this.#random)
     if (endpoint === undefined) return
     if (this.#bootstrappedUs === undefined) {
       if (this.#pending === 0) this.#begin(() => this.#bootstrap(endpoint))
     } else if (this.#world.scheduler.nowUs > this.#bootstrappedUs) {
       // Concurrent first logins must agree on one signing key.
       if (this.#operations === 0)
-        for (const each of this.#doors.running) this.#begin(() => this.#login(each))
+        for (const each of this.#endpoints.running) this.#begin(() => this.#login(each))
       this.#operations++
-      this.#begin(() => this.#act(endpoint))
+      this.#begin(() => this.#runOperation(endpoint))
     }
   }
 
@@ -88,20 +88,20 @@ export class TokenWorkload {
 
   unmet(): readonly string[] {
     if (this.#pending > 0) return [`${this.#pending} token calls are still pending`]
-    if (this.#wanting.length > 0 && !this.#isVerifying) {
+    if (this.#unmetConditions.length > 0 && !this.#isVerifying) {
       this.#isVerifying = true
       this.#begin(async () => {
-        this.#wanting = await this.#verifyAll()
+        this.#unmetConditions = await this.#verifyAll()
         this.#schedule(RETRY_US, () => {
           this.#isVerifying = false
         })
       })
     }
-    return this.#wanting
+    return this.#unmetConditions
   }
 
   check(): readonly Violation[] {
-    return this.#findings
+    return this.#violations
   }
 
   /** Tries to obtain the cluster's bootstrap credential. */
@@ -118,8 +118,8 @@ export class TokenWorkload {
     }
   }
 
-  #act(endpoint: Endpoint): Promise<void> {
-    const session = this.#free()
+  #runOperation(endpoint: Endpoint): Promise<void> {
+    const session = this.#pickIdleSession()
     const proof = this.#random.pick(this.#issued)
     const roll = this.#random.below(20)
     if (session === undefined || roll < 2) return this.#login(endpoint)
@@ -133,7 +133,7 @@ export class TokenWorkload {
   }
 
   /** Returns a random session that is not in use. */
-  #free(): SessionModel | undefined {
+  #pickIdleSession(): SessionModel | undefined {
     const idleSessions = this.#sessions.filter(({ isBusy }) => !isBusy)
     return idleSessions.length === 0 ? undefined : this.#random.pick(idleSessions)
   }
@@ -163,10 +163,12 @@ export class TokenWorkload {
    * login.
    */
   async #refresh(endpoint: Endpoint, session: SessionModel): Promise<void> {
-    const other = this.#random.below(4) === 0 ? this.#doors.pick(this.#random) : undefined
+    const other = this.#random.below(4) === 0 ? this.#endpoints.pick(this.#random) : undefined
     session.isBusy = true
     const endpoints = other === undefined ? [endpoint] : [endpoint, other]
-    await Promise.all(endpoints.map((each) => this.#use(each, session, session.generation)))
+    await Promise.all(
+      endpoints.map((each) => this.#useRefreshToken(each, session, session.generation)),
+    )
     session.isBusy = false
   }
 
@@ -175,22 +177,29 @@ export class TokenWorkload {
     if (session.generation < 2) return
     session.isBusy = true
     session.validity.markMaybeRevoked()
-    await this.#use(endpoint, session, this.#random.between(1, session.generation - 1))
+    await this.#useRefreshToken(endpoint, session, this.#random.between(1, session.generation - 1))
     session.isBusy = false
   }
 
-  async #use(endpoint: Endpoint, session: SessionModel, generation: number): Promise<void> {
-    const use = session.beginRefresh(generation, this.#world.scheduler.nowUs, this.#apartMs)
+  async #useRefreshToken(
+    endpoint: Endpoint,
+    session: SessionModel,
+    generation: number,
+  ): Promise<void> {
+    const use = session.beginRefresh(generation, this.#world.scheduler.nowUs, this.#skewMs)
     const grant = await this.#call(endpoint, tokenService(endpoint).refresh(use.token, ''))
     // A call that timed out may still take effect later.
     if (grant === 'silent') session.validity.markMaybeRevoked()
     if (typeof grant === 'string') return
     if (grant.response.ok) {
       const { access, refresh } = grant.response.value
-      this.#say(endpoint, session.onAccepted(use, refresh as string, this.#world.scheduler.nowUs))
+      this.#report(
+        endpoint,
+        session.onAccepted(use, refresh as string, this.#world.scheduler.nowUs),
+      )
       this.#issued.push({ text: access.token, validity: new Validity(session.validity) })
     } else if (grant.response.problem.reason === 'denied') {
-      this.#say(endpoint, session.onRejected(use, this.#world.scheduler.nowUs))
+      this.#report(endpoint, session.onRejected(use, this.#world.scheduler.nowUs))
     }
   }
 
@@ -199,7 +208,7 @@ export class TokenWorkload {
     const { token } = session.beginRefresh(
       session.generation,
       this.#world.scheduler.nowUs,
-      this.#apartMs,
+      this.#skewMs,
     )
     await this.#end(endpoint, session.validity, () => tokenService(endpoint).revoke(token))
     session.isBusy = false
@@ -232,7 +241,7 @@ export class TokenWorkload {
     const grant = await this.#call(endpoint, this.#tokenFor(endpoint, text))
     if (typeof grant === 'string' || grant.response === undefined) return
     if (validity.mustBeRejected(endpoint, requestedUs))
-      this.#say(endpoint, 'issued a token for a revoked credential')
+      this.#report(endpoint, 'issued a token for a revoked credential')
     const from = id === undefined ? validity.parent : validity
     this.#issued.push({ text: grant.response, validity: new Validity(from) })
   }
@@ -257,7 +266,7 @@ export class TokenWorkload {
     if (typeof caller === 'string') return undefined
     const accepted = !(caller.response instanceof Status)
     if (accepted && validity.mustBeRejected(endpoint, requestedUs)) {
-      this.#say(endpoint, `accepted a credential that was revoked at ${validity.revokedUs}`)
+      this.#report(endpoint, `accepted a credential that was revoked at ${validity.revokedUs}`)
     }
     return accepted
   }
@@ -266,7 +275,7 @@ export class TokenWorkload {
   async #verifyAll(): Promise<readonly string[]> {
     const unmetConditions: string[] = []
     for (const node of this.#world.nodes) {
-      const endpoint = this.#doors.pickOn(node, this.#random)
+      const endpoint = this.#endpoints.pickOn(node, this.#random)
       if (endpoint === undefined) return [`${node.name} is not running`]
       for (const proof of this.#issued) {
         const accepted = await this.#authenticate(endpoint, proof)
@@ -277,8 +286,8 @@ export class TokenWorkload {
       }
     }
     for (const session of this.#sessions) {
-      const endpoint = this.#doors.pick(this.#random)
-      if (endpoint !== undefined) await this.#use(endpoint, session, session.generation)
+      const endpoint = this.#endpoints.pick(this.#random)
+      if (endpoint !== undefined) await this.#useRefreshToken(endpoint, session, session.generation)
     }
     return [...new Set(unmetConditions)]
   }
@@ -309,7 +318,7 @@ export class TokenWorkload {
     this.#world.microtasks.requestDrain()
     runOperation()
       .catch((error: unknown) => {
-        this.#findings.push({ invariant: 'thrown', message: String((error as Error).stack) })
+        this.#violations.push({ invariant: 'thrown', message: String((error as Error).stack) })
       })
       .finally(() => {
         this.#pending--
@@ -323,15 +332,19 @@ export class TokenWorkload {
     this.#maxOffsetMs = Math.max(this.#maxOffsetMs, ...ahead)
   }
 
-  get #apartMs(): number {
+  get #skewMs(): number {
     this.#readClocks()
     return this.#maxOffsetMs - this.#minOffsetMs
   }
 
-  #say(endpoint: Endpoint, message: string | undefined): void {
+  #report(endpoint: Endpoint, message: string | undefined): void {
     if (message === undefined) return
     const atUs = this.#world.scheduler.nowUs
-    this.#findings.push({ invariant: 'tokens', message: `${endpoint.node.name}: ${message}`, atUs })
+    this.#violations.push({
+      invariant: 'tokens',
+      message: `${endpoint.node.name}: ${message}`,
+      atUs,
+    })
   }
 
   #schedule(delayUs: number, run: () => void): void {

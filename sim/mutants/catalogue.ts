@@ -113,7 +113,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'restart-before-landed',
+    name: 'restart-before-durable',
     breaks: 'an actor restarts only after its writes are durable',
     edits: [
       edit(
@@ -201,7 +201,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'log-cut-too-far',
+    name: 'log-compacted-too-far',
     breaks: 'log compaction never passes the applied index',
     edits: [
       edit(
@@ -212,7 +212,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'slice-not-seen',
+    name: 'batch-writes-not-seen',
     breaks: 'applying an entry sees the writes of earlier entries in its batch',
     edits: [
       edit(
@@ -223,7 +223,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'living-rows-dropped',
+    name: 'live-rows-dropped',
     breaks: 'a row is deleted only when all its versions are compacted',
     edits: [
       edit(
@@ -234,7 +234,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'followers-do-not-know',
+    name: 'bootstrap-check-too-narrow',
     breaks: 'a wiped initial member checks with enough members to intersect every quorum',
     edits: [
       edit(

@@ -11,7 +11,7 @@ const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant
 
 export const EVENTUAL_MUTANTS: readonly Mutant[] = [
   mutant(
-    'future-stamp-adopted',
+    'future-timestamp-accepted',
     'rows with timestamps beyond the clock skew bound are rejected',
     edit(
       'actors/flaredb/region/eventual/row-store.ts',
@@ -38,7 +38,7 @@ export const EVENTUAL_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'stamp-bound-not-persisted',
+    'timestamp-bound-not-persisted',
     'timestamps keep increasing across restarts',
     edit(
       'core/flaredb/eventual/hybrid-clock.ts',

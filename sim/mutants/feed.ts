@@ -22,7 +22,7 @@ export const FEED_MUTANTS: readonly Mutant[] = [
     ),
   },
   mutant(
-    'ring-knows-the-past',
+    'feed-skips-disk-history',
     'changes from before the first subscription are read from disk',
     edit(
       'actors/flaredb/region/change-feed.ts',

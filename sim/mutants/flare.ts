@@ -39,7 +39,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'reads-leave-no-trace',
+    'read-timestamp-not-recorded',
     'nothing commits at or below a timestamp that was already read',
     edit('core/flaredb/region/evaluator.ts', '    this.#clock.observeRead(at)\n', ''),
   ),
@@ -117,7 +117,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'living-lock-resolved',
+    'live-lock-resolved',
     'the locks of a live transaction are not resolved',
     edit(
       'api/flaredb/router/lock-resolver.ts',
@@ -225,7 +225,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'lost-leadership-called-refusal',
+    'lost-leadership-reported-as-rejection',
     'a proposal is indeterminate if leadership is lost',
     edit(
       'core/flaredb/region/evaluator.ts',
@@ -234,7 +234,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'latches-hold-nobody',
+    'latches-do-not-block',
     'commands on the same key are evaluated serially',
     edit(
       'core/flaredb/region/evaluate/concurrency.ts',
@@ -243,7 +243,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'ids-given-twice',
+    'ids-allocated-twice',
     'a new placement driver allocates ids above all earlier ones',
     edit(
       'core/flaredb/placement/id-allocator.ts',
@@ -257,7 +257,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     edit('actors/flaredb/placement-driver/persistence.ts', 'write([fence], ops,', 'write([], ops,'),
   ),
   mutant(
-    'guest-before-its-leader-knows',
+    'peer-created-before-commit',
     'a store creates a peer only after its addition is committed',
     edit(
       'actors/flaredb/region/membership.ts',
@@ -266,7 +266,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'marks-not-heeded',
+    'session-write-not-deduplicated',
     'a retried session write is applied once',
     edit(
       'core/flaredb/region/evaluate/write.ts',

@@ -44,7 +44,7 @@ export const IAM_MUTANTS: readonly Mutant[] = [
     edit('api/iam/state/system-group.ts', "status === 'refused'", "status !== 'written'"),
   ),
   mutant(
-    'chain-by-memory',
+    'chain-head-cached',
     'an audit record links to the committed chain head, not to an earlier attempt',
     edit(
       'actors/iam/rows.ts',

@@ -38,7 +38,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'merge-takes-rows-along',
+    'merge-deletes-source-rows',
     'destroying a merged source keeps its rows for the target',
     edit(
       'actors/flaredb/region/destroy.ts',
@@ -47,13 +47,13 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     ),
   ),
   mutant(
-    'merge-forgets-whose-rows',
+    'merge-tombstone-ignored',
     "a merged source's tombstone records that its rows belong to the target",
     edit('actors/flaredb/region/actor.ts', 'resumeDestroy(context,', 'destroyPeer(context,'),
   ),
   // The placement driver, the leader and apply each check this, so all checks must be removed.
   mutant(
-    'merge-whatever-epoch',
+    'merge-ignores-epoch',
     'a target absorbs only a source that was sealed for its current epoch',
     edit('core/flaredb/region/replica.ts', ' || !sameEpoch(descriptor.epoch, entry.epoch))', ')'),
     edit(

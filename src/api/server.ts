@@ -7,11 +7,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Log, Meter, Random } from '../base/ports.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
 import { CallLatency, SlowLog } from '../rpc/grpc/call-observers.ts'
-import type { CallContext, Expiring, Stoppable } from '../rpc/grpc/calls.ts'
-import { Deadlines } from '../rpc/grpc/deadlines.ts'
 import { healthService } from '../rpc/grpc/health-service.ts'
 import { reflectionService } from '../rpc/grpc/reflection-service.ts'
-import { GrpcServer } from '../rpc/grpc/server.ts'
+import { GrpcServer, type GrpcServerOptions } from '../rpc/grpc/server.ts'
 import type { Method } from '../rpc/grpc/service.ts'
 import { Listener } from '../rpc/listener.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
@@ -98,7 +96,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const requests = new FlareRequestMetrics(meter)
   const latency = new CallLatency(meter)
   const slots = new ConnectionSlots({ port: 'client', limit: limits.maxConnections, meter, log })
-  const context: CallContext = {
+  const grpcOptions: GrpcServerOptions = {
     maxMessageBytes: limits.maxRequestBytes + ENVELOPE_BYTES,
     messageInterceptor: deps.gate,
     callInterceptor: etcdGuard(leaders, meter),
@@ -107,8 +105,6 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
       requests.ended(call)
       latency.record(call)
     },
-    deadlines: new Deadlines<Expiring>(),
-    openStreams: new Set<Stoppable>(),
     slots,
     meter,
     log,
@@ -118,7 +114,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const etcd = chainfireServices({ ...deps, leaders })
   const services = [...etcd, ...flare, ...iamServices(deps), health]
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
-  const server = new GrpcServer(context, [...services, reflectionService(names)])
+  const server = new GrpcServer(grpcOptions, [...services, reflectionService(names)])
   const options = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: limits.maxConcurrentStreams }
   const transport = new deps.Transport(options, (stream) => server.open(stream))
   const listener = await Listener.open({ ...deps, transport, slots })

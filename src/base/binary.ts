@@ -117,7 +117,8 @@ export class ByteWriter {
   /** An integer below 2^53, as a base-128 varint. */
   varint(value: number): void {
     let rest = value
-    for (; rest > 127; rest = Math.floor(rest / 128)) this.#bytes[this.#offset++] = (rest % 128) + 128
+    for (; rest > 127; rest = Math.floor(rest / 128))
+      this.#bytes[this.#offset++] = (rest % 128) + 128
     this.#bytes[this.#offset++] = rest
   }
 

@@ -9,10 +9,7 @@ export type NodeName = Brand<string, 'NodeName'>
 export type GroupId = Brand<string, 'GroupId'>
 /** A member of one Raft group. The ID of a removed peer is never reused. */
 export type PeerId = Brand<number, 'PeerId'>
-/** A non-zero signed 64-bit integer. */
-export type LeaseId = Brand<bigint, 'LeaseId'>
 
 export const nodeName = (name: string): NodeName => name as NodeName
 export const groupId = (name: string): GroupId => name as GroupId
 export const peerId = (id: number): PeerId => id as PeerId
-export const leaseId = (id: bigint): LeaseId => id as LeaseId

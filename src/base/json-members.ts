@@ -3,7 +3,7 @@
  * names.
  */
 
-export interface JsonMember {
+interface JsonMember {
   readonly name: string
   /** The source text of the value. */
   readonly source: string

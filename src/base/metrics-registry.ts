@@ -5,7 +5,7 @@
 
 import type { Meter } from './ports.ts'
 
-export interface HistogramSnapshot {
+interface HistogramSnapshot {
   /**
    * The non-cumulative count of each bucket of `bucketBounds(name)`, followed by the overflow
    * bucket.

@@ -50,7 +50,8 @@ export class RollingHash {
         ((bytes[offset + 3] as number) << 24)
       hash = scramble(hash ^ word)
     }
-    for (; offset < bytes.length; offset++) hash = Math.imul(hash ^ (bytes[offset] as number), 0x01000193)
+    for (; offset < bytes.length; offset++)
+      hash = Math.imul(hash ^ (bytes[offset] as number), 0x01000193)
     this.#mix(hash)
   }
 

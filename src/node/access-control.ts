@@ -62,7 +62,7 @@ function createAuditClient(
 ): AuditClient | undefined {
   if (tree.audit === undefined) return undefined
   const { node, initialMembers } = tree
-  return new AuditClient({ node, founders: initialMembers, external, buffer })
+  return new AuditClient({ node, initialMembers, external, buffer })
 }
 
 /** Flushes buffered audit records. Call it after the thread's servers have closed. */

@@ -31,7 +31,7 @@ import { chainfireRouter, flareRouter } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 
 /** The health checks that depend on the node's disk and role. */
-export interface NodeChecks {
+interface NodeChecks {
   readonly space: Check
   readonly storeOnly: Check | undefined
 }

@@ -9,7 +9,7 @@ import type { GroupId } from '../base/ids.ts'
 import type { Command } from '../core/chainfire/kv/types.ts'
 import { type HttpHandler, json, onlyMethod } from '../rpc/http.ts'
 
-export interface GroupLoadResult {
+interface GroupLoadResult {
   readonly group: string
   readonly acknowledged: number
   readonly failed: number

@@ -33,13 +33,13 @@ import { chainfireRouter, flareRouter } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 import { DISK_FAULT, type DiskFault, type NodeThread, READINGS } from './thread.ts'
 
-export interface MetricsDeps extends ReportDeps {
+interface MetricsDeps extends ReportDeps {
   readonly chainfire: Chainfire
   disk(): StoreStats
 }
 
 /** Serves `/metrics`. Each scrape drains the meters of all threads into the running totals. */
-export function createMetrics(deps: MetricsDeps): MetricText {
+function createMetrics(deps: MetricsDeps): MetricText {
   const totals = new MetricsRegistry()
   return new MetricText(async () => {
     for (const response of await deps.shards.requestAll(READINGS)) {

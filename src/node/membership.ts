@@ -38,7 +38,7 @@ export interface JoinOptions {
 }
 
 /** Settings that belong to the cluster: nodes that differ in one are not linked. */
-export function clusterSettings({ access, flare, iam }: NodeConfig): Setting[] {
+function clusterSettings({ access, flare, iam }: NodeConfig): Setting[] {
   return [
     ['access', access],
     ['flare.enabled', String(flare.enabled)],

@@ -9,14 +9,12 @@ import { chownSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { MAX_REASON_LENGTH } from '../actors/iam/rows.ts'
-import { encodeRecord, recordKey } from '../api/iam/formats/records.ts'
+import { breakGlassRows } from '../api/gate/bootstrap.ts'
 import { keyOfSecret, seal, unseal } from '../api/iam/formats/tokens/keys.ts'
 import { newApiKey } from '../api/iam/formats/tokens/opaque-tokens.ts'
 import { encodeTokenChange } from '../api/iam/formats/tokens/records.ts'
 import type { Log } from '../base/ports.ts'
 import { success } from '../core/iam/outcome.ts'
-import { SYSTEM_ADMIN } from '../core/iam/policy/built-in-roles.ts'
-import type { PolicyRecord } from '../core/iam/policy/records.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
 import type { AccessControl } from './access-control.ts'
 import type { NodeConfig } from './config/schema.ts'
@@ -156,23 +154,7 @@ function unsealRequest(text: string, { cluster, tokens, tree }: NodeSpec): Reque
 function administratorRows({ id, hash }: Request, user: string, nowMs: number) {
   const principal = { kind: 'user', id: user } as const
   const expiresMs = nowMs + LIFETIME_MS
-  const title = 'Recovery administrator'
-  const records: readonly PolicyRecord[] = [
-    { of: 'user', record: { id: user, title, disabled: false, deleted: false } },
-    {
-      of: 'binding',
-      record: {
-        id: user,
-        principal,
-        role: SYSTEM_ADMIN,
-        scope: {},
-        effect: 'allow',
-        expiresAt: expiresMs,
-        breakGlass: true,
-      },
-    },
-  ]
-  const now = {
+  const record = {
     kind: 'api-key',
     principal,
     label: 'recovery',
@@ -183,10 +165,7 @@ function administratorRows({ id, hash }: Request, user: string, nowMs: number) {
     expiresMs,
   } as const
   return [
-    ...records.map((entry) => ({
-      key: recordKey(entry.of, entry.record.id),
-      value: encodeRecord(entry),
-    })),
-    encodeTokenChange({ of: 'credential', id, record: now }),
+    ...breakGlassRows(user, 'Recovery administrator', expiresMs),
+    encodeTokenChange({ of: 'credential', id, record }),
   ]
 }

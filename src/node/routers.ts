@@ -16,18 +16,21 @@ import { CHAINFIRE, type NodeSpec } from './spec.ts'
 /** Added to the groups' request timeout, so that their more specific error arrives first. */
 const TIMEOUT_MARGIN_MS = 500
 
+const routerTimeoutMs = ({ limits }: NodeSpec['tree']): number =>
+  limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
+
 export function chainfireRouter(
   { tree }: NodeSpec,
   shard: number,
   external: ExternalCaller,
   group: GroupId = CHAINFIRE,
 ): Chainfire {
-  const timeoutMs = tree.limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
+  const timeoutMs = routerTimeoutMs(tree)
   return createChainfireRouter(external, { node: tree.node, group, shard, timeoutMs })
 }
 
 export function flareRouter({ tree }: NodeSpec, external: ExternalCaller): AsyncFlareRouter {
-  const timeoutMs = tree.limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
+  const timeoutMs = routerTimeoutMs(tree)
   return createAsyncFlareRouter(external, { node: tree.node, timeoutMs })
 }
 
@@ -35,7 +38,7 @@ export function policyCache(
   { tree, maxStalenessMs }: NodeSpec,
   external: ExternalCaller,
 ): PolicyCache {
-  const timeoutMs = tree.limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
+  const timeoutMs = routerTimeoutMs(tree)
   const { node, initialMembers } = tree
-  return new PolicyCache(external, { node, founders: initialMembers, timeoutMs, maxStalenessMs })
+  return new PolicyCache(external, { node, initialMembers, timeoutMs, maxStalenessMs })
 }

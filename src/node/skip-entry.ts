@@ -39,7 +39,7 @@ const MAX_KEY_BYTES = 100
  * Describes the data of a region or key-value group entry for an operator. It shows keys but never
  * values, which may be secrets. Never throws.
  */
-export function describeEntry(data: Bytes, isRegion: boolean): string[] {
+function describeEntry(data: Bytes, isRegion: boolean): string[] {
   try {
     const lines = isRegion ? regionLines(data) : groupLines(data)
     const more = lines.length - MAX_LINES

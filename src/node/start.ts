@@ -167,7 +167,8 @@ function checkLogDamage({ storeDirectory: directory, sync }: NodeSpec, log: Log)
   if (damage === undefined) return
   const { file, offset, acknowledged } = damage
   const problem = `${join(directory, file)} has a damaged record at byte ${offset}`
-  if (acknowledged) throw new NodeError(`${problem}; start with --rejoin to resynchronize from the other nodes`)
+  if (acknowledged)
+    throw new NodeError(`${problem}; start with --rejoin to resynchronize from the other nodes`)
   log.warn(
     { file, at: offset },
     'dropping a torn write at the end of the log, probably after a power failure',

@@ -5,8 +5,8 @@
 
 import {
   createServer as createHttpServer,
-  type IncomingMessage,
   type Server as HttpServer,
+  type IncomingMessage,
   type RequestListener,
   type ServerResponse,
 } from 'node:http'
@@ -21,7 +21,7 @@ export interface PendingLimits {
   readonly maxConnections: number
 }
 
-export const PENDING_LIMITS: PendingLimits = { timeoutMs: 30_000, maxConnections: 4096 }
+const PENDING_LIMITS: PendingLimits = { timeoutMs: 30_000, maxConnections: 4096 }
 
 interface PendingConnection {
   readonly socket: Socket
@@ -84,7 +84,7 @@ export class PendingConnections {
 }
 
 /** Classifies a connection by its first bytes. Returns undefined while they are ambiguous. */
-export type Detector<Kind> = (prefix: Buffer) => Kind | undefined
+type Detector<Kind> = (prefix: Buffer) => Kind | undefined
 
 /**
  * Reads until `detect` returns a result, then puts the bytes back. Never calls back if the

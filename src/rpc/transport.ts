@@ -88,7 +88,6 @@ export const TRANSPORT_DEFAULTS: TransportOptions = {
 }
 
 /** The remote end of a connection. */
-
 export interface Peer {
   /** The IP address; empty if the connection is already closed. */
   readonly address: string

@@ -6,7 +6,7 @@
 import { compareBytes } from '../base/bytes.ts'
 import type { Callback, KeyRange } from '../storage/store.ts'
 
-export interface CompactionsOptions {
+interface CompactionsOptions {
   compact(range: KeyRange, done: Callback<void>): void
   failed(error: Error): void
 }

@@ -2,23 +2,19 @@
  * A shard's write queue, which implements group commit: one batch is in flight at a time, and
  * writes accumulate meanwhile. Each write has a sequence number that callers can wait for, and is
  * visible through the overlay until it is durable. A failed batch is fatal.
+ *
+ * A group holds the synced or the lazy writes of one input, and is atomic. A batch is a prefix of
+ * the synced groups plus a prefix of the lazy groups, within a size budget, in sequence order. A
+ * synced write may overtake an older lazy one. It then removes the lazy operations on the same keys,
+ * so that they cannot overwrite it.
  */
 
 import { Fifo } from '../base/fifo.ts'
-import { type Write, keysOf, Overlay } from './overlay.ts'
 import { ringRecord } from '../storage/batch-ring.ts'
 import type { Store, StoreOp } from '../storage/store.ts'
+import { keysOf, Overlay, type Write } from './overlay.ts'
 
-/**
- * Forms write batches. A group holds the synced or the lazy writes of one input, and is atomic. A
- * batch is a prefix of the synced groups plus a prefix of the lazy groups, within a size budget.
- * Its writes are ordered by sequence number.
- *
- * A synced write may overtake an older lazy one. It then removes the lazy operations on the same
- * keys, so that they cannot overwrite it.
- */
-
-export interface WriteGroup {
+interface WriteGroup {
   readonly lazy: boolean
   /** The sequence numbers of its first and last write. */
   readonly first: number
@@ -29,7 +25,7 @@ export interface WriteGroup {
   queued: boolean
 }
 
-export interface Queues {
+interface Queues {
   readonly synced: Fifo<WriteGroup>
   readonly lazy: Fifo<WriteGroup>
   /** Lazy writes are due, so the batch must include some. */
@@ -37,7 +33,7 @@ export interface Queues {
 }
 
 /** Removes the next batch from the queues. It is not empty unless both queues are. */
-export function takeBatch(queues: Queues, batchBytes: number): readonly WriteGroup[] {
+function takeBatch(queues: Queues, batchBytes: number): readonly WriteGroup[] {
   const batch: WriteGroup[] = []
   let bytes = 0
   const take = (queue: Fifo<WriteGroup>): void => {
@@ -66,7 +62,7 @@ export function takeBatch(queues: Queues, batchBytes: number): readonly WriteGro
 }
 
 /** The writes of a batch, by sequence number. */
-export function writesOf(batch: readonly WriteGroup[]): readonly Write[] {
+function writesOf(batch: readonly WriteGroup[]): readonly Write[] {
   const writes = batch.flatMap((group) => group.writes)
   return writes.sort((a, b) => a.sequence - b.sequence)
 }
@@ -100,7 +96,7 @@ export interface BatchStats {
   readonly durationUs: number
 }
 
-export interface DiskQueueOptions {
+interface DiskQueueOptions {
   readonly store: Store
   readonly shard: number
   readonly batchBytes: number

@@ -4,20 +4,27 @@
  */
 
 import type { Bytes } from '../base/bytes.ts'
-import { type Callback, type KeyRange, keyToString, type Page, type PageLimit, type Row, type Store, type StoreOp } from '../storage/store.ts'
 import { ChurnMap } from '../base/churn-map.ts'
 import { OrderedMap } from '../base/ordered-map.ts'
+import {
+  type Callback,
+  type KeyRange,
+  keyToString,
+  type Page,
+  type PageLimit,
+  type Row,
+  type Store,
+  type StoreOp,
+} from '../storage/store.ts'
 
-/** Reads of a store, merged with the writes of a shard that are not durable yet. */
-
-export interface PendingRow {
+interface PendingRow {
   /** The key, converted by `keyToString`. */
   readonly name: string
   readonly op: StoreOp
 }
 
 /** Reads values from the store, except where `pending[i]` overrides `keys[i]`. */
-export function fetchMerged(
+function fetchMerged(
   pending: readonly (PendingRow | undefined)[],
   store: Store,
   keys: readonly Bytes[],
@@ -35,14 +42,14 @@ export function fetchMerged(
 }
 
 /** Undefined for a pending delete. */
-export const pendingValue = ({ op }: PendingRow): Bytes | undefined =>
+const pendingValue = ({ op }: PendingRow): Bytes | undefined =>
   op.type === 'put' ? op.value : undefined
 
 /**
  * Reads one page, merged with the range's pending rows, which must be in scan order. If every row
  * of a page is deleted it reads the next page, because the caller cannot resume from an empty one.
  */
-export function scanMerged(
+function scanMerged(
   pending: readonly PendingRow[],
   store: Store,
   range: KeyRange,
@@ -130,7 +137,7 @@ export function keysOf(write: Write): readonly string[] {
   return write.keys
 }
 
-export interface Pending extends PendingRow {
+interface Pending extends PendingRow {
   readonly write: Write
 }
 

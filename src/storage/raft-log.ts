@@ -75,7 +75,7 @@ function packBase(base: SnapshotMeta): Bytes {
 const ROW_BYTES = 16 * 1024
 
 /** The contents of Raft's `persist` effect. */
-export interface LogUpdate {
+interface LogUpdate {
   readonly hardState: HardState | undefined
   /** The inclusive range of conflicting entries to delete. */
   readonly truncate: { readonly from: number; readonly to: number } | undefined

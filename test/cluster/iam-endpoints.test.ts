@@ -12,9 +12,9 @@ import {
   type GuardedCluster,
   startGuarded,
 } from '../support/guarded-cluster.ts'
-import { MONITORING_PAGES, GUARDED_ROUTES, PUBLIC_PAGES } from '../support/http-routes.ts'
+import { GUARDED_ROUTES, MONITORING_PAGES, PUBLIC_PAGES } from '../support/http-routes.ts'
 import { account, binding, user } from '../support/policy-requests.ts'
-import { frame, type RawResponse, RawGrpc } from '../support/raw-grpc.ts'
+import { frame, RawGrpc, type RawResponse } from '../support/raw-grpc.ts'
 import { RPCS } from '../support/rpcs.ts'
 
 const PUBLIC_RPCS: Readonly<Record<string, string>> = {

@@ -12,12 +12,12 @@ import { type TestCluster, until } from '../support/cluster.ts'
 import { startGuarded } from '../support/guarded-cluster.ts'
 import {
   account,
+  authorizeRequestOf,
   binding,
   changeOf,
   creating,
   org,
   project,
-  authorizeRequestOf,
   user,
 } from '../support/policy-requests.ts'
 
@@ -61,7 +61,9 @@ describe('a cluster with IAM', { timeout: 180_000 }, () => {
       const unauthenticated = clientOf(token)
       await assert.rejects(unauthenticated.kv.put('a', '1'), { message })
       await assert.rejects(
-        unauthenticated.iam.authorize(authorizeRequestOf(user('ada'), 'a:b:c', { kind: 'k', id: 'i' })),
+        unauthenticated.iam.authorize(
+          authorizeRequestOf(user('ada'), 'a:b:c', { kind: 'k', id: 'i' }),
+        ),
       )
     }
   })

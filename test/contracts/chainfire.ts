@@ -18,7 +18,7 @@ import type {
 } from '../../src/core/chainfire/kv/types.ts'
 import type { WatchCreate } from '../../src/core/chainfire/watch/types.ts'
 
-export interface ChainfireUnderTest {
+interface ChainfireUnderTest {
   readonly chainfire: Chainfire
   close(): Promise<void>
 }
@@ -35,14 +35,14 @@ const PUT: Omit<PutRequest, 'key' | 'value'> = {
   ignoreLease: false,
 }
 
-export const putOf = (key: string, value: string, more: Partial<PutRequest> = {}): PutRequest => ({
+const putOf = (key: string, value: string, more: Partial<PutRequest> = {}): PutRequest => ({
   ...PUT,
   key: bytes(key),
   value: bytes(value),
   ...more,
 })
 
-export const rangeOf = (key: string, more: Partial<RangeRequest> = {}): RangeRequest => ({
+const rangeOf = (key: string, more: Partial<RangeRequest> = {}): RangeRequest => ({
   ...plainRange(key),
   ...more,
 })

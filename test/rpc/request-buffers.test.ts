@@ -71,21 +71,21 @@ function startRequest(releasesRequest: boolean) {
   const call = new UnaryCall(CONTEXT, method, handler, stream, undefined)
   call.data(frame(new Uint8Array(50_000)))
   call.end()
-  return { call, room: buffer, respond: () => settled(resolve({})) }
+  return { call, buffer, respond: () => settled(resolve({})) }
 }
 
 test('a request buffer is reused when its handler finishes, not when its client disconnects', async () => {
   const first = startRequest(true)
   first.call.aborted('reset-by-peer')
   await settled()
-  assert.ok(startRequest(true).room !== first.room)
+  assert.ok(startRequest(true).buffer !== first.buffer)
   await first.respond()
-  assert.ok(startRequest(true).room === first.room)
-  assert.ok(startRequest(true).room !== first.room)
+  assert.ok(startRequest(true).buffer === first.buffer)
+  assert.ok(startRequest(true).buffer !== first.buffer)
 })
 
 test('a request buffer is not reused unless the handler sets releasesRequest', async () => {
   const first = startRequest(false)
   await first.respond()
-  assert.ok(startRequest(true).room !== first.room)
+  assert.ok(startRequest(true).buffer !== first.buffer)
 })

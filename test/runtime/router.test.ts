@@ -209,7 +209,9 @@ test('R-16 a reply from an earlier run, or of another type, does not complete a 
   const codec = new Codec(actors)
   node
     .shard(0)
-    .receive([{ ...valid, run: run + 1 }, wrongType, valid].map((envelope) => codec.encode(envelope)))
+    .receive(
+      [{ ...valid, run: run + 1 }, wrongType, valid].map((envelope) => codec.encode(envelope)),
+    )
   await world.settled()
   assert.deepEqual(results, [{ ok: true, value: 'v' }])
   assert.equal(node.shard(0).inspect().deadLetters.counts['stale-reply'], 2)

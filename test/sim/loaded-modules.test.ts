@@ -12,14 +12,11 @@ import { build } from 'esbuild'
 
 const ROOT = join(import.meta.dirname, '../..')
 
-const SHARED = ['src/core', 'src/actors', 'src/wire', 'src/storage', 'src/runtime']
-/** Host adapters and client protocols, which the simulator replaces or bypasses. */
+const SHARED = ['src/core', 'src/actors', 'src/storage', 'src/runtime']
+/** Host adapters that the simulator replaces, and code that its workloads do not call. */
 const REPLACED = [
   'src/storage/level/',
   'src/runtime/threads/',
-  'src/rpc/proto/',
-  'src/rpc/message-json.ts',
-  'src/rpc/protobuf.ts',
   // Only IAM's request handlers call these.
   'src/core/iam/reverse.ts',
   'src/core/iam/policy/credentials.ts',

@@ -13,7 +13,10 @@ it('T1 T2 T4: timestamps stay unique and ordered under faults, and the oracle re
   for (const seed of SEEDS) {
     const { violations, completed, faults } = runOracle(generateSchedule(seed))
     assert.deepEqual(violations, [], `seed ${seed}`)
-    assert.ok(completed > 100 && faults > 5, `seed ${seed}: ${completed} answers, ${faults} faults`)
+    assert.ok(
+      completed > 100 && faults > 5,
+      `seed ${seed}: ${completed} responses, ${faults} faults`,
+    )
   }
 })
 

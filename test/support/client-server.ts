@@ -59,7 +59,7 @@ export const UNREACHABLE_CALLER: ExternalCaller = {
 
 const SINGLE_NODE = {
   node: nodeName('n1'),
-  founders: [nodeName('n1')],
+  initialMembers: [nodeName('n1')],
   timeoutMs: 1_000,
   maxStalenessMs: 5_000,
 }

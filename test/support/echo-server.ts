@@ -4,9 +4,7 @@ import { createServer } from 'node:net'
 import type { Gate } from '../../src/api/gate/gate.ts'
 import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
-import type { CallContext } from '../../src/rpc/grpc/calls.ts'
-import { Deadlines } from '../../src/rpc/grpc/deadlines.ts'
-import { GrpcServer } from '../../src/rpc/grpc/server.ts'
+import { GrpcServer, type GrpcServerOptions } from '../../src/rpc/grpc/server.ts'
 import { service } from '../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
@@ -72,7 +70,7 @@ export class EchoServer {
   readonly #tcp = createServer((socket) => this.transport.accept(socket))
 
   constructor() {
-    const context: CallContext = {
+    const grpcOptions: GrpcServerOptions = {
       maxMessageBytes: MAX_MESSAGE_BYTES,
       callInterceptor: (fields) =>
         fields['x-guard'] === 'no' ? new Status(Code.UNAVAILABLE, 'guarded') : undefined,
@@ -80,12 +78,10 @@ export class EchoServer {
         admit: ({ fields }, request) => admit(fields, request as HealthCheckRequest),
       },
       onCompleted() {},
-      deadlines: new Deadlines(),
-      openStreams: new Set(),
       meter: this.meter,
       log: NOOP_LOG,
     }
-    this.server = new GrpcServer(context, [this.#service()])
+    this.server = new GrpcServer(grpcOptions, [this.#service()])
     this.transport = new Http2Transport(TRANSPORT_DEFAULTS, (stream) => this.server.open(stream))
   }
 

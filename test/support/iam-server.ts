@@ -62,11 +62,11 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
   const node = await cluster.leader()
   await cluster.leader(20_000, SYSTEM)
   const time = autoAdvanceTime(cluster)
-  const options = { node, founders: [node], timeoutMs: 8_000, maxStalenessMs: 30_000 }
+  const options = { node, initialMembers: [node], timeoutMs: 8_000, maxStalenessMs: 30_000 }
   const external = cluster.node(node).external(1)
   const policy = new PolicyCache(external, options)
   const buffer = { allowsEvery: 1, whenFull: 'deny', capacity: 1_000 } as const
-  const audit = new AuditClient({ node, founders: [node], external, buffer })
+  const audit = new AuditClient({ node, initialMembers: [node], external, buffer })
   const gate: IamGate = new IamGate({
     policy,
     authenticator: clock

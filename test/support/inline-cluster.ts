@@ -14,7 +14,7 @@ import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
 import type { KvMachine } from '../../src/core/chainfire/kv/machine.ts'
-import type { Raft } from '../../src/core/raft/types.ts'
+import type { RaftMachine } from '../../src/core/raft/machine.ts'
 import {
   type ActorDefinition,
   type ActorRef,
@@ -194,7 +194,7 @@ export class InlineCluster {
   }
 
   /** Returns the Raft and KV state machines of the Chainfire member on a node. */
-  group(name: NodeName): { readonly raft: Raft; readonly kv: KvMachine } {
+  group(name: NodeName): { readonly raft: RaftMachine; readonly kv: KvMachine } {
     const shard = this.node(name).shard(shardOfKey(CHAINFIRE, this.workers))
     return shard.inspectActor(groupActor, CHAINFIRE) as never
   }

@@ -73,7 +73,7 @@ export class TokenCluster {
 
   node(index: 0 | 1 | 2, secrets: readonly string[] = ['secret']): TokenNode {
     const node = this.#cluster.names[index] as NodeName
-    const options = { node, founders: this.#cluster.names, timeoutMs: 8_000 }
+    const options = { node, initialMembers: this.#cluster.names, timeoutMs: 8_000 }
     const store = new RecordStore(this.#cluster.node(node).external(1), options)
     return new TokenNode(store, this, secrets)
   }

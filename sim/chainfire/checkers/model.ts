@@ -28,11 +28,11 @@ export interface Effect {
 class View {
   readonly events: Event[] = []
   readonly #own = new Map<string, KeyValue | undefined>()
-  readonly #past: Timeline
+  readonly #timeline: Timeline
   readonly base: number
 
   constructor(timeline: Timeline, base: number) {
-    this.#past = timeline
+    this.#timeline = timeline
     this.base = base
   }
 
@@ -42,7 +42,7 @@ class View {
 
   range(key: string, end: string): KeyValue[] {
     const found = new Map(
-      this.#past.range(key, end, this.base).map((kv) => [keyText(kv.key), kv] as const),
+      this.#timeline.range(key, end, this.base).map((kv) => [keyText(kv.key), kv] as const),
     )
     for (const [name, kv] of this.#own) {
       if (!inRange(name, key, end)) continue
@@ -53,7 +53,7 @@ class View {
   }
 
   timeline(key: string, end: string, revision: number): KeyValue[] {
-    return this.#past.range(key, end, revision)
+    return this.#timeline.range(key, end, revision)
   }
 
   write(event: Event): void {

@@ -30,8 +30,8 @@ export function watchedUpTo(watch: WatchRecord): number {
 
 class WatchChecker {
   readonly #watch: WatchRecord
-  readonly #past: Timeline
-  readonly #findings: Violation[] = []
+  readonly #timeline: Timeline
+  readonly #violations: Violation[] = []
   /** All events up to this revision have been received or covered by a progress notification. */
   #deliveredUpTo = 0
   /** Events received so far of a fragmented response. */
@@ -41,21 +41,21 @@ class WatchChecker {
 
   constructor(watch: WatchRecord, timeline: Timeline) {
     this.#watch = watch
-    this.#past = timeline
+    this.#timeline = timeline
   }
 
   run(): Violation[] {
     for (const { atUs, response } of this.#watch.responses) {
-      if (this.#findings.length > 0) break
+      if (this.#violations.length > 0) break
       this.#onResponse(response, atUs)
     }
-    return this.#findings
+    return this.#violations
   }
 
   #report(atUs: number, message: string): void {
     const { client, node, create } = this.#watch
     const watcher = `${client}@${node} watching ${keyText(create.key)}..${keyText(create.rangeEnd)}`
-    this.#findings.push({
+    this.#violations.push({
       invariant: 'watch',
       message: `${watcher} from ${create.startRevision}: ${message}`,
       atUs,
@@ -67,7 +67,7 @@ class WatchChecker {
       this.#report(atUs, 'received a response after cancellation')
       return
     }
-    if (response.header.revision > this.#past.last) {
+    if (response.header.revision > this.#timeline.last) {
       this.#report(atUs, `received future revision ${response.header.revision}`)
       return
     }
@@ -152,7 +152,7 @@ class WatchChecker {
 
   #checkPrevious(event: WatchEvent, atUs: number): void {
     if (!this.#watch.create.prevKv || event.prevKv === undefined) return
-    const before = this.#past.get(keyText(event.kv.key), event.kv.modRevision - 1)
+    const before = this.#timeline.get(keyText(event.kv.key), event.kv.modRevision - 1)
     if (format(before) !== format(event.prevKv)) {
       this.#report(atUs, `received the wrong prevKv ${format(event.prevKv)} for ${format(event)}`)
     }
@@ -165,7 +165,7 @@ class WatchChecker {
     const end = keyText(create.rangeEnd)
     const events: Event[] = []
     for (let revision = from + 1; revision <= to; revision++) {
-      for (const event of this.#past.eventsAt(revision)) {
+      for (const event of this.#timeline.eventsAt(revision)) {
         if (!inRange(keyText(event.kv.key), key, end)) continue
         if (event.type === 'put' ? create.noPut : create.noDelete) continue
         events.push(event)

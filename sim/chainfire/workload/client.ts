@@ -60,29 +60,29 @@ const RECONNECT_US = 150_000
 
 export class Client {
   readonly name: string
-  readonly #place: WorkloadContext
+  readonly #context: WorkloadContext
   readonly #random: RandomStream
   readonly #number: number
   readonly #known = new Map<string, KeyValue>()
   #connection: Connection | undefined
-  #open: Call | undefined
+  #pending: Call | undefined
   #sequence = 0
   #done = false
 
   constructor(context: WorkloadContext, random: RandomStream, number: number) {
     this.name = `c${number}`
     this.#number = number
-    this.#place = context
+    this.#context = context
     this.#random = random
   }
 
   /** True once the client has stopped and has no pending call. */
   get finished(): boolean {
-    return this.#done && this.#open === undefined
+    return this.#done && this.#pending === undefined
   }
 
   get pending(): Call | undefined {
-    return this.#open
+    return this.#pending
   }
 
   start(): void {
@@ -95,37 +95,37 @@ export class Client {
     if (current === undefined || current.node !== node) return
     if (shard !== undefined && current.shard !== shard) return
     this.#connection = undefined
-    if (this.#open === undefined) return
-    this.#open = undefined
+    if (this.#pending === undefined) return
+    this.#pending = undefined
     this.#schedule(RECONNECT_US)
   }
 
   #schedule(delayUs: number): void {
     const label = { node: this.name, kind: 'client' }
-    this.#place.scheduler.after(delayUs, label, () => this.#next())
+    this.#context.scheduler.after(delayUs, label, () => this.#next())
   }
 
   #next(): void {
-    if (this.#place.isIdle()) {
+    if (this.#context.isIdle()) {
       this.#schedule(RECONNECT_US)
       return
     }
     if (this.#random.below(40) === 0) this.#connection = undefined
-    this.#connection ??= this.#place.connect(this.#random)
+    this.#connection ??= this.#context.connect(this.#random)
     if (this.#connection === undefined) {
       this.#schedule(RECONNECT_US)
       return
     }
-    if (!this.#place.takeOperation()) {
+    if (!this.#context.takeOperation()) {
       this.#done = true
       return
     }
-    this.#place.requestDrain()
-    this.#call(this.#place.mix.pick(this.#random), this.#connection)
+    this.#context.requestDrain()
+    this.#call(this.#context.mix.pick(this.#random), this.#connection)
   }
 
   #call(operation: Operation, connection: Connection): void {
-    const key = this.#random.pick(this.#place.keys)
+    const key = this.#random.pick(this.#context.keys)
     const request = this.#readRequest(operation, key)
     if (request) this.#range(connection, request)
     else if (operation === 'keep-alive' || operation === 'time-to-live')
@@ -140,13 +140,13 @@ export class Client {
     if (operation === 'get-serializable') return rangeOf(key, '', { serializable: true })
     if (operation === 'get-range') return rangeOf(key, '\0', { limit: random.below(4) })
     if (operation !== 'get-past') return undefined
-    const revision = Math.max(1, this.#place.seenRevision - random.below(60))
+    const revision = Math.max(1, this.#context.seenRevision - random.below(60))
     return rangeOf(key, '\0', { revision, serializable: random.below(2) === 0 })
   }
 
   #command(operation: Operation, key: string): Command {
     const random = this.#random
-    const value = `${this.name}.${++this.#sequence}`.padEnd(this.#place.valueBytes, ' and so on')
+    const value = `${this.name}.${++this.#sequence}`.padEnd(this.#context.valueBytes, ' and so on')
     const lease = this.#pickLease()
     switch (operation) {
       case 'delete':
@@ -159,7 +159,7 @@ export class Client {
         return txn(
           [],
           random
-            .subset(this.#place.keys)
+            .subset(this.#context.keys)
             .map((each) => ({ op: 'put', request: putOf(each, value) })),
         )
       case 'lease-grant':
@@ -169,7 +169,10 @@ export class Client {
       case 'lease-revoke':
         return { op: 'lease-revoke', id: lease?.id ?? 1n, term: 0, granted: 0 }
       case 'compact':
-        return { op: 'compact', revision: Math.max(1, this.#place.seenRevision - random.below(80)) }
+        return {
+          op: 'compact',
+          revision: Math.max(1, this.#context.seenRevision - random.below(80)),
+        }
       default:
         return put(key, value, { prevKv: random.below(4) === 0 })
     }
@@ -198,12 +201,12 @@ export class Client {
   }
 
   #pickLease(): { id: bigint; ttl: number } | undefined {
-    const { leases } = this.#place
+    const { leases } = this.#context
     return leases.length === 0 ? undefined : this.#random.pick(leases.slice(-6))
   }
 
   #range(connection: Connection, request: RangeRequest): void {
-    const call: Call = { type: 'range', request, outcome: undefined, ...this.#begun(connection) }
+    const call: Call = { type: 'range', request, outcome: undefined, ...this.#newCall(connection) }
     this.#track(call, connection.chainfire.range(request))
   }
 
@@ -216,7 +219,7 @@ export class Client {
         checkTxn(command.request, MAX_OPS) === undefined,
         'the generated transaction must be valid',
       )
-    const call: Call = { type: 'write', command, outcome: undefined, ...this.#begun(connection) }
+    const call: Call = { type: 'write', command, outcome: undefined, ...this.#newCall(connection) }
     this.#track(call, connection.chainfire.write(command))
   }
 
@@ -225,18 +228,18 @@ export class Client {
     const read = (each: string): RequestOp => ({ op: 'range', request: rangeOf(each) })
     const request: TxnRequest = {
       compare: [modIs(key, this.#known.get(key)?.modRevision ?? 0)],
-      success: this.#random.subset(this.#place.keys).map(read),
+      success: this.#random.subset(this.#context.keys).map(read),
       failure: [{ op: 'range', request: rangeOf(key, '\0') }],
     }
     assert(isReadOnly(request), 'the generated transaction must be read-only')
     const command: Command = { op: 'txn', request }
-    const call: Call = { type: 'write', command, outcome: undefined, ...this.#begun(connection) }
+    const call: Call = { type: 'write', command, outcome: undefined, ...this.#newCall(connection) }
     this.#track(call, connection.chainfire.readTxn(request).then(asWrite))
   }
 
   #lease(type: 'keep-alive' | 'time-to-live', connection: Connection): void {
     const id = this.#pickLease()?.id ?? 1n
-    const newCall = this.#begun(connection)
+    const newCall = this.#newCall(connection)
     if (type === 'keep-alive') {
       this.#track({ type, id, outcome: undefined, ...newCall }, connection.chainfire.keepAlive(id))
     } else {
@@ -247,29 +250,29 @@ export class Client {
     }
   }
 
-  #begun(connection: Connection): Pick<Call, 'client' | 'node' | 'invokeUs' | 'returnUs'> {
-    const invokeUs = this.#place.scheduler.nowUs
+  #newCall(connection: Connection): Pick<Call, 'client' | 'node' | 'invokeUs' | 'returnUs'> {
+    const invokeUs = this.#context.scheduler.nowUs
     return { client: this.name, node: connection.node, invokeUs, returnUs: undefined }
   }
 
   #track(call: Call, response: Promise<Outcome<unknown>>): void {
-    this.#open = call
-    this.#place.history.calls.push(call)
+    this.#pending = call
+    this.#context.history.calls.push(call)
     response.then((outcome) => {
-      if (this.#open !== call) return
-      this.#open = undefined
-      const { scheduler } = this.#place
+      if (this.#pending !== call) return
+      this.#pending = undefined
+      const { scheduler } = this.#context
       call.outcome = outcome as never
       call.returnUs = scheduler.nowUs
       scheduler.note(this.name, 'answered', digestOf(outcome))
       this.#onResponse(call)
-      this.#schedule(this.#random.tailed(0, this.#place.thinkTimeUs * 16))
+      this.#schedule(this.#random.tailed(0, this.#context.thinkTimeUs * 16))
     })
   }
 
   #onResponse(call: Call): void {
     const header = headerOf(call)
-    if (header) this.#place.seenRevision = Math.max(this.#place.seenRevision, header.revision)
+    if (header) this.#context.seenRevision = Math.max(this.#context.seenRevision, header.revision)
     const { outcome } = call
     if (outcome === undefined || !('value' in outcome)) {
       if (outcome && 'unavailable' in outcome) this.#connection = undefined
@@ -280,7 +283,7 @@ export class Client {
       for (const kv of kvs) this.#known.set(keyText(kv.key), kv)
     }
     if (call.type === 'write' && call.command.op === 'lease-grant') {
-      this.#place.leases.push({ id: call.command.id, ttl: call.command.ttl })
+      this.#context.leases.push({ id: call.command.id, ttl: call.command.ttl })
     }
   }
 }

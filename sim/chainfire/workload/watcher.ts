@@ -15,7 +15,7 @@ const REOPEN_US = 200_000
 
 export class Watcher {
   readonly name: string
-  readonly #place: WorkloadContext
+  readonly #context: WorkloadContext
   readonly #random: RandomStream
   readonly #key: string
   readonly #end: string
@@ -26,7 +26,7 @@ export class Watcher {
 
   constructor(context: WorkloadContext, random: RandomStream, number: number) {
     this.name = `w${number}`
-    this.#place = context
+    this.#context = context
     this.#random = random
     this.#key = random.pick(context.keys)
     this.#end = random.below(2) === 0 ? '' : '\0'
@@ -52,17 +52,17 @@ export class Watcher {
 
   /** Requests a progress notification. */
   requestProgress(): void {
-    this.#place.requestDrain()
+    this.#context.requestDrain()
     this.#stream?.progress()
   }
 
   #open(): void {
-    const connection = this.#place.connect(this.#random)
+    const connection = this.#context.connect(this.#random)
     if (connection === undefined) {
       this.#schedule(REOPEN_US, () => this.#open())
       return
     }
-    this.#place.requestDrain()
+    this.#context.requestDrain()
     const record: WatchRecord = {
       client: this.name,
       node: connection.node,
@@ -75,7 +75,7 @@ export class Watcher {
     }
     this.#connection = connection
     this.#record = record
-    this.#place.history.watches.push(record)
+    this.#context.history.watches.push(record)
     const stream = connection.chainfire.watch(WINDOW, (response) =>
       this.#onResponse(record, response),
     )
@@ -85,12 +85,16 @@ export class Watcher {
 
   #onResponse(record: WatchRecord, response: WatchResponse): void {
     if (record.ended) return
-    record.responses.push({ atUs: this.#place.scheduler.nowUs, response })
-    this.#place.scheduler.note(this.name, 'told', response.header.revision + response.events.length)
+    record.responses.push({ atUs: this.#context.scheduler.nowUs, response })
+    this.#context.scheduler.note(
+      this.name,
+      'told',
+      response.header.revision + response.events.length,
+    )
     const stream = this.#stream
     this.#schedule(this.#random.tailed(100, 40_000), () => {
       if (record.ended) return
-      this.#place.requestDrain()
+      this.#context.requestDrain()
       stream?.consumed(1)
       if (!response.canceled) return
       this.#from = Math.max(response.compactRevision, this.#from)
@@ -102,7 +106,7 @@ export class Watcher {
   #perturb(): void {
     this.#schedule(500_000 + this.#random.below(4_000_000), () => this.#perturb())
     if (this.#stream === undefined) return
-    this.#place.requestDrain()
+    this.#context.requestDrain()
     if (this.#random.below(3) > 0) this.#stream.progress()
     else this.#reconnect()
   }
@@ -120,6 +124,6 @@ export class Watcher {
   }
 
   #schedule(delayUs: number, run: () => void): void {
-    this.#place.scheduler.after(delayUs, { node: this.name, kind: 'watcher' }, run)
+    this.#context.scheduler.after(delayUs, { node: this.name, kind: 'watcher' }, run)
   }
 }

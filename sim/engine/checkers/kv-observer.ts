@@ -80,7 +80,7 @@ export class KvObserver {
   onDurable(disk: string, ops: readonly StoreOp[], atUs: number): void {
     const groupOps = ops.filter((op) => startsWith(op.key, this.#prefix))
     const state = this.#state(disk)
-    const isApply = groupOps.some((op) => op.type === 'put' && this.#room(op.key) === 'a')
+    const isApply = groupOps.some((op) => op.type === 'put' && this.#rowType(op.key) === 'a')
     for (const op of groupOps) {
       this.#logs.onDurable(disk, op, atUs)
       if (op.type === 'put') this.#onPut(disk, state, op.key, op.value, atUs)
@@ -115,7 +115,7 @@ export class KvObserver {
   }
 
   #onPut(disk: string, state: DiskState, key: Bytes, value: Bytes, atUs: number): void {
-    const rowType = this.#room(key)
+    const rowType = this.#rowType(key)
     if (rowType === 'R') this.#onRevisionRow(disk, key, value, atUs)
     else if (rowType === 'a') this.#onMeta(disk, value, atUs)
     else if (rowType === 'e') this.#onLease(key, value, atUs)
@@ -127,7 +127,7 @@ export class KvObserver {
    * installation.
    */
   #onDelete(state: DiskState, key: Bytes, isApply: boolean, atUs: number): void {
-    const rowType = this.#room(key)
+    const rowType = this.#rowType(key)
     if (rowType === 'i') state.installing = false
     if (rowType !== 'e' || state.installing || !isApply) return
     const id = new DataView(key.buffer, key.byteOffset).getBigInt64(this.#keys.suffixOffset)
@@ -177,7 +177,7 @@ export class KvObserver {
     return state
   }
 
-  #room(key: Bytes): string {
+  #rowType(key: Bytes): string {
     return String.fromCharCode(key[this.#keys.suffixOffset - 1] as number)
   }
 

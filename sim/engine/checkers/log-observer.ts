@@ -19,13 +19,13 @@ interface DiskLog {
 
 export class LogObserver {
   readonly #keys: GroupKeys
-  readonly #findings: Violation[]
+  readonly #violations: Violation[]
   readonly #entries = new Map<string, { readonly checkEntry: Entry; readonly disk: string }>()
   readonly #disks = new Map<string, DiskLog>()
 
   constructor(keys: GroupKeys, violations: Violation[]) {
     this.#keys = keys
-    this.#findings = violations
+    this.#violations = violations
   }
 
   lastEntryOn(disk: string): number {
@@ -53,16 +53,16 @@ export class LogObserver {
     const log = this.#log(disk)
     if (rowType === 'c')
       log.lastEntry = Math.max(log.lastEntry, readBase(this.#keys, op.value).index)
-    else if (rowType === 'h') this.#hardState(disk, log, op.value, atUs)
+    else if (rowType === 'h') this.#checkHardState(disk, log, op.value, atUs)
     else if (rowType === 'l') {
       for (const checkEntry of readEntries(this.#keys, [op.key, op.value])) {
         log.lastEntry = checkEntry.index
-        this.#entry(disk, checkEntry, atUs)
+        this.#checkEntry(disk, checkEntry, atUs)
       }
     }
   }
 
-  #entry(disk: string, checkEntry: Entry, atUs: number): void {
+  #checkEntry(disk: string, checkEntry: Entry, atUs: number): void {
     const { index, term } = checkEntry
     const name = `${index}.${term}`
     const seen = this.#entries.get(name)
@@ -77,7 +77,7 @@ export class LogObserver {
     }
   }
 
-  #hardState(disk: string, log: DiskLog, value: Bytes, atUs: number): void {
+  #checkHardState(disk: string, log: DiskLog, value: Bytes, atUs: number): void {
     const now = readHardState(this.#keys, value)
     const before = log.hardState
     log.hardState = now
@@ -106,6 +106,6 @@ export class LogObserver {
   }
 
   #report(invariant: string, message: string, atUs: number): void {
-    this.#findings.push({ invariant, message, atUs })
+    this.#violations.push({ invariant, message, atUs })
   }
 }

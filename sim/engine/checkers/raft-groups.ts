@@ -55,10 +55,10 @@ export class RaftChecker {
   readonly #changes = new ChangeDetector()
   readonly #audits = new Map<string, RaftSafetyChecker>()
   /** Peers whose disk was wiped, with their last term and log index. */
-  readonly #lost = new Map<string, { readonly term: number; readonly entry: number }>()
+  readonly #wipedPeers = new Map<string, { readonly term: number; readonly entry: number }>()
   /** The node that hosts each peer. */
   readonly #nodeOfPeer = new Map<string, string>()
-  readonly #lastOnDisk: (node: string, group: string) => number
+  readonly #lastDurableIndex: (node: string, group: string) => number
   /** The leader's last observed commit index, by group and term. */
   readonly #committed = new Map<string, number>()
   /** The leader's last observed configuration, by group and term. */
@@ -71,7 +71,7 @@ export class RaftChecker {
 
   /** @param lastDurableIndex Returns the index of a group's last durable entry on a node. */
   constructor(lastDurableIndex: (node: string, group: string) => number) {
-    this.#lastOnDisk = lastDurableIndex
+    this.#lastDurableIndex = lastDurableIndex
   }
 
   check(node: ObservedNode, shard: Shard, groups: readonly string[], nowUs: number): void {
@@ -83,7 +83,8 @@ export class RaftChecker {
   }
 
   observe(node: ObservedNode, group: string, member: Member, nowUs: number): void {
-    if (!this.#runsOnWipedDisk(node, group, member)) this.#look(node.name, group, member, nowUs)
+    if (!this.#runsOnWipedDisk(node, group, member))
+      this.#checkMember(node.name, group, member, nowUs)
   }
 
   /**
@@ -93,14 +94,14 @@ export class RaftChecker {
   onWipe(node: string, isPinned: (peer: PeerId) => boolean): void {
     for (const [name, host] of this.#nodeOfPeer) {
       const machine = this.#machines.get(name)
-      if (host !== node || machine === undefined || this.#lost.has(name)) continue
+      if (host !== node || machine === undefined || this.#wipedPeers.has(name)) continue
       if (!isPinned(machine.core.self)) {
         this.#forget(name, machine.core.self)
         continue
       }
-      this.#lost.set(name, {
+      this.#wipedPeers.set(name, {
         term: machine.core.term,
-        entry: this.#lastOnDisk(node, groupOf(name)),
+        entry: this.#lastDurableIndex(node, groupOf(name)),
       })
     }
   }
@@ -122,7 +123,7 @@ export class RaftChecker {
     return first !== wipes
   }
 
-  #look(node: string, group: string, { raft, kv }: Member, nowUs: number): void {
+  #checkMember(node: string, group: string, { raft, kv }: Member, nowUs: number): void {
     const { baseIndex, baseTerm } = raft.core.log
     const audit =
       this.#audits.get(group) ?? new RaftSafetyChecker({ index: baseIndex, term: baseTerm })
@@ -138,7 +139,7 @@ export class RaftChecker {
     this.#report(node, this.#checkCommit(group, raft), nowUs)
     this.#report(node, this.#checkWipedPeers(group, raft), nowUs)
     const { persisted } = raft.core.unstable
-    const durableIndex = this.#lastOnDisk(node, group)
+    const durableIndex = this.#lastDurableIndex(node, group)
     if (persisted > durableIndex) {
       const message = `R7: considers entry ${persisted} durable, but its disk ends at ${durableIndex}`
       this.#report(node, [message], nowUs)
@@ -176,7 +177,7 @@ export class RaftChecker {
     const durableIn = (configuration: Configuration): number =>
       quorumValue(configuration, (peer) => {
         const node = this.#nodeOfPeer.get(`${group} ${peer}`)
-        return node === undefined ? 0 : this.#lastOnDisk(node, group)
+        return node === undefined ? 0 : this.#lastDurableIndex(node, group)
       })
     // The leader may have committed and then changed its configuration in the same turn.
     const durable = Math.max(durableIn(core.configuration), durableIn(counted))
@@ -190,7 +191,7 @@ export class RaftChecker {
   #checkWipedPeers(group: string, { core }: RaftMachine): string[] {
     const messages: string[] = []
     const { campaign, leadership, term } = core
-    for (const [name, wipedPeers] of this.#lost) {
+    for (const [name, wipedPeers] of this.#wipedPeers) {
       if (!name.startsWith(`${group} `)) continue
       const peer = peerId(Number(name.slice(group.length + 1)))
       const voted = core.role === 'candidate' && campaign?.votes.get(peer) === true

@@ -125,13 +125,6 @@ function checkLeader(core: RaftCore, leadership: Leadership, check: Check): void
   )
 }
 
-/**
- * The promises of a whole group, R1 to R6 of docs/internals/raft.md, over all its peers and all its history.
- * `observe` after each step; the work is that of the entries which are new since the last look. A
- * running hash per index stands for the whole log up to it, so comparing two logs is comparing two
- * numbers.
- */
-
 interface ObservedEntry {
   readonly term: number
   /** The hash of the log up to and including this entry. */

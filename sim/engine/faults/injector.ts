@@ -94,21 +94,21 @@ export interface InjectorEvents {
 export class Injector {
   readonly #world: World
   readonly #schedule: Schedule
-  readonly #struck: InjectorEvents
+  readonly #events: InjectorEvents
   readonly #targets: Targets
   /** Functions that end the active faults. */
   readonly #active = new Set<() => void>()
   /** Wiped nodes that rejoin under a new member id. */
   readonly #rejoins = new Set<string>()
   #healed = false
-  #over = false
+  #stopped = false
   /** Nodes whose disk was wiped. */
   readonly wiped = new Set<string>()
 
   constructor(world: World, schedule: Schedule, events: InjectorEvents) {
     this.#world = world
     this.#schedule = schedule
-    this.#struck = events
+    this.#events = events
     this.#targets = new Targets(world)
   }
 
@@ -148,19 +148,19 @@ export class Injector {
   #fire({ fault, forUs }: Step): void {
     switch (fault.kind) {
       case 'crash':
-        this.#each(fault.node, (node) => this.#crash(node, fault))
+        this.#forEachTarget(fault.node, (node) => this.#crash(node, fault))
         return
       case 'crash-shard':
-        this.#each(fault.node, (node) => this.#crashShard(node, fault))
+        this.#forEachTarget(fault.node, (node) => this.#crashShard(node, fault))
         return
       case 'throw':
-        this.#each(fault.node, (node) => this.#throwIn(node, fault))
+        this.#forEachTarget(fault.node, (node) => this.#throwIn(node, fault))
         return
       case 'stop':
-        this.#each(fault.node, (node) => this.#stop(node, fault.restartUs))
+        this.#forEachTarget(fault.node, (node) => this.#stop(node, fault.restartUs))
         return
       case 'pause':
-        this.#each(fault.node, (node) => this.#pause(node, forUs))
+        this.#forEachTarget(fault.node, (node) => this.#pause(node, forUs))
         return
       case 'partition':
         this.#partition(fault, forUs)
@@ -172,21 +172,21 @@ export class Injector {
         this.#cut(fault)
         return
       case 'weather':
-        this.#weather(fault, forUs)
+        this.#degradeNetwork(fault, forUs)
         return
       case 'clock':
-        this.#each(fault.node, (node) => this.#skewClock(node, fault, forUs))
+        this.#forEachTarget(fault.node, (node) => this.#skewClock(node, fault, forUs))
         return
       case 'slow-disk':
       case 'stall-disk':
       case 'full-disk':
-        this.#each(fault.node, (node) => this.#disk(node, fault, forUs))
+        this.#forEachTarget(fault.node, (node) => this.#disk(node, fault, forUs))
         return
       case 'wipe':
-        this.#each(fault.node, (node) => this.#wipe(node, fault))
+        this.#forEachTarget(fault.node, (node) => this.#wipe(node, fault))
         return
       case 'misconfigure':
-        this.#each(fault.node, (node) => this.#misconfigure(node, fault, forUs))
+        this.#forEachTarget(fault.node, (node) => this.#misconfigure(node, fault, forUs))
         return
       case 'lull':
         this.#pauseWorkload(forUs)
@@ -195,11 +195,11 @@ export class Injector {
         this.#changeMembers(fault)
         return
       case 'join':
-        this.#each(fault.node, (node) => this.#start(node))
+        this.#forEachTarget(fault.node, (node) => this.#start(node))
         return
       case 'region':
       case 'store':
-        this.#struck.operate?.(fault)
+        this.#events.operate?.(fault)
     }
   }
 
@@ -218,11 +218,11 @@ export class Injector {
 
   /** Stops restarting nodes, so that the run can shut down. */
   end(): void {
-    this.#over = true
+    this.#stopped = true
   }
 
   #start(node: SimNode): void {
-    if (node.up || this.#over) return
+    if (node.up || this.#stopped) return
     node.start(this.#rejoins.has(node.name))
     // A node with a full or wiped disk may exit at once, so keep retrying.
     this.#after(REJOIN_US, node.name, () => this.#start(node))
@@ -310,12 +310,12 @@ export class Injector {
     for (const [from, to] of links) this.#world.network.cut(from.name, to.name)
   }
 
-  #weather(fault: FaultOf<'weather'>, forUs: number): void {
-    const { conditions: degradeNetwork } = this.#world.network
+  #degradeNetwork(fault: FaultOf<'weather'>, forUs: number): void {
+    const { conditions } = this.#world.network
     const { dropPpm, reorderPpm, latencyUs } = fault
-    Object.assign(degradeNetwork, { dropPpm, reorderPpm, latencyUs })
+    Object.assign(conditions, { dropPpm, reorderPpm, latencyUs })
     this.#record('weather', this.#world.nodes)
-    this.#undoAfter(forUs, 'links', () => Object.assign(degradeNetwork, NORMAL_CONDITIONS))
+    this.#undoAfter(forUs, 'links', () => Object.assign(conditions, NORMAL_CONDITIONS))
   }
 
   #skewClock(node: SimNode, fault: FaultOf<'clock'>, forUs: number): void {
@@ -350,7 +350,7 @@ export class Injector {
 
   /** Restarts a wiped node with `rejoin`, as its exit message instructs the operator to. */
   #rejoin(node: SimNode): void {
-    if (this.#over) return
+    if (this.#stopped) return
     this.#rejoins.add(node.name)
     if (this.#world.member(node) === undefined) this.#kill(node)
     this.#start(node)
@@ -400,8 +400,8 @@ export class Injector {
   }
 
   #pauseWorkload(forUs: number): void {
-    this.#struck.setIdle(true)
-    this.#undoAfter(forUs, '', () => this.#struck.setIdle(false))
+    this.#events.setIdle(true)
+    this.#undoAfter(forUs, '', () => this.#events.setIdle(false))
   }
 
   /** Runs `action` when the node's disk reaches `point`, or after 1 s at the latest. */
@@ -422,14 +422,14 @@ export class Injector {
     this.#after(1_000_000, node.name, once)
   }
 
-  #each(target: string, action: (node: SimNode) => void): void {
+  #forEachTarget(target: string, action: (node: SimNode) => void): void {
     for (const node of this.#targets.resolve(target)) action(node)
   }
 
   #record(kind: string, nodes: readonly SimNode[]): void {
     const names = [...new Set(nodes.map((node) => node.name))]
     this.#world.scheduler.note(names.join(), `hit.${kind}`, names.length)
-    this.#struck.onFault(kind, names)
+    this.#events.onFault(kind, names)
   }
 
   #after(delayUs: number, node: string, run: () => void): void {

@@ -159,6 +159,7 @@ export type Fault =
       readonly closedUs: number
     }
   | { readonly kind: 'cut'; readonly from: Target; readonly to: Target }
+  /** Degrades all links with loss, reordering and latency. */
   | {
       readonly kind: 'weather'
       readonly dropPpm: number

@@ -18,7 +18,7 @@ export interface ClockFault {
 }
 
 export class NodeClock implements Clock {
-  readonly #kernel: Scheduler
+  readonly #scheduler: Scheduler
   #driftPpm: number
   #skewMs: number
   /** Virtual time and local time at which the current drift took effect. */
@@ -26,7 +26,7 @@ export class NodeClock implements Clock {
   #baseLocalUs: number
 
   constructor(scheduler: Scheduler, fault: ClockFault, startUs: number) {
-    this.#kernel = scheduler
+    this.#scheduler = scheduler
     this.#driftPpm = fault.driftPpm
     this.#skewMs = fault.skewMs
     this.#baseLocalUs = startUs
@@ -47,20 +47,20 @@ export class NodeClock implements Clock {
 
   setDrift(ppm: number): void {
     this.#baseLocalUs = this.#localUs()
-    this.#baseVirtualUs = this.#kernel.nowUs
+    this.#baseVirtualUs = this.#scheduler.nowUs
     this.#driftPpm = ppm
   }
 
   /** Returns the earliest virtual time at which `monotonicMs()` reaches `localMs`. */
   virtualTimeUs(localMs: number): number {
     const ahead = Math.ceil(localMs * 1000) - this.#baseLocalUs
-    if (ahead <= 0) return this.#kernel.nowUs
+    if (ahead <= 0) return this.#scheduler.nowUs
     const virtualAhead = Math.ceil((ahead * MILLION) / (MILLION + this.#driftPpm))
-    return Math.max(this.#kernel.nowUs, this.#baseVirtualUs + virtualAhead)
+    return Math.max(this.#scheduler.nowUs, this.#baseVirtualUs + virtualAhead)
   }
 
   #localUs(): number {
-    const elapsedUs = this.#kernel.nowUs - this.#baseVirtualUs
+    const elapsedUs = this.#scheduler.nowUs - this.#baseVirtualUs
     return this.#baseLocalUs + Math.floor((elapsedUs * (MILLION + this.#driftPpm)) / MILLION)
   }
 }

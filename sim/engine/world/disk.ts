@@ -55,10 +55,10 @@ interface Session {
 }
 
 export class SimDisk {
-  readonly #kernel: Scheduler
+  readonly #scheduler: Scheduler
   readonly #random: RandomStream
   readonly #node: string
-  readonly #apart: boolean
+  readonly #separateLog: boolean
   #rows = new OrderedRows()
   #queue: Batch[] = []
   #syncing: Batch[] = []
@@ -76,10 +76,10 @@ export class SimDisk {
   onBatchDurable: (ops: readonly StoreOp[]) => void = () => {}
 
   constructor(scheduler: Scheduler, random: RandomStream, node: string, separateLog: boolean) {
-    this.#kernel = scheduler
+    this.#scheduler = scheduler
     this.#random = random
     this.#node = node
-    this.#apart = separateLog
+    this.#separateLog = separateLog
   }
 
   /** Opens the disk for one process. `close` simulates a crash of that process. */
@@ -143,7 +143,7 @@ export class SimDisk {
     if (due.length === 0) return
     this.#hooks = this.#hooks.filter((each) => each.point !== point)
     const delay = this.#random.below(withinUs)
-    this.#kernel.after(delay, { node: this.#node, kind: `disk.${point}` }, () => {
+    this.#scheduler.after(delay, { node: this.#node, kind: `disk.${point}` }, () => {
       for (const { action } of due) action()
     })
   }
@@ -151,7 +151,7 @@ export class SimDisk {
   /** Runs `task` after a random latency, unless its process has exited by then. */
   completeLater(session: Session, kind: string, highUs: number, task: () => void): void {
     const delay = this.#random.tailed(20, highUs)
-    this.#kernel.after(delay, { node: this.#node, kind }, () => {
+    this.#scheduler.after(delay, { node: this.#node, kind }, () => {
       if (session.open) session.run(task)
     })
   }
@@ -164,7 +164,7 @@ export class SimDisk {
     const time = this.#random.tailed(low, high) + (size >>> 8)
     const group = this.#syncing
     this.#runHooks('in-flight', time)
-    this.#kernel.after(time, { node: this.#node, kind: 'disk.sync', digest: size }, () =>
+    this.#scheduler.after(time, { node: this.#node, kind: 'disk.sync', digest: size }, () =>
       this.#onSynced(group, size),
     )
   }
@@ -206,7 +206,7 @@ export class SimDisk {
     this.#queue = []
     if (group.length === 0 || this.#random.below(2) === 0) return
     const kept = this.#random.below(group.length + 1)
-    const complete = this.#apart ? this.#random.below(kept + 1) : kept
+    const complete = this.#separateLog ? this.#random.below(kept + 1) : kept
     group.forEach((batch, i) => {
       if (i < complete) this.#apply(batch.ops)
       else if (i < kept) this.#apply(batch.ops.filter((op) => isLogKey(op.key)))

@@ -6,23 +6,23 @@
 import { dispatch, type ExternalCaller, handleAll } from '../../../src/runtime/index.ts'
 
 export class MicrotaskDrain {
-  #isStirred = false
+  #drainRequested = false
 
   /**
    * Whether a promise may have settled since the last drain. Draining after every event would be
    * too slow.
    */
   get drainRequested(): boolean {
-    return this.#isStirred
+    return this.#drainRequested
   }
 
   requestDrain(): void {
-    this.#isStirred = true
+    this.#drainRequested = true
   }
 
   /** Runs all pending microtasks. Call only between events. */
   async drain(): Promise<void> {
-    this.#isStirred = false
+    this.#drainRequested = false
     await new Promise((resolve) => setImmediate(resolve))
   }
 

@@ -119,15 +119,15 @@ export const NORMAL_CONDITIONS: NetworkConditions = {
 export class Network {
   /** Number of times that any direction was blocked or unblocked. */
   blockChanges = 0
-  readonly #kernel: Scheduler
+  readonly #scheduler: Scheduler
   readonly #links: Link[] = []
-  readonly #ports = new Map<NodeName, NodeState>()
+  readonly #nodes = new Map<NodeName, NodeState>()
   readonly conditions: NetworkConditions = { ...NORMAL_CONDITIONS }
 
   constructor(scheduler: Scheduler, randomness: Randomness, names: readonly NodeName[]) {
-    this.#kernel = scheduler
-    for (const name of names) this.#ports.set(name, { name, attached: undefined, silent: true })
-    const nodes = [...this.#ports.values()]
+    this.#scheduler = scheduler
+    for (const name of names) this.#nodes.set(name, { name, attached: undefined, silent: true })
+    const nodes = [...this.#nodes.values()]
     nodes.forEach((a, i) => {
       for (const b of nodes.slice(i + 1)) {
         this.#links.push({
@@ -146,7 +146,7 @@ export class Network {
 
   /** Attaches a process that has started. The returned links work until `detach`. */
   attach(name: NodeName, attachment: Attachment): Links {
-    const node = this.#port(name)
+    const node = this.#node(name)
     node.attached = attachment
     node.silent = false
     for (const [link] of this.#linksOf(node)) this.#dial(link, 1000)
@@ -160,7 +160,7 @@ export class Network {
 
   /** Detaches a process that has exited. Its peers notice through a timeout or a new connection. */
   detach(name: NodeName): void {
-    const node = this.#port(name)
+    const node = this.#node(name)
     node.attached = undefined
     node.silent = true
     for (const [link, side] of this.#linksOf(node)) {
@@ -171,10 +171,10 @@ export class Network {
 
   /** A paused process sends nothing, so its peers eventually time out. */
   pause(name: NodeName, paused: boolean): void {
-    const node = this.#port(name)
+    const node = this.#node(name)
     node.silent = paused || node.attached === undefined
     for (const [link, side] of this.#linksOf(node)) {
-      link.directions[side].silentSinceUs = this.#kernel.nowUs
+      link.directions[side].silentSinceUs = this.#scheduler.nowUs
       if (paused) this.#startTimeout(link, other(side))
     }
   }
@@ -189,7 +189,7 @@ export class Network {
     if (direction.blocked === blocked) return
     direction.blocked = blocked
     this.blockChanges++
-    direction.silentSinceUs = this.#kernel.nowUs
+    direction.silentSinceUs = this.#scheduler.nowUs
     if (blocked) {
       this.#startTimeout(link, other(side))
     } else {
@@ -212,7 +212,7 @@ export class Network {
   }
 
   #send(node: NodeState, to: NodeName, lane: LinkLane, frame: Bytes): boolean {
-    if (!this.#ports.has(to)) return false
+    if (!this.#nodes.has(to)) return false
     const [link, side] = this.#between(node.name, to)
     const queued = link.directions[side].queuedBytes(lane)
     const connectionId = link.connectionIds[side]
@@ -235,7 +235,7 @@ export class Network {
     if (!overtakes) direction.send(inFlight)
     const label = { node: link.ends[other(side)].name, kind: `frame.${lane}` }
     const delay = link.random.tailed(low, high) + (frame.length >>> 7)
-    this.#kernel.after(delay, { ...label, digest: hashBytes(frame) }, () => {
+    this.#scheduler.after(delay, { ...label, digest: hashBytes(frame) }, () => {
       inFlight.arrived = true
       if (overtakes && !direction.blocked) this.#deliver(link, side, inFlight)
       else this.#deliverArrived(link, side)
@@ -268,9 +268,9 @@ export class Network {
     const connectionId = link.connectionIds[receiver]
     if (connectionId === 0) return
     const sender = other(receiver)
-    const since = this.#kernel.nowUs
+    const since = this.#scheduler.nowUs
     const label = { node: link.ends[receiver].name, kind: 'link.silence' }
-    this.#kernel.after(IDLE_TIMEOUT_US + link.random.below(400_000), label, () => {
+    this.#scheduler.after(IDLE_TIMEOUT_US + link.random.below(400_000), label, () => {
       const direction = link.directions[sender]
       const isAlive =
         !direction.blocked &&
@@ -316,7 +316,7 @@ export class Network {
     if (link.dialling) return
     link.dialling = true
     const label = { node: link.ends[0].name, kind: 'link.dial' }
-    this.#kernel.after(500 + link.random.below(maxDelayUs), label, () => {
+    this.#scheduler.after(500 + link.random.below(maxDelayUs), label, () => {
       link.dialling = false
       const [a, b] = link.ends
       if (a.attached === undefined || b.attached === undefined) return
@@ -350,8 +350,8 @@ export class Network {
     }
   }
 
-  #port(name: NodeName): NodeState {
-    const node = this.#ports.get(name)
+  #node(name: NodeName): NodeState {
+    const node = this.#nodes.get(name)
     if (node === undefined) throw new RangeError(`unknown node ${name}`)
     return node
   }

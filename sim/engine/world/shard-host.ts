@@ -47,7 +47,7 @@ export class ShardHost implements Host {
   readonly random: Random
   readonly store: Store
   readonly meter: Meter = NOOP_METER
-  readonly #around: ProcessServices
+  readonly #process: ProcessServices
   readonly #delays: RandomStream
   #turnScheduled = false
   #alarm: ScheduledEvent | undefined
@@ -59,7 +59,7 @@ export class ShardHost implements Host {
     store: Store,
     streams: { readonly random: Random; readonly delays: RandomStream },
   ) {
-    this.#around = process
+    this.#process = process
     this.shard = shard
     this.store = store
     this.random = streams.random
@@ -67,78 +67,78 @@ export class ShardHost implements Host {
   }
 
   get node(): NodeName {
-    return this.#around.node
+    return this.#process.node
   }
 
   get workers(): number {
-    return this.#around.workers
+    return this.#process.workers
   }
 
   get clock(): Clock {
-    return this.#around.clock
+    return this.#process.clock
   }
 
   get log(): Log {
-    return this.#around.log
+    return this.#process.log
   }
 
   stopwatchUs(): number {
-    return this.#around.scheduler.nowUs
+    return this.#process.scheduler.nowUs
   }
 
   wake(): void {
     if (this.#turnScheduled) return
     this.#turnScheduled = true
-    this.#around.scheduler.after(this.#delays.tailed(2, 200), this.#label('turn'), () =>
-      this.#around.run('turn', () => this.#turn()),
+    this.#process.scheduler.after(this.#delays.tailed(2, 200), this.#label('turn'), () =>
+      this.#process.run('turn', () => this.#turn()),
     )
   }
 
   wakeAt(monotonicMs: number): void {
     if (this.#alarmMs === monotonicMs && this.#alarm?.run !== undefined) return
-    const { scheduler, clock } = this.#around
+    const { scheduler, clock } = this.#process
     scheduler.cancel(this.#alarm)
     this.#alarmMs = monotonicMs
     const due = clock.virtualTimeUs(monotonicMs) + this.#delays.tailed(0, 400)
     this.#alarm = scheduler.at(due, this.#label('alarm'), () =>
-      this.#around.run('alarm', () => {
-        if (!this.#turnScheduled) this.#around.turn(this.shard)
+      this.#process.run('alarm', () => {
+        if (!this.#turnScheduled) this.#process.turn(this.shard)
       }),
     )
   }
 
   post(shard: number, envelopes: readonly unknown[]): void {
-    this.#around.post(this.shard, shard, envelopes)
+    this.#process.post(this.shard, shard, envelopes)
   }
 
   transmit(posts: readonly LinkMessages[]): void {
     for (const { to, shard, lane, envelopes } of posts) {
-      this.#around.transmit(this.shard, to, shard, lane, envelopes)
+      this.#process.transmit(this.shard, to, shard, lane, envelopes)
     }
   }
 
   shardsOf(node: NodeName): number | undefined {
-    return this.#around.shardsOf(node)
+    return this.#process.shardsOf(node)
   }
 
   report(event: ActorEvent): void {
-    this.#around.report(event)
+    this.#process.report(event)
   }
 
   mark(name: string): void {
-    this.#around.mark(name)
+    this.#process.mark(name)
   }
 
   fatal(reason: string): never {
-    return this.#around.fatal(reason)
+    return this.#process.fatal(reason)
   }
 
   #turn(): void {
     this.#turnScheduled = false
-    this.#around.turn(this.shard)
+    this.#process.turn(this.shard)
   }
 
   #label(kind: string): { node: string; kind: string; digest: number } {
-    return { node: this.#around.node, kind, digest: this.shard }
+    return { node: this.#process.node, kind, digest: this.shard }
   }
 }

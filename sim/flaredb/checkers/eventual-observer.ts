@@ -18,7 +18,7 @@ const EVENTUAL = 0x65
 const SLACK_MS = 100
 
 export interface DurableRow {
-  readonly readTs: HybridTimestamp
+  readonly timestamp: HybridTimestamp
   readonly version: bigint
   /** Undefined for a deletion. */
   readonly value: string | undefined
@@ -73,20 +73,21 @@ export class EventualObserver {
   latest(key: string): DurableRow | undefined {
     let latest: DurableRow | undefined
     for (const row of this.rowsOf(key)) {
-      if (latest === undefined || compareTimestamps(row.readTs, latest.readTs) > 0) latest = row
+      if (latest === undefined || compareTimestamps(row.timestamp, latest.timestamp) > 0)
+        latest = row
     }
     return latest
   }
 
   #record(disk: string, row: EventualRow, hash: number, atUs: number): void {
     const name = keyText(row.key)
-    const rows = this.#rows.get(name) ?? new Map()
+    const rows = this.#rows.get(name) ?? new Map<string, DurableRow & { readonly hash: number }>()
     this.#rows.set(name, rows)
     const seen = rows.get(formatTimestamp(row.timestamp))
     if (seen !== undefined) {
       if (seen.hash !== hash)
         this.#report(
-          'stamps',
+          'timestamps',
           `two different rows have the same timestamp: ${formatRow(row)}`,
           atUs,
         )
@@ -97,7 +98,7 @@ export class EventualObserver {
     const value = row.kind === 'put' ? keyText(row.value) : undefined
     const { timestamp } = row
     rows.set(formatTimestamp(timestamp), {
-      stamp: timestamp,
+      timestamp,
       version: versionOf(timestamp),
       value,
       atUs,

@@ -40,11 +40,11 @@ interface RegionState {
 }
 
 export class LockChecker {
-  readonly #findings: Violation[]
+  readonly #violations: Violation[]
   readonly #regions = new Map<number, RegionState>()
 
   constructor(violations: Violation[]) {
-    this.#findings = violations
+    this.#violations = violations
   }
 
   observe(node: string, id: number, { raft, state }: RegionInspection, atUs: number): void {
@@ -65,7 +65,7 @@ export class LockChecker {
     const problem = scanLocks(seen, state)
     if (problem === undefined) return
     const message = `region ${id} on ${node} holds ${problem}`
-    this.#findings.push({ invariant: 'region.locks', message, atUs })
+    this.#violations.push({ invariant: 'region.locks', message, atUs })
   }
 
   #compare(
@@ -82,7 +82,7 @@ export class LockChecker {
       locks.delete(state.appliedIndex - RETAINED_HASHES)
     } else if (other.hash !== hash) {
       const message = `the locks of region ${id} differ between ${node} and ${other.node} at index ${state.appliedIndex}`
-      this.#findings.push({ invariant: 'region.locks', message, atUs })
+      this.#violations.push({ invariant: 'region.locks', message, atUs })
     }
   }
 

@@ -53,12 +53,12 @@ export class RunningRegionChecker {
       if (!this.#changes.hasChanged(shard, regionActor, String(id))) continue
       const region = regionOn(shard, id)
       if (region === undefined) continue
-      changed = this.#look(node, id, region, nowUs) || changed
+      changed = this.#checkPeer(node, id, region, nowUs) || changed
     }
     if (changed) this.#checkOverlap(node, nowUs)
   }
 
-  #look(node: ObservedNode, id: number, region: RegionInspection, nowUs: number): boolean {
+  #checkPeer(node: ObservedNode, id: number, region: RegionInspection, nowUs: number): boolean {
     const { raft, state, serving } = region
     const { self, term } = raft.core
     const { appliedIndex } = state

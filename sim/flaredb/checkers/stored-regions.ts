@@ -55,7 +55,7 @@ export class StoredRegionChecker {
   readonly merges = new MergeObserver()
   readonly #regions = new Map<number, RegionState>()
   /** The highest destroyed peer id by disk and region. */
-  readonly #gone = new Map<string, number>()
+  readonly #destroyed = new Map<string, number>()
 
   /** Returns all regions that ever existed. */
   ids(): readonly number[] {
@@ -96,7 +96,7 @@ export class StoredRegionChecker {
 
   /** Returns the region's highest peer id with a tombstone on this disk, or 0. */
   destroyedPeerOn(disk: string, id: number): number {
-    return this.#gone.get(`${disk} ${id}`) ?? 0
+    return this.#destroyed.get(`${disk} ${id}`) ?? 0
   }
 
   /** Returns the highest destroyed peer of each disk and region. */
@@ -105,7 +105,7 @@ export class StoredRegionChecker {
     readonly region: number
     readonly peer: number
   }[] {
-    return [...this.#gone].map(([name, peer]) => {
+    return [...this.#destroyed].map(([name, peer]) => {
       const [disk = '', region] = name.split(' ')
       return { disk, region: Number(region), peer }
     })
@@ -140,8 +140,8 @@ export class StoredRegionChecker {
     if (op.type !== 'put' || !keyText(op.key).startsWith(MARKER_PREFIX)) return
     const { region, peer, alive } = readPeerMarker([op.key, op.value])
     const name = `${disk} ${region}`
-    const destroyed = this.#gone.get(name) ?? 0
-    if (!alive) this.#gone.set(name, Math.max(destroyed, peer))
+    const destroyed = this.#destroyed.get(name) ?? 0
+    if (!alive) this.#destroyed.set(name, Math.max(destroyed, peer))
     else if (destroyed >= peer) {
       this.#report(
         'tombstone',
@@ -161,7 +161,7 @@ export class StoredRegionChecker {
     const region = this.#region(id)
     region.logs.onDurable(disk, op, atUs)
     const rowType = String.fromCharCode(op.key[region.keys.suffixOffset - 1] as number)
-    const diskState = this.#on(region, disk)
+    const diskState = this.#diskState(region, disk)
     const value = op.type === 'put' ? op.value : undefined
     if (rowType === 'a') diskState.applied = value
     else if (rowType === 'd') diskState.descriptorRow = value
@@ -172,7 +172,7 @@ export class StoredRegionChecker {
 
   /** Checks a region's changed metadata. Returns whether the region has a new latest range. */
   #checkState(disk: string, region: RegionState, atUs: number): boolean {
-    const diskState = this.#on(region, disk)
+    const diskState = this.#diskState(region, disk)
     if (!diskState.changed) return false
     diskState.changed = false
     const { applied, descriptorRow } = diskState
@@ -186,14 +186,14 @@ export class StoredRegionChecker {
     if (appliedIndex > 0) region.mode = meta.mode.mode
     const problem = this.merges.observe(meta, atUs)
     if (problem !== undefined) this.violations.push(problem)
-    this.#epoch(disk, diskState.descriptor, descriptor, atUs)
+    this.#checkEpoch(disk, diskState.descriptor, descriptor, atUs)
     diskState.descriptor = descriptor
     diskState.appliedIndex = appliedIndex
     this.#checkHash(disk, region, appliedIndex, hashBytes(applied), descriptor.id, atUs)
     return this.#checkRange(disk, region, descriptor, atUs)
   }
 
-  #epoch(
+  #checkEpoch(
     disk: string,
     before: RegionDescriptor | undefined,
     { epoch: checkEpoch, id }: RegionDescriptor,
@@ -282,7 +282,7 @@ export class StoredRegionChecker {
     return region
   }
 
-  #on({ disks }: RegionState, disk: string): DiskState {
+  #diskState({ disks }: RegionState, disk: string): DiskState {
     let on = disks.get(disk)
     if (on === undefined) {
       on = {

@@ -33,12 +33,12 @@ export class FlareClient implements ClientHandle {
   readonly #reads = new Reads(this)
   readonly #txns = new Transactions(this)
   #connection: Connection | undefined
-  #open: FlareCall | undefined
+  #pending: FlareCall | undefined
   /** Resends the pending call on a new connection. */
   #retry: (() => void) | undefined
   #retries = 0
   /** Keys that the next call must read. */
-  #look: readonly string[] | undefined
+  #nextRead: readonly string[] | undefined
   #sequence = 0
   #done = false
 
@@ -59,11 +59,11 @@ export class FlareClient implements ClientHandle {
 
   /** True once the client has stopped and has no pending call. */
   get finished(): boolean {
-    return this.#done && this.#open === undefined
+    return this.#done && this.#pending === undefined
   }
 
   get pending(): FlareCall | undefined {
-    return this.#open
+    return this.#pending
   }
 
   start(): void {
@@ -82,8 +82,8 @@ export class FlareClient implements ClientHandle {
     connection.external.kill()
     if (this.#connection !== connection) return
     this.#connection = undefined
-    if (this.#open === undefined) return
-    if (this.#retry === undefined) this.#open = undefined
+    if (this.#pending === undefined) return
+    if (this.#retry === undefined) this.#pending = undefined
     this.scheduleNext(RECONNECT_US)
   }
 
@@ -93,11 +93,11 @@ export class FlareClient implements ClientHandle {
   }
 
   #next(): void {
-    if (this.#connect() === undefined || (this.context.isIdle() && this.#open === undefined)) {
+    if (this.#connect() === undefined || (this.context.isIdle() && this.#pending === undefined)) {
       this.scheduleNext(RECONNECT_US)
       return
     }
-    if (this.#open !== undefined) {
+    if (this.#pending !== undefined) {
       this.#resend()
       return
     }
@@ -116,7 +116,7 @@ export class FlareClient implements ClientHandle {
   }
 
   #connect(): Connection | undefined {
-    if (this.#open === undefined && this.random.below(25) === 0) this.#disconnect()
+    if (this.#pending === undefined && this.random.below(25) === 0) this.#disconnect()
     if (this.#connection !== undefined) return this.#connection
     const target = this.context.connect(this.random)
     if (target === undefined) return undefined
@@ -144,8 +144,8 @@ export class FlareClient implements ClientHandle {
     const random = this.random
     const { keys, mix } = this.context
     if (random.below(20) === 0) connection.external.dieAfter(random.between(1, 10))
-    const nextRead = this.#look
-    this.#look = undefined
+    const nextRead = this.#nextRead
+    this.#nextRead = undefined
     if (nextRead !== undefined) {
       this.#reads.get(connection, nextRead, undefined)
       return
@@ -210,7 +210,7 @@ export class FlareClient implements ClientHandle {
   }
 
   begin(call: FlareCall): void {
-    this.#open = call
+    this.#pending = call
     this.#retry = undefined
     this.#retries = 0
     this.context.calls.push(call)
@@ -221,11 +221,11 @@ export class FlareClient implements ClientHandle {
   }
 
   readNext(keys: readonly string[]): void {
-    this.#look = keys
+    this.#nextRead = keys
   }
 
   clearPending(): void {
-    this.#open = undefined
+    this.#pending = undefined
   }
 
   onResponse(result: Outcome<unknown>): void {
@@ -236,12 +236,12 @@ export class FlareClient implements ClientHandle {
   }
 
   end(): void {
-    const call = this.#open
+    const call = this.#pending
     if (call !== undefined) call.returnUs = this.context.scheduler.nowUs
-    this.#open = undefined
+    this.#pending = undefined
     this.#retry = undefined
     this.scheduleNext(
-      this.#look === undefined ? this.random.tailed(0, this.context.thinkTimeUs * 16) : 0,
+      this.#nextRead === undefined ? this.random.tailed(0, this.context.thinkTimeUs * 16) : 0,
     )
   }
 }

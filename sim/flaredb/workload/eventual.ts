@@ -31,7 +31,7 @@ export interface EventualContext {
 }
 
 export class EventualClient {
-  readonly #place: EventualContext
+  readonly #context: EventualContext
   readonly #random: RandomStream
   readonly #name: string
   readonly #known = new Map<string, bigint>()
@@ -40,19 +40,19 @@ export class EventualClient {
   finished = false
 
   constructor(context: EventualContext, random: RandomStream, number: number) {
-    this.#place = context
+    this.#context = context
     this.#random = random
     this.#name = `e${number}`
   }
 
   start(): void {
-    this.#later(this.#random.below(50_000))
+    this.#scheduleNext(this.#random.below(50_000))
   }
 
   #next(): void {
-    const calls = this.#place.connect()
-    if (calls === undefined) this.#later(200_000)
-    else if (!this.#place.takeOperation()) this.finished = true
+    const calls = this.#context.connect()
+    if (calls === undefined) this.#scheduleNext(200_000)
+    else if (!this.#context.takeOperation()) this.finished = true
     else if (this.#random.below(4) === 0) this.#read(calls)
     else this.#write(calls)
   }
@@ -60,7 +60,7 @@ export class EventualClient {
   #write(calls: FlareRouter): void {
     const count = this.#random.below(3) === 0 ? this.#random.between(2, MAX_BATCH_OPS) : 1
     const keys = [
-      ...new Set(Array.from({ length: count }, () => this.#random.pick(this.#place.keys))),
+      ...new Set(Array.from({ length: count }, () => this.#random.pick(this.#context.keys))),
     ]
     const ops = keys.map((key) => ({
       key,
@@ -68,7 +68,7 @@ export class EventualClient {
     }))
     const read = keys.map((key) => this.#known.get(key) ?? 0n)
     const after = this.#random.below(2) === 0 ? undefined : highest(read)
-    const call: EventualWriteCall = { type: 'write', ops, after, parts: [], ...this.#begun() }
+    const call: EventualWriteCall = { type: 'write', ops, after, parts: [], ...this.#newCall() }
     this.#begin(call)
     const sent = ops.map(({ key, value }) => ({
       key: bytesOf(key),
@@ -94,8 +94,8 @@ export class EventualClient {
   }
 
   #read(calls: FlareRouter): void {
-    const keys = this.#random.subset(this.#place.keys)
-    const call: EventualReadCall = { type: 'read', rows: undefined, ...this.#begun() }
+    const keys = this.#random.subset(this.#context.keys)
+    const call: EventualReadCall = { type: 'read', rows: undefined, ...this.#newCall() }
     this.#begin(call)
     calls.rawGet(EVENTUAL_NAMESPACE, keys.map(bytesOf), (result) => {
       if (this.#call !== call) return
@@ -107,14 +107,14 @@ export class EventualClient {
     })
   }
 
-  #begun(): Pick<EventualCall, 'client' | 'invokeUs' | 'returnUs'> {
-    return { client: this.#name, invokeUs: this.#place.scheduler.nowUs, returnUs: undefined }
+  #newCall(): Pick<EventualCall, 'client' | 'invokeUs' | 'returnUs'> {
+    return { client: this.#name, invokeUs: this.#context.scheduler.nowUs, returnUs: undefined }
   }
 
   #begin(call: EventualCall): void {
     this.#call = call
-    this.#place.calls.push(call)
-    this.#place.scheduler.after(CALL_TIMEOUT_US, { node: this.#name, kind: 'client' }, () => {
+    this.#context.calls.push(call)
+    this.#context.scheduler.after(CALL_TIMEOUT_US, { node: this.#name, kind: 'client' }, () => {
       if (this.#call !== call) return
       this.#call = undefined
       this.#next()
@@ -122,13 +122,13 @@ export class EventualClient {
   }
 
   #end(call: EventualCall): void {
-    call.returnUs = this.#place.scheduler.nowUs
+    call.returnUs = this.#context.scheduler.nowUs
     this.#call = undefined
-    this.#later(this.#random.tailed(0, this.#place.thinkTimeUs * 16))
+    this.#scheduleNext(this.#random.tailed(0, this.#context.thinkTimeUs * 16))
   }
 
-  #later(delayUs: number): void {
-    this.#place.scheduler.after(delayUs, { node: this.#name, kind: 'client' }, () => this.#next())
+  #scheduleNext(delayUs: number): void {
+    this.#context.scheduler.after(delayUs, { node: this.#name, kind: 'client' }, () => this.#next())
   }
 }
 
@@ -147,7 +147,7 @@ const THINK_TIME_US = 90_000
 
 export class EventualWorkload {
   readonly #world: World
-  readonly #calls: () => FlareRouter | undefined
+  readonly #router: () => FlareRouter | undefined
   readonly #history: EventualCall[] = []
   readonly #clients: EventualClient[] = []
   #issued = 0
@@ -156,14 +156,14 @@ export class EventualWorkload {
 
   constructor(world: World, router: () => FlareRouter | undefined) {
     this.#world = world
-    this.#calls = router
+    this.#router = router
     const { scheduler, randomness } = world
     const context = {
       scheduler,
       calls: this.#history,
       keys: Array.from({ length: KEYS }, (_, i) => `e${String(i).padStart(2, '0')}`),
       thinkTimeUs: THINK_TIME_US,
-      connect: () => this.#calls(),
+      connect: () => this.#router(),
       takeOperation: () => !this.#stopped && this.#issued++ < OPERATIONS,
     }
     for (let i = 1; i <= CLIENTS; i++) {
@@ -175,7 +175,7 @@ export class EventualWorkload {
   start(): void {
     if (this.created) return
     this.#world.scheduler.after(RETRY_US, { node: '', kind: 'setup' }, () => this.start())
-    this.#calls()?.admin.createNamespace(EVENTUAL_NAMESPACE, 'eventual', (result) => {
+    this.#router()?.admin.createNamespace(EVENTUAL_NAMESPACE, 'eventual', (result) => {
       if (this.created || (!result.ok && result.problem.reason !== 'exists')) return
       this.created = true
       for (const client of this.#clients) client.start()

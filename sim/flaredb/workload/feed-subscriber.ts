@@ -43,10 +43,10 @@ const SLOW_US = 600_000
 
 export class FeedSubscriber {
   readonly streams: StreamRecord[] = []
-  readonly #kernel: Scheduler
+  readonly #scheduler: Scheduler
   readonly #random: RandomStream
   readonly #name: string
-  readonly #enter: () => FlareRouter | undefined
+  readonly #connect: () => FlareRouter | undefined
   #handle: WatchHandle | undefined
   #stopped = false
 
@@ -56,10 +56,10 @@ export class FeedSubscriber {
     name: string,
     connect: () => FlareRouter | undefined,
   ) {
-    this.#kernel = scheduler
+    this.#scheduler = scheduler
     this.#random = random
     this.#name = name
-    this.#enter = connect
+    this.#connect = connect
   }
 
   get resolved(): bigint {
@@ -84,7 +84,7 @@ export class FeedSubscriber {
     this.streams.push(stream)
     this.#watchForStall(stream, 0)
     const request = { from: EMPTY, to: EMPTY, since: toTimestamp(since), keysOnly: false, previous }
-    this.#handle = this.#enter()?.watch(
+    this.#handle = this.#connect()?.watch(
       '',
       { ...request, everyMs: EVERY_MS, holdMs: 0 },
       {
@@ -127,7 +127,7 @@ export class FeedSubscriber {
   }
 
   #after(delayUs: number, run: () => void): void {
-    this.#kernel.after(delayUs, { node: this.#name, kind: 'listener' }, run)
+    this.#scheduler.after(delayUs, { node: this.#name, kind: 'listener' }, run)
   }
 }
 

@@ -10,8 +10,8 @@ import type { VersionObserver } from '../checkers/version-observer.ts'
 import { FeedSubscriber } from './feed-subscriber.ts'
 
 export class FeedWorkload {
-  readonly #truth: () => VersionObserver
-  readonly #listeners: readonly FeedSubscriber[]
+  readonly #versions: () => VersionObserver
+  readonly #subscribers: readonly FeedSubscriber[]
 
   constructor(
     world: World,
@@ -20,36 +20,36 @@ export class FeedWorkload {
     count: number,
   ) {
     const { scheduler, randomness } = world
-    this.#truth = versions
-    this.#listeners = Array.from({ length: count }, (_, i) => {
+    this.#versions = versions
+    this.#subscribers = Array.from({ length: count }, (_, i) => {
       const name = `l${i + 1}`
       return new FeedSubscriber(scheduler, randomness.stream('listener', name), name, calls)
     })
   }
 
   start(): void {
-    for (const subscriber of this.#listeners) subscriber.open()
+    for (const subscriber of this.#subscribers) subscriber.open()
   }
 
   stop(): void {
-    for (const subscriber of this.#listeners) subscriber.stop()
+    for (const subscriber of this.#subscribers) subscriber.stop()
   }
 
   /** Returns the liveness conditions that are still unmet. */
   unmet(): readonly string[] {
-    const newest = this.#truth().newest
-    return this.#listeners.every(({ resolved }) => resolved >= newest)
+    const newest = this.#versions().newest
+    return this.#subscribers.every(({ resolved }) => resolved >= newest)
       ? []
       : [`a feed subscriber has not resolved ${newest}`]
   }
 
   get receivedChanges(): number {
-    const streams = this.#listeners.flatMap((subscriber) => subscriber.streams)
+    const streams = this.#subscribers.flatMap((subscriber) => subscriber.streams)
     return streams.reduce((sum, { changes: receivedChanges }) => sum + receivedChanges.length, 0)
   }
 
   check(): Violation[] {
-    const streams = this.#listeners.flatMap((subscriber) => subscriber.streams)
-    return checkFeed(streams, this.#truth())
+    const streams = this.#subscribers.flatMap((subscriber) => subscriber.streams)
+    return checkFeed(streams, this.#versions())
   }
 }

@@ -47,7 +47,7 @@ interface TraceFields {
 }
 
 export class ModeChangeClient {
-  readonly #place: ModeChangeContext
+  readonly #context: ModeChangeContext
   readonly #random: RandomStream
   readonly #name: string
   readonly #known = new Map<string, bigint>()
@@ -57,25 +57,25 @@ export class ModeChangeClient {
   finished = false
 
   constructor(context: ModeChangeContext, random: RandomStream, number: number) {
-    this.#place = context
+    this.#context = context
     this.#random = random
     this.#name = `t${number}`
   }
 
   start(): void {
-    this.#later(this.#random.below(50_000))
+    this.#scheduleNext(this.#random.below(50_000))
   }
 
   #next(): void {
-    const calls = this.#place.connect()
-    if (calls === undefined) this.#later(200_000)
-    else if (!this.#place.takeOperation()) this.finished = true
+    const calls = this.#context.connect()
+    if (calls === undefined) this.#scheduleNext(200_000)
+    else if (!this.#context.takeOperation()) this.finished = true
     else if (this.#random.below(3) === 0) this.#read(calls)
     else this.#write(calls)
   }
 
   #write(calls: FlareRouter): void {
-    const key = this.#random.pick(this.#place.keys)
+    const key = this.#random.pick(this.#context.keys)
     const mode = this.#mode
     const value = this.#random.below(5) === 0 ? undefined : `${this.#name}.${++this.#sequence}`
     const compares = mode === 'strong' && this.#random.below(2) === 0
@@ -86,7 +86,7 @@ export class ModeChangeClient {
       expect,
       status: 'open',
       version: 0n,
-      ...this.#begun(key, mode),
+      ...this.#newCall(key, mode),
     }
     this.#begin(call)
     const op = {
@@ -97,20 +97,20 @@ export class ModeChangeClient {
     }
     const trace = new RequestTrace()
     const router = calls.within(CALL_MS, trace)
-    if (mode === 'strong') this.#strong(router, call, op)
+    if (mode === 'strong') this.#writeStrong(router, call, op)
     else {
       const batch = { ops: [op], after: undefined, checkExisting: false }
       router.rawBatch(MODE_CHANGE_NAMESPACE, batch, (result) => {
         const outcome = result.ok ? result.value[0]?.outcome : undefined
         if (outcome?.type === 'written') {
           const { asked } = trace.fields() as TraceFields
-          this.#done(call, outcome.version, asked > 1)
+          this.#onWritten(call, outcome.version, asked > 1)
         } else this.#onFailed(call, result.ok ? outcome?.problem : result.problem)
       })
     }
   }
 
-  #strong(
+  #writeStrong(
     calls: FlareRouter,
     call: ModeChangeWrite,
     op: {
@@ -123,7 +123,7 @@ export class ModeChangeClient {
     const expect = call.expect === undefined ? undefined : timestamp(call.expect)
     calls.write(MODE_CHANGE_NAMESPACE, { ...op, expect }, undefined, (result) => {
       if (!result.ok) this.#onFailed(call, result.problem)
-      else if (result.value.type === 'written') this.#done(call, result.value.version, false)
+      else if (result.value.type === 'written') this.#onWritten(call, result.value.version, false)
       else {
         this.#known.set(call.key, result.value.versions[0] ?? 0n)
         this.#onFailed(call, undefined)
@@ -132,15 +132,15 @@ export class ModeChangeClient {
   }
 
   #read(calls: FlareRouter): void {
-    const key = this.#random.pick(this.#place.keys)
-    const call: ModeChangeRead = { type: 'read', row: undefined, ...this.#begun(key, this.#mode) }
+    const key = this.#random.pick(this.#context.keys)
+    const call: ModeChangeRead = { type: 'read', row: undefined, ...this.#newCall(key, this.#mode) }
     this.#begin(call)
     const onWritten = (result: Outcome<readonly FoundRow[]>): void => {
       if (this.#call !== call) return
       if (!result.ok) {
         this.#onError(result.problem)
         // A failed read constrains nothing, so drop it from the history.
-        this.#place.calls.splice(this.#place.calls.indexOf(call), 1)
+        this.#context.calls.splice(this.#context.calls.indexOf(call), 1)
       } else {
         const [row] = result.value
         call.row = row && toObservedRow(row)
@@ -154,7 +154,7 @@ export class ModeChangeClient {
     else router.rawGet(MODE_CHANGE_NAMESPACE, [bytesOf(key)], onWritten)
   }
 
-  #done(call: ModeChangeWrite, version: bigint, twice: boolean): void {
+  #onWritten(call: ModeChangeWrite, version: bigint, twice: boolean): void {
     if (this.#call !== call) return
     call.status = twice ? 'twice' : 'done'
     call.version = version
@@ -175,15 +175,15 @@ export class ModeChangeClient {
     }
   }
 
-  #begun(key: string, mode: NamespaceMode) {
-    const invokeUs = this.#place.scheduler.nowUs
+  #newCall(key: string, mode: NamespaceMode) {
+    const invokeUs = this.#context.scheduler.nowUs
     return { client: this.#name, key, mode, invokeUs, returnUs: undefined }
   }
 
   #begin(call: ModeChangeCall): void {
     this.#call = call
-    this.#place.calls.push(call)
-    this.#place.scheduler.after(CALL_TIMEOUT_US, { node: this.#name, kind: 'client' }, () => {
+    this.#context.calls.push(call)
+    this.#context.scheduler.after(CALL_TIMEOUT_US, { node: this.#name, kind: 'client' }, () => {
       if (this.#call !== call) return
       this.#call = undefined
       this.#next()
@@ -191,13 +191,13 @@ export class ModeChangeClient {
   }
 
   #end(call: ModeChangeCall): void {
-    call.returnUs = this.#place.scheduler.nowUs
+    call.returnUs = this.#context.scheduler.nowUs
     this.#call = undefined
-    this.#later(this.#random.tailed(0, this.#place.thinkTimeUs * 16))
+    this.#scheduleNext(this.#random.tailed(0, this.#context.thinkTimeUs * 16))
   }
 
-  #later(delayUs: number): void {
-    this.#place.scheduler.after(delayUs, { node: this.#name, kind: 'client' }, () => this.#next())
+  #scheduleNext(delayUs: number): void {
+    this.#context.scheduler.after(delayUs, { node: this.#name, kind: 'client' }, () => this.#next())
   }
 }
 
@@ -212,7 +212,7 @@ const MIN_CHANGE_INTERVAL_US = 2_500_000
 
 export class ModeChangeWorkload {
   readonly #world: World
-  readonly #calls: () => FlareRouter | undefined
+  readonly #router: () => FlareRouter | undefined
   readonly #history: ModeChangeCall[] = []
   readonly #clients: ModeChangeClient[] = []
   readonly #keys = Array.from({ length: KEYS }, (_, i) => `turn${String(i).padStart(2, '0')}`)
@@ -227,7 +227,7 @@ export class ModeChangeWorkload {
 
   constructor(world: World, router: () => FlareRouter | undefined) {
     this.#world = world
-    this.#calls = router
+    this.#router = router
     const { scheduler, randomness } = world
     this.#random = randomness.stream('turning', '')
     const context = {
@@ -235,7 +235,7 @@ export class ModeChangeWorkload {
       calls: this.#history,
       keys: this.#keys,
       thinkTimeUs: THINK_TIME_US,
-      connect: () => this.#calls(),
+      connect: () => this.#router(),
       takeOperation: () => !this.#stopped && this.#issued++ < OPERATIONS,
     }
     for (let i = 1; i <= CLIENTS; i++) {
@@ -247,7 +247,7 @@ export class ModeChangeWorkload {
   start(): void {
     if (this.#created) return
     this.#schedule(RETRY_US, () => this.start())
-    this.#calls()?.admin.createNamespace(MODE_CHANGE_NAMESPACE, 'eventual', (result) => {
+    this.#router()?.admin.createNamespace(MODE_CHANGE_NAMESPACE, 'eventual', (result) => {
       if (this.#created || (!result.ok && result.problem.reason !== 'exists')) return
       this.#created = true
       for (const client of this.#clients) client.start()
@@ -281,14 +281,14 @@ export class ModeChangeWorkload {
     this.#schedule(MIN_CHANGE_INTERVAL_US + this.#random.below(2 * MIN_CHANGE_INTERVAL_US), () =>
       this.#requestChange(),
     )
-    this.#calls()?.admin.namespaces(MODE_CHANGE_NAMESPACE, (result) => {
+    this.#router()?.admin.namespaces(MODE_CHANGE_NAMESPACE, (result) => {
       const view = result.ok ? result.value[0] : undefined
       if (view === undefined || this.#stopped) return
       const { mode } = view.namespace
       const other = mode === 'strong' ? 'eventual' : 'strong'
       const revert = view.doing !== undefined && this.#random.below(3) === 0
       if (view.doing === undefined || revert) {
-        this.#calls()?.admin.setNamespaceMode(
+        this.#router()?.admin.setNamespaceMode(
           MODE_CHANGE_NAMESPACE,
           revert ? mode : other,
           () => {},
@@ -304,7 +304,7 @@ export class ModeChangeWorkload {
     this.#schedule(RETRY_US * 12, () => {
       this.#polling = false
     })
-    this.#calls()?.admin.namespaces(MODE_CHANGE_NAMESPACE, (result) => {
+    this.#router()?.admin.namespaces(MODE_CHANGE_NAMESPACE, (result) => {
       const view = result.ok ? result.value[0] : undefined
       this.#lastStatus = view?.doing ?? view?.namespace.mode
       if (view !== undefined && view.doing === undefined) this.#readAll(view.namespace.mode)
@@ -312,7 +312,7 @@ export class ModeChangeWorkload {
   }
 
   #readAll(mode: NamespaceMode): void {
-    const router = this.#calls()
+    const router = this.#router()
     const { scheduler } = this.#world
     const invokeUs = scheduler.nowUs
     const keys = this.#keys.map(bytesOf)

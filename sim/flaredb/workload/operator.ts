@@ -21,14 +21,14 @@ export class Operator {
   readonly #world: World
   readonly #keys: KeySpace
   readonly #random: RandomStream
-  readonly #calls: () => FlareRouter | undefined
+  readonly #router: () => FlareRouter | undefined
   #stopped = false
 
   constructor(world: World, keys: KeySpace, router: () => FlareRouter | undefined) {
     this.#world = world
     this.#keys = keys
     this.#random = world.randomness.stream('operator', '')
-    this.#calls = router
+    this.#router = router
   }
 
   submit(fault: FaultOf<'region' | 'store'>): void {
@@ -50,7 +50,7 @@ export class Operator {
     const ids = this.#world.flare?.disks.activeIds() ?? []
     const id = ids.length === 0 ? undefined : this.#random.pick(ids)
     const request = id === undefined ? undefined : this.#action(id, action)
-    const router = request === undefined ? undefined : this.#calls()
+    const router = request === undefined ? undefined : this.#router()
     if (id === undefined || request === undefined || router === undefined) retry()
     else {
       router.admin.addOperator(regionId(id), request, (result) => {
@@ -99,7 +99,7 @@ export class Operator {
       const label = { node: 'operator', kind: 'store' }
       this.#world.scheduler.after(RETRY_US, label, () => this.#store(fault, tries - 1))
     }
-    const router = this.#calls()
+    const router = this.#router()
     if (router === undefined) retry()
     else {
       router.admin.setStore(nodeName(fault.node), fault.state, (result) => {

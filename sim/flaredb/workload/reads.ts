@@ -11,51 +11,51 @@ import type { ObservedRow, ReadCall, TimestampsCall } from './history.ts'
 const MAX_PAGE_ROWS = 28
 
 export class Reads {
-  readonly #desk: ClientHandle
+  readonly #client: ClientHandle
 
   constructor(client: ClientHandle) {
-    this.#desk = client
+    this.#client = client
   }
 
-  get(at: Connection, keys: readonly string[], readTs: bigint | undefined): void {
+  get(connection: Connection, keys: readonly string[], readTs: bigint | undefined): void {
     const call: ReadCall = {
       type: 'get',
       keys,
       at: readTs,
       reverse: false,
       rows: undefined,
-      ...this.#desk.newCall(),
+      ...this.#client.newCall(),
     }
-    this.#desk.begin(call)
-    at.router.get('', keys.map(bytesOf), toTimestamp(readTs), (result) => {
-      if (this.#desk.pending !== call) return
+    this.#client.begin(call)
+    connection.router.get('', keys.map(bytesOf), toTimestamp(readTs), (result) => {
+      if (this.#client.pending !== call) return
       if (result.ok) {
         call.rows = result.value.map(toObservedRow)
-        for (const { key, version } of call.rows) this.#desk.known.set(key, version)
+        for (const { key, version } of call.rows) this.#client.known.set(key, version)
       }
-      this.#desk.onResponse(result)
+      this.#client.onResponse(result)
     })
   }
 
-  scan(at: Connection, readTs: bigint | undefined): void {
-    const reverse = this.#desk.random.below(3) === 0
+  scan(connection: Connection, readTs: bigint | undefined): void {
+    const reverse = this.#client.random.below(3) === 0
     const call: ReadCall = {
       type: 'scan',
       keys: [],
       at: readTs,
       reverse,
       rows: undefined,
-      ...this.#desk.newCall(),
+      ...this.#client.newCall(),
     }
-    this.#desk.begin(call)
+    this.#client.begin(call)
     const rows: ObservedRow[] = []
     const page = (range: { from: Uint8Array; to: Uint8Array }): void => {
-      const limit = this.#desk.random.between(1, MAX_PAGE_ROWS)
+      const limit = this.#client.random.between(1, MAX_PAGE_ROWS)
       const request = { ...range, limit, reverse, keysOnly: false, at: toTimestamp(readTs) }
-      at.router.scan('', request, (result: Outcome<ScanPage>) => {
-        if (this.#desk.pending !== call) return
+      connection.router.scan('', request, (result: Outcome<ScanPage>) => {
+        if (this.#client.pending !== call) return
         if (!result.ok) {
-          this.#desk.onResponse(result)
+          this.#client.onResponse(result)
           return
         }
         rows.push(...unpackRows(result.value.rows).map(toObservedRow))
@@ -65,31 +65,31 @@ export class Reads {
           return
         }
         call.rows = rows
-        this.#desk.onResponse(result)
+        this.#client.onResponse(result)
       })
     }
     page({ from: EMPTY, to: EMPTY })
   }
 
   /** Gets a timestamp and continues with a read at it. */
-  withTimestamp(at: Connection, then: (readTs: bigint) => void): void {
-    this.timestamps(at, 1, (readTs) => {
-      this.#desk.clearPending()
+  withTimestamp(connection: Connection, then: (readTs: bigint) => void): void {
+    this.timestamps(connection, 1, (readTs) => {
+      this.#client.clearPending()
       then(readTs)
     })
   }
 
-  timestamps(at: Connection, count: number, then: (first: bigint) => void): void {
-    const call: TimestampsCall = { type: 'stamps', first: 0n, count, ...this.#desk.newCall() }
-    this.#desk.begin(call)
-    at.router.getTimestamps(count, (result: Outcome<TimestampRange>) => {
-      if (this.#desk.pending !== call) return
+  timestamps(connection: Connection, count: number, then: (first: bigint) => void): void {
+    const call: TimestampsCall = { type: 'stamps', first: 0n, count, ...this.#client.newCall() }
+    this.#client.begin(call)
+    connection.router.getTimestamps(count, (result: Outcome<TimestampRange>) => {
+      if (this.#client.pending !== call) return
       if (!result.ok) {
-        this.#desk.onResponse(result)
+        this.#client.onResponse(result)
         return
       }
       call.first = result.value.first
-      call.returnUs = this.#desk.context.scheduler.nowUs
+      call.returnUs = this.#client.context.scheduler.nowUs
       then(call.first)
     })
   }

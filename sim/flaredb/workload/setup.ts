@@ -12,20 +12,20 @@ import { balanceValue, type KeySpace, OPENING_BALANCE, staticValueOf } from './k
 const RETRY_US = 200_000
 
 export class Setup {
-  readonly #kernel: Scheduler
+  readonly #scheduler: Scheduler
   readonly #keys: KeySpace
-  readonly #calls: () => FlareRouter | undefined
+  readonly #router: () => FlareRouter | undefined
   #step = 0
   done = false
 
   constructor(scheduler: Scheduler, keys: KeySpace, router: () => FlareRouter | undefined) {
-    this.#kernel = scheduler
+    this.#scheduler = scheduler
     this.#keys = keys
-    this.#calls = router
+    this.#router = router
   }
 
   run(): void {
-    const router = this.#calls()
+    const router = this.#router()
     const attempt = ++this.#step
     // Start over if there is no response, because the node may have died.
     this.#schedule(RETRY_US * 25, () => attempt === this.#step && this.run())
@@ -46,7 +46,7 @@ export class Setup {
         const written =
           result.ok && (result.value.type === 'committed' || result.value.reason === 'exists')
         if (written) this.#writeStaticKeys(router, attempt)
-        else this.#again(attempt)
+        else this.#retry(attempt)
       })
     })
   }
@@ -62,7 +62,7 @@ export class Setup {
     router.batch('', ops, undefined, (result) => {
       if (attempt !== this.#step) return
       this.done = result.ok && result.value.every(({ outcome }) => outcome.type === 'written')
-      if (!this.done) this.#again(attempt)
+      if (!this.done) this.#retry(attempt)
       else this.#step++
     })
   }
@@ -71,15 +71,15 @@ export class Setup {
     router.getTimestamps(1, (result) => {
       if (attempt !== this.#step) return
       if (result.ok) then(result.value.first)
-      else this.#again(attempt)
+      else this.#retry(attempt)
     })
   }
 
-  #again(attempt: number): void {
+  #retry(attempt: number): void {
     this.#schedule(RETRY_US, () => attempt === this.#step && this.run())
   }
 
   #schedule(delayUs: number, run: () => void): void {
-    this.#kernel.after(delayUs, { node: '', kind: 'setup' }, run)
+    this.#scheduler.after(delayUs, { node: '', kind: 'setup' }, run)
   }
 }

@@ -11,19 +11,19 @@ import { balanceIn, balanceValue, elementsIn } from './keys.ts'
 const MAX_TXN_US = 6_000_000
 
 export class Transactions {
-  readonly #desk: ClientHandle
+  readonly #client: ClientHandle
 
   constructor(client: ClientHandle) {
-    this.#desk = client
+    this.#client = client
   }
 
-  transfer(at: Connection): void {
-    const { accounts } = this.#desk.context.keys
-    const from = this.#desk.random.pick(accounts)
-    const to = this.#desk.random.pick(accounts.filter((each) => each !== from))
-    const amount = this.#desk.random.between(1, 10)
-    this.#transact(at, 'transfer', [from, to], (call) => {
-      const by = this.#desk.uniqueValue()
+  transfer(connection: Connection): void {
+    const { accounts } = this.#client.context.keys
+    const from = this.#client.random.pick(accounts)
+    const to = this.#client.random.pick(accounts.filter((each) => each !== from))
+    const amount = this.#client.random.between(1, 10)
+    this.#transact(connection, 'transfer', [from, to], (call) => {
+      const by = this.#client.uniqueValue()
       const change = (key: string, sum: number): void => {
         const row = call.reads.find((each) => each.key === key)
         if (row === undefined) return
@@ -34,14 +34,14 @@ export class Transactions {
     })
   }
 
-  append(at: Connection): void {
-    const { lists } = this.#desk.context.keys
-    const touched = this.#desk.random.subset(lists).slice(0, 3)
-    const appended = this.#desk.random.below(4) === 0 ? [] : this.#desk.random.subset(touched)
-    this.#transact(at, 'append', touched, (call) => {
+  append(connection: Connection): void {
+    const { lists } = this.#client.context.keys
+    const touched = this.#client.random.subset(lists).slice(0, 3)
+    const appended = this.#client.random.below(4) === 0 ? [] : this.#client.random.subset(touched)
+    this.#transact(connection, 'append', touched, (call) => {
       for (const key of appended) {
         const row = call.reads.find((each) => each.key === key)
-        const element = this.#desk.uniqueValue()
+        const element = this.#client.uniqueValue()
         call.appends.push({ key, element })
         call.writes.push({ key, value: [...elementsIn(row?.value), element].join() })
       }
@@ -50,7 +50,7 @@ export class Transactions {
 
   /** Reads `keys` at the start timestamp, lets `decide` add writes to the call, and commits. */
   #transact(
-    at: Connection,
+    connection: Connection,
     work: TxnCall['work'],
     keys: readonly string[],
     decide: (call: TxnCall) => void,
@@ -64,18 +64,18 @@ export class Transactions {
       writes: [],
       appends: [],
       outcome: undefined,
-      ...this.#desk.newCall(),
+      ...this.#client.newCall(),
     }
-    this.#desk.begin(call)
-    at.router.getTimestamps(1, (result) => {
-      if (this.#desk.pending !== call) return
+    this.#client.begin(call)
+    connection.router.getTimestamps(1, (result) => {
+      if (this.#client.pending !== call) return
       if (!result.ok) {
         this.#abort(call, result)
         return
       }
       call.start = result.value.first
-      at.router.get('', keys.map(bytesOf), result.value.first, (found) => {
-        if (this.#desk.pending !== call) return
+      connection.router.get('', keys.map(bytesOf), result.value.first, (found) => {
+        if (this.#client.pending !== call) return
         if (!found.ok) {
           this.#abort(call, found)
           return
@@ -83,17 +83,17 @@ export class Transactions {
         call.reads.push(...found.value.map(toObservedRow))
         call.readKeys.push(...keys)
         decide(call)
-        this.#commit(at, call)
+        this.#commit(connection, call)
       })
     })
   }
 
-  #commit(at: Connection, call: TxnCall): void {
-    const late = this.#desk.context.scheduler.nowUs - call.invokeUs > MAX_TXN_US
+  #commit(connection: Connection, call: TxnCall): void {
+    const late = this.#client.context.scheduler.nowUs - call.invokeUs > MAX_TXN_US
     if (call.writes.length === 0 || late) {
       call.outcome =
         call.writes.length === 0 ? { type: 'committed', commitTs: call.start } : ABORTED
-      this.#desk.end()
+      this.#client.end()
       return
     }
     const mutations = call.writes.map(
@@ -104,25 +104,25 @@ export class Transactions {
         value: bytesOf(value),
       }),
     )
-    at.router.commit(timestamp(call.start), mutations, (result) => {
-      if (this.#desk.pending !== call) return
+    connection.router.commit(timestamp(call.start), mutations, (result) => {
+      if (this.#client.pending !== call) return
       if (!result.ok) call.outcome = result.problem
       else if (result.value.type === 'committed') this.#onCommitted(call, result.value)
       else call.outcome = ABORTED
-      this.#desk.onResponse(result)
+      this.#client.onResponse(result)
     })
   }
 
   /** Half of the commits are followed by an immediate read of their keys. */
   #onCommitted(call: TxnCall, outcome: TxnCall['outcome']): void {
     call.outcome = outcome
-    if (this.#desk.random.below(2) > 0) this.#desk.readNext(call.writes.map(({ key }) => key))
+    if (this.#client.random.below(2) > 0) this.#client.readNext(call.writes.map(({ key }) => key))
   }
 
   /** Aborts a transaction that failed before it wrote anything. */
   #abort(call: TxnCall, result: Outcome<unknown>): void {
     call.outcome = ABORTED
-    this.#desk.onResponse(result)
+    this.#client.onResponse(result)
   }
 }
 

@@ -14,13 +14,13 @@ import { type ClientHandle, RECONNECT_US } from './client-context.ts'
 import type { WriteCall } from './history.ts'
 
 export class Writes {
-  readonly #desk: ClientHandle
+  readonly #client: ClientHandle
   readonly #marks: boolean
   #session: Timestamp | undefined
   #sequence = 0
 
   constructor(client: ClientHandle, usesSession: boolean) {
-    this.#desk = client
+    this.#client = client
     this.#marks = usesSession
   }
 
@@ -32,9 +32,9 @@ export class Writes {
       value,
       expect,
       outcome: undefined,
-      ...this.#desk.newCall(),
+      ...this.#client.newCall(),
     }
-    this.#desk.begin(call)
+    this.#client.begin(call)
     if (!this.#marks) {
       this.#send(call, undefined)
       return
@@ -46,14 +46,14 @@ export class Writes {
       if (session === undefined) this.#openSession(send)
       else this.#send(call, { session, sequence, ackedBelow: sequence })
     }
-    this.#desk.setRetry(send)
+    this.#client.setRetry(send)
     send()
   }
 
   #openSession(then: () => void): void {
-    this.#desk.connection?.router.getTimestamps(1, (result) => {
+    this.#client.connection?.router.getTimestamps(1, (result) => {
       if (!result.ok) {
-        this.#desk.onResponse(result)
+        this.#client.onResponse(result)
         return
       }
       this.#session = result.value.first
@@ -70,34 +70,34 @@ export class Writes {
       ttlMs: 0,
       expect: expect === undefined ? undefined : timestamp(expect),
     }
-    this.#desk.connection?.router.write('', op, session, (result) => {
-      if (this.#desk.pending !== call) return
+    this.#client.connection?.router.write('', op, session, (result) => {
+      if (this.#client.pending !== call) return
       if (result.ok && session !== undefined && this.#dropResponse()) return
       if (result.ok && result.value.type === 'written') {
         call.outcome = result.value
-        this.#desk.known.set(key, value === undefined ? 0n : result.value.version)
+        this.#client.known.set(key, value === undefined ? 0n : result.value.version)
       } else if (result.ok && result.value.type === 'mismatch') {
         const found = result.value.versions[0] ?? 0n
         call.outcome = { type: 'mismatch', found }
-        this.#desk.known.set(key, found)
+        this.#client.known.set(key, found)
       } else if (result.ok) {
         return
       } else if (session !== undefined && result.problem.reason === 'undetermined') {
-        this.#desk.scheduleNext(RECONNECT_US)
+        this.#client.scheduleNext(RECONNECT_US)
         return
       } else {
         // This attempt was rejected, but an earlier one may have been applied.
-        call.outcome = this.#desk.retries > 0 ? INDETERMINATE : result.problem
+        call.outcome = this.#client.retries > 0 ? INDETERMINATE : result.problem
       }
-      this.#desk.onResponse(result)
+      this.#client.onResponse(result)
     })
   }
 
   /** Randomly discards a response and schedules a retry. Returns whether it did. */
   #dropResponse(): boolean {
-    const { context, random } = this.#desk
+    const { context, random } = this.#client
     if (context.lostResponseRetryUs === undefined || random.below(2) === 0) return false
-    this.#desk.scheduleNext(random.below(context.lostResponseRetryUs))
+    this.#client.scheduleNext(random.below(context.lostResponseRetryUs))
     return true
   }
 }

@@ -16,7 +16,17 @@
 
 import { assert } from '../../base/assert.ts'
 import { ByteReader, ByteWriter } from '../../base/binary.ts'
-import { type Bytes, getUint32, getUint64, ownBytes, putBigUint64, putUint32, putUint64, keyBytes, keyText } from '../../base/bytes.ts'
+import {
+  type Bytes,
+  getUint32,
+  getUint64,
+  keyBytes,
+  keyText,
+  ownBytes,
+  putBigUint64,
+  putUint32,
+  putUint64,
+} from '../../base/bytes.ts'
 import type { GroupId } from '../../base/ids.ts'
 import { MalformedMessage } from '../../base/schema.ts'
 import type {

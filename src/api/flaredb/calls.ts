@@ -16,7 +16,7 @@ const RESPONSE_MARGIN_MS = 100
 /** Returns a router that observes the call's deadline and records its trace. */
 export function routerFor(flare: AsyncFlareRouter, call: Call): AsyncFlareRouter {
   const trace = new RequestTrace(call.fields[LEADER_HINT_REQUEST] !== undefined)
-  call.story = trace
+  call.trace = trace
   const header = call.fields['grpc-timeout']
   const timeoutMs = header === undefined ? undefined : parseTimeout(header)
   const budgetMs =

@@ -79,10 +79,7 @@ export class Bootstrap {
       if (!save(credential)) return failure('unavailable', 'the credential could not be stored')
       const rows = [
         { key: BOOTSTRAP_KEY, value: bootstrapRecord.encode(record) },
-        ...recordsOf(record.expiresMs).map((entry) => ({
-          key: recordKey(entry.of, entry.record.id),
-          value: encodeRecord(entry),
-        })),
+        ...breakGlassRows(USER.id, 'Holder of the bootstrap credential', record.expiresMs),
       ]
       const note = {
         atMs: nowMs,
@@ -127,15 +124,15 @@ export class Bootstrap {
 
 const hashOf = (credential: string): Bytes => new Uint8Array(hash('sha256', credential, 'buffer'))
 
-function recordsOf(expiresAt: number): readonly PolicyRecord[] {
-  const title = 'Holder of the bootstrap credential'
-  return [
-    { of: 'user', record: { id: USER.id, title, disabled: false, deleted: false } },
+/** The rows of a user that is a system administrator until `expiresAt`, in Unix milliseconds. */
+export function breakGlassRows(id: string, title: string, expiresAt: number) {
+  const records: readonly PolicyRecord[] = [
+    { of: 'user', record: { id, title, disabled: false, deleted: false } },
     {
       of: 'binding',
       record: {
-        id: 'bootstrap',
-        principal: USER,
+        id,
+        principal: { kind: 'user', id },
         role: SYSTEM_ADMIN,
         scope: {},
         effect: 'allow',
@@ -144,4 +141,8 @@ function recordsOf(expiresAt: number): readonly PolicyRecord[] {
       },
     },
   ]
+  return records.map((entry) => ({
+    key: recordKey(entry.of, entry.record.id),
+    value: encodeRecord(entry),
+  }))
 }

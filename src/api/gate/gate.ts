@@ -20,7 +20,7 @@ export interface Authorizer {
   require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection
   /** Decides without an audit record, to filter or to probe. False while the policy is unknown. */
   allows(call: InterceptedCall, required: RequiredAccess): boolean
-  /** The scopes of the caller's bindings in which `wanted` is allowed; only the system if it is allowed there. */
+  /** The scopes of the caller's bindings in which `required` is allowed; only the system if it is allowed there. */
   scopesOf(call: InterceptedCall, required: RequiredAccess): readonly Scope[]
 }
 

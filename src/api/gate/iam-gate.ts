@@ -29,7 +29,7 @@ import { ANONYMOUS, type RequiredAccess } from './rules/rule.ts'
 
 type OpenStream = InterceptedStream<RequiredAccess>
 
-export const isStream = (call: InterceptedCall): call is OpenStream => 'abort' in call
+const isStream = (call: InterceptedCall): call is OpenStream => 'abort' in call
 
 const RECHECK_INTERVAL_MS = 1_000
 
@@ -37,8 +37,8 @@ const RECHECK_INTERVAL_MS = 1_000
  * Reauthorizes open streams when the policy or a token changes, and every second to catch expiry. A
  * stream that is no longer allowed is aborted.
  */
-export class StreamReauthorizer {
-  readonly #judge: (
+class StreamReauthorizer {
+  readonly #check: (
     call: InterceptedCall,
     required: readonly RequiredAccess[],
   ) => Rejection | Promise<Rejection>
@@ -51,7 +51,7 @@ export class StreamReauthorizer {
       required: readonly RequiredAccess[],
     ) => Rejection | Promise<Rejection>,
   ) {
-    this.#judge = check
+    this.#check = check
   }
 
   track(call: OpenStream, required: readonly RequiredAccess[]): void {
@@ -71,7 +71,7 @@ export class StreamReauthorizer {
   }
 
   async #recheck(call: OpenStream, required: readonly RequiredAccess[]): Promise<void> {
-    const rejection = await this.#judge(call, required)
+    const rejection = await this.#check(call, required)
     if (rejection instanceof Status) call.abort(rejection)
   }
 }

@@ -12,7 +12,7 @@ import {
   IamAdminDefinition,
   type Record as WireRecord,
 } from '../../rpc/proto/iam/v1/iam.ts'
-import { callerOf, grantorOf } from '../gate/gate.ts'
+import { grantorOf } from '../gate/gate.ts'
 import { accessForOperation } from '../gate/rules/iam.ts'
 import { mapField } from './formats/fields.ts'
 import { wireRecord } from './formats/records.ts'

@@ -9,7 +9,13 @@ import {
 } from '../../api/iam/formats/fields.ts'
 import type { ConsideredRule, Explanation } from '../../core/iam/explain.ts'
 import type { WhatCan } from '../../core/iam/reverse.ts'
-import type { AuthorizationRequest, Decision, DecisionReason, RequestContext, ResourceRef } from '../../core/iam/types.ts'
+import type {
+  AuthorizationRequest,
+  Decision,
+  DecisionReason,
+  RequestContext,
+  ResourceRef,
+} from '../../core/iam/types.ts'
 import * as wire from '../../rpc/proto/iam/v1/iam.ts'
 
 /** The decision reflects every change acknowledged before the request. */

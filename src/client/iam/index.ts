@@ -3,15 +3,22 @@
  * Local decisions are not audited, and a snapshot does not follow later changes.
  */
 
-import { PolicyStore } from '../../core/iam/policy/store.ts'
 import { RECORD_KINDS } from '../../core/iam/policy/records.ts'
+import { PolicyStore } from '../../core/iam/policy/store.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import type { Iam } from './client.ts'
 
 export { decide } from '../../core/iam/decide.ts'
 export { type Explanation, explain } from '../../core/iam/explain.ts'
 export { Snapshot } from '../../core/iam/snapshot.ts'
-export type { AuthorizationRequest, Decision, Policy, PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
+export type {
+  AuthorizationRequest,
+  AuthorizationRequest as Asked,
+  Decision,
+  Policy,
+  PrincipalRef,
+  ResourceRef,
+} from '../../core/iam/types.ts'
 
 const TRIES = 10
 

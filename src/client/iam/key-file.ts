@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { SKEW_SECONDS, signJwt } from '../../api/iam/formats/tokens/jwt.ts'
-import { newPlainKeyPair, importKeyPair } from '../../api/iam/formats/tokens/keys.ts'
+import { importKeyPair, newPlainKeyPair } from '../../api/iam/formats/tokens/keys.ts'
 
 export interface KeyFile {
   /** Such as `service-account/ci`. */

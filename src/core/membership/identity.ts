@@ -55,7 +55,7 @@ export const sortedMembers = (names: readonly string[]): string[] => names.toSor
 
 export const majorityOf = (members: readonly string[]): number => Math.floor(members.length / 2) + 1
 
-export interface SettingDifference {
+interface SettingDifference {
   readonly key: string
   readonly ours: string
   readonly theirs: string

@@ -20,7 +20,7 @@ export const votersOnly = (voters: readonly PeerId[]): Configuration => ({
   voters: ascending(voters),
 })
 
-export const ascending = (peers: Iterable<PeerId>): PeerId[] => [...peers].sort((a, b) => a - b)
+const ascending = (peers: Iterable<PeerId>): PeerId[] => [...peers].sort((a, b) => a - b)
 
 export const isJoint = (c: Configuration): boolean => c.outgoing.length > 0
 
@@ -34,7 +34,7 @@ export const isMember = (c: Configuration, peer: PeerId): boolean =>
 export const membersOf = (c: Configuration): PeerId[] =>
   ascending(new Set([...c.voters, ...c.outgoing, ...c.learners]))
 
-export const equalConfigurations = (a: Configuration, b: Configuration): boolean =>
+const equalConfigurations = (a: Configuration, b: Configuration): boolean =>
   a.autoLeave === b.autoLeave &&
   equalPeers(a.voters, b.voters) &&
   equalPeers(a.outgoing, b.outgoing) &&
@@ -87,7 +87,7 @@ export function decodeConfiguration(bytes: Bytes): Configuration {
   return { voters, outgoing, learners, autoLeave: bytes[1] === 1 }
 }
 
-export interface IndexedConfiguration {
+interface IndexedConfiguration {
   readonly index: number
   readonly configuration: Configuration
 }
@@ -138,7 +138,7 @@ export class ConfigurationHistory {
   }
 }
 
-export type ChangeResult =
+type ChangeResult =
   | { readonly ok: true; readonly configuration: Configuration }
   | { readonly ok: false; readonly reason: ChangeRejection }
 

@@ -39,7 +39,7 @@ export interface Leadership {
 }
 
 /** State that exists only on a candidate or pre-candidate. */
-export interface Campaign {
+interface Campaign {
   readonly votes: Map<PeerId, boolean>
   /** The campaign was started by a leadership transfer. */
   readonly transfer: boolean
@@ -131,7 +131,9 @@ export class RaftCore {
    */
   get isEligible(): boolean {
     const { index } = this.configurations.current
-    return this.isVoter || (index > this.commit && isVoter(this.#configurationBefore(index), this.self))
+    return (
+      this.isVoter || (index > this.commit && isVoter(this.#configurationBefore(index), this.self))
+    )
   }
 
   #configurationBefore(index: number): Configuration {

@@ -58,7 +58,7 @@ function isBehind(core: RaftCore, { progress }: Leadership, to: PeerId): boolean
  * Sends TimeoutNow if the transferee is up to date. It is repeated on each accepted append, in case
  * it was lost.
  */
-export function maybeSendTimeoutNow(core: RaftCore, leadership: Leadership): void {
+function maybeSendTimeoutNow(core: RaftCore, leadership: Leadership): void {
   const { transferee } = leadership
   if (transferee === undefined) return
   if (leadership.progress.get(transferee)?.match === core.log.lastIndex) {
@@ -242,7 +242,7 @@ export function onPreVoteAsLeader(core: RaftCore, request: PreVote): void {
   core.sendNow(request.from, { kind: 'heartbeat', commit, round, quiesce: false })
 }
 
-export function leadershipOf(core: RaftCore): Leadership {
+function leadershipOf(core: RaftCore): Leadership {
   assert(core.leadership !== undefined, 'a leader has leader state')
   return core.leadership
 }

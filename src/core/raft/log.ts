@@ -17,7 +17,7 @@ interface SizeSample {
 const SAMPLE_INTERVAL_BYTES = 1024 * 1024
 
 /** Estimates the size of any suffix of the log to within 1 MiB, without keeping per-entry sizes. */
-export class LogSize {
+class LogSize {
   #bytes = 0
   /** Ascending, about 1 MiB apart. */
   readonly #samples: SizeSample[] = []

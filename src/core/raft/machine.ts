@@ -19,7 +19,6 @@ import type {
   ChangeOutcome,
   MembershipChange,
   ProposeOutcome,
-  Raft,
   RaftConfig,
   RaftEffect,
   RaftInput,
@@ -33,7 +32,7 @@ import type {
  * Does the work that is batched per turn. A leader advances the commit index, replicates and starts
  * a read round. A follower acknowledges appends and forwards reads.
  */
-export function flush(core: RaftCore): void {
+function flush(core: RaftCore): void {
   if (core.leadership) flushLeader(core, core.leadership)
   if (!core.leadership) flushFollower(core)
 }
@@ -118,7 +117,7 @@ function flushFollower(core: RaftCore): void {
   if (id !== undefined) core.send(leader, { kind: 'read-index', id })
 }
 
-export class RaftMachine implements Raft {
+export class RaftMachine {
   /** Exposed read-only, for invariant checks and tests. */
   readonly core: RaftCore
   /**
@@ -139,12 +138,17 @@ export class RaftMachine implements Raft {
     this.#reportedRole = this.#roleKey()
   }
 
+  /** Processes one input. Its effects are buffered until `take`. */
   step(input: RaftInput): void {
     const { core } = this
     wakeIfNeeded(core, input)
     stepInput(core, input)
   }
 
+  /**
+   * Proposes a `data` entry, without copying it. The proposals of a turn share one write and one
+   * append.
+   */
   propose(data: Bytes): ProposeOutcome {
     const { core } = this
     const { leadership, leader } = core
@@ -168,11 +172,16 @@ export class RaftMachine implements Raft {
     return outcome
   }
 
+  /** The metadata of a snapshot at `index`, which must be applied and not compacted. */
   snapshotAt(index: number): SnapshotMeta {
     assert(index <= this.core.applied, 'a snapshot covers only applied entries')
     return snapshotAt(this.core, index)
   }
 
+  /**
+   * Returns the effects since the last call, to be executed in order. Call it at least once per
+   * turn.
+   */
   take(): readonly RaftEffect[] {
     const { core } = this
     flush(core)

@@ -15,7 +15,7 @@ import { assert } from '../../base/assert.ts'
 import type { PeerId } from '../../base/ids.ts'
 import type { FollowerStatus, RaftConfig } from './types.ts'
 
-export type InflightLimits = Pick<RaftConfig, 'maxAppendBytes' | 'maxInflight' | 'maxInflightBytes'>
+type InflightLimits = Pick<RaftConfig, 'maxAppendBytes' | 'maxInflight' | 'maxInflightBytes'>
 
 /**
  * The byte limits grow by this factor for a follower that acknowledges the larger window within one

@@ -3,7 +3,7 @@
 import type { PeerId } from '../../base/ids.ts'
 import type { Configuration } from './types.ts'
 
-export type VoteResult = 'won' | 'lost' | 'pending'
+type VoteResult = 'won' | 'lost' | 'pending'
 
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1
 

@@ -112,7 +112,7 @@ const MESSAGE_HANDLERS: Readonly<Record<Role, RoleHandlers>> = {
 }
 
 /** Drops messages addressed to another ID, such as an earlier peer on the same node. */
-export function stepMessage(core: RaftCore, message: RaftMessage): void {
+function stepMessage(core: RaftCore, message: RaftMessage): void {
   if (message.to !== core.self || message.from === core.self) return
   if (message.term < core.term) {
     rejectStaleTerm(core, message)

@@ -331,27 +331,6 @@ export type TransferOutcome =
       readonly leader: PeerId | undefined
     }
 
-/** Implemented by `RaftMachine`. */
-export interface Raft {
-  /** Processes one input. Its effects are buffered until `take`. */
-  step(input: RaftInput): void
-  /**
-   * Proposes a `data` entry, without copying it. The proposals of a turn share one write and one
-   * append.
-   */
-  propose(data: Bytes): ProposeOutcome
-  change(change: MembershipChange): ChangeOutcome
-  transfer(to: PeerId): TransferOutcome
-  /**
-   * Returns the effects since the last call, to be executed in order. Call it at least once per
-   * turn.
-   */
-  take(): readonly RaftEffect[]
-  /** The metadata of a snapshot at `index`, which must be applied and not compacted. */
-  snapshotAt(index: number): SnapshotMeta
-  status(): RaftStatus
-}
-
 /** The fields of every message between peers. Any message may be lost: senders retry. */
 interface MessageHeader {
   readonly from: PeerId

@@ -1,3 +1,5 @@
+/** Runs unary and streaming calls: reads request messages, applies the interceptors, invokes the handler and sends the status. */
+
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import type { ConnectionSlots, Slot } from '../connection-slots.ts'
@@ -29,14 +31,6 @@ import type {
 } from './service.ts'
 import { Code, type CodeNumber, OK_TRAILERS, RESPONSE_HEADERS, Status } from './status.ts'
 
-export interface Expiring {
-  expired(): void
-}
-
-export interface Stoppable {
-  stop(): void
-}
-
 /** A completed unary call. */
 export interface CompletedCall {
   readonly method: Method
@@ -52,17 +46,17 @@ export interface CallContext {
   readonly callInterceptor: CallInterceptor
   readonly messageInterceptor: MessageInterceptor
   onCompleted(call: CompletedCall, nowMs: number): void
-  readonly deadlines: Deadlines<Expiring>
+  readonly deadlines: Deadlines
   /** Open streaming calls, which are ended when the server stops. */
-  readonly openStreams: Set<Stoppable>
+  readonly openStreams: Set<ServerStream>
   /** An admitted call protects its connection from eviction. */
   readonly slots?: ConnectionSlots
   readonly meter: Meter
   readonly log: Log
 }
 
-export const DEADLINE_EXCEEDED = new Status(Code.DEADLINE_EXCEEDED, 'context deadline exceeded')
-export const SERVER_STOPPED = new Status(Code.UNAVAILABLE, 'etcdserver: server stopped')
+const DEADLINE_EXCEEDED = new Status(Code.DEADLINE_EXCEEDED, 'context deadline exceeded')
+const SERVER_STOPPED = new Status(Code.UNAVAILABLE, 'etcdserver: server stopped')
 
 const CODE_NAMES: Readonly<Record<CodeNumber, string>> = {
   0: 'OK',
@@ -105,17 +99,13 @@ export function countHandled(context: CallContext, method: Method, code: CodeNum
 }
 
 /** For an exception in a handler. As in etcd, the client receives its message. */
-export function unexpectedErrorStatus(
-  context: CallContext,
-  method: Method,
-  error: unknown,
-): Status {
+function unexpectedErrorStatus(context: CallContext, method: Method, error: unknown): Status {
   context.log.error({ error, method: method.name }, 'gRPC handler failed unexpectedly')
   return new Status(Code.UNKNOWN, error instanceof Error ? error.message : String(error))
 }
 
 /** For a request that cannot be decoded. */
-export function decodeErrorStatus(error: unknown): Status {
+function decodeErrorStatus(error: unknown): Status {
   const text = error instanceof Error ? error.message : String(error)
   if (error instanceof InvalidMessage) return new Status(Code.INVALID_ARGUMENT, text)
   return new Status(Code.INTERNAL, `grpc: error unmarshalling request: ${text}`)
@@ -129,17 +119,17 @@ const TWO_MESSAGES = new Status(
   Code.INTERNAL,
   'cardinality violation: received multiple request messages for non-client-streaming RPC',
 )
-export const UNEXPECTED_EOF = new Status(Code.INTERNAL, 'unexpected EOF')
+const UNEXPECTED_EOF = new Status(Code.INTERNAL, 'unexpected EOF')
 
 /** The hot path: the request is copied once, and the response is sent in one write. */
-export class UnaryCall implements StreamReceiver, Call, InterceptedCall, Expiring {
+export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
   readonly fields: HeaderFields
   readonly peer: Peer
   readonly method: Method
   caller: unknown
   requestBytes = 0
   releasesRequest = false
-  story: CallTrace | undefined
+  trace: CallTrace | undefined
   readonly #startMs = performance.now()
   readonly #context: CallContext
   readonly #handler: UnaryHandler<unknown, unknown>
@@ -265,7 +255,7 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall, Expirin
       return
     }
     this.#finish(Code.OK)
-    const metadata = this.story?.metadata
+    const metadata = this.trace?.metadata
     const headers = metadata === undefined ? RESPONSE_HEADERS : { ...RESPONSE_HEADERS, ...metadata }
     this.#stream.sendResponse(headers, frame, OK_TRAILERS)
   }
@@ -284,7 +274,7 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall, Expirin
     countHandled(this.#context, this.method, code)
     const nowMs = performance.now()
     const durationMs = nowMs - this.#startMs
-    this.#context.onCompleted({ method: this.method, code, durationMs, trace: this.story }, nowMs)
+    this.#context.onCompleted({ method: this.method, code, durationMs, trace: this.trace }, nowMs)
   }
 }
 
@@ -300,9 +290,7 @@ function releaseAfter(handled: Promise<unknown>, message: Bytes): void {
  * A call that streams in either or both directions. Response headers are sent as soon as the call
  * interceptor accepts it, because some clients wait for them before sending.
  */
-export class ServerStream
-  implements StreamReceiver, StreamingCall<unknown>, InterceptedStream, Expiring
-{
+export class ServerStream implements StreamReceiver, StreamingCall<unknown>, InterceptedStream {
   readonly fields: HeaderFields
   readonly peer: Peer
   readonly method: Method

@@ -15,13 +15,17 @@ export function parseTimeout(text: string): number | undefined {
   return match ? Number(match[1]) * (UNIT_MS[match[2] as string] as number) : undefined
 }
 
+interface Call {
+  expired(): void
+}
+
 const TICK_MS = 50
 
 /**
  * A timer wheel. Deadlines are rounded up to a tick, so a call costs a set entry instead of a
  * timer. The interval timer runs only while there are deadlines.
  */
-export class Deadlines<Call extends { expired(): void }> {
+export class Deadlines {
   readonly #byTick = new Map<number, Set<Call>>()
   #timer: NodeJS.Timeout | undefined
   #lastTick = 0

@@ -22,7 +22,7 @@ const free: ArrayBufferLike[] = []
 let freeBytes = 0
 
 /** Returns uninitialized memory. A buffer that is never released is garbage collected as usual. */
-export function acquireBuffer(length: number): Buffer {
+function acquireBuffer(length: number): Buffer {
   if (length < POOL_STEP_BYTES) return Buffer.allocUnsafe(length)
   let memory = free.pop()
   freeBytes -= memory?.byteLength ?? 0

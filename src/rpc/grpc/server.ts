@@ -5,7 +5,7 @@
 
 import type { HeaderFields, StreamReceiver, TransportStream } from '../transport.ts'
 import { type CallContext, countHandled, countStarted, ServerStream, UnaryCall } from './calls.ts'
-import { parseTimeout } from './deadlines.ts'
+import { Deadlines, parseTimeout } from './deadlines.ts'
 import type { Method } from './service.ts'
 import { Code, Status } from './status.ts'
 
@@ -14,13 +14,15 @@ const DISCARD: StreamReceiver = { data() {}, end() {}, drained() {}, aborted() {
 const NOT_POST: HeaderFields = { ':status': '405', 'content-type': 'text/plain' }
 const NOT_GRPC: HeaderFields = { ':status': '415', 'content-type': 'text/plain' }
 
+export type GrpcServerOptions = Omit<CallContext, 'deadlines' | 'openStreams'>
+
 export class GrpcServer {
   readonly #context: CallContext
   readonly #methods = new Map<string, Method>()
   readonly #services = new Set<string>()
 
-  constructor(context: CallContext, services: readonly (readonly Method[])[]) {
-    this.#context = context
+  constructor(options: GrpcServerOptions, services: readonly (readonly Method[])[]) {
+    this.#context = { ...options, deadlines: new Deadlines(), openStreams: new Set() }
     for (const method of services.flat()) {
       this.#methods.set(`/${method.service}/${method.name}`, method)
       this.#services.add(method.service)

@@ -47,7 +47,7 @@ export interface CallTrace {
 export interface Call {
   readonly method: MethodName
   /** Set by handlers that trace their calls. */
-  story: CallTrace | undefined
+  trace: CallTrace | undefined
   /**
    * A handler sets this synchronously if it keeps no view of the request after responding. The
    * buffer is then reused.

@@ -29,7 +29,7 @@ export class Status {
   readonly code: CodeNumber
   readonly message: string
   #trailers: HeaderFields | undefined
-  #headersAlone: HeaderFields | undefined
+  #trailersOnly: HeaderFields | undefined
 
   constructor(code: CodeNumber, message: string) {
     this.code = code
@@ -47,8 +47,8 @@ export class Status {
 
   /** The Trailers-Only response, for a call that has sent nothing. */
   trailersOnly(): HeaderFields {
-    this.#headersAlone ??= { ...RESPONSE_HEADERS, ...this.trailers() }
-    return this.#headersAlone
+    this.#trailersOnly ??= { ...RESPONSE_HEADERS, ...this.trailers() }
+    return this.#trailersOnly
   }
 }
 

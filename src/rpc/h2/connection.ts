@@ -43,7 +43,7 @@ const MAX_CLOSED_STREAMS = 128
  * The most recently closed streams. Frames may still be in flight for a stream that the server
  * reset; on any other closed stream they are an error (5.1).
  */
-export class ClosedStreams {
+class ClosedStreams {
   /** Stream IDs, negated if the server reset the stream. */
   readonly #ring = new Int32Array(MAX_CLOSED_STREAMS)
   #next = 0
@@ -71,7 +71,7 @@ const FLOOD_TOKENS_PER_DATA_FRAME = 2
  * A token bucket for frames that cause work without making progress: resets, settings, priorities,
  * empty DATA and window updates. It stops floods such as Rapid Reset (CVE-2023-44487).
  */
-export class FloodGuard {
+class FloodGuard {
   #tokens = FLOOD_BURST
   #lastMs = 0
 
@@ -106,8 +106,8 @@ export class Connection implements StreamConnection {
   readonly peer: SocketPeer
   readonly #socket: Socket
   readonly #options: TransportOptions
-  readonly #open: StreamHandler
-  readonly #whenOver: () => void
+  readonly #onStream: StreamHandler
+  readonly #onClosed: () => void
   readonly #out: WriteBuffer
   readonly #reader: FrameReader
   readonly #decoder = new HpackDecoder()
@@ -130,11 +130,11 @@ export class Connection implements StreamConnection {
     onStream: StreamHandler,
     onClosed: () => void,
   ) {
-    this.#whenOver = onClosed
+    this.#onClosed = onClosed
     this.#socket = socket
     this.peer = new SocketPeer(socket)
     this.#options = options
-    this.#open = onStream
+    this.#onStream = onStream
     this.#out = new WriteBuffer(socket, () => this.#flushAll())
     this.#reader = new FrameReader((frame) => this.#onFrame(frame))
     this.#keepalive = new Keepalive({
@@ -335,7 +335,7 @@ export class Connection implements StreamConnection {
     }
     this.#streams.set(id, stream)
     stream.requestEnded = end
-    stream.receiver = this.#open(stream)
+    stream.receiver = this.#onStream(stream)
     if (end) stream.onEndStream()
   }
 
@@ -466,7 +466,7 @@ export class Connection implements StreamConnection {
     const streams = this.#streams.values()
     this.#streams.clear()
     for (const stream of streams) stream.abort(reason)
-    this.#whenOver()
+    this.#onClosed()
   }
 }
 

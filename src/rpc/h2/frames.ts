@@ -180,17 +180,17 @@ const STREAM_FRAMES = new Set<number>([
  * strips padding and priority, and joins CONTINUATION frames. Throws `ConnectionError`.
  */
 export class FrameReader {
-  readonly #take: (frame: Frame) => void
+  readonly #onFrame: (frame: Frame) => void
   #rest: Buffer = EMPTY
   #prefaceReceived = false
   #settingsReceived = false
   /** A field block that continues in the next frame. */
-  #begun: Frame | undefined
+  #partialBlock: Frame | undefined
   #continuations = 0
   #failed = false
 
   constructor(onFrame: (frame: Frame) => void) {
-    this.#take = onFrame
+    this.#onFrame = onFrame
   }
 
   /** Keeps no view of the chunk. */
@@ -250,8 +250,8 @@ export class FrameReader {
     const result = this.#stripPadding({ type, flags, stream, payload, length })
     if (type === FrameType.continuation) this.#onContinuation(result)
     else if (type === FrameType.headers && (flags & Flag.endHeaders) === 0) {
-      this.#begun = { ...result, payload: Buffer.from(result.payload) }
-    } else this.#take(result)
+      this.#partialBlock = { ...result, payload: Buffer.from(result.payload) }
+    } else this.#onFrame(result)
   }
 
   /** Sections 3.4 and 4.3, and the rules of section 6 on stream IDs and lengths. */
@@ -260,8 +260,8 @@ export class FrameReader {
     if (!this.#settingsReceived && !isSettings)
       throw protocolError('the first frame must be SETTINGS')
     this.#settingsReceived = true
-    const continues = type === FrameType.continuation && this.#begun?.stream === stream
-    if (this.#begun !== undefined ? !continues : type === FrameType.continuation) {
+    const continues = type === FrameType.continuation && this.#partialBlock?.stream === stream
+    if (this.#partialBlock !== undefined ? !continues : type === FrameType.continuation) {
       throw protocolError('missing or unexpected CONTINUATION frame')
     }
     const misplaced = stream === 0 ? STREAM_FRAMES.has(type) : CONNECTION_FRAMES.has(type)
@@ -293,17 +293,17 @@ export class FrameReader {
 
   /** Section 6.10. */
   #onContinuation(next: Frame): void {
-    const partial = this.#begun as Frame
+    const partial = this.#partialBlock as Frame
     const payload = Buffer.concat([partial.payload, next.payload])
     this.#continuations++
     if (payload.length > MAX_BLOCK_BYTES || this.#continuations > MAX_CONTINUATIONS)
       throw new ConnectionError(ErrorCode.enhanceYourCalm, 'field block too large')
     const result = { ...partial, payload, flags: partial.flags | next.flags }
-    this.#begun = result
+    this.#partialBlock = result
     if ((next.flags & Flag.endHeaders) === 0) return
-    this.#begun = undefined
+    this.#partialBlock = undefined
     this.#continuations = 0
-    this.#take(result)
+    this.#onFrame(result)
   }
 }
 

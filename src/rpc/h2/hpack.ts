@@ -32,7 +32,7 @@ const STATIC_NAMES =
   'set-cookie strict-transport-security transfer-encoding user-agent vary via www-authenticate'
 
 /** Appendix A. Element 0 is index 1. */
-export const STATIC_TABLE: readonly Field[] = [
+const STATIC_TABLE: readonly Field[] = [
   ...STATIC_FIELDS,
   ...STATIC_NAMES.split(' ').map((name): Field => [name, '']),
 ]
@@ -58,7 +58,7 @@ const MAX_HUFFMAN_BITS = 30
 const HUFFMAN_TREE = buildHuffmanTree()
 
 /** Returns Latin-1 text. */
-export function decodeHuffman(bytes: Bytes): string {
+function decodeHuffman(bytes: Bytes): string {
   let text = ''
   let node = 0
   /** Valid padding is at most seven bits, all ones. */

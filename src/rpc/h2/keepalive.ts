@@ -16,19 +16,19 @@ const IDLE_PING_MS = 7_200_000
  * or data sent in between, are a violation.
  */
 export class PingGuard {
-  readonly #minPingMs: number
+  readonly #minIntervalMs: number
   #lastMs = Number.NEGATIVE_INFINITY
   #strikes = 0
   /** Set when headers or data are sent, which resets the strikes. */
   sent = false
 
   constructor(minIntervalMs: number) {
-    this.#minPingMs = minIntervalMs
+    this.#minIntervalMs = minIntervalMs
   }
 
   /** Records a ping. Returns true if it violates the policy. */
   onPing(nowMs: number, hasStreams: boolean): boolean {
-    const spacing = hasStreams ? this.#minPingMs : IDLE_PING_MS
+    const spacing = hasStreams ? this.#minIntervalMs : IDLE_PING_MS
     const early = nowMs - this.#lastMs < spacing
     this.#lastMs = nowMs
     if (this.sent) {

@@ -51,7 +51,7 @@ export class Http2Stream implements TransportStream {
   receiver: StreamReceiver | undefined
   /** The peer sent END_STREAM. */
   requestEnded = false
-  readonly #carrier: StreamConnection
+  readonly #connection: StreamConnection
   /** The bytes still expected according to `content-length`, if there is one. */
   #remainingLength: number | undefined
   #window: number
@@ -70,27 +70,27 @@ export class Http2Stream implements TransportStream {
   constructor(id: number, fields: HeaderFields, connection: StreamConnection, window: number) {
     this.id = id
     this.fields = fields
-    this.#carrier = connection
+    this.#connection = connection
     this.#window = window
     this.#remainingLength = contentLength(fields)
   }
 
   get peer(): Peer {
-    return this.#carrier.peer
+    return this.#connection.peer
   }
 
   sendHeaders(fields: HeaderFields): void {
     if (this.#ended) return
-    this.#carrier.onSent()
-    this.#carrier.writeHeaders(this.id, encodeHeaders(fields), false)
+    this.#connection.onSent()
+    this.#connection.writeHeaders(this.id, encodeHeaders(fields), false)
   }
 
   sendData(bytes: Bytes): boolean {
     if (this.#ended) return true
-    this.#carrier.onSent()
+    this.#connection.onSent()
     if (bytes.length > 0) this.#sendQueue.push(bytes)
     this.#writeQueued()
-    this.#needsDrain = this.#sendQueue.length > 0 || !this.#carrier.writable
+    this.#needsDrain = this.#sendQueue.length > 0 || !this.#connection.writable
     return !this.#needsDrain
   }
 
@@ -104,10 +104,13 @@ export class Http2Stream implements TransportStream {
   sendResponse(headers: HeaderFields, bytes: Bytes, trailers: HeaderFields): void {
     if (this.#ended) return
     const [head, tail] = [encodeHeaders(headers), encodeHeaders(trailers)]
-    if (bytes.length <= this.#window && this.#carrier.writeResponse(this.id, head, bytes, tail)) {
+    if (
+      bytes.length <= this.#window &&
+      this.#connection.writeResponse(this.id, head, bytes, tail)
+    ) {
       this.#ended = true
-      this.#carrier.onSent()
-      this.#carrier.onStreamEnded(this)
+      this.#connection.onSent()
+      this.#connection.onStreamEnded(this)
       return
     }
     this.sendHeaders(headers)
@@ -118,15 +121,15 @@ export class Http2Stream implements TransportStream {
   sendTrailersOnly(headers: HeaderFields): void {
     if (this.#ended) return
     this.#ended = true
-    this.#carrier.onSent()
-    this.#carrier.writeHeaders(this.id, encodeHeaders(headers), true)
-    this.#carrier.onStreamEnded(this)
+    this.#connection.onSent()
+    this.#connection.writeHeaders(this.id, encodeHeaders(headers), true)
+    this.#connection.onStreamEnded(this)
   }
 
   reset(code: ResetCode): void {
     this.#ended = true
     this.#dropUnsent()
-    this.#carrier.reset(this, CODES[code])
+    this.#connection.reset(this, CODES[code])
   }
 
   pause(): void {
@@ -173,7 +176,7 @@ export class Http2Stream implements TransportStream {
   /** Resumes sending after a window update or after the socket drained. */
   flush(): void {
     this.#writeQueued()
-    if (!this.#needsDrain || this.#sendQueue.length > 0 || !this.#carrier.writable) return
+    if (!this.#needsDrain || this.#sendQueue.length > 0 || !this.#connection.writable) return
     this.#needsDrain = false
     if (!this.#ended) this.receiver?.drained()
   }
@@ -193,7 +196,7 @@ export class Http2Stream implements TransportStream {
   #writeQueued(): void {
     while (this.#sendQueue.length > 0) {
       const first = this.#sendQueue[0] as Bytes
-      const sent = this.#carrier.writeData(this.id, first, this.#sentOfFirst, this.#window)
+      const sent = this.#connection.writeData(this.id, first, this.#sentOfFirst, this.#window)
       this.#window -= sent
       this.#sentOfFirst += sent
       if (sent === 0) return
@@ -202,9 +205,9 @@ export class Http2Stream implements TransportStream {
       this.#sentOfFirst = 0
     }
     if (this.#trailers === undefined) return
-    this.#carrier.writeHeaders(this.id, this.#trailers, true)
+    this.#connection.writeHeaders(this.id, this.#trailers, true)
     this.#trailers = undefined
-    this.#carrier.onStreamEnded(this)
+    this.#connection.onStreamEnded(this)
   }
 
   #deliver(bytes: Bytes): void {
@@ -223,7 +226,7 @@ export class Http2Stream implements TransportStream {
   #acknowledge(bytes: number): void {
     this.#unacknowledgedBytes += bytes
     if (this.requestEnded || this.#unacknowledgedBytes * 2 < STREAM_WINDOW) return
-    this.#carrier.writeWindowUpdate(this.id, this.#unacknowledgedBytes)
+    this.#connection.writeWindowUpdate(this.id, this.#unacknowledgedBytes)
     this.#received -= this.#unacknowledgedBytes
     this.#unacknowledgedBytes = 0
   }

@@ -9,14 +9,14 @@ import { Connection } from './connection.ts'
 
 export class Http2Transport implements Transport {
   readonly #options: TransportOptions
-  readonly #open: StreamHandler
+  readonly #onStream: StreamHandler
   readonly #connections = new Set<Connection>()
   #closing = false
   #onEmpty: (() => void) | undefined
 
   constructor(options: TransportOptions, onStream: StreamHandler) {
     this.#options = options
-    this.#open = onStream
+    this.#onStream = onStream
   }
 
   accept(socket: Socket): void {
@@ -24,7 +24,7 @@ export class Http2Transport implements Transport {
       socket.destroy()
       return
     }
-    const connection = new Connection(socket, this.#options, this.#open, () => {
+    const connection = new Connection(socket, this.#options, this.#onStream, () => {
       this.#connections.delete(connection)
       if (this.#connections.size === 0) this.#onEmpty?.()
     })

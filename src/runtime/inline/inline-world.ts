@@ -49,7 +49,7 @@ export interface InlineNodeOptions {
 }
 
 /** Thrown where a real node would exit its process. */
-export class NodeExited extends Error {
+class NodeExited extends Error {
   override readonly name = 'NodeExited'
 }
 
@@ -227,7 +227,7 @@ interface InlineShard {
   wakeAt: number | undefined
 }
 
-export class ManualClock implements Clock {
+class ManualClock implements Clock {
   #nowMs = 1
   #wallOffsetMs: number
 
@@ -255,7 +255,7 @@ export class ManualClock implements Clock {
 }
 
 /** Whether queued tasks run only when the test steps them, or automatically. */
-export type Drive = 'manual' | 'microtask'
+type Drive = 'manual' | 'microtask'
 
 const MAX_STEPS = 1_000_000
 

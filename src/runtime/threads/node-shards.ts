@@ -15,12 +15,13 @@ import type { ExternalCaller } from '../external.ts'
 import type { ActorEvent } from '../host.ts'
 import type { Shard } from '../shard.ts'
 import type { MeshChannel, ShardDeps, StoreHandle, WorkerTask } from './deps.ts'
-import { TRANSFER_BYTES,
+import {
   type ControlResponse,
   ControlServer,
   type LinkFrame,
   serveShard,
   type ToMain,
+  TRANSFER_BYTES,
 } from './protocol.ts'
 import { type ResourceLimits, ShardSupervisor, type WorkerModule } from './shard-supervisor.ts'
 import { Mesh, ShardRunner } from './thread-host.ts'

@@ -50,7 +50,7 @@ export const TRANSFER_BYTES = 16 * 1024
 /** The exit code of a worker after a fatal error, in case its `fatal` message is lost. */
 export const FATAL_EXIT = 70
 /** The exit code of an injected crash. */
-export const CRASH_EXIT = 71
+const CRASH_EXIT = 71
 
 /** Dispatches a shard's control requests by name. */
 export class ControlServer {
@@ -71,7 +71,7 @@ export class ControlServer {
   }
 }
 
-export interface ThrowRequest {
+interface ThrowRequest {
   readonly kind: string
   readonly key: string
 }

@@ -11,14 +11,14 @@ import { RestartWindow } from '../restart-window.ts'
 import type { WorkerTask } from './deps.ts'
 import { type ControlResponse, FATAL_EXIT, type ToMain, type ToWorker } from './protocol.ts'
 
-export type WorkerEnd =
+type WorkerEnd =
   | { readonly type: 'stopped' }
   | { readonly type: 'crashed'; readonly reason: string }
 
 type Pending = (response: ControlResponse) => void
 
 /** The main thread's handle on one worker thread, from its start to its exit. */
-export class WorkerHandle {
+class WorkerHandle {
   /** Resolves when the shard serves clients, or when the thread ends. */
   readonly ready: Promise<void>
   /** Resolves when the task has finished or the thread has exited. */
@@ -112,7 +112,7 @@ export interface ResourceLimits {
   readonly maxYoungGenerationSizeMb?: number
 }
 
-export interface ShardSupervisorOptions {
+interface ShardSupervisorOptions {
   readonly shard: number
   readonly module: WorkerModule
   readonly resourceLimits: ResourceLimits | undefined

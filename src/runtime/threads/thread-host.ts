@@ -14,7 +14,7 @@ import type { CloseServers, FrameCodec, ShardDeps, StoreHandle } from './deps.ts
 import type { ControlServer, LinkFrame } from './protocol.ts'
 import { SYSTEM_CLOCK, SYSTEM_RANDOM } from './system.ts'
 
-export interface ThreadHostOptions {
+interface ThreadHostOptions {
   readonly node: NodeName
   readonly shard: number
   readonly workers: number
@@ -37,7 +37,7 @@ export interface ThreadHostOptions {
  */
 const IDLE_THRESHOLD_MS = 0.1
 
-export class ThreadHost implements Host {
+class ThreadHost implements Host {
   readonly node: NodeName
   readonly shard: number
   readonly workers: number
@@ -185,7 +185,7 @@ export class Mesh {
   }
 }
 
-export type RunnerOptions = Pick<
+type RunnerOptions = Pick<
   ThreadHostOptions,
   'node' | 'shard' | 'workers' | 'peers' | 'sendFrames' | 'report' | 'fatal'
 >

@@ -8,13 +8,21 @@
 import type { MessagePort } from 'node:worker_threads'
 import { type Bytes, exactBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import type { ActorEvent } from '../host.ts'; 
+import type { ActorEvent } from '../host.ts'
 import type { ShardDeps, WorkerTask } from './deps.ts'
-import { TRANSFER_BYTES, ControlServer, FATAL_EXIT, type LinkFrame, serveCrash, serveShard, type ToMain, type ToWorker } from './protocol.ts'
+import {
+  ControlServer,
+  FATAL_EXIT,
+  type LinkFrame,
+  serveCrash,
+  serveShard,
+  type ToMain,
+  type ToWorker,
+  TRANSFER_BYTES,
+} from './protocol.ts'
 import { Mesh, ShardRunner } from './thread-host.ts'
 
-
-export type CreateDeps = (task: WorkerTask) => ShardDeps | Promise<ShardDeps>
+type CreateDeps = (task: WorkerTask) => ShardDeps | Promise<ShardDeps>
 
 /** Resolves after a graceful stop. */
 export async function runWorkerShard(task: WorkerTask, createDeps: CreateDeps): Promise<void> {

@@ -11,7 +11,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Bytes } from '../../base/bytes.ts'
 
-export interface LogDamage {
+interface LogDamage {
   readonly file: string
   /** The file offset of the corrupt record. */
   readonly offset: number

@@ -197,7 +197,7 @@ describe("a node's audit log", () => {
       audit = new AuditCluster()
       const { cluster } = audit
       await cluster.leader(20_000, SYSTEM)
-      const options = { node: N1, founders: cluster.names, timeoutMs: 8_000 }
+      const options = { node: N1, initialMembers: cluster.names, timeoutMs: 8_000 }
       const store = new RecordStore(cluster.node(N1).external(1), options)
       for (const id of ['a', 'b', 'c']) {
         const rows = [{ key: `iam/test/${id}`, value: bytes(id) }]

@@ -49,7 +49,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
   const denied = { message: 'etcdserver: permission denied' }
 
   it('rejects unauthenticated calls', async () => {
-    await assert.rejects(node.as().kv.get('shop/1'), { message: 'who is it?' })
+    await assert.rejects(node.as().kv.get('shop/1'), { message: 'missing bearer token' })
   })
 
   it('lets project members write its keys and org viewers read them', async () => {
@@ -194,7 +194,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
       ),
     )
     const claimed = { kind: 'key', orgId: 'stall', projectId: 'own' }
-    for (const place of [{ id: '', end: '' }, { id: 'nobodys' }]) {
+    for (const place of [{ id: '', end: '' }, { id: 'unowned' }]) {
       const about = authorizeRequestOf(user('bob'), 'chainfire:kv:read', { ...claimed, ...place })
       await assert.rejects(eve?.iam.explain(about) as Promise<unknown>, /iam:decision:ask/)
       await assert.rejects(eve?.iam.authorize(about) as Promise<unknown>, /iam:decision:ask/)

@@ -67,7 +67,12 @@ describe('the policy cache', () => {
     cluster.start(store)
     await cluster.world.advance(1_000)
     for (const node of [...cluster.names, store]) {
-      const options = { node, founders: cluster.names, timeoutMs: 8_000, maxStalenessMs: 5_000 }
+      const options = {
+        node,
+        initialMembers: cluster.names,
+        timeoutMs: 8_000,
+        maxStalenessMs: 5_000,
+      }
       caches.set(node, new PolicyCache(cluster.node(node).external(1), options))
     }
   })
@@ -152,7 +157,7 @@ describe('the policy cache', () => {
     )
     const group = new SystemGroupClient(cluster.node(second).external(1), {
       node: second,
-      founders: cluster.names,
+      initialMembers: cluster.names,
     })
     const ops = head.map(({ key, value }) => putOf(key, value as Bytes))
     const attempt = new Backoff(cluster.node(second).external(1), 5_000)

@@ -28,7 +28,7 @@ const create = (record: PolicyRecord): Operation => ({ type: 'create', record })
 async function start() {
   const cluster = new RegionCluster({ nodes: 1 })
   await cluster.leader(20_000, SYSTEM)
-  const options = { node: N1, founders: [N1], timeoutMs: 8000, maxStalenessMs: 5000 }
+  const options = { node: N1, initialMembers: [N1], timeoutMs: 8000, maxStalenessMs: 5000 }
   const open = () => new PolicyCache(cluster.node(N1).external(1), options)
   const cache = open()
   const change = (operations: readonly Operation[]): Promise<PolicyOutcome> =>

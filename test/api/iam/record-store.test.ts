@@ -30,7 +30,11 @@ describe('the IAM record store', () => {
   const cluster = new RegionCluster({ nodes: 3 })
   const nonMember = nodeName('s1')
   const storeAt = (node: NodeName, timeoutMs = 8_000): RecordStore =>
-    new RecordStore(cluster.node(node).external(1), { node, founders: cluster.names, timeoutMs })
+    new RecordStore(cluster.node(node).external(1), {
+      node,
+      initialMembers: cluster.names,
+      timeoutMs,
+    })
   const succeed = async <T>(call: Promise<Outcome<T>>): Promise<T> => {
     const outcome = await cluster.resolve(call)
     assert.ok(outcome.ok, outcome.ok ? '' : outcome.problem.text)

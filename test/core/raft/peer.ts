@@ -21,7 +21,7 @@ import {
   type SnapshotMeta,
 } from '../../../src/core/raft/types.ts'
 
-export interface Snapshot {
+interface Snapshot {
   readonly meta: SnapshotMeta
   readonly state: readonly string[]
 }
@@ -52,7 +52,7 @@ interface Batch {
   readonly after: RaftInput[]
 }
 
-export interface PeerOptions {
+interface PeerOptions {
   readonly config?: Partial<RaftConfig>
   readonly configuration?: Configuration
 }

@@ -65,7 +65,7 @@ export function describeConfiguration(configuration: Configuration): string {
   return parts.join('; ')
 }
 
-export function describeEntries(entries: readonly Entry[]): string {
+function describeEntries(entries: readonly Entry[]): string {
   if (entries.length === 0) return 'nothing'
   return entries
     .map(({ term, index, kind, data }) => {

@@ -257,8 +257,8 @@ def _(p):
     open_stream(p, 201)
     p.expect_reset(201, REFUSED, PROTOCOL)
     p.send(raw(RST, 0, 1, struct.pack('>I', 8)))
-    p.request(203, body=b'room')
-    p.expect_response(203, b'room')
+    p.request(203, body=b'next')
+    p.expect_response(203, b'next')
 
 
 @case('9113 5.4.1', 'GOAWAY names the last stream that was processed')

@@ -3,7 +3,6 @@
  * (TiKV's `StoreMeta`). It may be ahead of the disk.
  */
 
-import { descriptorKey } from '../rows/group-keys.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import { boundingRange, isNewerEpoch, overlaps } from '../../../core/flaredb/region/descriptor.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
@@ -15,6 +14,7 @@ import {
   type StoreOp,
 } from '../../../storage/store.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
+import { descriptorKey } from '../rows/group-keys.ts'
 import { readReplicaMeta } from '../rows/region.ts'
 import { type PeerMarker, peerMarkerOp, peerMarkerRange, readPeerMarker } from '../rows/store.ts'
 import type { StoreReport } from './protocol.ts'

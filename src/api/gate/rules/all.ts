@@ -4,7 +4,7 @@ import { HealthDefinition } from '../../../rpc/proto/grpc/health/v1/health.ts'
 import { ServerReflectionDefinition } from '../../../rpc/proto/grpc/reflection/v1/reflection.ts'
 import { CHAINFIRE_RULES } from './chainfire.ts'
 import { FLARE_RULES } from './flaredb.ts'
-import { AUDIT_RULES, IAM_RULES, TOKEN_RULES } from './iam.ts'
+import { IAM_RULES } from './iam.ts'
 import { type AnyRule, AUTHENTICATED, onSystem, rulesFor } from './rule.ts'
 
 /**
@@ -15,7 +15,7 @@ export const HTTP_SERVICE = 'http'
 
 const readServer = onSystem('chainfire:server:read')
 
-export const MONITORING_RULES: readonly (readonly [string, AnyRule])[] = [
+const MONITORING_RULES: readonly (readonly [string, AnyRule])[] = [
   [`${HTTP_SERVICE}/metrics`, readServer],
   [`${HTTP_SERVICE}/status`, readServer],
   [`${HTTP_SERVICE}/cluster`, readServer],
@@ -26,8 +26,6 @@ export const RULES: ReadonlyMap<string, AnyRule> = new Map([
   ...CHAINFIRE_RULES,
   ...FLARE_RULES,
   ...IAM_RULES,
-  ...TOKEN_RULES,
-  ...AUDIT_RULES,
   ...MONITORING_RULES,
   ...rulesFor(HealthDefinition, { check: AUTHENTICATED, watch: AUTHENTICATED }),
   ...rulesFor(ServerReflectionDefinition, { serverReflectionInfo: AUTHENTICATED }),

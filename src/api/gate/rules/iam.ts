@@ -40,7 +40,7 @@ export function accessForOperation({ does }: Operation): readonly RequiredAccess
   return [{ action: `iam:${kind}:${does.$case}`, resource: resourceOf(kind, resourceId) }]
 }
 
-export const IAM_RULES = [
+const POLICY_RULES = [
   ...rulesFor(IamAuthzDefinition, {
     authorize: AUTHENTICATED,
     batchAuthorize: AUTHENTICATED,
@@ -76,7 +76,7 @@ const onPrincipal =
   }
 
 /** A token request carries its credential in the message, so the handler authenticates it. */
-export const TOKEN_RULES = [
+const TOKEN_RULES = [
   ...rulesFor(IamTokenDefinition, {
     issueToken: ANONYMOUS,
     revokeToken: ANONYMOUS,
@@ -98,3 +98,5 @@ const readAudit = onSystem('iam:audit:read')
 export const AUDIT_RULES = [
   ...rulesFor(IamAuditDefinition, { listAudit: readAudit, listChains: readAudit }),
 ]
+
+export const IAM_RULES = [...POLICY_RULES, ...TOKEN_RULES, ...AUDIT_RULES]

@@ -103,7 +103,7 @@ export const toGateCall = (
   fields: fieldsOf(request),
   peer: new SocketPeer(request.socket),
   caller: undefined,
-  story: undefined,
+  trace: undefined,
   requestBytes,
 })
 

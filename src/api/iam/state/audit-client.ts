@@ -36,12 +36,12 @@ export class AuditClient {
   /** A flush is scheduled or in flight. */
   #flushing = false
 
-  constructor({ node, founders, external, buffer }: AuditClientOptions) {
+  constructor({ node, initialMembers, external, buffer }: AuditClientOptions) {
     this.node = node
     this.#external = external
     this.#buffer = new AuditBuffer(buffer)
     this.#asks = new LinkAwareCaller(external)
-    this.#group = new SystemGroupClient(external, { node, founders })
+    this.#group = new SystemGroupClient(external, { node, initialMembers })
   }
 
   /** The number of records that may not be durable yet. */

@@ -67,7 +67,7 @@ export class PolicyCache {
   readonly store: RecordStore
   readonly #external: ExternalCaller
   readonly #maxStalenessMs: number
-  #book = new PolicyStore()
+  #records = new PolicyStore()
   /** Filled during a full reload. Decisions use the old copy until this one is complete. */
   #loading: PolicyStore | undefined
 
@@ -81,14 +81,14 @@ export class PolicyCache {
         this.#loading = new PolicyStore()
       },
       onRevision: (revision) => {
-        this.#book = this.#loading ?? this.#book
+        this.#records = this.#loading ?? this.#records
         this.#loading = undefined
-        this.#book.advanceTo(revision)
+        this.#records.advanceTo(revision)
       },
       onRow: (key, value, revision) => {
         const name = parseRecordKey(key)
         if (name === undefined) return
-        const policy = this.#loading ?? this.#book
+        const policy = this.#loading ?? this.#records
         const record = value && decodeRecord(key, value)
         if (record === undefined) policy.remove(name.of, name.id, revision)
         else policy.put(record, revision)
@@ -97,13 +97,13 @@ export class PolicyCache {
   }
 
   get records(): PolicyStore {
-    return this.#book
+    return this.#records
   }
 
   /** Undefined if the policy is not loaded or too stale. */
   get snapshot(): Snapshot | undefined {
     this.poller.ensurePolling()
-    return this.ageMs <= this.#maxStalenessMs ? this.#book.snapshot : undefined
+    return this.ageMs <= this.#maxStalenessMs ? this.#records.snapshot : undefined
   }
 
   /** Time since the policy was last confirmed to be current; infinite before it is loaded. */
@@ -113,7 +113,7 @@ export class PolicyCache {
 
   /** Resolves which projects own a key or another resource that the cluster itself stores. */
   locate(resource: ResourceRef): Pick<AuthorizationRequest, 'resource' | 'subranges'> {
-    return this.#book.tenancy.locate(resource)
+    return this.#records.tenancy.locate(resource)
   }
 
   /** Returns the policy at `revision` or later. */
@@ -129,7 +129,7 @@ export class PolicyCache {
   newest(): Promise<Outcome<Snapshot>> {
     return new Promise((resolve) =>
       this.poller.refresh((isCurrent) =>
-        resolve(isCurrent ? success(this.#book.snapshot) : UNAVAILABLE),
+        resolve(isCurrent ? success(this.#records.snapshot) : UNAVAILABLE),
       ),
     )
   }
@@ -141,9 +141,9 @@ export class PolicyCache {
     nowMs: number,
   ): ChangeOutcome {
     return validateChange(
-      this.#book,
+      this.#records,
       operations,
-      by && { ...by, snapshot: this.#book.snapshot, nowMs },
+      by && { ...by, snapshot: this.#records.snapshot, nowMs },
     )
   }
 

@@ -23,7 +23,7 @@ import { LinkAwareCaller } from '../../link-aware-caller.ts'
 export interface SystemGroupOptions {
   readonly node: NodeName
   /** The nodes that are members of the group. */
-  readonly founders: readonly NodeName[]
+  readonly initialMembers: readonly NodeName[]
 }
 
 export interface View {
@@ -52,9 +52,9 @@ export class SystemGroupClient {
   readonly #members: readonly NodeName[]
   #memberIndex = 0
 
-  constructor(external: ExternalCaller, { node, founders }: SystemGroupOptions) {
+  constructor(external: ExternalCaller, { node, initialMembers }: SystemGroupOptions) {
     this.#asks = new LinkAwareCaller(external)
-    this.#members = founders.includes(node) ? [node] : founders
+    this.#members = initialMembers.includes(node) ? [node] : initialMembers
   }
 
   /** Reads all ranges from one linearizable snapshot. */

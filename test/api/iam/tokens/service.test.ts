@@ -274,7 +274,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     const tries: string[] = []
     for (let i = 0; i < 12; i++) tries.push(await login(wrong, '10.9.9.9'))
     assert.deepEqual(tries, [...new Array(10).fill('denied'), 'too-often', 'too-often'])
-    assert.match(world.events.at(-1)?.error ?? '', /^too many logins from your address/)
+    assert.match(world.events.at(-1)?.error ?? '', /^too many failed logins from your address/)
     // A valid key works from the same address, and other addresses are unaffected.
     assert.equal(await login(secret, '10.9.9.9'), 'done')
     assert.equal(await login(wrong, '10.9.9.8'), 'denied')
@@ -286,16 +286,16 @@ describe('tokens', { timeout: 600_000 }, () => {
   })
 
   it('security 27: are returned only after their audit record is durable', async () => {
-    const desk = first.serviceFor('10.0.0.1')
-    const { access } = unwrap(await desk.issueForClient(as(CI), 'kv:*'))
+    const service = first.serviceFor('10.0.0.1')
+    const { access } = unwrap(await service.issueForClient(as(CI), 'kv:*'))
     const { action, principal, source, details } = world.events.at(-1) as TokenEvent
     assert.deepEqual([action, principal, source], ['iam:token:issue', CI, '10.0.0.1'])
     assert.deepEqual(details, { token: access.id, scope: 'kv:*' })
     assert.ok(!JSON.stringify(world.events).includes(access.token))
-    assert.equal(reasonOf(await desk.refresh('none', '')), 'denied')
+    assert.equal(reasonOf(await service.refresh('none', '')), 'denied')
     assert.match(world.events.at(-1)?.error ?? '', /log in again/)
     world.audit.isFull = true
-    assert.equal(reasonOf(await desk.issueForClient(as(CI), '')), 'unavailable')
+    assert.equal(reasonOf(await service.issueForClient(as(CI), '')), 'unavailable')
     world.audit.isFull = false
   })
 

@@ -253,7 +253,9 @@ describe('GcScan', () => {
         }
         for (const row of remaining) {
           if (row.commitTs > safePoint) continue
-          const others = remaining.filter((item) => textOf(item.key) === textOf(row.key) && item !== row)
+          const others = remaining.filter(
+            (item) => textOf(item.key) === textOf(row.key) && item !== row,
+          )
           assert.ok(
             others.every(({ commitTs }) => commitTs > safePoint),
             'at most one version per key remains at or below the safe point',

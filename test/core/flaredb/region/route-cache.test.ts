@@ -107,7 +107,8 @@ test('keeps the newest descriptors without overlap for any order of updates', ()
  * Returns every descriptor that results from splitting a region at these keys, in creation order.
  */
 function splits(splitKeys: readonly number[]): RoutedRegion[] {
-  const text = (splitKey: number | undefined) => (splitKey === undefined ? '' : String(splitKey).padStart(3, '0'))
+  const text = (splitKey: number | undefined) =>
+    splitKey === undefined ? '' : String(splitKey).padStart(3, '0')
   let regions = [
     {
       id: 1,
@@ -119,7 +120,8 @@ function splits(splitKeys: readonly number[]): RoutedRegion[] {
   const history = [region(1, '', '', 1)]
   for (const [i, splitKey] of splitKeys.entries()) {
     const parent = regions.find(
-      ({ from, to }) => (from === undefined || from < splitKey) && (to === undefined || splitKey < to),
+      ({ from, to }) =>
+        (from === undefined || from < splitKey) && (to === undefined || splitKey < to),
     )
     if (parent === undefined) continue
     const version = parent.version + 1

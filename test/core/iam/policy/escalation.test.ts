@@ -1,6 +1,6 @@
 /**
  * Property: no sequence of calls widens a principal's effective rights, now or later. The attacker also calls as every
- * principal whose credentials it obtains. Rights are judged by `naive.ts`, which shares no code with the checks.
+ * principal whose credentials it obtains. Rights are judged by `reference.ts`, which shares no code with the checks.
  */
 
 import assert from 'node:assert/strict'
@@ -299,11 +299,11 @@ it('after any sequence of calls by a tenant, the system administrator can remove
       const tenants = records.filter(([level]) => level > 0)
       const { policy } = prepared([bound('eve', eve, 'ProjectAdmin', at)], tenants)
       Array.from(run(policy, steps))
-      const { records: book } = policy
-      const denies = book.all('binding').filter(({ effect }) => effect === 'deny')
+      const { records: store } = policy
+      const denies = store.all('binding').filter(({ effect }) => effect === 'deny')
       const removals = [
         ...denies.map(({ id }) => remove('binding', id)),
-        ...book.all('guardrail').map(({ id }) => remove('guardrail', id)),
+        ...store.all('guardrail').map(({ id }) => remove('guardrail', id)),
       ]
       for (const each of removals) assert.equal(policy.change(root, each), 'done', policy.error)
     }),
