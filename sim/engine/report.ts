@@ -10,7 +10,7 @@ export const EXIT = {
   harness: 6,
 } as const
 
-export type Verdict = keyof typeof EXIT
+type Verdict = keyof typeof EXIT
 
 /** Key in `Counts.totals`: merges during which a fault was injected. */
 export const MERGES_UNDER_FAULT = 'merges under a fault'

@@ -19,7 +19,7 @@ const SHUTDOWN_TIMEOUT_US = 10_000_000
 const EVENTS_PER_POLL = 64
 
 /** What the engine needs from a suite. */
-export interface SuiteHooks extends Pick<InjectorEvents, 'operate'> {
+interface SuiteHooks extends Pick<InjectorEvents, 'operate'> {
   /** A node's process or one of its shards has exited. */
   onExit(node: string, shard: number | undefined): void
   /** Returns the node of each client call that is in flight. */

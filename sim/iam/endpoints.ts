@@ -17,7 +17,7 @@ import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
 import { installDeterministicCrypto } from './web-crypto.ts'
 
-export const AUDIT_BUFFER: AuditBufferOptions = {
+const AUDIT_BUFFER: AuditBufferOptions = {
   allowsEvery: 3,
   whenFull: 'drop-allows',
   capacity: 60,

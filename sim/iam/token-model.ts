@@ -49,7 +49,7 @@ export class Validity {
   }
 }
 
-export interface RefreshAttempt {
+interface RefreshAttempt {
   readonly generation: number
   readonly token: string
   readonly requestedUs: number

@@ -52,7 +52,7 @@ describe("a node that is behind its peers' compacted logs", () => {
     await cluster.kill(lagging)
     const child = await cluster.startNode(lagging)
     await cluster.caughtUp()
-    assert.doesNotMatch(child.output, /snapshot took/)
+    assert.doesNotMatch(child.output, /installed a snapshot/)
     await load.verifyAt(cluster.node(lagging).endpoint)
   })
 })

@@ -24,7 +24,7 @@ const CLIENTS = 6
 /** A small window, so that short runs extend it often. */
 const ORACLE = { windowMs: 400 }
 
-export interface OracleReport {
+interface OracleReport {
   readonly violations: readonly Violation[]
   readonly completed: number
   readonly faults: number

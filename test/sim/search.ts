@@ -20,7 +20,7 @@ export interface RegisterCall {
       }
 }
 
-export type Verdict = 'linearizable' | 'not linearizable' | 'unknown'
+type Verdict = 'linearizable' | 'not linearizable' | 'unknown'
 
 type State = string | undefined
 

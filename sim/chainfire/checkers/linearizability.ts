@@ -221,7 +221,7 @@ function samePair(a: KeyValue, b: KeyValue): boolean {
   )
 }
 
-export function sameEvents(a: readonly Event[], b: readonly Event[]): boolean {
+function sameEvents(a: readonly Event[], b: readonly Event[]): boolean {
   return a.length === b.length && a.every((event, i) => sameEvent(event, b[i] as Event))
 }
 

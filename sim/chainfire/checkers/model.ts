@@ -19,7 +19,7 @@ import type {
 } from '../../../src/core/chainfire/kv/types.ts'
 import { inRange, keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 
-export interface Effect {
+interface Effect {
   readonly events: readonly Event[]
   readonly result: CommandResult
 }

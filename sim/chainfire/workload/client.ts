@@ -298,7 +298,7 @@ function asWrite(outcome: Outcome<TxnResponse>): Outcome<CommandResult> {
 }
 
 /** Operation weights. Each seed disables a random subset of the operations. */
-export const OPERATIONS = {
+const OPERATIONS = {
   put: 30,
   get: 18,
   'get-serializable': 6,
@@ -317,9 +317,9 @@ export const OPERATIONS = {
   'get-together': 5,
 } as const
 
-export type Operation = keyof typeof OPERATIONS
+type Operation = keyof typeof OPERATIONS
 
-export interface Mix {
+interface Mix {
   pick(random: RandomStream): Operation
 }
 

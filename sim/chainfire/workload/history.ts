@@ -14,7 +14,7 @@ import type {
   RangeResponse,
 } from '../../../src/core/chainfire/kv/types.ts'
 
-export interface BaseCall {
+interface BaseCall {
   readonly client: string
   readonly node: string
   readonly invokeUs: number
@@ -34,13 +34,13 @@ export interface RangeCall extends BaseCall {
   outcome: Outcome<RangeResponse> | undefined
 }
 
-export interface KeepAliveCall extends BaseCall {
+interface KeepAliveCall extends BaseCall {
   readonly type: 'keep-alive'
   readonly id: bigint
   outcome: Outcome<{ readonly ttl: number }> | undefined
 }
 
-export interface TimeToLiveCall extends BaseCall {
+interface TimeToLiveCall extends BaseCall {
   readonly type: 'time-to-live'
   readonly id: bigint
   outcome: Outcome<LeaseTimeToLive> | undefined

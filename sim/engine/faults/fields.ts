@@ -10,14 +10,14 @@ const DURATION = /^(-?\d+(?:\.\d+)?)(us|ms|s|m)$/
 const SCALE: Readonly<Record<string, number>> = { us: 1, ms: 1000, s: 1_000_000, m: 60_000_000 }
 
 /** Parses a duration such as `250ms` into microseconds. Returns undefined if it is invalid. */
-export function readDuration(value: unknown): number | undefined {
+function readDuration(value: unknown): number | undefined {
   const match = typeof value === 'string' ? DURATION.exec(value) : null
   if (match === null) return undefined
   return Math.round(Number(match[1]) * (SCALE[match[2] as string] as number))
 }
 
 /** Parses a range such as `20ms..200ms`. A single duration sets both bounds. */
-export function readDurations(value: unknown): readonly [number, number] | undefined {
+function readDurations(value: unknown): readonly [number, number] | undefined {
   const [low, high] = String(value).split('..')
   const from = readDuration(low)
   const to = high === undefined ? from : readDuration(high)
@@ -25,19 +25,19 @@ export function readDurations(value: unknown): readonly [number, number] | undef
 }
 
 /** Parses a percentage such as `0.5%` into parts per million. */
-export function readPercentage(value: unknown): number | undefined {
+function readPercentage(value: unknown): number | undefined {
   const match = /^(\d+(?:\.\d+)?)%$/.exec(String(value))
   return match === null || Number(match[1]) > 100
     ? undefined
     : Math.round(Number(match[1]) * 10_000)
 }
 
-export function readPpm(value: unknown): number | undefined {
+function readPpm(value: unknown): number | undefined {
   const match = /^(-?\d+)ppm$/.exec(String(value))
   return match === null ? undefined : Number(match[1])
 }
 
-export function readBytes(value: unknown): number | undefined {
+function readBytes(value: unknown): number | undefined {
   const match = /^(\d+)(B|KiB|MiB|GiB)$/.exec(String(value))
   if (match === null) return undefined
   const power = ['B', 'KiB', 'MiB', 'GiB'].indexOf(match[2] as string)

@@ -13,10 +13,10 @@ import type { World } from '../world/world.ts'
 import { MisconfiguredProcess, runsBeside } from './misconfigured.ts'
 import type { Fault, MarkTrigger, PersistPoint, Schedule, Step } from './schedule.ts'
 
-export type DiskFault = Extract<Fault, { readonly kind: 'slow-disk' | 'stall-disk' | 'full-disk' }>
+type DiskFault = Extract<Fault, { readonly kind: 'slow-disk' | 'stall-disk' | 'full-disk' }>
 
 /** Starts the fault and returns a function that ends it. */
-export function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
+function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
   switch (fault.kind) {
     case 'slow-disk':
       disk.syncUs = fault.syncUs
@@ -35,7 +35,7 @@ export function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
 }
 
 /** Resolves the target of a step, a node name or a role such as `leader`, to nodes. */
-export class Targets {
+class Targets {
   readonly #world: World
   readonly #random: RandomStream
   /** The node whose coverage mark triggered the current step. Schedules call it `there`. */

@@ -89,7 +89,7 @@ export interface MarkTrigger {
 }
 
 /** A node name or a role such as `leader`. Roles are resolved when the step fires. */
-export type Target = string
+type Target = string
 
 export interface Step {
   /** Relative to the start of the run, or to the trigger if `on` is set. */

@@ -10,7 +10,7 @@ import type { Scheduler } from './scheduler.ts'
 const EPOCH_MS = 1_793_491_200_000
 const MILLION = 1_000_000
 
-export interface ClockFault {
+interface ClockFault {
   /** How much too fast the monotonic clock runs, in parts per million. */
   readonly driftPpm: number
   /** How far the wall clock is ahead. */

@@ -30,7 +30,7 @@ const LOG_ROW_TYPES: ReadonlySet<string | undefined> = new Set(['h', 'c', 'l'])
  * Whether a key belongs to the log (hard state, log base, entries, batch ring) rather than to the
  * data. See storage/keyspace.ts.
  */
-export function isLogKey(key: Bytes): boolean {
+function isLogKey(key: Bytes): boolean {
   return key[0] === RING_ROWS || LOG_ROW_TYPES.has(groupSection(key))
 }
 

@@ -14,7 +14,7 @@ import { hashBytes } from './hash.ts'
 import type { Randomness, RandomStream } from './random.ts'
 import type { Scheduler } from './scheduler.ts'
 
-export interface InFlightFrame {
+interface InFlightFrame {
   readonly lane: LinkLane
   readonly frame: Bytes
   /** Identifies the connection that the frame was sent on. */
@@ -23,7 +23,7 @@ export interface InFlightFrame {
 }
 
 /** One direction of a link, with a FIFO queue of in-flight frames per lane. */
-export class Direction {
+class Direction {
   blocked = false
   /** Virtual time at which this direction was last blocked, unblocked, paused or resumed. */
   silentSinceUs = 0
@@ -64,7 +64,7 @@ const IDLE_TIMEOUT_US = 3_000_000
 const QUEUE_BYTES = { raft: 256 * 1024, bulk: 4 * 1024 * 1024 } as const
 
 /** A running process that is attached to the network. */
-export interface Attachment {
+interface Attachment {
   readonly identity: Omit<PeerIdentity, 'greeting'>
   readonly events: LinkEvents
   /**
@@ -98,7 +98,7 @@ interface Link {
   readonly dropped: [number, number]
 }
 
-export interface NetworkConditions {
+interface NetworkConditions {
   /**
    * Share of Raft-lane frames that are dropped, in parts per million. Zero unless the run is
    * adversarial.

@@ -31,7 +31,7 @@ import type { Scheduler } from './scheduler.ts'
 import { type ProcessServices, ShardHost } from './shard-host.ts'
 
 /** The identity files of a simulated data directory. A real node keeps them next to its store. */
-export interface IdentityFiles {
+interface IdentityFiles {
   readonly incarnation: string
   cluster: ClusterIdentity | undefined
   readonly starts: string[]
@@ -42,7 +42,7 @@ export function emptyFiles(incarnation: string): IdentityFiles {
   return { incarnation, cluster: undefined, starts: [], lastStarts: [] }
 }
 
-export interface ProcessSetup extends Pick<AdmissionOptions, 'rejoin'> {
+interface ProcessSetup extends Pick<AdmissionOptions, 'rejoin'> {
   readonly name: string
   /** Identifies this process start. Unique within the run. */
   readonly start: string
@@ -75,7 +75,7 @@ export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerA
   return admission
 }
 
-export interface NodeSetup {
+interface NodeSetup {
   readonly name: NodeName
   readonly config: ClusterConfig
   readonly workers: number
@@ -90,7 +90,7 @@ export interface NodeSetup {
   readonly events: NodeEvents
 }
 
-export interface NodeEvents {
+interface NodeEvents {
   mark(name: string): void
   actor(event: ActorEvent): void
   /** Called after each turn of a shard. */

@@ -12,7 +12,7 @@ import { hashText, RollingHash } from './hash.ts'
 import type { RandomStream } from './random.ts'
 
 /** Describes an event in the trace. */
-export interface EventLabel {
+interface EventLabel {
   readonly node: string
   readonly kind: string
   /** A hash of the event's payload. */

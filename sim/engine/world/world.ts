@@ -45,7 +45,7 @@ const SMALL_LIMITS: Partial<GroupLimits> = {
   watchProgressMs: 5000,
 }
 
-export interface WorldEvents {
+interface WorldEvents {
   /** A node's process or one of its shards has exited. */
   onExit(node: string, shard: number | undefined): void
   /** A node reached a coverage mark. */

@@ -17,7 +17,7 @@ const EVENTUAL = 0x65
 /** Allowance for the time between accepting a row and its becoming durable. */
 const SLACK_MS = 100
 
-export interface DurableRow {
+interface DurableRow {
   readonly timestamp: HybridTimestamp
   readonly version: bigint
   /** Undefined for a deletion. */

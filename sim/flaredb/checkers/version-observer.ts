@@ -16,7 +16,7 @@ const VERSIONS = 0x77
 const ROW_TYPE_OFFSET = 5
 
 /** A committed put or delete. */
-export interface CommittedVersion {
+interface CommittedVersion {
   readonly commit: bigint
   /** Undefined for a deletion. */
   readonly value: string | undefined

@@ -99,7 +99,7 @@ export const toObservedRow = ({ key, value, version }: FoundRow): ObservedRow =>
 })
 
 /** Operation weights. Each seed disables a random subset of the operations. */
-export const FLARE_OPERATIONS = {
+const FLARE_OPERATIONS = {
   put: 16,
   get: 12,
   'compare-and-set': 8,
@@ -114,9 +114,9 @@ export const FLARE_OPERATIONS = {
   stale: 3,
 } as const
 
-export type FlareOperation = keyof typeof FLARE_OPERATIONS
+type FlareOperation = keyof typeof FLARE_OPERATIONS
 
-export interface FlareMix {
+interface FlareMix {
   pick(random: RandomStream): FlareOperation
   /** Returns the delay of a client's next request. */
   delayMs(random: RandomStream): number

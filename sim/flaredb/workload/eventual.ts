@@ -12,16 +12,11 @@ import { checkConverged, checkEventualCalls, divergentRegions } from '../checker
 import { toObservedRow } from './client-context.ts'
 import type { EventualCall, EventualReadCall, EventualWriteCall } from './history.ts'
 
-/**
- * A client of an eventual namespace. It sends each batch or read through a random node. A call that
- * times out stays indeterminate in the history.
- */
-
-export const EVENTUAL_NAMESPACE = 'loose'
+const EVENTUAL_NAMESPACE = 'loose'
 const CALL_TIMEOUT_US = 9_000_000
 const MAX_BATCH_OPS = 8
 
-export interface EventualContext {
+interface EventualContext {
   readonly scheduler: Scheduler
   readonly calls: EventualCall[]
   readonly keys: readonly string[]
@@ -30,7 +25,11 @@ export interface EventualContext {
   takeOperation(): boolean
 }
 
-export class EventualClient {
+/**
+ * A client of an eventual namespace. It sends each batch or read through a random node. A call that
+ * times out stays indeterminate in the history.
+ */
+class EventualClient {
   readonly #context: EventualContext
   readonly #random: RandomStream
   readonly #name: string
@@ -50,14 +49,14 @@ export class EventualClient {
   }
 
   #next(): void {
-    const calls = this.#context.connect()
-    if (calls === undefined) this.#scheduleNext(200_000)
+    const router = this.#context.connect()
+    if (router === undefined) this.#scheduleNext(200_000)
     else if (!this.#context.takeOperation()) this.finished = true
-    else if (this.#random.below(4) === 0) this.#read(calls)
-    else this.#write(calls)
+    else if (this.#random.below(4) === 0) this.#read(router)
+    else this.#write(router)
   }
 
-  #write(calls: FlareRouter): void {
+  #write(router: FlareRouter): void {
     const count = this.#random.below(3) === 0 ? this.#random.between(2, MAX_BATCH_OPS) : 1
     const keys = [
       ...new Set(Array.from({ length: count }, () => this.#random.pick(this.#context.keys))),
@@ -81,7 +80,7 @@ export class EventualClient {
       after: after === undefined ? undefined : timestamp(after),
       checkExisting: false,
     }
-    calls.rawBatch(EVENTUAL_NAMESPACE, batch, (result) => {
+    router.rawBatch(EVENTUAL_NAMESPACE, batch, (result) => {
       if (this.#call !== call) return
       for (const part of result.ok ? result.value : []) {
         if (part.outcome.type !== 'written') continue
@@ -93,11 +92,11 @@ export class EventualClient {
     })
   }
 
-  #read(calls: FlareRouter): void {
+  #read(router: FlareRouter): void {
     const keys = this.#random.subset(this.#context.keys)
     const call: EventualReadCall = { type: 'read', rows: undefined, ...this.#newCall() }
     this.#begin(call)
-    calls.rawGet(EVENTUAL_NAMESPACE, keys.map(bytesOf), (result) => {
+    router.rawGet(EVENTUAL_NAMESPACE, keys.map(bytesOf), (result) => {
       if (this.#call !== call) return
       if (result.ok) {
         call.rows = result.value.map(toObservedRow)

@@ -22,17 +22,11 @@ import { checkModeChanges } from '../checkers/mode-change.ts'
 import { toObservedRow } from './client-context.ts'
 import type { ModeChangeCall, ModeChangeRead, ModeChangeWrite } from './history.ts'
 
-/**
- * A client of a namespace that changes its mode. It uses the API of the mode that it last observed,
- * and switches on a `namespace-mode` error. A call that times out stays indeterminate in the
- * history.
- */
-
-export const MODE_CHANGE_NAMESPACE = 'turning'
+const MODE_CHANGE_NAMESPACE = 'turning'
 const CALL_TIMEOUT_US = 9_000_000
 const CALL_MS = 5000
 
-export interface ModeChangeContext {
+interface ModeChangeContext {
   readonly scheduler: Scheduler
   readonly calls: ModeChangeCall[]
   readonly keys: readonly string[]
@@ -46,7 +40,12 @@ interface TraceFields {
   readonly asked: number
 }
 
-export class ModeChangeClient {
+/**
+ * A client of a namespace that changes its mode. It uses the API of the mode that it last observed,
+ * and switches on a `namespace-mode` error. A call that times out stays indeterminate in the
+ * history.
+ */
+class ModeChangeClient {
   readonly #context: ModeChangeContext
   readonly #random: RandomStream
   readonly #name: string
@@ -67,14 +66,14 @@ export class ModeChangeClient {
   }
 
   #next(): void {
-    const calls = this.#context.connect()
-    if (calls === undefined) this.#scheduleNext(200_000)
+    const router = this.#context.connect()
+    if (router === undefined) this.#scheduleNext(200_000)
     else if (!this.#context.takeOperation()) this.finished = true
-    else if (this.#random.below(3) === 0) this.#read(calls)
-    else this.#write(calls)
+    else if (this.#random.below(3) === 0) this.#read(router)
+    else this.#write(router)
   }
 
-  #write(calls: FlareRouter): void {
+  #write(router: FlareRouter): void {
     const key = this.#random.pick(this.#context.keys)
     const mode = this.#mode
     const value = this.#random.below(5) === 0 ? undefined : `${this.#name}.${++this.#sequence}`
@@ -96,11 +95,11 @@ export class ModeChangeClient {
       ttlMs: 0,
     }
     const trace = new RequestTrace()
-    const router = calls.within(CALL_MS, trace)
-    if (mode === 'strong') this.#writeStrong(router, call, op)
+    const timed = router.within(CALL_MS, trace)
+    if (mode === 'strong') this.#writeStrong(timed, call, op)
     else {
       const batch = { ops: [op], after: undefined, checkExisting: false }
-      router.rawBatch(MODE_CHANGE_NAMESPACE, batch, (result) => {
+      timed.rawBatch(MODE_CHANGE_NAMESPACE, batch, (result) => {
         const outcome = result.ok ? result.value[0]?.outcome : undefined
         if (outcome?.type === 'written') {
           const { asked } = trace.fields() as TraceFields
@@ -111,7 +110,7 @@ export class ModeChangeClient {
   }
 
   #writeStrong(
-    calls: FlareRouter,
+    router: FlareRouter,
     call: ModeChangeWrite,
     op: {
       readonly key: Uint8Array
@@ -121,7 +120,7 @@ export class ModeChangeClient {
     },
   ): void {
     const expect = call.expect === undefined ? undefined : timestamp(call.expect)
-    calls.write(MODE_CHANGE_NAMESPACE, { ...op, expect }, undefined, (result) => {
+    router.write(MODE_CHANGE_NAMESPACE, { ...op, expect }, undefined, (result) => {
       if (!result.ok) this.#onFailed(call, result.problem)
       else if (result.value.type === 'written') this.#onWritten(call, result.value.version, false)
       else {
@@ -131,11 +130,11 @@ export class ModeChangeClient {
     })
   }
 
-  #read(calls: FlareRouter): void {
+  #read(router: FlareRouter): void {
     const key = this.#random.pick(this.#context.keys)
     const call: ModeChangeRead = { type: 'read', row: undefined, ...this.#newCall(key, this.#mode) }
     this.#begin(call)
-    const onWritten = (result: Outcome<readonly FoundRow[]>): void => {
+    const onResult = (result: Outcome<readonly FoundRow[]>): void => {
       if (this.#call !== call) return
       if (!result.ok) {
         this.#onError(result.problem)
@@ -148,10 +147,10 @@ export class ModeChangeClient {
       }
       this.#end(call)
     }
-    const router = calls.within(CALL_MS)
+    const timed = router.within(CALL_MS)
     if (call.mode === 'strong')
-      router.get(MODE_CHANGE_NAMESPACE, [bytesOf(key)], undefined, onWritten)
-    else router.rawGet(MODE_CHANGE_NAMESPACE, [bytesOf(key)], onWritten)
+      timed.get(MODE_CHANGE_NAMESPACE, [bytesOf(key)], undefined, onResult)
+    else timed.rawGet(MODE_CHANGE_NAMESPACE, [bytesOf(key)], onResult)
   }
 
   #onWritten(call: ModeChangeWrite, version: bigint, twice: boolean): void {

@@ -27,45 +27,6 @@ import type {
   TransferOutcome,
 } from './types.ts'
 
-/**
- * Starts a leadership transfer (3.10). The leader rejects proposals, brings the transferee up to
- * date and makes it campaign. It aborts after an election timeout, or when the transferee goes
- * down.
- */
-export function transferTo(core: RaftCore, to: PeerId): TransferOutcome {
-  const { leadership, leader } = core
-  if (!leadership) return { ok: false, reason: 'not-leader', leader }
-  if (to === core.self) return { ok: false, reason: 'already-leader', leader }
-  if (!core.configuration.voters.includes(to)) return { ok: false, reason: 'not-a-voter', leader }
-  if (core.down.has(to)) return { ok: false, reason: 'unreachable', leader }
-  if (isBehind(core, leadership, to)) return { ok: false, reason: 'behind', leader }
-  leadership.transferee = to
-  core.electionElapsed = 0
-  maybeSendTimeoutNow(core, leadership)
-  return { ok: true }
-}
-
-/**
- * Writes pause while the transferee catches up, so it must be replicating and close to the end of
- * the log.
- */
-function isBehind(core: RaftCore, { progress }: Leadership, to: PeerId): boolean {
-  const successor = progress.get(to)
-  return successor?.state !== 'replicate' || core.isFarBehind(successor.match)
-}
-
-/**
- * Sends TimeoutNow if the transferee is up to date. It is repeated on each accepted append, in case
- * it was lost.
- */
-function maybeSendTimeoutNow(core: RaftCore, leadership: Leadership): void {
-  const { transferee } = leadership
-  if (transferee === undefined) return
-  if (leadership.progress.get(transferee)?.match === core.log.lastIndex) {
-    core.send(transferee, { kind: 'timeout-now' })
-  }
-}
-
 export function becomeLeader(core: RaftCore): void {
   assert(core.role === 'candidate', 'only a candidate becomes leader')
   rejectReads(core)
@@ -290,4 +251,43 @@ function promotesLaggingLearner(
     if (type !== 'add-voter' || !core.configuration.learners.includes(peer)) return false
     return core.isFarBehind(leadership.progress.get(peer)?.match ?? 0)
   })
+}
+
+/**
+ * Starts a leadership transfer (3.10). The leader rejects proposals, brings the transferee up to
+ * date and makes it campaign. It aborts after an election timeout, or when the transferee goes
+ * down.
+ */
+export function transferTo(core: RaftCore, to: PeerId): TransferOutcome {
+  const { leadership, leader } = core
+  if (!leadership) return { ok: false, reason: 'not-leader', leader }
+  if (to === core.self) return { ok: false, reason: 'already-leader', leader }
+  if (!core.configuration.voters.includes(to)) return { ok: false, reason: 'not-a-voter', leader }
+  if (core.down.has(to)) return { ok: false, reason: 'unreachable', leader }
+  if (isBehind(core, leadership, to)) return { ok: false, reason: 'behind', leader }
+  leadership.transferee = to
+  core.electionElapsed = 0
+  maybeSendTimeoutNow(core, leadership)
+  return { ok: true }
+}
+
+/**
+ * Writes pause while the transferee catches up, so it must be replicating and close to the end of
+ * the log.
+ */
+function isBehind(core: RaftCore, { progress }: Leadership, to: PeerId): boolean {
+  const successor = progress.get(to)
+  return successor?.state !== 'replicate' || core.isFarBehind(successor.match)
+}
+
+/**
+ * Sends TimeoutNow if the transferee is up to date. It is repeated on each accepted append, in case
+ * it was lost.
+ */
+function maybeSendTimeoutNow(core: RaftCore, leadership: Leadership): void {
+  const { transferee } = leadership
+  if (transferee === undefined) return
+  if (leadership.progress.get(transferee)?.match === core.log.lastIndex) {
+    core.send(transferee, { kind: 'timeout-now' })
+  }
 }

@@ -54,8 +54,10 @@ export class Compactor {
     },
   }
 
-  get hasWaiters(): boolean {
-    return this.#waiters.length > 0
+  /** A pin can delay a physical compaction, and only a tick notices that it was released. */
+  get needsTicks(): boolean {
+    const { kv } = this.#replica
+    return this.#waiters.length > 0 || kv.finishedCompactRevision < kv.compactRevision
   }
 
   /** Compacts half of the history once it is twice the limit. A duplicate proposal is harmless. */

@@ -194,13 +194,14 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   onTick(): void {
     this.#writes.expire()
     this.#compactor.expire()
+    this.#compactor.schedule()
     if (++this.#ticks % HOUSEKEEPING_TICKS !== 0) return
     this.#membership.promoteRejoinedMembers()
     this.#compactor.enforceRetention()
   }
 
   get needsTicks(): boolean {
-    return this.#writes.hasWaiters || this.#compactor.hasWaiters
+    return this.#writes.hasWaiters || this.#compactor.needsTicks
   }
 
   // Snapshots

@@ -20,6 +20,7 @@ export class Heartbeat {
   #due = true
   #sentMs = 0
   #sentBytes = 0
+  #sentAppliedIndex = 0
   #sentOldestLock: Timestamp | undefined = NO_TS
   #sentLagMs = 0
   #leaderSeenMs: number
@@ -44,7 +45,8 @@ export class Heartbeat {
     this.#checkLeader()
     const { splitUnregistered, mergeUnregistered } = this.#replica
     if (splitUnregistered || mergeUnregistered) return
-    if (this.#due || this.#sizeChanged || this.#hasLoad || this.#locksCleared || this.#lagChanged) {
+    const locksChanged = this.#locksMayHaveChanged || this.#locksCleared
+    if (this.#due || this.#sizeChanged || this.#hasLoad || locksChanged || this.#lagChanged) {
       this.#send()
     }
   }
@@ -68,10 +70,18 @@ export class Heartbeat {
 
   get #hasLoad(): boolean {
     const { reads, writes } = this.#replica.load
-    // The last report may have counted a prewrite whose lock was not applied yet.
+    return reads + writes > 0 && this.#intervalElapsed
+  }
+
+  /**
+   * The driver relies on the last report until it gets another, so any entry that may have changed
+   * the oldest lock must lead to one. Load is no substitute: a prewrite is counted before its lock is
+   * applied, and the lock resolver's commands are not counted at all.
+   */
+  get #locksMayHaveChanged(): boolean {
     const { isLeader, state } = this.#replica
-    const unreportedLock = isLeader && this.#sentOldestLock === undefined && state.locks.size > 0
-    return (reads + writes > 0 || unreportedLock) && this.#intervalElapsed
+    const applied = state.appliedIndex !== this.#sentAppliedIndex
+    return isLeader && applied && state.locks.size > 0 && this.#intervalElapsed
   }
 
   /** The last report holds back the safe point, and an idle region would never send another. */
@@ -102,6 +112,7 @@ export class Heartbeat {
     this.#due = false
     this.#sentMs = context.nowMs
     this.#sentBytes = size.bytes
+    this.#sentAppliedIndex = this.#replica.state.appliedIndex
     this.#sentOldestLock = this.#oldestLock
     this.#sentLagMs = this.#lagMs
     context.send(store, {

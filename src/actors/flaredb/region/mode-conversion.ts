@@ -170,7 +170,8 @@ export class RowCleaner {
     const [range] = ranges
     if (range !== undefined) {
       context.scan(range, DEFAULT_PAGE_LIMIT, ({ rows, more }) => {
-        if (run !== this.#run) return
+        // A snapshot may bring live rows of the other mode. The cleaner restarts after it.
+        if (run !== this.#run || !this.#replica.intact) return
         context.writeLazily(rows.map(([key]) => ({ type: 'delete', key })))
         this.#deleteRanges(more ? ranges : ranges.slice(1), run)
       })

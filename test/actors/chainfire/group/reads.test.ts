@@ -65,3 +65,19 @@ test('K16 a physical compaction completes once the superseded rows are deleted',
   assert.equal(kv.finishedCompactRevision, revision)
   unwrap(await cluster.resolve(router.waitForCompaction(revision)))
 })
+
+test('a physical compaction that a snapshot delayed resumes without further writes', async () => {
+  const cluster = new InlineCluster({ nodes: 1 })
+  const leader = await cluster.leader()
+  const router = cluster.router(leader)
+  for (let i = 0; i < 5; i++) unwrap(await cluster.resolve(router.write(put('a', `${i}`))))
+  const { kv } = cluster.group(leader)
+  const { revision } = kv
+  const pin = kv.pin(kv.compactRevision)
+  unwrap(await cluster.resolve(router.write({ op: 'compact', revision })))
+  await cluster.world.advance(10_000)
+  assert.ok(kv.finishedCompactRevision < revision, 'the pin delays the physical compaction')
+  pin.release()
+  await cluster.world.advance(1000)
+  assert.equal(kv.finishedCompactRevision, revision)
+})

@@ -1,0 +1,81 @@
+/** The staged rows of a snapshot must stay unchanged once Raft has accepted the snapshot. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SnapshotReceiver } from '../../../src/actors/raft-host/snapshot-receiver.ts'
+import { groupId, peerId } from '../../../src/base/ids.ts'
+import { RaftMachine } from '../../../src/core/raft/machine.ts'
+import { RAFT_DEFAULTS } from '../../../src/core/raft/types.ts'
+import type { Caller } from '../../../src/runtime/index.ts'
+import { checksumRows } from '../../../src/storage/record.ts'
+import type { KeyRange, Page } from '../../../src/storage/store.ts'
+
+const [self, leader] = [peerId(1), peerId(2)]
+const configuration = { voters: [self, leader], outgoing: [], learners: [], autoLeave: false }
+
+function createFollower() {
+  const raft = new RaftMachine(
+    { ...RAFT_DEFAULTS, self, seed: 1 },
+    {
+      hardState: { term: 1, vote: undefined, commit: 0 },
+      base: { index: 0, term: 0, configuration },
+      entries: [],
+      applied: 0,
+    },
+  )
+  /** The ranges that the receiver has scanned in order to delete their rows. */
+  const cleared: KeyRange[] = []
+  const syncs: (() => void)[] = []
+  const context = {
+    write() {},
+    whenDurable: (callback: () => void) => syncs.push(callback),
+    scan(range: KeyRange, _limit: unknown, onPage: (page: Page) => void) {
+      cleared.push(range)
+      onPage({ rows: [], more: false })
+    },
+  }
+  const receiver = new SnapshotReceiver<undefined>({
+    context,
+    group: groupId('one'),
+    raft,
+    admission: { admitsBulk: () => true },
+    snapshots: { rangesOf: () => [] },
+  } as never)
+  const replies: unknown[] = []
+  const record = (reply: unknown) => replies.push(reply)
+  const sender = { reply: record, reject: record } as unknown as Caller<number, 'unwanted'>
+  function offer(id: string, index: number): unknown {
+    const meta = { index, term: 1, configuration }
+    receiver.onOffer({ id, from: leader, to: self, term: 1, meta, header: undefined }, sender)
+    return replies.pop()
+  }
+  function sendLastChunk(id: string): void {
+    const chunk = { id, sequence: 0, rows: [], checksum: checksumRows([]), last: true }
+    receiver.onChunk({ kind: 'snapshot-chunk', ...chunk }, sender)
+  }
+  return { raft, receiver, cleared, offer, sendLastChunk, sync: () => syncs.shift()?.() }
+}
+
+test('a new offer does not replace a staged snapshot that Raft has accepted', () => {
+  const { raft, receiver, cleared, offer, sendLastChunk, sync } = createFollower()
+  assert.equal(offer('first', 10), 0)
+  sendLastChunk('first')
+  sync()
+  // The host has not started the installation yet, as when applying is paused.
+  assert.equal(raft.core.installing?.index, 10)
+  assert.equal(offer('second', 20), 'unwanted')
+  assert.equal(receiver.offer?.id, 'first')
+  assert.equal(cleared.length, 1, 'the staged rows are not deleted')
+})
+
+test('Raft never gets a snapshot that was replaced before it was durable', () => {
+  const { raft, offer, sendLastChunk, sync } = createFollower()
+  offer('first', 10)
+  sendLastChunk('first')
+  assert.equal(offer('second', 20), 0)
+  sendLastChunk('second')
+  sync()
+  assert.equal(raft.status().leader, undefined, 'Raft has received no snapshot')
+  sync()
+  assert.equal(raft.core.installing?.index, 20)
+})
