@@ -5,11 +5,12 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import type { WatchResponse } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
-import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
+import { type ActorDefinition, dispatch, handleAll } from '../../../src/runtime/index.ts'
+import { CHAINFIRE, type ClusterOptions, InlineCluster } from '../../support/inline-cluster.ts'
 import { bytes, put, text, watchFrom } from '../../support/requests.ts'
 
-async function startCluster(nodes = 3) {
-  const cluster = new InlineCluster({ nodes })
+async function startCluster(nodes = 3, options: Partial<ClusterOptions> = {}) {
+  const cluster = new InlineCluster({ nodes, ...options })
   const leader = await cluster.leader()
   const write = async (key: string, value: string) => {
     const outcome = await cluster.resolve(cluster.router(leader).write(put(key, value)))
@@ -55,6 +56,37 @@ test('a watch from an earlier revision replays history and then continues live',
     previous.map((kv) => kv && text(kv.value)),
     ['a', 'b', 'c'],
   )
+})
+
+/** Makes the group handle each `history` request 500 ms late. */
+function delayHistory(definition: ActorDefinition): ActorDefinition {
+  if (definition.kind !== 'raft-group') return definition
+  return {
+    ...definition,
+    create(context) {
+      const group = definition.create(context)
+      const handlers = handleAll(definition.protocol, (message, sender) => {
+        const handle = () => dispatch(group.handlers, message, sender)
+        if (message.kind === 'history') context.createTimer(handle).start(500)
+        else handle()
+      })
+      return { handlers }
+    },
+  }
+}
+
+test('a history reply for a closed session is not applied to the watchers of the next', async () => {
+  const { cluster, leader, write } = await startCluster(1, { wrapActor: delayHistory })
+  for (const value of ['a', 'b', 'c']) await write('k', value)
+  const router = cluster.router(leader)
+  const closed = router.watch(100, () => {})
+  closed.create(watchFrom('k', 4))
+  await cluster.world.advance(100)
+  closed.close()
+  const responses: WatchResponse[] = []
+  router.watch(100, (response) => responses.push(response)).create(watchFrom('k', 2))
+  await cluster.world.advance(2000)
+  assert.deepEqual(eventsOf(responses), ['2=a', '3=b', '4=c'])
 })
 
 test('a watch from a compacted revision is canceled with the compact revision', async () => {

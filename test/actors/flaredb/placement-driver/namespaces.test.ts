@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../../../src/actors/flaredb/options.ts'
+import { storeActor } from '../../../../src/actors/flaredb/store/protocol.ts'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
 import type { NamespaceId } from '../../../../src/core/flaredb/region/types.ts'
@@ -62,6 +63,28 @@ test('a namespace is not acknowledged before it is durable on a majority', async
   const create = { kind: 'create-namespace', name: 'lost', mode: 'strong' } as const
   const result = await driver.askOnce(create, leader, 4000)
   assert.ok(!result.ok && ['timeout', 'rejected'].includes(result.reason))
+})
+
+test("no store bootstraps a region before its namespace's record is committed", async () => {
+  const { cluster, driver } = await setUp()
+  const leader = await cluster.leader(20_000, SYSTEM)
+  const countPeers = () => {
+    const store = cluster.node(leader).shard(0).inspectActor(storeActor, leader)
+    return (store as { readonly peers: readonly unknown[] }).peers.length
+  }
+  // The followers' disks stall when the record reaches them, for longer than the driver's tick.
+  const resumes = new Map<NodeName, () => void>()
+  cluster.onCommit = (node, ops) => {
+    const matches = ops.some((op) => op.type === 'put' && Buffer.from(op.value).includes('slow'))
+    if (matches && node !== leader && !resumes.has(node)) resumes.set(node, cluster.stallDisk(node))
+    return true
+  }
+  const create = { kind: 'create-namespace', name: 'slow', mode: 'strong' } as const
+  assert.ok(!(await driver.askOnce(create, leader, 1200)).ok)
+  assert.equal(countPeers(), 0)
+  for (const resume of resumes.values()) resume()
+  await cluster.world.advance(5000)
+  assert.equal(countPeers(), 1)
 })
 
 test('the default namespace is created once on first use, and survives a leader change', async () => {
