@@ -8,7 +8,7 @@ import { Load } from '../support/load.ts'
 
 const SNAPSHOT_COUNT = 200
 const CATCH_UP_ENTRIES = 50
-const MISSED_WRITES = 1000
+const MISSED_ENTRIES = 5 * SNAPSHOT_COUNT
 
 describe("a node that is behind its peers' compacted logs", () => {
   let cluster: TestCluster
@@ -27,9 +27,17 @@ describe("a node that is behind its peers' compacted logs", () => {
     await cluster?.stop()
   })
 
+  async function commitIndex(): Promise<number> {
+    const status = await cluster.status(await cluster.leader())
+    const groups = status?.shards.flatMap((shard) => shard.groups)
+    return groups?.find(({ group }) => group === 'chainfire')?.commitIndex ?? 0
+  }
+
   it('catches up by snapshot while clients write', async () => {
     await cluster.kill(lagging)
-    await load.more(MISSED_WRITES)
+    // Concurrent writes share a log entry, so the number of writes says little about the log.
+    const goal = (await commitIndex()) + MISSED_ENTRIES
+    while ((await commitIndex()) < goal) await load.more(100)
     const child = await cluster.startNode(lagging)
     await child.line(/installed a snapshot/, 60_000)
     await cluster.caughtUp()

@@ -1,5 +1,5 @@
 /**
- * Checks Raft's invariants, as numbered in docs/raft.md: RAFT-I1 to RAFT-I12 for one peer, and the
+ * Checks Raft's invariants, as numbered in docs/internals/raft.md: RAFT-I1 to RAFT-I12 for one peer, and the
  * safety properties R1 to R6 for a group. The checks are cheap enough to run after every step.
  */
 

@@ -1,6 +1,6 @@
 /**
  * The rows, requests and replica state of eventual namespaces, as plain data. See "Eventual
- * namespaces" in docs/flare.md.
+ * namespaces" in docs/internals/flaredb.md.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'

@@ -11,7 +11,7 @@ import type { GroupLimits } from '../../../../src/actors/options.ts'
 import { type NodeName, nodeName } from '../../../../src/base/ids.ts'
 import { type ActorDefinition, askAsync, type Caller } from '../../../../src/runtime/index.ts'
 import { InlineCluster } from '../../../support/inline-cluster.ts'
-import { listed, recordUnbuffered } from '../../../support/leaves-now.ts'
+import { listed, recordUnbuffered } from '../../../support/unbuffered-messages.ts'
 
 const NON_MEMBER = nodeName('n4')
 
@@ -127,7 +127,10 @@ test('R-7 the oracle and driver send only the documented messages without waitin
   const leader = await cluster.leader(20_000, SYSTEM)
   for (const node of cluster.names) if (node !== leader) cluster.crash(node)
   await request(cluster, leader, 1, 12_000)
-  assert.deepEqual(seen, listed('internals/flaredb.md', 'What leaves oracle and driver at once'))
+  assert.deepEqual(
+    seen,
+    listed('internals/flaredb.md', 'Oracle and driver messages that do not wait for the disk'),
+  )
 })
 
 test('timestamps keep increasing when leaders crash', async () => {

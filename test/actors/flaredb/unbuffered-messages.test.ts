@@ -1,19 +1,19 @@
-/** What leaves FlareDB's actors without waiting for the disk is named in docs/internals/flaredb.md, kind by kind, and nothing else does. */
+/** Checks that docs/internals/flaredb.md lists exactly the messages that do not wait for the disk. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type NodeName, peerId } from '../../src/base/ids.ts'
-import { regionId } from '../../src/core/flaredb/region/types.ts'
-import type { ActorDefinition } from '../../src/runtime/index.ts'
-import { listed, recordUnbuffered } from '../support/leaves-now.ts'
-import { FIRST, put, RegionCluster, silencing } from '../support/region-cluster.ts'
-import { bytes } from '../support/requests.ts'
+import { type NodeName, peerId } from '../../../src/base/ids.ts'
+import { regionId } from '../../../src/core/flaredb/region/types.ts'
+import type { ActorDefinition } from '../../../src/runtime/index.ts'
+import { FIRST, put, RegionCluster, silencing } from '../../support/region-cluster.ts'
+import { bytes } from '../../support/requests.ts'
+import { listed, recordUnbuffered } from '../../support/unbuffered-messages.ts'
 
 const WORKERS = 2
-const MINE = new Set(['region', 'store', 'region-supervisor'])
+const RECORDED_KINDS = new Set(['region', 'store', 'region-supervisor'])
 
-/** Everything that routers and the driver may ask, a snapshot, a split, a leader that dies. */
-async function converse(cluster: RegionCluster): Promise<void> {
+/** Sends router and driver requests, causes a snapshot and a split, and crashes the leader. */
+async function runWorkload(cluster: RegionCluster): Promise<void> {
   await cluster.found(cluster.names.slice(0, 3))
   for (let i = 0; i < 40; i++) await cluster.put(`k${i}`, 'v')
   await cluster.keys()
@@ -34,11 +34,11 @@ async function converse(cluster: RegionCluster): Promise<void> {
   await cluster.order({ order: 'remove', peer: peerId(13) })
   await cluster.world.advance(3000)
   cluster.crash(leader)
-  await fallWhileItWrites(cluster, await cluster.serving())
+  await crashFollowersDuringWrite(cluster, await cluster.serving())
 }
 
-/** The leader has it on disk, and nobody else ever hears of it. */
-async function fallWhileItWrites(cluster: RegionCluster, leader: NodeName): Promise<void> {
+/** Crashes the followers while the leader persists a write, so that it cannot commit. */
+async function crashFollowersDuringWrite(cluster: RegionCluster, leader: NodeName): Promise<void> {
   const others = cluster.names.filter((name) => name !== leader)
   cluster.onCommit = (name) => {
     if (name === leader)
@@ -50,12 +50,15 @@ async function fallWhileItWrites(cluster: RegionCluster, leader: NodeName): Prom
   assert.deepEqual(answer, { ok: false, reason: 'rejected', error: { reason: 'undetermined' } })
 }
 
-test('R-7 what regions, stores and keepers let go at once is what the page lists', async () => {
+test('R-7 regions and stores send only the documented messages without waiting for the disk', async () => {
   const seen = new Set<string>()
-  const note = recordUnbuffered(seen, WORKERS)
+  const record = recordUnbuffered(seen, WORKERS)
   const watchKind = (kind: ActorDefinition): ActorDefinition =>
-    MINE.has(kind.kind) ? note(kind) : silencing(kind)
+    RECORDED_KINDS.has(kind.kind) ? record(kind) : silencing(kind)
   const cluster = new RegionCluster({ nodes: 4, workers: WORKERS, wrapActor: watchKind })
-  await converse(cluster)
-  assert.deepEqual([...seen].sort(), [...listed('internals/flaredb.md', 'What leaves at once')].sort())
+  await runWorkload(cluster)
+  assert.deepEqual(
+    [...seen].sort(),
+    [...listed('internals/flaredb.md', 'Messages that do not wait for the disk')].sort(),
+  )
 })

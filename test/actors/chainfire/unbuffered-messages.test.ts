@@ -1,0 +1,76 @@
+/** Checks that docs/internals/actors.md lists exactly the messages that do not wait for the disk. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
+import type { NodeName } from '../../../src/base/ids.ts'
+import type { TxnRequest } from '../../../src/core/chainfire/kv/types.ts'
+import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
+import { put, range, watchFrom } from '../../support/requests.ts'
+import { listed, recordUnbuffered } from '../../support/unbuffered-messages.ts'
+
+const WORKERS = 2
+
+/** Sends every kind of client and operator request, wipes a disk and crashes the leader. */
+async function runWorkload(cluster: InlineCluster): Promise<void> {
+  const leader = await cluster.leader()
+  const [follower, third] = cluster.names.filter((name) => name !== leader) as [NodeName, NodeName]
+  const read: TxnRequest = {
+    compare: [],
+    success: [{ op: 'range', request: range('a') }],
+    failure: [],
+  }
+  for (const name of [leader, follower]) {
+    const router = cluster.router(name)
+    const stream = router.watch(8, () => {})
+    stream.create({ ...watchFrom('a', 1), prevKv: true })
+    await cluster.resolve(router.write({ op: 'lease-grant', id: 7n, ttl: 60 }))
+    await cluster.resolve(router.write(put('a', '1', { lease: 7n })))
+    await cluster.resolve(router.write(put('a', '1', { lease: 8n })))
+    const together = [router.write(put('a', '2')), router.write(put('a', '3'))]
+    await cluster.resolve(Promise.all(together))
+    await cluster.resolve(router.range(range('a')))
+    await cluster.resolve(router.range(range('a', { revision: 99 })))
+    await cluster.resolve(router.readTxn(read))
+    await cluster.resolve(router.keepAlive(7n))
+    await cluster.resolve(router.timeToLive(7n, true))
+    await cluster.resolve(router.leases())
+    const { revision } = await cluster.status(name)
+    await cluster.resolve(router.write({ op: 'compact', revision }))
+    await cluster.resolve(router.waitForCompaction(revision))
+    stream.create({ ...watchFrom('a', revision), prevKv: true })
+    stream.progress()
+    await cluster.world.advance(500)
+    stream.close()
+  }
+  await cluster.ask(leader, groupActor.ref(leader, CHAINFIRE), {
+    kind: 'transfer-leader',
+    node: undefined,
+  })
+  await cluster.world.advance(8000)
+  const steps = [{ step: 'demote', node: third }] as const
+  const next = await cluster.leader()
+  await cluster.ask(next, groupActor.ref(next, CHAINFIRE), { kind: 'change-members', steps })
+  await cluster.world.advance(1000)
+  cluster.wipe(third)
+  cluster.start(third, { rejoin: true, incarnation: 'second' })
+  await cluster.world.advance(12_000)
+  cluster.crash(await cluster.leader())
+  await cluster.leader()
+  for (const name of cluster.names.slice(1)) cluster.node(name).ended || cluster.crash(name)
+  await cluster.resolve(cluster.router(cluster.names[0] as NodeName).write(put('b', '1')))
+}
+
+test('R-7 Chainfire sends only the documented messages without waiting for the disk', async () => {
+  const seen = new Set<string>()
+  const cluster = new InlineCluster({
+    nodes: 3,
+    workers: WORKERS,
+    wrapActor: recordUnbuffered(seen, WORKERS),
+  })
+  await runWorkload(cluster)
+  assert.deepEqual(
+    [...seen].sort(),
+    [...listed('internals/actors.md', 'Messages that do not wait for the disk')].sort(),
+  )
+})
