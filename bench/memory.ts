@@ -83,7 +83,7 @@ async function round(
 }
 
 /** Relative growth of memory from the second quarter to the last. The first quarter is warm-up. */
-export function growthOf(points: readonly MemoryPoint[]): number {
+function growthOf(points: readonly MemoryPoint[]): number {
   const quarter = points.length / 4
   const mean = (from: number, to: number): number => {
     const bytes = points.slice(Math.floor(from), Math.ceil(to)).flatMap((point) => point.bytes)

@@ -6,9 +6,9 @@ export const KEYS = 10_000
 export const REGIONS = [1, 4, 16, 64] as const
 /** Keys per strong batch, eventual batch, scan page and transaction. */
 export const BATCH = 100
-export const EVENTUAL_BATCH = 16
+const EVENTUAL_BATCH = 16
 export const PAGE = 1000
-export const TXN = 2
+const TXN = 2
 
 export const OPERATIONS = ['scan', 'get', 'put', 'batch', 'txn', 'eventual'] as const
 export type Operation = (typeof OPERATIONS)[number]

@@ -10,13 +10,13 @@ import type {
   AuthorizationRequest,
   Binding,
   Condition,
+  ConditionTest,
   Guardrail,
   Permission,
   Policy,
   PrincipalRef,
   Scalar,
   Scope,
-  ConditionTest,
 } from '../../src/core/iam/types.ts'
 
 export interface CedarRequest {

@@ -3,7 +3,7 @@
  * zero-padded decimals, so byte order matches numeric order.
  */
 
-export const DIGITS = 8
+const DIGITS = 8
 const PLACEHOLDER = '#'.repeat(DIGITS)
 
 /** The placeholder for a number. */

@@ -63,7 +63,7 @@ async function testMutant(mutant: Mutant): Promise<Outcome> {
 }
 
 /** Copies the source to `copy` and applies the mutant. Throws if an edit does not match. */
-export async function applyMutant(mutant: Mutant, copy: string): Promise<void> {
+async function applyMutant(mutant: Mutant, copy: string): Promise<void> {
   for (const folder of ['src', 'sim']) {
     await cp(join(PACKAGE, folder), join(copy, folder), { recursive: true })
   }

@@ -22,7 +22,7 @@ import { regionSupervisorActor } from './flaredb/region-supervisor/protocol.ts'
 import { defineStore } from './flaredb/store/actor.ts'
 import { defineOracle } from './flaredb/timestamp-oracle/actor.ts'
 import { defineAudit } from './iam/audit/actor.ts'
-import type { NodeActorOptions, NodeActorDeps } from './options.ts'
+import type { NodeActorDeps, NodeActorOptions } from './options.ts'
 import { defineSnapshotLimiter } from './raft-host/snapshot-limiter/actor.ts'
 
 /** Returns the node's actor kinds in start order. A group's dependents start before it. */
@@ -49,7 +49,10 @@ export function defineActors(options: NodeActorOptions, ports: NodeActorDeps): A
 export const PORTS: readonly ActorKind[] = [watchClientPort]
 
 /** The actors of a shard that must subscribe again when its failure detector restarts. */
-function livenessSubscribers(options: NodeActorOptions, shard: number): ActorRef<ResubscribeProtocol>[] {
+function livenessSubscribers(
+  options: NodeActorOptions,
+  shard: number,
+): ActorRef<ResubscribeProtocol>[] {
   const { node, groups, workers, flare } = options
   return [
     ...groups

@@ -47,7 +47,7 @@ const HTTP_OFFSET = 5702
 const LINK_OFFSET = 22_412
 const STEP = 100
 /** The certificate directory, relative to the config files. */
-export const CERTIFICATES = 'certs'
+const CERTIFICATES = 'certs'
 
 /** Returns the paths written. Fails without writing anything if one of them exists. */
 export async function initCluster(directory: string, options: InitOptions): Promise<string[]> {

@@ -31,7 +31,7 @@ const ERROR = 50
  * Formats a log record as a short line. Returns undefined for records that the node table makes
  * redundant.
  */
-export function formatLogLine(line: string): string | undefined {
+function formatLogLine(line: string): string | undefined {
   const record = parse(line)
   if (record === undefined) return line === '' ? undefined : line
   const summary = summarize(record)

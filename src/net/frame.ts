@@ -1,11 +1,11 @@
 /**
- * Frames: how envelope tuples travel over a link. A frame is for one shard of one node and is built by
- * the sending shard; the main threads in between read only its header.
+ * Frames carry encoded envelopes over a link. The sending shard builds a frame for one shard of one
+ * node, and the main threads in between read only its header.
  *
- * Layout: magic `Pl` | wire version | lane, and 128 if the rest is compressed | shard, 2 bytes | tuples, 2 bytes |
- * msgpack array of tuples.
- * Promises: a frame is at most its lane's budget long, unless one tuple alone is longer; none is over
- * 4 MiB. Decoding gives tuples or `MalformedMessage`. What is in a tuple is checked by the codec.
+ *     "Pl" | version | lane (+128 if compressed) | shard (2) | count (2) | msgpack array of tuples
+ *
+ * A frame exceeds its lane's target size only if a single tuple does, and never exceeds 4 MiB.
+ * Decoding throws `MalformedMessage`. The runtime's codec validates the tuples themselves.
  */
 
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
@@ -14,18 +14,18 @@ import { type Bytes, concatBytes } from '../base/bytes.ts'
 import { arrayLength, pack, unpack, unpackTrusted } from '../base/msgpack.ts'
 import { MalformedMessage } from '../base/schema.ts'
 
-/** What this build speaks: peers agree on the highest version that both have. */
+/** The wire versions of this build. Peers use the highest one that both support. */
 export const WIRE_VERSIONS = { min: 9, max: 9 } as const
 
-/** The stream of a link that a frame takes. */
+/** The stream of a link that carries a frame. */
 export type FrameLane = 'raft' | 'bulk'
 
-/** Where frames are cut, in bytes. Small on the consensus lane, so that nothing waits behind a big one. */
+/** Target frame sizes in bytes. Raft frames are small, so that a heartbeat never waits for long. */
 export const FRAME_BUDGET: Readonly<Record<FrameLane, number>> = {
   raft: 64 * 1024,
   bulk: 256 * 1024,
 }
-/** No frame is longer, whatever it holds. */
+/** The hard limit on a frame, in bytes. */
 export const FRAME_MAX: number = 4 * 1024 * 1024
 /** The largest log entry. An entry travels in one frame, together with its envelope. */
 export const MAX_ENTRY_BYTES: number = FRAME_MAX - 64 * 1024
@@ -46,7 +46,7 @@ export interface Frame {
   readonly tuples: readonly unknown[]
 }
 
-/** The tuples, in order, in about as few frames as the lane allows, and compressed where that makes them shorter. */
+/** Packs tuples into frames, in order, and compresses a frame if that makes it smaller. */
 export function encodeFrames(shard: number, lane: FrameLane, tuples: readonly unknown[]): Bytes[] {
   return encodePlain(shard, lane, tuples).map(compress)
 }
@@ -71,7 +71,7 @@ function encodePlain(shard: number, lane: FrameLane, tuples: readonly unknown[])
   return frames
 }
 
-/** Packed bytes of a value, about: packing it all to see that it does not fit costs as much as sending it. */
+/** Estimates the packed size in bytes, because packing only to measure would double the cost. */
 function estimate(value: unknown): number {
   if (typeof value === 'string') return 3 + value.length
   if (value instanceof Uint8Array) return 5 + value.length
@@ -81,7 +81,7 @@ function estimate(value: unknown): number {
   return bytes
 }
 
-/** Splits by halves what is over the budget all the same. */
+/** Halves a group of tuples whose packed size exceeds the target. */
 function encodeWithin(
   shard: number,
   lane: FrameLane,
@@ -124,12 +124,12 @@ function decompress(body: Bytes): Bytes {
   }
 }
 
-/** The shard a frame is for, from its header alone; `workers` is how many worker shards this node has. */
+/** Reads the destination shard from the header. `workers` is this node's number of workers. */
 export function peekShard(frame: Bytes, workers: number): number {
   return readHeader(frame, workers).shard
 }
 
-/** The whole frame; its tuples' byte strings still alias it. */
+/** Decodes a frame. Byte fields of the tuples are views into it. */
 export function decodeFrame(frame: Bytes, workers: number): Frame {
   const { shard, lane, count, isCompressed } = readHeader(frame, workers)
   const rest = frame.subarray(HEADER)
@@ -140,10 +140,10 @@ export function decodeFrame(frame: Bytes, workers: number): Frame {
   return { shard, lane, tuples: unpack(body, 0) as unknown[] }
 }
 
-/** Tuples for another shard of this process: no header, no limit, no checks. */
-export const encodePost = (tuples: readonly unknown[]): Bytes => pack(tuples)
+/** Encodes tuples for another shard of this process, without a header, size limit or checks. */
+const encodePost = (tuples: readonly unknown[]): Bytes => pack(tuples)
 
-export const decodePost = (post: Bytes): readonly unknown[] => unpackTrusted(post) as unknown[]
+const decodePost = (post: Bytes): readonly unknown[] => unpackTrusted(post) as unknown[]
 
 interface Header {
   readonly shard: number
@@ -175,8 +175,8 @@ function readHeader(frame: Bytes, workers: number): Header {
   return { shard, lane, count, isCompressed }
 }
 
-/** All of it, as a shard is given it. */
+/** The frame codec that a shard uses. */
 export const FRAMES = { encodeFrames, peekShard, decodeFrame, encodePost, decodePost } as const
 
-/** For who wants nothing compressed; reads whatever others send. */
+/** Does not compress, but still decodes compressed frames. */
 export const PLAIN_FRAMES = { ...FRAMES, encodeFrames: encodePlain } as const

@@ -3,7 +3,7 @@
  *
  * A frame is delivered complete or not at all, in send order within one lane of one connection. Only peers that have
  * proved the cluster secret are visible. When a connection is lost, so is an unknown suffix of the sent frames;
- * nothing is retransmitted. `src/wire` defines the frame contents.
+ * nothing is retransmitted. frame.ts defines the frame contents.
  */
 
 import type { Bytes } from '../base/bytes.ts'

@@ -215,7 +215,7 @@ export function declareActor<P extends Protocol>(kind: string, protocol: P): Act
 
 export const nodeNameSchema: Schema<NodeName> = branded(text(64))
 
-export const addressSchema: StructSchema<Address> = struct({
+const addressSchema: StructSchema<Address> = struct({
   node: nodeNameSchema,
   kind: text(256),
   key: text(256),

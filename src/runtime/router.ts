@@ -58,7 +58,7 @@ export interface RouterOptions {
 }
 
 /** An envelope from a node other than the link's peer, or for a node other than this one. */
-export class ForeignEnvelope extends Error {
+class ForeignEnvelope extends Error {
   override readonly name = 'ForeignEnvelope'
 
   constructor(expected: string, found: Address) {

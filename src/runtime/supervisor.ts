@@ -32,7 +32,7 @@ interface Restart {
 }
 
 /** The error that fault injection makes an actor throw. */
-export class InjectedFault extends Error {
+class InjectedFault extends Error {
   override readonly name = 'InjectedFault'
 }
 

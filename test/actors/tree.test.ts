@@ -8,7 +8,7 @@ import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { CHAINFIRE, InlineCluster } from '../support/inline-cluster.ts'
 import { bytes, put, range, text, watchFrom } from '../support/requests.ts'
 
-/** Which key of a kind is made to throw. A kind of the tree that is missing here fails the test below. */
+/** The key of the instance that crashes, for each kind. A missing kind fails its test. */
 const VICTIMS: Readonly<Record<string, string>> = {
   'failure-detector': '1',
   'snapshot-limiter': 'sends',
@@ -35,19 +35,19 @@ const tree = defineActors(
 )
 
 for (const { kind } of tree) {
-  test(`${kind} throws in the middle of a turn under load and comes back as its peers are`, async () => {
+  test(`${kind} crashes under load and recovers the same state as its peers`, async () => {
     const key = VICTIMS[kind]
     assert.ok(key !== undefined, `no case for the kind ${kind}`)
     const cluster = new InlineCluster({ nodes: 3, limits: LIMITS })
     const leader = await cluster.leader()
     const follower = cluster.names.find((name) => name !== leader) as NodeName
     if (kind === 'snapshot-limiter') {
-      // Asked by a leader alone, for a follower whose entries are cut away.
+      // Only a leader calls it, when a follower needs entries that were compacted.
       const away = await leaveBehind(cluster, leader)
-      await thrown(cluster, leader, kind, key, () => cluster.start(away))
+      await crashUnderLoad(cluster, leader, kind, key, () => cluster.start(away))
       assert.ok(cluster.marks.has('raft.snapshot-installed'))
     } else {
-      for (const victim of [leader, follower]) await thrown(cluster, victim, kind, key)
+      for (const victim of [leader, follower]) await crashUnderLoad(cluster, victim, kind, key)
     }
     await cluster.world.advance(3000)
     const [first, ...others] = cluster.names.map((name) => cluster.group(name).kv)
@@ -55,11 +55,11 @@ for (const { kind } of tree) {
   })
 }
 
-/** A follower goes away, and what it lacks is cut from the log. */
+/** Stops a follower, and compacts the entries that it misses. */
 async function leaveBehind(cluster: InlineCluster, leader: NodeName): Promise<NodeName> {
   const away = cluster.names.findLast((name) => name !== leader) as NodeName
   cluster.crash(away)
-  // Until it is known to be down, nothing that it lacks is cut away.
+  // The leader retains a follower's entries until it is detected as down.
   await cluster.world.advance(2000)
   for (let i = 0; i < 2 * LIMITS.compactEntries; i++) {
     await cluster.resolve(cluster.router(leader).write(put(`behind${i}`, 'cut')))
@@ -67,30 +67,30 @@ async function leaveBehind(cluster: InlineCluster, leader: NodeName): Promise<No
   return away
 }
 
-/** One throws while clients write, watch and keep a lease alive: nothing acknowledged is lost or told twice. */
-async function thrown(
+/** Crashes an actor under writes, a watch and a lease. No acknowledged write is lost or repeated. */
+async function crashUnderLoad(
   cluster: InlineCluster,
   victim: NodeName,
   kind: string,
   key: string,
   armed = () => {},
 ) {
-  const face = cluster.router(victim)
-  const granted = await cluster.resolve(face.write({ op: 'lease-grant', id: 5n, ttl: 60 }))
+  const router = cluster.router(victim)
+  const granted = await cluster.resolve(router.write({ op: 'lease-grant', id: 5n, ttl: 60 }))
   const responses: WatchResponse[] = []
-  const stream = face.watch(10_000, (response) => responses.push(response))
+  const stream = router.watch(10_000, (response) => responses.push(response))
   stream.create({ ...watchFrom('a', 0), rangeEnd: bytes('z') })
   await cluster.world.advance(50)
   const shard = tree.find((child) => child.kind === kind)?.placement === 'main' ? 0 : 1
   const { events } = cluster.node(victim)
   const before = events.length
-  const fell = () =>
+  const hasCrashed = () =>
     events.slice(before).some(({ type, address }) => type === 'restarting' && address.kind === kind)
   const acknowledged: string[] = []
   const calls: Promise<unknown>[] = []
-  for (let i = 0; i < 60 || (i < 2000 && !fell()); i++) {
+  for (let i = 0; i < 60 || (i < 2000 && !hasCrashed()); i++) {
     const value = `${victim} ${kind} ${i}`
-    const call = face.write(put(`k${i}`, value))
+    const call = router.write(put(`k${i}`, value))
     calls.push(call.then((outcome) => outcome.ok && acknowledged.push(value)))
     if (i === 30) {
       assert.ok(cluster.node(victim).shard(shard).throwNext(kind, key), kind)
@@ -98,24 +98,25 @@ async function thrown(
     }
     if (i % 7 === 0) await cluster.world.advance(5)
   }
-  assert.ok(fell(), 'the throw came under load')
+  assert.ok(hasCrashed(), 'the crash happened under load')
   await cluster.resolve(Promise.all(calls))
   await cluster.world.advance(3000)
   await cluster.leader()
   assert.ok(acknowledged.length >= 20, `${acknowledged.length} acknowledged`)
   for (const value of acknowledged) {
     const request = range(`k${value.split(' ')[2]}`)
-    const outcome = await cluster.resolve(face.range(request))
+    const outcome = await cluster.resolve(router.range(request))
     assert.ok(outcome.ok, inspect(outcome))
     assert.equal(text(outcome.value.kvs[0]?.value ?? bytes('')), value)
   }
-  const told = responses.flatMap(({ events }) => events.map(({ kv }) => text(kv.value)))
-  assert.equal(new Set(told).size, told.length, 'an event told twice')
-  for (const value of acknowledged) assert.ok(told.includes(value), `${value} was not told`)
+  const delivered = responses.flatMap(({ events }) => events.map(({ kv }) => text(kv.value)))
+  assert.equal(new Set(delivered).size, delivered.length, 'an event was delivered twice')
+  for (const value of acknowledged)
+    assert.ok(delivered.includes(value), `${value} was not delivered`)
   if (granted.ok) {
-    const renewed = await cluster.resolve(face.keepAlive(5n))
+    const renewed = await cluster.resolve(router.keepAlive(5n))
     assert.ok(renewed.ok && renewed.value.ttl === 60, inspect(renewed))
-    await cluster.resolve(face.write({ op: 'lease-revoke', id: 5n, term: 0, granted: 0 }))
+    await cluster.resolve(router.write({ op: 'lease-revoke', id: 5n, term: 0, granted: 0 }))
   }
   stream.close()
 }

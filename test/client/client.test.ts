@@ -7,8 +7,8 @@ import type { WatchBatch } from '../../src/client/chainfire/watch.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { CallFailed } from '../../src/client/failure.ts'
 import { textOf } from '../../src/client/values.ts'
-import { freePorts } from '../support/ports.ts'
 import { openServerOn, type RunningServer, startServer } from '../support/client-server.ts'
+import { freePorts } from '../support/ports.ts'
 
 const failureOf = async (call: Promise<unknown>): Promise<CallFailed> => {
   try {

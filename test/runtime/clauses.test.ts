@@ -1,4 +1,4 @@
-/** The page and its tests hold each other: no clause without a test, no test of a clause that is not there. */
+/** Checks that the rules in docs/reference/runtime.md and the tests that cite them correspond. */
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -30,12 +30,12 @@ test('every clause of docs/reference/runtime.md is cited by a test', () => {
   )
 })
 
-test('every test cites clauses that are there', () => {
+test('tests cite only clauses that exist', () => {
   const unknown = [...citations()].filter(([id]) => !stated.has(id))
   assert.deepEqual(unknown, [])
 })
 
-test('the clauses count up without a gap', () => {
+test('the clauses are numbered consecutively', () => {
   assert.deepEqual(
     [...stated],
     [...stated].map((_, i) => `R-${i + 1}`),

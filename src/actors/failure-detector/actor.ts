@@ -17,7 +17,7 @@ import {
   shardOfKey,
   type Timer,
 } from '../../runtime/index.ts'
-import { type LivenessChange, PulseRecord } from './liveness.ts'
+import { type LivenessChange, LivenessTracker, shardId } from './liveness.ts'
 import {
   type FailureDetectorProtocol,
   failureDetectorActor,
@@ -54,7 +54,7 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
   readonly #workers: number
   readonly #subscribers: readonly ActorRef<ResubscribeProtocol>[]
   readonly #timer: Timer
-  readonly #liveness = new PulseRecord(SILENCE_TIMEOUT_MS)
+  readonly #liveness = new LivenessTracker(SILENCE_TIMEOUT_MS)
   /** By the subscriber's address. */
   readonly #subscriptions = new Map<string, Message<'subscribe'>>()
   /** Caches `#monitoredShards()`. */
@@ -118,7 +118,7 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
       if (!monitored.has(id)) this.#sendHeartbeat(observer, false)
     }
     if (this.#ticks++ % HEARTBEATS_PER_PING === 0) this.#ping()
-    for (const change of this.#liveness.look(this.#context.nowMs)) {
+    for (const change of this.#liveness.detectSilence(this.#context.nowMs)) {
       this.#observers.delete(shardId(change.node, change.shard))
       this.#notify(change)
     }
@@ -143,7 +143,7 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
   }
 
   #recordHeartbeat(node: NodeName, shard: number, generation: number): void {
-    const change = this.#liveness.beat(node, shard, generation, this.#context.nowMs)
+    const change = this.#liveness.recordHeartbeat(node, shard, generation, this.#context.nowMs)
     if (change !== undefined) this.#notify(change)
   }
 
@@ -163,7 +163,7 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
       this.#monitored = undefined
     }
     for (const target of this.#monitoredShards().values()) {
-      this.#liveness.expect(...target, context.nowMs)
+      this.#liveness.monitor(...target, context.nowMs)
     }
     if (sequence !== this.#lastPing.sequence) return
     const seconds = (context.stopwatchUs() - this.#lastPing.sentUs) / 1e6
@@ -177,7 +177,7 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
     this.#monitored = undefined
     for (const node of nodes) {
       const shard = this.#shardOf(subscriber.key, node)
-      this.#liveness.expect(node, shard, this.#context.nowMs)
+      this.#liveness.monitor(node, shard, this.#context.nowMs)
       if (this.#liveness.isSilent(node, shard)) {
         this.#context.sendNow(subscriber, { kind: 'liveness', node, state: 'silent' })
       }
@@ -207,10 +207,8 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
     const node = change.node as NodeName
     for (const { subscriber, nodes } of this.#subscriptions.values()) {
       if (nodes.includes(node) && this.#shardOf(subscriber.key, node) === change.shard) {
-        this.#context.sendNow(subscriber, { kind: 'liveness', node, state: change.now })
+        this.#context.sendNow(subscriber, { kind: 'liveness', node, state: change.state })
       }
     }
   }
 }
-
-const shardId = (node: string, shard: number): string => `${node} ${shard}`

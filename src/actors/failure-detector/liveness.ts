@@ -1,67 +1,71 @@
-/**
- * Which shards of other nodes are alive, as their pulses tell. A shard that beats no more is silent; one
- * that beats under another life is another shard, even if it was never silent.
- */
+/** Tracks the liveness of remote shards from their heartbeats. */
 
-export type Liveness = 'silent' | 'heard' | 'reborn'
+/** `restarted`: the shard's generation changed, whether or not it was silent in between. */
+export type Liveness = 'silent' | 'resumed' | 'restarted'
 
 export interface LivenessChange {
   readonly node: string
   readonly shard: number
-  readonly now: Liveness
+  readonly state: Liveness
 }
 
-interface Heard {
+interface ShardState {
   readonly node: string
   readonly shard: number
-  life: number
-  lastMs: number
+  /** 0 until the first heartbeat. */
+  generation: number
+  lastHeartbeatMs: number
   silent: boolean
 }
 
-export class PulseRecord {
-  readonly #silenceMs: number
-  readonly #heard = new Map<string, Heard>()
+export const shardId = (node: string, shard: number): string => `${node} ${shard}`
 
-  constructor(silenceMs: number) {
-    this.#silenceMs = silenceMs
+export class LivenessTracker {
+  readonly #timeoutMs: number
+  readonly #shards = new Map<string, ShardState>()
+
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs
   }
 
-  /** Somebody cares about this shard from now on: it has a whole period to be heard. */
-  expect(node: string, shard: number, nowMs: number): void {
-    const name = nameOf(node, shard)
-    if (this.#heard.has(name)) return
-    this.#heard.set(name, { node, shard, life: 0, lastMs: nowMs, silent: false })
-  }
-
-  beat(node: string, shard: number, life: number, nowMs: number): LivenessChange | undefined {
-    const heard = this.#heard.get(nameOf(node, shard))
-    if (heard === undefined) {
-      this.#heard.set(nameOf(node, shard), { node, shard, life, lastMs: nowMs, silent: false })
-      return undefined
+  /** Starts monitoring a shard, which then has one full timeout to send a heartbeat. */
+  monitor(node: string, shard: number, nowMs: number): ShardState {
+    const id = shardId(node, shard)
+    let state = this.#shards.get(id)
+    if (state === undefined) {
+      state = { node, shard, generation: 0, lastHeartbeatMs: nowMs, silent: false }
+      this.#shards.set(id, state)
     }
-    const { silent, life: before } = heard
-    heard.lastMs = nowMs
-    heard.silent = false
-    heard.life = life
-    if (before !== 0 && before !== life) return { node, shard, now: 'reborn' }
-    return silent ? { node, shard, now: 'heard' } : undefined
+    return state
   }
 
-  /** Those that fell silent since the last look. */
-  look(nowMs: number): readonly LivenessChange[] {
-    const fallen: LivenessChange[] = []
-    for (const heard of this.#heard.values()) {
-      if (heard.silent || nowMs - heard.lastMs <= this.#silenceMs) continue
-      heard.silent = true
-      fallen.push({ node: heard.node, shard: heard.shard, now: 'silent' })
+  recordHeartbeat(
+    node: string,
+    shard: number,
+    generation: number,
+    nowMs: number,
+  ): LivenessChange | undefined {
+    const state = this.monitor(node, shard, nowMs)
+    const { silent, generation: previous } = state
+    state.lastHeartbeatMs = nowMs
+    state.silent = false
+    state.generation = generation
+    if (previous !== 0 && previous !== generation) return { node, shard, state: 'restarted' }
+    return silent ? { node, shard, state: 'resumed' } : undefined
+  }
+
+  /** Returns the shards that have become silent since the last call. */
+  detectSilence(nowMs: number): readonly LivenessChange[] {
+    const changes: LivenessChange[] = []
+    for (const state of this.#shards.values()) {
+      if (state.silent || nowMs - state.lastHeartbeatMs <= this.#timeoutMs) continue
+      state.silent = true
+      changes.push({ node: state.node, shard: state.shard, state: 'silent' })
     }
-    return fallen
+    return changes
   }
 
   isSilent(node: string, shard: number): boolean {
-    return this.#heard.get(nameOf(node, shard))?.silent ?? false
+    return this.#shards.get(shardId(node, shard))?.silent ?? false
   }
 }
-
-const nameOf = (node: string, shard: number): string => `${node} ${shard}`

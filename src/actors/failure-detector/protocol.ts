@@ -17,7 +17,10 @@ export type ResubscribeProtocol = typeof resubscribeProtocol
 export const livenessProtocol = {
   ...resubscribeProtocol,
   /** The shard of `node` that hosts the subscriber's key became silent, resumed or restarted. */
-  liveness: message({ node: nodeNameSchema, state: oneOf('silent', 'heard', 'reborn') }, system),
+  liveness: message(
+    { node: nodeNameSchema, state: oneOf('silent', 'resumed', 'restarted') },
+    system,
+  ),
 }
 export type LivenessProtocol = typeof livenessProtocol
 

@@ -89,7 +89,7 @@ export const routedRegion: Schema<RoutedRegion> = struct({ descriptor, leader: o
 
 export const splitIds: Schema<SplitIds> = struct({ region, peers: list(peer, MAX_PEERS) })
 
-export const lock: Schema<Lock> = struct({
+const lock: Schema<Lock> = struct({
   key,
   primary: key,
   primaryNamespace: namespace,

@@ -8,9 +8,9 @@
  *
  * Stepping `raft` only collects effects. Whoever steps it must then call one of these:
  *
- * - `flushSoon`, for client requests. G-1: it runs after all queued requests, so that they share one
+ * - `scheduleFlush`, for client requests. G-1: it runs after all queued requests, so that they share one
  *   log write and one append per follower.
- * - `processSoon`, which runs after the queued Raft messages but before client requests.
+ * - `scheduleProcess`, which runs after the queued Raft messages but before client requests.
  * - `process` or `flush`, which do the same immediately.
  */
 
@@ -220,11 +220,11 @@ export class RaftHost<Header> {
 
   // Effects
 
-  flushSoon(): void {
+  scheduleFlush(): void {
     this.#flushTask.schedule()
   }
 
-  processSoon(): void {
+  scheduleProcess(): void {
     this.#processTask.schedule()
   }
 
@@ -352,7 +352,7 @@ export class RaftHost<Header> {
     if (last !== undefined) this.raft.step({ type: 'applied', index: last.index })
     machine.onApplied()
     this.#releaseReads()
-    if (this.applyLag > 0 || this.raft.core.installing) this.processSoon()
+    if (this.applyLag > 0 || this.raft.core.installing) this.scheduleProcess()
   }
 
   #compactLog(): void {
@@ -376,7 +376,7 @@ export class RaftHost<Header> {
       this.#log.reset()
       this.raft.step({ type: 'snapshot-installed', index })
       this.#receiver.discard()
-      this.processSoon()
+      this.scheduleProcess()
     }
     const { header } = must(this.#receiver.offer, 'the snapshot that Raft accepted is staged')
     this.#installing = true
@@ -392,7 +392,7 @@ export class RaftHost<Header> {
   /** Calls the read back once the state machine reflects all writes that completed before now. */
   readIndex(read: PendingRead): void {
     this.#reads.add(read)
-    this.flushSoon()
+    this.scheduleFlush()
   }
 
   /** Calls the read back once `index` is applied, but never from within this call. */
@@ -444,10 +444,10 @@ export class RaftHost<Header> {
     const affected = peers.members().filter((member) => member.node === node)
     const type = state === 'silent' ? 'peer-down' : 'peer-up'
     for (const { peer } of affected) this.raft.step({ type, peer })
-    if (state === 'reborn') this.raft.step({ type: 'wake' })
+    if (state === 'restarted') this.raft.step({ type: 'wake' })
     const lostLeader = state === 'silent' && affected.some(({ peer }) => peer === this.#leader)
     if (fastFailover && lostLeader && this.#isFirstCandidate()) this.raft.step({ type: 'campaign' })
-    this.processSoon()
+    this.scheduleProcess()
   }
 
   // Elections
@@ -461,7 +461,7 @@ export class RaftHost<Header> {
     this.#campaignUntilMs = this.#context.nowMs + electionTicks * tickMs
     this.#campaignRetryMs = FIRST_CAMPAIGN_RETRY_MS
     this.#tryCampaign()
-    this.processSoon()
+    this.scheduleProcess()
   }
 
   /** Campaigns if this peer is the group's first candidate among the voters that are not silent. */

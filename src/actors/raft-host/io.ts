@@ -1,7 +1,7 @@
 /** The disk access of the Raft host's components, and scans of complete ranges. */
 
 import type { Context } from '../../runtime/index.ts'
-import { rangeAfter, DEFAULT_PAGE_LIMIT, type KeyRange, type Row } from '../../storage/store.ts'
+import { DEFAULT_PAGE_LIMIT, type KeyRange, type Row, rangeAfter } from '../../storage/store.ts'
 
 export type Disk = Pick<
   Context,

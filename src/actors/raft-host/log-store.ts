@@ -5,7 +5,13 @@ import type { GroupId } from '../../base/ids.ts'
 import type { RaftMachine } from '../../core/raft/machine.ts'
 import type { HardState, RaftEffect, SnapshotMeta } from '../../core/raft/types.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
-import { type LogRows, RaftLogReader, readEntries, readBase, readHardState } from '../../storage/raft-log.ts'
+import {
+  type LogRows,
+  RaftLogReader,
+  readBase,
+  readEntries,
+  readHardState,
+} from '../../storage/raft-log.ts'
 import { CorruptRecord } from '../../storage/record.ts'
 import { type Disk, scanRange } from './io.ts'
 import { installSnapshot, interruptedInstall } from './snapshot-install.ts'

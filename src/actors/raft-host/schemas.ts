@@ -14,7 +14,7 @@ import {
   text,
   union,
 } from '../../base/schema.ts'
-import { encodeEntries, decodeEntries } from '../../core/raft/entry-block.ts'
+import { decodeEntries, encodeEntries } from '../../core/raft/entry-block.ts'
 import type { Configuration, Entry, RaftMessage, SnapshotMeta } from '../../core/raft/types.ts'
 
 /** An entry carries one command, and the API rejects requests above 1.5 MiB. */
@@ -42,7 +42,7 @@ function encodeBlock(entries: readonly Entry[]): Bytes {
 }
 
 /** The first index and one block of bytes, because an append can carry hundreds of entries. */
-export const entries: Schema<readonly Entry[]> = {
+const entries: Schema<readonly Entry[]> = {
   encode: (value) => [value[0]?.index ?? 0, encodeBlock(value)],
   decode(tuple) {
     const expected = 'the index of a first entry and a block of entries'
@@ -53,7 +53,7 @@ export const entries: Schema<readonly Entry[]> = {
   },
 }
 
-export const configuration: Schema<Configuration> = struct({
+const configuration: Schema<Configuration> = struct({
   voters: list(peer, MAX_PEERS),
   outgoing: list(peer, MAX_PEERS),
   learners: list(peer, MAX_PEERS),

@@ -13,7 +13,7 @@
 import { hash } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { must } from '../../base/assert.ts'
-import { type Bytes, EMPTY, prefixEnd, keyText } from '../../base/bytes.ts'
+import { type Bytes, EMPTY, keyText, prefixEnd } from '../../base/bytes.ts'
 import type {
   CommandResult,
   LeaseGuard,

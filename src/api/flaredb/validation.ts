@@ -18,7 +18,7 @@ import { invalid } from './calls.ts'
 export const MAX_BATCH_OPS = 10_240
 export const MAX_GET_KEYS = 1024
 export const DEFAULT_SCAN_ROWS = 100
-export const MAX_SCAN_ROWS = 10_240
+const MAX_SCAN_ROWS = 10_240
 export const MAX_DELETE_RANGE_KEYS = 10_240
 export const MAX_LISTED_REGIONS = 1024
 export const MAX_SPLIT_KEYS = 255

@@ -3,7 +3,7 @@
  * a wrong clock was corrected, and files must not carry that offset into another cluster.
  */
 
-import { MAX_EXPIRY_MS, type FlareClient } from '../../client/flaredb/index.ts'
+import { type FlareClient, MAX_EXPIRY_MS } from '../../client/flaredb/index.ts'
 
 /** A smaller offset is ignored, so that times are copied exactly. */
 const TOLERANCE_MS = 5000

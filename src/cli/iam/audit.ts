@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
-import { type DiskAuditResult, verifyAudits } from '../../node/verify-audit.ts'
 import { NodeError } from '../../node/error.ts'
+import { type DiskAuditResult, verifyAudits } from '../../node/verify-audit.ts'
 import { EXIT, jsonOf, Output } from '../output.ts'
 import { type AuditFlags, type NodeRecord, readAuditLog, withAuditFlags } from './audit-log.ts'
 import { type IamSession, withClusterFlags, withIamSession } from './run.ts'

@@ -14,10 +14,15 @@ import {
 import { decide } from '../../core/iam/decide.ts'
 import { type Explanation, explain } from '../../core/iam/explain.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
+import { parseResource } from '../../core/iam/resource-id.ts'
 import { type WhatCan, type WhoCan, whatCan, whoCan } from '../../core/iam/reverse.ts'
 import { Snapshot } from '../../core/iam/snapshot.ts'
-import type { AuthorizationRequest, Decision, PrincipalRef, ResourceRef } from '../../core/iam/types.ts'
-import { parseResource } from '../../core/iam/resource-id.ts'
+import type {
+  AuthorizationRequest,
+  Decision,
+  PrincipalRef,
+  ResourceRef,
+} from '../../core/iam/types.ts'
 import { loadPolicy } from '../../node/config/policy-file.ts'
 import { NodeError } from '../../node/error.ts'
 

@@ -64,9 +64,7 @@ function writeNew(file: string, text: string): void {
   try {
     writeFileSync(file, text, { mode: 0o600, flag: 'wx' })
   } catch (error) {
-    throw new NodeError(
-      `cannot write ${file} (${error instanceof Error ? error.message : error})`,
-    )
+    throw new NodeError(`cannot write ${file} (${error instanceof Error ? error.message : error})`)
   }
 }
 

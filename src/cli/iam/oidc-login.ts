@@ -76,9 +76,7 @@ async function listen(server: Server, redirectUri: string): Promise<string> {
   }
   server.listen(Number(url.port), url.hostname === '[::1]' ? '::1' : '127.0.0.1')
   await once(server, 'listening').catch(({ code }: NodeJS.ErrnoException) => {
-    throw new NodeError(
-      `cannot listen at ${redirectUri} (${code}); free the port, or use another`,
-    )
+    throw new NodeError(`cannot listen at ${redirectUri} (${code}); free the port, or use another`)
   })
   url.port = String((server.address() as AddressInfo).port)
   return url.href

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander'
 import { afterPrefix } from '../../core/iam/pattern.ts'
+import { formatId, parseId } from '../../core/iam/resource-id.ts'
 import type { RequestContext, ResourceRef, Scalar } from '../../core/iam/types.ts'
-import { parseId, formatId } from '../../core/iam/resource-id.ts'
 import { NodeError } from '../../node/error.ts'
 import { collect, parseTime } from '../flags.ts'
 

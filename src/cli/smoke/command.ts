@@ -86,9 +86,7 @@ function servicesIn(only = SERVICES.join()): readonly Service[] {
   return only.split(',').map((text) => {
     const service = SERVICES.find((each) => each === text.trim())
     if (service !== undefined) return service
-    throw new NodeError(
-      `unknown service ${text} in --only; expected one of ${SERVICES.join(', ')}`,
-    )
+    throw new NodeError(`unknown service ${text} in --only; expected one of ${SERVICES.join(', ')}`)
   })
 }
 

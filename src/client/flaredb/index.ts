@@ -1,7 +1,7 @@
 /** The `plasma/flare` package export. */
 
-export { MAX_EXPIRY_MS } from '../../core/flaredb/region/timestamps.ts'
 export { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../core/flaredb/region/limits.ts'
+export { MAX_EXPIRY_MS } from '../../core/flaredb/region/timestamps.ts'
 export type {
   DigestResponse,
   Region,

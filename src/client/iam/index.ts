@@ -13,7 +13,6 @@ export { type Explanation, explain } from '../../core/iam/explain.ts'
 export { Snapshot } from '../../core/iam/snapshot.ts'
 export type {
   AuthorizationRequest,
-  AuthorizationRequest as Asked,
   Decision,
   Policy,
   PrincipalRef,

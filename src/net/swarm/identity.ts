@@ -3,7 +3,7 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import DHT from 'hyperdht'
 import type { Bytes } from '../../base/bytes.ts'
-import { verifySignature, createSigner } from '../../base/crypto.ts'
+import { createSigner, verifySignature } from '../../base/crypto.ts'
 import type { KeyPair } from './hyperswarm-types.ts'
 
 /** Created at first start and stored in the data directory. All fields are hex. */

@@ -8,7 +8,7 @@ import { groupId } from '../../../src/base/ids.ts'
 import type { RaftMachine } from '../../../src/core/raft/machine.ts'
 import type { SnapshotMeta } from '../../../src/core/raft/types.ts'
 import { GroupKeys } from '../../../src/storage/keyspace.ts'
-import { LogRows, baseOp } from '../../../src/storage/raft-log.ts'
+import { baseOp, LogRows } from '../../../src/storage/raft-log.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 
 const keys = new GroupKeys(groupId('one'))

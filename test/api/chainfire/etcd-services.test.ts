@@ -20,9 +20,9 @@ import { MaintenanceDefinition } from '../../../src/rpc/proto/etcdserverpb/maint
 import { WatchDefinition, type WatchResponse } from '../../../src/rpc/proto/etcdserverpb/watch.ts'
 import { HealthDefinition } from '../../../src/rpc/proto/grpc/health/v1/health.ts'
 import { LockDefinition } from '../../../src/rpc/proto/v3lockpb/v3lock.ts'
+import { openServerOn, type RunningServer, startServer } from '../../support/client-server.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
 import { bytes, KV, kv, NONE, putOf, rangeOf } from '../../support/kv-requests.ts'
-import { openServerOn, type RunningServer, startServer } from '../../support/client-server.ts'
 
 describe('etcd services other than KV on one node', { timeout: 30_000 }, () => {
   let server: RunningServer

@@ -17,10 +17,15 @@ import {
   Compare_CompareTarget as Target,
 } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
 import { WatchDefinition } from '../../../src/rpc/proto/etcdserverpb/watch.ts'
+import {
+  MEMBERSHIP,
+  openServerOn,
+  type RunningServer,
+  startServer,
+} from '../../support/client-server.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
 import { autoAdvanceTime, InlineCluster } from '../../support/inline-cluster.ts'
 import { bytes, KV, kv, NONE, nested, putOf, putOp, rangeOf } from '../../support/kv-requests.ts'
-import { MEMBERSHIP, openServerOn, type RunningServer, startServer } from '../../support/client-server.ts'
 
 describe('etcd services on one node', { timeout: 30_000 }, () => {
   let server: RunningServer

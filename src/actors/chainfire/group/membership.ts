@@ -96,7 +96,7 @@ export class Membership {
     const newest = directory.newestOn(node)
     if (newest?.incarnation !== incarnation) {
       host.raft.propose(announcementData({ peer: directory.nextPeer(), node, incarnation }))
-      host.flushSoon()
+      host.scheduleFlush()
     } else if (!this.#isMember(newest.peer)) {
       const removals = directory
         .members()
@@ -120,7 +120,7 @@ export class Membership {
   #change(steps: readonly MembershipStep[]): string | undefined {
     const { host } = this.#replica
     const outcome = host.raft.change({ type: 'change', steps, explicitLeave: false })
-    host.flushSoon()
+    host.scheduleFlush()
     return outcome.ok ? undefined : outcome.reason
   }
 
@@ -129,7 +129,7 @@ export class Membership {
     const peer = node === undefined ? this.#bestSuccessor() : directory.newestOn(node)?.peer
     if (peer === undefined) return 'no other voter'
     const outcome = host.raft.transfer(peer)
-    host.flushSoon()
+    host.scheduleFlush()
     return outcome.ok ? undefined : outcome.reason
   }
 
@@ -159,7 +159,7 @@ export class Membership {
     const buffered = this.#buffered.get(peer)
     if (buffered === undefined) {
       host.raft.step({ type: 'message', message })
-      host.processSoon()
+      host.scheduleProcess()
     } else if (buffered.length < MAX_BUFFERED_MESSAGES) buffered.push(message)
   }
 

@@ -52,7 +52,7 @@ export class Reads {
     if (next === undefined) return
     if (next.scan.step(KEYS_PER_STEP)) next.finish()
     else this.#longScans.push(next)
-    if (this.#longScans.length > 0) this.#replica.host.flushSoon()
+    if (this.#longScans.length > 0) this.#replica.host.scheduleFlush()
   }
 
   /** A snapshot is about to replace the store. Reads that have not started yet keep waiting. */
@@ -97,7 +97,7 @@ export class Reads {
       this.#finish(scan, caller)
     } else {
       this.#longScans.push({ scan, caller, finish: () => this.#finish(scan, caller) })
-      this.#replica.host.flushSoon()
+      this.#replica.host.scheduleFlush()
     }
   }
 

@@ -137,7 +137,7 @@ export class Writes {
     this.#pending.set(sequence, write)
     if (host.isLeader) this.#propose(write)
     else this.#unsent.push(write)
-    host.flushSoon()
+    host.scheduleFlush()
   }
 
   #checkLoad(): RejectionReason | undefined {
@@ -166,7 +166,7 @@ export class Writes {
       if (outcome.ok) proposed += 1
       else reason = outcome.reason === 'overloaded' ? 'overloaded' : 'no-leader'
     }
-    if (proposed > 0) host.flushSoon()
+    if (proposed > 0) host.scheduleFlush()
     return { proposed, reason }
   }
 

@@ -194,7 +194,7 @@ export class Commands {
       if (timestamp !== undefined) this.#leadership.observeTimestamp(timestamp)
       this.#leadership.evaluator?.submit(taskId, command, timestamp)
     }
-    this.#replica.host.flushSoon()
+    this.#replica.host.scheduleFlush()
   }
 
   #onTimestamp(request: TimestampRequest, timestamp: Timestamp | undefined): void {
@@ -234,7 +234,7 @@ export class Commands {
         context.scan(data.versionSpan(effect.span), limit, ({ rows, more }) => {
           if (evaluator !== this.#leadership.evaluator) return
           evaluator.onRead(effect.readId, rows.map(readVersionRow), more)
-          this.#replica.host.flushSoon()
+          this.#replica.host.scheduleFlush()
         })
         return
       }

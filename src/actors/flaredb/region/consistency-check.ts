@@ -67,7 +67,7 @@ export class ConsistencyCheck {
     const outcome = this.#replica.propose({ type: 'digest', version: epoch.version, at })
     if (outcome.ok) caller.reply(outcome.index)
     else caller.rejectNow({ reason: 'not-ready' })
-    this.#replica.host.processSoon()
+    this.#replica.host.scheduleProcess()
   }
 
   /** Replies once the entry at `index` is applied and the rows are hashed, which may be never. */

@@ -81,7 +81,7 @@ export class RowConverter {
     const { unread } = conversion
     if (unread === undefined) {
       this.#proposeSwitch(conversion)
-      replica.host.processSoon()
+      replica.host.scheduleProcess()
       return
     }
     replica.context.scan(unread, CONVERSION_PAGE, ({ rows, more }) => {
@@ -112,7 +112,7 @@ export class RowConverter {
     size.rows += pending.length
     conversion.pending = []
     conversion.proposedIndex = outcome.index
-    this.#replica.host.processSoon()
+    this.#replica.host.scheduleProcess()
   }
 
   #proposeSwitch({ timestamp, size, proposedIndex }: Conversion): void {

@@ -142,7 +142,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
         const error = executeStep(this, step)
         if (error === undefined) caller.reply()
         else caller.reject(error)
-        host.processSoon()
+        host.scheduleProcess()
       },
       status: (_, caller) => caller.replyNow(regionStatus(this)),
       'compute-digest': (request, caller) => this.#consistency.propose(request, caller),
@@ -164,7 +164,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       report: () => this.#heartbeat.markDue(),
       'hand-over': () => {
         this.membership.resign()
-        host.processSoon()
+        host.scheduleProcess()
       },
       campaign: () => host.campaign(),
       'campaign-in-turn': () => host.campaignInTurn(),

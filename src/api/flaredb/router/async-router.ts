@@ -9,10 +9,10 @@ import { FlareRouter, type FlareRouterOptions } from './router.ts'
 export type { RegionDigests, ReplicaDigest } from './admin-client.ts'
 export type { WatchHandle, WatchListener, WatchRequest, WatchUpdate } from './change-feed.ts'
 export type { Outcome, Problem, ProblemReason } from './outcome.ts'
-export type { Checksum, ScanPage, ScanRange, ScanRequest } from './reader.ts'
+export type { ScanPage } from './reader.ts'
 export type { CommitResult, NamedMutation } from './router.ts'
 export type { TimestampRange } from './timestamp-client.ts'
-export type { BatchPart, DeleteRangeResult, EventualPart, PartOutcome } from './writer.ts'
+export type { BatchPart, EventualPart, PartOutcome } from './writer.ts'
 
 /** A method's parameters without its callback. */
 type Args<Method> = Method extends (...args: [...infer A, Done<infer _>]) => void ? A : never

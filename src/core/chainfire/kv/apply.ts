@@ -4,7 +4,14 @@
  */
 
 import { must, unreachable } from '../../../base/assert.ts'
-import { type Bytes, compareBytes, EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
+import {
+  type Bytes,
+  compareBytes,
+  EMPTY,
+  type KeyText,
+  keyBytes,
+  keyText,
+} from '../../../base/bytes.ts'
 import type { Lessor } from '../lease/lessor.ts'
 import type { KeyHistory, KeyIndex, RevisionId } from '../mvcc/key-index.ts'
 import { type KeySpan, spanContains, spanIsEmpty, spanOf } from '../mvcc/keys.ts'

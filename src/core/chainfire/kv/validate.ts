@@ -3,8 +3,8 @@
  * then keys that are written twice.
  */
 
-import { type KeySpan, spanContains, spanIsEmpty, spanOf } from '../mvcc/keys.ts'
 import { type KeyText, keyText } from '../../../base/bytes.ts'
+import { type KeySpan, spanContains, spanIsEmpty, spanOf } from '../mvcc/keys.ts'
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from './types.ts'
 
 /** A growing union of key spans with logarithmic lookup. */

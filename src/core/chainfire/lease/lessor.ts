@@ -7,8 +7,8 @@
  */
 
 import { assert, must } from '../../../base/assert.ts'
-import type { LeaseRecord } from '../kv/types.ts'
 import type { KeyText } from '../../../base/bytes.ts'
+import type { LeaseRecord } from '../kv/types.ts'
 
 interface Lease {
   record: LeaseRecord

@@ -1,9 +1,9 @@
 /** Physical compaction of the key index, and the pins that hold it back. */
 
 import { assert } from '../../../base/assert.ts'
+import type { KeyText } from '../../../base/bytes.ts'
 import type { KeyIndex, RevisionId } from './key-index.ts'
 import { successor } from './keys.ts'
-import type { KeyText } from '../../../base/bytes.ts'
 
 /** A step may visit this many keys for each version that it may remove. */
 const KEYS_PER_VERSION = 10

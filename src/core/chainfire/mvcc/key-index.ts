@@ -3,8 +3,8 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import { OrderedMap } from '../../../base/ordered-map.ts'
 import type { KeyText } from '../../../base/bytes.ts'
+import { OrderedMap } from '../../../base/ordered-map.ts'
 
 const FIELDS_PER_VERSION = 4
 

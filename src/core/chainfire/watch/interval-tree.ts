@@ -8,8 +8,8 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import type { KeySpan } from '../mvcc/keys.ts'
 import type { KeyText } from '../../../base/bytes.ts'
+import type { KeySpan } from '../mvcc/keys.ts'
 
 interface Node<T> {
   readonly span: KeySpan

@@ -1,9 +1,9 @@
 /** Watchers, and the stream that orders and flow-controls their responses. */
 
 import { assert } from '../../../base/assert.ts'
+import { keyText } from '../../../base/bytes.ts'
 import type { Event } from '../kv/types.ts'
 import { type KeySpan, spanContains, spanOf } from '../mvcc/keys.ts'
-import { keyText } from '../../../base/bytes.ts'
 import type { WatchCreate, WatchResponse } from './types.ts'
 
 /** `responses` is undefined while the entry waits for previous values. */

@@ -1,7 +1,7 @@
 /** Operations on region descriptors: key ranges, epochs and peers. */
 
 import { must } from '../../../base/assert.ts'
-import { type Bytes, compareBytes, EMPTY } from '../../../base/bytes.ts'
+import { type Bytes, compareBytes } from '../../../base/bytes.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import type { Configuration } from '../../raft/types.ts'
 import { MAX_ANNOUNCED_PEERS } from './limits.ts'
@@ -47,8 +47,6 @@ export function keyAfter(key: Bytes): Bytes {
   next.set(key)
   return next
 }
-
-export const FULL_RANGE: Range = { from: EMPTY, to: EMPTY }
 
 const beforeEnd = (key: Bytes, to: Bytes): boolean => to.length === 0 || compareBytes(key, to) < 0
 

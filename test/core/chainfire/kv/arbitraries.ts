@@ -4,6 +4,7 @@
  */
 
 import fc from 'fast-check'
+import { keyBytes } from '../../../../src/base/bytes.ts'
 import type {
   Command,
   Compare,
@@ -11,7 +12,6 @@ import type {
   TxnRequest,
 } from '../../../../src/core/chainfire/kv/types.ts'
 import { checkPut, checkTxn } from '../../../../src/core/chainfire/kv/validate.ts'
-import { keyBytes } from '../../../../src/base/bytes.ts'
 import { del, put, range, when } from './store.ts'
 
 const MAX = Number.MAX_SAFE_INTEGER

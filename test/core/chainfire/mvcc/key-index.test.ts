@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { keyBytes, keyText } from '../../../../src/base/bytes.ts'
 import { KeyHistory } from '../../../../src/core/chainfire/mvcc/key-index.ts'
 import { spanContains, spanIsEmpty, spanOf } from '../../../../src/core/chainfire/mvcc/keys.ts'
-import { keyBytes, keyText } from '../../../../src/base/bytes.ts'
 
 function sampleHistory(): KeyHistory {
   const history = new KeyHistory()

@@ -1,9 +1,9 @@
 /** A `WatchSet` backed by a test store. The test decides when its requests get replies. */
 
 import assert from 'node:assert/strict'
+import { keyText } from '../../../../src/base/bytes.ts'
 import type { Applied, Event } from '../../../../src/core/chainfire/kv/types.ts'
 import { spanContains, spanOf } from '../../../../src/core/chainfire/mvcc/keys.ts'
-import { keyText } from '../../../../src/base/bytes.ts'
 import { WatchSet } from '../../../../src/core/chainfire/watch/set.ts'
 import type {
   HistoryRequest,
