@@ -2,6 +2,7 @@
 
 import { createPrivateKey, createPublicKey, hash, sign, verify } from 'node:crypto'
 import { type Bytes, concatBytes } from './bytes.ts'
+import type { Digest, Signer, VerifySignature } from './ports.ts'
 
 export const sha256: Digest = (bytes) => {
   const digest = hash('sha256', bytes, 'buffer')
@@ -28,14 +29,3 @@ export const verifySignature: VerifySignature = (publicKey, bytes, signature) =>
   const key = createPublicKey({ key: der, format: 'der', type: 'spki' })
   return verify(null, bytes, key, signature)
 }
-
-/** Returns the 32-byte SHA-256 hash. */
-export type Digest = (bytes: Bytes) => Bytes
-
-/** An Ed25519 key pair. */
-export interface Signer {
-  readonly publicKey: Bytes
-  sign(bytes: Bytes): Bytes
-}
-
-export type VerifySignature = (publicKey: Bytes, bytes: Bytes, signature: Bytes) => boolean

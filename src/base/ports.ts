@@ -38,3 +38,14 @@ export interface Meter {
 }
 
 export const NOOP_METER: Meter = { count() {}, gauge() {}, observe() {} }
+
+/** Returns the 32-byte SHA-256 hash. */
+export type Digest = (bytes: Bytes) => Bytes
+
+/** An Ed25519 key pair. */
+export interface Signer {
+  readonly publicKey: Bytes
+  sign(bytes: Bytes): Bytes
+}
+
+export type VerifySignature = (publicKey: Bytes, bytes: Bytes, signature: Bytes) => boolean

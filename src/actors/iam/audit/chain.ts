@@ -2,7 +2,8 @@
 
 import { assert } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import { type Signer, sha256 } from '../../../base/crypto.ts'
+import { sha256 } from '../../../base/crypto.ts'
+import type { Signer } from '../../../base/ports.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
 import {
   bodyOf,

@@ -3,8 +3,8 @@
  * group, so that truncating the local chain can be detected.
  */
 
-import type { Signer } from '../../../base/crypto.ts'
 import type { NodeName } from '../../../base/ids.ts'
+import type { Signer } from '../../../base/ports.ts'
 import { type Checkpoint, signCheckpoint } from '../../../core/iam/audit/chain.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { groupActor } from '../../chainfire/group/protocol.ts'

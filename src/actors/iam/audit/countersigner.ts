@@ -5,7 +5,8 @@
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
-import { type Signer, sha256 } from '../../../base/crypto.ts'
+import { sha256 } from '../../../base/crypto.ts'
+import type { Signer } from '../../../base/ports.ts'
 import { type ChainHead, readLink, signCheckpoint } from '../../../core/iam/audit/chain.ts'
 import type { ActorRef, Context } from '../../../runtime/index.ts'
 import { type GroupProtocol, groupActor } from '../../chainfire/group/protocol.ts'

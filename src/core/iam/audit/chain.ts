@@ -10,7 +10,7 @@
 
 import { assert } from '../../../base/assert.ts'
 import { type Bytes, getUint64, keyBytes, putUint64 } from '../../../base/bytes.ts'
-import type { Digest, Signer, VerifySignature } from '../../../base/crypto.ts'
+import type { Digest, Signer, VerifySignature } from '../../../base/ports.ts'
 
 const HASH_BYTES = 32
 const PREVIOUS_OFFSET = 8

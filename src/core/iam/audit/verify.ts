@@ -5,7 +5,7 @@
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
-import type { Digest } from '../../../base/crypto.ts'
+import type { Digest } from '../../../base/ports.ts'
 import { type ChainHead, type ChainLink, readLink } from './chain.ts'
 
 /** Independent evidence that the chain had this hash at this sequence number. */
