@@ -137,7 +137,7 @@ test('a node that was already down at start is reported silent until it responds
   subscribe()
   assert.deepEqual(takeNotifications(), ['n2 silent'], 'a later subscriber is notified too')
   receive({ kind: 'pong', workers: 1, sequence })
-  assert.deepEqual(takeNotifications(), ['n2 heard'])
+  assert.deepEqual(takeNotifications(), ['n2 resumed'])
   runSecond()
   runSecond()
   assert.deepEqual(takeNotifications(), ['n2 silent'], 'a pong does not replace heartbeats')
