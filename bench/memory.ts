@@ -22,6 +22,7 @@ export interface MemoryPoint {
 const KEYS = 10_000
 const PUTS = 20_000
 const SAMPLES = 120
+/** Config override that bounds the retained history. */
 const KEPT = 'limits.keepRevisions=10000'
 
 export async function measureMemory(

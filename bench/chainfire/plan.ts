@@ -1,4 +1,4 @@
-/** The Chainfire workloads, grouped into parts that `--rows` selects. */
+/** The Chainfire workloads, in groups that `--rows` selects. */
 
 import { CONTENTS, type Content } from '../load/contents.ts'
 

@@ -140,6 +140,7 @@ function permits(permissions: readonly Permission[], ifUnknown: boolean): string
   return some(texts)
 }
 
+/** Translates a condition to a Cedar expression that yields `ifUnknown` if its value is unknown. */
 const holds = (condition: Condition, ifUnknown: boolean): string =>
   ifUnknown ? `!${certainly(condition, false)}` : certainly(condition, true)
 

@@ -32,7 +32,7 @@ export class Objects<T> {
   readonly #db: FlareClient
   readonly #prefix: string
 
-  /** `place` is `org/project/resource/namespace`. */
+  /** `path` is `org/project/resource/namespace`. */
   constructor(db: FlareClient, path: string) {
     this.#db = db
     this.#prefix = `k8s/${path}/`

@@ -18,6 +18,7 @@ const lock = await Lock.take(cluster, `/plasmavmc/locks/${VM}`, holder, SECONDS)
 process.on('SIGTERM', () => lock.release())
 
 const { kvs } = await cluster.kv.get(`/plasmavmc/vms/${VM}`)
+/** A heartbeat counter that stands in for the virtual machine's state. */
 let beats: number = kvs[0] ? JSON.parse(textOf(kvs[0].value)).beats : 0
 say(`has the lock, and starts web after ${beats} beats`)
 

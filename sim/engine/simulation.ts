@@ -18,7 +18,7 @@ const SHUTDOWN_TIMEOUT_US = 10_000_000
 /** Sampling the leader and testing for completion are too expensive to do after every event. */
 const EVENTS_PER_POLL = 64
 
-/** What the engine needs from a suite. */
+/** The callbacks that a suite provides to the engine. */
 interface SuiteHooks extends Pick<InjectorEvents, 'operate'> {
   /** A node's process or one of its shards has exited. */
   onExit(node: string, shard: number | undefined): void
@@ -187,7 +187,7 @@ export class Simulation {
   }
 }
 
-/** A history without concurrent calls says little about linearizability. */
+/** Counts concurrent pairs of calls. A history without any is a weak test of linearizability. */
 function countConcurrentPairs(calls: readonly TimedCall[]): number {
   let returnTimesUs: number[] = []
   let pairs = 0

@@ -43,6 +43,7 @@ const REQUEST = {
   action: 'compute:vm:start',
   resource: { kind: 'vm', id: 'web', org: 'acme' },
 } as const
+/** The audit metadata of this workload's policy changes. */
 const NOTE = { actor: 'a run', action: 'iam:policy:change', target: '', source: '', reason: '' }
 
 export class PolicyWorkload {

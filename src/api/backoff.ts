@@ -45,7 +45,7 @@ export class Backoff<Trace extends DelayRecorder = DelayRecorder> {
     return Math.min(this.remainingMs, MAX_ATTEMPT_TIMEOUT_MS, timeoutMs)
   }
 
-  /** Records that an attempt timed out. */
+  /** Doubles `attemptTimeoutMs`, up to its maximum. */
   recordTimeout(): void {
     this.#timeouts++
   }

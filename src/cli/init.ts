@@ -43,8 +43,11 @@ interface NewCluster {
   readonly tls: boolean
 }
 
+/** The offset of a node's HTTP port from its client port. */
 const HTTP_OFFSET = 5702
+/** The offset of a node's link port from its client port. */
 const LINK_OFFSET = 22_412
+/** The distance between the ports of consecutive nodes. */
 const STEP = 100
 /** The certificate directory, relative to the config files. */
 const CERTIFICATES = 'certs'

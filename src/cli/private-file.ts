@@ -1,4 +1,4 @@
-/** Output files that hold stored data. */
+/** Writes output files with owner-only permissions, because they contain stored data. */
 
 import { once } from 'node:events'
 import { createWriteStream, fchmodSync, fstatSync, lstatSync, type WriteStream } from 'node:fs'

@@ -124,6 +124,7 @@ export function plainTable(columns: readonly Column[]): Table.Table {
   })
 }
 
+/** The names of cli-table3's border characters. */
 const LINES = ['top', 'bottom', 'left', 'right', 'mid']
   .flatMap((line) => [line, ...['mid', 'left', 'right'].map((side) => `${line}-${side}`)])
   .concat('middle')

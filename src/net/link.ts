@@ -1,9 +1,10 @@
 /**
- * The link port: authenticated, ordered frame streams between the nodes of one cluster.
+ * The interface of links: authenticated, ordered frame streams between the nodes of one cluster.
  *
- * A frame is delivered complete or not at all, in send order within one lane of one connection. Only peers that have
- * proved the cluster secret are visible. When a connection is lost, so is an unknown suffix of the sent frames;
- * nothing is retransmitted. frame.ts defines the frame contents.
+ * A frame is delivered complete or not at all, in send order within one lane of one connection.
+ * Only peers that have proved knowledge of the cluster secret are visible. When a connection is
+ * lost, so is an unknown suffix of the sent frames; nothing is retransmitted. frame.ts defines the
+ * frame contents.
  */
 
 import type { Bytes } from '../base/bytes.ts'

@@ -3,15 +3,23 @@
 import { NodeError } from './error.ts'
 
 export interface ConnectionLimits {
-  /** On the client port, for each thread that serves it. */
+  /** The connection limit of the client port, for each thread that serves it. */
   readonly client: number
-  /** On the HTTP port, which has its own share so that probes work while the client port is full. */
+  /**
+   * The connection limit of the HTTP port. It is separate, so that probes work while the client
+   * port is full.
+   */
   readonly http: number
 }
 
-/** Node itself, the links, LevelDB's log and compactions, and files that are open briefly. */
+/**
+ * Descriptors reserved for Node itself, the links, LevelDB's log and compactions, and briefly
+ * opened files.
+ */
 const RESERVED = 80
-/** A worker's event loop and listener, and its requests to OIDC issuers. */
+/**
+ * Descriptors reserved for a worker's event loop and listener, and its requests to OIDC issuers.
+ */
 const RESERVED_PER_WORKER = 8
 /**
  * LevelDB maps its tables and closes them. Beyond 1000 tables it keeps them open, up to this share

@@ -6,13 +6,16 @@
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs'
 import { isatty } from 'node:tty'
 
-/** Lines that wait for the destination. Beyond this the oldest are dropped, so a fatal last line is always kept. */
+/**
+ * The limit on buffered lines. Beyond it the oldest are dropped, so a fatal last line is always
+ * kept.
+ */
 export const LOG_BUFFER_BYTES = 1024 * 1024
 /** PIPE_BUF: writes up to this size do not interleave with those of other processes. */
 const CHUNK_BYTES = 4096
-/** Before the next write to a destination that was busy. */
+/** The delay before a write to a busy destination is retried. */
 const BUSY_MS = 10
-/** Between attempts to report dropped lines to a destination that fails. */
+/** The interval between attempts to report dropped lines to a failing destination. */
 const FAILED_MS = 1000
 /** How long an exiting process waits for a busy destination. */
 const FLUSH_MS = 1000

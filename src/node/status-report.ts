@@ -16,7 +16,7 @@ export interface ShardReport {
   readonly actors: number
   /** Inputs waiting in the fullest mailbox. */
   readonly deepestMailbox: number
-  /** Actors that are not running, with the reason. */
+  /** Failed actors: one description, with the reason, for each actor that is not running. */
   readonly fallen: readonly string[]
   /** Client connections on this thread. */
   readonly connections: number

@@ -32,9 +32,12 @@ export class ConnectionSlots {
   readonly #options: ConnectionSlotsOptions
   readonly #evictedName: string
   readonly #byId = new Map<string, Slot>()
-  /** No request so far. Oldest first. */
+  /** Connections without any request so far, oldest first. */
   readonly #unused = new Set<Slot>()
-  /** Between requests, or busy beyond the pinned share. Least recently used first. */
+  /**
+   * Connections that are between requests, or busy but over the pinning limit. Least recently used
+   * first.
+   */
   readonly #used = new Set<Slot>()
   readonly #pinned = new Set<Slot>()
   #warnedMs = Number.NEGATIVE_INFINITY

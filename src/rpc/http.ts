@@ -110,7 +110,7 @@ const DRAIN_FACTOR = 4
 
 /**
  * Reads a request body. Resolves with undefined if it exceeds `maxBytes`, immediately if
- * Content-Length says so. The connection is closed if the body is far too large.
+ * Content-Length does. The connection is closed if the body is far too large.
  */
 export function readBody(request: IncomingMessage, maxBytes: number): Promise<Buffer | undefined> {
   return new Promise((resolve, reject) => {

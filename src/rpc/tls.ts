@@ -84,8 +84,8 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs
 const TRUSTED = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex')
 
 /**
- * cert-manager and Vault often hand out an intermediate CA alone. OpenSSL accepts one as an anchor only as a TRUSTED
- * CERTIFICATE; Node's servers ignore `allowPartialTrustChain`.
+ * cert-manager and Vault often supply only an intermediate CA. OpenSSL accepts it as a trust anchor
+ * only as a TRUSTED CERTIFICATE; Node's servers ignore `allowPartialTrustChain`.
  */
 function asTrustAnchor(pem: string): string {
   const { raw, subject, issuer } = new X509Certificate(pem)
@@ -115,7 +115,10 @@ function contextOptions({ cert, key, ca }: TlsIdentity): TlsOptions {
 /** The longest delay that `setTimeout` accepts. */
 const TIMER_MAX_MS = 2 ** 31 - 1
 
-/** Clients then reconnect with their renewed certificate and resume their watches, which no error status makes them do. */
+/**
+ * Closes the connection when the client certificate expires. Unlike an error status, this makes
+ * clients reconnect with their renewed certificate and resume their watches.
+ */
 function closeAtExpiry(socket: TLSSocket): void {
   const expiresMs = socket.getPeerX509Certificate()?.validToDate.getTime()
   if (expiresMs === undefined) return

@@ -38,8 +38,8 @@ export interface Actor<P extends Protocol> {
 }
 
 /**
- * Which shard of a node runs an actor: the main thread, the shard that its key hashes to, or one
- * instance on every shard, whose key is the shard number.
+ * Selects the shard that runs an actor: the main thread, the shard that its key hashes to, or every
+ * shard, with the shard number as the key of each instance.
  */
 export type Placement = 'main' | 'key' | 'each-shard'
 
@@ -121,7 +121,9 @@ export interface Task {
   schedule(): void
 }
 
-/** An actor's access to the world. It belongs to one generation and works only during an input. */
+/**
+ * An actor's interface to the runtime. It belongs to one generation and works only during an input.
+ */
 export interface Context<Self extends Protocol = Record<never, never>> {
   readonly self: ActorRef<Self>
   /**

@@ -31,7 +31,7 @@ interface Route {
   readonly from: Address
 }
 
-/** Matches a reply to its request. `run` tells apart the runs of the caller's shard. */
+/** Matches a reply to its request. `run` distinguishes the restarts of the caller's shard. */
 export interface RequestId {
   readonly id: number
   readonly run: number

@@ -36,7 +36,7 @@ import {
 import type { OnResult, Router } from './router.ts'
 import type { TurnClock } from './turn.ts'
 
-/** The parts of a shard that all its contexts share. */
+/** The dependencies that all contexts of a shard share. */
 export interface ShardServices {
   readonly host: Host
   readonly clock: TurnClock
@@ -296,7 +296,7 @@ export class ActorContext implements Context<Protocol> {
     this.#defer(() => this.#route(envelope, now))
   }
 
-  /** A local actor gets the envelope at once: whatever it causes waits for the same batch. */
+  /** Delivers to a local actor at once, because that actor's effects wait for the same batch. */
   #route(envelope: Envelope, now: boolean): void {
     const { router, durability } = this.#shard
     if (now || router.isLocalActor(envelope.to)) router.route(envelope)

@@ -1,4 +1,7 @@
-/** How code that is not an actor, such as a request handler or a test, talks to actors. */
+/**
+ * The external caller: lets code outside any actor, such as a request handler, send messages to
+ * actors.
+ */
 
 import { assert } from '../base/assert.ts'
 import type { NodeName } from '../base/ids.ts'
@@ -21,7 +24,7 @@ import type {
 import type { OnResult, Router } from './router.ts'
 
 /**
- * Belongs to one shard and must be used on that shard's thread. What it sends is not delayed by the
+ * Belongs to one shard and must be used on that shard's thread. Its messages do not wait for the
  * disk. An exception in one of its callbacks is logged and otherwise ignored.
  */
 export interface ExternalCaller {

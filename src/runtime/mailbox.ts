@@ -1,8 +1,9 @@
 /**
  * An actor's queue of inputs, in three priority lanes.
  *
- * Messages are bounded per lane by count and by estimated size; a full lane rejects new ones and
- * keeps what it has. Continuations are always accepted, because the actor itself asked for them.
+ * Messages are bounded per lane by count and by estimated size; a full lane rejects new messages
+ * and keeps the queued ones. Continuations are always accepted, because the actor itself requested
+ * them.
  */
 
 import { Fifo } from '../base/fifo.ts'

@@ -130,7 +130,7 @@ export type CallerOf<P extends Protocol, K extends keyof P> = SenderOf<P, K> &
   Caller<ReplyOf<P, K>, ErrorOf<P, K>>
 
 /**
- * Why a request got no reply.
+ * The reason why a request got no reply.
  *
  * - `overloaded`, `unreachable`: the receiver certainly did not see the request.
  * - `failed`: its handler threw, or the receiver has crashed too often and stays down.
@@ -197,7 +197,7 @@ export interface ActorRef<P extends Protocol> extends Address {
   readonly [accepts]: P
 }
 
-/** The public side of an actor kind: all that a sender needs. */
+/** The name and protocol of an actor kind, which suffice to send it messages. */
 export interface ActorKind<P extends Protocol = Protocol> {
   /** Unique in the cluster. It is part of the wire format. */
   readonly kind: string

@@ -23,8 +23,8 @@ import type { Registry } from './placement.ts'
 import { type Address, type AskFailure, formatAddress, type Message } from './protocol.ts'
 
 /**
- * How messages pass within a shard. Tests and the simulator use `freeze` to catch mutation, and
- * `encode` to catch values that their schema rejects.
+ * The treatment of messages within a shard. Tests and the simulator use `freeze` to catch mutation,
+ * and `encode` to catch values that their schema rejects.
  */
 export type LocalMode = 'plain' | 'freeze' | 'encode'
 

@@ -25,7 +25,7 @@ import { type LocalMode, Router } from './router.ts'
 import { Supervisor } from './supervisor.ts'
 import { TurnClock, TurnMetrics } from './turn.ts'
 
-/** What a shard runs. It is the same on every shard of a node. */
+/** The actor kinds and port kinds that a shard runs. They are the same on every shard of a node. */
 export interface ShardProgram {
   /** In start order; they stop in reverse order. */
   readonly actors: readonly ActorDefinition[]

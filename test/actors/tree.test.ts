@@ -1,3 +1,5 @@
+/** Each actor kind in Chainfire's supervision tree crashes under load and recovers its state. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
@@ -42,7 +44,7 @@ for (const { kind } of tree) {
     const leader = await cluster.leader()
     const follower = cluster.names.find((name) => name !== leader) as NodeName
     if (kind === 'snapshot-limiter') {
-      // Only a leader calls it, when a follower needs entries that were compacted.
+      // Only a leader uses the limiter, when a follower needs entries that were compacted.
       const away = await leaveBehind(cluster, leader)
       await crashUnderLoad(cluster, leader, kind, key, () => cluster.start(away))
       assert.ok(cluster.marks.has('raft.snapshot-installed'))

@@ -1,3 +1,5 @@
+/** `ChurnMap` keeps its entries and their order under frequent deletions. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ChurnMap } from '../../src/base/churn-map.ts'

@@ -1,3 +1,5 @@
+/** Compares `Fifo` with an array used as a queue. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'

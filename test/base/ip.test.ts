@@ -1,3 +1,5 @@
+/** Parsing of IP addresses and matching of CIDR networks. */
+
 import assert from 'node:assert/strict'
 import { isIP } from 'node:net'
 import { test } from 'node:test'

@@ -1,3 +1,5 @@
+/** Compares `NumberMap` with `Map`, and checks that it does not retain deleted values. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { getHeapSpaceStatistics } from 'node:v8'

@@ -1,3 +1,5 @@
+/** The invariants and iteration order of `OrderedMap`. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'

@@ -1,3 +1,5 @@
+/** The slab allocator for byte buffers. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Slab } from '../../src/base/slab.ts'

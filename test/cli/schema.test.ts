@@ -73,6 +73,7 @@ function leavesOf(schema: JsonSchema, path: readonly string[]): object[] {
   return [{ key: path.join('.'), value: shown(schema.default), variable: `PLASMA_${variable}` }]
 }
 
+/** Formats a value as docs/reference/config.md prints it. */
 function shown(value: unknown): string {
   if (value === undefined) return '–'
   return Array.isArray(value) && value.length === 0 ? 'none' : String(value)

@@ -1,6 +1,7 @@
 /**
- * E1 to E6 on real processes: an initial member and a FlareDB-only store, with all environment
- * failures at once.
+ * An initial member and a FlareDB-only store run as real processes under simultaneous environment
+ * failures: a full log volume, unwritable files, DNS errors, too few file descriptors, a full disk
+ * and a permissive umask.
  */
 
 import assert from 'node:assert/strict'

@@ -1,4 +1,6 @@
-/** The procedure of docs/guides/recovery.md on real processes and disks. */
+/**
+ * Skips a Raft entry that cannot be applied, on real processes, following docs/guides/recovery.md.
+ */
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -35,7 +35,7 @@ describe("a node that is behind its peers' compacted logs", () => {
 
   it('catches up by snapshot while clients write', async () => {
     await cluster.kill(lagging)
-    // Concurrent writes share a log entry, so the number of writes says little about the log.
+    // Concurrent writes share a log entry, so the write count does not determine the log length.
     const goal = (await commitIndex()) + MISSED_ENTRIES
     while ((await commitIndex()) < goal) await load.more(100)
     const child = await cluster.startNode(lagging)

@@ -30,6 +30,7 @@ export interface StreamStep {
   readonly acts: readonly Act[]
 }
 
+/** An action on a bidirectional stream. */
 export type Act =
   | { readonly act: 'send'; readonly request: object }
   /** Waits until this many responses have arrived in total. */
@@ -55,6 +56,7 @@ export function grant(command: string, lease: string): CtlStep {
   return { kind: 'ctl', args: words(command), input: '', lease }
 }
 
+/** Builds a long-running `etcdctl` step that stops after `lines` lines of output. */
 export function watching(command: string, lines: number, input = ''): CtlStep {
   return { kind: 'ctl', args: words(command), input, lines }
 }
@@ -94,6 +96,7 @@ export function describeStep(step: Step): string {
   }
 }
 
+/** Formats a value as JSON of at most 160 characters. */
 function brief(value: object | string): string {
   const text = JSON.stringify(value)
   return text.length <= 160 ? text : `${text.slice(0, 157)}...`

@@ -4,17 +4,18 @@ import { SeededRandom } from '../../src/runtime/inline/inline-world.ts'
 import { populate } from './seeds.ts'
 import { type Access, type State, Target } from './target.ts'
 
+/** Set by `npm run hunt`, a longer run with a varying seed. */
 const IS_HUNT = process.env.PLASMA_HUNT === '1'
-/** Chooses the samples and combinations. `PLASMA_SEED` repeats a run. */
+/** The seed for all random choices. Set `PLASMA_SEED` to reproduce a run. */
 export const SEED = Number(process.env.PLASMA_SEED ?? (IS_HUNT ? Date.now() % 2 ** 31 : 1))
 
 /**
- * Sends one request, and throws if the reply is wrong. Returns the prefix of the state that it may
- * have changed.
+ * Sends one request, and throws if the reply is wrong. Returns the prefix of the `State` entries
+ * that the request is allowed to change.
  */
 export type Send = () => Promise<string | undefined>
 
-/** Reading the state after every request is cheap only while it is small. */
+/** The target is replaced above this many entries, because its state is read for every request. */
 const ENTRIES_MAX = 150
 const FINDINGS_MAX = 10
 
@@ -37,7 +38,7 @@ export class Fuzzer {
     return Array.from({ length }, () => left.splice(this.#random.below(left.length), 1)[0] as T)
   }
 
-  /** `prepare` may create the data that the request needs. */
+  /** Runs one request and records any failure. `prepare` may create the data that it needs. */
   async attempt(
     label: string,
     prepare: (target: Target, unique: number) => Promise<Send>,
@@ -66,7 +67,10 @@ export class Fuzzer {
     }
   }
 
-  /** Throws the findings since the last call. The next attempt gets unchanged data. */
+  /**
+   * Throws the failures recorded since the last call. The next attempt starts from the initial
+   * data.
+   */
   async finish(): Promise<void> {
     if (this.#hasWritten) await this.#stop('at the end')
     const findings = this.#findings.splice(0)

@@ -17,7 +17,7 @@ import type { Target } from './target.ts'
 
 type Body = string | Buffer
 
-/** Each must be rejected, whatever valid body it is made of. */
+/** Corruptions of a valid body. Each must be rejected. */
 const BROKEN_BODIES: Readonly<Record<string, (valid: string) => Body>> = {
   truncated: (valid) => valid.slice(0, -1),
   'an array': (valid) => `[${valid}]`,
@@ -61,7 +61,7 @@ describe(`every HTTP route, PLASMA_SEED=${SEED}`, () => {
   }
 })
 
-/** Returns the area that the request may have changed. */
+/** Returns the prefix of the `State` entries that the request is allowed to change. */
 async function send(target: Target, route: Route, url: string, body?: Body) {
   const headers = { authorization: `Bearer ${target.secret}`, 'content-type': 'application/json' }
   const init = { method: route.verb, headers, ...(body !== undefined && { body }) }

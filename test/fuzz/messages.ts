@@ -17,7 +17,7 @@ import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
 import { DESCRIPTORS } from '../../src/rpc/proto/descriptors.ts'
 
-/** Fields by their name in the .proto file. A map is a list of `{ key, value }`. */
+/** Field values, keyed by their name in the .proto file. A map is a list of `{ key, value }`. */
 export interface Tree {
   readonly [field: string]: Value | undefined
 }
@@ -34,7 +34,7 @@ export const METHODS: ReadonlyMap<string, DescMethod> = new Map(
     .map((method) => [`${method.parent.typeName}/${method.name}`, method]),
 )
 
-/** Roughly the encoded size, in bytes. */
+/** Estimates the encoded size in bytes. */
 export function sizeOf(value: Value | undefined): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return value.length
   if (typeof value !== 'object') return 1
@@ -77,7 +77,7 @@ function write(
   } else writer.tag(number, WireType.Varint).uint64(BigInt.asUintN(64, BigInt(value as number)))
 }
 
-/** The tree in protobuf's JSON mapping. Invalid UTF-8 becomes a lone surrogate. */
+/** Converts a tree to protobuf's JSON mapping. Invalid UTF-8 becomes a lone surrogate. */
 export function toJson(type: DescMessage, tree: Tree): Record<string, unknown> {
   const json: Record<string, unknown> = {}
   for (const field of type.fields) {

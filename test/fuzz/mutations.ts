@@ -1,4 +1,4 @@
-/** Every single-field change of a valid request that its descriptor suggests. */
+/** Generates single-field mutations of a valid request from its protobuf descriptor. */
 
 import { inspect } from 'node:util'
 import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf'
@@ -7,9 +7,9 @@ import type { Tree, Value } from './messages.ts'
 export interface Mutation {
   /** The path of the field and its new value, for reports. */
   readonly label: string
-  /** The value has no meaning under the schema, so the request must not write. */
+  /** The value is invalid under the schema, so the request must not write. */
   readonly isMeaningless: boolean
-  /** One of the few values that every run tries in every field. */
+  /** Whether this is a boundary value that every run tries in every field. */
   readonly isExtreme: boolean
   apply(tree: Tree): Tree
 }
@@ -55,7 +55,9 @@ const EXTREMES = new Set<Value>([
 const LIST_LENGTHS = [0, 2, 129, 201, 1025, 10_241]
 const DEPTHS = [5, 20, 49, 98, 500]
 
-/** Fields that `tree` lacks are tried too, `reach` messages deep. */
+/**
+ * Returns all mutations of `tree`. Unset message fields are mutated too, up to `reach` levels deep.
+ */
 export function mutationsOf(type: DescMessage, tree: Tree, reach = 1): Mutation[] {
   return type.fields.flatMap((field) =>
     changesOf(type, field, tree[field.name], reach).map(({ label, change, ...marks }) => ({
@@ -89,6 +91,7 @@ const replace = (value: Value, marks: Partial<Change> = {}): Change =>
     ...marks,
   })
 
+/** Formats a value for a mutation's label. */
 const shown = (value: Value): string =>
   value instanceof Uint8Array
     ? `${value.length} bytes of ${value.at(-1)}`
@@ -134,7 +137,7 @@ function changesOf(
   return [...lengths, ...distinct, ...firsts]
 }
 
-/** The value with `n` appended to its keys and ids, which a list must not repeat. */
+/** Appends `n` to the value's keys and IDs, to make list items distinct. */
 function numbered(value: Value, n: number, name = 'key'): Value {
   if (typeof value === 'string') return name === 'key' || name === 'id' ? `${value}x${n}` : value
   if (typeof value !== 'object' || Array.isArray(value) || value instanceof Uint8Array) return value
@@ -174,7 +177,10 @@ function itemChanges(
   ]
 }
 
-/** For a message that can contain itself, directly or through one other message. */
+/**
+ * Returns deeply nested values for a message type that contains itself, directly or through one
+ * other type.
+ */
 function nestings(type: DescMessage): Change[] {
   const put = (field: DescField, tree: Tree): Tree => ({
     [field.name]: field.fieldKind === 'list' ? [tree] : tree,

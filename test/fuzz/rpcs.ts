@@ -1,7 +1,7 @@
 /**
- * Fuzzes every RPC of `proto` from its descriptor: a valid request, then that request with one field
- * or several changed. A request must be answered with a meaningful status, no actor or handler may
- * throw, and only an accepted write may change data, and only in its own area.
+ * Fuzzes every RPC in `proto` from its descriptor: sends a valid request, then mutations of one or
+ * more fields. No response may have a status in `FAILURES`, and no actor or handler may throw. Only
+ * an accepted write may change data, and only under its declared prefix.
  */
 
 import assert from 'node:assert/strict'
@@ -14,7 +14,7 @@ import { type Mutation, mutationsOf } from './mutations.ts'
 import { defaultsOf, SEEDS, type Seed } from './seeds.ts'
 import type { Access, Reply, Target } from './target.ts'
 
-/** The cluster is healthy, so a timeout means that a request was lost or retried in vain. */
+/** Statuses that indicate a bug. The cluster is healthy, so even a timeout means a lost request. */
 const FAILURES = new Set<number | undefined>([
   undefined,
   Code.UNKNOWN,
@@ -24,12 +24,12 @@ const FAILURES = new Set<number | undefined>([
   Code.DATA_LOSS,
 ])
 
-/** Pagination fields of responses, and the request fields that take them. */
+/** Maps each pagination field of a response to the request field that accepts its value. */
 const CONTINUATIONS = { nextKey: 'start_key', nextPageToken: 'page_token', next: 'from' }
 
-/** Mutations of each seed besides the extreme ones. A hunt tries all. */
+/** Non-extreme mutations to sample per seed request. `PLASMA_HUNT=1` tries all of them. */
 const SAMPLE = 4
-/** A long value in a long list would take gigabytes. The server's limit is lower than this. */
+/** Larger requests, which can reach gigabytes, are skipped. The server's own limit is lower. */
 const REQUEST_BYTES_MAX = 4 * 1024 * 1024
 
 export function fuzzRpcs(access: Access): void {
@@ -99,7 +99,7 @@ async function send(
   const trees = methodKind === 'bidi_streaming' ? [request, valid] : [request]
   const messages = trees.map((tree) => encode(input, tree))
   const reply = await target.call(`${parent.typeName}/${name}`, messages, methodKind !== 'unary')
-  // Mutations can repeat a sequence that their session has acknowledged: its outcome is unknown.
+  // A mutation can reuse an acknowledged session sequence number, whose outcome is then unknown.
   const isReplay = request.session !== undefined && reply.text.includes('no longer known')
   assert.ok(isReplay || !FAILURES.has(reply.code), `status ${reply.code}: ${reply.text}`)
   // gRPC's clients accept 8 KiB of metadata by default.
@@ -107,6 +107,7 @@ async function send(
   return reply
 }
 
+/** Checks that the server accepts the pagination cursors that it returned. */
 async function continueFrom(
   target: Target,
   method: DescMethod,

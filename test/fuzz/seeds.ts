@@ -17,9 +17,9 @@ import type { Target } from './target.ts'
 export interface Seed {
   /** The prefix of the entries of `State` that an accepted request may change. */
   readonly writes?: string
-  /** Why even the unmodified request is rejected. */
+  /** If set, the reason why even the unmodified request is rejected. */
   readonly rejected?: string
-  /** Fields beyond the defaults. `unique` differs in each call. */
+  /** Returns the fields that override the defaults. `unique` differs in each call. */
   request?(target: Target, unique: number): Tree | Promise<Tree>
 }
 
@@ -45,6 +45,7 @@ const SUBJECT = 'service-account/acme/ci'
 const CONDITION = { test: { key: 'request.ip', is: 'ip-in', texts: ['10.0.0.0/8'] } }
 const PERMISSION = { actions: ['compute:vm:*'], resources: ['vm/*'], condition: CONDITION }
 const VM = { kind: 'vm', id: 'web', org_id: 'acme', project_id: 'shop' }
+/** An authorization request. */
 const QUESTION = { principal: CI, action: 'compute:vm:start', resource: VM }
 
 export async function populate(target: Target): Promise<void> {

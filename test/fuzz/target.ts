@@ -38,7 +38,7 @@ import { range } from '../support/requests.ts'
 export type Access = 'open' | 'iam'
 
 export interface Reply {
-  /** Undefined: the stream was reset without a status. */
+  /** Undefined if the stream was reset without a status. */
   readonly code: number | undefined
   readonly text: string
   /** The first response message. */
@@ -239,7 +239,7 @@ export class Target {
           ? this.#flare.scan(name, { ...all, at: undefined })
           : this.#flare.rawScan(name, all),
       )
-      // A change of mode can overtake the list of namespaces.
+      // The namespace's mode may have changed since it was listed.
       if (!page.ok && page.problem.reason === 'namespace-mode') return [own]
       assert.ok(page.ok, inspect(page))
       const rows = unpackRows(page.value.rows).map(({ key, version, expiryMs }) => [
@@ -251,7 +251,7 @@ export class Target {
     return (await Promise.all(parts)).flat()
   }
 
-  /** Restarts the other nodes, so that they decode what was logged, and lets timers fire. */
+  /** Restarts the other nodes, so that they must decode their Raft logs, and lets timers fire. */
   async close(): Promise<void> {
     try {
       for (const name of this.#cluster.names.slice(1)) this.#cluster.start(name)

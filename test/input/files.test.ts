@@ -1,4 +1,6 @@
-/** Files, numbers and times are read exactly, or rejected with their place. */
+/**
+ * Input files, numbers and times are parsed losslessly, or rejected with the location of the error.
+ */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-/** Frames: the layout on the wire, the split, and what is refused. */
+/** Link frames: wire format, compression, splitting by size, and rejection of malformed input. */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -22,7 +22,7 @@ const hex = (bytes: Bytes | undefined): string => Buffer.from(bytes ?? []).toStr
 const malformed = (path: string) => (error: unknown) =>
   error instanceof MalformedMessage && error.path === path
 
-/** The only frame of a few tuples. */
+/** Encodes tuples that must fit in a single frame, and returns that frame. */
 function one(tuples: readonly unknown[], shard = 1): Bytes {
   const [frame, ...rest] = encodeFrames(shard, 'raft', tuples)
   assert.equal(rest.length, 0)

@@ -13,6 +13,7 @@ import {
 } from '../../src/net/swarm/handshake.ts'
 
 const SECRETS = ['current', 'next']
+/** The channel binding of the connection under test, from the initiator's side. */
 const here: ChannelBinding = { handshakeHash: new Uint8Array(64).fill(1), byInitiator: true }
 const reflected: ChannelBinding = { ...here, byInitiator: false }
 const elsewhere: ChannelBinding = { ...here, handshakeHash: new Uint8Array(64).fill(2) }

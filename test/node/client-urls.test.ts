@@ -1,3 +1,5 @@
+/** `ClientUrlStore` tolerates a damaged file. */
+
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-/** E4: the division of the open file limit. */
+/** E4: the connection limits that are derived from the open file limit. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'

@@ -16,6 +16,7 @@ interface Codec<T> {
 
 const writer = new MessageWriter()
 
+/** Asserts that `MessageWriter` and the default writer encode a message identically. */
 function same<T>(codec: Codec<T>, message: T): void {
   const expected = codec.encode(message).finish()
   codec.encode(message, writer.start() as never)

@@ -1,3 +1,5 @@
+/** The queue of range compactions that actors request from the store. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Compactions } from '../../src/runtime/compactions.ts'

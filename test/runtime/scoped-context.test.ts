@@ -1,3 +1,5 @@
+/** The continuations of a `ScopedContext`, before and after it is closed. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ScopedContext } from '../../src/runtime/index.ts'

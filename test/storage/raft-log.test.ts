@@ -1,3 +1,5 @@
+/** The Raft log on disk: packing of entries into rows, truncation, compaction and corruption. */
+
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'

@@ -1,3 +1,5 @@
+/** The disk format of a Raft group's hard state and log base. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { groupId, peerId } from '../../src/base/ids.ts'

@@ -1,3 +1,5 @@
+/** Checksummed records: their layout and the detection of corruption. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { crc32 } from 'node:zlib'

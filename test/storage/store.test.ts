@@ -1,3 +1,5 @@
+/** Runs the `Store` contract against the memory and LevelDB implementations. */
+
 import assert from 'node:assert/strict'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

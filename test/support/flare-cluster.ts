@@ -144,7 +144,7 @@ export class FlareCluster {
     for (let remaining = ops; remaining.length > 0; ) {
       const parts = await this.db.namespace().batch(remaining)
       const failed = parts.filter(({ error }) => error !== undefined)
-      // Parts fail on overload or during a split. Puts are idempotent, so retry them.
+      // Sub-batches fail on overload or during a split. Puts are idempotent, so retry them.
       remaining = failed.flatMap((part) =>
         part.ops.map((index) => remaining[index] as (typeof remaining)[number]),
       )

@@ -1,4 +1,4 @@
-/** The little of `oidc-provider` that tests use; the package has no types. */
+/** Type declarations for the subset of `oidc-provider` that tests use. The package ships none. */
 
 declare module 'oidc-provider' {
   import type { RequestListener } from 'node:http'

@@ -1,6 +1,6 @@
 /**
- * Fixes the seed of property tests under `npm test`, so that a failure is caused by a change and
- * not by chance. `npm run hunt`, and a test file run by itself, use random seeds.
+ * Fixes the seed of property tests under `npm test`, so that results are reproducible. `npm run
+ * hunt` and test files that are run directly use random seeds.
  */
 
 import fc from 'fast-check'

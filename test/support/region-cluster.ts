@@ -106,7 +106,10 @@ export class RegionCluster extends InlineCluster {
     throw new Error('the placement driver did not create the namespace')
   }
 
-  /** Crashes a node and waits until the others notice, so that they stop keeping their logs for it. */
+  /**
+   * Crashes a node and waits until the others detect it, so that they stop retaining log entries
+   * for it.
+   */
   async lose(name: NodeName): Promise<void> {
     await this.world.advance(200)
     this.crash(name)

@@ -43,9 +43,9 @@ function spyOn<T extends object>(target: T, spy: (method: unknown, args: unknown
 }
 
 /**
- * Adds to `seen` what leaves the shard without waiting: `raft:<type>` for Raft messages,
- * `<receiver>:<kind>` for others, and `reply:<kind>` for replies. Rejections promise nothing, so they
- * are not recorded.
+ * Adds to `seen` each message that leaves the shard without waiting for the disk: `raft:<type>` for
+ * Raft messages, `<receiver>:<kind>` for others, and `reply:<kind>` for replies. Rejections imply
+ * no durability, so they are not recorded.
  */
 export function recordUnbuffered(seen: Set<string>, workers: number) {
   return (definition: ActorDefinition): ActorDefinition => ({

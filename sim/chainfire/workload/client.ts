@@ -323,6 +323,7 @@ interface Mix {
   pick(random: RandomStream): Operation
 }
 
+/** Operations that no seed disables. */
 const ALWAYS: readonly Operation[] = ['put', 'get']
 
 export function generateMix(random: RandomStream): Mix {

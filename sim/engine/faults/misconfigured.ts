@@ -62,7 +62,7 @@ export class MisconfiguredProcess {
     for (const peer of nodes) {
       if (this.#stopped) return
       const reachable = peer === this.#node || !network.blocked(name, peer.name)
-      // A wiped node cannot know which of two clusters is its own.
+      // A wiped node has no record of which of two clusters it belongs to.
       const initialized = peer.files.cluster !== undefined
       if (reachable && initialized && peer.up && !peer.paused) this.#handshake(peer)
     }

@@ -302,6 +302,7 @@ export class StoredRegionChecker {
   }
 }
 
+/** Whether a range that ends at `end` is directly followed by one that starts at `from`. */
 const meets = (end: Bytes, from: Bytes): boolean => end.length > 0 && equalBytes(end, from)
 
 export const formatRegion = ({ id, from, to, epoch }: RegionDescriptor): string =>

@@ -126,6 +126,7 @@ interface FlareMix {
 const DELAY_ONE_IN = [0, 0, 40, 12]
 const DELAYS_MS = [2, 5, 10, 30, 100, 400, 1500, 5000]
 
+/** Operations that no seed disables. */
 const ALWAYS: readonly FlareOperation[] = ['put', 'get', 'transfer']
 
 export function generateFlareMix(random: RandomStream): FlareMix {

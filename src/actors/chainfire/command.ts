@@ -23,7 +23,7 @@ import { command as shape } from './schemas.ts'
 
 const VERSION = 1
 const BATCH = 3
-/** Takes the place of the command's first byte in an entry that announces a member. */
+/** The first byte of an announcement, which distinguishes it from a command or batch. */
 const ANNOUNCEMENT = 0xff
 const ORIGIN_BYTES = 24
 const LENGTH_BYTES = 4

@@ -1,8 +1,8 @@
 /**
  * The initial rows of a new region peer.
  *
- * The log of a founding peer or a split child starts after `CHILD_BASE`, which an empty peer never
- * has. A peer that is created empty therefore always starts from a snapshot, as in TiKV.
+ * The log of a bootstrapped peer or a split child starts after `INITIAL_LOG_INDEX`. A peer that is
+ * created empty starts at index 0, so it always needs a snapshot first, as in TiKV.
  */
 
 import { type GroupId, groupId, type PeerId } from '../../base/ids.ts'

@@ -19,8 +19,8 @@ export function entryChecksum({ index, term, data }: Entry): string {
 }
 
 /**
- * Logs the entry that `error` came from. Among several entries the failing one is unknown, because
- * their rows are encoded together. After the restart Raft hands them out one at a time, so the next
+ * Logs the entry that caused `error`. In a batch of entries the failing one is unknown, because
+ * their rows are encoded together. After the restart Raft delivers them one at a time, so the next
  * failure identifies it.
  */
 export function reportApplyFailure(

@@ -6,7 +6,7 @@
  * the interfaces of state-machine.ts. Its actor calls `recoverRaft`, loads its state, creates a
  * host, adds `handlers` to its own and calls `start`.
  *
- * Stepping `raft` only collects effects. Whoever steps it must then call one of these:
+ * Stepping `raft` only collects effects. The caller must then call one of these:
  *
  * - `scheduleFlush`, for client requests. G-1: it runs after all queued requests, so that they share one
  *   log write and one append per follower.
@@ -175,7 +175,7 @@ export class RaftHost<Header> {
     resubscribe: () => this.monitorPeers(),
   }
 
-  /** Like `term` and `leader`, this is the value that the state machine was last told about. */
+  /** Like `term` and `leader`, this is the value last reported to the state machine. */
   get isLeader(): boolean {
     return this.#role === 'leader'
   }
@@ -207,7 +207,10 @@ export class RaftHost<Header> {
     this.keepTicking()
   }
 
-  /** Stops for good: pending reads are aborted, and nothing more is written, applied or installed. */
+  /**
+   * Stops permanently: pending reads are aborted, and nothing more is written, applied or
+   * installed.
+   */
   stop(): void {
     this.#stopped = true
     this.#scope.close()

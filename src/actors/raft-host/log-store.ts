@@ -58,7 +58,10 @@ export function recoverRaft(
   else installSnapshot(disk, group, snapshot, planInstall(), readLog)
 }
 
-/** An actor's `escalate`: a restart would only read the corrupt record again. */
+/**
+ * Builds an actor's `escalate` hook. It makes `CorruptRecord` fatal, because a restart would only
+ * read the same record again.
+ */
 export const escalateCorruption =
   (noun: string) =>
   (error: unknown, key: string): string | undefined =>
@@ -101,7 +104,7 @@ export class LogStore {
   compact({ base }: EffectOf<'compact-log'>): void {
     const resets = this.#resets
     this.#disk.whenAllDurable(() => {
-      // A snapshot brings a base of its own.
+      // Installing a snapshot sets a new log base, which supersedes this one.
       if (resets !== this.#resets || this.#raft.core.installing !== undefined) return
       this.#disk.writeLazily(this.#rows.compact(base))
     })

@@ -8,9 +8,9 @@ import { ChurnMap } from '../../base/churn-map.ts'
 export interface PendingRead {
   /** Monotonic time at which the read fails with `timeout`. */
   readonly deadlineMs: number
-  /** Raft could not confirm the leader. Returning false fails the read with `aborted`. */
+  /** Called if Raft could not confirm the leader. Returning false fails the read with `aborted`. */
   canRetry(): boolean
-  /** The state machine is intact and has applied the index. */
+  /** Called once the read index is applied and no snapshot is being installed. */
   onReady(): void
   onFailure(cause: 'timeout' | 'aborted'): void
 }

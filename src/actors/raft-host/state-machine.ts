@@ -1,6 +1,7 @@
 /**
- * What a service implements to run on the Raft host: a state machine, its peers and its snapshots.
- * The host calls these during the actor's inputs, so they may use the actor's context.
+ * The interfaces that a service implements to run on the Raft host: a state machine, its peers and
+ * its snapshots. The host calls them during the actor's inputs, so they may use the actor's
+ * context.
  */
 
 import type { NodeName, PeerId } from '../../base/ids.ts'
@@ -16,7 +17,7 @@ export interface StateMachine {
    * pauses the apply loop until `RaftHost.resumeApply`. An exception restarts the actor.
    */
   apply(entries: readonly Entry[]): number
-  /** Raft has been told about the entries of the last `apply`. Proposing is allowed. */
+  /** Called once Raft's applied index includes the entries of the last `apply`. It may propose. */
   onApplied(): void
   /** The leader or the term has changed. The host already reports the new values. */
   onLeaderChange(): void

@@ -32,6 +32,9 @@ export interface MemberReport {
   readonly groups: readonly (GroupStatus & { readonly group: GroupId })[]
 }
 
+/**
+ * `contact` is the store's liveness as seen by the placement driver: `live`, `silent` or `dead`.
+ */
 export type StoreReport = Pick<StoreView, 'name' | 'state' | 'contact' | 'load'>
 
 export interface ClusterReportDeps {

@@ -57,7 +57,6 @@ const UNAVAILABLE: Readonly<Record<Unavailable, Status>> = {
   ),
 }
 
-/** Returns the status for a failed outcome. */
 export function statusOf(
   outcome: { readonly error: KvError } | { readonly unavailable: Unavailable },
 ): Status {

@@ -44,7 +44,9 @@ const SORT_ORDERS: ReadonlySet<number> = new Set(Object.values(RangeRequest_Sort
 const SORT_TARGETS: ReadonlySet<number> = new Set(Object.values(RangeRequest_SortTarget))
 const COMPARE_RESULTS: ReadonlySet<number> = new Set(Object.values(Compare_CompareResult))
 const COMPARE_TARGETS: ReadonlySet<number> = new Set(Object.values(Compare_CompareTarget))
-/** etcd accepts such a compare, and may then run writes that it was meant to guard. */
+/**
+ * Deviates from etcd, which accepts an unknown compare and may then run the writes that it guards.
+ */
 const UNKNOWN_COMPARE = new Status(
   Code.INVALID_ARGUMENT,
   'etcdserver: unknown compare result or target',
@@ -77,7 +79,7 @@ function checkDelete(request: DeleteRangeRequest): CheckResult {
   return request.key.length === 0 ? ETCD_ERRORS.emptyKey : undefined
 }
 
-/** `budget` bounds each list. Nested transactions get what the longest list leaves of it. */
+/** `budget` limits the length of each list. A nested transaction gets it minus the longest list. */
 function checkTxn(request: TxnRequest, budget: number): CheckResult {
   const { compare, success, failure } = request
   const longest = Math.max(compare.length, success.length, failure.length)

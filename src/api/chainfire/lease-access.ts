@@ -69,7 +69,7 @@ export function leaseAccess(
 /** Bounds the size of a lease record. */
 const MAX_OWNER_SCOPES = 16
 const MAX_ATTEMPTS = 4
-/** Authorization checks per turn of the event loop. */
+/** The number of authorization checks after which a loop yields to the event loop. */
 const CHECKS_PER_TURN = 1000
 
 /**
@@ -127,7 +127,10 @@ class OwnedLeases implements LeaseAccess {
     }
   }
 
-  /** A foreign lease counts as missing: an error would end the stream, which also renews the caller's other leases. */
+  /**
+   * Another owner's lease is reported as missing: an error would end the stream, which also renews
+   * the caller's other leases.
+   */
   async keepAlive(id: bigint): Result<{ readonly ttl: number }> {
     const own = this.#ownScopes('keep-alive', id)
     if (own instanceof Status) return own
@@ -223,8 +226,8 @@ class OwnedLeases implements LeaseAccess {
   }
 
   /**
-   * Ranges in which `verb` is allowed and which cover the sorted `keys`. They are as wide as possible, so that a revoke
-   * does not have to start again for each key that is attached meanwhile.
+   * Returns key ranges that cover the sorted `keys` and in which `verb` is allowed. They are as
+   * wide as possible, so that a key attached concurrently rarely forces a revoke to be retried.
    */
   async #rangesOver(verb: string, keys: readonly Bytes[]): Promise<readonly Keys[] | Status> {
     const ranges: Keys[] = []

@@ -1,6 +1,4 @@
-/**
- * How the cluster appears to etcd clients: its members, their IDs, response headers and versions.
- */
+/** The cluster's metadata in the etcd API: members, member IDs, response headers and versions. */
 
 import { createHash } from 'node:crypto'
 import type { ResponseHeader } from '../../rpc/proto/etcdserverpb/header.ts'

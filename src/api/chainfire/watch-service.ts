@@ -83,7 +83,7 @@ const ZERO_BYTE = Uint8Array.of(0)
 /** A larger ID would be rounded in the responses. */
 const ID_TOO_LARGE = 'watch_id must be between -(2^53 - 1) and 2^53 - 1'
 
-/** Rejections that fail one watch and leave the others on its stream running, with the names that Go prints. */
+/** Status codes that fail only one watch instead of its stream, with their names in grpc-go. */
 const PER_WATCH: Partial<Record<CodeNumber, string>> = {
   [Code.PERMISSION_DENIED]: 'PermissionDenied',
   [Code.RESOURCE_EXHAUSTED]: 'ResourceExhausted',

@@ -1,7 +1,4 @@
-/**
- * Connects gRPC calls to the router: deadlines and traces on the way in, error statuses on the way
- * out.
- */
+/** Adapts gRPC calls to the router: passes on deadlines and traces, and maps errors to statuses. */
 
 import { parseTimeout } from '../../rpc/grpc/deadlines.ts'
 import type { Call } from '../../rpc/grpc/service.ts'

@@ -154,6 +154,7 @@ export const digestsOf = ({ index, replicas }: RegionDigests): DigestResponse =>
   replicas: replicas.map(replicaOf),
 })
 
+/** `DISTURBED` means that a split, garbage collection or restart interrupted the digest. */
 function replicaOf({ peer, found }: ReplicaDigest): ReplicaDigestMessage {
   const base = { store: peer.store, learner: peer.role === 'learner', ...EMPTY_DIGEST }
   switch (found.found) {

@@ -32,9 +32,9 @@ export const MAX_PENDING_BULK_REQUESTS = 64
 
 type CheckResult = Status | undefined
 
-/** The key after a longest key, which a page returns as `next_key`, has one byte more. */
+/** A page's `next_key` may be the successor of a maximum-length key, which is one byte longer. */
 const MAX_BOUND_BYTES = MAX_KEY_BYTES + 1
-/** Regions store the successor of a sequence as a safe integer. */
+/** Regions store `sequence + 1`, which must be a safe integer. */
 const MAX_SEQUENCE = Number.MAX_SAFE_INTEGER - 1
 
 export function checkKey(key: Bytes): CheckResult {
@@ -84,6 +84,7 @@ export function checkLifetimes(ops: readonly RawOp[]): CheckResult {
   return undefined
 }
 
+/** `answeredBelow` acknowledges the responses to all lower sequence numbers of the session. */
 export function checkSession(session: Session | undefined): CheckResult {
   if (session === undefined) return undefined
   const { sequence, answeredBelow } = session

@@ -71,6 +71,7 @@ class WatchStream implements WatchListener {
     else this.#watching.requestNext()
   }
 
+  /** Called when the gRPC call is aborted. */
   gone(): void {
     this.#watching?.close()
   }

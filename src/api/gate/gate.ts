@@ -20,7 +20,10 @@ export interface Authorizer {
   require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection
   /** Decides without an audit record, to filter or to probe. False while the policy is unknown. */
   allows(call: InterceptedCall, required: RequiredAccess): boolean
-  /** The scopes of the caller's bindings in which `required` is allowed; only the system if it is allowed there. */
+  /**
+   * The scopes of the caller's bindings in which `required` is allowed. If it is allowed in the
+   * system scope, returns only that scope.
+   */
   scopesOf(call: InterceptedCall, required: RequiredAccess): readonly Scope[]
 }
 
@@ -28,7 +31,7 @@ export interface Authorizer {
 export const callerOf = (call: { readonly caller: unknown }): Caller | undefined =>
   call.caller as Caller | undefined
 
-/** The caller with its source address, as the checks against privilege escalation need it. */
+/** The caller with its source address, for the privilege escalation checks. */
 export function grantorOf(call: InterceptedCall): (Caller & { sourceIp: string }) | undefined {
   const caller = callerOf(call)
   return caller && { ...caller, sourceIp: call.peer.address }

@@ -277,8 +277,8 @@ const admittedCaller = (call: InterceptedCall): Caller =>
   must(callerOf(call), 'an admitted call has a caller')
 
 /**
- * Names what was denied but not why: the reason is only for those who may read the policy (`plasma
- * iam explain`).
+ * The message omits the reason for the denial, which only callers that may read the policy can see
+ * (`plasma iam explain`).
  */
 function permissionDenied(
   { method }: InterceptedCall,

@@ -1,4 +1,7 @@
-/** `iam.v1.IamAudit`: queries the audit chains. */
+/**
+ * `iam.v1.IamAudit`: queries the audit logs. Each is a hash chain: one per node, and one for
+ * administrative changes.
+ */
 
 import { MAX_PAGE_RECORDS } from '../../actors/iam/audit/protocol.ts'
 import { nodeName } from '../../base/ids.ts'

@@ -93,6 +93,7 @@ interface Row {
   readonly resource: string
   readonly end?: string
   readonly times: number
+  /** The decision under the proposed policy. */
   readonly would: string
 }
 

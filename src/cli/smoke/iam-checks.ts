@@ -7,6 +7,7 @@ import { type Check, ensure, retryFor, type SmokeContext } from './check.ts'
 
 /** Time for a policy change to reach every node. */
 const PROPAGATION_MS = 5_000
+/** A hint appended to failures that disabled access control would explain. */
 const OPEN = '; is the cluster configured with access: open?'
 const ACCOUNT = 'service-account'
 

@@ -8,7 +8,7 @@ export interface EndpointStatus {
   readonly version: string
   readonly memberId: bigint
   readonly clusterId: bigint
-  /** 0n if the endpoint knows no leader. */
+  /** 0n if the endpoint has no leader. */
   readonly leaderId: bigint
   readonly revision: number
   readonly raftTerm: number

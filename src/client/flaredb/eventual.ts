@@ -17,7 +17,7 @@ import type { PutOptions } from './namespace.ts'
 import { type Range, rangeOf, SCAN_PAGE_ROWS, scanPages } from './range.ts'
 
 const { fullName: SERVICE, methods: METHODS } = KvRawDefinition
-/** A duplicate write has the same effect as a single later one. */
+/** Eventual writes are safe to retry: a duplicate has the same effect as a single later write. */
 const REPEATABLE = { repeatable: true }
 
 export interface EventualPutOptions extends PutOptions {

@@ -38,7 +38,6 @@ export interface Page {
 }
 
 export interface PutOptions extends CallOptions {
-  /** The key's time to live. */
   readonly ttlMs?: number
 }
 
@@ -300,7 +299,10 @@ function partOf(part: BatchPartMessage, batch: readonly BatchOp[], lost: boolean
   }
 }
 
-/** A lost attempt may have caused the mismatch itself, or may still be applied. */
+/**
+ * `lost`: an earlier attempt got no response. It may have caused the mismatch, or may still be
+ * applied.
+ */
 function mismatchOf(current: bigint, lost: boolean): FlareError {
   const mismatch = new VersionMismatch(current)
   if (!lost) return mismatch

@@ -98,6 +98,7 @@ export class Routes {
     }
   }
 
+  /** Adds a region's route to the cache. */
   #learn(namespace: string, region: Region): void {
     const id = region.namespaceId as NamespaceId
     this.#namespaces.set(namespace, id)

@@ -16,6 +16,7 @@ const MAX_AGE_MS = 60_000
 class Session {
   readonly #id: bigint
   readonly #bornMs: number
+  /** The sequence numbers of the writes in flight, in ascending order. */
   readonly #open = new Set<bigint>()
   #last = 0n
 
@@ -32,6 +33,9 @@ class Session {
     return this.#last - this.#lowest() < WINDOW
   }
 
+  /**
+   * `answeredBelow` acknowledges all lower sequence numbers, so regions can drop their responses.
+   */
   nextTag(): Mark {
     const sequence = ++this.#last
     this.#open.add(sequence)

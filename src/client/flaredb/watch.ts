@@ -62,6 +62,7 @@ const PROGRESS_MS = 1000
  * A stream is abandoned after this many progress intervals without a response, plus a grace period.
  */
 const SILENT_PROGRESS = 3
+/** The grace period that is added to those intervals. */
 const SILENT_MS = 4000
 
 export class Watch implements AsyncIterable<Change> {
@@ -139,6 +140,7 @@ class Stream {
   readonly #signal: AbortSignal | undefined
   readonly #cancel = () => this.#responses.stream.cancel()
   #silence: NodeJS.Timeout | undefined
+  /** The stream timed out without a response. */
   #silent = false
 
   constructor(

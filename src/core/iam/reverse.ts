@@ -1,7 +1,7 @@
 /**
- * Reverse queries: who can perform an action, and what a principal can do. Results are paginated in
- * an order that is the same on every node. A page does bounded work, so it may be empty although
- * more results follow.
+ * Reverse queries: the principals that can perform an action, and the permissions of a principal.
+ * Results are paginated in an order that is the same on every node. A page does bounded work, so it
+ * may be empty although more results follow.
  */
 
 import { decide } from './decide.ts'

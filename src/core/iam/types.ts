@@ -118,7 +118,10 @@ export type Condition =
   | { readonly not: Condition }
   | ConditionTest
 
-/** `key` names a value of the request: `principal.id`, `resource.label.env`, `request.ip`, … */
+/**
+ * Compares a value of the request with the operand `of`, using the operator `is`. `key` names the
+ * value, such as `principal.id`, `resource.label.env` or `request.ip`.
+ */
 export type ConditionTest =
   | {
       readonly key: string

@@ -1,10 +1,10 @@
 /**
- * Decides which peers a node links with, bootstraps or joins the cluster, and finds out when this node is the one
- * that is misconfigured. See docs/guides/cluster-identity.md.
+ * Decides which peers a node links with, bootstraps or joins the cluster, and detects when this
+ * node itself is misconfigured. See docs/guides/cluster-identity.md.
  *
- * Two nodes are linked only if both have the same cluster ID and settings, so no message crosses between
- * clusters. A peer can make a node exit only while that node is starting: an established node rejects the peer.
- * The exception is a sole member whose config describes another cluster.
+ * Two nodes are linked only if both have the same cluster ID and settings, so no message crosses
+ * between clusters. A peer can make a node exit only while that node is starting: an established
+ * node rejects the peer. The exception is a sole member whose config describes another cluster.
  */
 
 import {
@@ -31,7 +31,7 @@ export interface AdmissionOptions {
   readonly listed: boolean
   /** From the data directory if it belongs to a cluster, otherwise from the config file. */
   readonly config: ClusterConfig
-  /** `cluster.nodes` as the config file has it now. */
+  /** The current value of `cluster.nodes` in the config file. */
   readonly configuredMembers: readonly string[]
   readonly cluster: ClusterIdentity | undefined
   /** The data directory replaces one that was lost. */
@@ -72,7 +72,10 @@ export class PeerAdmission {
   readonly #disagreeing = new Set<string>()
   /** For a sole member: peers of another cluster whose members are those of `configuredMembers`. */
   readonly #configuredCluster = new Set<string>()
-  /** By peer: the other process with this node's name that it is linked with, and since when. */
+  /**
+   * By peer: the other process with this node's name that the peer is linked with, and the time at
+   * which that was first seen.
+   */
   readonly #rivals = new Map<string, { readonly start: string; readonly sinceMs: number }>()
   #cluster: ClusterIdentity | undefined
   #running = false
@@ -218,7 +221,10 @@ export class PeerAdmission {
     }
   }
 
-  /** Why this node and the peer cannot be in one cluster, and the fix if this node is at fault. */
+  /**
+   * Explains why this node and the peer cannot be in one cluster, with the fix if this node is at
+   * fault.
+   */
   #disagreement(peer: NodeProfile): Disagreement | undefined {
     const foreign = this.#otherCluster(peer)
     if (foreign !== undefined) return foreign

@@ -192,7 +192,9 @@ export function onReadIndex(core: RaftCore, request: ReadIndexRequest): void {
   leadershipOf(core).reads.wait({ origin: 'peer', peer: request.from, id: request.id })
 }
 
-/** Rejects the pre-vote, and sends an immediate heartbeat so that the sender learns who leads. */
+/**
+ * Rejects the pre-vote, and sends an immediate heartbeat so that the sender discovers the leader.
+ */
 export function onPreVoteAsLeader(core: RaftCore, request: PreVote): void {
   core.mark('raft.pre-vote-refused')
   core.send(request.from, { kind: 'pre-vote-response', granted: false })

@@ -1,6 +1,6 @@
 /**
- * The IPv4 addresses behind `links.bootstrap`. Host names are resolved here, in the background and repeatedly: hyperdht
- * throws on a name in some places, and in others resolves it again for every query.
+ * Resolves `links.bootstrap` to IPv4 addresses, periodically and in the background. hyperdht cannot
+ * be given host names: it throws on one in some places, and in others resolves it for every query.
  */
 
 import { lookup } from 'node:dns/promises'
@@ -18,7 +18,6 @@ const systemLookup: Lookup = async (host) =>
 const STARTUP_WAIT_MS = 1_000
 /** Intervals between lookups of one name. The last value repeats. */
 const REFRESH_MS = [500, 1_000, 2_000, 5_000]
-/** A lookup that takes longer counts as slow. */
 const SLOW_LOOKUP_MS = 1_000
 /** Limit per name. A headless Kubernetes service has one address per pod. */
 const MAX_ADDRESSES = 16
@@ -29,7 +28,7 @@ export class BootstrapAddresses {
   readonly #lookup: Lookup
   /** The last good answer for each name. It stays in use while lookups fail. */
   readonly #resolved = new Map<string, readonly string[]>()
-  /** Why the last lookup of a name failed. */
+  /** The error of each name's last lookup, if it failed. */
   readonly #failures = new Map<string, string>()
   readonly #timers = new Map<string, NodeJS.Timeout>()
   /** Each lookup occupies a thread of the pool that storage also uses, so slow names are resolved one at a time. */

@@ -1,3 +1,5 @@
+/** Module declarations for hyperdht and hyperswarm, which ship no types. */
+
 declare module 'hyperdht' {
   const DHT: import('./hyperswarm-types.ts').DhtClass
   export default DHT

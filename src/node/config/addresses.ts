@@ -24,7 +24,7 @@ export function canonicalHost(text: string): string | undefined {
   return address?.kind() === 'ipv6' ? `${address}${bare.slice(plain.length)}` : address?.toString()
 }
 
-/** These functions take canonical hosts. */
+/** `host` must be in canonical form (see `canonicalHost`), as for `isLoopback`. */
 export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'
 
 export const isLoopback = (host: string): boolean =>

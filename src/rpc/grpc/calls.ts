@@ -31,7 +31,6 @@ import type {
 } from './service.ts'
 import { Code, type CodeNumber, OK_TRAILERS, RESPONSE_HEADERS, Status } from './status.ts'
 
-/** A completed unary call. */
 export interface CompletedCall {
   readonly method: Method
   readonly code: CodeNumber
@@ -104,7 +103,6 @@ function unexpectedErrorStatus(context: CallContext, method: Method, error: unkn
   return new Status(Code.UNKNOWN, error instanceof Error ? error.message : String(error))
 }
 
-/** For a request that cannot be decoded. */
 function decodeErrorStatus(error: unknown): Status {
   const text = error instanceof Error ? error.message : String(error)
   if (error instanceof InvalidMessage) return new Status(Code.INVALID_ARGUMENT, text)
@@ -450,7 +448,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     this.#deliverBuffered()
   }
 
-  /** Delivers what was buffered before the handler started or while delivery was suspended. */
+  /** Delivers the messages buffered before the handler started or while delivery was suspended. */
   #deliverBuffered(): void {
     this.#readMessages()
     this.#deliverHalfClose()

@@ -96,8 +96,8 @@ export interface StreamingCall<Response> {
    */
   hold(on: boolean): void
   /**
-   * Keeps the current message's permissions under review until the returned function is called: the stream ends if
-   * the caller loses them. Without it, only the latest message is reviewed.
+   * Keeps reauthorizing the current message's permissions until the returned function is called:
+   * the stream ends if the caller loses them. By default, only the latest message is reauthorized.
    */
   retain(): () => void
   /** Ends the call, by default with OK. Later calls do nothing. */

@@ -423,7 +423,7 @@ export class Connection implements StreamConnection {
     this.#endIfIdle()
   }
 
-  /** Sends RST_STREAM because of what the peer sent. */
+  /** Sends RST_STREAM in response to a frame from the peer. */
   #sendReset(id: number, code: number): void {
     this.#checkFlood()
     this.#out.put(resetFrame(id, code))

@@ -1,3 +1,5 @@
+/** Detection of silent, resumed and restarted shards from their heartbeats. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LivenessTracker } from '../../../src/actors/failure-detector/liveness.ts'

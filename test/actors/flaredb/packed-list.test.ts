@@ -1,3 +1,5 @@
+/** The packed encoding of lists of rows and writes: round trips, malformed input and limits. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'

@@ -1,4 +1,4 @@
-/** How the Chainfire router turns a write into a request to the group. */
+/** The Chainfire router's translation of a write into a request to the Raft group. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-/** Which writes are combined into one command, and the result that each of them gets. */
+/** Batching of concurrent writes into one command, and the result of each write. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -33,12 +33,12 @@ class Fixture {
     this.results.clear()
   }
 
-  /** One call per key. */
+  /** Starts one write per key. */
   write(...names: readonly string[]): void {
     for (const name of names) this.one(name, TIMEOUT_MS)
   }
 
-  /** One call per key, each with the next mark of one session. */
+  /** Starts one write per key, each with the next idempotency key of one session. */
   marked(...names: readonly string[]): void {
     for (const name of names) {
       this.#sequence++

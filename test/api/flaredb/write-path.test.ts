@@ -159,7 +159,7 @@ test('P1 a peer is not added while announcements that would displace its own are
     })
     return cluster.resolve(Promise.all(asks))
   }
-  // Both are announced, and only the last is added.
+  // Both peers are announced in the log, but only the second is added.
   await addAtOnce(20, 21)
   await cluster.world.advance(500)
   await addAtOnce(30, 31, 32, 33, 34, 35, 36, 37, 20)

@@ -23,6 +23,7 @@ const bindings = ['ada', 'bob'].map((id) => ({
 const records = { revision: 1, roles: BUILT_IN_ROLES, groups: [], bindings, guardrails: [] }
 const snapshot = new Snapshot(records)
 
+/** Stub for the lookup of a resource's owner. It finds none. */
 const located = (resource: ResourceRef) => ({ resource })
 const callBy = (who: string): InterceptedCall => {
   const method = { service: 'etcdserverpb.KV', name: 'Range' }

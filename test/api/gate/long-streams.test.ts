@@ -1,4 +1,7 @@
-/** Streams outlive their access token, and end with the credential behind it or with the caller's permission. */
+/**
+ * Streams outlive their access token, but end when the underlying credential or the caller's
+ * permission is lost.
+ */
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
@@ -32,7 +35,7 @@ const NOTHING = new Uint8Array()
 
 function reading<Request, Response>(stream: ClientDuplexStream<Request, Response>) {
   const responses: AsyncIterator<Response> = stream[Symbol.asyncIterator]()
-  // The iterator reports it.
+  // Errors are reported through the iterator.
   stream.on('error', () => {})
   const next = async (): Promise<Response> => (await responses.next()).value
   return {

@@ -1,4 +1,7 @@
-/** Every data and admin call has the owner and the permission that docs/internals/security.md records, and keeps tenants apart. */
+/**
+ * Every data and admin call requires the owner and permission listed in docs/internals/security.md,
+ * and isolates tenants.
+ */
 
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
@@ -111,7 +114,7 @@ describe('two tenants', { timeout: 120_000 }, () => {
       const open = /^(any principal|no authentication)/.test(requires)
       assert.equal(await admits('root', rpc), true, rpc)
       assert.equal(await admits('nobody', rpc), open, rpc)
-      // The handlers check the owner of a lease: lease-tenancy.test.ts.
+      // Lease ownership is checked by the handlers; see lease-tenancy.test.ts.
       if (owner === 'lease') continue
       for (const who of ['bank-admin', 'greedy']) assert.equal(await admits(who, rpc), open, rpc)
       if (owner === 'system') assert.equal(await admits('acme-admin', rpc), open, rpc)

@@ -8,6 +8,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { RPCS } from '../../support/rpcs.ts'
 
+/** The number of checklist items. */
 const POINTS = 32
 const TESTS = new URL('../../', import.meta.url)
 const page = readFileSync(new URL('../../../docs/internals/security.md', import.meta.url), 'utf8')

@@ -1,3 +1,5 @@
+/** Cluster bootstrap and peer admission, with misconfigured, copied and restarted nodes. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
@@ -64,7 +66,7 @@ function start(name: string, setup: Setup = {}): Process {
   return process
 }
 
-/** One handshake. Returns whether it made a link. */
+/** Runs one handshake. Returns whether a link was established. */
 function handshake(a: Process, b: Process, nowMs = 0): boolean {
   if (a.exit !== undefined || b.exit !== undefined) return false
   const [ofA, ofB] = [a.admission.profile(nowMs), b.admission.profile(nowMs)]
@@ -225,7 +227,7 @@ describe('two processes of one name that start together', () => {
         Process,
       ]
       handshake(one, other)
-      // Both learn of both peers before any link is made.
+      // Both processes learn of both peers before any link is established.
       for (const twin of twins)
         for (const peer of [a, b])
           twin.admission.meet({ ...peer.admission.profile(0), running: false }, 0)

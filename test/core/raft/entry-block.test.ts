@@ -1,3 +1,5 @@
+/** The encoding of blocks of Raft entries. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'

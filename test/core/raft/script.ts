@@ -64,6 +64,7 @@ class Run {
     /** Elects a peer, and drops the first messages of its term. */
     'just-win': ([id]) => this.#justWin(Number(id)),
     tick: ([id, times]) => this.#group.tick(Number(id), Number(times ?? 1)),
+    /** Ticks every running peer and settles, `times` times. */
     pass: ([times]) => this.#group.pass(Number(times ?? 1)),
     settle: () => this.#group.settle(),
     sync: ([id]) => {
@@ -72,6 +73,7 @@ class Run {
     deliver: ([count]) => {
       for (let i = 0; i < Number(count ?? 1); i++) this.#group.deliver()
     },
+    /** Drops all packets in flight. */
     lose: () => {
       this.#group.packets = []
     },

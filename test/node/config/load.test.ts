@@ -51,6 +51,7 @@ function problem(text: string, environment = SECRET, sets: readonly string[] = [
   assert.fail('the config was accepted')
 }
 
+/** The valid config with IAM enabled. */
 const GUARDED = GOOD.replace('access: open', 'access: iam')
 
 describe('a valid config', () => {

@@ -84,6 +84,7 @@ function padded(type: number, flags: number, id: number, part: Buffer, random: R
   return frame(type, flags | Flag.padded, id, payload)
 }
 
+/** Generates frames that must not affect any response. */
 function noise(id: number, random: Random): Buffer[] {
   const all = [
     frame(FrameType.priority, 0, id, Buffer.alloc(5)),

@@ -1,6 +1,7 @@
 /**
- * The actor of one Chainfire Raft group on one node. It recovers from disk and then runs a `Member`.
- * Until then it drops Raft messages, so that it promises nothing, and queues client requests.
+ * The actor of one Chainfire Raft group on one node. It recovers from disk and then runs a
+ * `Member`. During recovery it drops Raft messages, so that it neither votes nor acknowledges
+ * entries, and queues client requests.
  */
 
 import { type GroupId, groupId } from '../../../base/ids.ts'
@@ -77,7 +78,9 @@ class Group implements Actor<GroupProtocol> {
     else this.#recover(new Directory(this.#group, readIdentity(this.#group, record)))
   }
 
-  /** These messages carry nothing but their sender, so the dropped ones can be replayed. */
+  /**
+   * Replays messages that a full mailbox dropped. These kinds carry no data besides their sender.
+   */
   onOverflow(kind: keyof GroupProtocol, senders: readonly Address[]): void {
     for (const from of senders) {
       if (kind === 'sync-leases') this.handlers[kind]({ kind }, from)

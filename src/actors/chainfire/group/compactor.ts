@@ -54,7 +54,10 @@ export class Compactor {
     },
   }
 
-  /** A pin can delay a physical compaction, and only a tick notices that it was released. */
+  /**
+   * An outgoing snapshot or a read can pin revisions and delay a physical compaction. The release
+   * of a pin is only detected on a tick.
+   */
   get needsTicks(): boolean {
     const { kv } = this.#replica
     return this.#waiters.length > 0 || kv.finishedCompactRevision < kv.compactRevision
@@ -81,7 +84,7 @@ export class Compactor {
     this.#timer.start(options.limits.compactionPauseMs)
   }
 
-  /** A snapshot is about to replace the store. */
+  /** Cancels the pending step. Call it before a snapshot replaces the store. */
   abort(): void {
     this.#fetching = undefined
     this.#timer.cancel()
@@ -132,8 +135,8 @@ export class Compactor {
   }
 
   /**
-   * Must be one write, in key order: see `KvMachine.canDeleteRows`. Without rows, the compaction is
-   * finished.
+   * Deletes or rewrites `rows` in one write, in key order: see `KvMachine.canDeleteRows`. An empty
+   * list finishes the compaction.
    */
   #rewrite(rows: readonly CompactableRow[], records: readonly (Bytes | undefined)[]): void {
     const { context, kv, keys, revisions } = this.#replica
@@ -198,7 +201,7 @@ export class SpaceReclaimer {
     this.#liveKeys = liveKeys
   }
 
-  /** All dead versions have been deleted from their rows. */
+  /** Call it once all dead versions have been deleted from their rows. */
   onCompacted(): void {
     if (this.#isWorthwhile() && !this.#timer.pending) this.#timer.start(RECLAIM_DELAY_MS)
   }

@@ -67,7 +67,7 @@ export class History {
     },
   }
 
-  /** A snapshot is about to replace the store. */
+  /** Call it before a snapshot replaces the store. */
   abort(): void {
     for (const { caller, pin } of this.#scans) {
       pin.release()

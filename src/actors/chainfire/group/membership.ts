@@ -133,7 +133,7 @@ export class Membership {
     return outcome.ok ? undefined : outcome.reason
   }
 
-  /** The most up-to-date voter that `core/raft/transfer.ts` would accept. */
+  /** The most up-to-date voter that is reachable and replicating, as a leader transfer requires. */
   #bestSuccessor(): PeerId | undefined {
     const { followers, configuration } = this.#replica.host.raft.status()
     return followers

@@ -11,7 +11,7 @@ import type { AppliedRevision } from '../watch-hub/schemas.ts'
 import type { GroupHandlers, Leadership, LeadershipProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
-/** By formatted address. */
+/** Keyed by the subscriber's formatted address. */
 export type Subscribers = Map<string, ActorRef<LeadershipProtocol>>
 
 export class Notifier {
@@ -42,7 +42,7 @@ export class Notifier {
     'sync-watch': () => this.#sendRevisions([], true),
   }
 
-  /** For a store that was just loaded from disk. */
+  /** Call it after the store has been loaded from disk. */
   sendState(): void {
     this.#sendLeases()
     this.#sendRevisions([], true)

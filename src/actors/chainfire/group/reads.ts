@@ -55,7 +55,7 @@ export class Reads {
     if (this.#longScans.length > 0) this.#replica.host.scheduleFlush()
   }
 
-  /** A snapshot is about to replace the store. Reads that have not started yet keep waiting. */
+  /** Call it before a snapshot replaces the store. Reads that have not started yet keep waiting. */
   abort(): void {
     for (const { scan, caller } of this.#longScans.splice(0)) {
       scan.release()

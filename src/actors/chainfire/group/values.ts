@@ -66,7 +66,7 @@ export class Values {
     if (previousRevision > 0) this.#cache.supersede(previousRevision, kv)
   }
 
-  /** A snapshot is about to replace the store. */
+  /** Call it before a snapshot replaces the store. */
   abort(): void {
     const lookups = [...this.#lookups.values()]
     this.#lookups.clear()

@@ -109,7 +109,7 @@ export class Writes {
     this.flush()
   }
 
-  /** The first entry of `term` was applied. */
+  /** Call it once the first entry of `term` has been applied. */
   onTermStarted(term: number): void {
     this.#newTerm = term
     this.#failEarlierTerms()
@@ -229,7 +229,7 @@ export class Writes {
     return total
   }
 
-  /** W-I3, W-I4. */
+  /** Fails the writes of earlier terms whose outcome is still unknown (W-I3, W-I4). */
   #failEarlierTerms(): void {
     const term = this.#newTerm
     if (term === undefined || this.#awaitedForwards().some((sent) => sent.leaderChanged)) return

@@ -35,7 +35,7 @@ class WatchHubActor implements Actor<WatchHubProtocol> {
   readonly #context: Context<WatchHubProtocol>
   /** Undefined until the group has reported its status. */
   #hub: WatchHub | undefined
-  /** Shards that subscribed before that. */
+  /** Shards that subscribed before the group reported its status. */
   readonly #earlySubscribers = new Set<number>()
 
   readonly handlers: Handlers<WatchHubProtocol> = {

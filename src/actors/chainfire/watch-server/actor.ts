@@ -40,7 +40,7 @@ type Client = ActorRef<WatchClientProtocol>
 
 /** All streams of one client. */
 interface Session {
-  /** The sequence number of the message that opened it. */
+  /** The sequence number of the message that opened the session. */
   readonly id: number
   readonly client: Client
   readonly group: string

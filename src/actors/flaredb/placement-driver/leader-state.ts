@@ -66,7 +66,10 @@ export interface LeaderStateOptions {
 }
 
 export class LeaderState {
-  /** Its continuations are skipped after `stop`, and end with `flush`. So must every handler. */
+  /**
+   * Continuations on this context are skipped after `stop`, and end by calling `flush`. Every
+   * message handler must call `flush` too.
+   */
   readonly context: ScopedContext
   /** The term of the system group. It is the epoch that fences every write and operator step. */
   readonly term: number

@@ -2,7 +2,7 @@
  * Consistency checks between the peers of a region, like TiKV's ComputeHash.
  *
  * The leader proposes a digest entry. Each peer that applies it hashes its rows in the background and
- * verifies their checksums. `core/region/digest.ts` explains why the hashes agree although writes
+ * verifies their checksums. `core/flaredb/region/digest.ts` explains why the hashes agree although writes
  * continue. A new check replaces the previous one.
  */
 
@@ -93,7 +93,7 @@ export class ConsistencyCheck {
     if (this.#waiters.length > 0) this.#replyToWaiters()
   }
 
-  /** The rows are about to be replaced. */
+  /** Call it before a snapshot replaces the rows. */
   invalidate(): void {
     if (this.#check !== undefined) this.#finish(this.#check, INVALIDATED)
     else this.#replyToWaiters()

@@ -1,6 +1,6 @@
 /**
- * A merge target's dealings with the source peer on the same store, which may run on another shard.
- * The target can read the source from disk because every source peer was durably sealed before
+ * A merge target's access to the source peer on the same store, which may run on another shard. The
+ * target can read the source from disk because every source peer was durably sealed before
  * CommitMerge was proposed.
  */
 

@@ -39,6 +39,7 @@ export class Merges {
   #requests: { readonly epoch: RegionEpoch; readonly caller: Caller<void> }[] = []
   /** On the leader: the peers that have confirmed this version. */
   #confirmations = { version: 0, peers: new Set<PeerId>() }
+  /** Peers with a confirmation request in flight. */
   readonly #asking = new Set<PeerId>()
   #remindAtMs: number | undefined
 

@@ -1,7 +1,7 @@
 /**
- * Splits, on the leader. A region splits when it is too large or too hot, or when an operator says so.
- * The leader scans the region to choose split keys and estimate sizes, gets ids from the placement
- * driver unless the operator provided them, and proposes the split.
+ * Region splits, on the leader. A region splits when it is too large or too hot, or on an operator
+ * step from the placement driver. The leader scans the region to choose split keys and estimate
+ * sizes, gets ids from the driver unless the operator provided them, and proposes the split.
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'

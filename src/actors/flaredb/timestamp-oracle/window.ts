@@ -100,7 +100,7 @@ export class TimestampWindow {
   }
 
   #claim(term: number): void {
-    // A window that ends far in the future could never be taken back.
+    // The window never shrinks, so a wrong date far in the future must not be persisted.
     if (this.#verification.isPending(this.#context)) {
       this.#reclaim(term)
       return

@@ -156,8 +156,8 @@ class Chart {
 /**
  * A canvas cannot use CSS variables, so colors are read from styled elements at each draw.
  * @param {ChartSpec} spec
- * @param {Element} frame gives the colors of the axes
- * @param {readonly Element[]} labels give the colors of the series
+ * @param {Element} frame the source of the axis colors
+ * @param {readonly Element[]} labels the source of the series colors
  * @returns {uPlot.Options}
  */
 function plotOptions({ format }, frame, labels) {

@@ -98,7 +98,7 @@ class ClientStream {
   readonly #resume = new WatchResume()
   /** Responses that were delivered but not consumed. */
   #unconsumed = 0
-  /** Those of them from earlier sessions, which do not count against the current window. */
+  /** Unconsumed responses from earlier sessions, which do not count against the current window. */
   #stale = 0
   /** Responses that were consumed but not yet reported to the server. */
   #unreported = 0

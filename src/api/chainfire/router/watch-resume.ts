@@ -4,7 +4,7 @@ import type { WatchCreate, WatchResponse } from '../../../core/chainfire/watch/t
 
 interface PendingCreate {
   readonly request: WatchCreate
-  /** It recreates a watcher, so the consumer already has a `created` response. */
+  /** The request recreates a watcher, so the consumer already has a `created` response. */
   readonly isReplay: boolean
 }
 

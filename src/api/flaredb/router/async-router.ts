@@ -1,4 +1,4 @@
-/** The router's calls with promises, for the API servers. The callback versions document them. */
+/** A promise-based wrapper of `FlareRouter` and `AdminClient`, which document the methods. */
 
 import type { ExternalCaller } from '../../../runtime/index.ts'
 import { AdminClient } from './admin-client.ts'

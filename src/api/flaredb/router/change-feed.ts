@@ -59,7 +59,6 @@ export interface WatchListener {
 }
 
 export interface WatchHandle {
-  /** Requests the next response. */
   requestNext(): void
   close(): void
 }
@@ -130,7 +129,10 @@ export class ChangeFeed implements WatchHandle {
     this.#listener.onError(problem)
   }
 
-  /** Keeps GC from passing the resolved timestamp. After the feed closes, the hold expires. */
+  /**
+   * Renews the service safe point that keeps GC below the resolved timestamp. It expires after the
+   * feed closes.
+   */
   #renewSafePoint(service: string): void {
     if (this.#closed) return
     const { external, driver } = this.#clients

@@ -1,6 +1,6 @@
 /**
- * Runs the two-phase commit of one transaction by performing the requests of the state machine in
- * `core/txn`. All transaction commands are idempotent, so they are retried until the deadline.
+ * Runs the two-phase commit of one transaction by performing the effects of `TxnCoordinator`. All
+ * transaction commands are idempotent, so they are retried until the deadline.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'

@@ -93,7 +93,10 @@ export class DriverClient {
   }
 }
 
-/** Requests contain client input. Another node would silently drop one that exceeds its bounds. */
+/**
+ * Checks client input against the message schema, because a remote node would silently drop a
+ * request that exceeds its bounds.
+ */
 function validate(schema: Schema<object>, request: object): Failure | undefined {
   try {
     encodeChecked(schema, request)

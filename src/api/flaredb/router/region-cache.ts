@@ -14,7 +14,7 @@ import type { RequestTrace, TracedBackoff } from './request-trace.ts'
 
 const MAX_REGIONS = 65_536
 const MAX_NAMESPACES = 4096
-/** Using an older namespace entry refreshes it in the background. */
+/** A namespace entry older than this is refreshed in the background when it is used. */
 const NAMESPACE_TTL_MS = 10_000
 const MIN_RELOAD_INTERVAL_MS = 250
 const LOOKUP_TIMEOUT_MS = 4000

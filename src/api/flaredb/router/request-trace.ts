@@ -1,4 +1,4 @@
-/** What one call did, for the slow-request log, per-namespace metrics and routing hints. */
+/** The trace of one call, for the slow-request log, per-namespace metrics and routing hints. */
 
 import type { NodeName } from '../../../base/ids.ts'
 import type { RegionId } from '../../../core/flaredb/region/types.ts'
@@ -62,7 +62,10 @@ export class RequestTrace {
     this.#leaderHint = batch.#leaderHint ?? this.#leaderHint
   }
 
-  /** Log fields. They contain no keys or values. */
+  /**
+   * Log fields, without keys or values. `asked` counts region requests, and `pauses` counts
+   * backoffs.
+   */
   fields(): object {
     return {
       namespace: this.#namespaces.join(' ') || undefined,

@@ -1,10 +1,10 @@
 /**
- * Combines the unconditional writes of a thread's clients. Writes that arrive during a round wait for
- * the next one, which sends one command per region and allocates one timestamp for all of them. Under
- * load, writes thus share messages and log entries; an idle batcher adds no delay.
+ * Combines the unconditional writes of a thread's clients. Writes that arrive during a round wait
+ * for the next one, which sends one command per region and allocates one timestamp for all of them.
+ * Under load, writes thus share messages and log entries; an idle batcher adds no delay.
  *
- * If a combined command certainly failed, each write is retried on its own. So are writes with a
- * idempotency key if the command's result is unknown.
+ * If a combined command certainly failed, each write is retried on its own. If its result is
+ * unknown, only writes with an idempotency key are retried.
  */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
@@ -25,14 +25,17 @@ import { RequestTrace } from './request-trace.ts'
 
 const MAX_BATCH_KEYS = 1024
 const MAX_BATCH_BYTES = 256 * 1024
-/** A write that is closer to its deadline is not batched. */
+/** A write with less time than this until its deadline is not batched. */
 const MIN_REMAINING_MS = 2000
 /** A batch has the earliest deadline of its writes, so only similar deadlines are combined. */
 const DEADLINE_BUCKET_MS = 500
 const DEADLINE_BUCKETS = 1024
 const STRAGGLER_CHECK_MS = 100
 const MAX_ROUND_MS = 1000
-/** The gap between rounds, as a share of a round's duration. It lets the same clients rejoin. */
+/**
+ * The gap between rounds, as a fraction of a round's duration. It lets the clients of one round
+ * submit their next writes in time for the following one.
+ */
 const GAP_RATIO = 1 / 8
 const MAX_GAP_MS = 10
 

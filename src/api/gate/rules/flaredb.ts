@@ -39,7 +39,9 @@ const write = rows('write')
 const readRegions = onSystem('flare:region:read')
 const moveRegions = onSystem('flare:region:move')
 
-/** Limits protect the cluster from the owner of a namespace, so they belong to the system. */
+/**
+ * Quotas protect the cluster from a namespace's owner, so changing them needs a system permission.
+ */
 export const SET_LIMITS: RequiredAccess = {
   action: 'flare:namespace:update',
   resource: SYSTEM_RESOURCE,

@@ -23,6 +23,9 @@ function resourceOf(kind: string, id: string): ResourceRef {
 
 const KINDS: Readonly<Record<string, string>> = { serviceAccount: 'service-account' }
 
+/**
+ * The permission for one operation. The protobuf oneofs `does` and `of` hold its verb and record.
+ */
 export function accessForOperation({ does }: Operation): readonly RequiredAccess[] {
   if (does === undefined) return []
   if (does.$case === 'delete') {

@@ -89,6 +89,10 @@ function fromWire(input: WireVariant): PolicyRecord {
   }
 }
 
+/**
+ * `imposedBy` is the higher scope whose administrator wrote the record. Lower scopes cannot change
+ * it.
+ */
 const ownershipOf = ({ imposedBy }: { readonly imposedBy?: string | undefined }): Ownership =>
   imposedBy === 'system' || imposedBy === 'org' ? { imposedBy } : {}
 

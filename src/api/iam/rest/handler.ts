@@ -22,6 +22,7 @@ import { ROUTES, type Route } from './routes.ts'
 interface AuditPage {
   readonly node: string
   readonly records: readonly JsonFields[]
+  /** The sequence numbers of unreadable records. */
   readonly damaged: readonly string[]
   readonly next: string
 }

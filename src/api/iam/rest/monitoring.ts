@@ -35,6 +35,7 @@ export function isMonitoringToken(
   return secrets.some((secret) => timingSafeEqual(presented, macOf(untilMs, secret)))
 }
 
+/** `glance` is the key derivation label of monitoring tokens. Changing it invalidates them. */
 const macOf = (untilMs: number, secret: string): Buffer =>
   createHmac('sha256', deriveKey(keyOfSecret(secret), 'glance'))
     .update(String(untilMs))

@@ -1,4 +1,6 @@
-/** Queries the chain of administrative changes, presenting its entries as audit records. */
+/**
+ * Queries the hash-chained log of administrative changes, and returns its entries as audit records.
+ */
 
 import { rangeOf, type SystemRow } from '../../../actors/chainfire/system/requests.ts'
 import { MAX_PAGE_RECORDS } from '../../../actors/iam/audit/protocol.ts'

@@ -1,6 +1,7 @@
 /**
  * One thread's client of the audit logs. Access decisions are buffered and appended to the node's
- * chain in batches. Events that are reported to a client wait until their record is durable.
+ * hash chain in batches. Token events are appended at once, and their response waits until the
+ * record is durable.
  */
 
 import { rangeOf } from '../../../actors/chainfire/system/requests.ts'

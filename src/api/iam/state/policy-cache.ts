@@ -1,6 +1,7 @@
 /**
- * One thread's cached copy of the IAM policy, and changes of the policy. A change is validated against
- * exactly the state that it is committed on, so concurrent changes cannot break an invariant together.
+ * Caches the IAM policy on one thread, and commits changes to it. A change is validated against
+ * exactly the state that it is committed on, so concurrent changes cannot break an invariant
+ * together.
  */
 
 import { type AdminNote, decodeHead, HEAD_KEY } from '../../../actors/iam/rows.ts'
@@ -25,7 +26,7 @@ import { ChangePoller } from './change-poller.ts'
 import { RecordStore, type RecordStoreOptions } from './record-store.ts'
 
 export interface PolicyOptions extends RecordStoreOptions {
-  /** The cached policy is not used once it was last confirmed longer ago than this. */
+  /** The cached policy is stale, and is not used, if its last confirmation is older than this. */
   readonly maxStalenessMs: number
 }
 
@@ -48,7 +49,7 @@ export type PolicyOutcome =
   | { readonly ok: true; readonly draft: Draft; readonly revision: number }
   | Rejection
 
-/** How often a change is retried because another one was committed first. */
+/** The maximum number of retries after a conflict with a concurrent change. */
 const MAX_RETRIES = 20
 
 const UNAVAILABLE = failure(

@@ -1,9 +1,9 @@
 /**
  * Reads and optimistic transactions on IAM's records, from any node. A transaction reads its keys,
- * computes the changes, and commits them if none of the keys has changed; otherwise it starts over.
+ * computes the changes, and commits them if none of the keys has changed; otherwise it is retried.
  *
- * An administrative change and its audit record are committed together. Every change of the records
- * that nodes cache also updates the head row, which orders those changes totally.
+ * An administrative change and its audit record are committed together. Every change to a cached
+ * record also updates the head row (`HEAD_KEY`), a counter that totally orders those changes.
  */
 
 import { deleteOf, putOf, rangeOf, unchanged } from '../../../actors/chainfire/system/requests.ts'

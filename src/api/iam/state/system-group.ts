@@ -26,6 +26,7 @@ export interface SystemGroupOptions {
   readonly initialMembers: readonly NodeName[]
 }
 
+/** The result of a read: several ranges from one snapshot. */
 export interface View {
   readonly revision: number
   /** The rows of each requested range. */

@@ -37,8 +37,8 @@ export interface TokenSpec {
   /** Unix time in seconds. It can only shorten the default lifetime. */
   readonly notAfter?: number | undefined
   /**
-   * When streams opened with it end, as Unix time in milliseconds or infinity. Default: the token's
-   * expiry.
+   * When streams opened with the token end, as Unix time in milliseconds or infinity. Default: the
+   * token's expiry.
    */
   readonly streamEndMs?: number | undefined
 }
@@ -72,6 +72,9 @@ export class TokenMinter {
     return success(clock.wallMs())
   }
 
+  /**
+   * Signs a token. Its `cuts` claim holds the revocation epochs of the subject and of each actor.
+   */
   async issue(spec: TokenSpec): Promise<Outcome<IssuedToken>> {
     const { principal, client, scope, session, actor, notAfter = Infinity, streamEndMs } = spec
     const { cache, randomBytes, issuer, policy } = this.#deps
@@ -125,7 +128,10 @@ export class TokenVerifier {
     return claims !== undefined && this.isStillValid(claims) ? claims : undefined
   }
 
-  /** A token signed here that may still be in use, if only by an open stream. It may be revoked already. */
+  /**
+   * Returns the claims of a token that may still be in use, even if it has expired and only an open
+   * stream uses it. Does not check revocation.
+   */
   async verifyRevocable(token: string): Promise<AccessClaims | undefined> {
     const claims = await this.#verifySignature(token, { audience: undefined, allowExpired: true })
     const earliestMs = this.#deps.clock.wallMs() - 1000 * SKEW_SECONDS

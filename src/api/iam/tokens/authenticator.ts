@@ -73,7 +73,8 @@ export class TokenAuthenticator implements Authenticator {
   ): Caller | Status | Promise<Caller | Status> {
     // A stale cache could be missing revocations.
     if (!this.#deps.policy.isFresh) return STALE_POLICY_STATUS
-    // A client cannot replace the token of an open stream, so the stream follows the credential behind it.
+    // A client cannot replace the token of an open stream, so the stream lasts as long as the
+    // credential for which the token was issued.
     const claims = established && this.#claims.get(established)
     if (established !== undefined && claims !== undefined) {
       return this.#deps.verifier.isStreamValid(claims)
@@ -103,7 +104,7 @@ export class TokenAuthenticator implements Authenticator {
     return looksLikeApiKey(text) ? this.#authenticateNewKey(text) : this.#verify(text)
   }
 
-  /** Returns undefined if that needs a signature check or a poll of the records. */
+  /** Returns undefined if authentication needs a signature check or a poll of the records. */
   authenticateCached(text: string): Caller | Status | undefined {
     if (looksLikeApiKey(text)) {
       return parseApiKey(text) === undefined ? INVALID_TOKEN : this.#authenticateKey(text)
@@ -192,6 +193,9 @@ export const bearerCredentialOf = ({ authorization, token }: HeaderFields): stri
 const noCredentialStatus = (fields: HeaderFields): Status =>
   fields[':path']?.startsWith('/etcdserverpb.') ? ETCD_NO_CREDENTIAL : NO_CREDENTIAL
 
+/**
+ * Parses an OAuth scope into the upper bound on a caller's permissions; undefined if unrestricted.
+ */
 const ceilingOf = (scope: string): readonly Permission[] | undefined =>
   scope === '' ? undefined : parseScope(scope)
 

@@ -190,7 +190,7 @@ export class Issuers {
       if (record === undefined && before === undefined)
         return failure('not-found', `issuer ${id} does not exist`, 'id')
       const changes: TokenChange[] = [change]
-      // The same subjects may now be other people, so earlier logins must not act as them.
+      // The same subjects may now identify other users, so tokens from earlier logins are revoked.
       if (
         before &&
         (before.issuer !== record?.issuer || before.subjectClaim !== record.subjectClaim)

@@ -94,7 +94,8 @@ function get(url: URL, options: RequestOptions): Promise<IncomingMessage> {
   return new Promise((done, fail) => {
     const request = url.protocol === 'https:' ? requestSecure : requestPlain
     const signal = AbortSignal.timeout(TIMEOUT_MS)
-    // Kubernetes serves its keys only as the second type, and some firewalls block requests without a user agent.
+    // Kubernetes serves its keys only as `jwk-set+json`, and some firewalls block requests without
+    // a user agent.
     const headers = { accept: 'application/json, application/jwk-set+json', 'user-agent': 'plasma' }
     request(url, { ...options, headers, signal, agent: false }, done)
       .on('error', (error) => fail(toFetchError(url, error)))

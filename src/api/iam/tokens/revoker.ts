@@ -22,7 +22,10 @@ type ExtraWrites = Omit<Mutation<undefined>, 'value'>
 /** Each new revocation deletes up to this many expired ones, so they cannot accumulate. */
 const CLEANUP_BATCH = 16
 
-/** The revoke-all of `id` at `atMs`. Its value exceeds the one in `found`, whatever the date. */
+/**
+ * Returns the `cut` record that revokes everything issued to `id` so far. It advances the
+ * revocation epoch to `atMs`, or by 1 if the clock is behind the stored epoch.
+ */
 export function nextRevokeAll(id: string, atMs: number, found: StoredRows): TokenChange {
   const before = findTokenRecord(found, 'cut', id)
   return { of: 'cut', id, record: { untilMs: Math.max(atMs, (before?.untilMs ?? 0) + 1) } }
@@ -77,8 +80,9 @@ export class Revoker {
   }
 
   /**
-   * Revocations that this thread has known for `REVOCATION_RETENTION_MS` of monotonic time. Only these may be deleted: going
-   * by the date alone, a clock that is briefly ahead would make revoked tokens valid again.
+   * Revocations that this thread has cached for `REVOCATION_RETENTION_MS` of monotonic time. Only
+   * these may be deleted: otherwise a wall clock that is briefly ahead would make revoked tokens
+   * valid again.
    */
   #agedRevocations(): readonly string[] {
     const { cache, clock } = this.#deps

@@ -22,11 +22,11 @@ import type { ActiveSession, Sessions } from './sessions.ts'
 
 /** An authenticated OAuth client. */
 export interface OAuthClient extends ScopedPrincipal {
-  /** The ID of its credential. Deleting the credential revokes its tokens. */
+  /** The ID of the client's credential. Deleting the credential revokes its tokens. */
   readonly session: string | undefined
   /** Unix time in milliseconds. */
   readonly expiresMs: number
-  /** The access token that it authenticated with, if any. */
+  /** The access token that the client authenticated with, if any. */
   readonly token: string | undefined
 }
 

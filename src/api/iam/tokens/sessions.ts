@@ -20,7 +20,7 @@ import type { TokenDeps } from './deps.ts'
 import type { Keyring } from './keyring.ts'
 import type { Revoker } from './revoker.ts'
 
-/** Refreshing does not extend it. */
+/** The lifetime of a session. Refreshing does not extend it. */
 export const SESSION_MS = 30 * 86_400_000
 /** Each login scans this many sessions and deletes the expired ones. */
 const SWEEP_BATCH = 32

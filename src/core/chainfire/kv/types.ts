@@ -163,6 +163,7 @@ export type Command =
       readonly remaining: readonly LeaseRemaining[]
     }
 
+/** A lease's remaining TTL in a checkpoint. `granted` is the log index of its grant. */
 export interface LeaseRemaining {
   readonly id: bigint
   readonly granted: number

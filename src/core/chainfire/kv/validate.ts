@@ -62,7 +62,9 @@ export type RequestError =
   | 'too-many-operations'
   | 'duplicate-key'
 
-/** `maxOps` bounds each list. Nested transactions get what the longest list leaves of it. */
+/**
+ * `maxOps` bounds each list. The limit of a nested transaction is `maxOps` minus the longest list.
+ */
 export function checkTxn(request: TxnRequest, maxOps: number): RequestError | undefined {
   const shape = checkShape(request, maxOps)
   if (shape !== undefined) return shape

@@ -37,7 +37,9 @@ export interface LeaseClockOptions {
 }
 
 export type LeaseEffect =
-  /** Propose a `lease-revoke`. Call `revokeFailed` if it is rejected or its outcome is unknown. */
+  /**
+   * Propose a `lease-revoke`. Call `onRevokeFailed` if it is rejected or its outcome is unknown.
+   */
   | {
       readonly type: 'revoke'
       readonly id: bigint
@@ -397,12 +399,12 @@ export class ServingTime {
     return this.#servedMs
   }
 
-  /** Renewals wait for a leadership confirmation from now on. */
+  /** Call when renewals start to wait for a leadership confirmation. */
   blocked(nowMs: number): void {
     this.#stopsAtMs = nowMs + MAX_CONFIRM_MS
   }
 
-  /** The confirmation was answered or failed. */
+  /** Call when the leadership confirmation has succeeded or failed. */
   unblocked(nowMs: number): void {
     this.at(nowMs)
     this.#stopsAtMs = Number.POSITIVE_INFINITY

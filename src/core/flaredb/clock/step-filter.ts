@@ -1,16 +1,17 @@
 /**
- * The system date without its short-lived steps, like the stepout rule of NTP (RFC 5905, section 11.3).
- * It advances with the monotonic clock and follows a step only once the step has lasted.
+ * Filters short-lived steps out of the system clock, like the stepout rule of NTP (RFC 5905,
+ * section 11.3). The result advances with the monotonic clock and follows a step only if it
+ * persists.
  */
 
-/** How long the system date must keep a new offset before it is followed. */
+/** How long the system clock must keep a new offset before it is followed. */
 export const STEP_AFTER_MS = 600_000
 /** A change up to this size is a correction, and is followed at once. */
 const TOLERANCE_MS = 250
 
 export class StepFilter {
   readonly #stepAfterMs: number
-  /** Date minus monotonic time. */
+  /** Wall-clock time minus monotonic time. */
   #offsetMs: number | undefined
   #pending: { readonly offsetMs: number; readonly sinceMs: number } | undefined
 
@@ -18,7 +19,7 @@ export class StepFilter {
     this.#stepAfterMs = stepAfterMs
   }
 
-  /** The filtered date, given the system date and the monotonic time. The first reading is trusted. */
+  /** Returns the filtered wall-clock time. The first reading of the system clock is trusted. */
   read(systemMs: number, nowMs: number): number {
     const offsetMs = systemMs - nowMs
     const isNear = (otherMs: number): boolean => Math.abs(offsetMs - otherMs) <= TOLERANCE_MS

@@ -131,7 +131,7 @@ export interface EventualState {
   readonly repairedAtMs: number
   /** The earliest deletion or expiry time of any local row; 0 if there is none. */
   readonly oldestDeadMs: number
-  /** An estimate. */
+  /** The estimated size of the local rows. */
   readonly size: Size
 }
 

@@ -19,7 +19,7 @@ export interface RegionInfo {
   readonly keys: number
   readonly writes: number
   readonly reads: number
-  /** The start of its oldest lock; undefined if it has none, `NO_TS` if unknown. */
+  /** The start timestamp of its oldest lock; undefined if it has none, `NO_TS` if unknown. */
   readonly oldestLock: Timestamp | undefined
   /** Monotonic time of its last heartbeat, if this leader has received one. */
   readonly heartbeatAtMs: number | undefined

@@ -75,7 +75,9 @@ export function updateServiceSafePoint(
 }
 
 export interface LockFloor {
-  /** The start of the oldest lock; `MAX_TS` if there is none, `NO_TS` if it is unknown. */
+  /**
+   * The start timestamp of the oldest lock; `MAX_TS` if there is none, `NO_TS` if it is unknown.
+   */
   readonly oldest: Timestamp
   /** The number of regions, and gaps between regions, whose oldest lock is unknown. */
   readonly unknown: number

@@ -7,7 +7,10 @@ import type { Namespace, RegionDescriptor, RegionId, Timestamp } from '../region
 /** `draining`: its replicas are being moved away. `gone`: removed, and rejected until set `up`. */
 export type StoreState = 'up' | 'draining' | 'gone'
 
-/** Liveness by heartbeats. The replicas of a `dead` store are replaced. */
+/**
+ * Liveness by heartbeats. A `silent` store (PD's disconnected) receives no new replicas, and the
+ * replicas of a `dead` store are replaced.
+ */
 export type StoreLiveness = 'live' | 'silent' | 'dead'
 
 /** A failure domain, such as `zone=east-1`. Replicas are spread over the values of each label. */
@@ -32,7 +35,7 @@ export interface StoreLoad {
 export interface RegionReport {
   readonly descriptor: RegionDescriptor
   readonly term: number
-  /** Approximate. */
+  /** The approximate size of the region. */
   readonly bytes: number
   readonly keys: number
   /** Requests per second since the last heartbeat. */

@@ -25,7 +25,7 @@ export interface ModeEntry {
   /** The target mode, or the current one for `unseal`. */
   readonly mode: NamespaceMode
   readonly modeEpoch: number
-  /** For `carry`: the commit timestamp of rows that are converted to versions. */
+  /** For `convert`: the commit timestamp of rows that are converted to versions. */
   readonly at: Timestamp
   /** For `switch`: the size of the converted rows. */
   readonly size: Size

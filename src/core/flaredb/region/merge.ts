@@ -1,6 +1,7 @@
 /**
- * The preconditions and result of merging two adjacent regions. The source is sealed first, so
- * every replica of the target finds the same source state on its store.
+ * The preconditions and result of merging two adjacent regions. The source is first sealed against
+ * writes (TiKV's PrepareMerge), so every replica of the target finds the same source state on its
+ * store.
  */
 
 import { equalBytes } from '../../../base/bytes.ts'

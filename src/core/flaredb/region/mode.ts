@@ -1,7 +1,7 @@
 /**
- * Changes a region between strong and eventual mode. The log first seals the region, then converts
- * its rows to the other format (`carry`), then switches. The change can be cancelled until the
- * conversion starts.
+ * Changes a region between strong and eventual mode. Log entries first seal the region against
+ * writes, then convert its rows to the other format, and then switch the mode. The change can be
+ * cancelled until the conversion starts.
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
@@ -45,7 +45,7 @@ export function modeAfter(
 export interface ModeProgress {
   readonly mode: RegionMode
   readonly converting: boolean
-  /** What the sealed region waits for before converting: store names or local activities. */
+  /** The stores or local activities that the sealed region must wait for before it converts. */
   readonly waits: readonly string[]
 }
 

@@ -342,7 +342,9 @@ export type RegionError =
 
 // Operator steps
 
-/** A step of an operator, sent by the placement driver to a region's leader. */
+/**
+ * A step of an operator, sent by the placement driver to a region's leader. `order` is its kind.
+ */
 export type OperatorStep =
   | {
       readonly order: 'add-learner'
@@ -365,7 +367,9 @@ export type OperatorStep =
       readonly step: 'seal' | 'unseal' | 'convert'
       readonly mode: NamespaceMode
       readonly modeEpoch: number
-      /** For `carry`: peers on permanently lost stores, which the conversion does not wait for. */
+      /**
+       * For `convert`: peers on permanently lost stores, which the conversion does not wait for.
+       */
       readonly without: readonly PeerId[]
     }
   /** Without keys, the region chooses them by sampling. The last part keeps the region's id. */

@@ -21,7 +21,10 @@ const UNSCOPED = [{ actions: ['*', ...Object.values(ESCALATION_ACTIONS)], resour
 export interface PresentedCredential {
   /** Unix time in milliseconds, or `Infinity`. */
   readonly untilMs: number
-  /** A session or a certificate. Unlike a key, it always expires, and its holder can get the next one. */
+  /**
+   * True for a session or a certificate. Unlike a key, it always expires and its holder can renew
+   * it.
+   */
   readonly isRenewable: boolean
 }
 

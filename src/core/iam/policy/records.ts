@@ -50,6 +50,7 @@ export interface RecordTypes {
 
 export type RecordKind = keyof RecordTypes
 
+/** A record of any kind, tagged with its kind in `of`. */
 export type PolicyRecord = {
   [K in RecordKind]: { readonly of: K; readonly record: RecordTypes[K] }
 }[RecordKind]

@@ -77,7 +77,7 @@ export class TokenCache implements Revocations {
     const issuer = subject.startsWith('federated/')
       ? epochs.get(subject.slice(0, subject.indexOf('#') + 1))
       : 0
-    // A sum grows with either record, whichever has the later date.
+    // Unlike a maximum, the sum grows when either epoch does, even if the other one is later.
     return (epochs.get(subject) ?? 0) + (issuer ?? 0)
   }
 

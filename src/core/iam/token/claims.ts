@@ -113,7 +113,7 @@ export function isTokenRevoked(revocations: Revocations, claims: AccessClaims): 
   return epochsOf(revocations, sub, act).some((latest, i) => latest > (cuts?.[i] ?? 0))
 }
 
-/** The claim `cuts` of a token that is issued now. */
+/** Computes the `cuts` claim of a new token: the revocation epochs of its subject and actors. */
 export const epochsOf = (
   revocations: Revocations,
   subject: string,

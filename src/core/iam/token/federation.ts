@@ -6,9 +6,15 @@ import type { IssuerRecord } from './records.ts'
 
 type Claims = Readonly<Record<string, unknown>>
 
-/** OpenID Connect allows 255. With `federated/`, the issuer's id and `#`, this fits the 512 of a stored name. */
+/**
+ * The limit of OpenID Connect. With `federated/`, the issuer's ID and `#`, a subject still fits in
+ * the 512 characters of a stored name.
+ */
 const MAX_SUBJECT_LENGTH = 460
-/** Control characters, and what decoding or storing would merge: unpaired surrogates and U+FFFD. */
+/**
+ * Matches control characters, and unpaired surrogates and U+FFFD, which could make two subjects
+ * equal once they are decoded or stored.
+ */
 const AMBIGUOUS = /[\p{Cc}\p{Cs}\uFFFD]/u
 
 /** The subject is kept exactly as it is, so two subjects never share a principal. `id` names the issuer. */
@@ -78,7 +84,10 @@ function claimAt(from: unknown, path: string): readonly unknown[] {
   return []
 }
 
-/** A claim is one value or an array of them. An object stands for its keys, as Zitadel's roles do. */
+/**
+ * A claim is one value or an array of them. An object yields its keys, as needed for Zitadel's
+ * roles.
+ */
 const valuesOf = (claim: unknown): readonly string[] =>
   [claim].flat().flatMap((value) => {
     if (typeof value === 'string') return [value]

@@ -15,6 +15,7 @@ export interface KeyringRecord {
 export interface SealedRoot {
   /** A fingerprint of the cluster secret. */
   readonly secret: string
+  /** The root key, encrypted under that secret. */
   readonly sealed: Bytes
 }
 
@@ -73,7 +74,7 @@ export interface RevokeAllRecord {
   readonly untilMs: number
 }
 
-/** Record types by the kind in their storage keys. */
+/** Record types by the kind in their storage keys. `cut` is the stored name of a revoke-all. */
 export interface TokenRecordTypes {
   readonly keyring: KeyringRecord
   readonly credential: CredentialRecord
@@ -84,7 +85,7 @@ export interface TokenRecordTypes {
 
 export type TokenRecordKind = keyof TokenRecordTypes
 
-/** A record was written, or deleted if `record` is undefined. */
+/** A record of kind `of` was written, or deleted if `record` is undefined. */
 export type TokenChange = {
   [K in TokenRecordKind]: {
     readonly of: K

@@ -1,4 +1,4 @@
-/** The reason that a timed-out request is given. */
+/** Selection of the reason that is reported for a timed-out request. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

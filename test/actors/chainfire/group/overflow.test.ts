@@ -1,4 +1,6 @@
-/** A group replays the requests for notifications that its full system lane has dropped. */
+/**
+ * Subscription requests to a group still take effect after its full system lane has dropped them.
+ */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-/** How members of a Chainfire group catch up and rejoin: snapshots, membership and lost disks. */
+/** Catch-up and rejoin of Chainfire members: snapshots, membership changes and lost disks. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -26,7 +26,7 @@ async function withLaggingFollower() {
     cluster.router(leader).write({ op: 'lease-grant', id: 9n, ttl: 600, owner: 'acme/shop' }),
   )
   cluster.crash(follower)
-  // The leader keeps a follower's entries until it knows that the follower is down.
+  // The leader retains a follower's entries until the follower is detected as down.
   await cluster.world.advance(2000)
   for (let i = 0; i < 120; i++) await write(cluster, leader, `key${i % 40}`, `value ${i}`)
   return { cluster, leader, follower }

@@ -1,3 +1,5 @@
+/** The encoding of a region's Raft log entries. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'

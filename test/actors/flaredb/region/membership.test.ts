@@ -1,4 +1,4 @@
-/** Membership changes: peers are added, catch up, replace voters and are destroyed for good. */
+/** Membership changes: peers are added, catch up, replace voters and are permanently destroyed. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

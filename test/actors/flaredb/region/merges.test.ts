@@ -1,4 +1,7 @@
-/** Merges: whatever crashes, either the target serves both ranges or both regions serve as before. */
+/**
+ * Merges are atomic under crashes: either the target serves both ranges or both regions serve as
+ * before.
+ */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-/** When a region's read checks locks and gets its timestamp, and which commands it waits for. */
+/** A region's read path: the order of lock checks, timestamps and waits for pending commands. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -93,7 +93,7 @@ class Bench {
     this.#runReads()
   }
 
-  /** Removes the answers and formats the first one. */
+  /** Drains the responses and formats the first one. */
   takeResult(): string[] {
     const [answer] = this.answers.splice(0)
     if (answer === undefined) return []

@@ -1,4 +1,4 @@
-/** Splits: whatever crashes, both resulting regions serve their data on all nodes. */
+/** Splits under crashes: both resulting regions must serve their data on all nodes. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,5 @@
+/** The disk format of a strong region: storage keys, versions, locks and replica state. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'

@@ -33,6 +33,7 @@ const claims: AccessClaims = {
   jti: 't1',
   client_id: 'user/ada',
 }
+/** The verifier's expected issuer and audience, and its current time. */
 const here = { issuer: 'https://here', audience: 'https://here', nowMs: NOW * 1000 }
 
 describe('an access token', () => {

@@ -24,6 +24,7 @@ import {
 } from '../../../support/token-cluster.ts'
 
 const INVALID = 'etcdserver: invalid auth token'
+/** Builds an OAuth client that is authenticated as `principal`. */
 const as = (principal: PrincipalRef, scope = ''): OAuthClient => {
   const expiresMs = Number.POSITIVE_INFINITY
   return { principal, scope, session: undefined, expiresMs, token: undefined }

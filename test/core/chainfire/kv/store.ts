@@ -77,6 +77,7 @@ export function txn(
   return { compare, success, failure }
 }
 
+/** Builds a transaction compare. */
 export function when(
   key: string,
   target: 'version' | 'create' | 'mod' | 'lease' | 'value',

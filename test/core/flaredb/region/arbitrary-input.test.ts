@@ -1,4 +1,7 @@
-/** A region's replica and evaluator with arbitrary input: nothing throws, and what is rejected changes nothing. */
+/**
+ * A region's replica and evaluator under arbitrary input: nothing throws, and rejected input
+ * changes no state.
+ */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -34,7 +37,7 @@ function stateOf(replica: RegionReplica) {
   return { meta, locks, sessions: replica.sessions.records() }
 }
 
-/** Results that say that the command was not carried out. */
+/** Results that mean the command was not executed. */
 const REJECTIONS = new Set(['mismatch', 'locked', 'conflict'])
 
 test('P1 a command that the evaluator rejects changes nothing', () => {

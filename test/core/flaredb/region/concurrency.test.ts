@@ -1,3 +1,5 @@
+/** A region's concurrency control: key latches and the timestamps of in-flight commits. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'

@@ -1,3 +1,7 @@
+/**
+ * Checks the results of the random workload in `history-workload.ts` against the versions on disk.
+ */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { inspect } from 'node:util'

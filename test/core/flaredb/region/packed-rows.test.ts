@@ -1,3 +1,5 @@
+/** Packed rows round-trip and are byte-compatible with their protobuf encoding. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'

@@ -1,3 +1,5 @@
+/** Region commands that cover a key range: DeleteRange and MVCC garbage collection. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'

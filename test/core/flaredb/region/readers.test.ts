@@ -1,3 +1,5 @@
+/** Compares MVCC gets, scans, checksums and the GC scan with a reference model. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'

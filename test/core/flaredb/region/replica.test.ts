@@ -1,3 +1,5 @@
+/** A region's replicated state machine: epoch checks, membership, recovery and splits. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'

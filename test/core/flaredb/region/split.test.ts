@@ -1,3 +1,5 @@
+/** Selection of split keys by sampling. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'

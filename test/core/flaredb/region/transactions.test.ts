@@ -1,3 +1,5 @@
+/** Percolator transactions in one region: prewrite, commit, status checks and locks. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'

@@ -1,3 +1,5 @@
+/** Non-transactional writes in one region: visibility, conditions, latches and deduplication. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'

@@ -1,3 +1,5 @@
+/** The two-phase commit coordinator against scripted responses, including lost ones and splits. */
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'

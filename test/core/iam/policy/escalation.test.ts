@@ -39,12 +39,13 @@ const [app, accomplice] = [user('acme/shop/app'), user('acme/shop/accomplice')]
 const federated: PrincipalRef = { kind: 'federated', id: 'corp#ada' }
 const GROUPS = ['acme/shop/team', 'acme/staff'].map((id) => ({ kind: 'group', id }) as const)
 const CUSTOM = ['acme/shop/custom', 'acme/custom']
-/** By level. */
+/** One administrator per scope in `SCOPES`. */
 const AUTHORS = [root, olga, peer]
 const SCOPES = [{}, ACME, SHOP]
 const TIMES = [10, 150, 250]
 
 const one = fc.constantFrom
+/** Generates `usual` three times in four, and otherwise a value from `other`. */
 const mostly = <T, U>(usual: T, other: fc.Arbitrary<U>) =>
   fc.oneof({ weight: 3, arbitrary: fc.constant(usual) }, other)
 const equals = (key: string, value: string): Condition => ({
@@ -95,7 +96,10 @@ const groupOf = (members: PrincipalRef[]) =>
   fc.tuple(one(...GROUPS), fc.subarray(members)).map(([{ id }, some]) => group(id, ...some))
 const toggles = fc.boolean().map((disabled) => switched(app.id, disabled))
 
-/** What administrators write before the attack. None gives `iam:role:bind`, which exists to grant what one lacks. */
+/**
+ * Records that administrators write before the attack. None grants `iam:role:bind`, which
+ * deliberately lets its holder grant permissions that it lacks.
+ */
 const setup = fc.array(
   fc.tuple(
     one(0, 1, 2),
@@ -146,7 +150,7 @@ function operationsOf(each: Edit, { records }: GatedPolicy): readonly Operation[
   return [remove(of, id), ...again]
 }
 
-/** The records as the naive model reads them. */
+/** The records in the form that the reference implementation reads. */
 function modelOf({ records }: GatedPolicy) {
   const isOn = ({ kind, id }: PrincipalRef): boolean =>
     kind === 'group' ? !records.get(kind, id)?.deleted : !records.get('user', id)?.disabled
@@ -181,14 +185,15 @@ function allowed({ policy, projects }: Model, who: PrincipalRef, probe: Probe): 
     resources.some((pattern) => `key/${id}`.startsWith(pattern.slice(0, -1))),
   )
   const place = owner && { org: 'acme', project: owner.id.slice('acme/'.length) }
-  // The naive model reads every key of a condition from the labels.
+  // The reference implementation looks up every condition key in the labels.
   const resource = { kind: 'key', id, ...place, labels: { env, 'principal.id': who.id } }
   return naive(policy, { principal: who, action, resource, context: { nowMs } }) === 'allowed'
 }
 
 /**
- * The initial policy without the restrictions that eve has authority over at a time: guardrails written at a level
- * where she may delete guardrails, and denies written below a level where she may delete bindings.
+ * The initial policy without the restrictions that eve may legitimately remove at the given time:
+ * guardrails written at a level where she may delete guardrails, and denies written below a level
+ * where she may delete bindings.
  */
 function entitlement(model: Model, levels: ReadonlyMap<string, number>, nowMs: number): Model {
   const { policy } = model

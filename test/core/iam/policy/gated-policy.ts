@@ -1,4 +1,7 @@
-/** A policy with the gate's rules in front of it, as a node has it, but without I/O and with a settable time. */
+/**
+ * A policy behind the gate's authorization rules, as on a node, but without I/O and with a settable
+ * clock.
+ */
 
 import { accessForOperation } from '../../../../src/api/gate/rules/iam.ts'
 import {
@@ -44,8 +47,10 @@ export const remove = (of: RecordKind, id: string): Operation => ({
   revision: 0,
 })
 
+/** Builds a permission for these actions on all resources. */
 export const may = (...actions: readonly string[]): Permission => ({ actions, resources: ['*'] })
 
+/** Builds a role binding record. */
 export const bound = (
   name: string,
   principal: PrincipalRef,
@@ -72,6 +77,7 @@ export const group = (id: string, ...members: readonly PrincipalRef[]): PolicyRe
   record: { id, title: '', members, deleted: false },
 })
 
+/** Builds a user record that is enabled or disabled. */
 export const switched = (id: string, disabled: boolean): PolicyRecord => ({
   of: 'user',
   record: { id, title: '', disabled, deleted: false },
@@ -88,7 +94,10 @@ export class GatedPolicy {
     for (const record of records) this.store(record)
   }
 
-  /** Writes a record unchecked, as bootstrap and recovery do, through the stored format. */
+  /**
+   * Writes a record without checks, as bootstrap and recovery do. It round-trips through the
+   * storage encoding.
+   */
   store(record: PolicyRecord): void {
     const stored = decodeRecord(recordKey(record.of, record.record.id), encodeRecord(record))
     this.records.put(stored as PolicyRecord, this.records.revision + 1)

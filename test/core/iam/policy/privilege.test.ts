@@ -1,4 +1,7 @@
-/** One example for each known way to exceed a grant, to undo a higher level's restriction, or to lock that level out. */
+/**
+ * One test for each known privilege escalation: exceeding a grant, undoing a restriction from a
+ * higher scope, or locking out that scope's administrators.
+ */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

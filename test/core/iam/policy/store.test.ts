@@ -21,6 +21,7 @@ const account = fc
       .record({ disabled: fc.boolean(), deleted: fc.constantFrom(false, false, true) })
       .map((rest) => ({ of: kind, record: { id, title: '', ...rest } }) as PolicyRecord),
   )
+/** Arbitrary binding records. */
 const bound = fc
   .tuple(nameIn('b', 8), binding)
   .map(([id, record]): PolicyRecord => ({ of: 'binding', record: { ...record, id } }))
@@ -34,6 +35,7 @@ const group = fc
 const role = fc
   .record({ id: nameIn('r', 3), permissions: fc.array(permission, { minLength: 1, maxLength: 2 }) })
   .map((record): PolicyRecord => ({ of: 'role', record: { ...record, title: '' } }))
+/** Arbitrary guardrail records. */
 const rail = fc
   .tuple(nameIn('d', 2), guardrail)
   .map(([id, record]): PolicyRecord => ({ of: 'guardrail', record: { ...record, id } }))

@@ -29,7 +29,7 @@ export interface TrackedPeer {
   readonly peer: PeerId
   readonly store: NodeName
   synced: boolean
-  /** Since when it may lack rows other than those queued in the outbox. */
+  /** The time since which the peer may lack rows other than those queued in the outbox. */
   behindSinceMs: number | undefined
   nextRepairMs: number
   /** Consecutive failed sessions. */

@@ -30,6 +30,10 @@ const principal: Schema<PrincipalRef> = struct({
   id: name,
 })
 
+/**
+ * A `cut` record stores a subject's revocation epoch. A credential's `proof` is the hash of its API
+ * key, or its public key.
+ */
 const CODECS: { readonly [K in TokenRecordKind]: RecordCodec<TokenRecordTypes[K]> } = {
   keyring: recordCodec(
     struct({

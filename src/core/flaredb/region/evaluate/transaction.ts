@@ -17,7 +17,7 @@ type Prewrite = Extract<RegionCommand, { op: 'prewrite' }>
 interface LockCheck {
   readonly unlocked: readonly UnlockedMutation[]
   readonly foreign: readonly Lock[]
-  /** The highest among the transaction's existing locks, and at least `startTs + 1`. */
+  /** The highest `minCommitTs` of the transaction's existing locks, and at least `startTs + 1`. */
   readonly minCommitTs: Timestamp
 }
 
