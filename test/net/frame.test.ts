@@ -30,7 +30,7 @@ function one(tuples: readonly unknown[], shard = 1): Bytes {
 }
 
 describe('frames (docs/internals/links.md 3)', () => {
-  it('3.1 looks like this on the wire, byte by byte', () => {
+  it('3.1 has a fixed wire format', () => {
     const tuples = [
       ['n1', 7, null, true],
       [Uint8Array.of(1, 2), 5n, -1, 1.5],
@@ -41,7 +41,7 @@ describe('frames (docs/internals/links.md 3)', () => {
     )
   })
 
-  it('3.1 a long one that shrinks travels compressed, unless nobody wants that', () => {
+  it('3.1 compresses a large frame that shrinks, unless compression is off', () => {
     const tuples = [['x'.repeat(40_000), 7]]
     const [short] = encodeFrames(2, 'bulk', tuples) as [Bytes]
     assert.ok(short.length < 1000)
@@ -54,7 +54,7 @@ describe('frames (docs/internals/links.md 3)', () => {
     assert.equal(encodeFrames(2, 'raft', noise)[0]?.[3], 0)
   })
 
-  it('3.5 what grows beyond all frames, or is not compressed at all, is malformed', () => {
+  it('3.5 rejects a compressed body that is invalid or expands beyond the limit', () => {
     const [short] = encodeFrames(0, 'raft', [['x'.repeat(40_000)]]) as [Bytes]
     const bomb = concatBytes(short.subarray(0, 8), zstdCompressSync(new Uint8Array(FRAME_MAX)))
     assert.throws(() => decodeFrame(bomb, 0), MalformedMessage)
@@ -63,11 +63,11 @@ describe('frames (docs/internals/links.md 3)', () => {
     assert.throws(() => decodeFrame(none, 0), MalformedMessage)
   })
 
-  it('3.1 names its lane', () => {
+  it('3.1 records its lane', () => {
     assert.equal(encodeFrames(0, 'bulk', [[1]])[0]?.[3], 1)
   })
 
-  it('3.2 brings back every tuple as it was', () => {
+  it('3.2 round-trips every tuple', () => {
     const scalar = fc.oneof(
       fc.maxSafeInteger(),
       fc.bigInt(-(2n ** 63n), 2n ** 64n - 1n),
@@ -85,7 +85,7 @@ describe('frames (docs/internals/links.md 3)', () => {
     )
   })
 
-  it('3.3 is cut at the budget of its lane, keeping order', () => {
+  it('3.3 splits at the target size of its lane, in order', () => {
     const tuples = Array.from({ length: 300 }, (_, i) => [i, new Uint8Array(1000)])
     const frames = encodeFrames(3, 'raft', tuples)
     assert.ok(frames.length > 4)
@@ -97,18 +97,18 @@ describe('frames (docs/internals/links.md 3)', () => {
     )
   })
 
-  it('3.3 lets one long tuple ride alone', () => {
+  it('3.3 gives an oversized tuple its own frame', () => {
     const long = [0, new Uint8Array(1_500_000)]
     const frames = encodeFrames(1, 'raft', [[1], long, [2]])
     assert.equal(frames.length, 3)
     assert.ok(frames.every((frame) => decodeFrame(frame, 1).tuples.length === 1))
   })
 
-  it('3.3 makes a tuple that no frame can hold a bug of the sender', () => {
+  it('3.3 throws on a tuple that exceeds the frame limit', () => {
     assert.throws(() => encodeFrames(1, 'bulk', [[new Uint8Array(FRAME_MAX)]]), /too long/)
   })
 
-  it('3.4 tells its shard without decoding, within the shards there are', () => {
+  it('3.4 exposes its shard without decoding, and checks that the shard exists', () => {
     const frame = one([[1]], 2)
     frame[frame.length - 1] = 0xc1
     assert.equal(peekShard(frame, 2), 2)
@@ -137,7 +137,7 @@ describe('malformed frames (docs/internals/links.md 3.5)', () => {
     ['followed by more', Uint8Array.of(...one([[1]]), 0), 'body'],
   ]
   for (const [what, frame, path] of cases) {
-    it(`refuses one that is ${what}`, () => {
+    it(`rejects a frame that is ${what}`, () => {
       assert.throws(() => decodeFrame(frame, 1), malformed(path))
     })
   }
@@ -151,7 +151,7 @@ describe('malformed frames (docs/internals/links.md 3.5)', () => {
     ['the unused byte', [0xc1]],
   ]
   for (const [what, body] of bodies) {
-    it(`refuses ${what} before it allocates anything`, () => {
+    it(`rejects ${what} before it allocates anything`, () => {
       assert.throws(() => unpack(Uint8Array.from(body)), malformed('body'))
     })
   }
