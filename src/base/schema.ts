@@ -2,8 +2,8 @@
  * Schemas for messages and stored records. A schema encodes a value as a positional tuple, and checks
  * every type and bound when it decodes one.
  *
- * Tuples contain only numbers, bigints, strings, booleans, byte strings, null and other tuples, so they
- * survive both structured clone and msgpack. Byte strings are never copied: a decoded one aliases its
+ * Tuples contain only numbers, bigints, strings, booleans, byte arrays, null and other tuples, so they
+ * survive both structured clone and msgpack. Byte arrays are never copied: a decoded one aliases its
  * input buffer, so copy it before keeping a small part of a large frame.
  */
 
@@ -133,7 +133,7 @@ export function text(max: number): Schema<string> {
   }
 }
 
-/** A byte string of at most `max` bytes. */
+/** A byte array of at most `max` bytes. */
 export function bytes(max: number): Schema<Bytes> {
   const expected = `at most ${max} bytes`
   return {

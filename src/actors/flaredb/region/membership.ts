@@ -71,7 +71,7 @@ export class Membership {
       return true
     }
     const { context, descriptor } = replica
-    context.mark('region.stranger-expelled')
+    context.mark('region.non-member-removed')
     if (context.nowMs - this.#lastNoticeMs >= REMOVAL_NOTICE_INTERVAL_MS) {
       this.#lastNoticeMs = context.nowMs
       context.send(replica.peerAt(sender.node), { kind: 'removed', descriptor })
