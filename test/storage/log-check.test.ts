@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { after, before, beforeEach, describe, it } from 'node:test'
 import { openLevelStore } from '../../src/storage/level/level-store.ts'
 import { findLogDamage, maskedCrc32c } from '../../src/storage/level/log-check.ts'
@@ -67,6 +67,23 @@ describe('the LevelDB log check', () => {
       assert.ok(found?.acknowledged, `batch ${batch}`)
       assert.ok(file.endsWith(found.file))
     }
+  })
+
+  it('reports a changed length that points beyond the end of the log', () => {
+    // The first record starts at byte 0. Its length is little-endian, in bytes 4 and 5.
+    const bytes = Buffer.from(intact.subarray(0, 30_000))
+    writeFileSync(file, bytes.fill(0x7f, 5, 6))
+    assert.deepEqual(findLogDamage(directory), {
+      file: basename(file),
+      offset: 0,
+      acknowledged: true,
+    })
+  })
+
+  it('accepts an incomplete record whose data contains valid records', () => {
+    const header = Buffer.from([0, 0, 0, 0, 0, 0x7f, 1])
+    writeFileSync(file, Buffer.concat([header, intact.subarray(0, 30_000)]))
+    assert.equal(findLogDamage(directory), undefined)
   })
 
   it('treats a corrupt last batch as a torn write', () => {

@@ -281,8 +281,8 @@ it('tells a change in any byte of the last record from one in an earlier record'
 })
 
 describe('on real files', () => {
-  /** Shard 2 has written 9 records into 3 segments, with LevelDB batches before and after. */
-  async function written(t: TestContext) {
+  /** Shard 2 has written 9 records into 3 segments. Its last LevelDB batch precedes the last two. */
+  async function written(t: TestContext, end: 'crash' | 'stop' = 'crash') {
     const directory = mkdtempSync(join(tmpdir(), 'plasma-segments-'))
     t.after(() => rmSync(directory, { recursive: true }))
     const warnings: string[] = []
@@ -297,7 +297,7 @@ describe('on real files', () => {
       if (n === 7) await commit([remove(entry(1))])
       await commit([put(entry(n), `value ${n}`)])
     }
-    await new Promise<void>((resolve) => store.close(resolve))
+    if (end === 'stop') await new Promise<void>((resolve) => store.close(resolve))
     files.close()
     await level.close()
     return { options, files, warnings }
@@ -332,6 +332,18 @@ describe('on real files', () => {
     assert.equal(valuesIn(store), '0-234567-')
     assert.match(warnings.join(), /torn write/)
     await store.close()
+  })
+
+  it('refuses any loss at the end of the last segment after a graceful stop', async (t) => {
+    const { options, files } = await written(t, 'stop')
+    const path = files.pathOf(6)
+    const { size } = statSync(path)
+    const lastRecord = (size * 2) / 3
+    truncateSync(path, size - 1)
+    const damaged = new RegExp(`6\\.seg has a damaged record at byte ${lastRecord}.*--rejoin`)
+    await assert.rejects(openWholeStore(options), damaged)
+    truncateSync(path, lastRecord)
+    await assert.rejects(openWholeStore(options), /6\.seg has lost its end.*--rejoin/)
   })
 
   const flip = (path: string): void => writeFileSync(path, readFileSync(path).fill(0xff, 30, 31))

@@ -86,9 +86,24 @@ function skipTrailer(offset: number): number {
 function isUnwritten(log: Bytes, offset: number): boolean {
   if (offset + HEADER_BYTES > log.length) return true
   const length = (log[offset + 4] ?? 0) + 256 * (log[offset + 5] ?? 0)
-  return offset + HEADER_BYTES + length > log.length
+  return offset + HEADER_BYTES + length > log.length && !isCompleteAtAnyLength(log, offset)
 }
 
+/**
+ * Detects a damaged length by the record's checksum. Searching for later records would not do, because
+ * the data of an incomplete record may contain some.
+ */
+function isCompleteAtAnyLength(log: Bytes, offset: number): boolean {
+  const expected = new DataView(log.buffer, log.byteOffset + offset).getUint32(0, true)
+  let sum = CRC_START
+  for (const byte of log.subarray(offset + HEADER_BYTES - 1)) {
+    sum = addByte(sum, byte)
+    if (mask(sum) === expected) return true
+  }
+  return false
+}
+
+const CRC_START = 0xffffffff
 const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   let value = byte
   for (let bit = 0; bit < 8; bit++) value = value & 1 ? (value >>> 1) ^ 0x82f63b78 : value >>> 1
@@ -97,8 +112,15 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
 
 /** CRC-32C with LevelDB's mask. */
 export function maskedCrc32c(bytes: Bytes): number {
-  let sum = 0xffffffff
-  for (const byte of bytes) sum = (TABLE[(sum ^ byte) & 0xff] as number) ^ (sum >>> 8)
-  sum = ~sum >>> 0
+  let sum = CRC_START
+  for (const byte of bytes) sum = addByte(sum, byte)
+  return mask(sum)
+}
+
+const addByte = (sum: number, byte: number): number =>
+  (TABLE[(sum ^ byte) & 0xff] as number) ^ (sum >>> 8)
+
+function mask(state: number): number {
+  const sum = ~state >>> 0
   return (((sum >>> 15) | (sum << 17)) + 0xa282ead8) >>> 0
 }

@@ -64,7 +64,8 @@ export class SegmentLog {
       const file = this.#files.readAll(id)
       const { records, length, damaged } = parseSegment(file)
       tail = { id, length, torn: length < file.length }
-      if (damaged || (tail.torn && id !== ids.at(-1))) {
+      const wasSynced = id !== ids.at(-1) || id + records.length < end
+      if (damaged || (tail.torn && wasSynced)) {
         throw new DamagedStore(`${this.#files.pathOf(id)} has a damaged record at byte ${length}`)
       }
       this.#replay(id, records, store, lastBatch)

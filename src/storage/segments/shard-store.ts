@@ -141,6 +141,8 @@ export class ShardStore implements Store {
 
   /** Stops retiring segments, and calls back once no write is in flight. Commit nothing afterwards. */
   close(done: () => void): void {
+    // Otherwise the loss of the records since the last batch would look like a torn write.
+    if (this.#log.segments.length > 0) this.#recordRange()
     this.#enqueue((next) => {
       this.#failure = new Error('the store is closed')
       next(undefined)
@@ -165,10 +167,14 @@ export class ShardStore implements Store {
   #append(ops: readonly PutOp[], done: Callback<void>): void {
     const isFirst = this.#log.segments.at(-1)?.bytes === 0
     this.#log.append(ops, this.#batch, (error) => {
-      // An empty batch tells LevelDB of the new segment, so that its loss would be detected.
-      if (isFirst && error === undefined) this.#enqueue((next) => this.#write([], [], next))
+      if (isFirst && error === undefined) this.#recordRange()
       done(error)
     })
+  }
+
+  /** An empty batch tells LevelDB of the records so far, so that their loss would be detected. */
+  #recordRange(): void {
+    this.#enqueue((next) => this.#write([], [], next))
   }
 
   /** Commits a LevelDB batch that replaces these segment rows, if they are still live. */

@@ -1,0 +1,77 @@
+/** The system calls behind an append, which the simulated disk replaces. */
+
+import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { promisify } from 'node:util'
+import { DiskSegmentFiles } from '../../src/storage/level/segment-files.ts'
+
+type OnWritten = (error: Error | null, written: number) => void
+
+const { write } = fs
+const RECORD = Buffer.from('0123456789')
+
+/** Call it after the mocks are in place. */
+function openFiles(t: TestContext) {
+  const directory = fs.mkdtempSync(join(tmpdir(), 'plasma-segments-'))
+  const files = new DiskSegmentFiles({ directory, sync: true }, 0)
+  syncBuiltinESMExports()
+  t.after(() => {
+    t.mock.restoreAll()
+    syncBuiltinESMExports()
+    files.close()
+    fs.rmSync(directory, { recursive: true })
+  })
+  return { directory, files, append: promisify(files.append.bind(files)) }
+}
+
+/** Each call writes at most three bytes, and fails if it starts at `capacity` or beyond. */
+function limitWrites(t: TestContext, capacity: number): void {
+  t.mock.method(
+    fs,
+    'write',
+    (fd: number, bytes: Buffer, from: number, length: number, at: number, done: OnWritten) =>
+      at < capacity
+        ? write(fd, bytes, from, Math.min(3, length), at, done)
+        : done(new Error('ENOSPC'), 0),
+  )
+}
+
+describe('segment files', () => {
+  it('continue a short write', async (t) => {
+    limitWrites(t, Number.POSITIVE_INFINITY)
+    const { files, append } = openFiles(t)
+    await append(0, 0, RECORD)
+    await append(0, RECORD.length, RECORD)
+    assert.deepEqual(files.readAll(0), Buffer.concat([RECORD, RECORD]))
+  })
+
+  it('report an error that follows a short write', async (t) => {
+    limitWrites(t, 5)
+    await assert.rejects(openFiles(t).append(0, 0, RECORD), /ENOSPC/)
+  })
+
+  it('sync every append', async (t) => {
+    const opens = t.mock.method(fs, 'openSync').mock
+    const syncs = t.mock.method(fs, 'fdatasync').mock
+    const { append } = openFiles(t)
+    await append(0, 0, RECORD)
+    await append(0, RECORD.length, RECORD)
+    const flags = opens.calls.at(-1)?.arguments[1] as number
+    assert.ok(flags & fs.constants.O_DSYNC || syncs.callCount() === 2)
+  })
+
+  const skip = process.platform === 'win32'
+  it('acknowledge the first record only once the directory is synced', { skip }, async (t) => {
+    const opens = t.mock.method(fs.promises, 'open', async () => ({
+      sync: () => Promise.reject(new Error('EIO')),
+      close: async () => {},
+    })).mock
+    const { directory, append } = openFiles(t)
+    await assert.rejects(append(0, 0, RECORD), /EIO/)
+    assert.deepEqual(opens.calls[0]?.arguments, [directory, 'r'])
+  })
+})
