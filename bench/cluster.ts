@@ -24,6 +24,12 @@ export interface ClusterOptions {
   readonly sets: readonly string[]
 }
 
+/** What a row may change about its clusters. Rows that share them must agree. */
+export interface RowSettings {
+  readonly usesIam?: boolean
+  readonly etcdFlags?: readonly string[]
+}
+
 interface Member {
   readonly name: string
   readonly data: string
@@ -52,7 +58,12 @@ export class Cluster {
   }
 
   /** `system` is `etcd`, or Plasma's `shards=N`. The files go in a new directory under `parent`. */
-  static async create(system: string, parent: string, options: ClusterOptions, usesIam = false) {
+  static async create(
+    system: string,
+    parent: string,
+    options: ClusterOptions,
+    { usesIam = false, etcdFlags = [] }: RowSettings = {},
+  ) {
     const directory = mkdtempSync(join(parent, 'cluster-'))
     const ports = await freePorts(2 * NAMES.length)
     const members = NAMES.map((name, i) => ({
@@ -65,7 +76,7 @@ export class Cluster {
     const sets = [system, `access=${usesIam ? 'iam' : 'open'}`, ...options.sets]
     const nodes = members.map((member) => {
       const command = isEtcd
-        ? etcdCommand(member, members, options.etcd)
+        ? [...etcdCommand(member, members, options.etcd), ...etcdFlags]
         : plasmaCommand(member, members, sets)
       return new NodeProcess(`127.0.0.1:${member.clientPort}`, member.data, command)
     })

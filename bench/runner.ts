@@ -15,7 +15,7 @@ import { withTimeout } from './wait.ts'
 const ROUNDS = 3
 const ROUND_SECONDS = 2
 const MIN_ROUND_SECONDS = 0.1
-const PREPARE_TIMEOUT_SECONDS = 180
+const PREPARE_TIMEOUT_SECONDS = 300
 const RUN_TIMEOUT_SECONDS = 60
 /** A cluster is idle when it uses less than this share of a core for one interval. */
 const IDLE_CORES = 0.25
@@ -44,7 +44,7 @@ class Trial {
   async prepare(): Promise<void> {
     const isNew = !clusters.has(this.#system)
     if (isNew) {
-      const cluster = await Cluster.create(this.#system, directory, options, this.#row.usesIam)
+      const cluster = await Cluster.create(this.#system, directory, options, this.#row)
       clusters.set(this.#system, cluster)
     }
     await this.#step(PREPARE_TIMEOUT_SECONDS, async (cluster) => {

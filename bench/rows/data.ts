@@ -17,7 +17,7 @@ import { expectCount, type Outcome, randomBelow } from './row.ts'
 
 /** Far larger than the window of any compressor, so that slices of it are incompressible. */
 const NOISE_BYTES = 64 * 2 ** 20
-const LOAD_WORKERS = 4
+const LOAD_KEYS_IN_FLIGHT = 400
 const LOAD_BATCH_KEYS = 100
 /** A server may reject writes for a while when it is behind. */
 const LOAD_RETRY_SECONDS = 10
@@ -85,28 +85,38 @@ export async function inBatches(
   from: number,
   to: number,
   write: (indexes: readonly number[]) => Promise<unknown>,
+  batchKeys = LOAD_BATCH_KEYS,
 ): Promise<void> {
   let next = from
   const work = async (): Promise<void> => {
     while (next < to) {
-      const indexes = Array.from({ length: Math.min(LOAD_BATCH_KEYS, to - next) }, () => next++)
+      const indexes = Array.from({ length: Math.min(batchKeys, to - next) }, () => next++)
       await retry(LOAD_RETRY_SECONDS, () => write(indexes))
     }
   }
-  await Promise.all(Array.from({ length: LOAD_WORKERS }, work))
+  await Promise.all(Array.from({ length: LOAD_KEYS_IN_FLIGHT / batchKeys }, work))
+}
+
+interface LoadOptions {
+  readonly count: number
+  readonly valueBytes: number
+  readonly lease?: bigint
+  /** The puts in each transaction. */
+  readonly batchKeys?: number
 }
 
 /** Adds keys under the prefix until there are `count`, in transactions of many puts. */
 export async function load(
   cluster: Cluster,
   prefix: string,
-  { count, valueBytes, lease = 0n }: { count: number; valueBytes: number; lease?: bigint },
+  { count, valueBytes, lease = 0n, batchKeys }: LoadOptions,
 ): Promise<void> {
   const loaded = cluster.loaded.get(prefix) ?? 0
   if (loaded >= count) return
   const client = cluster.grpcClient(await cluster.leader())
   const put = (i: number) => putOp({ key: keyAt(prefix, i), value: randomValue(valueBytes), lease })
-  await inBatches(loaded, count, (indexes) => client.call(ETCD.txn, { success: indexes.map(put) }))
+  const write = (indexes: readonly number[]) => client.call(ETCD.txn, { success: indexes.map(put) })
+  await inBatches(loaded, count, write, batchKeys)
   cluster.loaded.set(prefix, count)
 }
 

@@ -14,10 +14,16 @@ const CONNECTIONS = 30
 const PUT_WORKERS = 300
 /** The share of a round for which reads are measured. */
 const READ_SHARE = 0.2
+/**
+ * etcd keeps its Raft log in memory, and bounds it in entries. By default, loading in transactions would
+ * leave a copy of every value there. These settings leave at most 100,000, as single puts would.
+ */
+const LOADING = { valueBytes: VALUE_BYTES, batchKeys: 10 }
+const ETCD_FLAGS = ['--snapshot-count=5000']
 
 function pointRows(size: number): Row[] {
   const keys = (scale: number): number => scaled(size, scale)
-  const point = { metric: 'rate', cluster: 'growth', keys } as const
+  const point = { metric: 'rate', cluster: 'growth', etcdFlags: ETCD_FLAGS, keys } as const
 
   const putRow: Row = {
     ...point,
@@ -26,7 +32,7 @@ function pointRows(size: number): Row[] {
     async prepare(cluster, scale) {
       const operations = scaled(MEASURED_PUTS, scale)
       let next = keys(scale) - operations
-      await load(cluster, PREFIX, { count: next, valueBytes: VALUE_BYTES })
+      await load(cluster, PREFIX, { ...LOADING, count: next })
       cluster.loaded.set(PREFIX, keys(scale))
       const clients = cluster.lightClients(CONNECTIONS)
       const put = putter(VALUE_BYTES)
@@ -47,7 +53,7 @@ function pointRows(size: number): Row[] {
     title,
     async prepare(cluster, scale) {
       const count = keys(scale)
-      await load(cluster, PREFIX, { count, valueBytes: VALUE_BYTES })
+      await load(cluster, PREFIX, { ...LOADING, count })
       const clients = cluster.lightClients(cluster.nodes.length)
       let reads = 0
       const readNext = () => read(cycle(clients, reads++), keyAt(PREFIX, randomBelow(count)))

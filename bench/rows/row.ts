@@ -1,10 +1,10 @@
 /** What a row of the benchmark is, and the helpers that all rows use. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Cluster } from '../cluster.ts'
+import type { Cluster, RowSettings } from '../cluster.ts'
 import type { Result } from '../result.ts'
 
-export interface Row {
+export interface Row extends RowSettings {
   /** The name for `--rows`. */
   readonly name: string
   /** Describes the work at scale 1. */
@@ -15,7 +15,6 @@ export interface Row {
   /** Runs a warm-up round and three more, alternating between the systems, instead of once. */
   readonly inRounds?: boolean
   readonly plasmaOnly?: boolean
-  readonly usesIam?: boolean
   /** For a point of a growth curve, the number of keys. */
   readonly keys?: (scale: number) => number
   /** Loads the data and connects. This is not measured. */
