@@ -16,8 +16,8 @@ interface Pass {
   readonly safePoint: Timestamp
   from: Bytes
   inFlight: boolean
-  /** The region's highest commit timestamp when the pass began. */
-  readonly maxCommitTs: Timestamp
+  /** The replica's `changeCount` when the pass began. */
+  readonly changeCount: number
   dueTs: Timestamp
 }
 
@@ -26,8 +26,11 @@ export class GarbageCollector {
   readonly #leadership: Leadership
   readonly #commands: Commands
   #pass: Pass | undefined
-  /** The applied index at the end of the last complete pass. */
-  #collectedIndex = -1
+  /**
+   * The `changeCount` at the start of the last complete pass, which may have missed later writes.
+   * Timestamps cannot tell: a secondary key can commit below the region's newest version.
+   */
+  #collectedCount = -1
   /** The safe point at which versions that this pass kept become obsolete, or expire. */
   #dueTs = NO_TS
 
@@ -46,9 +49,9 @@ export class GarbageCollector {
     // Regions that were never written stay quiescent. There may be thousands.
     if (isEventual || state.maxCommitTs === NO_TS) return
     if (this.#leadership.checkServing() !== undefined) return
-    if (state.appliedIndex === this.#collectedIndex && safePoint < this.#dueTs) return
-    const { maxCommitTs } = state
-    this.#pass ??= { safePoint, from: descriptor.from, inFlight: false, maxCommitTs, dueTs: MAX_TS }
+    const { changeCount } = state
+    if (changeCount === this.#collectedCount && safePoint < this.#dueTs) return
+    this.#pass ??= { safePoint, from: descriptor.from, inFlight: false, changeCount, dueTs: MAX_TS }
   }
 
   tick(): void {
@@ -90,9 +93,7 @@ export class GarbageCollector {
       return
     }
     this.stop()
-    const { appliedIndex, maxCommitTs } = this.#replica.state
-    this.#collectedIndex = appliedIndex
-    // The pass may have missed versions that were written meanwhile.
-    this.#dueTs = maxCommitTs === pass.maxCommitTs ? pass.dueTs : NO_TS
+    this.#collectedCount = pass.changeCount
+    this.#dueTs = pass.dueTs
   }
 }

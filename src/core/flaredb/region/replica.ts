@@ -59,6 +59,7 @@ export class RegionReplica {
   readonly sessions: SessionTable
   readonly #meta: Mutable<ReplicaMeta>
   #descriptorChanged = false
+  #collections = 0
 
   constructor(meta: ReplicaMeta, sessions: readonly SessionRecord[], locks: Iterable<LockRow>) {
     this.#meta = { ...meta }
@@ -72,6 +73,11 @@ export class RegionReplica {
 
   get appliedIndex(): number {
     return this.#meta.appliedIndex
+  }
+
+  /** Grows with every applied entry, except those of GC. It is not persisted. */
+  get changeCount(): number {
+    return this.#meta.appliedIndex - this.#collections
   }
 
   get appliedTerm(): number {
@@ -207,7 +213,10 @@ export class RegionReplica {
       rows: Math.max(0, rows - entry.freed.rows),
       bytes: Math.max(0, bytes - entry.freed.bytes),
     }
-    if (entry.safePoint !== undefined) meta.safePoint = laterTs(meta.safePoint, entry.safePoint)
+    if (entry.safePoint !== undefined) {
+      meta.safePoint = laterTs(meta.safePoint, entry.safePoint)
+      this.#collections += 1
+    }
     for (const result of entry.sessionResults) this.sessions.add(result)
     return { outcome: 'done', writes: entry.writes, adminResult: undefined }
   }

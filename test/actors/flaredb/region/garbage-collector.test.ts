@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
+import { commit, mutation, prewrite } from '../../../core/flaredb/region/commands.ts'
 import { FIRST, put, RegionCluster } from '../../../support/region-cluster.ts'
 
 test('an idle region drops its overwritten and expired versions when the safe point reaches them', async () => {
@@ -32,4 +33,32 @@ test('an idle region drops its overwritten and expired versions when the safe po
 
   await cluster.world.advance(10_000)
   assert.equal(await collect(await cluster.timestamp()), 1)
+})
+
+test('a version is dropped if a late commit overwrites it after a pass has visited its key', async () => {
+  const cluster = new RegionCluster({ nodes: 1, region: { pageRows: 1 } })
+  await cluster.bootstrap()
+  const leader = await cluster.waitForServing()
+  const region = regionActor.ref(leader, String(FIRST))
+  const versions = () => cluster.peer(leader)?.status.keys ?? 0
+  const names = [...'abcdefgh']
+  for (const name of [...names, ...names]) await cluster.put(name, 'old')
+  const safePoint = await cluster.timestamp()
+  const startTs = await cluster.timestamp()
+  await cluster.write(prewrite(startTs, 'a', [mutation('a', 'late')]))
+  const commitTs = await cluster.timestamp()
+  await cluster.put('z', 'newer than the commit')
+
+  cluster.send(region, { kind: 'safe-point', safePoint })
+  while (versions() > 2 * names.length - 1) await cluster.world.advance(10)
+  await cluster.write(commit(startTs, commitTs, ['a']))
+  assert.ok(versions() > names.length + 2, 'the pass is still running')
+  await cluster.world.advance(5000)
+  assert.equal(versions(), names.length + 2)
+
+  // This safe point is below `z`, the only version that the pass saw above its own.
+  cluster.send(region, { kind: 'safe-point', safePoint: commitTs })
+  await cluster.world.advance(5000)
+  assert.equal(versions(), names.length + 1)
+  assert.equal(await cluster.get('a'), 'late')
 })
