@@ -190,7 +190,9 @@ export class Commands {
     const error = this.#leadership.checkServing()
     if (error !== undefined) return error
     const { maxWaiting, maxApplyLag } = this.#replica.options.limits
-    if (this.#pending.size >= maxWaiting || this.#replica.host.applyLag > maxApplyLag) return BUSY
+    // Lock waiters have a limit of their own. Counting them would keep out the commits they wait for.
+    const running = this.#pending.size - (this.#leadership.evaluator?.lockWaiters ?? 0)
+    if (running >= maxWaiting || this.#replica.host.applyLag > maxApplyLag) return BUSY
     return this.#replica.checkEpoch(epoch, 'data')
   }
 

@@ -141,6 +141,11 @@ export class Evaluator {
     return this.#tasks.size
   }
 
+  /** The number of commands that wait for locks. */
+  get lockWaiters(): number {
+    return this.#waits.waiters
+  }
+
   /** Whether commands wait for locks, or keys are reserved. */
   get hasWaits(): boolean {
     return !this.#waits.isEmpty

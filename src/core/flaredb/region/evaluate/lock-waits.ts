@@ -70,6 +70,10 @@ export class LockWaits<T extends WaitingTask> {
     return this.#bytes === 0
   }
 
+  get waiters(): number {
+    return this.#waiters.size
+  }
+
   /** Whether the key is reserved for another transaction, or else a lower priority waits for it. */
   mustYield(key: KeyText, priority: Timestamp): boolean {
     if (this.isEmpty) return false
