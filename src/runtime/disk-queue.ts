@@ -22,6 +22,7 @@ interface WriteGroup {
   readonly sinceMs: number
   readonly writes: Write[]
   bytes: number
+  ops: number
   /** It only puts log entries and hard states. */
   isAppend: boolean
 }
@@ -48,6 +49,7 @@ class Lane {
         sinceMs: nowMs,
         writes: [],
         bytes: 0,
+        ops: 0,
         isAppend: true,
       }
       this.queue.push(this.open)
@@ -56,18 +58,25 @@ class Lane {
     this.open.writes.push(write)
     this.open.last = write.sequence
     this.open.bytes += bytes
+    this.open.ops += write.ops.length
     this.open.isAppend &&= write.ops.every(isLogPut)
     this.queuedBytes += bytes
   }
 
-  /** Removes the leading groups that are ready and fit in `maxBytes`. The first may be larger. */
-  take(maxBytes: number, isReady: (group: WriteGroup) => boolean): readonly WriteGroup[] {
+  /** Removes the leading groups that are ready and fit in the limits. The first may be larger. */
+  take(
+    maxBytes: number,
+    maxOps: number,
+    isReady: (group: WriteGroup) => boolean,
+  ): readonly WriteGroup[] {
     const groups: WriteGroup[] = []
     let bytes = 0
+    let ops = 0
     for (let group = this.queue.peek(); group && isReady(group); group = this.queue.peek()) {
-      if (groups.length > 0 && bytes + group.bytes > maxBytes) break
+      if (groups.length > 0 && (bytes + group.bytes > maxBytes || ops + group.ops > maxOps)) break
       if (group === this.open) this.open = undefined
       bytes += group.bytes
+      ops += group.ops
       groups.push(group)
       this.queue.shift()
     }
@@ -99,6 +108,8 @@ interface DiskQueueOptions {
 
 /** The estimated overhead of one operation in the store's log. */
 const OP_BYTES = 16
+/** Handing a batch to the store blocks the thread for a time that depends on its operations, however small. */
+export const MAX_BATCH_OPS = 4096
 /**
  * Nothing waits for a lazy write, so their queue would grow as long as they are slower than appends.
  * At this multiple of `lazyBytes` newer appends wait, which slows down the requests that cause them.
@@ -202,7 +213,7 @@ export class DiskQueue {
       lazy.queuedBytes >= lazyBytes ||
       (isOld && this.#synced.queue.peek()?.isAppend)
     if (!isDue) return
-    const groups = this.#takeLazy(batchBytes)
+    const groups = this.#takeLazy(batchBytes, MAX_BATCH_OPS)
     if (groups.length > 0) this.#commit(lazy, groups, this.#durableSynced)
   }
 
@@ -213,15 +224,15 @@ export class DiskQueue {
     // A group waits for older lazy writes if there are too many to overtake or to take along.
     const isReady = ({ first, isAppend }: WriteGroup): boolean =>
       first < oldestLazy || lazy.queuedBytes < (isAppend ? MAX_LAZY_BATCHES : 1) * lazyBytes
-    const groups = this.#synced.take(batchBytes, isReady)
+    const groups = this.#synced.take(batchBytes, MAX_BATCH_OPS, isReady)
     const last = groups.at(-1)?.last
     if (last === undefined) return
     const along = groups.every(({ isAppend }) => isAppend) ? [] : this.#takeLazy(lazyBytes)
     this.#commit(this.#synced, [...along, ...groups], last)
   }
 
-  #takeLazy(maxBytes: number): readonly WriteGroup[] {
-    return this.#lazy.take(maxBytes, ({ last }) => last < this.#synced.first)
+  #takeLazy(maxBytes: number, maxOps = Number.POSITIVE_INFINITY): readonly WriteGroup[] {
+    return this.#lazy.take(maxBytes, maxOps, ({ last }) => last < this.#synced.first)
   }
 
   /** Once the batch is durable, so are all synced writes up to `lastSynced`. */

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { type BatchStats, DiskQueue } from '../../src/runtime/disk-queue.ts'
+import { type BatchStats, DiskQueue, MAX_BATCH_OPS } from '../../src/runtime/disk-queue.ts'
 import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import { keyToString, type Page, type StoreOp } from '../../src/storage/store.ts'
 import { bytes, put, textOf } from './support/actors.ts'
@@ -12,11 +12,11 @@ import { SlowStore } from './support/slow-store.ts'
 const BATCH_BYTES = 1000
 const LAZY_MS = 3
 
-function queueOver(store: SlowStore, nowMs = () => 0): DiskQueue {
+function queueOver(store: SlowStore, nowMs = () => 0, batchBytes = BATCH_BYTES): DiskQueue {
   return new DiskQueue({
     store,
     shard: 1,
-    batchBytes: BATCH_BYTES,
+    batchBytes,
     lazyBytes: BATCH_BYTES,
     lazyMs: LAZY_MS,
     nowMs,
@@ -407,3 +407,27 @@ test('R-11 a batch that fails is reported with its number and shard', () => {
   queue.submitNextBatch()
   assert.equal(reason, 'batch 1 of shard 2: the disk is full')
 })
+
+for (const lazy of [false, true]) {
+  test(`R-8 a ${lazy ? 'lazy' : 'synced'} batch of small writes is limited by their number`, () => {
+    const store = new SlowStore()
+    const queue = queueOver(store, () => 0, Number.POSITIVE_INFINITY)
+    const half = MAX_BATCH_OPS / 2
+    for (const [group, count] of [half, half, 1, MAX_BATCH_OPS + 1].entries()) {
+      queue.beginGroup()
+      queue.write(
+        Array.from({ length: count }, (_, i) => put(`${group}/${i}`, '')),
+        lazy,
+      )
+    }
+    queue.flush()
+    while (!queue.idle) {
+      queue.submitNextBatch()
+      store.completePending()
+    }
+    assert.deepEqual(
+      store.commits.map(({ length }) => length),
+      [MAX_BATCH_OPS, 1, MAX_BATCH_OPS + 1],
+    )
+  })
+}
