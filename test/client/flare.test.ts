@@ -14,12 +14,14 @@ import {
   type Watch,
 } from '../../src/client/flaredb/index.ts'
 import type { IdempotencyKey, Timestamp } from '../../src/core/flaredb/region/types.ts'
+import { KvDefinition as KV } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
 import {
   type FlareServer,
   startFlareServer,
   startHangingServer,
   startWriteHangingServer,
 } from '../support/flare-server.ts'
+import { GrpcCaller } from '../support/grpc-caller.ts'
 
 /** Reads the next `count` changes. */
 async function nextChanges(watch: Watch, count: number): Promise<Change[]> {
@@ -334,4 +336,24 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     const before = await db.timestamp()
     assert.ok((await db.timestamp()) > before)
   })
+})
+
+it('a checksum of many regions is paged on request, and the client adds up the pages', async (t) => {
+  const names = [...'abcdefghijklmnopqrst']
+  const server = await startFlareServer(...names.slice(1))
+  const db = connect({ endpoints: [server.endpoint] })
+  const caller = new GrpcCaller(server.endpoint)
+  t.after(async () => {
+    db.close()
+    caller.close()
+    await server.close()
+  })
+  await db.namespace().batch(names.map((key) => ({ op: 'put', key, value: 'v' })))
+  const all = { namespace: '', startKey: new Uint8Array(), endKey: new Uint8Array(), at: 0n }
+  const page = await caller.call(KV.fullName, KV.methods.checksum, { ...all, paged: true })
+  assert.deepEqual([page.rows, page.hasMore, textOf(page.nextKey)], [16n, true, 'q'])
+  const whole = await caller.call(KV.fullName, KV.methods.checksum, { ...all, paged: false })
+  assert.deepEqual([whole.rows, whole.hasMore], [20n, false])
+  const { rows, bytes, hash } = await db.namespace().checksum()
+  assert.deepEqual([rows, bytes, hash], [20, Number(whole.bytes), whole.hash])
 })

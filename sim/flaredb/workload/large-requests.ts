@@ -7,6 +7,7 @@ import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
 import { EMPTY, keyText } from '../../../src/base/bytes.ts'
 import { MAX_PAGE_ROWS } from '../../../src/core/flaredb/region/limits.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
+import type { Timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
 import type { ScriptStep } from '../../engine/script.ts'
 import type { World } from '../../engine/world/world.ts'
@@ -58,11 +59,16 @@ export function largeRequests(
         })
       readPage(ALL, 0)
     })
-  const count = step((router, done) =>
-    router.checksum(NAMESPACE, ALL, undefined, (sum) =>
-      done(sum.ok && expectRows('a checksum', sum.value.rows, keys)),
-    ),
-  )
+  const count = step((router, done) => {
+    const countFrom = (from: Uint8Array, at: Timestamp | undefined, before: number): void =>
+      router.checksum(NAMESPACE, { ...ALL, from, paged: true }, at, (page) => {
+        if (!page.ok) return done(false)
+        const { rows, next, readTs } = page.value
+        if (next === undefined) done(expectRows('a checksum', before + rows, keys))
+        else countFrom(next, readTs, before + rows)
+      })
+    countFrom(EMPTY, undefined, 0)
+  })
   const deleteAll = step((router, done) => {
     const deleteFrom = (from: Uint8Array): void =>
       router.deleteRange(NAMESPACE, { ...ALL, from }, MAX_PAGE_ROWS, (deleted) => {

@@ -91,14 +91,15 @@ export function kvService(flare: AsyncFlareRouter): readonly Method[] {
       return { deleted: BigInt(keys), hasMore: next !== undefined, nextKey: next ?? EMPTY }
     },
 
-    async checksum({ namespace, startKey, endKey, at }, call) {
+    async checksum({ namespace, startKey, endKey, at, paged }, call) {
       const error = checkRange(startKey, endKey)
       if (error) return error
-      const range = { from: startKey, to: endKey }
+      const range = { from: startKey, to: endKey, paged }
       const result = await routerFor(flare, call).checksum(namespace, range, optionalTimestamp(at))
       if (!result.ok) return statusOf(result.problem)
-      const { rows, bytes, hash, readTs: readAt } = result.value
-      return { rows: BigInt(rows), bytes: BigInt(bytes), hash, at: readAt }
+      const { rows, bytes, hash, readTs, next } = result.value
+      const rest = { hasMore: next !== undefined, nextKey: next ?? EMPTY }
+      return { rows: BigInt(rows), bytes: BigInt(bytes), hash, at: readTs, ...rest }
     },
 
     watch: watchHandler(flare),

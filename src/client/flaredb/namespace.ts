@@ -231,13 +231,20 @@ export class Namespace {
     return new Watch(this.#calls, this.name, options)
   }
 
-  /** Hashes a snapshot. The result does not depend on region boundaries. */
+  /** Hashes a snapshot, with one call per page. The result does not depend on region boundaries. */
   async checksum(range: Range = {}, options: ReadOptions = {}): Promise<Checksum> {
-    const request = { namespace: this.name, ...rangeOf(range), at: options.at ?? 0n }
-    // A checksum can take long, so attempts have no timeout of their own.
+    let request = { namespace: this.name, ...rangeOf(range), at: options.at ?? 0n, paged: true }
+    // A page hashes up to 16 MiB, so attempts have no timeout of their own.
     const callOptions = { tryMs: Number.POSITIVE_INFINITY, ...options }
-    const response = await this.#calls.read(KV.fullName, KV.methods.checksum, request, callOptions)
-    return { ...response, rows: Number(response.rows), bytes: Number(response.bytes) }
+    const sum = { rows: 0, bytes: 0, hash: 0n }
+    for (;;) {
+      const page = await this.#calls.read(KV.fullName, KV.methods.checksum, request, callOptions)
+      sum.rows += Number(page.rows)
+      sum.bytes += Number(page.bytes)
+      sum.hash = BigInt.asUintN(64, sum.hash + page.hash)
+      if (!page.hasMore) return { ...sum, at: page.at }
+      request = { ...request, startKey: page.nextKey, at: page.at }
+    }
   }
 
   /** Routes the request to the leader of the key's region. */

@@ -122,7 +122,11 @@ describe('flaredb.v1', { timeout: 20_000 }, () => {
       ],
     )
     const range = { namespace, startKey: key('b'), endKey: key('c') }
-    const sum = await caller.call(KV.fullName, KV.methods.checksum, { ...range, at: 0n })
+    const sum = await caller.call(KV.fullName, KV.methods.checksum, {
+      ...range,
+      at: 0n,
+      paged: false,
+    })
     assert.deepEqual([sum.rows, sum.at > 0n], [2n, true])
     const deletion = await caller.call(KV.fullName, KV.methods.deleteRange, { ...range, limit: 1 })
     assert.deepEqual([deletion.deleted, deletion.hasMore, text(deletion.nextKey)], [1n, true, 'b2'])

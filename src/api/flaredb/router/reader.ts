@@ -37,7 +37,7 @@ import type { TracedBackoff } from './request-trace.ts'
 /** A scan page ends once its rows reach this size. */
 const PAGE_BYTES = 1024 * 1024
 /**
- * A scan or range delete returns its resume key after this many replies from regions, so that it makes
+ * A scan, checksum or range delete returns its resume key after this many replies from regions, so that it makes
  * progress before its deadline however many tombstones it meets.
  */
 export const MAX_REPLIES_PER_PAGE = 16
@@ -86,6 +86,11 @@ export interface ScanPage {
   readonly next: Bytes | undefined
 }
 
+export interface ChecksumRequest extends ScanRange {
+  /** Allows the result to cover only the start of the range. */
+  readonly paged?: boolean
+}
+
 export interface Checksum {
   readonly rows: number
   readonly bytes: number
@@ -93,6 +98,8 @@ export interface Checksum {
   readonly hash: bigint
   /** The timestamp of the snapshot. */
   readonly readTs: Timestamp
+  /** The `from` of the next page. Undefined if the range is complete. */
+  readonly next: Bytes | undefined
 }
 
 interface Snapshot {
@@ -157,10 +164,11 @@ export class Reader {
     else this.#continueScan({ readTs: request.readTs, bypassTxns: [] }, request, page, done)
   }
 
-  checksum(range: ScanRange, readTs: Timestamp, done: Done<Checksum>): void {
-    const sum = { rows: 0, bytes: 0, hash: 0n, readTs }
+  checksum(range: ChecksumRequest, readTs: Timestamp, done: Done<Checksum>): void {
+    const sum = { rows: 0, bytes: 0, hash: 0n, readTs, next: undefined }
+    const maxReplies = range.paged ? MAX_REPLIES_PER_PAGE : Number.POSITIVE_INFINITY
     if (isEmptyRange(range)) done(success(sum))
-    else this.#continueChecksum({ readTs, bypassTxns: [] }, range, sum, done)
+    else this.#continueChecksum({ readTs, bypassTxns: [] }, range, sum, maxReplies, done)
   }
 
   #getKeys(
@@ -234,22 +242,24 @@ export class Reader {
     snapshot: Snapshot,
     range: ScanRange,
     sum: Checksum,
+    maxReplies: number,
     done: Done<Checksum>,
   ): void {
-    const retry = (next: Snapshot) => this.#continueChecksum(next, range, sum, done)
+    const retry = (next: Snapshot) => this.#continueChecksum(next, range, sum, maxReplies, done)
     this.#locateStart(range, false, done, (region) => {
       const query = { op: 'checksum', ...clip(range, region) } as const
       this.#query(region, query, snapshot, retry, done, (reply) => {
+        const from = reply.next ?? nextBoundary(range, region, false)
         const total = {
           readTs: sum.readTs,
           rows: sum.rows + reply.rows,
           bytes: sum.bytes + reply.bytes,
           hash: BigInt.asUintN(64, sum.hash + reply.hash),
+          next: from,
         }
-        const from = reply.next ?? nextBoundary(range, region, false)
         this.#backoff.reset()
-        if (from === undefined) done(success(total))
-        else this.#continueChecksum(snapshot, { ...range, from }, total, done)
+        if (from === undefined || maxReplies === 1) done(success(total))
+        else this.#continueChecksum(snapshot, { ...range, from }, total, maxReplies - 1, done)
       })
     })
   }

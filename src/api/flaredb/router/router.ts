@@ -40,6 +40,7 @@ import {
 } from './outcome.ts'
 import {
   type Checksum,
+  type ChecksumRequest,
   isEmptyRange,
   Reader,
   type ScanPage,
@@ -142,7 +143,7 @@ export class FlareRouter {
   /** Without `readTs`, uses a snapshot at a new timestamp. */
   checksum(
     namespace: string,
-    range: ScanRange,
+    range: ChecksumRequest,
     readTs: Timestamp | undefined,
     done: Done<Checksum>,
   ): void {

@@ -377,6 +377,8 @@ export interface ChecksumRequest {
   readonly endKey: Uint8Array;
   /** The snapshot timestamp; 0 for now. */
   readonly at: bigint;
+  /** Allows the response to cover only the start of the range, so that a range of any size can be hashed. */
+  readonly paged: boolean;
 }
 
 export interface ChecksumResponse {
@@ -385,6 +387,9 @@ export interface ChecksumResponse {
   /** Independent of region boundaries. */
   readonly hash: bigint;
   readonly at: bigint;
+  /** Only if `paged`. Continue at `next_key` with the same `at`, and add up the pages: hashes modulo 2^64. */
+  readonly hasMore: boolean;
+  readonly nextKey: Uint8Array;
 }
 
 export interface WatchRequest {
@@ -3855,7 +3860,7 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
 };
 
 function createBaseChecksumRequest(): ChecksumRequest {
-  return { namespace: "", startKey: NO_BYTES, endKey: NO_BYTES, at: 0n };
+  return { namespace: "", startKey: NO_BYTES, endKey: NO_BYTES, at: 0n, paged: false };
 }
 
 export const ChecksumRequest: MessageFns<ChecksumRequest> = {
@@ -3874,6 +3879,9 @@ export const ChecksumRequest: MessageFns<ChecksumRequest> = {
         throw new globalThis.Error("value provided for field message.at of type uint64 too large");
       }
       writer.uint32(32).uint64(message.at);
+    }
+    if (message.paged !== false) {
+      writer.uint32(40).bool(message.paged);
     }
     return writer;
   },
@@ -3923,6 +3931,14 @@ export const ChecksumRequest: MessageFns<ChecksumRequest> = {
             message.at = reader.uint64() as bigint;
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.paged = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3937,7 +3953,7 @@ export const ChecksumRequest: MessageFns<ChecksumRequest> = {
 };
 
 function createBaseChecksumResponse(): ChecksumResponse {
-  return { rows: 0n, bytes: 0n, hash: 0n, at: 0n };
+  return { rows: 0n, bytes: 0n, hash: 0n, at: 0n, hasMore: false, nextKey: NO_BYTES };
 }
 
 export const ChecksumResponse: MessageFns<ChecksumResponse> = {
@@ -3965,6 +3981,12 @@ export const ChecksumResponse: MessageFns<ChecksumResponse> = {
         throw new globalThis.Error("value provided for field message.at of type uint64 too large");
       }
       writer.uint32(32).uint64(message.at);
+    }
+    if (message.hasMore !== false) {
+      writer.uint32(40).bool(message.hasMore);
+    }
+    if (message.nextKey.length !== 0) {
+      writer.uint32(50).bytes(message.nextKey);
     }
     return writer;
   },
@@ -4012,6 +4034,22 @@ export const ChecksumResponse: MessageFns<ChecksumResponse> = {
             }
 
             message.at = reader.uint64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.hasMore = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.nextKey = reader.bytes();
             continue;
           }
         }
