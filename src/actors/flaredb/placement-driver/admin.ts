@@ -41,11 +41,12 @@ export class Admin {
 
   readonly handlers: Handlers<AdminRequests> = {
     'list-regions': ({ namespace, from, limit }, caller) => {
-      const matches = [...this.#state.cluster.regions.all()]
-        .filter(({ descriptor }) => descriptor.id >= from)
-        .filter(({ descriptor }) => namespace === undefined || descriptor.namespace === namespace)
-        .sort((a, b) => a.descriptor.id - b.descriptor.id)
       const pageSize = Math.max(1, Math.min(limit, MAX_REGIONS_PER_MESSAGE))
+      const matches: RegionInfo[] = []
+      for (const region of this.#state.cluster.regions.fromId(from)) {
+        if (namespace !== undefined && region.descriptor.namespace !== namespace) continue
+        if (matches.push(region) > pageSize) break
+      }
       const regions = matches.slice(0, pageSize).map((region) => this.#regionView(region))
       this.#state.reply(caller, { regions, next: matches[pageSize]?.descriptor.id })
     },

@@ -31,6 +31,8 @@ export interface RegionInfo {
 
 export class RegionIndex {
   readonly #byId = new Map<RegionId, RegionInfo>()
+  /** The keys of `#byId`, ascending. */
+  readonly #ids: RegionId[] = []
   /** Sorted by start key. */
   readonly #byNamespace = new Map<NamespaceId, RegionInfo[]>()
 
@@ -45,6 +47,13 @@ export class RegionIndex {
   /** In insertion order. */
   all(): IterableIterator<RegionInfo> {
     return this.#byId.values()
+  }
+
+  /** In order of ID, starting at `from`. The index must not change meanwhile. */
+  *fromId(from: RegionId): Generator<RegionInfo> {
+    for (let i = this.#rank(from); i < this.#ids.length; i++) {
+      yield this.#byId.get(this.#ids[i] as RegionId) as RegionInfo
+    }
   }
 
   inNamespace(namespace: NamespaceId): readonly RegionInfo[] {
@@ -106,24 +115,35 @@ export class RegionIndex {
     )
     if (sorted.length === 0) this.#byNamespace.delete(namespace)
     this.#byId.delete(id)
+    this.#ids.splice(this.#rank(id), 1)
   }
 
   #insert(region: RegionInfo): void {
-    const { namespace, from } = region.descriptor
+    const { id, namespace, from } = region.descriptor
     const sorted = this.#byNamespace.get(namespace) ?? []
     if (sorted.length === 0) this.#byNamespace.set(namespace, sorted)
     sorted.splice(firstAbove(sorted, from), 0, region)
+    this.#ids.splice(this.#rank(id), 0, id)
+  }
+
+  /** Returns the number of regions with a lower ID. */
+  #rank(id: RegionId): number {
+    return firstWhere(this.#ids, (other) => other >= id)
   }
 }
 
 /** Returns the index of the first region that starts above `key`. */
-function firstAbove(sorted: readonly RegionInfo[], key: Bytes): number {
+const firstAbove = (sorted: readonly RegionInfo[], key: Bytes): number =>
+  firstWhere(sorted, ({ descriptor }) => compareBytes(descriptor.from, key) > 0)
+
+/** Binary search: `matches` must hold for a suffix of `sorted`. Returns where that starts. */
+function firstWhere<T>(sorted: readonly T[], matches: (item: T) => boolean): number {
   let low = 0
   let high = sorted.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (compareBytes((sorted[middle] as RegionInfo).descriptor.from, key) <= 0) low = middle + 1
-    else high = middle
+    if (matches(sorted[middle] as T)) high = middle
+    else low = middle + 1
   }
   return low
 }
