@@ -10,6 +10,7 @@ import type {
   AppliedEntry,
   MergeSourceState,
 } from '../../../core/flaredb/region/replica-state.ts'
+import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
 import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import { decodeConfiguration } from '../../../core/raft/configuration.ts'
 import type { Entry } from '../../../core/raft/types.ts'
@@ -21,6 +22,7 @@ import type { Replica } from './replica.ts'
 import { loadPeerState } from './storage.ts'
 
 export interface ApplyObserver {
+  onWrites(writes: readonly RegionWrite[]): void
   onEntryApplied(entry: Entry, outcome: AppliedEntry['outcome']): void
   /** Returns operations to write together with the entry. */
   onStructureChange(change: AdminResult): readonly StoreOp[]
@@ -50,7 +52,7 @@ export class Applier {
       if (applied === undefined) break
       count += 1
       for (const write of applied.writes) ops.push(regionOp(data, write))
-      this.#replica.changeBuffer?.add(applied.writes)
+      this.#observer.onWrites(applied.writes)
       if (applied.adminResult !== undefined) {
         for (const op of this.#observer.onStructureChange(applied.adminResult)) ops.push(op)
       }

@@ -8,10 +8,9 @@
 
 import { ChangeBuffer } from '../../../core/flaredb/region/change-buffer.ts'
 import { intersect } from '../../../core/flaredb/region/descriptor.ts'
-import type { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
+import { FeedWait } from '../../../core/flaredb/region/feed-wait.ts'
 import { MAX_FEED_POLLS } from '../../../core/flaredb/region/limits.ts'
-import { computeResolvedTs } from '../../../core/flaredb/region/read/changes.ts'
-import { laterTs, NO_TS } from '../../../core/flaredb/region/timestamps.ts'
+import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
 import type { ChangesRequest, RegionEpoch } from '../../../core/flaredb/region/types.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import type { Leadership } from './leadership.ts'
@@ -26,6 +25,10 @@ interface Poll {
   readonly deadlineMs: number
 }
 
+interface WaitingPoll extends Poll {
+  readonly wait: FeedWait
+}
+
 const MAX_WAIT_MS = 10_000
 /** The buffer is dropped this long after the last poll. */
 const BUFFER_IDLE_MS = 5000
@@ -37,7 +40,7 @@ export class ChangeFeed {
   readonly #reads: Reads
   readonly #timer: Timer
   #timerDueMs = 0
-  #polls: Poll[] = []
+  #polls: WaitingPoll[] = []
   #lastPollMs = 0
 
   constructor(replica: Replica, leadership: Leadership, reads: Reads) {
@@ -62,21 +65,27 @@ export class ChangeFeed {
     this.#lastPollMs = nowMs
     const buffer = this.#ensureBuffer()
     const poll = { request, epoch, caller, deadlineMs: nowMs + Math.min(waitMs, MAX_WAIT_MS) }
-    if (
-      waitMs === 0 ||
-      request.cursor !== undefined ||
-      this.#hasChanges(request, buffer, evaluator)
-    ) {
+    const { descriptor, state } = this.#replica
+    const range = intersect(request, descriptor)
+    const mayWait = waitMs > 0 && request.cursor === undefined && range !== undefined
+    const wait = mayWait ? new FeedWait(request, range, buffer) : undefined
+    if (wait === undefined || wait.isReady(state.locks, evaluator.maxIssuedCommitTs))
       this.#read(poll)
-    } else this.#polls.push(poll)
+    else this.#polls.push({ ...poll, wait })
     this.#scheduleTimer(this.#polls.length > 0 ? poll.deadlineMs : nowMs + BUFFER_IDLE_MS)
   }
 
+  /** Call with the writes of each entry, before anything can read them. */
+  onWrites(writes: readonly RegionWrite[]): void {
+    const changes = this.#replica.changeBuffer?.add(writes)
+    if (changes !== undefined) for (const { wait } of this.#polls) wait.onChanges(changes)
+  }
+
   onApplied(): void {
-    const { changeBuffer: buffer } = this.#replica
     const { evaluator } = this.#leadership
-    if (this.#polls.length === 0 || buffer === undefined || evaluator === undefined) return
-    this.#release(({ request }) => this.#hasChanges(request, buffer, evaluator))
+    if (this.#polls.length === 0 || evaluator === undefined) return
+    const { locks } = this.#replica.state
+    this.#release(({ wait }) => wait.isReady(locks, evaluator.maxIssuedCommitTs))
   }
 
   /** The buffer stays valid after a split, but subscribers must poll again with the new epoch. */
@@ -106,32 +115,13 @@ export class ChangeFeed {
     const { state, descriptor, changeBuffer: buffer } = this.#replica
     const { version } = descriptor.epoch
     if (buffer?.version === version) return buffer
+    // Waiting polls refer to the old buffer.
+    this.#release(() => true)
     this.#replica.changeBuffer = new ChangeBuffer(state.maxCommitTs, version)
     return this.#replica.changeBuffer
   }
 
-  /**
-   * Whether a read would make progress. A subscriber behind the buffer costs a disk scan, so it waits
-   * until one read can advance it into the buffer.
-   */
-  #hasChanges(
-    request: ChangesRequest,
-    buffer: ChangeBuffer,
-    { maxIssuedCommitTs }: Evaluator,
-  ): boolean {
-    const { state, descriptor } = this.#replica
-    const range = intersect(request, descriptor)
-    if (range === undefined) return true
-    const lowest = request.since < buffer.floor ? buffer.floor : buffer.lowest(range, request.since)
-    if (lowest === undefined) return false
-    const limit = laterTs(request.readTs ?? NO_TS, maxIssuedCommitTs)
-    return (
-      lowest <= limit &&
-      lowest <= computeResolvedTs(state.locks, range, limit, request.bypassTxns).resolved
-    )
-  }
-
-  #release(isDue: (poll: Poll) => boolean): void {
+  #release(isDue: (poll: WaitingPoll) => boolean): void {
     const due = this.#polls.filter(isDue)
     if (due.length === 0) return
     this.#polls = this.#polls.filter((poll) => !due.includes(poll))

@@ -4,6 +4,7 @@
  */
 
 import type { AdminResult, AppliedEntry } from '../../../core/flaredb/region/replica-state.ts'
+import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
 import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import { dispatch, type Handlers, handleAll, shardOfKey } from '../../../runtime/index.ts'
@@ -232,6 +233,10 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   }
 
   // Applier callbacks
+
+  onWrites(writes: readonly RegionWrite[]): void {
+    this.#feed.onWrites(writes)
+  }
 
   onEntryApplied(entry: Entry, outcome: AppliedEntry['outcome']): void {
     this.leadership.onApplied(entry.index)
