@@ -42,7 +42,7 @@ export class Credentials {
     auditInfo: AdminAuditInfo,
   ): Promise<Outcome<CreatedCredential>> {
     const { publicKey, ...rest } = request
-    if (this.list(rest.principal).length >= MAX_CREDENTIALS) return TOO_MANY
+    if (this.#deps.cache.credentialsOf(rest.principal).size >= MAX_CREDENTIALS) return TOO_MANY
     const apiKey = publicKey === undefined ? newApiKey(this.#deps.randomBytes) : undefined
     const id = apiKey?.id ?? (publicKey?.kid as string)
     const proof = apiKey?.hash ?? (publicKey?.bytes as Bytes)
@@ -72,13 +72,11 @@ export class Credentials {
   list(principal: PrincipalRef): readonly (readonly [id: string, record: CredentialRecord])[] {
     const { cache } = this.#deps
     const revokedMs = cache.epochOf(subjectOf(principal))
-    return [...cache.credentials]
-      .filter(([, record]) => isOwnedBy(record, principal))
-      .map(([id, record]) => {
-        const { epoch, expiresMs } = record
-        const isRevoked = epoch < revokedMs && (expiresMs === 0 || expiresMs > revokedMs)
-        return [id, isRevoked ? { ...record, expiresMs: revokedMs } : record]
-      })
+    return [...cache.credentialsOf(principal)].map(([id, record]) => {
+      const { epoch, expiresMs } = record
+      const isRevoked = epoch < revokedMs && (expiresMs === 0 || expiresMs > revokedMs)
+      return [id, isRevoked ? { ...record, expiresMs: revokedMs } : record]
+    })
   }
 
   /**

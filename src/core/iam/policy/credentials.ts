@@ -50,9 +50,7 @@ export function checkNewCredential(
     const outlives = (expiresMs || Number.POSITIVE_INFINITY) > presented.untilMs
     if (!isPrincipal(principal)(grantor.principal)) {
       const error = `${name} has permissions that you do not hold, or has them for longer than you`
-      const held = requirementsToActAs(isPrincipal(principal), { records, nowMs: grantor.nowMs }, [
-        principal,
-      ])
+      const held = requirementsToActAs([principal], { records, nowMs: grantor.nowMs }, [principal])
       requireAll(records, grantor, held, error)
       if (!outlives || presented.isRenewable) return
       const recordScope = { scope: scopeOfId(principal.id), untilMs: 0 }
@@ -101,7 +99,11 @@ export function checkIssuer(
   const isSubject = ({ kind, id }: PrincipalRef) =>
     kind === 'federated' && id.startsWith(`${issuer}#`)
   const error = `users of issuer ${issuer} have permissions that you do not hold, or have them for longer than you`
-  const held = requirementsToActAs(isSubject, { records, nowMs: grantor.nowMs })
+  const subjects = [
+    ...records.all('binding').map(({ principal }) => principal),
+    ...records.all('group').flatMap(({ members }) => members),
+  ].filter(isSubject)
+  const held = requirementsToActAs(subjects, { records, nowMs: grantor.nowMs })
   return catchRejection(() => requireAll(records, grantor, held, error, ESCALATION_ACTIONS.bind))
 }
 

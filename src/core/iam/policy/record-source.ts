@@ -3,10 +3,13 @@
 import type { Binding, Permission, Policy, PrincipalRef, Role } from '../types.ts'
 import { BUILT_IN_RECORDS, BUILT_IN_ROLES } from './built-in-roles.ts'
 import type { PolicyRecord, RecordKind, RecordTypes, RoleRecord } from './records.ts'
+import { References, type Referent, type ReferrerKind } from './references.ts'
 
 export interface RecordSource {
   get<K extends RecordKind>(kind: K, id: string): RecordTypes[K] | undefined
   all<K extends RecordKind>(kind: K): readonly RecordTypes[K][]
+  /** The IDs of the records of a kind that refer to `referent` directly, in no particular order. */
+  referrers(kind: ReferrerKind, referent: Referent): readonly string[]
 }
 
 /** Federated principals have no record; their issuer decides whether they exist. */
@@ -26,21 +29,29 @@ export function isAmong(principals: readonly PrincipalRef[]): (other: PrincipalR
 export const permissionsOf = (records: RecordSource, role: string): readonly Permission[] =>
   (BUILT_IN_RECORDS.find(({ id }) => id === role) ?? records.get('role', role))?.permissions ?? []
 
-/** Bindings of the matching principals and of their groups. Unlike a snapshot, it includes disabled accounts. */
+/** Bindings of the principals and of their groups. Unlike a snapshot, it includes disabled accounts. */
 export function bindingsOf(
   records: RecordSource,
-  matches: (principal: PrincipalRef) => boolean,
+  principals: readonly PrincipalRef[],
 ): readonly Binding[] {
-  const all = records.all('group')
-  const groups = new Set<string>()
-  const isIn = (principal: PrincipalRef) =>
-    matches(principal) || (principal.kind === 'group' && groups.has(principal.id))
-  for (let known = -1; known < groups.size; ) {
-    known = groups.size
-    for (const { id, members } of all) if (!groups.has(id) && members.some(isIn)) groups.add(id)
+  const found = new Map(principals.map((each) => [`${each.kind}/${each.id}`, each]))
+  // The iteration also visits the groups that it adds.
+  for (const principal of found.values()) {
+    for (const id of records.referrers('group', principal))
+      found.set(`group/${id}`, { kind: 'group', id })
   }
-  return records.all('binding').filter(({ principal }) => isIn(principal))
+  return bindingsTo(records, [...found.values()])
 }
+
+/** The bindings that name one of these principals or roles, in order of ID. */
+export const bindingsTo = (
+  records: RecordSource,
+  referents: readonly Referent[],
+): readonly Binding[] =>
+  referents
+    .flatMap((referent) => records.referrers('binding', referent))
+    .sort()
+    .map((id) => records.get('binding', id) as Binding)
 
 /** The active accounts of a principal, by subject: itself, or a group's transitive members. */
 export function activeAccountsOf(
@@ -95,6 +106,8 @@ export class Draft implements RecordSource {
   readonly #base: RecordSource
   /** Keyed by `kind/id`. */
   readonly #changed = new Map<string, RecordChange>()
+  /** Those of the changed records. */
+  readonly #references = new References()
   /** Caches `all`, which every operation of a change may call. */
   readonly #lists = new Map<RecordKind, readonly unknown[]>()
 
@@ -107,14 +120,11 @@ export class Draft implements RecordSource {
   }
 
   put(after: PolicyRecord): void {
-    const { id } = after.record
-    this.#changed.set(`${after.of}/${id}`, { kind: after.of, id, after })
-    this.#lists.delete(after.of)
+    this.#change(after.of, after.record.id, after)
   }
 
   remove(kind: RecordKind, id: string): void {
-    this.#changed.set(`${kind}/${id}`, { kind, id, after: undefined })
-    this.#lists.delete(kind)
+    this.#change(kind, id, undefined)
   }
 
   get<K extends RecordKind>(kind: K, id: string): RecordTypes[K] | undefined {
@@ -127,6 +137,20 @@ export class Draft implements RecordSource {
     const list = this.#lists.get(kind) ?? this.#merged(kind)
     this.#lists.set(kind, list)
     return list as readonly RecordTypes[K][]
+  }
+
+  referrers(kind: ReferrerKind, referent: Referent): readonly string[] {
+    const kept = this.#base
+      .referrers(kind, referent)
+      .filter((id) => !this.#changed.has(`${kind}/${id}`))
+    return [...kept, ...this.#references.idsOf(kind, referent)]
+  }
+
+  #change(kind: RecordKind, id: string, after: PolicyRecord | undefined): void {
+    const key = `${kind}/${id}`
+    this.#references.update(kind, id, this.#changed.get(key)?.after?.record, after?.record)
+    this.#changed.set(key, { kind, id, after })
+    this.#lists.delete(kind)
   }
 
   #merged<K extends RecordKind>(kind: K): readonly RecordTypes[K][] {

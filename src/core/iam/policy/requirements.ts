@@ -18,6 +18,7 @@ import {
 import {
   activeAccountsOf,
   bindingsOf,
+  bindingsTo,
   isAmong,
   permissionsOf,
   type RecordSource,
@@ -69,13 +70,13 @@ export function requirementsOf(
   }
 }
 
-/** Everything that the matching principals are allowed, whether or not their accounts are enabled. */
+/** Everything that the principals are allowed, whether or not their accounts are enabled. */
 export const requirementsToActAs = (
-  matches: (each: PrincipalRef) => boolean,
+  principals: readonly PrincipalRef[],
   context: CheckContext,
   grantees?: readonly PrincipalRef[],
 ): readonly Requirement[] =>
-  liveBindings(matches, 'allow', context).map((binding) => ({
+  liveBindings(principals, 'allow', context).map((binding) => ({
     ...forGrant(binding, context),
     grantees: grantees && granteesOf(grantees, context),
   }))
@@ -100,7 +101,7 @@ export function requirementsToLockOut(
   const recordScope = scopeOfId(principal.id)
   const name = `${principal.kind}/${principal.id}`
   if (levelOf(recordScope) === 0 || principal.kind === 'federated') return []
-  return liveBindings(isPrincipal(principal), 'allow', context)
+  return liveBindings([principal], 'allow', context)
     .filter(({ scope }) => levelOf(scope) < levelOf(recordScope) && areNested(scope, recordScope))
     .filter(({ role }) => {
       const permissions = permissionsOf(context.records, role).map(compilePermission)
@@ -126,11 +127,11 @@ const isLive = ({ expiresAt = FOREVER }: Binding, { nowMs }: CheckContext): bool
   nowMs < expiresAt
 
 const liveBindings = (
-  matches: (each: PrincipalRef) => boolean,
+  principals: readonly PrincipalRef[],
   effect: Binding['effect'],
   context: CheckContext,
 ): readonly Binding[] =>
-  bindingsOf(context.records, matches).filter(
+  bindingsOf(context.records, principals).filter(
     (each) => each.effect === effect && isLive(each, context),
   )
 
@@ -192,7 +193,7 @@ function forGroup(
   const joins = joining.length > 0
   const leaves = !oldMembers.every(isMember)
   if (!joins && !leaves) return []
-  const self = isPrincipal({ kind: 'group', id: before.id })
+  const self = [{ kind: 'group', id: before.id }] as const
   const denies = liveBindings(self, 'deny', context)
   return [
     ...(joins ? requirementsToActAs(self, context, joining) : []),
@@ -217,9 +218,9 @@ function forRole(
     grantees: () => [],
   }
   if (JSON.stringify(oldPermissions) === JSON.stringify(newPermissions)) return [written]
-  const bindings = context.records
-    .all('binding')
-    .filter((each) => each.role === id && isLive(each, context))
+  const bindings = bindingsTo(context.records, [{ kind: 'role', id }]).filter((each) =>
+    isLive(each, context),
+  )
   const known = new Set(oldPermissions.map((each) => JSON.stringify(each)))
   const added = newPermissions.filter((each) => !known.has(JSON.stringify(each)))
   const allows = bindings.filter(({ effect }) => effect === 'allow')
@@ -280,6 +281,6 @@ function forAccount(
   const disabled = { ...before, scope: scopeOfId(id) }
   return [
     ...(before.imposedBy === undefined ? [] : [forOwner(kind, disabled, update)]),
-    ...(after.disabled ? [] : requirementsToActAs(isPrincipal(principal), context, [principal])),
+    ...(after.disabled ? [] : requirementsToActAs([principal], context, [principal])),
   ]
 }

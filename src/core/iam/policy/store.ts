@@ -6,6 +6,7 @@ import type { Binding, PrincipalKind, PrincipalRef } from '../types.ts'
 import { isBuiltIn } from './built-in-roles.ts'
 import { type Draft, isActive, policyOf, type RecordSource, toRole } from './record-source.ts'
 import { type PolicyRecord, RECORD_KINDS, type RecordKind, type RecordTypes } from './records.ts'
+import { References, type Referent, type ReferrerKind } from './references.ts'
 import { Tenancy } from './tenancy.ts'
 
 type AnyRecord = RecordTypes[RecordKind] | undefined
@@ -152,6 +153,7 @@ export class PolicyStore implements RecordSource {
   ) as unknown as Tables
   #revision = 0
   readonly #compiler = new PolicyCompiler(this)
+  readonly #references = new References()
   #tenancy: Tenancy | undefined
   /** Caches `all`, which every operation of a change may call. */
   readonly #lists = new Map<RecordKind, readonly unknown[]>()
@@ -201,6 +203,10 @@ export class PolicyStore implements RecordSource {
     return records
   }
 
+  referrers(kind: ReferrerKind, referent: Referent): readonly string[] {
+    return this.#references.idsOf(kind, referent)
+  }
+
   get tenancy(): Tenancy {
     this.#tenancy ??= new Tenancy(this.all('project'))
     return this.#tenancy
@@ -231,7 +237,9 @@ export class PolicyStore implements RecordSource {
     record: RecordTypes[K] | undefined,
     revision: number,
   ): void {
-    this.#compiler.recordChange(kind, id, this.get(kind, id), record)
+    const before = this.get(kind, id)
+    this.#compiler.recordChange(kind, id, before, record)
+    this.#references.update(kind, id, before, record)
     this.#lists.delete(kind)
     if (kind === 'project') this.#tenancy = undefined
     this.advanceTo(revision)

@@ -10,13 +10,14 @@ import { MAX_GROUP_DEPTH } from '../principals.ts'
 import { PermissionSet } from '../rules.ts'
 import type { Binding, Guardrail, Permission, PrincipalRef, Scope } from '../types.ts'
 import { isBuiltIn } from './built-in-roles.ts'
-import { type Draft, isActive, isAmong, type RecordSource } from './record-source.ts'
+import { bindingsTo, type Draft, isActive, isAmong, type RecordSource } from './record-source.ts'
 import {
   type GroupRecord,
   idPrefixOf,
   type PolicyRecord,
   type ProjectRecord,
   RECORD_KINDS,
+  type RecordKind,
   scopeOfId,
 } from './records.ts'
 
@@ -139,6 +140,15 @@ function checkProjectResources({ id, resources }: ProjectRecord, records: Record
     compileField(`resources[${index}]`, () => new ResourcePattern(text)),
   )
   checkField(!resources.includes('*'), 'resources', 'must name a kind, like key/acme/shop/*')
+  const owned = records.get('project', id)?.resources ?? []
+  if (resources.some((text) => !owned.includes(text))) checkUnowned(id, patterns, records)
+}
+
+function checkUnowned(
+  id: string,
+  patterns: readonly ResourcePattern[],
+  records: RecordSource,
+): void {
   for (const other of records.all('project')) {
     if (other.id === id) continue
     for (const text of other.resources) {
@@ -198,10 +208,10 @@ function checkMembers({ id, members }: GroupRecord, records: RecordSource): void
   }
   const childrenOf = (group: string): readonly string[] =>
     groupsAmong(group === id ? members : (records.get('group', group)?.members ?? []))
-  const parents = indexParents(records)
+  const parentsOf = (group: string) => records.referrers('group', { kind: 'group', id: group })
   const depthBelow = longestPath(id, childrenOf)
   checkField(depthBelow !== 'cycle', 'members', 'would create a cycle of groups')
-  const depth = depthBelow + Number(longestPath(id, (group) => parents.get(group) ?? []))
+  const depth = depthBelow + Number(longestPath(id, parentsOf))
   checkField(
     depth < MAX_GROUP_DEPTH,
     'members',
@@ -211,19 +221,6 @@ function checkMembers({ id, members }: GroupRecord, records: RecordSource): void
 
 const groupsAmong = (members: readonly PrincipalRef[]): readonly string[] =>
   members.filter(({ kind }) => kind === 'group').map(({ id }) => id)
-
-/** Maps each group to the groups that contain it. */
-function indexParents(records: RecordSource): ReadonlyMap<string, readonly string[]> {
-  const parents = new Map<string, string[]>()
-  for (const { id, members } of records.all('group')) {
-    for (const inner of groupsAmong(members)) {
-      const known = parents.get(inner)
-      if (known === undefined) parents.set(inner, [id])
-      else known.push(id)
-    }
-  }
-  return parents
-}
 
 /** The length of the longest path from a group, found breadth first to stay polynomial. */
 function longestPath(id: string, next: (group: string) => readonly string[]): number | 'cycle' {
@@ -246,18 +243,18 @@ function isVisibleFrom(id: string, { org, project }: Scope): boolean {
 }
 
 /** Throws `ChangeRejected` if the draft deletes a record that others still refer to. */
-
 export function checkReferences(draft: Draft): void {
+  const scopes = new Map<string, RecordKind>()
   for (const { kind, id, after } of draft.changes) {
     if (after !== undefined) continue
     if (kind === 'role') checkRoleUnbound(id, draft)
-    else if (kind === 'org') checkScopeEmpty(kind, id, idPrefixOf({ org: id }), draft)
-    else if (kind === 'project') checkScopeEmpty(kind, id, `${id}/`, draft)
+    else if (kind === 'org' || kind === 'project') scopes.set(id, kind)
   }
+  if (scopes.size > 0) checkScopesEmpty(scopes, draft)
 }
 
 function checkRoleUnbound(role: string, draft: Draft): void {
-  const binding = draft.all('binding').find((each) => each.role === role)
+  const [binding] = bindingsTo(draft, [{ kind: 'role', id: role }])
   if (binding === undefined) return
   throw new ChangeRejected(
     'in-use',
@@ -265,16 +262,23 @@ function checkRoleUnbound(role: string, draft: Draft): void {
   )
 }
 
-/** Tombstones do not prevent the deletion. */
-function checkScopeEmpty(scopeKind: string, id: string, prefix: string, draft: Draft): void {
+/** `scopes` has the kinds of the deleted scopes, by ID. Tombstones do not prevent the deletion. */
+function checkScopesEmpty(scopes: ReadonlyMap<string, RecordKind>, draft: Draft): void {
   for (const kind of RECORD_KINDS) {
-    const child = draft
-      .all(kind)
-      .find((each) => each.id.startsWith(prefix) && !('deleted' in each && each.deleted))
-    if (child === undefined) continue
-    throw new ChangeRejected(
-      'in-use',
-      `${scopeKind} ${id} still contains ${kind} ${child.id}; delete that first`,
-    )
+    for (const child of draft.all(kind)) {
+      if ('deleted' in child && child.deleted) continue
+      const scope = scopesAround(child.id).find((id) => scopes.has(id))
+      if (scope === undefined) continue
+      throw new ChangeRejected(
+        'in-use',
+        `${scopes.get(scope)} ${scope} still contains ${kind} ${child.id}; delete that first`,
+      )
+    }
   }
+}
+
+/** `a/b/c` is in `a` and `a/b`. */
+function scopesAround(id: string): readonly string[] {
+  const end = id.lastIndexOf('/')
+  return end < 0 ? [] : [...scopesAround(id.slice(0, end)), id.slice(0, end)]
 }

@@ -4,12 +4,14 @@
  */
 
 import type { PrincipalRef } from '../types.ts'
-import type { Revocations } from './claims.ts'
+import { type Revocations, subjectOf } from './claims.ts'
 import type { CredentialRecord, IssuerRecord, KeyringRecord, TokenChange } from './records.ts'
 
 class Tables {
   keyring: KeyringRecord | undefined
   readonly credentials = new Map<string, CredentialRecord>()
+  /** The same records, by the subject of their principal and then by ID. */
+  readonly credentialsByOwner = new Map<string, Map<string, CredentialRecord>>()
   readonly issuers = new Map<string, IssuerRecord>()
   /** The time until which each revocation is retained. */
   readonly revoked = new Map<string, number>()
@@ -22,7 +24,7 @@ class Tables {
         this.keyring = change.record
         return
       case 'credential':
-        put(this.credentials, id, change.record)
+        this.#putCredential(id, change.record)
         return
       case 'issuer':
         put(this.issuers, id, change.record)
@@ -33,6 +35,21 @@ class Tables {
       case 'cut':
         put(this.epochs, id, change.record?.untilMs)
     }
+  }
+
+  #putCredential(id: string, record: CredentialRecord | undefined): void {
+    const old = this.credentials.get(id)
+    const keepsOwner = old && record && subjectOf(old.principal) === subjectOf(record.principal)
+    if (old !== undefined && !keepsOwner) this.#putOwned(old.principal, id, undefined)
+    if (record !== undefined) this.#putOwned(record.principal, id, record)
+    put(this.credentials, id, record)
+  }
+
+  #putOwned(owner: PrincipalRef, id: string, record: CredentialRecord | undefined): void {
+    const subject = subjectOf(owner)
+    const owned = this.credentialsByOwner.get(subject) ?? new Map<string, CredentialRecord>()
+    put(owned, id, record)
+    put(this.credentialsByOwner, subject, owned.size > 0 ? owned : undefined)
   }
 }
 
@@ -61,6 +78,10 @@ export class TokenCache implements Revocations {
 
   get credentials(): ReadonlyMap<string, CredentialRecord> {
     return this.#current.credentials
+  }
+
+  credentialsOf(owner: PrincipalRef): ReadonlyMap<string, CredentialRecord> {
+    return this.#current.credentialsByOwner.get(subjectOf(owner)) ?? new Map()
   }
 
   get issuers(): ReadonlyMap<string, IssuerRecord> {

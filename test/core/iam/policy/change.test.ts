@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type Operation, validateChange } from '../../../../src/core/iam/policy/change.ts'
+import { bindingsOf, Draft } from '../../../../src/core/iam/policy/record-source.ts'
 import type { PolicyRecord, RecordKind } from '../../../../src/core/iam/policy/records.ts'
 import { PolicyStore } from '../../../../src/core/iam/policy/store.ts'
 import type { Permission, PrincipalRef, Scope } from '../../../../src/core/iam/types.ts'
@@ -282,5 +283,54 @@ describe('a change of the policy', () => {
     const revision = fixture.store.entry('user', 'ivan')?.revision as number
     assert.equal(fixture.change('root', update(account('ivan'), revision + 1)), 'conflict')
     assert.equal(fixture.change('root', update(account('ivan'), revision)), 'done')
+  })
+})
+
+describe('the cost of a change', () => {
+  it('does not include a scan of the policy for each operation', (t) => {
+    const scansFor = (count: number): number => {
+      const fixture = new Fixture()
+      const names = Array.from({ length: count }, (_, i) => `acme/n${i}`)
+      const setup = names.flatMap((id) => [
+        account(id),
+        group(id),
+        role(id, READ),
+        project(id, `key/${id}/*`),
+      ])
+      assert.equal(fixture.change(undefined, ...setup.map(create)), 'done')
+      const scans = t.mock.method(Draft.prototype, 'all')
+      const operations = names.flatMap((id) => [
+        create(binding(id, groupRef(id), id, ACME)),
+        update(group(id, user(id))),
+        update(role(id, STOP)),
+        update(project(id, `key/${id}/*`)),
+        remove('user', id),
+        remove('binding', id),
+        remove('role', id),
+        create(project(`${id}-empty`)),
+        remove('project', `${id}-empty`),
+      ])
+      assert.equal(fixture.change('root', ...operations), 'done')
+      scans.mock.restore()
+      return scans.mock.callCount()
+    }
+    assert.equal(scansFor(10), scansFor(1))
+  })
+
+  it('relies on references that follow the stored records and the draft', () => {
+    const { store } = new Fixture()
+    store.put(group('inner', user('ivan')), 2)
+    store.put(group('outer', groupRef('inner')), 2)
+    store.put(binding('moved', user('ivan'), 'SystemAdmin'), 2)
+    store.put(binding('moved', groupRef('outer'), 'SystemAdmin'), 3)
+    const draft = new Draft(store)
+    const held = () => bindingsOf(draft, [user('ivan')]).map(({ id }) => id)
+    draft.put(binding('direct', user('ivan'), 'SystemAdmin'))
+    assert.deepEqual(held(), ['direct', 'moved'])
+    draft.put(group('inner'))
+    assert.deepEqual(held(), ['direct'])
+    draft.put(group('outer', user('ivan')))
+    draft.remove('binding', 'direct')
+    assert.deepEqual(held(), ['moved'])
   })
 })

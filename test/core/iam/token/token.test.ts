@@ -171,3 +171,23 @@ describe('security 10: key sets of external issuers', () => {
     assert.equal(planKeySetFetch(cached, true, MAX_STALE_MS).usable, false)
   })
 })
+
+describe('the credentials of a principal', () => {
+  it('are indexed through replacements, deletions and reloads', () => {
+    const cache = new TokenCache()
+    const put = (id: string, owner: string | undefined) => {
+      const record = owner && { principal: { kind: 'user', id: owner } }
+      cache.apply({ kind: 'credential', id, record } as TokenChange)
+    }
+    const owned = () =>
+      ['ada', 'eve'].map((id) => [...cache.credentialsOf({ kind: 'user', id }).keys()])
+    for (const id of ['k1', 'k2', 'k3']) put(id, 'ada')
+    put('k2', 'eve')
+    put('k3', undefined)
+    cache.startReload()
+    assert.deepEqual(owned(), [['k1'], ['k2']])
+    put('k4', 'eve')
+    cache.finishReload()
+    assert.deepEqual(owned(), [[], ['k4']])
+  })
+})
