@@ -1,16 +1,23 @@
 /** Builds requests to the system group, whose keys are text, and interprets their results. */
 
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
-import { plainRange } from '../../../core/chainfire/kv/results.ts'
+import { plainRange, type Result, withPairs } from '../../../core/chainfire/kv/results.ts'
 import type {
   Compare,
+  KeyValue,
   RangeRequest,
   RequestOp,
   ResponseOp,
 } from '../../../core/chainfire/kv/types.ts'
 import type { ActorRef, Context, MessageOf, ResultOf } from '../../../runtime/index.ts'
 import { encodeCommand } from '../command.ts'
-import { type AskMember, askForAnswer } from '../group/answers.ts'
+import {
+  type AnswerResult,
+  type AskMember,
+  askForAnswer,
+  type PairPage,
+  type PairSink,
+} from '../group/answers.ts'
 import { groupActor, type KvProtocol } from '../group/protocol.ts'
 import { SYSTEM } from './group.ts'
 
@@ -75,18 +82,77 @@ export interface SystemRow {
 /** The rows of each range, or undefined if the read failed. */
 export type ReadRows = readonly (readonly SystemRow[])[] | undefined
 
-/** Reads all ranges at one revision, linearizably. The revision is 0 if the read failed. */
+export const MAX_PAGE_BYTES = 1024 * 1024
+
+/**
+ * Reads all ranges at one revision, linearizably. The revision is 0 if the read failed.
+ *
+ * If the last range has a limit, it is a page: it has fewer rows, but at least one, if the response would
+ * exceed about `MAX_PAGE_BYTES`. Only `more` tells whether rows follow.
+ */
 export function readRanges(
   ask: AskMember,
   ranges: readonly RangeRequest[],
-  onRows: (rows: ReadRows, revision: number) => void,
+  onRows: (rows: ReadRows, revision: number, more: boolean) => void,
 ): void {
   const success = ranges.map((request): RequestOp => ({ op: 'range', request }))
   const request = { compare: [], success, failure: [] }
-  askForAnswer(ask, { kind: 'read-txn', request }, (answer) => {
-    if (!answer.ok || answer.value.result.op !== 'txn') onRows(undefined, 0)
-    else onRows(answer.value.result.response.responses.map(rowsOf), answer.value.header.revision)
-  })
+  const last = ranges.at(-1)
+  const canShrink = last !== undefined && last.limit > 1
+  const sink = new BoundedSink(canShrink ? MAX_PAGE_BYTES : Number.POSITIVE_INFINITY)
+  const onAnswer = (answer: AnswerResult): void => {
+    if (canShrink && sink.isFull) {
+      // Pairs arrive in no particular order, so those received so far are not a page.
+      const limit = Math.ceil(Math.min(last.limit, sink.count) / 2)
+      readRanges(ask, ranges.with(-1, { ...last, limit }), onRows)
+      return
+    }
+    const result = answer.ok ? sink.complete(answer.value.result) : undefined
+    if (!answer.ok || result?.op !== 'txn') {
+      onRows(undefined, 0, false)
+      return
+    }
+    const { responses } = result.response
+    const page = responses.at(-1)
+    const more = page?.op === 'range' && page.response.more
+    onRows(responses.map(rowsOf), answer.value.header.revision, more)
+  }
+  askForAnswer(ask, { kind: 'read-txn', request }, onAnswer, sink)
+}
+
+/** Collects the pairs of a response until they exceed `maxBytes`. */
+class BoundedSink implements PairSink {
+  count = 0
+  readonly #pairs: KeyValue[] = []
+  #lengths: readonly number[] | undefined
+  #freeBytes: number
+
+  constructor(maxBytes: number) {
+    this.#freeBytes = maxBytes
+  }
+
+  get isFull(): boolean {
+    return this.#freeBytes < 0
+  }
+
+  start(lengths: readonly number[], total: number): void {
+    this.#lengths = lengths
+    this.#pairs.length = total
+  }
+
+  add({ positions, pairs }: PairPage): boolean {
+    for (const [i, pair] of pairs.entries()) {
+      this.#pairs[positions[i] as number] = pair
+      this.#freeBytes -= pair.key.length + pair.value.length
+    }
+    this.count += pairs.length
+    return !this.isFull
+  }
+
+  /** A small response comes with its pairs, and bypasses the sink. */
+  complete(result: Result): Result {
+    return this.#lengths === undefined ? result : withPairs(result, this.#lengths, this.#pairs)
+  }
 }
 
 function rowsOf(response: ResponseOp): readonly SystemRow[] {
@@ -97,7 +163,8 @@ function rowsOf(response: ResponseOp): readonly SystemRow[] {
 
 /** An actor's access to its node's member of the system group. */
 export interface SystemClient {
-  read(ranges: readonly RangeRequest[], onRows: (rows: ReadRows) => void): void
+  /** See `readRanges`. */
+  read(ranges: readonly RangeRequest[], onRows: (rows: ReadRows, more: boolean) => void): void
   write(
     compare: readonly Compare[],
     ops: readonly RequestOp[],
@@ -111,7 +178,7 @@ export function systemClient(context: Context, timeoutMs: number): SystemClient 
     read(ranges, onRows) {
       const ask: AskMember = (request, onResult) =>
         context.ask(group, request, { timeoutMs }, onResult)
-      readRanges(ask, ranges, (rows) => onRows(rows))
+      readRanges(ask, ranges, (rows, _, more) => onRows(rows, more))
     },
     write(compare, ops, onOutcome) {
       const request = writeOf(compare, ops)

@@ -39,7 +39,7 @@ export function loadClusterState(
   const cluster = new ClusterState()
 
   function readFrom(from: string): void {
-    client.read([rangeOf(from, DRIVER_KEYS.to, PAGE_ROWS)], (ranges) => {
+    client.read([rangeOf(from, DRIVER_KEYS.to, PAGE_ROWS)], (ranges, more) => {
       const rows = ranges?.[0]
       if (rows === undefined) return onLoaded(undefined)
       for (const { key, value } of rows) {
@@ -47,7 +47,7 @@ export function loadClusterState(
         if (change !== undefined) cluster.load(change)
       }
       const last = rows.at(-1)
-      if (last === undefined || rows.length < PAGE_ROWS) onLoaded(cluster)
+      if (last === undefined || !more) onLoaded(cluster)
       else readFrom(`${last.key}\0`)
     })
   }

@@ -58,21 +58,20 @@ export class Countersigner {
     if (this.#system === undefined || this.#reading) return
     this.#reading = true
     const unsigned = rangeOf(adminKey(this.#signed.seq + 1), ADMIN_CHAIN.to, PAGE_RECORDS)
-    this.#system.read([rangeOf(HEAD_KEY), unsigned], (ranges) => {
+    this.#system.read([rangeOf(HEAD_KEY), unsigned], (ranges, hasMore) => {
       this.#reading = false
       if (ranges === undefined || this.#tampered) return
       const [[headRow] = [], links = []] = ranges
-      this.#verify(headRow, links)
+      this.#verify(headRow, links, hasMore)
     })
   }
 
-  #verify(headRow: SystemRow | undefined, links: readonly SystemRow[]): void {
+  #verify(headRow: SystemRow | undefined, links: readonly SystemRow[], hasMore: boolean): void {
     const head = tryDecodeHead(headRow?.value)
     const verified = followLinks(
       this.#signed,
       links.map(({ value }) => value),
     )
-    const hasMore = links.length === PAGE_RECORDS
     const isIntact =
       head !== undefined &&
       (headRow !== undefined || links.length === 0) &&

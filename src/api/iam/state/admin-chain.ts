@@ -23,7 +23,7 @@ import {
 import { type Outcome, success } from '../../../core/iam/outcome.ts'
 import { PRINCIPAL_KINDS, type PrincipalRef } from '../../../core/iam/types.ts'
 
-/** Reads one range of the system group. */
+/** Reads one range of the system group. A range with a limit ends early if its rows are large. */
 export type RangeReader = (range: RangeRequest) => Promise<Outcome<readonly SystemRow[]>>
 
 export async function readAdminChain(
@@ -36,10 +36,11 @@ export async function readAdminChain(
   const reverse = query.order === 'newest'
   const to = reverse ? Math.min(query.from ?? lastSeq, lastSeq) : lastSeq
   const from = reverse ? Math.max(1, to - MAX_PAGE_RECORDS + 1) : (query.from ?? 1)
-  const rows = await read(rangeOf(adminKey(from), adminKey(to + 1), MAX_PAGE_RECORDS))
+  const range = rangeOf(adminKey(from), adminKey(to + 1), MAX_PAGE_RECORDS)
+  const rows = await read(reverse ? { ...range, sortOrder: 'descend' } : range)
   if (!rows.ok) return rows
   const entries = rows.value.map(decodeEntry)
-  if (reverse) return success(selectPage(query, entries.reverse(), from > 1))
+  if (reverse) return success(selectPage(query, entries, (entries.at(-1)?.seq ?? 1) > 1))
   return success(selectPage(query, entries, (entries.at(-1)?.seq ?? to) < to))
 }
 

@@ -120,10 +120,10 @@ export class ChangePoller {
   #load(startMs: number): void {
     this.#read(
       [rangeOf(HEAD_KEY), rangeOf(CACHED_RECORDS.from, CACHED_RECORDS.to, PAGE_ROWS)],
-      ({ ranges, revision }) => {
+      ({ ranges, revision, more }) => {
         for (const listener of this.#listeners) listener.onReload()
         const head = ranges[0]?.[0]
-        this.#loadPages(ranges[1] ?? [], revision, () => {
+        this.#loadPages(ranges[1] ?? [], more, revision, () => {
           this.#lastChange = decodeHead(head?.value).changes
           for (const listener of this.#listeners) listener.onRevision(head?.modRevision ?? 0)
           this.#onConfirmed(startMs)
@@ -133,15 +133,15 @@ export class ChangePoller {
   }
 
   /** Reports `rows` and all following pages at `revision`. */
-  #loadPages(rows: readonly SystemRow[], revision: number, done: () => void): void {
+  #loadPages(rows: readonly SystemRow[], more: boolean, revision: number, done: () => void): void {
     for (const { key, value, modRevision } of rows) this.#emit(key, value, modRevision)
     const last = rows.at(-1)
-    if (last === undefined || rows.length < PAGE_ROWS) {
+    if (last === undefined || !more) {
       done()
       return
     }
     const next = { ...rangeOf(`${last.key}\0`, CACHED_RECORDS.to, PAGE_ROWS), revision }
-    this.#read([next], ({ ranges }) => this.#loadPages(ranges[0] ?? [], revision, done))
+    this.#read([next], (page) => this.#loadPages(page.ranges[0] ?? [], page.more, revision, done))
   }
 
   #emit(key: string, value: Bytes | undefined, revision: number): void {

@@ -64,7 +64,9 @@ export interface Committed<T> {
 }
 
 export interface RowPage {
+  /** Fewer than the limit if they are large. */
   readonly rows: readonly StoredRow[]
+  readonly more: boolean
   readonly revision: number
 }
 
@@ -117,6 +119,7 @@ export class RecordStore {
     if (!snapshot.ok) return snapshot
     return success({
       revision: snapshot.value.revision,
+      more: snapshot.value.more,
       rows: [...indexRows(snapshot.value).values()],
     })
   }

@@ -31,6 +31,8 @@ export interface ReadSnapshot {
   readonly revision: number
   /** The rows of each requested range. */
   readonly ranges: readonly (readonly SystemRow[])[]
+  /** Rows follow in the last range. It may end before its limit: see `readRanges`. */
+  readonly more: boolean
 }
 
 const UNREACHABLE =
@@ -63,9 +65,9 @@ export class SystemGroupClient {
     const member = this.#member
     const ask: AskMember = (request, onResult) =>
       this.#caller.ask(member, request, backoff.attemptTimeoutMs, onResult)
-    readRanges(ask, ranges, (rows, revision) => {
+    readRanges(ask, ranges, (rows, revision, more) => {
       if (rows !== undefined) {
-        done(success({ revision, ranges: rows }))
+        done(success({ revision, ranges: rows, more }))
         return
       }
       backoff.recordTimeout()

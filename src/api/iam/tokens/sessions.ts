@@ -151,10 +151,9 @@ export class Sessions {
     const range = { from: this.#sweptUpTo, to: SESSIONS.to, limit: SWEEP_BATCH }
     const page = await store.page(range)
     if (!page.ok) return
-    const { rows } = page.value
+    const { rows, more } = page.value
     const last = rows.at(-1)
-    this.#sweptUpTo =
-      last === undefined || rows.length < SWEEP_BATCH ? SESSIONS.from : `${last.key}\0`
+    this.#sweptUpTo = last === undefined || !more ? SESSIONS.from : `${last.key}\0`
     const expired = rows.filter(({ value }) => sessionRecord.decode(value).expiresMs <= nowMs)
     if (expired.length === 0) return
     const keys = expired.map(({ key }) => key)
