@@ -23,10 +23,19 @@ export type Input =
 
 const LANES: readonly Lane[] = ['system', 'consensus', 'normal']
 
+/** A waiting lane goes first once this many inputs of other lanes have been taken. */
+const MAX_OVERTAKES = { consensus: 3, normal: 15 } as const
+
 class LaneQueue {
   readonly inputs = new Fifo<Input>()
   messages = 0
   bytes = 0
+  /** The inputs of other lanes that were taken while its first one waited. */
+  overtakes = 0
+
+  onTaken(from: LaneQueue): void {
+    this.overtakes = from === this || this.inputs.size === 0 ? 0 : this.overtakes + 1
+  }
 
   uncount(input: Input): void {
     if (input.type !== 'message') return
@@ -78,13 +87,21 @@ export class Mailbox {
   /** Queues a continuation ahead of all other inputs. */
   pushFront(run: () => void): void {
     this.#lanes.system.inputs.unshift({ type: 'continuation', run })
+    for (const lane of LANES) this.#lanes[lane].overtakes = 0
   }
 
-  /** Takes the input with the highest priority, or one from the normal lane if `normalFirst`. */
-  take(normalFirst: boolean): Input | undefined {
-    if (normalFirst && this.#lanes.normal.inputs.size > 0) return this.#takeFrom('normal')
-    for (const lane of LANES) if (this.#lanes[lane].inputs.size > 0) return this.#takeFrom(lane)
-    return undefined
+  /**
+   * Takes the input with the highest priority, unless a lower lane has waited too long. The count
+   * spans turns, because a turn of slow inputs ends after a few of them.
+   */
+  take(): Input | undefined {
+    const { consensus, normal } = this.#lanes
+    const queue = this.#nextQueue()
+    const input = queue.inputs.shift()
+    if (input !== undefined) queue.uncount(input)
+    consensus.onTaken(queue)
+    normal.onTaken(queue)
+    return input
   }
 
   /** Removes and returns the inputs that match. */
@@ -96,10 +113,13 @@ export class Mailbox {
     })
   }
 
-  #takeFrom(lane: Lane): Input | undefined {
-    const input = this.#lanes[lane].inputs.shift()
-    if (input !== undefined) this.#lanes[lane].uncount(input)
-    return input
+  #nextQueue(): LaneQueue {
+    const { system, consensus, normal } = this.#lanes
+    if (normal.inputs.size > 0 && normal.overtakes >= MAX_OVERTAKES.normal) return normal
+    if (consensus.inputs.size > 0 && consensus.overtakes >= MAX_OVERTAKES.consensus)
+      return consensus
+    if (system.inputs.size > 0) return system
+    return consensus.inputs.size > 0 ? consensus : normal
   }
 }
 

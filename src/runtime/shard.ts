@@ -241,8 +241,7 @@ export class Shard {
     const { inputsPerActor } = this.#limits
     let inputs = 0
     while (cell.handlesInputs && inputs < inputsPerActor) {
-      // The last input comes from the normal lane, so that the other lanes cannot starve it.
-      const input = cell.mailbox.take(inputs === inputsPerActor - 1)
+      const input = cell.mailbox.take()
       if (input === undefined) break
       inputs++
       this.#supervisor.run(cell, input)

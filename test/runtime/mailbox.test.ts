@@ -21,7 +21,7 @@ function envelope(kind: string, bytes = 100): MessageEnvelope {
 
 function takeAll(mailbox: Mailbox): string[] {
   const kinds: string[] = []
-  for (let input = mailbox.take(false); input; input = mailbox.take(false)) {
+  for (let input = mailbox.take(); input; input = mailbox.take()) {
     kinds.push(input.type === 'message' ? input.envelope.message.kind : input.type)
   }
   return kinds
@@ -37,12 +37,35 @@ test('R-2 lanes are served by priority, each in order', () => {
   assert.deepEqual(takeAll(mailbox), ['s1', 'c1', 'c2', 'n1', 'n2'])
 })
 
+test('R-2 a busy system lane starves neither of the others', () => {
+  const mailbox = new Mailbox(LIMITS)
+  for (let i = 0; i < 40; i++) mailbox.push('system', { type: 'continuation', run() {} })
+  for (const kind of ['c1', 'c2']) mailbox.offer('consensus', envelope(kind))
+  for (const kind of ['n1', 'n2']) mailbox.offer('normal', envelope(kind))
+  const kinds = takeAll(mailbox)
+  assert.deepEqual(
+    ['c1', 'c2', 'n1', 'n2'].map((kind) => kinds.indexOf(kind)),
+    [3, 7, 15, 31],
+  )
+})
+
+test('R-1 the first input of a generation precedes a lane whose turn it is', () => {
+  const mailbox = new Mailbox(LIMITS)
+  mailbox.offer('consensus', envelope('queued'))
+  for (let i = 0; i < 3; i++) {
+    mailbox.offer('system', envelope('s'))
+    mailbox.take()
+  }
+  mailbox.pushFront(() => {})
+  assert.deepEqual(takeAll(mailbox), ['continuation', 'queued'])
+})
+
 test('R-3 a lane at its message limit rejects, and the other lanes still accept', () => {
   const mailbox = new Mailbox(LIMITS)
   const accepted = ['1', '2', '3'].map((kind) => mailbox.offer('consensus', envelope(kind)))
   assert.deepEqual(accepted, [true, true, false])
   assert.ok(mailbox.offer('normal', envelope('4')))
-  mailbox.take(false)
+  mailbox.take()
   assert.ok(mailbox.offer('consensus', envelope('5')))
   assert.deepEqual(takeAll(mailbox), ['2', '5', '4'])
 })
@@ -51,7 +74,7 @@ test('R-3 a lane at its byte limit rejects, but an empty lane accepts any size',
   const mailbox = new Mailbox(LIMITS)
   assert.ok(mailbox.offer('normal', envelope('huge', 5000)))
   assert.equal(mailbox.offer('normal', envelope('small')), false)
-  mailbox.take(false)
+  mailbox.take()
   const accepted = [600, 401, 400].map((bytes) => mailbox.offer('normal', envelope('m', bytes)))
   assert.deepEqual(accepted, [true, false, true])
 })
@@ -62,7 +85,7 @@ test('R-5 continuations enter a full lane and do not count against its limits', 
   mailbox.offer('system', envelope('2'))
   for (let i = 0; i < 100; i++) mailbox.push('system', { type: 'continuation', run() {} })
   assert.equal(mailbox.size, 102)
-  mailbox.take(false)
+  mailbox.take()
   assert.ok(mailbox.offer('system', envelope('3')))
 })
 
