@@ -3,7 +3,7 @@
  * every follower carry the same bytes.
  *
  *     entry:        origin (24) | command, batch or announcement
- *     command:      1 | msgpack
+ *     command:      1 | msgpack, or for a revoke: 4 | lease ID (8) | msgpack
  *     batch:        3 | for each command: length (4) | command
  *     announcement: 255 | msgpack
  *
@@ -23,6 +23,9 @@ import { command as shape } from './schemas.ts'
 
 const VERSION = 1
 const BATCH = 3
+/** A revoke repeats its lease ID in front, so that it can be found without decoding entries. */
+const REVOKE = 4
+const REVOKE_HEADER_BYTES = 9
 /** The first byte of an announcement, which distinguishes it from a command or batch. */
 const ANNOUNCEMENT = 0xff
 const ORIGIN_BYTES = 24
@@ -49,14 +52,20 @@ export function encodeCommand(command: Command): Bytes {
   if (packed.byteLength >= MAX_ENTRY_BYTES) {
     throw new MalformedMessage('command', `shorter than ${MAX_ENTRY_BYTES} bytes`)
   }
-  const encoded = commands.allocate(packed.byteLength + 1)
-  encoded[0] = VERSION
-  encoded.set(packed, 1)
+  const isRevoke = command.op === 'lease-revoke'
+  const headerBytes = isRevoke ? REVOKE_HEADER_BYTES : 1
+  const encoded = commands.allocate(headerBytes + packed.byteLength)
+  encoded[0] = isRevoke ? REVOKE : VERSION
+  if (isRevoke) viewOf(encoded).setBigInt64(1, command.id)
+  encoded.set(packed, headerBytes)
   return encoded
 }
 
+const viewOf = (bytes: Bytes) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+
 /** Its keys and values are views of `bytes`, which must not change afterwards. */
 export function decodeCommand(bytes: Bytes): Command {
+  if (bytes[0] === REVOKE) return shape.decode(unpack(bytes.subarray(REVOKE_HEADER_BYTES)))
   if (bytes[0] !== VERSION) throw new MalformedMessage('version', `${VERSION}, not ${bytes[0]}`)
   return shape.decode(unpack(bytes.subarray(1)))
 }
@@ -107,6 +116,12 @@ export function originOf(data: Bytes): Origin {
 
 /** Returns the encoded command or batch of an entry. */
 export const commandOf = (data: Bytes): Bytes => data.subarray(ORIGIN_BYTES)
+
+/** Returns the lease that an entry revokes, in constant time. The router never batches a revoke. */
+export function revokedLeaseOf(data: Bytes): bigint | undefined {
+  const isRevoke = data[ORIGIN_BYTES] === REVOKE && data.length > ORIGIN_BYTES + REVOKE_HEADER_BYTES
+  return isRevoke ? viewOf(data).getBigInt64(ORIGIN_BYTES + 1) : undefined
+}
 
 /** A member announced through the log, before the configuration names it. */
 export interface MemberAnnouncement {

@@ -8,6 +8,8 @@ import { ChurnMap } from '../../base/churn-map.ts'
 export interface PendingRead {
   /** Monotonic time at which the read fails with `timeout`. */
   readonly deadlineMs: number
+  /** The read is ready once the leader is confirmed, even if the read index is not applied. */
+  readonly skipsApply?: boolean
   /** Called if Raft could not confirm the leader. Returning false fails the read with `aborted`. */
   canRetry(): boolean
   /** Called once the read index is applied and no snapshot is being installed. */
@@ -19,6 +21,8 @@ interface Batch {
   readonly index: number
   readonly reads: readonly PendingRead[]
 }
+
+const skipsApply = (read: PendingRead): boolean => read.skipsApply === true
 
 export class ReadIndexQueue {
   #unsent: PendingRead[] = []
@@ -51,7 +55,11 @@ export class ReadIndexQueue {
   }
 
   onConfirmed(token: number, index: number): void {
-    const reads = this.#takeBatch(token)
+    let reads = this.#takeBatch(token)
+    if (reads.some(skipsApply)) {
+      this.#unapplied.push({ index: 0, reads: reads.filter(skipsApply) })
+      reads = reads.filter((read) => !skipsApply(read))
+    }
     if (reads.length > 0) this.#unapplied.push({ index, reads })
   }
 

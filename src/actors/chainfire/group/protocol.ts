@@ -41,6 +41,7 @@ import {
 } from '../schemas.ts'
 
 const MAX_FORWARDED_ENTRIES = 1 << 16
+const MAX_UNAPPLIED_ENTRIES = 1 << 22
 const MAX_BATCH_COMMANDS = 1024
 const MAX_NODES = 64
 const MAX_MEMBERS = 4096
@@ -191,6 +192,18 @@ export const memberProtocol = {
   ),
   /** Checks leadership with a ReadIndex. The reply's `term` is 0 if this member does not lead. */
   'confirm-leader': request({}, { reply: header, error: rejectionReason }),
+  /**
+   * Like `confirm-leader`, but does not wait for committed entries to be applied. `isBehind` says that
+   * there are such entries, and `revoking` lists the leases that they may revoke.
+   */
+  'confirm-leases': request(
+    {},
+    {
+      reply: struct({ header, isBehind: bool, revoking: list(id, MAX_UNAPPLIED_ENTRIES) }),
+      error: rejectionReason,
+      lane: 'system',
+    },
+  ),
   /** Adds a node as a learner with a new peer id. The node retries until it gets the id. */
   join: request({ node, incarnation }, { reply: peer, error: rejectionReason }),
   /** Applies all steps as one change. The reply is why Raft refused it, if it did. */

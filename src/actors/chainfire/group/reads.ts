@@ -3,12 +3,14 @@
  * and then runs like a serializable one.
  */
 
+import { must } from '../../../base/assert.ts'
 import type { KeyText } from '../../../base/bytes.ts'
 import type { Selection } from '../../../core/chainfire/kv/range.ts'
 import { isSerializable } from '../../../core/chainfire/kv/read-txn.ts'
 import { EMPTY_RANGE, type PendingResult } from '../../../core/chainfire/kv/results.ts'
 import type { Budget, Sliced } from '../../../core/chainfire/kv/slices.ts'
 import type { Caller } from '../../../runtime/index.ts'
+import { revokedLeaseOf } from '../command.ts'
 import { type RejectionReason, type RevisionHeader, refused } from '../schemas.ts'
 import type { GroupHandlers } from './protocol.ts'
 import type { Replica } from './replica.ts'
@@ -25,7 +27,9 @@ export class Reads {
     this.#responses = responses
   }
 
-  readonly handlers: GroupHandlers<'range' | 'read-txn' | 'confirm-leader' | 'lease-keys'> = {
+  readonly handlers: GroupHandlers<
+    'range' | 'read-txn' | 'confirm-leader' | 'confirm-leases' | 'lease-keys'
+  > = {
     range: ({ request }, caller) =>
       this.#read(request.serializable, caller, () =>
         this.#responses.serve(caller, this.#replica.kv.range(request)),
@@ -34,7 +38,13 @@ export class Reads {
       this.#read(isSerializable(request), caller, () =>
         this.#responses.serve(caller, this.#replica.kv.readTxn(request, this.#responses.io)),
       ),
-    'confirm-leader': (_, caller) => this.#confirmLeader(caller),
+    'confirm-leader': (_, caller) =>
+      this.#confirmLeader(caller, false, (header) => caller.replyNow(header)),
+    'confirm-leases': (_, caller) =>
+      this.#confirmLeader(caller, true, (header) => {
+        const isBehind = header.term > 0 && this.#replica.host.applyLag > 0
+        caller.replyNow({ header, isBehind, revoking: isBehind ? this.#unappliedRevokes() : [] })
+      }),
     'lease-keys': ({ id }, caller) =>
       this.#read(false, caller, () => {
         if (this.#replica.kv.isApplying)
@@ -85,15 +95,20 @@ export class Reads {
    * Never refused for overload, or a flood of reads would fail the renewals of everyone's leases. Only
    * actors of this node ask, and at a bounded rate.
    */
-  #confirmLeader(caller: Caller<RevisionHeader, RejectionReason>): void {
+  #confirmLeader(
+    caller: Caller<never, RejectionReason>,
+    skipsApply: boolean,
+    onHeader: (header: RevisionHeader) => void,
+  ): void {
     const { host } = this.#replica
-    const reply = (term: number) => caller.replyNow({ term, revision: this.#replica.kv.revision })
+    const reply = (term: number) => onHeader({ term, revision: this.#replica.kv.revision })
     if (!host.isLeader) {
       reply(0)
     } else {
       const deadlineMs = this.#replica.deadlineMs()
       host.readIndex({
         deadlineMs,
+        skipsApply,
         canRetry: () => false,
         onReady: () => reply(host.isLeader ? host.term : 0),
         onFailure: (cause) => {
@@ -102,6 +117,18 @@ export class Reads {
         },
       })
     }
+  }
+
+  /** Admission keeps the number of unapplied entries near `maxApplyLag`. */
+  #unappliedRevokes(): bigint[] {
+    const { log, applied, commit } = this.#replica.host.raft.core
+    const ids: bigint[] = []
+    for (let index = applied + 1; index <= commit; index++) {
+      const { kind, data } = must(log.get(index), 'unapplied entries are in memory')
+      const id = kind === 'data' ? revokedLeaseOf(data) : undefined
+      if (id !== undefined) ids.push(id)
+    }
+    return ids
   }
 }
 

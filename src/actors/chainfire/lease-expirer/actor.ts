@@ -5,6 +5,10 @@
  * request after a read index, requested after the request arrived, has confirmed its term. Expiry
  * waits for the same confirmation, so a leader that cannot serve renewals revokes nothing. Other
  * members forward requests to the leader's expirer.
+ *
+ * The confirmation does not wait for committed entries to be applied, because one of them can take
+ * seconds. Another member may already have applied them, so a request does wait for them unless its
+ * lease is settled: it exists, and none of them revokes it.
  */
 
 import type { NodeName } from '../../../base/ids.ts'
@@ -23,6 +27,7 @@ import {
   defineActor,
   type Handlers,
   type MessageOf,
+  type ReplyOf,
   type RequestKind,
   type ResultOf,
   type SenderOf,
@@ -43,10 +48,16 @@ const TICK_MS = 500
 
 type LeaderRequests = typeof leaderRequests
 
+type IsSettled = (id: bigint) => boolean
+/** Returns false, without replying, if the request must wait for the committed entries. */
+type Serve = (header: RevisionHeader, isSettled: IsSettled) => boolean
+
+const ALL_SETTLED: IsSettled = () => true
+
 /** A request that waits for the leader's term to be confirmed. */
 interface UnconfirmedRequest {
   readonly caller: Caller<never, RejectionReason>
-  serve(header: RevisionHeader): void
+  readonly serve: Serve
   /** Routes the request again after a leader change. */
   retry(): void
 }
@@ -82,6 +93,10 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
   #confirmingRequests: readonly UnconfirmedRequest[] | undefined
   /** Requests that need the next confirmation. */
   #queuedRequests: UnconfirmedRequest[] = []
+  /** Requests for unsettled leases, and whether earlier ones still wait for the group to catch up. */
+  readonly #unsettledRequests: UnconfirmedRequest[] = []
+  #isCatchingUp = false
+  readonly #maxWaiting: number
   /** The method of the clock that the next confirmation runs, to revoke expired leases. */
   #expiryDue: 'tick' | 'resume' | undefined
   readonly #forwarded = new Set<ForwardedRequest>()
@@ -99,13 +114,15 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
       this.#route<'keep-alive'>(
         request,
         caller,
-        (header) => this.#renew(request.leases, caller, header),
+        (header, isSettled) => this.#renew(request.leases, caller, header, isSettled),
         () => this.#postponeExpiry(request.leases),
       ),
     'time-to-live': (request, caller) =>
-      this.#route<'time-to-live'>(request, caller, (header) =>
-        this.#timeToLive(request, caller, header),
-      ),
+      this.#route<'time-to-live'>(request, caller, (header, isSettled) => {
+        if (!isSettled(request.id)) return false
+        this.#timeToLive(request, caller, header)
+        return true
+      }),
     list: ({ cursor }, caller) => {
       if (cursor !== undefined) this.#listings.sendPage(caller, cursor)
       else this.#fetchHeader(caller, (header) => this.#listings.start(caller, header))
@@ -116,6 +133,7 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
     this.#context = context
     this.#group = groupActor.ref(context.self.node, context.self.key)
     this.#askOptions = { timeoutMs: limits.requestTimeoutMs }
+    this.#maxWaiting = limits.maxWaiting
     this.#clock = new LeaseClock({
       electionTimeoutMs: limits.electionTicks * limits.tickMs,
       sliceLeases: limits.sliceRecords,
@@ -215,7 +233,7 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
   #route<K extends RequestKind<LeaderRequests>>(
     request: MessageOf<LeaderRequests, K>,
     caller: CallerOf<LeaderRequests, K>,
-    serve: (header: RevisionHeader) => void,
+    serve: Serve,
     onQueued?: () => void,
   ): void {
     const retry = () => this.#route(request, caller, serve, onQueued)
@@ -254,12 +272,12 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
     this.#time.onBlocked(this.#context.nowMs)
     this.#confirmingRequests = this.#queuedRequests
     this.#queuedRequests = []
-    this.#context.ask(this.#group, { kind: 'confirm-leader' }, this.#askOptions, (result) =>
+    this.#context.ask(this.#group, { kind: 'confirm-leases' }, this.#askOptions, (result) =>
       this.#onConfirmed(result),
     )
   }
 
-  #onConfirmed(result: ResultOf<GroupProtocol, 'confirm-leader'>): void {
+  #onConfirmed(result: ResultOf<GroupProtocol, 'confirm-leases'>): void {
     const requests = this.#confirmingRequests ?? []
     const expiryDue = this.#expiryDue
     this.#confirmingRequests = undefined
@@ -267,14 +285,45 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
     this.#time.onUnblocked(this.#context.nowMs)
     if (this.#nextPage !== undefined) {
       this.#queuedRequests = [...requests, ...this.#queuedRequests]
-    } else if (result.ok && result.value.term === this.#clock.term) {
-      for (const request of requests) request.serve(result.value)
+    } else if (result.ok && result.value.header.term === this.#clock.term) {
+      this.#serve(requests, result.value)
       if (expiryDue !== undefined) this.#expire(expiryDue)
     } else {
       const reason = result.ok ? 'no-leader' : toRejectionReason(result.reason)
       for (const { caller } of requests) caller.rejectNow(reason)
     }
     this.#confirm()
+  }
+
+  #serve(
+    requests: readonly UnconfirmedRequest[],
+    { header, isBehind, revoking }: ReplyOf<GroupProtocol, 'confirm-leases'>,
+  ): void {
+    const revoked = new Set(revoking)
+    const isSettled: IsSettled = (id) => !isBehind || (this.#clock.has(id) && !revoked.has(id))
+    for (const request of requests) {
+      if (request.serve(header, isSettled)) continue
+      this.#context.mark('lease.unsettled')
+      if (this.#unsettledRequests.length < this.#maxWaiting) this.#unsettledRequests.push(request)
+      else request.caller.rejectNow('overloaded')
+    }
+    this.#catchUp()
+  }
+
+  /** Serves the requests for unsettled leases once the committed entries are applied. */
+  #catchUp(): void {
+    if (this.#isCatchingUp || this.#unsettledRequests.length === 0) return
+    this.#isCatchingUp = true
+    const requests = this.#unsettledRequests.splice(0)
+    this.#context.ask(this.#group, { kind: 'confirm-leader' }, this.#askOptions, (result) => {
+      this.#isCatchingUp = false
+      for (const { caller, serve, retry } of requests) {
+        if (!result.ok) caller.rejectNow(toRejectionReason(result.reason))
+        else if (result.value.term !== this.#clock.term || this.#nextPage !== undefined) retry()
+        else serve(result.value, ALL_SETTLED)
+      }
+      this.#catchUp()
+    })
   }
 
   /** Runs one slice. The next one waits for its own confirmation, and for this one's checkpoint. */
@@ -302,14 +351,20 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
     }
   }
 
-  /** A renewal that cannot complete at once delays the reply only if it is the request's only one. */
+  /**
+   * An unsettled lease delays the reply only if all are unsettled. Any other renewal that cannot
+   * complete at once delays it only if it is the request's only one.
+   */
   #renew(
     leases: readonly LeaseRenewal[],
     caller: SenderOf<LeaderRequests, 'keep-alive'>,
     header: RevisionHeader,
-  ): void {
+    isSettled: IsSettled,
+  ): boolean {
+    if (leases.every(({ id }) => !isSettled(id))) return false
     const isOnlyLease = leases.length === 1
     const ttls = leases.map((lease) => {
+      if (!isSettled(lease.id)) return undefined
       if (!this.#mayRenew(lease)) return 0
       const ticket = ++this.#lastTicket
       const effects = this.#clock.keepAlive(lease.id, ticket, this.#servingMs())
@@ -325,6 +380,7 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
       return undefined
     })
     if (!isOnlyLease || ttls[0] !== undefined) caller.replyNow({ header, ttls })
+    return true
   }
 
   #timeToLive(

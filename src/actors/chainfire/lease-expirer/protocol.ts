@@ -44,7 +44,7 @@ export type LeaseRenewal = Infer<typeof leaseRenewal>
 export const leaderRequests = {
   /**
    * Renews leases. The reply has one TTL in seconds per lease: 0 if the lease does not exist, and
-   * undefined if its renewal would delay the others and must be requested alone.
+   * undefined if its renewal would delay the others and must be requested without them.
    */
   'keep-alive': request(
     { leases: list(leaseRenewal, MAX_LEASES), forwarded: bool },

@@ -74,7 +74,8 @@ const keepAlivesFit: BatchLimit = (items) => items <= 1024
 
 /**
  * Commands that may share a log entry. Revokes may not: a lease is identified by its ID and the index
- * of its grant, so one entry must never revoke an ID and grant it again.
+ * of its grant, so one entry must never revoke an ID and grant it again. Renewals also rely on
+ * `revokedLeaseOf`, which does not look into batches.
  */
 const BATCHABLE_OPS: ReadonlySet<Command['op']> = new Set([
   'put',
@@ -162,14 +163,22 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
 
   function renewBatch({ items: leases, callbacks }: Batch<LeaseRenewal, KeepAliveCallback>): void {
     external.ask(expirer, { kind: 'keep-alive', leases, forwarded: false }, timeoutMs, (result) => {
+      const rest = { items: [] as LeaseRenewal[], callbacks: [] as KeepAliveCallback[] }
       callbacks.forEach((callback, i) => {
         const ttl = result.ok ? result.value.ttls[i] : undefined
         if (!result.ok) callback(toFailure(result))
         else if (ttl !== undefined)
           callback({ ok: true, header: result.value.header, value: { ttl } })
-        // This renewal has to wait, which the expirer allows only if it is requested alone.
-        else renewBatch({ items: [leases[i] as LeaseRenewal], callbacks: [callback] })
+        else {
+          rest.items.push(leases[i] as LeaseRenewal)
+          rest.callbacks.push(callback)
+        }
       })
+      // These renewals have to wait. The expirer lets some wait together, and others only alone.
+      if (rest.items.length === leases.length) {
+        for (const [i, lease] of leases.entries())
+          renewBatch({ items: [lease], callbacks: callbacks.slice(i, i + 1) })
+      } else if (rest.items.length > 0) renewBatch(rest)
     })
   }
 

@@ -230,6 +230,10 @@ export class LeaseClock {
     return { ttl: Math.max(0, seconds), grantedTtl: entry.lease.ttl }
   }
 
+  has(id: bigint): boolean {
+    return this.#entries.has(id)
+  }
+
   ownerOf(id: bigint): string | undefined {
     return this.#entries.get(id)?.lease.owner
   }

@@ -128,20 +128,46 @@ test('an abandoned cursor delays compaction only until it expires', async () => 
   assert.ok(!(await cluster.ask(leader, group, nextPage)).ok)
 })
 
-test('a lease does not expire while its renewal waits for a long command', async () => {
+test('a lease that is renewed does not expire during a long command', async () => {
   const { cluster, leader, write } = await start(1)
   const router = cluster.router(leader)
   unwrap(await write({ op: 'lease-grant', id: 8n, ttl: 2 }))
   const { kv } = cluster.group(leader)
   const resume = stallInCommand(cluster, leader)
   const deleted = router.write(DELETE_ALL)
-  await cluster.world.advance(1000)
-  const renewed = router.keepAlive(8n)
-  await cluster.world.advance(4000)
+  for (let second = 0; second < 5; second++) {
+    await cluster.world.advance(1000)
+    assert.deepEqual(unwrap(await cluster.resolve(router.keepAlive(8n))), { ttl: 2 })
+  }
   assert.ok(kv.isApplying)
   resume()
   unwrap(await cluster.resolve(deleted))
-  assert.deepEqual(unwrap(await cluster.resolve(renewed)), { ttl: 2 })
+  assert.deepEqual(unwrap(await cluster.resolve(router.keepAlive(8n))), { ttl: 2 })
+})
+
+test('a renewal waits for a long command only if its lease is granted or revoked behind it', async () => {
+  const { cluster, leader, write } = await start(3)
+  const router = cluster.router(cluster.names.find((name) => name !== leader) as NodeName)
+  for (const id of [8n, 9n]) unwrap(await write({ op: 'lease-grant', id, ttl: 60 }))
+  const { kv } = cluster.group(leader)
+  const resume = stallInCommand(cluster, leader)
+  // The follower applies all of these, while the leader is still in the first.
+  const commands: Command[] = [
+    DELETE_ALL,
+    { op: 'lease-revoke', id: 9n, term: 0, grantIndex: 0 },
+    { op: 'lease-grant', id: 10n, ttl: 30 },
+  ]
+  const written = Promise.all(commands.map((command) => router.write(command)))
+  for (const outcome of await cluster.resolve(written)) unwrap(outcome)
+  const [settled, ...unsettled] = [8n, 9n, 10n].map((id) => router.keepAlive(id))
+  const revoked = router.timeToLive(9n, false)
+  assert.deepEqual(settled && unwrap(await cluster.resolve(settled)), { ttl: 60 })
+  assert.equal(unwrap(await cluster.resolve(router.timeToLive(8n, false))).grantedTtl, 60)
+  assert.ok(kv.isApplying)
+  resume()
+  const renewals = await cluster.resolve(Promise.all(unsettled))
+  assert.deepEqual(renewals.map(unwrap), [{ ttl: 0 }, { ttl: 30 }])
+  assert.equal(unwrap(await cluster.resolve(revoked)).ttl, -1)
 })
 
 test('a get does not wait for a slice of every long read', async () => {
