@@ -42,7 +42,7 @@ export interface LinkEvents {
 
 export interface Links {
   /**
-   * Sends a frame and takes ownership of it. Drops it and returns false if the peer is not connected or the lane's
+   * Sends a frame and takes ownership of it. Returns false, and leaves it unchanged, if the peer is not connected or the lane's
    * queue is full.
    */
   send(to: NodeName, lane: LinkLane, frame: Bytes): boolean

@@ -124,6 +124,15 @@ export class Codec {
     }
   }
 
+  /** Returns the request in one of this shard's own tuples, without its fields, if it holds one. */
+  peekRequest(tuple: readonly unknown[]): RequestEnvelope | undefined {
+    const type = envelopeType.decode(tuple[0])
+    if (type !== 'request') return undefined
+    const [to, from] = [decodeAddress(tuple, 1), decodeAddress(tuple, 4)]
+    const message = { kind: name.decode(tuple[7]) }
+    return { type, to, from, message, id: count.decode(tuple[9]), run: count.decode(tuple[10]) }
+  }
+
   #decodeMessage(type: Definition['type'], to: Address, kind: string, payload: unknown): Message {
     const protocol = this.#protocols.get(to.kind)
     // Nodes may run different actor kinds. The router turns this envelope into a dead letter.

@@ -39,7 +39,7 @@ export interface Host {
    * Sends encoded envelopes to another shard of this node, in order. They are lost if it is down.
    */
   post(shard: number, envelopes: readonly unknown[]): void
-  /** Sends a turn's messages to other nodes. Each element may be lost. */
+  /** Sends a turn's messages to other nodes. Each may be lost, or be returned to `Shard.onUnsent`. */
   transmit(batches: readonly LinkMessages[]): void
   /** The number of worker shards on a peer, or undefined while it is not connected. */
   shardsOf(node: NodeName): number | undefined

@@ -164,6 +164,16 @@ export class Router {
     }
   }
 
+  /** Fails the requests among tuples that a link has refused. They were certainly not received. */
+  onUnsent(tuples: readonly unknown[]): void {
+    for (const tuple of tuples) {
+      const request = this.#options.codec.peekRequest(tuple as readonly unknown[])
+      if (request === undefined) continue
+      const isConnected = this.#host.shardsOf(request.to.node) !== undefined
+      this.drop(request, isConnected ? 'overloaded' : 'unreachable')
+    }
+  }
+
   /** Records a dead letter. If it is a request, its caller gets a failure at once. */
   drop(envelope: Envelope, reason: DeadLetterReason): void {
     const { to, from } = envelope

@@ -167,6 +167,13 @@ export class Shard {
     this.#host.wake()
   }
 
+  /** Takes back envelopes from `Host.transmit` that a link has refused. Call it between turns. */
+  onUnsent(tuples: readonly unknown[]): void {
+    if (this.#state === 'ended' || this.#state === 'new') return
+    this.#router.onUnsent(tuples)
+    this.#host.wake()
+  }
+
   /** Stops gracefully: handles the queued inputs, flushes all writes, then stops the actors. */
   drain(done: () => void): void {
     if (this.#state !== 'running') {

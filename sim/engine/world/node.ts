@@ -364,9 +364,15 @@ export class SimNode {
         events.onTurn(shard)
       },
       post: (from, to, envelopes) => this.#post(number, from, to, envelopes),
-      transmit: (_from, to, shard, lane, envelopes) => {
+      transmit: (from, to, shard, lane, envelopes) => {
         const frames = encodeFrames(shard, lane, envelopes)
-        for (const frame of frames) running()?.links.send(to, lane, frame)
+        for (const frame of frames) {
+          if (running()?.links.send(to, lane, frame) !== false) continue
+          const { tuples } = decodeFrame(frame, shard)
+          scheduler.after(10, { node: this.name, kind: 'unsent' }, () =>
+            this.#run(number, 'unsent', () => running()?.shards[from]?.onUnsent(tuples)),
+          )
+        }
       },
       shardsOf: (node) => running()?.peers.get(node)?.shards,
       report: (event) => events.actor(event),

@@ -188,7 +188,7 @@ export class NodeShards implements LinkEvents {
   #onMessage(shard: number, message: ToMain): void {
     switch (message.type) {
       case 'frames':
-        this.#sendFrames(message.frames)
+        this.#sendFrames(shard, message.frames)
         break
       case 'malformed':
         this.#reject(message.from, message.reason)
@@ -211,14 +211,19 @@ export class NodeShards implements LinkEvents {
       shard: 0,
       workers,
       peers: this.#peers,
-      sendFrames: (frames: readonly LinkFrame[]) => this.#sendFrames(frames),
+      sendFrames: (frames: readonly LinkFrame[]) => this.#sendFrames(0, frames),
       report: (event: ActorEvent) => this.#options.onEvent?.(0, event),
       fatal: (reason: string) => this.#options.fatal(reason),
     }
   }
 
-  #sendFrames(frames: readonly LinkFrame[]): void {
-    for (const { to, lane, frame } of frames) this.#links?.send(to, lane, frame)
+  /** A refused frame goes back to its shard, so that its requests fail before their deadline. */
+  #sendFrames(shard: number, frames: readonly LinkFrame[]): void {
+    for (const { to, lane, frame } of frames) {
+      if (this.#links?.send(to, lane, frame)) continue
+      if (shard === 0) setImmediate(() => this.#main.onUnsent(frame))
+      else this.#supervisors.get(shard)?.send({ type: 'unsent', frame })
+    }
   }
 
   #forward(shard: number, from: NodeName, frame: Bytes): void {

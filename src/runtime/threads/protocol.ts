@@ -16,6 +16,8 @@ export type ToWorker =
   /** `workers` is undefined if the peer has disconnected. */
   | { readonly type: 'peer'; readonly name: NodeName; readonly workers: number | undefined }
   | { readonly type: 'frame'; readonly from: NodeName; readonly frame: Bytes }
+  /** One of the worker's frames, which its link has refused. */
+  | { readonly type: 'unsent'; readonly frame: Bytes }
   | {
       readonly type: 'request'
       readonly id: number

@@ -7,6 +7,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { Log, Meter } from '../../base/ports.ts'
+import { MalformedMessage } from '../../base/schema.ts'
 import type { Store } from '../../storage/store.ts'
 import type { ActorEvent, Host, LinkMessages } from '../host.ts'
 import { Shard } from '../shard.ts'
@@ -215,6 +216,18 @@ export class ShardRunner {
 
   start(): void {
     this.shard.start()
+  }
+
+  /** Takes back a frame of this shard that its link has refused. */
+  onUnsent(frame: Bytes): void {
+    try {
+      // The frame is for a shard of the peer, which may have more workers than this node.
+      this.shard.onUnsent(this.#deps.frames.decodeFrame(frame, Number.POSITIVE_INFINITY).tuples)
+    } catch (error) {
+      // Encoding trusts its input, so a frame can exceed the decoder's limits.
+      if (!(error instanceof MalformedMessage)) throw error
+      this.#deps.log.error({ error: error.message }, 'cannot decode an unsent frame')
+    }
   }
 
   /** Opens the servers. This is the last step of startup. */

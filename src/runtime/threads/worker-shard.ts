@@ -103,6 +103,9 @@ class WorkerShard {
       case 'frame':
         this.#receiveFrame(message.from, message.frame)
         break
+      case 'unsent':
+        this.#runner?.onUnsent(message.frame)
+        break
       case 'request':
         void this.#handleRequest(message.id, message.name, message.data)
         break

@@ -2,10 +2,11 @@
 
 import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
 import { FRAMES } from '../../../src/net/frame.ts'
+import { askAsync } from '../../../src/runtime/index.ts'
 import type { ShardDeps, WorkerTask } from '../../../src/runtime/threads/deps.ts'
 import { runWorkerShard } from '../../../src/runtime/threads/worker-shard.ts'
 import { openShardStore } from '../../../src/storage/level/open.ts'
-import { defineCounter, echo, programOf, relay } from './actors.ts'
+import { add, counter, defineCounter, echo, N2, programOf, relay } from './actors.ts'
 
 export interface TestShardConfig {
   readonly directory: string
@@ -20,6 +21,10 @@ export function testShardDeps(config: TestShardConfig, shard = 0): ShardDeps {
     meter: NOOP_METER,
     openStore: () =>
       openShardStore({ directory: config.directory, sync: true, shard, log: NOOP_LOG }),
+    onReady: async ({ external, serve }) => {
+      serve('ask-n2', () => askAsync(external, counter.ref(N2, 'c0'), add(1), 10_000))
+      return async () => {}
+    },
     controlHandlers: {
       hang: (ms) => {
         const end = performance.now() + (ms as number)

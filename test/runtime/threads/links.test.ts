@@ -99,6 +99,16 @@ test('R-18 a large reply takes the bulk lane, and a small one the raft lane', as
   assert.equal(await laneOfReply(5000), 'bulk')
 })
 
+test('R-16 a request that a full link refuses fails at once', async () => {
+  const node = await joinNode(new LoopbackNetwork(), N1)
+  node.attach({ send: () => false, reject: assert.fail, peers: () => [], close: async () => {} })
+  node.up({ ...identityOf(N2), shards: 8 })
+  const ask = () => askAsync(node.external, counter.ref(N2, 'c0'), add(1), 10_000)
+  assert.deepEqual(await ask(), { ok: false, reason: 'overloaded' })
+  const fromWorker = await node.request(1, 'ask-n2')
+  assert.deepEqual(fromWorker, { ok: true, data: { ok: false, reason: 'overloaded' } })
+})
+
 /** Delivers one frame from n2, and returns the reason for which the node rejects that peer. */
 async function rejectionFor(frame: Uint8Array): Promise<string> {
   const network = new LoopbackNetwork()

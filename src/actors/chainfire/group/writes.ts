@@ -39,7 +39,7 @@ interface Forward {
 }
 
 const MAX_FORWARD_BYTES = 256 * 1024
-/** Limits the bytes in flight to the leader, because a full link drops messages silently. */
+/** Limits the bytes in flight to the leader, because a full link refuses messages. */
 const FORWARD_WINDOW_BYTES = 512 * 1024
 /** After this long a forward may have been lost, and no longer delays others. */
 const FORWARD_WAIT_MS = 1000
