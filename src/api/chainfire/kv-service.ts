@@ -6,7 +6,12 @@
 import { assert } from '../../base/assert.ts'
 import { isReadOnly } from '../../core/chainfire/kv/read-txn.ts'
 import type { Command, CommandResult } from '../../core/chainfire/kv/types.ts'
-import { checkPut, checkTxn, type RequestError } from '../../core/chainfire/kv/validate.ts'
+import {
+  checkPut,
+  checkTxn,
+  MAX_OVERLAPS,
+  type RequestError,
+} from '../../core/chainfire/kv/validate.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import {
@@ -60,6 +65,11 @@ const REQUEST_ERRORS: Readonly<Record<RequestError, Status>> = {
   'lease-provided': ETCD_ERRORS.leaseProvided,
   'too-many-operations': ETCD_ERRORS.tooManyOps,
   'duplicate-key': ETCD_ERRORS.duplicateKey,
+  'too-many-overlaps': new Status(
+    Code.INVALID_ARGUMENT,
+    `etcdserver: more than ${MAX_OVERLAPS} range compares and range deletes of a txn request ` +
+      'contain the same key; merge the ranges, or split the txn',
+  ),
 }
 
 type CheckResult = Status | undefined

@@ -1,10 +1,11 @@
 /**
  * Stateless validation of transactions, in etcd's order: operation limits, then each operation,
- * then keys that are written twice.
+ * then keys that are written twice. Last comes a limit of Plasma's own, on overlapping ranges.
  */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
 import { type KeySpan, spanContains, spanIsEmpty, spanOf } from '../mvcc/keys.ts'
+import { isReadOnly } from './read-txn.ts'
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from './types.ts'
 
 /** A growing union of key spans with logarithmic lookup. */
@@ -61,6 +62,13 @@ export type RequestError =
   | 'lease-provided'
   | 'too-many-operations'
   | 'duplicate-key'
+  | 'too-many-overlaps'
+
+/**
+ * The most range compares and range deletes of one write that may contain the same key. Every member
+ * walks each of them while later writes wait, so this bounds a write to a few walks of the index.
+ */
+export const MAX_OVERLAPS = 16
 
 /**
  * `maxOps` bounds each list. The limit of a nested transaction is `maxOps` minus the longest list.
@@ -71,7 +79,31 @@ export function checkTxn(request: TxnRequest, maxOps: number): RequestError | un
   for (const ops of [request.success, request.failure]) {
     if (writeSetOf(ops) === undefined) return 'duplicate-key'
   }
-  return undefined
+  const spans = isReadOnly(request) ? [] : walkedSpans(request, [])
+  return spans.length > MAX_OVERLAPS && overlapsTooOften(spans) ? 'too-many-overlaps' : undefined
+}
+
+/** Adds the ranges that applying may walk, in any branch, to `spans`. */
+function walkedSpans({ compare, success, failure }: TxnRequest, spans: KeySpan[]): KeySpan[] {
+  const add = ({ key, rangeEnd }: Pick<DeleteRangeRequest, 'key' | 'rangeEnd'>): void => {
+    const span = rangeEnd.length > 0 ? spanOf(key, rangeEnd) : undefined
+    if (span !== undefined && !spanIsEmpty(span)) spans.push(span)
+  }
+  for (const each of compare) add(each)
+  for (const { op, request } of [...success, ...failure]) {
+    if (op === 'delete-range') add(request)
+    else if (op === 'txn') walkedSpans(request, spans)
+  }
+  return spans
+}
+
+function overlapsTooOften(spans: readonly KeySpan[]): boolean {
+  const starts = spans.map(({ from }) => from).sort()
+  const ends = spans.flatMap(({ to }) => to ?? []).sort()
+  // At start i, i + 1 spans have begun, so more than i - MAX_OVERLAPS must have ended.
+  return starts
+    .slice(MAX_OVERLAPS)
+    .some((start, i) => i >= ends.length || (ends[i] as KeyText) > start)
 }
 
 export function checkPut(request: PutRequest): RequestError | undefined {

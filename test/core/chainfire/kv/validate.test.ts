@@ -95,3 +95,16 @@ test('validation scales to many nested puts and deletes', () => {
   // CPU time, because wall time depends on the machine's load.
   assert(process.cpuUsage(before).user < 1_000_000)
 })
+
+test('at most 16 range compares and range deletes of a write may contain the same key', () => {
+  const compares = (count: number, key: string, end: string) =>
+    Array.from({ length: count }, () => compareOf(key, 'mod', 'less', 5, end))
+  const write = (...compare: ReturnType<typeof compares>) => opTxn(compare, [])
+  assert.equal(check(write(...compares(16, 'a', 'c'), ...compares(16, 'c', '\0'))), undefined)
+  assert.equal(check(write(...compares(100, 'a', ''))), undefined)
+  assert.equal(check(write(...compares(17, 'a', '\0'))), 'too-many-overlaps')
+  const nested = [write(...compares(8, 'a', 'c')), write(...compares(8, 'b', 'd'))]
+  assert.equal(check(...nested, opDelete('c', 'e')), undefined)
+  assert.equal(check(...nested, opDelete('bb', 'e')), 'too-many-overlaps')
+  assert.equal(checkTxn(txn(compares(100, 'a', 'c'), [opRange('a')]), 128), undefined)
+})
