@@ -13,8 +13,10 @@ const CHUNK_MAX = 256
 const CHUNK_MIN = 32
 
 interface Chunk<V> {
-  readonly keys: string[]
+  keys: string[]
   readonly values: V[]
+  /** `shareKeys` has returned `keys`, so it must be copied before it changes. */
+  isShared: boolean
 }
 
 export class OrderedMap<V> {
@@ -38,6 +40,14 @@ export class OrderedMap<V> {
     return all
   }
 
+  /** Returns all keys in order, as lists that never change. Takes constant time per list. */
+  shareKeys(): (readonly string[])[] {
+    return this.#chunks.map((chunk) => {
+      chunk.isShared = true
+      return chunk.keys
+    })
+  }
+
   get(key: string): V | undefined {
     const chunk = this.#chunks[this.#chunkOf(key)]
     if (chunk === undefined) return undefined
@@ -51,11 +61,12 @@ export class OrderedMap<V> {
     const chunkIndex = this.#chunkOf(key)
     const chunk = this.#chunks[chunkIndex]
     if (chunk === undefined) {
-      this.#insertChunk(0, { keys: [key], values: [value] })
+      this.#insertChunk(0, { keys: [key], values: [value], isShared: false })
       return
     }
     const position = lowerBound(chunk.keys, key)
     assert(chunk.keys[position] !== key, 'a key is added once')
+    unshare(chunk)
     if (position === chunk.keys.length) {
       chunk.keys.push(key)
       chunk.values.push(value)
@@ -80,6 +91,7 @@ export class OrderedMap<V> {
     if (chunk === undefined) return false
     const position = lowerBound(chunk.keys, key)
     if (chunk.keys[position] !== key) return false
+    unshare(chunk)
     chunk.keys.splice(position, 1)
     chunk.values.splice(position, 1)
     this.#size--
@@ -162,6 +174,7 @@ export class OrderedMap<V> {
     this.#insertChunk(chunkIndex + 1, {
       keys: keys.splice(position),
       values: values.splice(position),
+      isShared: false,
     })
   }
 
@@ -179,6 +192,12 @@ export class OrderedMap<V> {
     this.#chunks.splice(chunkIndex + 1, 1)
     this.#firstKeys.splice(chunkIndex + 1, 1)
   }
+}
+
+function unshare<V>(chunk: Chunk<V>): void {
+  if (!chunk.isShared) return
+  chunk.keys = chunk.keys.slice()
+  chunk.isShared = false
 }
 
 function lowerBound(keys: readonly string[], key: string): number {

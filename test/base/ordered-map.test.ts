@@ -82,3 +82,16 @@ test('walkBack visits the keys of walk in reverse', () => {
     assert.deepEqual(backward, forward.reverse())
   }
 })
+
+test('shared keys stay as they were, and only the lists that change are copied', () => {
+  const map = new OrderedMap<true>()
+  const keys = Array.from({ length: 2000 }, (_, n) => `${10_000 + n}`)
+  for (const key of keys) map.add(key, true)
+  const shared = map.shareKeys()
+  map.add('10000+', true)
+  assert.equal(map.shareKeys().filter((list) => !shared.includes(list)).length, 1)
+  for (const key of keys.slice(1000)) map.add(`${key}+`, true)
+  for (const key of keys.toReversed()) map.delete(key)
+  map.checkInvariants()
+  assert.deepEqual(shared.flat(), keys)
+})

@@ -26,12 +26,14 @@ import { spanContains, spanOf } from '../../core/chainfire/mvcc/keys.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { Scope } from '../../core/iam/types.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import type {
   Chainfire,
   LeaseTimeToLive,
   ListedLease,
   Outcome,
+  Reserve,
 } from '../chainfire/router/chainfire.ts'
 import { type Authorizer, type Caller, callerOf, type Gate } from '../gate/gate.ts'
 import { ALL_KEYS, type Keys, type LeaseVerb, onKeys, onLease } from '../gate/rules/chainfire.ts'
@@ -39,6 +41,11 @@ import type { RequiredAccess } from '../gate/rules/rule.ts'
 import { statusOf } from './errors.ts'
 
 type Result<T> = Promise<Outcome<T> | Status>
+
+/** A keep-alive stream cannot reserve memory, and reads no lists. */
+type LeaseCall = InterceptedCall & Partial<Pick<Call, 'reserve'>>
+
+const reserveFor = (call: LeaseCall): Reserve | undefined => call.reserve?.bind(call)
 
 export interface LeaseAccess {
   grant(id: bigint, ttl: number): Result<CommandResult>
@@ -53,15 +60,15 @@ export interface LeaseAccess {
 
 export function leaseAccess(
   { chainfire, gate }: { readonly chainfire: Chainfire; readonly gate: Gate },
-  call: InterceptedCall,
+  call: LeaseCall,
 ): LeaseAccess {
   if (gate.authorizer !== undefined) return new OwnedLeases(chainfire, gate.authorizer, call)
   return {
     grant: (id, ttl) => chainfire.write({ op: 'lease-grant', id, ttl }),
     revoke: (id) => chainfire.write({ op: 'lease-revoke', id, term: 0, grantIndex: 0 }),
     keepAlive: (id) => chainfire.keepAlive(id),
-    timeToLive: (id, keys) => chainfire.timeToLive(id, keys),
-    list: () => chainfire.leases(),
+    timeToLive: (id, keys) => chainfire.timeToLive(id, keys, reserveFor(call)),
+    list: () => chainfire.leases(reserveFor(call)),
     put: (request) => chainfire.write({ op: 'put', request }),
     txn: (request, sink) => chainfire.write({ op: 'txn', request }, sink),
   }
@@ -92,10 +99,10 @@ const creatorOf = (caller: Caller): string =>
 class OwnedLeases implements LeaseAccess {
   readonly #chainfire: Chainfire
   readonly #authorizer: Authorizer
-  readonly #call: InterceptedCall
+  readonly #call: LeaseCall
   #creatorHash: string | undefined
 
-  constructor(chainfire: Chainfire, authorizer: Authorizer, call: InterceptedCall) {
+  constructor(chainfire: Chainfire, authorizer: Authorizer, call: LeaseCall) {
     this.#chainfire = chainfire
     this.#authorizer = authorizer
     this.#call = call
@@ -151,7 +158,7 @@ class OwnedLeases implements LeaseAccess {
   }
 
   async list(): Result<readonly ListedLease[]> {
-    const all = await this.#chainfire.leases()
+    const all = await this.#chainfire.leases(reserveFor(this.#call))
     if (!all.ok) return all
     const value: ListedLease[] = []
     for (const [i, lease] of all.value.entries()) {
@@ -221,7 +228,7 @@ class OwnedLeases implements LeaseAccess {
 
   /** Reads the lease at the leader and, if it exists, authorizes `verb` against its owner. */
   async #lookUp(verb: LeaseVerb, id: bigint, keys: boolean): Result<LeaseTimeToLive> {
-    const found = await this.#chainfire.timeToLive(id, keys)
+    const found = await this.#chainfire.timeToLive(id, keys, reserveFor(this.#call))
     if (!found.ok || found.value.ttl < 0) return found
     return this.#require(this.#permissionsFor(verb, id, found.value.owner)) ?? found
   }

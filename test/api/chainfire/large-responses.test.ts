@@ -79,6 +79,24 @@ test('a response beyond the limit fails with advice, and a write says that it wa
   assert.equal((await caller.call(KV, kv.range, ALL)).count, 0n)
 })
 
+test('the list of leases and the keys of a lease count against the limit', async (t) => {
+  const { caller } = await start(t, { pagePairs: 10, sliceRecords: 10 }, 70_000)
+  const grant = (ID: bigint) => caller.call(LEASE, lease.leaseGrant, { ID, TTL: 3600n })
+  const list = () => caller.call(LEASE, lease.leaseLeases, {})
+  assert.equal((await list()).leases.length, 1)
+  await Promise.all(Array.from({ length: 600 }, (_, n) => grant(BigInt(100 + n))))
+  // More calls than there are listings, so each must give its listing up.
+  for (let i = 0; i < 6; i++) {
+    assert.match((await caller.failure(list())).details, /limits\.maxResponseBytes/)
+  }
+  const success = Array.from({ length: 100 }, (_, n) =>
+    putOp(putOf(`${n}`.padEnd(1000, '.'), '', { lease: 7n })),
+  )
+  await caller.call(KV, kv.txn, { compare: [], success, failure: [] })
+  const keys = caller.call(LEASE, lease.leaseTimeToLive, { ID: 7n, keys: true })
+  assert.match((await caller.failure(keys)).details, /limits\.maxResponseBytes/)
+})
+
 for (const pagePairs of [10, 1000]) {
   test(`an unread response holds its memory until its call ends (pages of ${pagePairs})`, async (t) => {
     const { caller, port } = await start(t, { pagePairs }, 1_000_000)

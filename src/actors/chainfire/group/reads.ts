@@ -4,11 +4,11 @@
  */
 
 import { must } from '../../../base/assert.ts'
-import type { KeyText } from '../../../base/bytes.ts'
 import type { Selection } from '../../../core/chainfire/kv/range.ts'
 import { isSerializable } from '../../../core/chainfire/kv/read-txn.ts'
 import { EMPTY_RANGE, type PendingResult } from '../../../core/chainfire/kv/results.ts'
 import type { Budget, Sliced } from '../../../core/chainfire/kv/slices.ts'
+import type { KeyLists } from '../../../core/chainfire/lease/lessor.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import { revokedLeaseOf } from '../command.ts'
 import { type RejectionReason, type RevisionHeader, refused } from '../schemas.ts'
@@ -133,11 +133,14 @@ export class Reads {
 }
 
 function* selectKeys(
-  keys: readonly KeyText[],
+  keys: KeyLists,
   lease: bigint,
   selection: Selection,
   budget: Budget,
 ): Sliced<PendingResult> {
   yield* selection.addKeys(keys, lease, budget)
-  return { result: { op: 'range', response: { ...EMPTY_RANGE, count: keys.length } }, queries: [] }
+  return {
+    result: { op: 'range', response: { ...EMPTY_RANGE, count: selection.matches.length } },
+    queries: [],
+  }
 }

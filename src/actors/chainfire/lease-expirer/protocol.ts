@@ -74,7 +74,10 @@ const notification = { lane: 'system', overflow: 'notify' } as const
 const leaseExpirerProtocol = {
   ...leadershipProtocol,
   ...leaderRequests,
-  /** Lists the leases that this member has applied. Repeat it with `next` until that is undefined. */
+  /**
+   * Lists the leases that this member has applied. Repeat it with `next` until that is undefined. An
+   * offset beyond the end gives up the remaining pages.
+   */
   list: request(
     { cursor: optional(listCursor) },
     {

@@ -50,6 +50,9 @@ export interface ListedLease {
   readonly owner: string
 }
 
+/** Reserves bytes for a list that is being read. Returning false fails with `response-too-large`. */
+export type Reserve = (bytes: number) => boolean
+
 export interface WatchStream {
   create(request: WatchCreate): void
   cancel(watchId: number): void
@@ -76,8 +79,8 @@ export interface Chainfire {
   write(command: Command, sink?: PairSink): Promise<Outcome<CommandResult>>
   /** With `owner`, a lease of another owner is not renewed and counts as missing (`ttl` 0). */
   keepAlive(id: bigint, owner?: string): Promise<Outcome<{ readonly ttl: number }>>
-  timeToLive(id: bigint, keys: boolean): Promise<Outcome<LeaseTimeToLive>>
-  leases(): Promise<Outcome<readonly ListedLease[]>>
+  timeToLive(id: bigint, keys: boolean, reserve?: Reserve): Promise<Outcome<LeaseTimeToLive>>
+  leases(reserve?: Reserve): Promise<Outcome<readonly ListedLease[]>>
   status(): Promise<GroupStatus>
   /**
    * Opens a watch stream. Events are delivered while fewer than `window` bytes are delivered but not

@@ -9,6 +9,7 @@ import {
   type AnswerResult,
   type AskMember,
   askForAnswer,
+  type PairPage,
   type PairSink,
 } from '../../../actors/chainfire/group/answers.ts'
 import {
@@ -24,7 +25,7 @@ import {
 } from '../../../actors/chainfire/lease-expirer/protocol.ts'
 import type { KvFailure, RejectionReason } from '../../../actors/chainfire/schemas.ts'
 import { watchServerActor } from '../../../actors/chainfire/watch-server/protocol.ts'
-import { assert } from '../../../base/assert.ts'
+import { assert, must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { GroupId, NodeName } from '../../../base/ids.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
@@ -49,6 +50,7 @@ import type {
   LeaseTimeToLive,
   ListedLease,
   Outcome,
+  Reserve,
   Unavailable,
 } from './chainfire.ts'
 import { WatchClient } from './watch-client.ts'
@@ -203,23 +205,33 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
         else propose(encoded, onWritten(resolve, sink))
       }),
     keepAlive: (id, owner) => new Promise((resolve) => keepAlives.add({ id, owner }, 0, resolve)),
-    async timeToLive(id, withKeys) {
+    async timeToLive(id, withKeys, reserve = UNLIMITED) {
       const request = { kind: 'time-to-live', id, forwarded: false } as const
       const result = await askAsync(external, expirer, request, timeoutMs)
       const found = toOutcome(result, ({ header: _, ...lease }) => ({ ...lease, keys: [] }))
       if (!withKeys || !found.ok || found.value.ttl < 0) return found
-      const keys = await read({ kind: 'lease-keys', id }, keysIn)
+      const sink = new KeySink(reserve)
+      const keys = await read({ kind: 'lease-keys', id }, (all) => sink.keys ?? keysIn(all), sink)
       if (keys.ok) return { ...keys, value: { ...found.value, keys: keys.value } }
       // The only error is that the lease has ended meanwhile.
       return 'error' in keys ? { ok: true, header: keys.header, value: NO_LEASE } : keys
     },
-    async leases() {
+    async leases(reserve = UNLIMITED) {
       const leases: ListedLease[] = []
       for (let cursor: ListCursor | undefined; ; ) {
         const result = await askAsync(external, expirer, { kind: 'list', cursor }, timeoutMs)
         if (!result.ok) return toFailure(result)
-        for (const lease of result.value.leases) leases.push(lease)
+        let bytes = 0
+        for (const lease of result.value.leases) {
+          leases.push(lease)
+          bytes += ITEM_BYTES + lease.owner.length
+        }
         cursor = result.value.next
+        if (!reserve(bytes)) {
+          const end = cursor && { ...cursor, offset: Number.MAX_SAFE_INTEGER }
+          if (end) external.ask(expirer, { kind: 'list', cursor: end }, timeoutMs, () => {})
+          return { ok: false, unavailable: 'response-too-large' }
+        }
         if (cursor === undefined) return toOutcome(result, () => leases)
       }
     },
@@ -228,6 +240,34 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
       return result.ok ? result.value : RECOVERING_STATUS
     },
     watch: (window, deliver) => watches.open(window, deliver),
+  }
+}
+
+/** The estimated memory of a listed lease or key, beyond its bytes. */
+const ITEM_BYTES = 128
+const UNLIMITED: Reserve = () => true
+
+/** Collects the keys of an answer that has several pages. */
+class KeySink implements PairSink {
+  keys: Bytes[] | undefined
+  readonly #reserve: Reserve
+
+  constructor(reserve: Reserve) {
+    this.#reserve = reserve
+  }
+
+  start(_: readonly number[], total: number): void {
+    this.keys = new Array(total)
+  }
+
+  add({ positions, pairs }: PairPage): boolean {
+    const keys = must(this.keys, 'pages follow the start')
+    let bytes = 0
+    for (const [i, { key }] of pairs.entries()) {
+      keys[positions[i] as number] = key
+      bytes += ITEM_BYTES + key.length
+    }
+    return this.#reserve(bytes)
   }
 }
 

@@ -12,9 +12,9 @@
  */
 
 import { assert, unreachable } from '../../../base/assert.ts'
-import { type Bytes, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
+import { type Bytes, keyBytes, keyText } from '../../../base/bytes.ts'
 import { RollingHash } from '../../../base/rolling-hash.ts'
-import { Lessor } from '../lease/lessor.ts'
+import { type KeyLists, Lessor } from '../lease/lessor.ts'
 import { IndexCompaction, Pins } from '../mvcc/compaction.ts'
 import {
   compareRevisions,
@@ -297,7 +297,7 @@ export class KvMachine {
   }
 
   /** Returns the keys attached to a lease, sorted. Leases have no history, so no command may be running. */
-  leaseKeys(id: bigint): readonly KeyText[] {
+  leaseKeys(id: bigint): KeyLists {
     assert(!this.#isApplying, 'KV-I4: the keys of a lease are read between commands')
     return this.#lessor.copyKeysOf(id)
   }

@@ -8,6 +8,7 @@ import {
   keyBytes,
   ownBytes,
 } from '../../../base/bytes.ts'
+import type { KeyLists } from '../lease/lessor.ts'
 import type { KeyHistory, RevisionId } from '../mvcc/key-index.ts'
 import { type KeySpan, spanOf, successor } from '../mvcc/keys.ts'
 import type { RangeCounts } from './range-counts.ts'
@@ -46,14 +47,15 @@ export class Selection {
   readonly lengths: number[] = [];
 
   /** Adds the keys of a lease, as the first operation. Their other fields are zero. */
-  *addKeys(keys: readonly KeyText[], lease: bigint, budget: Budget): Sliced<void> {
-    this.lengths.push(keys.length)
-    yield* forEach(keys, budget, (key) => {
-      const position = this.matches.length
-      const match = { ...KEY_MATCH, key, lease, position }
-      this.matches.push(match)
-      this.bytes += bytesOf(match)
-    })
+  *addKeys(lists: KeyLists, lease: bigint, budget: Budget): Sliced<void> {
+    for (const keys of lists)
+      yield* forEach(keys, budget, (key) => {
+        const position = this.matches.length
+        const match = { ...KEY_MATCH, key, lease, position }
+        this.matches.push(match)
+        this.bytes += bytesOf(match)
+      })
+    this.lengths.push(this.matches.length)
   }
 
   /** Queries must be added in order of their operations, while their revisions are pinned. */

@@ -11,12 +11,15 @@ import type { KeyText } from '../../../base/bytes.ts'
 import { OrderedMap } from '../../../base/ordered-map.ts'
 import type { LeaseRecord } from '../kv/types.ts'
 
+/** Keys in order, divided into short lists. */
+export type KeyLists = readonly (readonly KeyText[])[]
+
 interface Lease {
   record: LeaseRecord
   /** `NO_KEYS` until a key is attached: an empty map is larger than the rest of a lease. */
   keys: OrderedMap<true>
   /** The result of `copyKeysOf`, until the keys change. */
-  copy: readonly KeyText[] | undefined
+  copy: KeyLists | undefined
 }
 
 /** The leases as they were at a log index. */
@@ -91,11 +94,11 @@ export class Lessor {
     return this.#leases.get(id)?.keys.firstKey
   }
 
-  /** Returns the attached keys in order, as a list that does not change. It copies only references. */
-  copyKeysOf(id: bigint): readonly KeyText[] {
+  /** Returns the attached keys as they are now. A list is copied only when it changes. */
+  copyKeysOf(id: bigint): KeyLists {
     const lease = this.#leases.get(id)
     if (lease === undefined) return []
-    lease.copy ??= lease.keys.keys()
+    lease.copy ??= lease.keys.shareKeys()
     return lease.copy
   }
 

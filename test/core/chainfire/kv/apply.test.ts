@@ -17,7 +17,7 @@ function stateOf(store: TestStore) {
     compactRevision: machine.compactRevision,
     keyCount: machine.keyCount,
     pairs: store.range('\0', '\0').kvs,
-    leases: [...machine.leases()].map((lease) => [lease, machine.leaseKeys(lease.id)]),
+    leases: [...machine.leases()].map((lease) => [lease, machine.leaseKeys(lease.id).flat()]),
   }
 }
 

@@ -179,7 +179,7 @@ export class TestStore {
   }
 
   leaseKeys(id: bigint): Bytes[] {
-    return this.machine.leaseKeys(id).map(keyBytes)
+    return this.machine.leaseKeys(id).flat().map(keyBytes)
   }
 
   write(writes: readonly KvWrite[]): void {
