@@ -269,3 +269,30 @@ test('many watchers resume in several messages, with the requests made meanwhile
   assert(creates.length > 4 && Math.max(...creates) <= 1000)
   assert.deepEqual(ids, [...Array(2499).keys(), 9000])
 })
+
+test('a session reset neither cancels an idle watcher as compacted nor reuses an ID', async () => {
+  const { cluster, leader, write } = await startCluster(1)
+  const responses: WatchResponse[] = []
+  const stream = cluster.router(leader).watch(1 << 20, (response) => responses.push(response))
+  for (const key of ['idle', 'canceled']) stream.create(watchFrom(key, 0))
+  stream.cancel(1)
+  await cluster.world.advance(200)
+  for (const value of ['a', 'b', 'c']) await write('k', value)
+  await cluster.resolve(cluster.router(leader).write({ op: 'compact', revision: 4 }))
+  await cluster.world.advance(200)
+  responses.length = 0
+  assert.ok(cluster.node(leader).shard(1).throwNext('watch-server', '1'))
+  await cluster.world.advance(3000)
+  stream.create(watchFrom('new', 0))
+  await cluster.world.advance(200)
+  await write('idle', 'v')
+  await cluster.world.advance(200)
+  assert.deepEqual(
+    responses.map(({ watchId, created, canceled }) => [watchId, created, canceled]),
+    [
+      [2, true, false],
+      [0, false, false],
+    ],
+  )
+  assert.deepEqual(eventsOf(responses), ['5=v'])
+})

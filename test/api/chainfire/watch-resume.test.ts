@@ -106,3 +106,23 @@ test('only unacknowledged creates and cancels are replayed', () => {
   assert.deepEqual(resumePositions(resume), [[1, 4]])
   assert.deepEqual(replay(resume).cancels, [])
 })
+
+test("a stream's position advances only the watchers that the server had when it sent it", () => {
+  const resume = new WatchResume()
+  const create = (watchId: number, startRevision: number) => {
+    resume.onCreate(watchFrom('k', startRevision))
+    resume.onResponse(response({ created: true, watchId }))
+  }
+  create(0, 2)
+  create(1, 50)
+  resume.onReached(20)
+  create(2, 2)
+  const expected = [
+    [0, 21],
+    [1, 50],
+    [2, 2],
+  ]
+  assert.deepEqual(resumePositions(resume), expected)
+  resume.onReached(30)
+  assert.deepEqual(resumePositions(resume), expected, 'the new session has not restored them yet')
+})

@@ -42,6 +42,7 @@ const RESUBSCRIBE_MS = 1000
 /** Delay before a failed read from the group is retried. */
 const RETRY_MS = 200
 
+type Reached = Extract<WatchEffect, { type: 'reached' }>
 type Client = ActorRef<WatchClientProtocol>
 
 /** All streams of one client. */
@@ -256,7 +257,12 @@ class WatchServer implements Actor<WatchServerProtocol> {
     const watchers = this.#watchersByGroup.get(group)
     if (watchers === undefined) return
     const deliveries = new Map<Session, { streams: number[]; responses: WatchResponse[] }>()
+    const reports: Reached[] = []
     for (const effect of update(watchers)) {
+      if (effect.type === 'reached') {
+        reports.push(effect)
+        continue
+      }
       if (effect.type !== 'deliver') {
         this.#execute(group, watchers, effect)
         continue
@@ -276,12 +282,21 @@ class WatchServer implements Actor<WatchServerProtocol> {
     for (const [{ client, id }, delivery] of deliveries) {
       this.#context.sendNow(client, { kind: 'deliver', session: id, ...delivery })
     }
+    for (const report of reports) this.#sendReached(report)
+  }
+
+  #sendReached({ streams: ids, revision }: Reached): void {
+    const open = ids.map((id) => must(this.#streams.get(id), 'only open streams are reported'))
+    for (const [{ client, id }, own] of Map.groupBy(open, ({ session }) => session)) {
+      const streams = own.map(({ number }) => number)
+      this.#context.sendNow(client, { kind: 'reached', session: id, streams, revision })
+    }
   }
 
   #execute(
     group: string,
     watchers: WatchSet,
-    effect: Exclude<WatchEffect, { type: 'deliver' }>,
+    effect: Exclude<WatchEffect, { type: 'deliver' | 'reached' }>,
   ): void {
     if (effect.type === 'work') this.#work.schedule()
     else if (effect.type === 'mark') this.#context.mark(effect.name)

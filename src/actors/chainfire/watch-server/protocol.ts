@@ -57,6 +57,7 @@ const streamState = struct({
   stream: count,
   window: count,
   inFlight: count,
+  nextWatchId: count,
   creates: list(struct({ request: watchCreate, position: optional(watchPosition) }), MAX_EVENTS),
   cancels: list(int, MAX_EVENTS),
 })
@@ -72,6 +73,11 @@ const watchClientProtocol = {
       streams: list(count, MAX_EVENTS),
       responses: list(watchResponse, MAX_EVENTS),
     },
+    clientDelivery,
+  ),
+  /** All watchers of these streams have been sent their events up to `revision`. */
+  reached: message(
+    { session: count, streams: list(count, MAX_STREAMS), revision: count },
     clientDelivery,
   ),
   /** The server has dropped the client's session. */

@@ -48,6 +48,10 @@ export class WatchClient {
     const newSession = this.#port === undefined
     this.#port ??= this.#external.openPort(watchClientPort, {
       deliver: (message) => this.#onDeliver(message),
+      reached: ({ session, streams, revision }) => {
+        if (session !== this.#session) return
+        for (const number of streams) this.#streams.get(number)?.onReached(revision)
+      },
       reset: () => this.#reopen(),
     })
     this.#sendOpen([stream.nextState(RESUMED_PER_TURN)], newSession)
@@ -169,6 +173,10 @@ class ClientStream {
     this.#deliver(response)
   }
 
+  onReached(revision: number): void {
+    this.#resume.onReached(revision)
+  }
+
   onReset(): void {
     this.#isOpen = false
     this.#unreported = 0
@@ -179,7 +187,13 @@ class ClientStream {
   nextState(maxWatchers: number): NumberedStream {
     this.#isOpen = true
     const requests = this.#resume.replay(maxWatchers)
-    return { stream: this.#number, window: this.#window, inFlight: this.#unconsumed, ...requests }
+    return {
+      stream: this.#number,
+      window: this.#window,
+      inFlight: this.#unconsumed,
+      nextWatchId: this.#resume.nextWatchId,
+      ...requests,
+    }
   }
 
   /** Reports half a window at a time: a message per response would double the message count. */

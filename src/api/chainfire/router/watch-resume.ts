@@ -12,6 +12,8 @@ import type {
 interface Watcher {
   /** With the watcher's ID. */
   readonly request: WatchCreate
+  /** Numbers the stream's watchers in the order of their creation. */
+  readonly serial: number
   next: RevisionId
   partialBytes: number
 }
@@ -34,6 +36,15 @@ export class WatchResume {
   #fragmenting: Watcher | undefined
   /** The watchers that the new session has yet to be told about. */
   #unreplayed: Iterator<Watcher, void> | undefined
+  #lastSerial = 0
+  /** The watchers up to `serial` have all their events up to `revision`. */
+  #reached = { serial: 0, revision: 0 }
+  #nextWatchId = 0
+
+  /** Above all IDs that the server has assigned, so that a new session does not reuse them. */
+  get nextWatchId(): number {
+    return this.#nextWatchId
+  }
 
   /** Requests must then not be sent: the last slice of the replay will contain them. */
   get isReplaying(): boolean {
@@ -71,6 +82,12 @@ export class WatchResume {
     return true
   }
 
+  /** Call it when all watchers that the session knows have been sent the events up to `revision`. */
+  onReached(revision: number): void {
+    if (this.isReplaying || this.#pendingReplays > 0) return
+    this.#reached = { serial: this.#lastSerial, revision }
+  }
+
   /** Call it when the session has been lost. */
   startReplay(): void {
     this.#pendingReplays = 0
@@ -81,7 +98,8 @@ export class WatchResume {
   replay(maxWatchers: number): Pick<StreamState, 'creates' | 'cancels'> {
     const creates: StreamState['creates'][number][] = []
     for (let watcher = this.#unreplayed?.next().value; watcher; ) {
-      const { request, next, partialBytes } = watcher
+      const { request, partialBytes } = watcher
+      const next = this.#nextOf(watcher)
       this.#pendingReplays++
       creates.push({ request, position: { next, partialBytes } })
       if (creates.length >= maxWatchers) return { creates, cancels: [] }
@@ -94,6 +112,12 @@ export class WatchResume {
       for (const watchId of pending.cancels ?? []) cancels.push(watchId)
     }
     return { creates, cancels }
+  }
+
+  #nextOf({ serial, next }: Watcher): RevisionId {
+    const reached = this.#reached
+    const isBehind = serial <= reached.serial && next.main <= reached.revision
+    return isBehind ? startOf(reached.revision + 1) : next
   }
 
   *#replayOrder(): Generator<Watcher, void> {
@@ -113,7 +137,14 @@ export class WatchResume {
     const { request, cancels = [] } = pending
     if (!canceled) {
       const next = startOf(request.startRevision || header.revision + 1)
-      this.#watchers.set(watchId, { request: { ...request, watchId }, next, partialBytes: 0 })
+      const serial = ++this.#lastSerial
+      if (request.watchId === 0) this.#nextWatchId = watchId + 1
+      this.#watchers.set(watchId, {
+        request: { ...request, watchId },
+        serial,
+        next,
+        partialBytes: 0,
+      })
     }
     for (const id of cancels) if (this.#watchers.has(id)) this.#pendingCancels.add(id)
     return true

@@ -51,6 +51,8 @@ export class Dispatcher {
   readonly #progressRequests = new Map<WatchStream, { count: number; revision: number }>()
   /** The watchers that the current progress tick has yet to visit. */
   #tick: Iterator<Watcher, void> | undefined
+  /** The streams whose position has yet to be reported since the last compaction. */
+  #unreported: Iterator<WatchStream> | undefined
   /** The work done in the current slice. */
   #items = 0
   #bytes = 0
@@ -77,6 +79,11 @@ export class Dispatcher {
 
   startProgressTick(): void {
     this.#tick ??= this.#watchers.all()
+  }
+
+  /** Without its stream's position, an idle watcher would resume from a compacted revision. */
+  onCompacted(): void {
+    this.#unreported = this.#watchers.streams.values()
   }
 
   /** A duplicate reply is ignored. */
@@ -158,12 +165,13 @@ export class Dispatcher {
   *#match(page: Page): Steps<readonly Watcher[]> {
     const { synced, partial } = this.#watchers
     const spans = new Set<ReadonlySet<Watcher>>()
-    const add = (watchers: ReadonlySet<Watcher>): void => {
-      this.#items++
+    const add = (watchers: ReadonlySet<Watcher>): boolean => {
       spans.add(watchers)
+      return !this.#spend(1)
     }
     for (const key of page.keys) {
-      synced.visit(key, add)
+      for (let stop = synced.visit(key, add); stop; stop = synced.visit(key, add, stop))
+        yield 'paused'
       if (this.#spend(1)) yield 'paused'
     }
     // A watcher that appears twice is past the page the second time.
@@ -315,7 +323,7 @@ export class Dispatcher {
   #canReportProgress(): boolean {
     const { main, sub } = this.#watchers.position
     if (sub > 0) return false
-    if (this.#tick !== undefined) return true
+    if (this.#tick !== undefined || this.#canReportPositions()) return true
     const [first] = this.#progressRequests.values()
     return first !== undefined && first.revision < main
   }
@@ -335,7 +343,26 @@ export class Dispatcher {
       this.#progressRequests.delete(stream)
       if (++items >= this.#limits.sliceItems) break
     }
-    this.#spend(items + this.#continueTick(header))
+    this.#spend(items + this.#continueTick(header) + this.#reportPositions(revision))
+  }
+
+  #canReportPositions(): boolean {
+    const { position, status } = this.#watchers
+    return this.#unreported !== undefined && position.main >= status.compactRevision
+  }
+
+  /** Returns the number of streams that it visited. */
+  #reportPositions(revision: number): number {
+    const streams: number[] = []
+    let visited = 0
+    for (; visited < this.#limits.sliceItems && this.#canReportPositions(); visited++) {
+      const stream: WatchStream | undefined = this.#unreported?.next().value
+      if (stream === undefined) this.#unreported = undefined
+      // A postponed response may cancel a watcher that has missed events.
+      else if (stream.unsynced.size + stream.postponed.length === 0) streams.push(stream.id)
+    }
+    if (streams.length > 0) this.#delivery.emit({ type: 'reached', streams, revision })
+    return visited
   }
 
   /** Returns the number of watchers that it visited. */

@@ -20,7 +20,8 @@ interface Node<T> {
   right: Node<T> | undefined
 }
 
-type Visitor<T> = (items: ReadonlySet<T>) => void
+/** Returning false stops the visit. */
+export type Visitor<T> = (items: ReadonlySet<T>) => boolean
 
 const isBefore = (key: KeyText, end: KeyText | undefined): boolean => end === undefined || key < end
 
@@ -47,9 +48,12 @@ export class IntervalTree<T> {
     if (node.items.size === 0) this.#root = remove(this.#root, span)
   }
 
-  /** Calls `visitor` with the items of each span that contains `key`. */
-  visit(key: KeyText, visitor: Visitor<T>): void {
-    visitNode(this.#root, key, visitor)
+  /**
+   * Calls `visitor` with the items of each span that contains `key`, in order. If it stops, returns the
+   * span to pass as `after` to continue. The tree may change in between.
+   */
+  visit(key: KeyText, visitor: Visitor<T>, after?: KeySpan): KeySpan | undefined {
+    return visitNode(this.#root, key, visitor, after)
   }
 
   /** Whether any span contains `key`. Takes logarithmic time, however many do. */
@@ -147,12 +151,19 @@ function computeMaxEnd<T>({ span, left, right }: Node<T>): KeyText | undefined {
   return maxEnd
 }
 
-function visitNode<T>(node: Node<T> | undefined, key: KeyText, visitor: Visitor<T>): void {
-  if (node === undefined || !isBefore(key, node.maxEnd)) return
-  visitNode(node.left, key, visitor)
-  if (node.span.from > key) return
-  if (isBefore(key, node.span.to)) visitor(node.items)
-  visitNode(node.right, key, visitor)
+function visitNode<T>(
+  node: Node<T> | undefined,
+  key: KeyText,
+  visitor: Visitor<T>,
+  after: KeySpan | undefined,
+): KeySpan | undefined {
+  if (node === undefined || !isBefore(key, node.maxEnd)) return undefined
+  if (after === undefined || compareSpans(node.span, after) > 0) {
+    const stop = visitNode(node.left, key, visitor, after)
+    if (stop !== undefined || node.span.from > key) return stop
+    if (isBefore(key, node.span.to) && !visitor(node.items)) return node.span
+  }
+  return visitNode(node.right, key, visitor, after)
 }
 
 function compareSpans(a: KeySpan, b: KeySpan): number {

@@ -75,7 +75,7 @@ export class WatchSet {
   open(streamId: number, state: StreamState): readonly WatchEffect[] {
     let stream = this.#watchers.streams.get(streamId)
     if (stream === undefined) {
-      stream = new WatchStream(streamId, state.window)
+      stream = new WatchStream(streamId, state.window, state.nextWatchId)
       stream.inFlight = state.inFlight
       this.#watchers.streams.set(streamId, stream)
     }
@@ -129,6 +129,8 @@ export class WatchSet {
 
   /** Handles a status from the hub. Revisions that it has not sent are read from history. */
   onStatus(status: WatchStatus): readonly WatchEffect[] {
+    if (status.compactRevision > this.#watchers.status.compactRevision)
+      this.#dispatcher.onCompacted()
     this.#watchers.observe(status)
     if (!this.#started) this.#watchers.position = startOf(status.revision + 1)
     this.#started = true
@@ -229,7 +231,8 @@ export class WatchSet {
       this.#delivery.sendControl(stream, response(watchers.header(), NO_WATCHER, fields))
       return
     }
-    const id = request.watchId === 0 ? stream.allocateId() : request.watchId
+    const id =
+      request.watchId === 0 && position === undefined ? stream.allocateId() : request.watchId
     const next = position?.next ?? startOf(request.startRevision || this.revision + 1)
     const watcher = new Watcher(id, stream, { ...request, key }, next)
     stream.watchers.set(id, watcher)

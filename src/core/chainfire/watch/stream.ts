@@ -32,12 +32,13 @@ export class WatchStream {
   inFlight = 0
   closed = false
   readonly #window: number
-  #nextId = 0
+  #nextId: number
 
-  constructor(id: number, window: number) {
+  constructor(id: number, window: number, nextId: number) {
     assert(window > 0, 'the window must be positive')
     this.id = id
     this.#window = window
+    this.#nextId = nextId
   }
 
   get hasCapacity(): boolean {
@@ -64,7 +65,7 @@ export class WatchStream {
     return this.unsynced.size === 0
   }
 
-  /** Returns the next unused watch ID, counting from 0. */
+  /** Returns the next unused watch ID. */
   allocateId(): number {
     while (this.watchers.has(this.#nextId)) this.#nextId++
     return this.#nextId++

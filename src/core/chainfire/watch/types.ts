@@ -59,6 +59,8 @@ export interface StreamState {
   readonly window: number
   /** Unconsumed bytes from earlier sessions. */
   readonly inFlight: number
+  /** The lowest watch ID that the stream may assign. Earlier sessions assigned those below. */
+  readonly nextWatchId: number
   /** A watcher whose last response was a fragment comes first. */
   readonly creates: readonly {
     readonly request: WatchCreate
@@ -121,6 +123,8 @@ export type PreviousValues = readonly (KeyValue | undefined)[]
 
 export type WatchEffect =
   | { readonly type: 'deliver'; readonly stream: number; readonly response: WatchResponse }
+  /** The responses so far contain all events up to `revision` for all watchers of these streams. */
+  | { readonly type: 'reached'; readonly streams: readonly number[]; readonly revision: number }
   | { readonly type: 'history'; readonly request: HistoryRequest }
   | { readonly type: 'previous'; readonly request: PreviousValuesRequest }
   /** Call `WatchSet.work` in a later input. */

@@ -1,7 +1,8 @@
 /** An index of watchers by key and by range, like etcd's `watcherGroup`. */
 
 import type { KeyText } from '../../../base/bytes.ts'
-import { IntervalTree } from './interval-tree.ts'
+import type { KeySpan } from '../mvcc/keys.ts'
+import { IntervalTree, type Visitor } from './interval-tree.ts'
 import type { Watcher } from './stream.ts'
 
 export class WatcherGroup {
@@ -38,11 +39,11 @@ export class WatcherGroup {
     if (watchers.size === 0) this.#keys.delete(span.from)
   }
 
-  /** Calls `visitor` with the watchers of each distinct span that contains `key`. */
-  visit(key: KeyText, visitor: (watchers: ReadonlySet<Watcher>) => void): void {
-    const watchers = this.#keys.get(key)
+  /** Calls `visitor` with the watchers of each distinct span that contains `key`: see `IntervalTree`. */
+  visit(key: KeyText, visitor: Visitor<Watcher>, after?: KeySpan): KeySpan | undefined {
+    const watchers = after === undefined ? this.#keys.get(key) : undefined
     if (watchers !== undefined) visitor(watchers)
-    if (this.#ranges.size > 0) this.#ranges.visit(key, visitor)
+    return this.#ranges.visit(key, visitor, after)
   }
 
   checkInvariants(): void {

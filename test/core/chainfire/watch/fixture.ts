@@ -70,7 +70,9 @@ export class WatchFixture {
 
   open(stream = 1, window = 1 << 20): void {
     this.received.set(stream, [])
-    this.handle(this.set.open(stream, { window, inFlight: 0, creates: [], cancels: [] }))
+    this.handle(
+      this.set.open(stream, { window, inFlight: 0, nextWatchId: 0, creates: [], cancels: [] }),
+    )
   }
 
   /** Consumes everything that was sent on a stream. */

@@ -25,7 +25,8 @@ test('INTERVAL-TREE-I1..I3: the tree finds exactly the spans that contain a key'
       }
       for (const each of keys) {
         const found: string[] = []
-        tree.visit(each, (items) => found.push(...items))
+        const add = (items: ReadonlySet<string>) => found.push(...items) % 2 === 0
+        for (let stop = tree.visit(each, add); stop; ) stop = tree.visit(each, add, stop)
         const expected = [...model]
           .filter(([, [from, end]]) => each >= from && (end === undefined || each < end))
           .map(([item]) => item)

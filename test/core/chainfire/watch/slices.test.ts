@@ -40,7 +40,8 @@ test('restoring, notifying and closing many watchers takes many slices', () => {
   fixture.handle(fixture.set.close(1))
   fixture.received.set(2, fixture.received.get(1) ?? [])
   const inputs = {
-    restore: () => fixture.set.open(2, { window: 1 << 20, inFlight: 0, creates, cancels: [] }),
+    restore: () =>
+      fixture.set.open(2, { window: 1 << 20, inFlight: 0, nextWatchId: 0, creates, cancels: [] }),
     tick: () => fixture.set.progressTick(),
     event: () => fixture.set.onRevision(2, 1, fixture.store.put('a').events),
   }
@@ -57,6 +58,21 @@ test('restoring, notifying and closing many watchers takes many slices', () => {
   fixture.handle(fixture.set.close(2))
   assert(runSlices(fixture).length >= 49)
   fixture.set.checkInvariants()
+})
+
+test('finding the ranges that contain a key takes many slices if there are many', () => {
+  const fixture = startFixture({ sliceItems: 10 })
+  for (let i = 0; i < 500; i++) fixture.create('a', `z${i}`)
+  fixture.responses()
+  fixture.autoWork = false
+  fixture.put('k')
+  const counts = runSlices(fixture)
+  // Finding the ranges, collecting their watchers and checking for `prevKv` take 50 slices each.
+  assert(counts.findIndex((count) => count > 0) >= 149)
+  assert.equal(
+    counts.reduce((sum, count) => sum + count),
+    500,
+  )
 })
 
 test('WATCH-I2 the window counts bytes, and a full stream causes no reads', () => {
