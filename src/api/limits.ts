@@ -16,6 +16,8 @@ export interface ClientLimits {
   readonly watchWindowBytes: number
   /** The unsent bytes of a thread's watch streams above which the slowest ones are reset. */
   readonly watchBufferBytes: number
+  /** Per thread. One stream may have half of them. */
+  readonly maxWatchers: number
   readonly maxConcurrentStreams: number
   /** Per thread. */
   readonly maxConnections: number
@@ -30,6 +32,7 @@ export const ETCD_LIMITS: ClientLimits = {
   minLeaseSeconds: 2,
   watchWindowBytes: 512 * 1024,
   watchBufferBytes: 128 * 1024 * 1024,
+  maxWatchers: 500_000,
   maxConcurrentStreams: 4_294_967_295,
   maxConnections: Number.POSITIVE_INFINITY,
   slowMs: 500,

@@ -160,13 +160,14 @@ function hostedGroups({ cluster, node, flare, access, debug }: NodeConfig): read
 }
 
 function clientLimits({ limits, log }: NodeConfig): ClientLimits {
-  const { maxRequestBytes, maxResponseBytes, maxTxnOps, maxConcurrentStreams } = limits
+  const { maxRequestBytes, maxResponseBytes, maxTxnOps, maxWatchers, maxConcurrentStreams } = limits
   const { slowMs } = log
   return {
     ...ETCD_LIMITS,
     maxRequestBytes,
     maxResponseBytes,
     maxTxnOps,
+    maxWatchers,
     maxConcurrentStreams,
     slowMs,
   }

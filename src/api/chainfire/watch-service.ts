@@ -19,6 +19,7 @@ import { headerOf } from './membership.ts'
 import type { WatchCreate, WatchResponse } from './router/chainfire.ts'
 import { WatchFrames } from './watch-frames.ts'
 import { WatchPacer } from './watch-pacer.ts'
+import { WatchQuota } from './watch-quota.ts'
 import { WatchMemory, WatchSender } from './watch-sender.ts'
 
 /** A stream's requests are not read while this many creates have no response. */
@@ -70,7 +71,9 @@ function watchHandler({
   const frames = new WatchFrames((header) => headerOf(membership, header))
   const memory = new WatchMemory(limits.watchBufferBytes)
   const pacer = new WatchPacer()
+  const quotas = new WatchQuota(limits.maxWatchers)
   return (call) => {
+    const quota = quotas.open()
     let awaitsCreates = false
     const updateHold = (): void => call.hold(awaitsCreates || pacer.isPaused(updateHold))
     const pace = (): void => {
@@ -97,14 +100,26 @@ function watchHandler({
       // A negative revision always fails, and the failure keeps its place among the other responses.
       create({ ...createFrom(request), startRevision: -1 }, { cancelReason })
     }
+    const admit = (message: WatchCreateRequest): void => {
+      const request = createFrom(message)
+      const share = Number.isSafeInteger(Number(message.watchId))
+        ? quota.take(request)
+        : ID_TOO_LARGE
+      if (typeof share === 'string') {
+        reject(message, share)
+        return
+      }
+      const release = call.retain()
+      const drop = (): void => {
+        share()
+        release()
+      }
+      create(request, { drop })
+    }
     return {
       message({ requestUnion: request }) {
-        if (request?.$case === 'createRequest') {
-          if (Number.isSafeInteger(Number(request.value.watchId))) {
-            create(createFrom(request.value), { drop: call.retain() })
-          } else reject(request.value, ID_TOO_LARGE)
-        } else if (request?.$case === 'cancelRequest')
-          stream.cancel(toNumber(request.value.watchId))
+        if (request?.$case === 'createRequest') admit(request.value)
+        else if (request?.$case === 'cancelRequest') stream.cancel(toNumber(request.value.watchId))
         else if (request?.$case === 'progressRequest') stream.progress()
         pace()
       },
@@ -122,6 +137,7 @@ function watchHandler({
         // The frames of an ended call would otherwise stay queued, uncounted, until the client reads.
         if (sender.isBlocked) call.reset()
         pacer.remove(updateHold)
+        quota.close()
         sender.close()
         stream.close()
       },

@@ -121,6 +121,9 @@ const limits = z
     maxTxnOps: integer(1, 4096)
       .default(128)
       .describe('Maximum number of operations in a transaction'),
+    maxWatchers: integer(2, 16_000_000)
+      .default(500_000)
+      .describe('Maximum number of watchers on a thread; one stream may have half of them'),
     maxConcurrentStreams: integer(1, 4_294_967_295)
       .default(4_294_967_295)
       .describe('Maximum number of concurrent streams per connection'),
