@@ -5,7 +5,8 @@
  * - each revision belongs to exactly one write and contains that write's events;
  * - revision order agrees with real-time order.
  *
- * Serializable reads may be stale, but must match the model and must not see the future.
+ * Serializable reads may be stale, but must match the model and must not see the future. So
+ * may the header of a lease's renewal or TTL, as in etcd; lease.ts checks their results.
  */
 
 import type {
@@ -173,6 +174,7 @@ function checkRealTime(
       if (highest === undefined || revision > highest.revision) highest = { revision, call: before }
     }
     if (call.type === 'range' && call.request.serializable) continue
+    if (call.type === 'keep-alive' || call.type === 'time-to-live') continue
     const written = writes.get(call)
     const callRevision =
       written ?? (call.returnUs === undefined ? undefined : headerOf(call)?.revision)
