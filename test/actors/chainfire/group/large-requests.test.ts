@@ -157,8 +157,7 @@ test('a renewal waits for a long command only if its lease is granted or revoked
     { op: 'lease-revoke', id: 9n, term: 0, grantIndex: 0 },
     { op: 'lease-grant', id: 10n, ttl: 30 },
   ]
-  const written = Promise.all(commands.map((command) => router.write(command)))
-  for (const outcome of await cluster.resolve(written)) unwrap(outcome)
+  for (const command of commands) unwrap(await cluster.resolve(router.write(command)))
   const [settled, ...unsettled] = [8n, 9n, 10n].map((id) => router.keepAlive(id))
   const revoked = router.timeToLive(9n, false)
   assert.deepEqual(settled && unwrap(await cluster.resolve(settled)), { ttl: 60 })
