@@ -9,7 +9,7 @@ import { type Bytes, EMPTY, equalBytes } from '../../base/bytes.ts'
 import { type GroupId, groupId } from '../../base/ids.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
 import { openRecord, sealInPlace, sealRecord } from '../../storage/record.ts'
-import type { KeyRange, Row, StoreOp } from '../../storage/store.ts'
+import type { KeyRange, PutOp, Row } from '../../storage/store.ts'
 import type { InstallPlan, Staging } from '../raft-host/state-machine.ts'
 
 type ReadValue = (key: Bytes) => Bytes | undefined
@@ -29,16 +29,21 @@ export const stateRanges = (keys: GroupKeys): KeyRange[] =>
 export const currentStateKeys = (group: GroupId, read: ReadValue): GroupKeys =>
   statePrefixes(group)[isSwitched(group, read) ? 1 : 0]
 
-/** Stages rows under the prefix that is not `current`. The sender's rows may be under either. */
-export function spareStaging(group: GroupId, current: GroupKeys): Staging {
+/** The keys under the prefix that is not `current`. */
+export function spareKeys(group: GroupId, current: GroupKeys): GroupKeys {
   const [first, second] = statePrefixes(group)
-  const spare = equalBytes(current.all().from, first.all().from) ? second : first
+  return equalBytes(current.all().from, first.all().from) ? second : first
+}
+
+/** Stages rows under the spare prefix. The sender's rows may be under either. */
+export function spareStaging(group: GroupId, current: GroupKeys): Staging {
+  const spare = spareKeys(group, current)
   const prefix = spare.all().from
   return { ranges: stateRanges(spare), puts: (rows) => putsUnder(prefix, rows) }
 }
 
 /** Copies rows to another prefix. They share one buffer, because many small ones cause major GCs. */
-function putsUnder(prefix: Bytes, rows: readonly Row[]): StoreOp[] {
+function putsUnder(prefix: Bytes, rows: readonly Row[]): PutOp[] {
   let size = 0
   for (const [key, record] of rows) size += prefix.length + key.length + record.length
   const buffer = new Uint8Array(size)

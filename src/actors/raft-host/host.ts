@@ -392,11 +392,11 @@ export class RaftHost<Header> {
       this.#receiver.discard()
       this.scheduleProcess()
     }
-    const { header } = must(this.#receiver.offer, 'the snapshot that Raft accepted is staged')
+    const { offer, loader } = must(this.#receiver.incoming, 'the snapshot that Raft accepted is staged')
     this.#installing = true
-    snapshots.prepareInstall(header, () => {
+    snapshots.prepareInstall(offer.header, () => {
       if (this.#stopped) return
-      const reload = () => snapshots.reload(onReloaded)
+      const reload = () => loader.finish(onReloaded)
       installSnapshot(this.#scope, group, snapshot, snapshots.planInstall(), reload)
     })
   }

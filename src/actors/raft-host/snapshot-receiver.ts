@@ -8,7 +8,7 @@ import { compareBytes } from '../../base/bytes.ts'
 import type { RaftMachine } from '../../core/raft/machine.ts'
 import type { Caller, Context } from '../../runtime/index.ts'
 import { CorruptRecord, openRecord } from '../../storage/record.ts'
-import type { KeyRange, StoreOp } from '../../storage/store.ts'
+import type { KeyRange, PutOp, Row } from '../../storage/store.ts'
 import type { DiskAdmission } from './admission.ts'
 import { deleteRanges } from './io.ts'
 import {
@@ -17,7 +17,7 @@ import {
   MAX_WINDOW_BYTES,
   type SnapshotOffer,
 } from './protocol.ts'
-import type { Snapshots } from './state-machine.ts'
+import type { SnapshotLoader, Snapshots } from './state-machine.ts'
 
 type Sender = Caller<number, 'unwanted'>
 
@@ -31,28 +31,39 @@ interface Deps<Header> {
   readonly snapshots: Snapshots<Header>
 }
 
-interface Transfer<Header> {
+interface IncomingSnapshot<Header> {
   readonly offer: SnapshotOffer<Header>
+  readonly loader: SnapshotLoader
+}
+
+interface Transfer<Header> extends IncomingSnapshot<Header> {
   nextSequence: number
   complete: boolean
   /** Gets its reply once the staging range is empty. */
   offerCaller: Sender | undefined
 }
 
+interface DelayedChunk {
+  readonly chunk: Chunk
+  readonly sender: Sender
+}
+
 export class SnapshotReceiver<Header> {
   readonly #deps: Deps<Header>
   #transfer: Transfer<Header> | undefined
   #clearing = false
-  /** The chunks that wait for disk admission, in order of arrival. */
-  #delayed: { readonly chunk: Chunk; readonly sender: Sender }[] = []
+  /** Whether a loader is busy with a chunk. */
+  #loading = false
+  /** The chunks that wait for disk admission or for the loader, in order of arrival. */
+  readonly #delayed: DelayedChunk[] = []
   #delayedBytes = 0
 
   constructor(deps: Deps<Header>) {
     this.#deps = deps
   }
 
-  get offer(): SnapshotOffer<Header> | undefined {
-    return this.#transfer?.offer
+  get incoming(): IncomingSnapshot<Header> | undefined {
+    return this.#transfer
   }
 
   onOffer(offer: SnapshotOffer<Header>, sender: Sender): void {
@@ -64,11 +75,13 @@ export class SnapshotReceiver<Header> {
       return
     }
     // The sender continues from the reply to its offer.
-    this.#takeDelayed()
+    this.#delayed.length = 0
+    this.#delayedBytes = 0
     if (transfer?.offer.id === offer.id && transfer.offerCaller === undefined) {
       sender.reply(transfer.nextSequence)
     } else {
-      this.#transfer = { offer, nextSequence: 0, complete: false, offerCaller: sender }
+      const loader = this.#deps.snapshots.createLoader()
+      this.#transfer = { offer, loader, nextSequence: 0, complete: false, offerCaller: sender }
       this.#clearStaging()
     }
   }
@@ -96,17 +109,13 @@ export class SnapshotReceiver<Header> {
   }
 
   #receiveDelayed(): void {
-    if (this.#delayed.length === 0 || !this.#deps.admission.admitsBulk()) return
-    for (const { chunk, sender } of this.#takeDelayed()) {
+    while (this.#delayed.length > 0 && !this.#loading && this.#deps.admission.admitsBulk()) {
+      const { chunk, sender } = this.#delayed.shift() as DelayedChunk
+      this.#delayedBytes -= chunkSize(chunk)
       const nextSequence = this.#receive(chunk)
       if (nextSequence === undefined) sender.reject('unwanted')
       else sender.reply(nextSequence)
     }
-  }
-
-  #takeDelayed() {
-    this.#delayedBytes = 0
-    return this.#delayed.splice(0)
   }
 
   #accepts({ header }: SnapshotOffer<Header>): boolean {
@@ -120,7 +129,9 @@ export class SnapshotReceiver<Header> {
     if (transfer?.offer.id !== chunk.id || transfer.offerCaller !== undefined) return undefined
     if (chunk.sequence !== transfer.nextSequence || transfer.complete) return transfer.nextSequence
     try {
-      context.write(this.#stagingOps(chunk, transfer.offer.header))
+      const puts = this.#stagingOps(chunk, transfer.offer.header)
+      context.write(puts)
+      this.#load(transfer.loader, puts)
     } catch (error) {
       if (!(error instanceof CorruptRecord)) throw error
       context.log.warn({ id: chunk.id, reason: error.message }, 'rejected a corrupt snapshot chunk')
@@ -133,7 +144,7 @@ export class SnapshotReceiver<Header> {
   }
 
   /** Throws `CorruptRecord` if a row is damaged or does not belong to the snapshot. */
-  #stagingOps({ rows }: Chunk, header: Header): StoreOp[] {
+  #stagingOps({ rows }: Chunk, header: Header): PutOp[] {
     const { snapshots } = this.#deps
     const ranges = snapshots.rangesOf(header)
     for (const [key, value] of rows) {
@@ -143,6 +154,16 @@ export class SnapshotReceiver<Header> {
       openRecord(key, value)
     }
     return snapshots.staging().puts(rows)
+  }
+
+  #load(loader: SnapshotLoader, puts: readonly PutOp[]): void {
+    if (loader.add === undefined) return
+    this.#loading = true
+    const rows = puts.map(({ key, value }): Row => [key, value])
+    loader.add(rows, () => {
+      this.#loading = false
+      this.#receiveDelayed()
+    })
   }
 
   #onStaged(transfer: Transfer<Header>): void {

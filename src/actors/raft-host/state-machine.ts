@@ -7,7 +7,7 @@
 import type { NodeName, PeerId } from '../../base/ids.ts'
 import type { Entry, RaftMessage } from '../../core/raft/types.ts'
 import type { ActorRef } from '../../runtime/index.ts'
-import type { KeyRange, Row, StoreOp } from '../../storage/store.ts'
+import type { KeyRange, PutOp, Row, StoreOp } from '../../storage/store.ts'
 import type { HostProtocol } from './protocol.ts'
 
 export interface StateMachine {
@@ -52,14 +52,14 @@ export interface Snapshots<Header> {
   accepts?(header: Header): boolean
   /** The ranges in which the rows of an incoming snapshot must be. */
   rangesOf(header: Header): readonly KeyRange[]
-  /** Where incoming rows are kept. It may change only in `reload`. */
+  /** Where incoming rows are kept. It may change only in `SnapshotLoader.finish`. */
   staging(): Staging
   /** Stops all reads of the state machine's rows, then calls `proceed`, now or in a later input. */
   prepareInstall(header: Header, proceed: () => void): void
   /** Called after `proceed`. It is also needed by `recoverRaft`, so it must only depend on the disk. */
   planInstall(): InstallPlan
-  /** Replaces the state in memory with the installed rows, then calls `resume`. */
-  reload(resume: () => void): void
+  /** Called for each incoming snapshot. The loader is dropped if the snapshot is not installed. */
+  createLoader(): SnapshotLoader
 }
 
 export interface OutgoingSnapshot<Header> {
@@ -79,7 +79,18 @@ export interface Staging {
   /** The state machine never reads them. The host empties them before and after each transfer. */
   readonly ranges: readonly KeyRange[]
   /** Returns the puts that stage a chunk. Its rows are verified and within `Snapshots.rangesOf`. */
-  puts(rows: readonly Row[]): StoreOp[]
+  puts(rows: readonly Row[]): PutOp[]
+}
+
+/** Builds the state in memory that belongs to a snapshot's rows. */
+export interface SnapshotLoader {
+  /**
+   * Gets the staged rows of each chunk once, in order, so that they need not be read again. The next
+   * chunk waits for `onAdded`, which must be called in a later input.
+   */
+  add?(rows: readonly Row[], onAdded: () => void): void
+  /** Replaces the state in memory once the rows are installed, then calls `resume`. */
+  finish(resume: () => void): void
 }
 
 export interface InstallPlan {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { stagingForCopy } from '../../../src/actors/raft-host/snapshot-install.ts'
 import { SnapshotReceiver } from '../../../src/actors/raft-host/snapshot-receiver.ts'
+import type { SnapshotLoader } from '../../../src/actors/raft-host/state-machine.ts'
 import { groupId, peerId } from '../../../src/base/ids.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
 import { RAFT_DEFAULTS } from '../../../src/core/raft/types.ts'
@@ -13,7 +14,7 @@ import type { KeyRange, Page } from '../../../src/storage/store.ts'
 const [self, leader] = [peerId(1), peerId(2)]
 const configuration = { voters: [self, leader], outgoing: [], learners: [], autoLeave: false }
 
-function createFollower() {
+function createFollower(loader: Partial<SnapshotLoader> = {}) {
   const raft = new RaftMachine(
     { ...RAFT_DEFAULTS, self, seed: 1 },
     {
@@ -38,7 +39,7 @@ function createFollower() {
     context,
     raft,
     admission: { admitsBulk: () => true },
-    snapshots: { rangesOf: () => [], staging: () => stagingForCopy(groupId('one')) },
+    snapshots: { rangesOf: () => [], staging: () => stagingForCopy(groupId('one')), createLoader: () => loader },
   } as never)
   const replies: unknown[] = []
   const record = (reply: unknown) => replies.push(reply)
@@ -48,12 +49,23 @@ function createFollower() {
     receiver.onOffer({ id, from: leader, to: self, term: 1, meta, header: undefined }, sender)
     return replies.pop()
   }
-  function sendLastChunk(id: string): void {
-    const chunk = { id, sequence: 0, rows: [], last: true }
-    receiver.onChunk({ kind: 'snapshot-chunk', ...chunk }, sender)
+  function sendChunk(id: string, sequence: number, last = false): void {
+    receiver.onChunk({ kind: 'snapshot-chunk', id, sequence, rows: [], last }, sender)
   }
-  return { raft, receiver, cleared, offer, sendLastChunk, sync: () => syncs.shift()?.() }
+  const sendLastChunk = (id: string) => sendChunk(id, 0, true)
+  const sync = () => syncs.shift()?.()
+  return { raft, receiver, cleared, replies, offer, sendChunk, sendLastChunk, sync }
 }
+
+test('the loader gets each chunk once, and the next one waits for it', () => {
+  const loads: (() => void)[] = []
+  const { offer, sendChunk, replies } = createFollower({ add: (_, done) => loads.push(done) })
+  offer('first', 10)
+  for (const sequence of [0, 0, 1, 2]) sendChunk('first', sequence)
+  assert.deepEqual([loads.length, replies], [1, [1]])
+  loads[0]?.()
+  assert.deepEqual([loads.length, replies], [2, [1, 1, 2]])
+})
 
 test('a new offer does not replace a staged snapshot that Raft has accepted', () => {
   const { raft, receiver, cleared, offer, sendLastChunk, sync } = createFollower()
@@ -63,7 +75,7 @@ test('a new offer does not replace a staged snapshot that Raft has accepted', ()
   // The host has not started the installation yet, as when applying is paused.
   assert.equal(raft.core.installing?.index, 10)
   assert.equal(offer('second', 20), 'unwanted')
-  assert.equal(receiver.offer?.id, 'first')
+  assert.equal(receiver.incoming?.offer.id, 'first')
   assert.equal(cleared.length, 1, 'the staged rows are not deleted')
 })
 

@@ -1,16 +1,102 @@
-/** Rebuilds a member's leases and key index from disk, at startup and after a snapshot. */
+/** Builds a member's leases and key index from its rows: those on disk, or those of a snapshot. */
 
+import { Fifo } from '../../../base/fifo.ts'
 import type { GroupId } from '../../../base/ids.ts'
 import { KvMachine, KvRestore } from '../../../core/chainfire/kv/machine.ts'
-import type { Context } from '../../../runtime/index.ts'
-import { type KeyRange, type Page, type Row, rangeAfter } from '../../../storage/store.ts'
+import type { Context, Task } from '../../../runtime/index.ts'
+import { type GroupKeys, groupSection } from '../../../storage/keyspace.ts'
+import { type KeyRange, type Row, rangeAfter } from '../../../storage/store.ts'
 import { isUnfinished, RevisionRows, readLease, readMeta } from '../rows.ts'
 import { currentStateKeys } from '../state-keys.ts'
 import type { KvStore } from './replica.ts'
 
 const PAGE_LIMIT = { rows: 1000, bytes: 1024 * 1024 }
 
-/** One input restores about `sliceRecords` leases or versions. */
+interface Batch {
+  readonly rows: readonly Row[]
+  readonly onAdded: () => void
+  next: number
+}
+
+/** One input restores about `sliceRecords` leases or versions, from a single call of `add`. */
+export class StoreLoader {
+  readonly #context: Context
+  readonly #keys: GroupKeys
+  readonly #sliceRecords: number
+  readonly #revisions: RevisionRows
+  readonly #batches = new Fifo<Batch>()
+  readonly #task: Task
+  /** A new member has no applied state on disk. */
+  #meta = new KvMachine().meta()
+  #restore = new KvRestore(this.#meta)
+
+  constructor(context: Context, keys: GroupKeys, sliceRecords: number) {
+    this.#context = context
+    this.#keys = keys
+    this.#sliceRecords = sliceRecords
+    this.#revisions = new RevisionRows(keys)
+    this.#task = context.createTask('normal', () => this.#runSlice())
+  }
+
+  /**
+   * The applied state must come first, then the leases, then the revisions in order. Calls back in a
+   * later input. The caller bounds the rows that wait.
+   */
+  add(rows: readonly Row[], onAdded = (): void => {}): void {
+    this.#batches.push({ rows, onAdded, next: 0 })
+    this.#task.schedule()
+  }
+
+  /** Calls back, in a later input, once the rows that wait now are added. */
+  whenAdded(callback: () => void): void {
+    this.add([], callback)
+  }
+
+  finish(onLoaded: (store: KvStore) => void): void {
+    this.whenAdded(() =>
+      onLoaded({ keys: this.#keys, kv: this.#restore.finish(), revisions: this.#revisions }),
+    )
+  }
+
+  #runSlice(): void {
+    const batch = this.#batches.peek()
+    if (batch === undefined) return
+    const { rows, onAdded } = batch
+    for (let records = 0; batch.next < rows.length && records < this.#sliceRecords; ) {
+      records += this.#addRow(rows[batch.next++] as Row)
+    }
+    if (batch.next < rows.length) {
+      this.#context.mark('store.load-sliced')
+    } else {
+      this.#batches.shift()
+      onAdded()
+    }
+    if (this.#batches.size > 0) this.#task.schedule()
+  }
+
+  /** Returns the number of records in the row. */
+  #addRow(row: Row): number {
+    const [key, value] = row
+    const section = groupSection(key)
+    if (section === 'a') {
+      this.#meta = readMeta(this.#keys, value)
+      this.#restore = new KvRestore(this.#meta)
+    } else if (section === 'e') {
+      this.#restore.addLease(readLease(this.#keys, row))
+    } else if (isUnfinished(this.#keys, row, this.#meta)) {
+      // The entry is applied again, and may then divide its versions into other rows.
+      this.#context.mark('kv.unfinished-rows-deleted')
+      this.#context.write([{ type: 'delete', key }])
+    } else {
+      const versions = this.#revisions.load(row)
+      for (const version of versions) this.#restore.addVersion(version)
+      return versions.length
+    }
+    return 1
+  }
+}
+
+/** Loads the current state from disk. */
 export function loadStore(
   context: Context,
   group: GroupId,
@@ -18,69 +104,14 @@ export function loadStore(
   onLoaded: (store: KvStore) => void,
 ): void {
   const keys = currentStateKeys(group, (key) => context.read(key))
-  const record = context.read(keys.applied())
-  const meta = record ? readMeta(keys, record) : new KvMachine().meta()
-  const restore = new KvRestore(meta)
-  const revisions = new RevisionRows(keys)
-  const addLease = (row: Row): number => {
-    restore.addLease(readLease(keys, row))
-    return 1
-  }
-  const addVersions = (row: Row): number => {
-    if (isUnfinished(keys, row, meta)) {
-      // The entry is applied again, and may then divide its versions into other rows.
-      context.mark('kv.unfinished-rows-deleted')
-      context.write([{ type: 'delete', key: row[0] }])
-      return 1
-    }
-    const versions = revisions.load(row)
-    for (const version of versions) restore.addVersion(version)
-    return versions.length
-  }
-  scanInSlices(context, keys.section('e'), { sliceRecords, onRow: addLease }, () =>
-    scanInSlices(context, keys.section('R'), { sliceRecords, onRow: addVersions }, () =>
-      onLoaded({ keys, kv: restore.finish(), revisions }),
-    ),
-  )
-}
-
-interface RowVisitor {
-  readonly sliceRecords: number
-  /** Returns the number of records in the row. */
-  onRow(row: Row): number
-}
-
-/** Visits the rows of one page while the store reads the next. */
-function scanInSlices(
-  context: Context,
-  range: KeyRange,
-  { sliceRecords, onRow }: RowVisitor,
-  onDone: () => void,
-): void {
-  let page: Page = { rows: [], more: true }
-  let position = 0
-  let nextPage: Page | undefined
-  const slice = context.createTask('normal', () => {
-    for (let records = 0; position < page.rows.length && records < sliceRecords; position++) {
-      records += onRow(page.rows[position] as Row)
-    }
-    if (position < page.rows.length) {
-      context.mark('store.load-sliced')
-      slice.schedule()
-    } else if (nextPage !== undefined) {
-      page = nextPage
-      nextPage = undefined
-      position = 0
-      if (page.more) read()
-      slice.schedule()
-    } else if (!page.more) {
-      onDone()
-    }
-  })
-  const read = (): void =>
-    context.scan(rangeAfter(range, page.rows), PAGE_LIMIT, (result) => {
-      nextPage = result
-      slice.schedule()
+  const loader = new StoreLoader(context, keys, sliceRecords)
+  /** Reads a page while the loader works on the one before. */
+  const addRange = (range: KeyRange, onEnd: () => void): void =>
+    context.scan(range, PAGE_LIMIT, ({ rows, more }) => {
+      loader.whenAdded(() => (more ? addRange(rangeAfter(range, rows), onEnd) : onEnd()))
+      loader.add(rows)
     })
-  read()
+  const applied = context.read(keys.applied())
+  if (applied !== undefined) loader.add([[keys.applied(), applied]])
+  addRange(keys.section('e'), () => addRange(keys.section('R'), () => loader.finish(onLoaded)))
 }

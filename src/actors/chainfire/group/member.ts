@@ -14,21 +14,22 @@ import type { KeyRange, StoreOp } from '../../../storage/store.ts'
 import type {
   InstallPlan,
   OutgoingSnapshot,
+  SnapshotLoader,
   Snapshots,
   Staging,
   StateMachine,
 } from '../../raft-host/state-machine.ts'
 import { kvOp } from '../rows.ts'
-import { spareStaging, statePrefixes, stateRanges, switchPlan } from '../state-keys.ts'
+import { spareKeys, spareStaging, statePrefixes, stateRanges, switchPlan } from '../state-keys.ts'
 import { Applier } from './applier.ts'
 import { Compactor } from './compactor.ts'
 import { History } from './history.ts'
-import { loadStore } from './load.ts'
+import { StoreLoader } from './load.ts'
 import { Membership } from './membership.ts'
 import { Notifier, type Subscribers } from './notifier.ts'
 import type { GroupProtocol, GroupStatus } from './protocol.ts'
 import { Reads } from './reads.ts'
-import { Replica, type ReplicaOptions, type SnapshotHeader } from './replica.ts'
+import { type KvStore, Replica, type ReplicaOptions, type SnapshotHeader } from './replica.ts'
 import { Responses } from './responses.ts'
 import { Values } from './values.ts'
 import { Writes } from './writes.ts'
@@ -203,22 +204,29 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     return switchPlan(group, (key) => context.read(key))
   }
 
-  reload(resume: () => void): void {
+  createLoader(): SnapshotLoader {
+    const { context, group, keys, options } = this.#replica
+    const loader = new StoreLoader(context, spareKeys(group, keys), options.limits.sliceRecords)
+    return {
+      add: (rows, onAdded) => loader.add(rows, onAdded),
+      finish: (resume) => loader.finish((store) => this.#replaceStore(store, resume)),
+    }
+  }
+
+  #replaceStore({ keys, kv, revisions }: KvStore, resume: () => void): void {
     const replica = this.#replica
-    const { context, group, options } = replica
-    loadStore(context, group, options.limits.sliceRecords, ({ keys, kv, revisions }) => {
-      replica.keys = keys
-      replica.kv = kv
-      replica.revisions = revisions
-      resume()
-      this.#notifier.sendState()
-      this.#compactor.schedule()
-      replica.host.monitorPeers()
-    })
+    replica.keys = keys
+    replica.kv = kv
+    replica.revisions = revisions
+    resume()
+    this.#notifier.sendState()
+    this.#compactor.schedule()
+    replica.host.monitorPeers()
   }
 }
 
+/** In the order that `StoreLoader` needs. */
 function* headOps(keys: GroupKeys, { leases, meta }: KvSnapshot): Iterable<StoreOp> {
-  for (const lease of leases) yield kvOp(keys, { row: 'lease', lease })
   yield kvOp(keys, { row: 'meta', meta })
+  for (const lease of leases) yield kvOp(keys, { row: 'lease', lease })
 }

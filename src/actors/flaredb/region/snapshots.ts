@@ -14,6 +14,7 @@ import { readStaged, stagingForCopy } from '../../raft-host/snapshot-install.ts'
 import type {
   InstallPlan,
   OutgoingSnapshot,
+  SnapshotLoader,
   Snapshots,
   Staging,
 } from '../../raft-host/state-machine.ts'
@@ -86,7 +87,11 @@ export class RegionSnapshots implements Snapshots<RegionDescriptor> {
     return planInstall(context, id, options)
   }
 
-  reload(resume: () => void): void {
+  createLoader(): SnapshotLoader {
+    return { finish: (resume) => this.#reload(resume) }
+  }
+
+  #reload(resume: () => void): void {
     const { replica } = this.#owner
     replica.context.meter.count('plasma_region_snapshots_total')
     loadAppliedState(replica.context, replica.id, (state) => {
