@@ -77,9 +77,13 @@ export class NumberMap<V> {
     return slot
   }
 
-  /** Fibonacci hashing, which spreads regular sequences such as HTTP/2 stream IDs. */
+  /**
+   * Fibonacci hashing, which spreads regular sequences such as HTTP/2 stream IDs. Only the top bits of
+   * a product depend on all bits of its factors.
+   */
   #homeSlot(key: number): number {
-    return (Math.imul(key, 0x9e3779b1) >>> 8) & (this.#values.length - 1)
+    const folded = key ^ Math.imul(key / 2 ** 32, 0x85ebca6b)
+    return Math.imul(folded, 0x9e3779b1) >>> Math.clz32(this.#values.length - 1)
   }
 
   #nextSlot(slot: number): number {

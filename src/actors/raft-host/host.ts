@@ -392,7 +392,10 @@ export class RaftHost<Header> {
       this.#receiver.discard()
       this.scheduleProcess()
     }
-    const { offer, loader } = must(this.#receiver.incoming, 'the snapshot that Raft accepted is staged')
+    const { offer, loader } = must(
+      this.#receiver.incoming,
+      'the snapshot that Raft accepted is staged',
+    )
     this.#installing = true
     snapshots.prepareInstall(offer.header, () => {
       if (this.#stopped) return

@@ -1,12 +1,13 @@
 /**
- * Encodes a response of several pages without ever handling more than a page at once. Each pair is
- * encoded when its page arrives, and the pairs are then joined in order, a chunk per turn.
+ * Encodes a response of several pages without ever handling more than a page at once. Each page is
+ * encoded into one buffer when it arrives, and the pairs are then joined in order, a chunk per turn.
  */
 
 import { setImmediate } from 'node:timers/promises'
 import type { PairPage, PairSink } from '../../actors/chainfire/group/answers.ts'
-import { type Bytes, EMPTY } from '../../base/bytes.ts'
-import { putVarint, varintBytes } from '../../base/varint.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { putVarint, putVarint64, varintBytes } from '../../base/varint.ts'
+import type { KeyValue } from '../../core/chainfire/kv/types.ts'
 import { type Call, encodeFields, frameBytes, PartlyEncoded } from '../../rpc/grpc/service.ts'
 import {
   DeleteRangeResponse,
@@ -15,8 +16,6 @@ import {
   type ResponseOp,
   TxnResponse,
 } from '../../rpc/proto/etcdserverpb/kv.ts'
-import { KeyValue } from '../../rpc/proto/mvccpb/kv.ts'
-import { keyValueOf } from './kv-messages.ts'
 
 /** Field numbers of etcd's messages. */
 const PAIRS_FIELD = { responseRange: 2, responsePut: 2, responseDeleteRange: 3 } as const
@@ -27,11 +26,22 @@ const OP_FIELD = {
   responseTxn: 4,
 } as const
 const TXN_RESPONSES_FIELD = 3
+const PAIR_FIELD = {
+  key: 1,
+  createRevision: 2,
+  modRevision: 3,
+  version: 4,
+  value: 5,
+  lease: 6,
+} as const
 
+const VARINT = 0
 const LENGTH_DELIMITED = 2
 const CHUNK_BYTES = 256 * 1024
-/** The estimated memory of an encoded pair beyond its bytes. */
-const PAIR_OVERHEAD_BYTES = 128
+/** The most that a pair takes beyond its key and value: six tags, two lengths and four integers. */
+const MAX_PAIR_FIELD_BYTES = 6 + 2 * 4 + 3 * 8 + 10
+/** The location of a pair is three integers: its page, its start and its end. */
+const LOCATION_LENGTH = 3
 
 type Encoded<Response> = Promise<Response | PartlyEncoded<Response>>
 
@@ -39,7 +49,9 @@ type Encoded<Response> = Promise<Response | PartlyEncoded<Response>>
 export class EncodedPairs implements PairSink {
   readonly #call: Pick<Call, 'reserve'>
   #lengths: readonly number[] | undefined
-  #pairs: Bytes[] = []
+  readonly #pages: Bytes[] = []
+  /** By position. An object for each pair would keep the garbage collector busy. */
+  #locations = new Uint32Array(0)
   #nextOperation = 0
   #nextPair = 0
 
@@ -49,17 +61,24 @@ export class EncodedPairs implements PairSink {
 
   start(lengths: readonly number[], total: number): void {
     this.#lengths = lengths
-    this.#pairs = new Array(total)
+    this.#locations = new Uint32Array(LOCATION_LENGTH * total)
   }
 
   add({ positions, pairs }: PairPage): boolean {
     let bytes = 0
-    for (const [i, pair] of pairs.entries()) {
-      const encoded = encodeFields(KeyValue, keyValueOf(pair))
-      this.#pairs[positions[i] as number] = encoded
-      bytes += encoded.length + PAIR_OVERHEAD_BYTES
+    for (const { key, value } of pairs) bytes += key.length + value.length + MAX_PAIR_FIELD_BYTES
+    const page = new Uint8Array(bytes)
+    for (let i = 0, offset = 0; i < pairs.length; i++) {
+      const at = LOCATION_LENGTH * (positions[i] as number)
+      this.#locations[at] = this.#pages.length
+      this.#locations[at + 1] = offset
+      offset = putPair(page, offset, pairs[i] as KeyValue)
+      this.#locations[at + 2] = offset
     }
-    return this.#call.reserve(bytes)
+    this.#pages.push(page)
+    return this.#call.reserve(
+      bytes + pairs.length * LOCATION_LENGTH * Uint32Array.BYTES_PER_ELEMENT,
+    )
   }
 
   async range(response: RangeResponse): Encoded<RangeResponse> {
@@ -99,42 +118,46 @@ export class EncodedPairs implements PairSink {
     return [...pairs, encodeFields(DeleteRangeResponse, op.value)]
   }
 
-  /** Encodes the pairs of the next operation as a field, and releases them. */
-  async #takePairs(field: number): Promise<Bytes[]> {
+  /** Encodes the pairs of the next operation as a field. */
+  #takePairs(field: number): Promise<Bytes[]> {
     const from = this.#nextPair
     this.#nextPair += this.#lengths?.[this.#nextOperation++] ?? 0
-    const chunks = await encodeRepeated(field, this.#pairs, from, this.#nextPair)
-    this.#pairs.fill(EMPTY, from, this.#nextPair)
-    return chunks
+    return encodeRepeated(field, this.#pairsAt(from, this.#nextPair))
+  }
+
+  *#pairsAt(from: number, to: number): Iterable<Bytes> {
+    const locations = this.#locations
+    for (let at = LOCATION_LENGTH * from; at < LOCATION_LENGTH * to; at += LOCATION_LENGTH) {
+      const page = this.#pages[locations[at] as number] as Bytes
+      yield page.subarray(locations[at + 1], locations[at + 2])
+    }
   }
 }
 
-/** Encodes `items[from..to)` as a repeated field of bytes or messages. `field` is below 16. */
-export async function encodeRepeated(
-  field: number,
-  items: readonly Bytes[],
-  from = 0,
-  to = items.length,
-): Promise<Bytes[]> {
+/** Encodes a repeated field of bytes or messages, a chunk per turn. `field` is below 16. */
+export async function encodeRepeated(field: number, items: Iterable<Bytes>): Promise<Bytes[]> {
   const chunks: Bytes[] = []
-  for (let next = from; next < to; ) {
-    if (chunks.length > 0) await setImmediate()
-    let end = next
-    let bytes = 0
-    while (end < to && bytes < CHUNK_BYTES) {
-      const { length } = items[end++] as Bytes
-      bytes += prefixBytes(length) + length
+  let batch: Bytes[] = []
+  let bytes = 0
+  for (const item of items) {
+    if (bytes >= CHUNK_BYTES) {
+      chunks.push(encodeChunk(field, batch, bytes))
+      batch = []
+      bytes = 0
+      await setImmediate()
     }
-    const chunk = Buffer.allocUnsafe(bytes)
-    for (let offset = 0; next < end; next++) {
-      const item = items[next] as Bytes
-      offset = putPrefix(chunk, offset, field, item.length)
-      chunk.set(item, offset)
-      offset += item.length
-    }
-    chunks.push(chunk)
+    batch.push(item)
+    bytes += prefixBytes(item.length) + item.length
   }
+  if (bytes > 0) chunks.push(encodeChunk(field, batch, bytes))
   return chunks
+}
+
+function encodeChunk(field: number, items: readonly Bytes[], bytes: number): Bytes {
+  const chunk = Buffer.allocUnsafe(bytes)
+  let offset = 0
+  for (const item of items) offset = putBytes(chunk, offset, field, item)
+  return chunk
 }
 
 /** Makes the parts of a message one field of another. */
@@ -151,4 +174,30 @@ const prefixBytes = (length: number): number => 1 + varintBytes(length)
 function putPrefix(target: Bytes, offset: number, field: number, length: number): number {
   target[offset] = (field << 3) | LENGTH_DELIMITED
   return putVarint(target, offset + 1, length)
+}
+
+function putBytes(target: Bytes, offset: number, field: number, bytes: Bytes): number {
+  const start = putPrefix(target, offset, field, bytes.length)
+  target.set(bytes, start)
+  return start + bytes.length
+}
+
+function putInteger(target: Bytes, offset: number, field: number, value: number | bigint): number {
+  target[offset] = (field << 3) | VARINT
+  return typeof value === 'number' && value < 2 ** 32
+    ? putVarint(target, offset + 1, value)
+    : putVarint64(target, offset + 1, BigInt(value))
+}
+
+/** Writes what the generated encoder of `KeyValue` would, without its buffer and bigints per pair. */
+function putPair(target: Bytes, offset: number, pair: KeyValue): number {
+  const { key, createRevision, modRevision, version, value, lease } = pair
+  let end = offset
+  if (key.length > 0) end = putBytes(target, end, PAIR_FIELD.key, key)
+  if (createRevision > 0) end = putInteger(target, end, PAIR_FIELD.createRevision, createRevision)
+  if (modRevision > 0) end = putInteger(target, end, PAIR_FIELD.modRevision, modRevision)
+  if (version > 0) end = putInteger(target, end, PAIR_FIELD.version, version)
+  if (value.length > 0) end = putBytes(target, end, PAIR_FIELD.value, value)
+  if (lease !== 0n) end = putInteger(target, end, PAIR_FIELD.lease, lease)
+  return end
 }

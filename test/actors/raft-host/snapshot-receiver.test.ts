@@ -39,7 +39,11 @@ function createFollower(loader: Partial<SnapshotLoader> = {}) {
     context,
     raft,
     admission: { admitsBulk: () => true },
-    snapshots: { rangesOf: () => [], staging: () => stagingForCopy(groupId('one')), createLoader: () => loader },
+    snapshots: {
+      rangesOf: () => [],
+      staging: () => stagingForCopy(groupId('one')),
+      createLoader: () => loader,
+    },
   } as never)
   const replies: unknown[] = []
   const record = (reply: unknown) => replies.push(reply)

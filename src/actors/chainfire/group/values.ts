@@ -129,15 +129,20 @@ export class Values {
     onValues(values as KeyValue[])
   }
 
-  /** The pairs are copied, so that keeping one does not retain its whole row. */
+  /** Pairs are copied if keeping them would retain much more than their own bytes. */
   #decode({ versions, values }: Lookup, missing: MissingRow, record: Bytes | undefined): void {
     const row = new RevisionRow(this.#replica.keys, missing.key, record)
-    for (const index of missing.indexes) {
-      const version = versions[index] as RevisionId
-      const kv = copyPair(row.find(version), isBulk(versions) ? copyToSlab : ownBytes)
-      values[index] = kv
-      if (!isBulk(versions)) this.#cache.put(version, kv)
-    }
+    const pairs = missing.indexes.map((index) => row.find(versions[index] as RevisionId))
+    const usesRow = 2 * pairs.reduce((sum, kv) => sum + dataBytes(kv), 0) >= missing.bytes
+    missing.indexes.forEach((index, i) => {
+      const kv = pairs[i] as KeyValue
+      if (isBulk(versions)) {
+        values[index] = usesRow ? kv : copyPair(kv, copyToSlab)
+      } else {
+        values[index] = copyPair(kv, ownBytes)
+        this.#cache.put(versions[index] as RevisionId, values[index])
+      }
+    })
   }
 
   #missingRows(versions: Lookup['versions'], values: Lookup['values']): MissingRow[] {
@@ -267,7 +272,9 @@ class ValueCache {
   }
 }
 
-const sizeOf = (kv: KeyValue): number => kv.key.length + kv.value.length + OVERHEAD_BYTES
+const dataBytes = (kv: KeyValue): number => kv.key.length + kv.value.length
+
+const sizeOf = (kv: KeyValue): number => dataBytes(kv) + OVERHEAD_BYTES
 
 const isCacheable = ({ main, sub }: RevisionId): boolean => sub < SUB_LIMIT && main < MAIN_LIMIT
 
