@@ -1,0 +1,69 @@
+/**
+ * The roster is the replicated list of a cluster's nodes, and the only authority on membership. It
+ * records the intended state. The membership actor brings the Raft groups and FlareDB in line with it.
+ */
+
+import type { NodeName } from '../../base/ids.ts'
+
+/** Voters and learners replicate the `chainfire` and `system` groups. A store hosts only regions. */
+export type Role = 'voter' | 'learner' | 'store'
+
+/**
+ * - `added`: no node has claimed this place yet, so it has no key.
+ * - `joining`: the node may link. It is catching up, and has not reached its role yet.
+ * - `active`: it has its role in all groups.
+ * - `leaving`: it may still link, while it gives up its votes and regions.
+ */
+export type MemberState = 'added' | 'joining' | 'active' | 'leaving'
+
+export interface Member {
+  /** etcd's member ID: 64 bits in hex, never 0 and never reused. */
+  readonly id: string
+  /** Empty if it was added through etcd's API and has not joined yet. */
+  readonly name: NodeName
+  /** The node's public key in hex. Empty while it is `added`. */
+  readonly key: string
+  readonly role: Role
+  readonly state: MemberState
+  /** Where its links can be reached, as `udp://host:port` or as given to etcd's API. May be empty. */
+  readonly peerUrls: readonly string[]
+  /** The ID of a member that leaves once this one has joined. */
+  readonly replaces: string | undefined
+}
+
+export interface RemovedMember {
+  readonly id: string
+  readonly name: NodeName
+  readonly key: string
+}
+
+export interface Roster {
+  readonly clusterId: string
+  /** Increases with every change. Rosters of one cluster with the same version are equal. */
+  readonly version: number
+  readonly members: readonly Member[]
+  /** The most recent removals, so that these nodes can be told. Any key outside `members` is refused. */
+  readonly removed: readonly RemovedMember[]
+  /**
+   * Whether the cluster secret still lets an initial member rejoin with a new key. It ends with the
+   * first removal, because the removed node knows the secret.
+   */
+  readonly secretAdmits: boolean
+}
+
+export const MAX_MEMBERS = 256
+export const MAX_REMOVED = 256
+
+const namesOf = (members: readonly Member[]): NodeName[] => members.map(({ name }) => name)
+
+/** The nodes that may link, of any role. */
+export const nodesOf = ({ members }: Roster): NodeName[] =>
+  namesOf(members.filter(({ state }) => state !== 'added'))
+
+/** The nodes that host the replicated groups, and to which other nodes forward requests. */
+export const replicasOf = ({ members }: Roster): NodeName[] =>
+  namesOf(members.filter(({ state, role }) => state !== 'added' && role !== 'store'))
+
+/** The voters that have caught up and are not leaving. Raft's configuration may briefly differ. */
+export const votersOf = ({ members }: Roster): NodeName[] =>
+  namesOf(members.filter(({ state, role }) => state === 'active' && role === 'voter'))
