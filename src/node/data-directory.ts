@@ -18,7 +18,7 @@ import { checkStoreOwner, claimStore, hasData, syncDirectory } from './start-his
 /**
  * Incremented with every change of the on-disk format. A directory of another version is rejected.
  */
-export const DISK_VERSION = 10
+export const DISK_VERSION = 11
 
 const RESTORE_HINT = 'restore it, or start with --rejoin to resynchronize from the other nodes'
 

@@ -43,7 +43,7 @@ interface ResolvedTs {
  * oracle has already issued `limit`, so future locks commit above it, as do the transactions in
  * `bypassTxns`.
  */
-export function computeResolvedTs(
+function computeResolvedTs(
   locks: LockTable,
   range: Range,
   limit: Timestamp,
