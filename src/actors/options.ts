@@ -1,6 +1,7 @@
 /** The configuration of a node's actors. It is plain data, and the same on all shards. */
 
 import type { GroupId, NodeName } from '../base/ids.ts'
+import type { Roster } from '../core/membership/roster.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { FlareOptions } from './flaredb/options.ts'
@@ -15,7 +16,9 @@ export interface NodeActorOptions {
   readonly workers: number
   /** 128 random bits in hex, generated when the data directory was created. */
   readonly incarnation: string
-  /** The data directory replaces a lost one, so the node joins as a learner with a new Raft ID. */
+  /** The node's public key in hex. */
+  readonly publicKey: string
+  /** The data directory is not that of an initial member at bootstrap, so it needs new Raft IDs. */
   readonly rejoin: boolean
   readonly limits: GroupLimits
   /** Undefined if FlareDB is disabled. */
@@ -27,6 +30,10 @@ export interface NodeActorOptions {
 export interface NodeActorDeps {
   /** Admission control uses the free disk space and the number of level-0 files. */
   disk(): StoreStats
+  /** This thread's copy of the cached roster. It may be stale; undefined before the node has a cluster. */
+  roster(): Roster | undefined
+  /** Caches a committed roster, unless a newer one is known. `roster` may return it only later. */
+  saveRoster(roster: Roster): void
 }
 
 export interface GroupLimits {

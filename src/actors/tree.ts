@@ -22,6 +22,7 @@ import { regionSupervisorActor } from './flaredb/region-supervisor/protocol.ts'
 import { defineStore } from './flaredb/store/actor.ts'
 import { defineOracle } from './flaredb/timestamp-oracle/actor.ts'
 import { defineAudit } from './iam/audit/actor.ts'
+import { defineMembership } from './membership/actor.ts'
 import type { NodeActorDeps, NodeActorOptions } from './options.ts'
 import { defineSnapshotLimiter } from './raft-host/snapshot-limiter/actor.ts'
 
@@ -40,6 +41,7 @@ export function defineActors(
     flare && defineClock(options, flare.clock),
     flare && defineOracle(options, flare.oracle),
     flare && defineDriver(options, flare),
+    defineMembership(options, nodeDeps),
     defineGroup(options, nodeDeps),
     flare && defineStore(options, flare, nodeDeps),
     flare && defineRegion(options, nodeDeps),

@@ -10,6 +10,9 @@ export type GroupId = Brand<string, 'GroupId'>
 /** A member of one Raft group. The ID of a removed peer is never reused. */
 export type PeerId = Brand<number, 'PeerId'>
 
+/** The names of nodes and clusters are DNS labels of up to 32 characters. */
+export const NAME_PATTERN = /^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/
+
 export const nodeName = (name: string): NodeName => name as NodeName
 export const groupId = (name: string): GroupId => name as GroupId
 export const peerId = (id: number): PeerId => id as PeerId

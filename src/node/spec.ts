@@ -88,6 +88,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       groups: hostedGroups(config),
       workers: config.shards,
       incarnation: identity.incarnation,
+      publicKey: identity.publicKey,
       rejoin: identity.rejoined,
       limits: groupLimits(config),
       flare: flareOptions(config),
@@ -153,10 +154,10 @@ function flareOptions({ flare }: NodeConfig): FlareOptions | undefined {
 /**
  * A node that is not in `cluster.nodes` is only a FlareDB store, and hosts none of these groups.
  */
-function hostedGroups({ cluster, node, flare, access, debug }: NodeConfig): readonly GroupId[] {
+function hostedGroups({ cluster, node, debug }: NodeConfig): readonly GroupId[] {
   if (!cluster.nodes.includes(node)) return []
   const extra = Array.from({ length: debug.groups }, (_, i) => groupId(`g${i + 1}`))
-  return [CHAINFIRE, ...(flare.enabled || access === 'iam' ? [SYSTEM] : []), ...extra]
+  return [CHAINFIRE, SYSTEM, ...extra]
 }
 
 function clientLimits({ limits, log }: NodeConfig): ClientLimits {

@@ -14,6 +14,7 @@ import { MalformedMessage, type Schema } from '../../src/base/schema.ts'
 import { Codec, type Envelope, kindOf } from '../../src/runtime/codec.ts'
 import type { ActorKind } from '../../src/runtime/index.ts'
 import { type CustomSamples, samplesOf } from '../support/schema-samples.ts'
+import { UNUSED_DEPS } from '../support/node-deps.ts'
 
 const node = nodeName('n1')
 const actors = defineActors(
@@ -23,12 +24,13 @@ const actors = defineActors(
     groups: [],
     workers: 1,
     incarnation: 'n1',
+    publicKey: '',
     rejoin: false,
     limits: GROUP_LIMITS,
     flare: FLARE_OPTIONS,
     audit: { ...AUDIT_DEFAULTS, signingSeed: new Uint8Array(32) },
   },
-  { disk: () => assert.fail('these actors are not run') },
+  UNUSED_DEPS,
 )
 const kinds = [...actors, ...PORTS]
 const codec = new Codec(kinds)

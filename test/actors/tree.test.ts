@@ -3,11 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { GROUP_LIMITS } from '../../src/actors/options.ts'
 import { defineActors } from '../../src/actors/tree.ts'
 import type { WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { CHAINFIRE, InlineCluster } from '../support/inline-cluster.ts'
+import { UNUSED_DEPS } from '../support/node-deps.ts'
 import { bytes, put, range, text, watchFrom } from '../support/requests.ts'
 
 /** The key of the instance that crashes, for each kind. A missing kind fails its test. */
@@ -17,6 +19,7 @@ const VICTIMS: Readonly<Record<string, string>> = {
   'watch-server': '1',
   'watch-hub': CHAINFIRE,
   'lease-expirer': CHAINFIRE,
+  membership: SYSTEM,
   'raft-group': CHAINFIRE,
 }
 
@@ -29,11 +32,12 @@ const tree = defineActors(
     groups: [CHAINFIRE],
     workers: 1,
     incarnation: 'n1',
+    publicKey: '',
     rejoin: false,
     limits: GROUP_LIMITS,
     flare: undefined,
   },
-  { disk: () => assert.fail('these definitions are not run') },
+  UNUSED_DEPS,
 )
 
 for (const { kind } of tree) {

@@ -2,11 +2,13 @@
  * A cluster of nodes that run the real actors on one thread, with memory stores and virtual time.
  */
 
-import { promisify } from 'node:util'
+import assert from 'node:assert/strict'
+import { inspect, promisify } from 'node:util'
 import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { FlareOptions } from '../../src/actors/flaredb/options.ts'
 import type { AuditOptions } from '../../src/actors/iam/audit/protocol.ts'
+import { membershipActor } from '../../src/actors/membership/protocol.ts'
 import { GROUP_LIMITS, type GroupLimits, type NodeActorOptions } from '../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../src/actors/tree.ts'
 import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chainfire.ts'
@@ -14,6 +16,8 @@ import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
 import type { KvMachine } from '../../src/core/chainfire/kv/machine.ts'
+import type { Change } from '../../src/core/membership/changes.ts'
+import { initialRoster, memberNamed, type Role, type Roster } from '../../src/core/membership/roster.ts'
 import type { RaftMachine } from '../../src/core/raft/machine.ts'
 import {
   type ActorDefinition,
@@ -32,11 +36,14 @@ import type { Store, StoreOp } from '../../src/storage/store.ts'
 
 export const CHAINFIRE = groupId('chainfire')
 
+/** Each data directory has its own key. */
+const keyOf = (name: string, incarnation: string): string => `key of ${name} ${incarnation}`
+
 export interface ClusterOptions {
   readonly nodes: number
   readonly workers?: number
   readonly limits?: Partial<GroupLimits>
-  /** Enables FlareDB: the system group, timestamp oracle, placement driver and stores. */
+  /** Enables FlareDB: the timestamp oracle, placement driver and stores. */
   readonly flare?: FlareOptions
   readonly audit?: AuditOptions
   readonly log?: Log
@@ -49,12 +56,21 @@ export interface ClusterOptions {
 export class InlineCluster {
   readonly world = new InlineWorld()
   readonly names: readonly NodeName[]
+  readonly groups: readonly GroupId[] = [CHAINFIRE, SYSTEM]
   readonly marks = new Map<string, number>()
   /** How far each node's wall clock is ahead, in milliseconds. It survives restarts. */
   readonly skews = new Map<NodeName, number>()
   /** Called before each batch is committed. Returning false drops the batch. */
   onCommit: ((name: NodeName, ops: readonly StoreOp[]) => boolean) | undefined
+  /** Called within the actor that reaches a coverage mark. */
+  onMark: ((mark: string, name: NodeName) => void) | undefined
   readonly #options: ClusterOptions
+  readonly #initialRoster: Roster
+  /** The cached rosters. Like the stores, they survive a crash. */
+  readonly #rosters = new Map<NodeName, Roster>()
+  /** The data directories of the nodes that joined. */
+  readonly #incarnations = new Map<NodeName, string>()
+  #joins = 0
   readonly #stores = new Map<NodeName, MemoryStore>()
   readonly #nodes = new Map<NodeName, InlineNode>()
   /** Commits that wait for a stalled disk. */
@@ -63,11 +79,9 @@ export class InlineCluster {
   constructor(options: ClusterOptions) {
     this.#options = options
     this.names = Array.from({ length: options.nodes }, (_, index) => nodeName(`n${index + 1}`))
+    const members = this.names.map((name) => ({ name, key: keyOf(name, `${name}-first`) }))
+    this.#initialRoster = initialRoster('1234567890abcdef', members)
     for (const name of this.names) this.start(name)
-  }
-
-  get groups(): readonly GroupId[] {
-    return this.#options.flare === undefined ? [CHAINFIRE] : [CHAINFIRE, SYSTEM]
   }
 
   /** The initial members and the nodes that joined later. */
@@ -82,19 +96,26 @@ export class InlineCluster {
   start(name: NodeName, overrides: Partial<NodeActorOptions> = {}): void {
     const store = this.#stores.get(name) ?? new MemoryStore()
     this.#stores.set(name, store)
+    const incarnation = overrides.incarnation ?? this.#incarnations.get(name) ?? `${name}-first`
+    const role = memberNamed(this.roster(name), name)?.role ?? 'store'
     const options: NodeActorOptions = {
       node: name,
       initialMembers: this.names,
-      groups: this.names.includes(name) ? this.groups : [],
+      groups: role === 'store' ? [] : this.groups,
       workers: this.workers,
-      incarnation: `${name}-first`,
+      incarnation,
+      publicKey: keyOf(name, incarnation),
       rejoin: false,
       limits: { ...GROUP_LIMITS, ...this.#options.limits },
       flare: this.#options.flare,
       ...(this.#options.audit && { audit: this.#options.audit }),
       ...overrides,
     }
-    const definitions = defineActors(options, { disk: () => store.stats() })
+    const definitions = defineActors(options, {
+      disk: () => store.stats(),
+      roster: () => this.roster(name),
+      saveRoster: (roster) => this.#rosters.set(name, roster),
+    })
     const actors = definitions.map(this.#options.wrapActor ?? ((definition) => definition))
     const program = { actors, ports: PORTS }
     const node = this.world.add(
@@ -106,10 +127,43 @@ export class InlineCluster {
       {
         ...(this.#options.log === undefined ? {} : { log: this.#options.log }),
         skewMs: () => this.skews.get(name) ?? 0,
-        onMark: (mark) => this.marks.set(mark, (this.marks.get(mark) ?? 0) + 1),
+        onMark: (mark) => {
+          this.marks.set(mark, (this.marks.get(mark) ?? 0) + 1)
+          this.onMark?.(mark, name)
+        },
       },
     )
     this.#nodes.set(name, node)
+  }
+
+  /** The roster that the node has cached. */
+  roster(name: NodeName): Roster {
+    return this.#rosters.get(name) ?? this.#initialRoster
+  }
+
+  /** Requests a change of the roster from the node `via`. Retries while there is no leader. */
+  async change(via: NodeName, change: Change) {
+    for (let attempt = 0; ; attempt++) {
+      const to = membershipActor.ref(via, SYSTEM)
+      const result = await this.ask(via, to, { kind: 'change', change }, 15_000)
+      const hasNoLeader = !result.ok && result.reason === 'rejected' && result.error.code === 'no-leader'
+      if (!hasNoLeader || attempt === 100) return result
+      await this.world.advance(100)
+    }
+  }
+
+  /** Admits a node with an empty disk, to the reserved place `id` if given, and starts it. */
+  async join(name: NodeName, role: Role, id?: string): Promise<void> {
+    const incarnation = `${name}-joined-${++this.#joins}`
+    const key = keyOf(name, incarnation)
+    const via = this.started.find((node) => !this.node(node).ended) as NodeName
+    const change = { type: 'join', id, name, key, incarnation, role, peerUrls: [] } as const
+    const result = await this.change(via, change)
+    assert.ok(result.ok, inspect(result))
+    this.#stores.set(name, new MemoryStore())
+    this.#rosters.set(name, result.value.roster)
+    this.#incarnations.set(name, incarnation)
+    this.start(name)
   }
 
   /** Sends a request from the node `name`, and advances time until it completes. */

@@ -3,7 +3,10 @@
  * If two lasting faults of the same kind overlap, the first to end ends both.
  */
 
-import { type GroupChangeStep, groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
+import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { membershipActor } from '../../../src/actors/membership/protocol.ts'
+import { memberNamed } from '../../../src/core/membership/roster.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import { DEFAULT_FREE_BYTES, DEFAULT_SYNC_US, type SimDisk } from '../world/disk.ts'
 import { NORMAL_CONDITIONS } from '../world/network.ts'
@@ -373,30 +376,17 @@ export class Injector {
     const shard = leader && this.#world.groupShard(leader)
     const target = this.#targets.resolve(node)[0]
     if (leader === undefined || shard === undefined || target === undefined) return
-    const message =
-      change === 'transfer'
-        ? ({ kind: 'transfer-leader', node: target.name } as const)
-        : ({ kind: 'change-members', steps: this.#steps(leader, target, change) } as const)
+    const note = ({ ok }: { readonly ok: boolean }): void =>
+      this.#world.scheduler.note(leader.name, `member.${change}`, Number(ok))
+    const id = memberNamed(this.#world.roster(leader.name), target.name)?.id
     this.#record('member', [leader])
-    shard.external.ask(groupActor.ref(leader.name, this.#world.group), message, 2000, (outcome) => {
-      this.#world.scheduler.note(leader.name, `member.${change}`, Number(outcome.ok))
-    })
-  }
-
-  #steps(
-    leader: SimNode,
-    target: SimNode,
-    change: 'promote' | 'demote' | 'remove' | 'swap',
-  ): GroupChangeStep[] {
-    if (change !== 'swap') return [{ step: change, node: target.name }]
-    const learners = this.#world.member(leader)?.raft.core.configuration.learners ?? []
-    const learner = this.#world.nodes.find((node) => {
-      const self = this.#world.member(node)?.raft.core.self
-      return self !== undefined && learners.includes(self)
-    })
-    const changeSteps: GroupChangeStep[] = [{ step: 'demote', node: target.name }]
-    if (learner) changeSteps.push({ step: 'promote', node: learner.name })
-    return changeSteps
+    if (change === 'transfer') {
+      const group = groupActor.ref(leader.name, this.#world.group)
+      shard.external.ask(group, { kind: 'transfer-leader', node: target.name }, 2000, note)
+    } else if (id !== undefined && (change === 'promote' || change === 'swap')) {
+      const actor = membershipActor.ref(leader.name, SYSTEM)
+      shard.external.ask(actor, { kind: 'change', change: { type: 'promote', id } }, 2000, note)
+    }
   }
 
   #pauseWorkload(forUs: number): void {

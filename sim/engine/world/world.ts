@@ -14,6 +14,7 @@ import { defineActors, PORTS } from '../../../src/actors/tree.ts'
 import { must } from '../../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../../src/base/ids.ts'
 import { type Log, NOOP_LOG } from '../../../src/base/ports.ts'
+import { initialRoster, type Roster, withMember } from '../../../src/core/membership/roster.ts'
 import type { Shard, ShardProgram } from '../../../src/runtime/shard.ts'
 import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts'
 import type { Store } from '../../../src/storage/store.ts'
@@ -84,6 +85,7 @@ export class World {
   /** Crashes and other violations that do not belong to a specific checker. */
   readonly violations: Violation[] = []
   readonly #nodes = new Map<string, SimNode>()
+  readonly #rosters = new Map<string, Roster>()
   readonly #leadership = new LeadershipChecker(this)
   readonly #work: WorkChecker
   readonly #schedule: Schedule
@@ -264,13 +266,18 @@ export class World {
       groups: this.#groupsOn(name),
       workers: cluster.shards,
       incarnation: process.incarnation,
+      publicKey: `key-${process.incarnation}`,
       rejoin: process.rejoin,
       limits,
       flare: this.#options,
       ...(cluster.iam && { audit: auditOptions(name) }),
     }
     return {
-      actors: defineActors(options, { disk: () => process.store.stats() })
+      actors: defineActors(options, {
+        disk: () => process.store.stats(),
+        roster: () => this.roster(name),
+        saveRoster: (roster) => this.#rosters.set(name, roster),
+      })
         .filter(({ kind }) => kind !== clockActor.kind || cluster.flare?.clusterTime !== false)
         .map((definition) => this.#work.wrap(definition)),
       ports: PORTS,
@@ -279,11 +286,30 @@ export class World {
     }
   }
 
+  /** The node's cached roster. The first one lets the newcomers join as learners, or as stores. */
+  roster(name: string): Roster {
+    const roster = this.#rosters.get(name) ?? this.#firstRoster()
+    this.#rosters.set(name, roster)
+    return roster
+  }
+
+  #firstRoster(): Roster {
+    const nodes = this.nodes.map(({ name }) => {
+      const incarnation = `${name}-0`.padEnd(32, '0')
+      return { name, incarnation, key: `key-${incarnation}` }
+    })
+    let roster = initialRoster('1', nodes)
+    for (const [i, member] of roster.members.entries()) {
+      if (i < this.initialMembers.length) continue
+      const role = this.group === SYSTEM ? 'store' : 'learner'
+      roster = withMember(roster, { ...member, ...nodes[i], role })
+    }
+    return { ...roster, version: 0 }
+  }
+
   #groupsOn(name: NodeName): readonly GroupId[] {
-    const isInitialMember = this.initialMembers.includes(name)
-    if (this.group === SYSTEM) return isInitialMember ? [SYSTEM] : []
-    const hasSystem = this.#options !== undefined || this.#schedule.cluster.iam
-    return hasSystem && isInitialMember ? [GROUP, SYSTEM] : [GROUP]
+    if (this.group === SYSTEM) return this.initialMembers.includes(name) ? [SYSTEM] : []
+    return [GROUP, SYSTEM]
   }
 
   /** A fatal exit is a violation unless the node's disk is full or was wiped. */

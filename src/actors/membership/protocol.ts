@@ -3,8 +3,12 @@
  * which forwards to the leader of the system group if necessary.
  */
 
-import { list, oneOf, optional, struct, text, union } from '../../base/schema.ts'
+import { count, list, oneOf, optional, type Schema, struct, text, union } from '../../base/schema.ts'
+import type { Change, Refusal } from '../../core/membership/changes.ts'
+import type { Progress } from '../../core/membership/plan.ts'
+import { MAX_MEMBERS } from '../../core/membership/roster.ts'
 import {
+  incarnation,
   member,
   memberId,
   memberKey,
@@ -13,21 +17,43 @@ import {
   role,
   roster,
 } from '../../core/membership/schemas.ts'
-import { declareActor, request } from '../../runtime/index.ts'
+import { declareActor, message, request } from '../../runtime/index.ts'
 import { leadershipProtocol } from '../chainfire/group/protocol.ts'
 
-const change = union('type', {
-  /** Reserves a place. `name` may be empty. */
+const identity = { name: memberName, key: memberKey, incarnation }
+
+const change: Schema<Change> = union('type', {
   add: struct({ name: memberName, role, peerUrls, replaces: optional(memberId) }),
-  /** Admits a node: to the reserved place `id`, or else to a new one. Repeating it has no effect. */
-  join: struct({ id: optional(memberId), name: memberName, key: memberKey, role, peerUrls }),
+  join: struct({ id: optional(memberId), ...identity, role, peerUrls }),
+  rejoin: struct(identity),
   promote: struct({ id: memberId }),
   update: struct({ id: memberId, peerUrls }),
   remove: struct({ id: memberId }),
 })
 
+const progress: Schema<Progress> = struct({
+  id: memberId,
+  phase: oneOf(
+    'connecting',
+    'snapshot',
+    'catching-up',
+    'promoting',
+    'registering',
+    'demoting',
+    'draining',
+    'removing',
+  ),
+  done: count,
+  total: count,
+})
+
+export interface MembershipError {
+  readonly code: Refusal['code'] | 'no-leader' | 'timeout'
+  readonly message: string
+}
+
 /** `message` says what was wrong and how to fix it. After `timeout` the outcome is unknown. */
-const error = struct({
+const error = struct<MembershipError>({
   code: oneOf(
     'no-leader',
     'timeout',
@@ -43,8 +69,8 @@ const error = struct({
   message: text(1024),
 })
 
-export const membershipProtocol = {
-  ...leadershipProtocol,
+/** Served on the leader of the system group. */
+export const membershipRequests = {
   /** A linearizable read. */
   'get-roster': request({}, { reply: roster, error }),
   /** Replies once the roster records the change. The members' states show its further progress. */
@@ -52,6 +78,21 @@ export const membershipProtocol = {
     { change },
     { reply: struct({ roster, member, warnings: list(text(1024), 8) }), error },
   ),
+  /** The progress of each member that is joining or leaving, as the leader last saw it. */
+  'get-progress': request(
+    {},
+    { reply: struct({ roster, progress: list(progress, MAX_MEMBERS) }), error },
+  ),
+}
+export type MembershipRequests = typeof membershipRequests
+
+export const membershipProtocol = {
+  ...leadershipProtocol,
+  ...membershipRequests,
+  /** The version of the roster that the receiver's node has cached, if any. */
+  'get-version': request({}, { reply: optional(count) }),
+  /** A committed roster, for the receiver's node to cache. */
+  'save-roster': message({ roster }),
 }
 export type MembershipProtocol = typeof membershipProtocol
 

@@ -3,7 +3,9 @@
  * records the intended state. The membership actor brings the Raft groups and FlareDB in line with it.
  */
 
-import type { NodeName } from '../../base/ids.ts'
+import { keyBytes } from '../../base/bytes.ts'
+import { sha256 } from '../../base/crypto.ts'
+import { type NodeName, nodeName } from '../../base/ids.ts'
 
 /** Voters and learners replicate the `chainfire` and `system` groups. A store hosts only regions. */
 export type Role = 'voter' | 'learner' | 'store'
@@ -23,6 +25,8 @@ export interface Member {
   readonly name: NodeName
   /** The node's public key in hex. Empty while it is `added`. */
   readonly key: string
+  /** The data directory that it joined with. Empty while it is `added`, and for an initial member's first. */
+  readonly incarnation: string
   readonly role: Role
   readonly state: MemberState
   /** Where its links can be reached, as `udp://host:port` or as given to etcd's API. May be empty. */
@@ -67,3 +71,62 @@ export const replicasOf = ({ members }: Roster): NodeName[] =>
 /** The voters that have caught up and are not leaving. Raft's configuration may briefly differ. */
 export const votersOf = ({ members }: Roster): NodeName[] =>
   namesOf(members.filter(({ state, role }) => state === 'active' && role === 'voter'))
+
+/** A reserved place is skipped, because it may have the name of the member that it will replace. */
+export const memberNamed = ({ members }: Roster, name: string): Member | undefined =>
+  members.find((member) => member.name === name && member.state !== 'added')
+
+export const memberWithId = ({ members }: Roster, id: string | undefined): Member | undefined =>
+  members.find((member) => member.id === id)
+
+export interface InitialMember {
+  readonly name: string
+  readonly key: string
+  readonly peerUrls?: readonly string[]
+}
+
+/** Version 0, in which all initial members are voters. */
+export function initialRoster(clusterId: string, initial: readonly InitialMember[]): Roster {
+  const members = initial.map(({ name, key, peerUrls = [] }): Member => {
+    const digest = sha256(keyBytes(`member ${clusterId} ${name}`))
+    const words = new DataView(digest.buffer, digest.byteOffset)
+    return {
+      id: memberIdOf(words.getUint32(0), words.getUint32(4)),
+      name: nodeName(name),
+      key,
+      incarnation: '',
+      role: 'voter',
+      state: 'active',
+      peerUrls,
+      replaces: undefined,
+    }
+  })
+  return { clusterId, version: 0, members, removed: [], secretAdmits: true }
+}
+
+/** Makes an ID of two random 32-bit numbers. It has no leading zero, which etcdctl would drop. */
+export function memberIdOf(high: number, low: number): string {
+  return ((BigInt(high) << 32n) | BigInt(low) | (1n << 60n)).toString(16)
+}
+
+/** The next version, in which `member` is updated or added. */
+export function withMember(roster: Roster, member: Member): Roster {
+  const index = roster.members.findIndex(({ id }) => id === member.id)
+  const members = index < 0 ? [...roster.members, member] : roster.members.with(index, member)
+  return { ...roster, version: roster.version + 1, members }
+}
+
+/** The next version, in which `member` has started to leave. */
+export function withLeaving(roster: Roster, member: Member): Roster {
+  const leaving: Member = { ...member, state: 'leaving', replaces: undefined }
+  return { ...withMember(roster, leaving), secretAdmits: false }
+}
+
+/** The next version, without the member. A place that no node has claimed leaves no trace. */
+export function withoutMember(roster: Roster, { id, name, key, state }: Member): Roster {
+  const members = roster.members.filter((member) => member.id !== id)
+  const next = { ...roster, version: roster.version + 1, members }
+  if (state === 'added') return next
+  const removed = [...roster.removed, { id, name, key }].slice(-MAX_REMOVED)
+  return { ...next, removed, secretAdmits: false }
+}

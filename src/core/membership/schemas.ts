@@ -7,6 +7,7 @@ import { MAX_MEMBERS, MAX_REMOVED, type Member, type RemovedMember, type Roster 
 export const memberId = text(16)
 export const memberName = branded<NodeName>(text(256))
 export const memberKey = text(64)
+export const incarnation = text(64)
 export const role = oneOf('voter', 'learner', 'store')
 export const peerUrls = list(text(256), 4)
 
@@ -14,6 +15,7 @@ export const member = struct<Member>({
   id: memberId,
   name: memberName,
   key: memberKey,
+  incarnation,
   role,
   state: oneOf('added', 'joining', 'active', 'leaving'),
   peerUrls,

@@ -5,9 +5,10 @@
 
 import { availableParallelism } from 'node:os'
 import { z } from 'zod'
+import { NAME_PATTERN } from '../../base/ids.ts'
 import { canonicalHost, parseAdvertised } from './addresses.ts'
 
-const name = z.string().regex(/^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/, {
+const name = z.string().regex(NAME_PATTERN, {
   error: 'must be 1 to 32 lower-case letters, digits and inner dashes, like n1',
 })
 const label = z.string().regex(/^[A-Za-z0-9._/-]{1,31}=[A-Za-z0-9._/-]{1,31}$/, {

@@ -51,10 +51,6 @@ async function runWorkload(cluster: InlineCluster): Promise<void> {
     node: undefined,
   })
   await cluster.world.advance(8000)
-  const steps = [{ step: 'demote', node: third }] as const
-  const next = await cluster.leader()
-  await cluster.ask(next, groupActor.ref(next, CHAINFIRE), { kind: 'change-members', steps })
-  await cluster.world.advance(1000)
   cluster.wipe(third)
   cluster.start(third, { rejoin: true, incarnation: 'second' })
   await cluster.world.advance(12_000)

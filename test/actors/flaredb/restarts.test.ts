@@ -9,6 +9,7 @@ import { defineActors } from '../../../src/actors/tree.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import { regionId } from '../../../src/core/flaredb/region/types.ts'
 import { CHAINFIRE } from '../../support/inline-cluster.ts'
+import { UNUSED_DEPS } from '../../support/node-deps.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
 
 /** The key of the instance that throws, by actor kind. The test fails for a kind that is missing here. */
@@ -27,14 +28,14 @@ const base = {
   groups: [CHAINFIRE],
   workers: 1,
   incarnation: 'n1',
+  publicKey: '',
   rejoin: false,
   limits: GROUP_LIMITS,
 }
-const ports = { disk: () => assert.fail('no actor is created') }
 const otherKinds = new Set(
-  defineActors({ ...base, flare: undefined }, ports).map(({ kind }) => kind),
+  defineActors({ ...base, flare: undefined }, UNUSED_DEPS).map(({ kind }) => kind),
 )
-const tree = defineActors({ ...base, flare: FLARE_OPTIONS }, ports)
+const tree = defineActors({ ...base, flare: FLARE_OPTIONS }, UNUSED_DEPS)
 
 for (const { kind, placement } of tree.filter((child) => !otherKinds.has(child.kind))) {
   test(`${kind} throws under load and recovers`, async () => {

@@ -188,19 +188,14 @@ for (const nodes of [3, 5]) {
 for (const role of ['follower', 'learner']) {
   test(`K2 an idle ${role} that is cut off reports no leader, and finds it again`, async () => {
     const { cluster, leader, others } = await startCluster()
-    const [alone, third] = others
-    if (role === 'learner') {
-      const steps = [{ step: 'demote', node: alone }] as const
-      await cluster.ask(leader, groupActor.ref(leader, CHAINFIRE), {
-        kind: 'change-members',
-        steps,
-      })
-    }
+    const alone = role === 'learner' ? nodeName('n4') : others[0]
+    if (role === 'learner') await cluster.join(alone, 'learner')
+    const peers = cluster.names.filter((name) => name !== alone)
     await cluster.world.advance(5000)
-    for (const name of [leader, third]) cluster.world.partition(alone, name)
+    for (const name of peers) cluster.world.partition(alone, name)
     await cluster.world.advance(4000)
     assert.equal((await cluster.status(alone)).leader, undefined)
-    for (const name of [leader, third]) cluster.world.partition(alone, name, false)
+    for (const name of peers) cluster.world.partition(alone, name, false)
     await cluster.world.advance(2000)
     assert.equal((await cluster.status(alone)).leader, leader)
   })

@@ -100,7 +100,7 @@ class Group implements Actor<GroupProtocol> {
   }
 
   #bootstrap(): void {
-    bootstrap(this.#context, this.#options, (identity, voters) => {
+    bootstrap(this.#context, this.#options, this.#nodeDeps, (identity, voters) => {
       const directory = new Directory(this.#group, identity)
       const configuration = { voters, outgoing: [], learners: [], autoLeave: false }
       const base = baseOp(this.#keys, { index: 0, term: 0, configuration })
@@ -151,7 +151,6 @@ class Group implements Actor<GroupProtocol> {
       'subscribe-leadership': ({ subscriber }) =>
         this.#subscribers.set(formatAddress(subscriber), subscriber),
       raft: ignore,
-      'forward-join': ignore,
       'incarnation-rejected': ignore,
       liveness: ignore,
       // The member subscribes and sends its state when it starts.

@@ -3,25 +3,26 @@
  *
  * An initial member asks the other initial members whether they have seen its peer id. If one has,
  * the member has lost its disk and must not use that id again. Any other node, and an initial
- * member started with `--rejoin`, joins the group under a new peer id.
+ * member started with `--rejoin`, waits for the membership actor to announce a new peer id for it.
  */
 
 import { type NodeName, type PeerId, peerId } from '../../../base/ids.ts'
+import { memberNamed, replicasOf } from '../../../core/membership/roster.ts'
 import type { Context } from '../../../runtime/index.ts'
-import type { NodeActorOptions } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { type Identity, UNKNOWN_INCARNATION } from './directory.ts'
 import { groupActor } from './protocol.ts'
 
 const ASK_OPTIONS = { timeoutMs: 2000 }
 /** Links to other nodes take some tenths of a second to come up. */
 const PROBE_INTERVAL_MS = 100
-const JOIN_RETRY_MS = 500
 const PROBES_PER_WARNING = 50
 
 /** Calls `onDone` once, with the voters of the initial configuration: none for a joining node. */
 export function bootstrap(
   context: Context,
   options: NodeActorOptions,
+  nodeDeps: NodeActorDeps,
   onDone: (identity: Identity, voters: readonly PeerId[]) => void,
 ): void {
   const members = options.initialMembers.map((node, index) => ({
@@ -31,8 +32,11 @@ export function bootstrap(
   }))
   const otherMembers = options.initialMembers.filter((node) => node !== options.node)
   const initialMember = members.find(({ node }) => node === options.node)
-  if (initialMember === undefined || options.rejoin) {
-    join(context, options, otherMembers, (self) => onDone({ self, members, pins: [] }, []))
+  const roster = nodeDeps.roster()
+  // A later member may have the name of an initial one.
+  const hasJoined = roster && memberNamed(roster, options.node)?.incarnation === options.incarnation
+  if (initialMember === undefined || options.rejoin || hasJoined) {
+    findPeer(context, options, nodeDeps, (identity) => onDone(identity, []))
     return
   }
   const voters = members.map(({ peer }) => peer)
@@ -40,23 +44,29 @@ export function bootstrap(
   confirmUnknown(context, initialMember.peer, otherMembers, () => onDone(identity, voters))
 }
 
-/** Asks the initial members in turn. Each request advances the join by one step. */
-function join(
+/** Asks the roster's voters and learners in turn. A silent one does not delay the next. */
+function findPeer(
   context: Context,
   { node, incarnation }: NodeActorOptions,
-  initialMembers: readonly NodeName[],
-  onJoined: (self: PeerId) => void,
+  nodeDeps: NodeActorDeps,
+  onFound: (identity: Identity) => void,
 ): void {
-  const retry = context.createTimer(ask)
+  const timer = context.createTimer(ask)
   let attempts = 0
+  let isFound = false
 
   function ask(): void {
-    const initialMember = initialMembers[attempts++ % initialMembers.length]
-    if (initialMember === undefined) return
-    const member = groupActor.ref(initialMember, context.self.key)
-    context.ask(member, { kind: 'join', node, incarnation }, ASK_OPTIONS, (result) => {
-      if (result.ok) onJoined(result.value)
-      else retry.start(JOIN_RETRY_MS)
+    timer.start(PROBE_INTERVAL_MS)
+    const roster = nodeDeps.roster()
+    const others = roster ? replicasOf(roster).filter((other) => other !== node) : []
+    const other = others[attempts++ % others.length]
+    if (other === undefined) return
+    const member = groupActor.ref(other, context.self.key)
+    context.ask(member, { kind: 'find-peer', node, incarnation }, ASK_OPTIONS, (result) => {
+      if (!result.ok || result.value === undefined || isFound) return
+      isFound = true
+      timer.cancel()
+      onFound({ ...result.value, pins: [] })
     })
   }
 

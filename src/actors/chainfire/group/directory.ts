@@ -6,7 +6,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { type GroupId, type NodeName, type PeerId, peerId } from '../../../base/ids.ts'
+import type { GroupId, NodeName, PeerId } from '../../../base/ids.ts'
 import { nodeKey } from '../../../storage/keyspace.ts'
 import { openRecord, sealRecord } from '../../../storage/record.ts'
 import type { StoreOp } from '../../../storage/store.ts'
@@ -69,10 +69,6 @@ export class Directory {
   newestOn(node: NodeName): MemberAnnouncement | undefined {
     const onNode = this.members().filter((member) => member.node === node)
     return onNode.sort((a, b) => b.peer - a.peer)[0]
-  }
-
-  nextPeer(): PeerId {
-    return peerId(Math.max(0, ...this.#members.keys()) + 1)
   }
 
   pinOf(peer: PeerId): string | undefined {

@@ -29,6 +29,7 @@ import { Membership } from './membership.ts'
 import { Notifier, type Subscribers } from './notifier.ts'
 import type { GroupProtocol, GroupStatus } from './protocol.ts'
 import { Reads } from './reads.ts'
+import { reconfigurationHandlers } from './reconfiguration.ts'
 import { type KvStore, Replica, type ReplicaOptions, type SnapshotHeader } from './replica.ts'
 import { Responses } from './responses.ts'
 import { Values } from './values.ts'
@@ -85,6 +86,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       ...this.#responses.handlers,
       ...this.#history.handlers,
       ...this.#membership.handlers,
+      ...reconfigurationHandlers(replica),
       ...this.#compactor.handlers,
       ...this.#notifier.handlers,
       status: (_, caller) => caller.replyNow(this.#status()),
@@ -160,7 +162,6 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     this.#compactor.expire()
     this.#compactor.schedule()
     if (++this.#ticks % HOUSEKEEPING_TICKS !== 0) return
-    this.#membership.promoteRejoinedMembers()
     this.#compactor.enforceRetention()
   }
 

@@ -1,9 +1,5 @@
 /**
- * Membership changes, and the fencing of members that lost their disk.
- *
- * A joining node gets a peer id and becomes a learner. Each of its requests advances the join by one
- * step, so the leader keeps no state between them. An initial member that rejoins is promoted once it has
- * caught up; other nodes stay learners until an operator promotes them.
+ * The identity of a group's peers, and the fencing of those that lost their disk.
  *
  * A peer's incarnation is pinned on disk before Raft sees its first message, and messages of other
  * incarnations are rejected. So a node that lost its disk cannot vote or acknowledge a second time.
@@ -11,14 +7,12 @@
 
 import type { NodeName, PeerId } from '../../../base/ids.ts'
 import { isMember } from '../../../core/raft/configuration.ts'
-import type { MembershipStep, RaftMessage } from '../../../core/raft/types.ts'
-import { announcementData, type MemberAnnouncement } from '../command.ts'
+import type { RaftMessage } from '../../../core/raft/types.ts'
+import type { MemberAnnouncement } from '../command.ts'
 import { stopAfterDiskLoss } from './bootstrap.ts'
-import { UNKNOWN_INCARNATION } from './directory.ts'
-import { type GroupChangeStep, type GroupHandlers, groupActor } from './protocol.ts'
+import { type GroupHandlers, groupActor } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
-const STEP_TYPES = { promote: 'add-voter', demote: 'add-learner', remove: 'remove' } as const
 const MAX_BUFFERED_MESSAGES = 64
 const REJECTION_INTERVAL_MS = 1000
 
@@ -32,15 +26,7 @@ export class Membership {
     this.#replica = replica
   }
 
-  readonly handlers: GroupHandlers<
-    | 'raft'
-    | 'incarnation-rejected'
-    | 'knows-peer'
-    | 'join'
-    | 'forward-join'
-    | 'change-members'
-    | 'transfer-leader'
-  > = {
+  readonly handlers: GroupHandlers<'raft' | 'incarnation-rejected' | 'knows-peer' | 'find-peer'> = {
     raft: ({ message, incarnation }, from) => this.#onRaftMessage(message, from.node, incarnation),
     'incarnation-rejected': ({ peer, incarnation }, from) => {
       const { context, self, options } = this.#replica
@@ -50,97 +36,24 @@ export class Membership {
     },
     'knows-peer': ({ peer }, caller) =>
       caller.replyNow(this.#replica.directory.pinOf(peer) !== undefined),
-    join: ({ node, incarnation }, caller) => {
-      const member = this.#replica.directory.newestOn(node)
-      if (member?.incarnation === incarnation && this.#isMember(member.peer)) {
-        caller.reply(member.peer)
-        return
-      }
-      caller.rejectNow('no-leader')
-      const leader = this.#replica.remoteLeader()
-      if (leader === undefined) this.#advanceJoin(node, incarnation)
-      else this.#replica.context.send(leader, { kind: 'forward-join', node, incarnation })
+    'find-peer': ({ node, incarnation }, caller) => {
+      const members = this.#replica.directory.members()
+      const own = members.find((peer) => peer.node === node && peer.incarnation === incarnation)
+      caller.reply(own && { self: own.peer, members })
     },
-    'forward-join': ({ node, incarnation }) => this.#advanceJoin(node, incarnation),
-    'change-members': ({ steps }, caller) => caller.reply({ rejection: this.#changeNodes(steps) }),
-    'transfer-leader': ({ node }, caller) => caller.reply({ rejection: this.#transfer(node) }),
   }
 
   /** Records a member that a committed entry or a snapshot announces. */
   onAnnounced(member: MemberAnnouncement): void {
-    const { context, directory } = this.#replica
-    if (directory.add(member)) context.write([directory.saveOp()])
-  }
-
-  promoteRejoinedMembers(): void {
-    const { host, directory, options } = this.#replica
-    if (!host.isLeader) return
-    const { configuration, followers } = host.raft.status()
-    for (const { peer, node, incarnation } of directory.members()) {
-      const rejoined = incarnation !== UNKNOWN_INCARNATION && options.initialMembers.includes(node)
-      const progress = followers.find((follower) => follower.peer === peer)
-      if (rejoined && configuration.learners.includes(peer) && progress?.state === 'replicate') {
-        this.#change([{ type: 'add-voter', peer }])
-      }
-    }
+    const { context, directory, host } = this.#replica
+    if (!directory.add(member)) return
+    context.write([directory.saveOp()])
+    // A configuration takes effect when it is appended, which may be before this is applied.
+    host.monitorPeers()
   }
 
   #isMember(peer: PeerId): boolean {
     return isMember(this.#replica.host.raft.core.configuration, peer)
-  }
-
-  /** First announces a peer id. Then one change adds it and removes the node's earlier ids. */
-  #advanceJoin(node: NodeName, incarnation: string): void {
-    const { host, directory } = this.#replica
-    if (!host.isLeader) return
-    const newest = directory.newestOn(node)
-    if (newest?.incarnation !== incarnation) {
-      host.raft.propose(announcementData({ peer: directory.nextPeer(), node, incarnation }))
-      host.scheduleFlush()
-    } else if (!this.#isMember(newest.peer)) {
-      const removals = directory
-        .members()
-        .filter((member) => member.node === node && this.#isMember(member.peer))
-        .map(({ peer }): MembershipStep => ({ type: 'remove', peer }))
-      this.#change([{ type: 'add-learner', peer: newest.peer }, ...removals])
-    }
-  }
-
-  /** Like `#change` and `#transfer`, returns the reason if it is refused. */
-  #changeNodes(nodeSteps: readonly GroupChangeStep[]): string | undefined {
-    const steps: MembershipStep[] = []
-    for (const { step, node } of nodeSteps) {
-      const member = this.#replica.directory.newestOn(node)
-      if (member === undefined) return 'unknown node'
-      steps.push({ type: STEP_TYPES[step], peer: member.peer })
-    }
-    return this.#change(steps)
-  }
-
-  #change(steps: readonly MembershipStep[]): string | undefined {
-    const { host } = this.#replica
-    const outcome = host.raft.change({ type: 'change', steps, explicitLeave: false })
-    host.scheduleFlush()
-    return outcome.ok ? undefined : outcome.reason
-  }
-
-  #transfer(node: NodeName | undefined): string | undefined {
-    const { host, directory } = this.#replica
-    const peer = node === undefined ? this.#bestSuccessor() : directory.newestOn(node)?.peer
-    if (peer === undefined) return 'no other voter'
-    const outcome = host.raft.transfer(peer)
-    host.scheduleFlush()
-    return outcome.ok ? undefined : outcome.reason
-  }
-
-  /** The most up-to-date voter that is reachable and replicating, as a leader transfer requires. */
-  #bestSuccessor(): PeerId | undefined {
-    const { followers, configuration } = this.#replica.host.raft.status()
-    return followers
-      .filter(({ active, down, state }) => active && !down && state === 'replicate')
-      .filter(({ peer }) => configuration.voters.includes(peer))
-      .toSorted((a, b) => b.match - a.match)
-      .at(0)?.peer
   }
 
   // Fencing

@@ -10,10 +10,12 @@ import {
   list,
   oneOf,
   optional,
+  type Schema,
   struct,
   text,
   union,
 } from '../../../base/schema.ts'
+import type { GroupStep, GroupView } from '../../../core/membership/group-plan.ts'
 import {
   actorRef,
   declareActor,
@@ -111,8 +113,37 @@ export const RECOVERING_STATUS: GroupStatus = {
   learners: [],
 }
 
-const changeStep = struct({ step: oneOf('promote', 'demote', 'remove'), node })
-export type GroupChangeStep = Infer<typeof changeStep>
+const announcement = { peer, node, incarnation }
+const announcements = list(struct(announcement), MAX_MEMBERS)
+
+const groupView: Schema<GroupView> = struct({
+  leader: peer,
+  configurationIndex: count,
+  isChanging: bool,
+  commit: count,
+  peers: list(
+    struct({
+      ...announcement,
+      role: oneOf('voter', 'learner', 'none'),
+      replication: oneOf('unreachable', 'snapshot', 'behind', 'current'),
+      match: count,
+    }),
+    MAX_MEMBERS,
+  ),
+})
+
+const groupStep: Schema<GroupStep> = union('type', {
+  announce: struct(announcement),
+  'add-learner': struct({ peer }),
+  promote: struct({ peer }),
+  demote: struct({ peer }),
+  swap: struct({ peer, successor: peer }),
+  remove: struct({ peer }),
+  transfer: struct({ peer }),
+})
+
+/** Why Raft refused the request, if it did. */
+const raftOutcome = struct({ rejection: optional(text(200)) })
 
 const cursor = text(64)
 
@@ -204,17 +235,22 @@ export const memberProtocol = {
       lane: 'system',
     },
   ),
-  /** Adds a node as a learner with a new peer id. The node retries until it gets the id. */
-  join: request({ node, incarnation }, { reply: peer, error: rejectionReason }),
-  /** Applies all steps as one change. The reply is why Raft refused it, if it did. */
-  'change-members': request(
-    { steps: list(changeStep, MAX_NODES) },
-    { reply: struct({ rejection: optional(text(200)) }), error: rejectionReason },
+  /** From a joining node: its peer id and all announced peers, once it has been announced. */
+  'find-peer': request(
+    { node, incarnation },
+    { reply: optional(struct({ self: peer, members: announcements })), error: rejectionReason },
   ),
-  /** Starts a transfer to `node`, or else to the most up-to-date voter. Replies like a change. */
+  /** The leader's view of the group, after a ReadIndex. A follower forwards the request once. */
+  'get-view': request({}, { reply: groupView, error: rejectionReason }),
+  /** To the leader: takes a step, unless the configuration has changed since it was planned. */
+  reconfigure: request(
+    { step: groupStep, configurationIndex: count },
+    { reply: raftOutcome, error: rejectionReason },
+  ),
+  /** Starts a transfer to `node`, or else to the most up-to-date voter. */
   'transfer-leader': request(
     { node: optional(node) },
-    { reply: struct({ rejection: optional(text(200)) }), error: rejectionReason },
+    { reply: raftOutcome, error: rejectionReason },
   ),
   /** The first slice of the events from `from` to the end of revision `to`. */
   history: request(
@@ -243,15 +279,13 @@ export const groupProtocol = {
   ...memberProtocol,
   ...livenessProtocol,
   /** A snapshot's header lists the members, because the entries that announced them are gone. */
-  ...snapshotProtocol(list(struct({ peer, node, incarnation }), MAX_MEMBERS)),
+  ...snapshotProtocol(announcements),
   raft: raftEnvelope({ incarnation }),
   status: request({}, { reply: groupStatus, lane: 'system' }),
   /**
    * From an initial member with an empty disk: has this member ever received a message from `peer`?
    */
   'knows-peer': request({ peer }, { reply: bool }),
-  /** A `join` that a follower passes on to the leader. */
-  'forward-join': message({ node, incarnation }),
   /** The sender knows `peer` by another data directory. Only `incarnation` acts on this. */
   'incarnation-rejected': message({ peer, incarnation }),
   /** Sends `leadership` to an actor of this shard, now and on every change. */

@@ -2,6 +2,7 @@
 
 import type { GroupId, PeerId } from '../../../base/ids.ts'
 import type { KvMachine } from '../../../core/chainfire/kv/machine.ts'
+import { isMember } from '../../../core/raft/configuration.ts'
 import { RAFT_DEFAULTS, type RaftMessage } from '../../../core/raft/types.ts'
 import { type ActorRef, type Context, type MessageOf, shardOfKey } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
@@ -86,8 +87,10 @@ export class Replica implements Peers<SnapshotHeader> {
     })
   }
 
+  /** The peers in the current configuration. The directory also has those that were removed. */
   members(): readonly MemberAnnouncement[] {
-    return this.directory.members()
+    const { configuration } = this.host.raft.core
+    return this.directory.members().filter(({ peer }) => isMember(configuration, peer))
   }
 
   refOf(peer: PeerId): ActorRef<GroupProtocol> | undefined {

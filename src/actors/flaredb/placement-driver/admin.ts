@@ -8,6 +8,7 @@ import { allocateSplitIds } from '../../../core/flaredb/placement/id-allocator.t
 import { beginMerge, mergeObstacle } from '../../../core/flaredb/placement/merge.ts'
 import { beginMove, type MovePlan } from '../../../core/flaredb/placement/move.ts'
 import type { RegionInfo } from '../../../core/flaredb/placement/region-index.ts'
+import { removeStore } from '../../../core/flaredb/placement/remove-store.ts'
 import { explain } from '../../../core/flaredb/placement/rules.ts'
 import type { RegionAction, RegionView, StoreView } from '../../../core/flaredb/placement/types.ts'
 import type { OperatorStep, RegionId, RegionPeer } from '../../../core/flaredb/region/types.ts'
@@ -27,7 +28,7 @@ const MANUAL_RULE = 'operator'
 
 type AdminRequests = Pick<
   DriverRequests,
-  'list-regions' | 'explain-region' | 'add-operator' | 'list-stores' | 'set-store-state'
+  'list-regions' | 'explain-region' | 'add-operator' | 'list-stores' | 'set-store-state' | 'remove-store'
 >
 type Action<A extends RegionAction['action']> = Extract<RegionAction, { readonly action: A }>
 type MoveAction = Action<'move' | 'add' | 'remove'>
@@ -82,6 +83,8 @@ export class Admin {
         this.#state.reply(caller, undefined)
       }
     },
+    'remove-store': ({ name, incarnation }, caller) =>
+      this.#state.reply(caller, removeStore(this.#state.view(), name, incarnation)),
   }
 
   /** @param scheduleUrgentStep Requests that operators be advanced ahead of schedule. */

@@ -137,6 +137,11 @@ export const driverRequests = {
     struct({ stores: list(storeView, MAX_STORES), driver: node, driverEpoch: count }),
   ),
   'set-store-state': driverRequest({ name: node, state: storeState }, nothing),
+  /**
+   * From the membership actor, until the store is `gone`: drains the store of a leaving node, even if
+   * regions are left with fewer replicas. The reply is the number of replicas that it still has.
+   */
+  'remove-store': driverRequest({ name: node, incarnation: name }, count),
 }
 export type DriverRequests = typeof driverRequests
 

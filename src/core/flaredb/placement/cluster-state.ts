@@ -31,6 +31,8 @@ const NO_SAFE_POINT: SafePointRecord = { safePoint: NO_TS, services: [] }
 
 export class ClusterState {
   readonly regions = new RegionIndex()
+  /** Draining stores whose nodes are leaving the cluster. The membership actor tells each new leader. */
+  readonly leaving = new Set<NodeName>()
   readonly #stores = new Map<NodeName, StoreRecord>()
   readonly #heartbeats = new Map<NodeName, LastHeartbeat>()
   readonly #namespaces = new Map<string, NamespaceRecord>()

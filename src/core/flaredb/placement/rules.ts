@@ -74,6 +74,9 @@ const replaceLost: Rule = {
     if (emptied !== undefined && emptied.incarnation !== lost.incarnation && voters.length > 1) {
       return { type: 'move', to: undefined, remove: lost.peer, reason: cause }
     }
+    if (emptied?.state === 'gone' && canShrink(region, lost, view)) {
+      return { type: 'move', to: undefined, remove: lost.peer, reason: cause }
+    }
     return noOperator(`${cause}, but no other store can accept a replica`)
   },
 }
@@ -82,9 +85,10 @@ const drain: Rule = {
   name: 'drain',
   check(region, view) {
     const { descriptor } = region
-    const leaving = votersOf(region).find(
+    const draining = votersOf(region).filter(
       (peer) => storeOf(view.cluster, peer)?.state === 'draining',
     )
+    const leaving = draining.find((peer) => !view.isLive(peer)) ?? draining[0]
     if (leaving === undefined) return noOperator('no replica is on a draining store')
     const reason = `store ${leaving.store} is draining`
     const to = bestStore(
@@ -92,9 +96,29 @@ const drain: Rule = {
       view.candidates(descriptor),
       voterStores(view, descriptor, leaving.peer),
     )
-    if (to === undefined) return noOperator(`${reason}, but no other store can accept a replica`)
-    return { type: 'move', to, remove: leaving.peer, reason }
+    if (to !== undefined) return { type: 'move', to, remove: leaving.peer, reason }
+    const dropped = draining.find(
+      (peer) => view.cluster.leaving.has(peer.store) && canShrink(region, peer, view),
+    )
+    if (dropped === undefined) return noOperator(`${reason}, but no other store can accept a replica`)
+    const cause = `store ${dropped.store} is leaving, and all other stores have a replica`
+    return { type: 'move', to: undefined, remove: dropped.peer, reason: cause }
   },
+}
+
+/**
+ * Whether a replica may be removed without a successor: the cluster has become too small for it,
+ * and the others keep a quorum. A store that is only silent or full may still take it later.
+ */
+function canShrink(region: RegionInfo, removed: RegionPeer, view: ClusterView): boolean {
+  const hasSpareStore = [...view.cluster.stores.values()].some(
+    ({ name, state }) =>
+      state === 'up' &&
+      view.liveness(name) !== 'dead' &&
+      !region.descriptor.peers.some(({ store }) => store === name),
+  )
+  const others = votersOf(region).filter(({ peer }) => peer !== removed.peer)
+  return !hasSpareStore && others.filter((peer) => view.isLive(peer)).length * 2 > others.length
 }
 
 const enoughReplicas: Rule = {

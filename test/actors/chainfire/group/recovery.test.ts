@@ -3,10 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import {
-  type GroupChangeStep,
-  groupActor,
-} from '../../../../src/actors/chainfire/group/protocol.ts'
+import { groupActor } from '../../../../src/actors/chainfire/group/protocol.ts'
 import { currentStateKeys, spareStaging } from '../../../../src/actors/chainfire/state-keys.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../../src/base/ports.ts'
@@ -126,22 +123,10 @@ test('a follower recovers from a crash at any batch of a snapshot installation',
   assert.ok(batches > 8, `${batches} batches`)
 })
 
-test('voters change through a joint configuration, and leadership can be transferred', async () => {
+test('leadership can be transferred', async () => {
   const cluster = new InlineCluster({ nodes: 3 })
   const leader = await cluster.leader()
-  const [a, b] = cluster.names.filter((name) => name !== leader) as [NodeName, NodeName]
   const group = groupActor.ref(leader, CHAINFIRE)
-  const change = async (...steps: GroupChangeStep[]) => {
-    const result = await cluster.ask(leader, group, { kind: 'change-members', steps })
-    assert.deepEqual(result, { ok: true, value: { rejection: undefined } })
-    await cluster.world.advance(1000)
-  }
-  await change({ step: 'demote', node: a })
-  assert.deepEqual((await cluster.status(leader)).learners, [a])
-  await change({ step: 'promote', node: a }, { step: 'demote', node: b })
-  assert.deepEqual((await cluster.status(leader)).learners, [b])
-  assert.ok(cluster.marks.has('raft.joint-entered') && cluster.marks.has('raft.joint-left'))
-  await change({ step: 'promote', node: b })
   await cluster.ask(leader, group, { kind: 'transfer-leader', node: undefined })
   await cluster.world.advance(1000)
   assert.notEqual(await cluster.leader(), leader)

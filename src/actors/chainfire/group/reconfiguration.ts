@@ -1,0 +1,116 @@
+/**
+ * The leader's side of membership changes. It reports its view of the group, and takes the steps
+ * that the membership actor plans from it. It keeps no state between them.
+ */
+
+import type { NodeName, PeerId } from '../../../base/ids.ts'
+import type { GroupStep, GroupView, PeerView } from '../../../core/membership/group-plan.ts'
+import { isJoint, isMember, isVoter } from '../../../core/raft/configuration.ts'
+import type { RaftMachine } from '../../../core/raft/machine.ts'
+import type { FollowerStatus, MembershipStep } from '../../../core/raft/types.ts'
+import { announcementData } from '../command.ts'
+import { type GroupHandlers, groupActor } from './protocol.ts'
+import type { Replica } from './replica.ts'
+
+const VIEW_TIMEOUT_MS = 2000
+
+export const reconfigurationHandlers = (
+  replica: Replica,
+): GroupHandlers<'get-view' | 'reconfigure' | 'transfer-leader'> => ({
+  'get-view': (request, caller) => {
+    const { context, host } = replica
+    const leader = replica.remoteLeader()
+    const refuse = (): void => caller.rejectNow('no-leader')
+    if (host.isLeader) {
+      host.readIndex({
+        deadlineMs: context.nowMs + VIEW_TIMEOUT_MS,
+        canRetry: () => false,
+        onReady: () => (host.raft.core.leadership ? caller.reply(viewOf(replica)) : refuse()),
+        onFailure: refuse,
+      })
+    } else if (leader !== undefined && caller.address.kind !== groupActor.kind) {
+      context.ask(leader, request, { timeoutMs: VIEW_TIMEOUT_MS }, (result) =>
+        result.ok ? caller.reply(result.value) : refuse(),
+      )
+    } else refuse()
+  },
+  reconfigure: ({ step, configurationIndex }, caller) => {
+    const { raft } = replica.host
+    // A delayed step could undo a later one.
+    if (raft.core.configurations.current.index !== configurationIndex) {
+      caller.reply({ rejection: 'configuration-changed' })
+      return
+    }
+    const outcome = takeStep(raft, step)
+    replica.host.scheduleFlush()
+    caller.reply({ rejection: outcome.ok ? undefined : outcome.reason })
+  },
+  'transfer-leader': ({ node }, caller) => caller.reply({ rejection: transfer(replica, node) }),
+})
+
+function viewOf({ host, directory, self }: Replica): GroupView {
+  const { configuration, followers, commit } = host.raft.status()
+  const configurationIndex = host.raft.core.configurations.current.index
+  const roleOf = (peer: PeerId): PeerView['role'] => {
+    if (isVoter(configuration, peer)) return 'voter'
+    return isMember(configuration, peer) ? 'learner' : 'none'
+  }
+  const peers = directory.members().map((member): PeerView => {
+    const role = roleOf(member.peer)
+    if (member.peer === self) return { ...member, role, replication: 'current', match: commit }
+    const follower = followers.find(({ peer }) => peer === member.peer)
+    const replication = replicationOf(host.raft, follower)
+    return { ...member, role, replication, match: follower?.match ?? 0 }
+  })
+  const isChanging = configurationIndex > commit || isJoint(configuration)
+  return { leader: self, configurationIndex, isChanging, commit, peers }
+}
+
+function replicationOf(
+  raft: RaftMachine,
+  follower: FollowerStatus | undefined,
+): PeerView['replication'] {
+  if (follower === undefined || follower.down || follower.state === 'probe') return 'unreachable'
+  if (follower.state === 'snapshot') return 'snapshot'
+  return raft.core.isFarBehind(follower.match) ? 'behind' : 'current'
+}
+
+function takeStep(raft: RaftMachine, step: GroupStep) {
+  const { peer } = step
+  const change = (...steps: MembershipStep[]) =>
+    raft.change({ type: 'change', steps, explicitLeave: false })
+  switch (step.type) {
+    case 'announce':
+      return raft.propose(announcementData(step))
+    case 'add-learner':
+    case 'demote':
+      return change({ type: 'add-learner', peer })
+    case 'promote':
+      return change({ type: 'add-voter', peer })
+    case 'swap':
+      return change({ type: 'add-learner', peer }, { type: 'add-voter', peer: step.successor })
+    case 'remove':
+      return change({ type: 'remove', peer })
+    case 'transfer':
+      return raft.transfer(peer)
+  }
+}
+
+/** Returns the reason if the transfer is refused. */
+function transfer({ host, directory }: Replica, node: NodeName | undefined): string | undefined {
+  const peer = node === undefined ? bestSuccessor(host.raft) : directory.newestOn(node)?.peer
+  if (peer === undefined) return 'no other voter'
+  const outcome = host.raft.transfer(peer)
+  host.scheduleFlush()
+  return outcome.ok ? undefined : outcome.reason
+}
+
+/** The most up-to-date voter that is reachable and replicating, as a leader transfer requires. */
+function bestSuccessor(raft: RaftMachine): PeerId | undefined {
+  const { followers, configuration } = raft.status()
+  return followers
+    .filter(({ active, down, state }) => active && !down && state === 'replicate')
+    .filter(({ peer }) => configuration.voters.includes(peer))
+    .toSorted((a, b) => b.match - a.match)
+    .at(0)?.peer
+}

@@ -1,0 +1,102 @@
+/**
+ * Spreads the cached roster to the other members. Every node does so, with or without a leader,
+ * because a node that missed a join admits no link from the new member. Once all members are known
+ * to have the roster, it sends nothing.
+ */
+
+import type { NodeName } from '../../base/ids.ts'
+import { type Member, nodesOf, type Roster } from '../../core/membership/roster.ts'
+import type { Context, Timer } from '../../runtime/index.ts'
+import { SYSTEM } from '../chainfire/system/group.ts'
+import type { NodeActorDeps } from '../options.ts'
+import { membershipActor } from './protocol.ts'
+
+const INTERVAL_MS = 1000
+const TIMEOUT_MS = 1500
+
+export class Distributor {
+  readonly #context: Context
+  readonly #nodeDeps: NodeActorDeps
+  readonly #timer: Timer
+  /** The version that each member last reported, by its key. */
+  readonly #versions = new Map<string, number>()
+
+  constructor(context: Context, nodeDeps: NodeActorDeps) {
+    this.#context = context
+    this.#nodeDeps = nodeDeps
+    this.#timer = context.createTimer(() => this.#tick())
+    this.#scheduleTick()
+  }
+
+  /** Caches a committed roster if it is newer. */
+  save(roster: Roster): void {
+    if (this.#isNewer(roster)) this.#nodeDeps.saveRoster(roster)
+  }
+
+  /** Also sends a newer roster at once: to its members, and to the nodes that it removes. */
+  publish(roster: Roster): void {
+    const cached = this.#nodeDeps.roster()
+    if (cached === undefined || !this.#isNewer(roster)) return
+    for (const node of new Set([...nodesOf(cached), ...nodesOf(roster)])) {
+      if (node !== this.#context.self.node) this.#send(node, roster)
+    }
+    this.#nodeDeps.saveRoster(roster)
+  }
+
+  /** Yields the members that reply now, and this node. It may call back at once. */
+  probe(roster: Roster, onUp: (up: ReadonlySet<NodeName>) => void): void {
+    const up = new Set([this.#context.self.node])
+    const members = this.#others(roster)
+    let waiting = members.length
+    if (waiting === 0) onUp(up)
+    for (const member of members) {
+      this.#update(member, roster, (isUp) => {
+        if (isUp) up.add(member.name)
+        if (--waiting === 0) onUp(up)
+      })
+    }
+  }
+
+  #isNewer({ clusterId, version }: Roster): boolean {
+    const cached = this.#nodeDeps.roster()
+    return cached?.clusterId === clusterId && cached.version < version
+  }
+
+  #others({ members }: Roster): Member[] {
+    return members.filter(({ name, state }) => state !== 'added' && name !== this.#context.self.node)
+  }
+
+  /** Aligned with the clock, so that it shares a turn with other periodic work. */
+  #scheduleTick(): void {
+    this.#timer.start(INTERVAL_MS - (this.#context.nowMs % INTERVAL_MS))
+  }
+
+  #tick(): void {
+    this.#scheduleTick()
+    const roster = this.#nodeDeps.roster()
+    if (roster === undefined) return
+    const members = this.#others(roster)
+    const keys = new Set(members.map(({ key }) => key))
+    for (const key of this.#versions.keys()) if (!keys.has(key)) this.#versions.delete(key)
+    for (const member of members) {
+      // Every member has at least version 0.
+      if ((this.#versions.get(member.key) ?? 0) < roster.version) this.#update(member, roster)
+    }
+  }
+
+  /** Asks for the member's version, and sends the roster if that is lower. */
+  #update({ name, key }: Member, roster: Roster, onResult?: (isUp: boolean) => void): void {
+    const to = membershipActor.ref(name, SYSTEM)
+    this.#context.ask(to, { kind: 'get-version' }, { timeoutMs: TIMEOUT_MS }, (result) => {
+      if (result.ok && result.value !== undefined) {
+        this.#versions.set(key, result.value)
+        if (result.value < roster.version) this.#send(name, roster)
+      }
+      onResult?.(result.ok)
+    })
+  }
+
+  #send(node: NodeName, roster: Roster): void {
+    this.#context.send(membershipActor.ref(node, SYSTEM), { kind: 'save-roster', roster })
+  }
+}

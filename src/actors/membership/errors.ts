@@ -1,0 +1,18 @@
+/** The failures of a membership request that are not refusals of the change. */
+
+import type { MembershipError } from './protocol.ts'
+
+export const NO_LEADER: MembershipError = {
+  code: 'no-leader',
+  message: 'no leader can be reached; make sure that a majority of the voters runs, and try again',
+}
+
+export const BUSY: MembershipError = {
+  code: 'no-leader',
+  message: 'too many membership requests are waiting; try again',
+}
+
+export const UNDETERMINED: MembershipError = {
+  code: 'timeout',
+  message: 'the change may or may not have been made; check with plasma member list',
+}

@@ -1,0 +1,281 @@
+/**
+ * The membership actor on the leader of the system group. It works in rounds, one at a time: observe
+ * the groups and stores, read the roster, and then either commit the changes that are waiting or
+ * take the planned steps. Rounds stop when the cluster matches the roster.
+ */
+
+import type { GroupId, NodeName } from '../../base/ids.ts'
+import type { ClusterHealth } from '../../core/membership/availability.ts'
+import { applyChange, type Change } from '../../core/membership/changes.ts'
+import type { GroupStep, GroupView } from '../../core/membership/group-plan.ts'
+import { type Observation, type Progress, plan } from '../../core/membership/plan.ts'
+import { type Member, memberIdOf, memberWithId, type Roster } from '../../core/membership/roster.ts'
+import {
+  type Caller,
+  type Context,
+  type Handlers,
+  ScopedContext,
+  type SenderOf,
+  type Timer,
+} from '../../runtime/index.ts'
+import { groupActor } from '../chainfire/group/protocol.ts'
+import { SYSTEM } from '../chainfire/system/group.ts'
+import {
+  hasModRevision,
+  putOf,
+  rangeOf,
+  type SystemClient,
+  systemClient,
+  type WriteOutcome,
+} from '../chainfire/system/requests.ts'
+import { driverActor } from '../flaredb/placement-driver/protocol.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
+import type { Distributor } from './distributor.ts'
+import { BUSY, NO_LEADER, UNDETERMINED } from './errors.ts'
+import { ASK_OPTIONS, observe } from './observe.ts'
+import type { MembershipError, MembershipRequests } from './protocol.ts'
+import { ROSTER_KEY, rosterRecord } from './rows.ts'
+
+/** The pause between rounds. It doubles while they find nothing to do but wait. */
+const MIN_PAUSE_MS = 20
+const MAX_PAUSE_MS = 500
+const MAX_CALLERS = 256
+
+type AnyCaller = Caller<never, MembershipError>
+
+interface ChangeRequest {
+  readonly change: Change
+  readonly caller: SenderOf<MembershipRequests, 'change'>
+}
+
+interface StoredRoster {
+  readonly roster: Roster
+  /** Of the record, or 0 if there is none. */
+  readonly revision: number
+  /** False if `roster` is the cached one, because the record is missing or another cluster's. */
+  readonly isStored: boolean
+}
+
+export class Leader {
+  readonly term: number
+  readonly #context: ScopedContext
+  readonly #options: NodeActorOptions
+  readonly #nodeDeps: NodeActorDeps
+  readonly #distributor: Distributor
+  readonly #system: SystemClient
+  readonly #timer: Timer
+  readonly #queued: ChangeRequest[] = []
+  /** All callers that have no reply yet, with the error that they get on a step-down. */
+  readonly #callers = new Map<AnyCaller, MembershipError>()
+  #isInRound = false
+  #isStopped = false
+  #pauseMs = MIN_PAUSE_MS
+  #progress: readonly Progress[] = []
+  /** The replicas left on each draining store, by member ID. */
+  #replicas = new Map<string, number>()
+
+  readonly handlers: Handlers<MembershipRequests> = {
+    'get-roster': (_, caller) => this.#serveRead(caller, (roster) => caller.reply(roster)),
+    'get-progress': (_, caller) =>
+      this.#serveRead(caller, (roster) =>
+        caller.reply({ roster, progress: roster.members.flatMap((m) => this.#progressOf(m)) }),
+      ),
+    change: ({ change }, caller) => {
+      if (!this.#admit(caller)) return
+      this.#queued.push({ change, caller })
+      if (!this.#isInRound) this.#timer.start(0)
+    },
+  }
+
+  constructor(
+    context: Context,
+    term: number,
+    options: NodeActorOptions,
+    nodeDeps: NodeActorDeps,
+    distributor: Distributor,
+  ) {
+    this.term = term
+    this.#context = new ScopedContext(context)
+    this.#options = options
+    this.#nodeDeps = nodeDeps
+    this.#distributor = distributor
+    this.#system = systemClient(this.#context, options.limits.requestTimeoutMs)
+    this.#timer = this.#context.createTimer(() => this.#startRound())
+    this.#timer.start(0)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#context.close()
+    this.#timer.cancel()
+    for (const [caller, error] of this.#callers) caller.reject(error)
+  }
+
+  // Callers
+
+  #admit(caller: AnyCaller): boolean {
+    const hasRoom = this.#callers.size < MAX_CALLERS
+    if (hasRoom) this.#callers.set(caller, NO_LEADER)
+    else caller.reject(BUSY)
+    return hasRoom
+  }
+
+  #reject(caller: AnyCaller, error: MembershipError): void {
+    this.#callers.delete(caller)
+    caller.reject(error)
+  }
+
+  #serveRead(caller: AnyCaller, reply: (roster: Roster) => void): void {
+    if (!this.#admit(caller)) return
+    this.#read((stored) => {
+      this.#callers.delete(caller)
+      if (stored === undefined) caller.reject(NO_LEADER)
+      else reply(stored.roster)
+    })
+  }
+
+  /** A member whose state changed after the last round is in its first phase. */
+  #progressOf({ id, state }: Member): Progress[] {
+    if (state !== 'joining' && state !== 'leaving') return []
+    const first = state === 'joining' ? 'connecting' : 'demoting'
+    const progress = this.#progress.find((known) => known.id === id)
+    if (progress === undefined) return [{ id, phase: first, done: 0, total: 0 }]
+    return [{ ...progress, total: this.#replicas.get(id) ?? progress.total }]
+  }
+
+  // The record
+
+  /** A linearizable read. Yields undefined if it failed, or the node has no cluster yet. */
+  #read(onRead: (stored: StoredRoster | undefined) => void): void {
+    this.#system.read([rangeOf(ROSTER_KEY)], (rows) => {
+      const cached = this.#nodeDeps.roster()
+      if (rows === undefined || cached === undefined) return onRead(undefined)
+      const row = rows[0]?.[0]
+      const roster = row && rosterRecord.decode(row.value)
+      const isStored = roster?.clusterId === cached.clusterId
+      onRead({ roster: isStored ? roster : cached, revision: row?.modRevision ?? 0, isStored })
+    })
+  }
+
+  /** Replaces the record by compare-and-swap. Calls back at once if there is nothing to write. */
+  #commit(stored: StoredRoster, roster: Roster, onOutcome: (outcome: WriteOutcome) => void): void {
+    if (stored.isStored && roster === stored.roster) {
+      onOutcome('written')
+      return
+    }
+    const unchanged = hasModRevision(ROSTER_KEY, stored.revision)
+    this.#system.write([unchanged], [putOf(ROSTER_KEY, rosterRecord.encode(roster))], (outcome) => {
+      if (outcome === 'written') {
+        this.#pauseMs = MIN_PAUSE_MS
+        this.#report(stored.roster, roster)
+        this.#distributor.publish(roster)
+      }
+      onOutcome(outcome)
+    })
+  }
+
+  #report(before: Roster, after: Roster): void {
+    const context = this.#context
+    for (const { id, name, role, state } of after.members) {
+      if (memberWithId(before, id)?.state === state) continue
+      context.log.info({ id, member: name, role, state }, 'member changed its state')
+      if (state === 'active') context.mark('membership.joined')
+      this.#progress = this.#progress.filter((progress) => progress.id !== id)
+    }
+    for (const { id, name } of before.members) {
+      if (memberWithId(after, id) !== undefined) continue
+      context.log.info({ id, member: name }, 'member removed')
+      context.mark('membership.removed')
+    }
+  }
+
+  // Rounds
+
+  #startRound(): void {
+    this.#isInRound = true
+    this.#runRound(this.#queued.splice(0))
+  }
+
+  #runRound(requests: readonly ChangeRequest[]): void {
+    observe(this.#context, this.#options, (observed) =>
+      this.#read((stored) => {
+        if (stored === undefined) {
+          for (const { caller } of requests) this.#reject(caller, NO_LEADER)
+          this.#endRound(false)
+          return
+        }
+        // The last leader may have failed before it sent the roster to anyone.
+        this.#distributor.publish(stored.roster)
+        if (requests.length === 0) this.#reconcile(stored, observed)
+        else this.#probe(stored, (up) => this.#change(stored, requests, { ...observed, up }))
+      }),
+    )
+  }
+
+  #probe({ roster }: StoredRoster, onUp: (up: ReadonlySet<NodeName>) => void): void {
+    this.#distributor.probe(roster, (up) => this.#isStopped || onUp(up))
+  }
+
+  #endRound(isSettled: boolean): void {
+    this.#isInRound = false
+    if (this.#queued.length > 0) this.#timer.start(0)
+    else if (!isSettled) this.#timer.start(this.#pauseMs)
+    this.#pauseMs = Math.min(2 * this.#pauseMs, MAX_PAUSE_MS)
+  }
+
+  #change(stored: StoredRoster, requests: readonly ChangeRequest[], health: ClusterHealth): void {
+    const random = (): number => this.#context.random(2 ** 32)
+    let { roster } = stored
+    const outcomes = requests.map(({ change, caller }) => {
+      const outcome = applyChange(roster, change, health, memberIdOf(random(), random()))
+      if ('roster' in outcome) roster = outcome.roster
+      this.#callers.set(caller, UNDETERMINED)
+      return { caller, outcome }
+    })
+    // A refusal waits for the write too, because it may be due to an earlier change of this round.
+    this.#commit(stored, roster, (written) => {
+      for (const { caller, outcome } of outcomes) {
+        this.#callers.delete(caller)
+        if (written !== 'written') caller.reject(written === 'unknown' ? UNDETERMINED : NO_LEADER)
+        else if ('roster' in outcome) caller.reply({ ...outcome, roster })
+        else caller.reject(outcome)
+      }
+      // Without new requests, so that a stream of them cannot hold up the steps.
+      this.#runRound([])
+    })
+  }
+
+  #reconcile(stored: StoredRoster, observed: Observation): void {
+    const { roster, steps, drain, progress, isSettled } = plan(stored.roster, observed)
+    this.#progress = progress
+    this.#replicas = new Map(drain.map(({ id }) => [id, this.#replicas.get(id) ?? 0]))
+    for (const { group, step } of steps) {
+      this.#takeStep(group, observed.groups.get(group) as GroupView, step)
+    }
+    for (const member of drain) this.#drain(member)
+    if (steps.length > 0) this.#pauseMs = MIN_PAUSE_MS
+    this.#commit(stored, roster, (outcome) => this.#endRound(isSettled && outcome === 'written'))
+  }
+
+  /** The next round sees the result. */
+  #takeStep(group: GroupId, view: GroupView, step: GroupStep): void {
+    const context = this.#context
+    const nodeOf = (id: number) => view.peers.find(({ peer }) => peer === id)?.node
+    const leader = groupActor.ref(nodeOf(view.leader) as NodeName, group)
+    const { configurationIndex } = view
+    context.mark(`membership.${step.type}`)
+    context.ask(leader, { kind: 'reconfigure', step, configurationIndex }, ASK_OPTIONS, (result) => {
+      if (!result.ok || result.value.rejection !== undefined) return
+      const member = step.type === 'announce' ? step.node : nodeOf(step.peer)
+      context.log.info({ group, step: step.type, member, peer: step.peer }, 'membership step taken')
+    })
+  }
+
+  #drain({ id, name, incarnation }: Member): void {
+    const driver = driverActor.ref(this.#options.node, SYSTEM)
+    this.#context.mark('membership.drain')
+    this.#context.ask(driver, { kind: 'remove-store', name, incarnation }, ASK_OPTIONS, (result) => {
+      if (result.ok && this.#replicas.has(id)) this.#replicas.set(id, result.value)
+    })
+  }
+}

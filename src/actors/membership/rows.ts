@@ -1,0 +1,9 @@
+/** The roster's record in the system group. */
+
+import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
+import type { Roster } from '../../core/membership/roster.ts'
+import { roster } from '../../core/membership/schemas.ts'
+
+export const ROSTER_KEY = 'membership/roster'
+
+export const rosterRecord: RecordCodec<Roster> = recordCodec(roster)

@@ -1,0 +1,85 @@
+/** What a change of the roster means for availability: the reasons to refuse it, and the warnings. */
+
+import type { NodeName } from '../../base/ids.ts'
+import { type Observation, storeOf } from './plan.ts'
+import { type Member, memberWithId, type Roster, votersOf } from './roster.ts'
+
+export interface ClusterHealth extends Observation {
+  /** The members that have just replied to the leader, and the leader. */
+  readonly up: ReadonlySet<NodeName>
+}
+
+/** Messages are bounded, so they name only this many nodes. */
+const MAX_NAMES = 9
+
+const listOf = (names: readonly string[]): string =>
+  [...names.slice(0, MAX_NAMES), ...(names.length > MAX_NAMES ? ['others'] : [])].join(', ')
+
+/** Explains why the groups could not do without `member`. Voters that are still joining do not count. */
+export function quorumObstacle(
+  roster: Roster,
+  member: Member,
+  { up }: ClusterHealth,
+): string | undefined {
+  if (member.role !== 'voter') return undefined
+  const { name } = member
+  const voters = votersOf(roster).filter((voter) => voter !== name)
+  if (voters.length === 0) {
+    return `${name} is the last voter; add another voter and wait until it is active, or replace ${name}`
+  }
+  const down = voters.filter((voter) => !up.has(voter))
+  const running = voters.length - down.length
+  if (running * 2 > voters.length || member.state === 'joining') return undefined
+  return (
+    `without ${name}, only ${running} of ${voters.length} voters would be up, which is not a ` +
+    `majority; first start or remove ${listOf(down)}`
+  )
+}
+
+/** Explains why the member's FlareDB replicas could not be moved. */
+export function storeObstacle(
+  roster: Roster,
+  member: Member,
+  health: ClusterHealth,
+): string | undefined {
+  if (storeOf(health, member)?.state !== 'up') return undefined
+  const canReceive = (other: Member): boolean =>
+    other !== member && health.up.has(other.name) && storeOf(health, other)?.state === 'up'
+  if (staying(roster).some(canReceive)) return undefined
+  return (
+    `the FlareDB regions of ${member.name} would have nowhere to go, because all other stores are ` +
+    'down or draining; first start one, set one up, or add a node'
+  )
+}
+
+/** The members that will be left once all joins, replacements and removals are complete. */
+function staying({ members }: Roster): Member[] {
+  const joined = members.filter(({ state }) => state === 'joining' || state === 'active')
+  return joined.filter(({ id }) => !joined.some(({ replaces }) => replaces === id))
+}
+
+/** The warning for a change of `member`, after which the roster is `roster`. */
+export function voterWarnings(roster: Roster, member: Member): string[] {
+  if (member.role !== 'voter' || memberWithId(roster, member.replaces) !== undefined) return []
+  const reserved = member.state === 'added' ? 1 : 0
+  const voters = staying(roster).filter(({ role }) => role === 'voter').length + reserved
+  if (voters % 2 === 1) return []
+  const tolerated = voters / 2 - 1
+  const effect =
+    tolerated === 0
+      ? 'it stops if either of them fails'
+      : `it survives the failure of ${tolerated} of them, the same as with ${voters - 1}`
+  return [
+    `the cluster will have ${voters} voters and needs ${voters / 2 + 1} for a majority, so ` +
+      `${effect}; use an odd number of voters`,
+  ]
+}
+
+/** The warning for a removal, after which the roster is `roster`. */
+export function replicaWarnings(roster: Roster, { flare }: Observation): string[] {
+  const stores = staying(roster).length
+  if (flare === undefined || stores >= flare.replicas) return []
+  return [
+    `FlareDB will keep only ${stores} of ${flare.replicas} replicas of each region until more nodes join`,
+  ]
+}
