@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
