@@ -51,7 +51,10 @@ export function setUpThread(
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   return {
-    program: { actors: defineActors(tree, { disk, roster: () => undefined, saveRoster() {} }), ports: PORTS },
+    program: {
+      actors: defineActors(tree, { disk, roster: () => undefined, saveRoster() {} }),
+      ports: PORTS,
+    },
     frames: spec.compressLinks ? FRAMES : PLAIN_FRAMES,
     log,
     meter,

@@ -13,8 +13,8 @@ import { pack, unpack } from '../../src/base/msgpack.ts'
 import { MalformedMessage, type Schema } from '../../src/base/schema.ts'
 import { Codec, type Envelope, kindOf } from '../../src/runtime/codec.ts'
 import type { ActorKind } from '../../src/runtime/index.ts'
-import { type CustomSamples, samplesOf } from '../support/schema-samples.ts'
 import { UNUSED_DEPS } from '../support/node-deps.ts'
+import { type CustomSamples, samplesOf } from '../support/schema-samples.ts'
 
 const node = nodeName('n1')
 const actors = defineActors(

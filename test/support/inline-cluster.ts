@@ -17,7 +17,12 @@ import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/i
 import type { Log } from '../../src/base/ports.ts'
 import type { KvMachine } from '../../src/core/chainfire/kv/machine.ts'
 import type { Change } from '../../src/core/membership/changes.ts'
-import { initialRoster, memberNamed, type Role, type Roster } from '../../src/core/membership/roster.ts'
+import {
+  initialRoster,
+  memberNamed,
+  type Role,
+  type Roster,
+} from '../../src/core/membership/roster.ts'
 import type { RaftMachine } from '../../src/core/raft/machine.ts'
 import {
   type ActorDefinition,
@@ -146,7 +151,8 @@ export class InlineCluster {
     for (let attempt = 0; ; attempt++) {
       const to = membershipActor.ref(via, SYSTEM)
       const result = await this.ask(via, to, { kind: 'change', change }, 15_000)
-      const hasNoLeader = !result.ok && result.reason === 'rejected' && result.error.code === 'no-leader'
+      const hasNoLeader =
+        !result.ok && result.reason === 'rejected' && result.error.code === 'no-leader'
       if (!hasNoLeader || attempt === 100) return result
       await this.world.advance(100)
     }

@@ -63,7 +63,9 @@ export class Distributor {
   }
 
   #others({ members }: Roster): Member[] {
-    return members.filter(({ name, state }) => state !== 'added' && name !== this.#context.self.node)
+    return members.filter(
+      ({ name, state }) => state !== 'added' && name !== this.#context.self.node,
+    )
   }
 
   /** Aligned with the clock, so that it shares a turn with other periodic work. */

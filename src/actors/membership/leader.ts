@@ -264,18 +264,31 @@ export class Leader {
     const leader = groupActor.ref(nodeOf(view.leader) as NodeName, group)
     const { configurationIndex } = view
     context.mark(`membership.${step.type}`)
-    context.ask(leader, { kind: 'reconfigure', step, configurationIndex }, ASK_OPTIONS, (result) => {
-      if (!result.ok || result.value.rejection !== undefined) return
-      const member = step.type === 'announce' ? step.node : nodeOf(step.peer)
-      context.log.info({ group, step: step.type, member, peer: step.peer }, 'membership step taken')
-    })
+    context.ask(
+      leader,
+      { kind: 'reconfigure', step, configurationIndex },
+      ASK_OPTIONS,
+      (result) => {
+        if (!result.ok || result.value.rejection !== undefined) return
+        const member = step.type === 'announce' ? step.node : nodeOf(step.peer)
+        context.log.info(
+          { group, step: step.type, member, peer: step.peer },
+          'membership step taken',
+        )
+      },
+    )
   }
 
   #drain({ id, name, incarnation }: Member): void {
     const driver = driverActor.ref(this.#options.node, SYSTEM)
     this.#context.mark('membership.drain')
-    this.#context.ask(driver, { kind: 'remove-store', name, incarnation }, ASK_OPTIONS, (result) => {
-      if (result.ok && this.#replicas.has(id)) this.#replicas.set(id, result.value)
-    })
+    this.#context.ask(
+      driver,
+      { kind: 'remove-store', name, incarnation },
+      ASK_OPTIONS,
+      (result) => {
+        if (result.ok && this.#replicas.has(id)) this.#replicas.set(id, result.value)
+      },
+    )
   }
 }

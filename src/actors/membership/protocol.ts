@@ -3,7 +3,16 @@
  * which forwards to the leader of the system group if necessary.
  */
 
-import { count, list, oneOf, optional, type Schema, struct, text, union } from '../../base/schema.ts'
+import {
+  count,
+  list,
+  oneOf,
+  optional,
+  type Schema,
+  struct,
+  text,
+  union,
+} from '../../base/schema.ts'
 import type { Change, Refusal } from '../../core/membership/changes.ts'
 import type { Progress } from '../../core/membership/plan.ts'
 import { MAX_MEMBERS } from '../../core/membership/roster.ts'

@@ -55,7 +55,10 @@ for (const name of [N3, N4]) {
     await cluster.replace(N3, name)
     await cluster.settle(N1, N2, name)
     await cluster.verify(3)
-    assert.equal(cluster.marks.has('raft.joint-left') && cluster.marks.has('membership.swap'), name !== N3)
+    assert.equal(
+      cluster.marks.has('raft.joint-left') && cluster.marks.has('membership.swap'),
+      name !== N3,
+    )
   })
 }
 
@@ -117,7 +120,13 @@ test('a node that was down gets the roster from any member, even without a leade
   await cluster.leader(20_000, SYSTEM)
   cluster.crash(N5)
   await cluster.leader(20_000, SYSTEM)
-  const change = { type: 'add', name: nodeName(''), role: 'store', peerUrls: [], replaces: undefined } as const
+  const change = {
+    type: 'add',
+    name: nodeName(''),
+    role: 'store',
+    peerUrls: [],
+    replaces: undefined,
+  } as const
   const { roster } = replyOf(await cluster.change(N1, change))
   await cluster.world.advance(100)
   for (const name of [N1, N2, N3]) cluster.crash(name)

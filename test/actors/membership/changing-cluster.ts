@@ -100,14 +100,20 @@ export class ChangingCluster extends RegionCluster {
     }
     const listed = await this.ask(via, driverActor.ref(via, SYSTEM), { kind: 'list-stores' })
     const stores = replyOf(listed).stores.filter(({ state }) => state !== 'gone')
-    assert.deepEqual(stores.map(({ name }) => name), members.map(({ name }) => name).sort())
+    assert.deepEqual(
+      stores.map(({ name }) => name),
+      members.map(({ name }) => name).sort(),
+    )
     await this.#verifyRegion()
   }
 
   async #verifyRegion(): Promise<void> {
     const leader = this.running.find((name) => this.peer(name)?.status.serving) as NodeName
     const { peers } = this.descriptorOf(FIRST, leader)
-    assert.ok(peers.every(({ store }) => this.peer(store) !== undefined), inspect(peers))
+    assert.ok(
+      peers.every(({ store }) => this.peer(store) !== undefined),
+      inspect(peers),
+    )
     const query = { op: 'get', keys: [bytes('key')], readTs: undefined, bypassTxns: [] } as const
     const reply = replyOf(await this.tryRead(leader, query))
     assert.equal(reply.op === 'get' && reply.rows[0] && text(reply.rows[0].value), 'kept')

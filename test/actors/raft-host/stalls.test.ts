@@ -6,7 +6,7 @@ import { inspect } from 'node:util'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
-import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
+import { InlineCluster } from '../../support/inline-cluster.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
 import { put, range } from '../../support/requests.ts'
 

@@ -17,7 +17,11 @@ const add = (name: string, replaces?: string, role: Role = 'voter'): Change => (
   peerUrls: [],
   replaces,
 })
-const identity = (name: string, key = 'new key') => ({ name: nodeName(name), key, incarnation: 'i' })
+const identity = (name: string, key = 'new key') => ({
+  name: nodeName(name),
+  key,
+  incarnation: 'i',
+})
 const join = (name: string, id?: string, key?: string): Change => ({
   type: 'join',
   id,
@@ -66,7 +70,9 @@ test('names, keys and peer URLs are unique', () => {
 })
 
 test('the number of voters and learners is limited', () => {
-  const full = rosterOf(Object.fromEntries(Array.from({ length: MAX_REPLICAS }, (_, i) => [`n${i}`, {}])))
+  const full = rosterOf(
+    Object.fromEntries(Array.from({ length: MAX_REPLICAS }, (_, i) => [`n${i}`, {}])),
+  )
   assert.match(refusal(full, join('d')), /^too-many-members/)
   accepted(full, add('d', undefined, 'store'))
 })
@@ -127,7 +133,10 @@ test('a replacement takes the name of the old member only while that is down', (
   assert.match(refusal(reserved.roster, add('d', 'c')), /already replacing c/)
   assert.match(refusal(reserved.roster, join('c', id)), /stop it first/)
   const { roster } = accepted(reserved.roster, join('c', id), down)
-  assert.deepEqual(roster.members.map((member) => member.id), ['a', 'b', id])
+  assert.deepEqual(
+    roster.members.map((member) => member.id),
+    ['a', 'b', id],
+  )
   assert.deepEqual(roster.removed, [{ id: 'c', name: 'c', key: 'key-c' }])
   assert.equal(roster.secretAdmits, false)
 })

@@ -28,7 +28,12 @@ const MANUAL_RULE = 'operator'
 
 type AdminRequests = Pick<
   DriverRequests,
-  'list-regions' | 'explain-region' | 'add-operator' | 'list-stores' | 'set-store-state' | 'remove-store'
+  | 'list-regions'
+  | 'explain-region'
+  | 'add-operator'
+  | 'list-stores'
+  | 'set-store-state'
+  | 'remove-store'
 >
 type Action<A extends RegionAction['action']> = Extract<RegionAction, { readonly action: A }>
 type MoveAction = Action<'move' | 'add' | 'remove'>

@@ -100,7 +100,8 @@ const drain: Rule = {
     const dropped = draining.find(
       (peer) => view.cluster.leaving.has(peer.store) && canShrink(region, peer, view),
     )
-    if (dropped === undefined) return noOperator(`${reason}, but no other store can accept a replica`)
+    if (dropped === undefined)
+      return noOperator(`${reason}, but no other store can accept a replica`)
     const cause = `store ${dropped.store} is leaving, and all other stores have a replica`
     return { type: 'move', to: undefined, remove: dropped.peer, reason: cause }
   },
