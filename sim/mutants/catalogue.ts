@@ -14,8 +14,8 @@ import { STORAGE_MUTANTS } from './storage.ts'
 /** Removes the check in the handshake, which would hide a bug in the Raft group's own checks. */
 const EMPTY_MEMBER_JOINS = edit(
   'core/membership/admission.ts',
-  'expected !== undefined && expected !== self.incarnation',
-  'false',
+  'else if (!listed)',
+  'else if (false)',
 )
 
 const CHAINFIRE_MUTANTS: readonly Mutant[] = [
@@ -266,7 +266,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'foreign-cluster-linked',
     breaks: 'nodes of different clusters are never linked',
-    edits: [edit('core/membership/admission.ts', 'ours.id === cluster.id', 'true')],
+    edits: [edit('core/membership/admission.ts', 'ours === theirs', 'true')],
   },
   {
     name: 'outdated-directory-linked',

@@ -3,15 +3,15 @@
 import type { Bytes } from '../base/bytes.ts'
 import { pack, unpack } from '../base/msgpack.ts'
 import { bool, list, optional, pair, struct, text } from '../base/schema.ts'
-import { MAX_PEERS } from '../core/membership/admission.ts'
 import type {
   ClusterConfig,
-  ClusterIdentity,
   NodeProcess,
   NodeProfile,
   NodeStart,
   Setting,
 } from '../core/membership/identity.ts'
+import { MAX_MEMBERS } from '../core/membership/roster.ts'
+import { memberKey, roster } from '../core/membership/schemas.ts'
 
 /** A profile, and the settings that should be equal on all nodes but may differ during a rolling change. */
 export interface Greeting {
@@ -21,21 +21,19 @@ export interface Greeting {
 
 const shortText = text(256)
 const settings = list(pair(shortText, text(4096)), 64)
-const start = { name: shortText, incarnation: shortText, start: shortText }
+const start = { name: shortText, key: memberKey, start: shortText }
 
 const greeting = struct<Greeting>({
   profile: struct<NodeProfile>({
     ...start,
     address: shortText,
     config: struct<ClusterConfig>({ members: list(shortText, 64), settings }),
-    cluster: optional(
-      struct<ClusterIdentity>({ id: shortText, incarnations: list(shortText, 64) }),
-    ),
+    roster: optional(roster),
     running: bool,
     established: bool,
     isBootstrapNode: bool,
-    linked: list(struct<NodeProcess>({ ...start, address: shortText }), MAX_PEERS),
-    lastStarts: list(struct<NodeStart>(start), MAX_PEERS),
+    linked: list(struct<NodeProcess>({ ...start, address: shortText }), MAX_MEMBERS),
+    lastStarts: list(struct<NodeStart>(start), MAX_MEMBERS),
   }),
   tuning: settings,
 })

@@ -2,15 +2,20 @@
  * A node's data directory: the node and cluster that it belongs to, and the process that is using
  * it.
  *
- * `FORMAT` holds the on-disk version, the node's identity and, once known, the cluster's. `key` is
- * the seed of the node's key pair. `lock` names the current process for error messages; LevelDB's
- * own lock provides the mutual exclusion.
+ * `FORMAT` holds the on-disk version, the node's identity and, once known, the cluster's settings and
+ * roster. `key` is the seed of the node's key pair. `lock` names the current process for error
+ * messages; LevelDB's own lock provides the mutual exclusion.
  */
 
+import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ClusterConfig, ClusterIdentity } from '../core/membership/identity.ts'
-import { createIdentity, publicKeyOf } from '../net/swarm/identity.ts'
+import type { ClusterConfig } from '../core/membership/identity.ts'
+import type { Roster } from '../core/membership/roster.ts'
+import { roster as rosterSchema } from '../core/membership/schemas.ts'
+import { createIdentity, type NodeIdentity, publicKeyOf } from '../net/swarm/identity.ts'
+import { openPeerCache } from '../net/swarm/peers-file.ts'
+import type { CachedPeer } from '../net/swarm/swarm-options.ts'
 import { NodeError } from './error.ts'
 import { processStart } from './process-table.ts'
 import { checkStoreOwner, claimStore, hasData, syncDirectory } from './start-history.ts'
@@ -20,7 +25,8 @@ import { checkStoreOwner, claimStore, hasData, syncDirectory } from './start-his
  */
 export const DISK_VERSION = 11
 
-const RESTORE_HINT = 'restore it, or start with --rejoin to resynchronize from the other nodes'
+const RESTORE_HINT =
+  'restore it, or resynchronize from the other nodes with --rejoin or plasma member replace'
 
 /** The content of `FORMAT`. */
 export interface Identity {
@@ -30,17 +36,21 @@ export interface Identity {
   readonly publicKey: string
   /** 128 random bits in hex, generated with the directory. */
   readonly incarnation: string
-  /**
-   * Created by `--rejoin`, so the node joins its groups as a new member. Cleared by a change of
-   * settings.
-   */
+  /** Created by `--rejoin`, so the node joins its groups as a new member. */
   readonly rejoined: boolean
   /** Absent until the node has bootstrapped or joined a cluster. */
   readonly cluster?: StoredCluster
 }
 
-export interface StoredCluster extends ClusterIdentity, ClusterConfig {
+export interface StoredCluster extends ClusterConfig {
   readonly name: string
+  /** The newest committed roster that the node knows. It has the cluster ID. */
+  readonly roster: Roster
+}
+
+/** The checksum keeps a damaged or edited roster from spreading to other nodes. */
+interface Format extends Identity {
+  readonly rosterChecksum?: string
 }
 
 export interface DataDirectory {
@@ -93,10 +103,56 @@ export function replaceDataDirectory(directory: DataDirectory): void {
   })
 }
 
+export interface JoinedDirectoryOptions {
+  readonly path: string
+  readonly node: string
+  /** The key and the incarnation that the roster lists for the node. */
+  readonly identity: NodeIdentity
+  readonly cluster: StoredCluster
+  /** The addresses of members, which the node dials at its first start. */
+  readonly peers: readonly CachedPeer[]
+}
+
+/** Throws `NodeError` if the directory belongs to a cluster or holds data. It need not exist. */
+export function checkJoinable(path: string): void {
+  withDirectoryErrors(path, () => {
+    const cluster = existsSync(join(path, 'FORMAT')) ? readIdentity(path).cluster : undefined
+    if (cluster === undefined && !hasData(path)) return
+    const problem = cluster ? `already belongs to cluster ${cluster.name}` : 'already holds data'
+    throw new NodeError(`${path} ${problem}; join with an empty data directory`)
+  })
+}
+
+/**
+ * Creates the directory of a node that has redeemed a ticket, and leaves it unlocked. Repeating the
+ * call has no effect. Throws `NodeError`.
+ */
+export function createJoinedDirectory(options: JoinedDirectoryOptions): void {
+  const { path, node, cluster, peers } = options
+  const { seed, publicKey, incarnation } = options.identity
+  withDirectoryErrors(path, () => {
+    const existing = existsSync(join(path, 'FORMAT')) ? readIdentity(path) : undefined
+    if (existing?.publicKey === publicKey && existing.cluster !== undefined) return
+    checkJoinable(path)
+    lockDirectory(path, node)
+    // A node that never had a cluster may have left it, with another key.
+    rmSync(join(path, 'FORMAT'), { force: true })
+    openPeerCache(join(path, 'peers.json')).save(peers)
+    const identity = { diskVersion: DISK_VERSION, node, publicKey, incarnation, rejoined: false }
+    writeDirectory({ path, keySeed: seed, identity: { ...identity, cluster } })
+    releaseDataDirectory(path)
+  })
+}
+
 /** Replaces `FORMAT` durably. Throws `NodeError`. */
 export function writeFormat(path: string, identity: Identity): void {
+  const { cluster } = identity
+  const format: Format = {
+    ...identity,
+    ...(cluster && { rosterChecksum: checksumOf(cluster.roster) }),
+  }
   withDirectoryErrors(path, () => {
-    writeAtomically(join(path, 'FORMAT'), `${JSON.stringify(identity, null, 2)}\n`)
+    writeAtomically(join(path, 'FORMAT'), `${JSON.stringify(format, null, 2)}\n`)
     syncDirectory(path)
   })
 }
@@ -153,16 +209,33 @@ function readDirectory({ path, clusterName, node }: DirectoryOptions): DataDirec
 
 /** Reads `FORMAT`. Throws `NodeError` if it is damaged or of another version. */
 export function readIdentity(path: string): Identity {
-  const identity = readFormat(path)
-  if (identity?.diskVersion !== DISK_VERSION || !isComplete(identity)) {
-    throw new NodeError(`${path}/FORMAT is damaged; ${RESTORE_HINT}`)
-  }
-  return identity
+  const format = readFormat(path)
+  const damaged = new NodeError(`${path}/FORMAT is damaged; ${RESTORE_HINT}`)
+  if (format?.diskVersion !== DISK_VERSION || !isComplete(format)) throw damaged
+  const { rosterChecksum, cluster, ...identity } = format
+  if (cluster === undefined) return identity
+  const roster = parseRoster(cluster.roster)
+  if (roster === undefined || checksumOf(roster) !== rosterChecksum) throw damaged
+  return { ...identity, cluster: { ...cluster, roster } }
 }
 
+/** Also restores the undefined fields, which JSON omits. */
+function parseRoster(stored: Roster): Roster | undefined {
+  try {
+    return rosterSchema.decode(rosterSchema.encode(stored))
+  } catch {
+    return undefined
+  }
+}
+
+const checksumOf = (roster: Roster): string =>
+  createHash('sha256')
+    .update(JSON.stringify(rosterSchema.encode(roster)))
+    .digest('hex')
+
 /** Parses `FORMAT` without validating it. Throws `NodeError` if it names another version. */
-function readFormat(path: string): Identity | undefined {
-  const identity = parseJson(readFileSync(join(path, 'FORMAT'), 'utf8')) as Identity | undefined
+function readFormat(path: string): Format | undefined {
+  const identity = parseJson(readFileSync(join(path, 'FORMAT'), 'utf8')) as Format | undefined
   const version = identity?.diskVersion
   if (typeof version === 'number' && version !== DISK_VERSION) {
     throw new NodeError(
@@ -178,9 +251,8 @@ function isComplete({ node, publicKey, incarnation, cluster }: Identity): boolea
     Array.isArray(value) && value.length > 0 && value.every((item) => typeof item === 'string')
   if (!isStringList([node, publicKey, incarnation])) return false
   if (cluster === undefined) return true
-  const { id, name, members, incarnations, settings } = { ...cluster }
-  const lists = [[name], members, incarnations, ...(Array.isArray(settings) ? settings : [[]])]
-  return /^[0-9a-f]{16}$/.test(id) && lists.every(isStringList)
+  const { name, members, settings } = { ...cluster }
+  return [[name], members, ...(Array.isArray(settings) ? settings : [[]])].every(isStringList)
 }
 
 function parseJson(text: string): unknown {

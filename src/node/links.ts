@@ -1,14 +1,16 @@
 /** Opens a node's links, and connects their handshake to `PeerAdmission`. */
 
+import { isIPv4 } from 'node:net'
 import { join } from 'node:path'
-import type { Bytes } from '../base/bytes.ts'
-import { nodeName } from '../base/ids.ts'
+import { type NodeName, nodeName } from '../base/ids.ts'
 import type { Log } from '../base/ports.ts'
 import { MalformedMessage } from '../base/schema.ts'
 import type { Decision } from '../core/membership/admission.ts'
-import { differingSettings, majorityOf } from '../core/membership/identity.ts'
+import { differingSettings, majorityOf, type NodeProfile } from '../core/membership/identity.ts'
+import { type Member, nodesOf, type Roster } from '../core/membership/roster.ts'
 import type { LinkEvents, PeerIdentity } from '../net/link.ts'
 import { decodeGreeting, encodeGreeting } from '../net/node-profile.ts'
+import type { Contact } from '../net/swarm/contacts.ts'
 import { openPeerCache } from '../net/swarm/peers-file.ts'
 import { openSwarmLinks, type SwarmLinks } from '../net/swarm/swarm-links.ts'
 import type { Admission, Rejection } from '../net/swarm/swarm-options.ts'
@@ -30,7 +32,7 @@ const WAITING_LOG_MS = 5000
 export class NodeLinks {
   readonly #options: LinksOptions
   readonly #joined = Promise.withResolvers<void>()
-  /** Addresses that this node called and that rejected its secret, cluster name or version. */
+  /** The nodes that this node called and that rejected its secret, cluster name or version. */
   readonly #rejectedAt = new Set<string>()
   #swarm: SwarmLinks | undefined
   #events: LinkEvents | undefined
@@ -46,8 +48,8 @@ export class NodeLinks {
     const { config, directory, admission } = membership
     const { cluster, node, links } = config
     const tuning = tuningSettings(config)
-    // Any node that knows the secret may join as a FlareDB store.
-    const isMember = (name: string) => config.flare.enabled || cluster.nodes.includes(name)
+    const isMember = (name: NodeName) =>
+      (membership.roster ? nodesOf(membership.roster) : cluster.nodes).includes(name)
     try {
       this.#swarm = await openSwarmLinks({
         cluster: cluster.name,
@@ -69,7 +71,7 @@ export class NodeLinks {
         },
         greeting: () =>
           encodeGreeting({ profile: admission.profile(SYSTEM_CLOCK.monotonicMs()), tuning }),
-        admit: ({ greeting }) => this.#admit(greeting),
+        admit: (peer) => this.#admit(peer),
         onRejected: (rejection) => this.#onRejected(rejection),
         peerCache: openPeerCache(join(directory.path, 'peers.json'), isMember, log),
         clock: SYSTEM_CLOCK,
@@ -79,6 +81,8 @@ export class NodeLinks {
     } catch (error) {
       throw new NodeError(`links: ${error instanceof Error ? error.message : error}`)
     }
+    membership.onRoster((roster) => this.#onRoster(roster))
+    if (membership.roster !== undefined) this.#onRoster(membership.roster)
     this.#logWhileWaiting()
     return this.#swarm
   }
@@ -95,22 +99,28 @@ export class NodeLinks {
     this.#swarm?.redial()
   }
 
-  #admit(greeting: Bytes): Admission {
-    const { membership, exit } = this.#options
-    const { admission } = membership
-    const before = admission.cluster
-    const decision = this.#decide(greeting)
-    if (decision.type === 'exit') return exit(decision.reason)
-    if (admission.cluster !== before) {
-      this.#joined.resolve()
-      this.#swarm?.redial()
-    }
-    return decision
+  #onRoster({ members }: Roster): void {
+    this.#joined.resolve()
+    this.#closeRevoked()
+    this.#swarm?.setMembers(members.filter(({ state }) => state !== 'added').map(contactOf))
+    // Peers that had to wait may be admitted now.
+    this.#swarm?.redial()
   }
 
-  #decide(greeting: Bytes): Decision {
+  #closeRevoked(): void {
+    for (const name of this.#options.membership.admission.revoked()) {
+      this.#swarm?.reject(nodeName(name), 'the node is no longer a member')
+    }
+  }
+
+  #admit(peer: PeerIdentity): Admission {
+    const decision = this.#decide(peer)
+    return decision.type === 'exit' ? this.#options.exit(decision.reason) : decision
+  }
+
+  #decide(peer: PeerIdentity): Decision {
     try {
-      const { profile } = decodeGreeting(greeting)
+      const profile = provenProfile(peer, decodeGreeting(peer.greeting).profile)
       return this.#options.membership.admission.admit(profile, SYSTEM_CLOCK.monotonicMs())
     } catch (error) {
       if (error instanceof MalformedMessage) return { type: 'reject', reason: error.message }
@@ -123,23 +133,31 @@ export class NodeLinks {
     const { membership, log } = this.#options
     const { profile, tuning } = decodeGreeting(peer.greeting)
     this.#everLinked = true
-    membership.admission.linkUp(profile, SYSTEM_CLOCK.monotonicMs())
+    membership.admission.linkUp(provenProfile(peer, profile), SYSTEM_CLOCK.monotonicMs())
     for (const difference of differingSettings(tuningSettings(membership.config), tuning)) {
       log.warn({ peer: peer.name, ...difference }, 'setting should be the same on all nodes')
     }
     this.#events?.up(peer)
+    // The roster may have changed during the handshake.
+    this.#closeRevoked()
   }
 
   /**
    * One rejection shows only that two nodes disagree. Rejections by a majority show that this node
    * is misconfigured.
    */
-  #onRejected({ cause, outbound, address, reason }: Rejection): void {
+  #onRejected({ cause, outbound, address, remoteKey, reason }: Rejection): void {
     const { membership, exit } = this.#options
     if (cause === 'identity' || !outbound || address === undefined) return
     if (this.#everLinked || membership.admission.isSoleMember) return
-    this.#rejectedAt.add(`${address.host}:${address.port}`)
-    if (this.#rejectedAt.size < majorityOf(membership.config.cluster.nodes)) return
+    // Anyone may answer at the address of a removed node, so then only a voter's own key counts.
+    const { roster, voters } = membership.admission
+    const voter = roster?.members.find(
+      ({ key, name }) => key === remoteKey && voters.includes(name),
+    )
+    const source = roster?.secretAdmits === false ? voter?.name : `${address.host}:${address.port}`
+    if (source !== undefined) this.#rejectedAt.add(source)
+    if (this.#rejectedAt.size < majorityOf(voters)) return
     const others = `the other nodes (${[...this.#rejectedAt].join(', ')})`
     exit(
       {
@@ -157,10 +175,26 @@ export class NodeLinks {
       ? 'waiting for a majority of the members before rejoining; the old data is unchanged'
       : 'waiting to join the cluster; a new cluster starts once all nodes of cluster.nodes are up'
     const timer = setInterval(() => {
-      if (admission.cluster !== undefined) clearInterval(timer)
+      if (admission.roster !== undefined) clearInterval(timer)
       else log.warn({ missing: admission.missing(SYSTEM_CLOCK.monotonicMs()) }, message)
     }, WAITING_LOG_MS)
     // The UDP socket keeps the process alive.
     timer.unref()
   }
+}
+
+/** The profile with the name that the link will carry, and the key that the handshake has proved. */
+const provenProfile = ({ name, publicKey }: PeerIdentity, profile: NodeProfile): NodeProfile => ({
+  ...profile,
+  name,
+  key: publicKey,
+})
+
+function contactOf({ name, key, peerUrls }: Member): Contact {
+  const addresses = peerUrls.flatMap((url) => {
+    const [, host = '', digits] = /^udp:\/\/([^:]+):(\d+)$/.exec(url) ?? []
+    const port = Number(digits)
+    return isIPv4(host) && port > 0 && port < 65_536 ? [{ host, port }] : []
+  })
+  return { name, publicKey: key, addresses }
 }

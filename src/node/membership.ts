@@ -6,25 +6,27 @@
 import { randomBytes } from 'node:crypto'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports.ts'
-import { PeerAdmission } from '../core/membership/admission.ts'
+import { PeerAdmission, rejoinObstacle } from '../core/membership/admission.ts'
 import {
   type ClusterConfig,
-  type ClusterIdentity,
   differingSettings,
-  majorityOf,
   type Setting,
   sortedMembers,
 } from '../core/membership/identity.ts'
+import type { Roster } from '../core/membership/roster.ts'
+import { removalOf } from '../core/membership/standing.ts'
+import { SYSTEM_CLOCK } from '../runtime/threads/system.ts'
 import type { NodeConfig } from './config/schema.ts'
 import {
   type DataDirectory,
   openDataDirectory,
   prepareRejoin,
   replaceDataDirectory,
+  type StoredCluster,
   withDirectoryErrors,
   writeFormat,
 } from './data-directory.ts'
-import { NodeError } from './error.ts'
+import { EXIT_MISCONFIGURED, logAndExit, NodeError } from './error.ts'
 import { readPeerStarts, readStarts, recordStart, writePeerStarts } from './start-history.ts'
 
 export interface JoinOptions {
@@ -64,6 +66,9 @@ export function tuningSettings({ raft, limits, flare, unsafe, debug }: NodeConfi
   }).map(([key, value]) => [key, String(value)])
 }
 
+/** The delay before a roster that could not be written is written again. */
+const WRITE_RETRY_MS = 5000
+
 export class NodeMembership {
   directory: DataDirectory
   /** The config, with `cluster.nodes` as the cluster was bootstrapped. */
@@ -75,41 +80,65 @@ export class NodeMembership {
   readonly #clusterConfig: ClusterConfig
   readonly #rejoin: boolean
   readonly #log: Log
+  readonly #listeners: ((roster: Roster) => void)[] = []
+  #writeRetry: NodeJS.Timeout | undefined
 
-  /** Opens the data directory. Throws `NodeError` if it contradicts the config. */
+  /** Opens the data directory. Throws `NodeError` if it contradicts the config, or the node was removed. */
   constructor(config: NodeConfig, options: JoinOptions, log: Log) {
     const { data, node, links } = config
     const configuredMembers = sortedMembers(config.cluster.nodes)
     const { rejoin } = options
-    if (rejoin) checkRejoin(configuredMembers, node)
+    const reachable = links.host !== '0.0.0.0' && links.port !== 0
+    const address = reachable ? `${links.host}:${links.port}` : ''
+    if (rejoin) checkRejoin(config, address)
     const expected = { path: data, clusterName: config.cluster.name, node }
     this.directory = rejoin ? prepareRejoin(expected) : openDataDirectory(expected)
-    const { cluster: stored, incarnation } = this.directory.identity
+    const { cluster: stored, publicKey } = this.directory.identity
+    const self = { name: node, key: publicKey, start: this.#start, address }
+    const removal = stored && removalOf(stored.roster, self)
+    if (removal !== undefined) throw new NodeError(removal)
+    if (stored === undefined && !configuredMembers.includes(node)) {
+      throw new NodeError(
+        `${data} belongs to no cluster, and ${node} is not in cluster.nodes; to add this node to a cluster, run ` +
+          'plasma invite on a member (or plasma member replace, if it has lost its data), and plasma join here',
+      )
+    }
     const members = stored?.members ?? configuredMembers
     this.config = { ...config, cluster: { ...config.cluster, nodes: [...members] } }
     this.#clusterConfig = { members, settings: clusterSettings(config) }
     this.#rejoin = rejoin
     this.#log = log
     if (stored !== undefined) this.#reconcile(stored, configuredMembers, options)
-    const reachable = links.host !== '0.0.0.0' && links.port !== 0
-    const address = reachable ? `${links.host}:${links.port}` : ''
     this.admission = new PeerAdmission({
-      self: { name: node, incarnation, start: this.#start, address },
+      self,
       isBootstrapNode: links.bootstrap.includes(address),
       config: this.#clusterConfig,
       configuredMembers,
-      cluster: stored && { id: stored.id, incarnations: stored.incarnations },
+      roster: stored?.roster,
       rejoin,
       starts: new Set([...(rejoin ? [] : readStarts(data)), this.#start]),
       lastStarts: rejoin ? [] : withDirectoryErrors(data, () => readPeerStarts(data)),
       proposedId: randomBytes(8).toString('hex'),
-      saveCluster: (cluster) => {
-        this.#save(cluster)
-        log.info({ clusterId: cluster.id, members }, 'node initialized')
-      },
+      saveRoster: (roster) => this.#onAdopted(roster),
       saveLastStarts: (starts) =>
         tryUpdateFile('PEER-STARTS', log, () => writePeerStarts(data, starts)),
     })
+  }
+
+  /** The newest committed roster that this node knows. Undefined until it has a cluster. */
+  get roster(): Roster | undefined {
+    return this.admission.roster
+  }
+
+  /** Adopts a committed roster if it is newer. Exits the process if it lacks this node. */
+  saveRoster(roster: Roster): void {
+    const reason = this.admission.update(roster, SYSTEM_CLOCK.monotonicMs())
+    if (reason !== undefined) logAndExit(this.#log, reason, EXIT_MISCONFIGURED)
+  }
+
+  /** Calls `listener` with every roster that the node adopts from now on. */
+  onRoster(listener: (roster: Roster) => void): void {
+    this.#listeners.push(listener)
   }
 
   /** Call once the store is open and the actors are running. Throws `NodeError`. */
@@ -120,12 +149,12 @@ export class NodeMembership {
   }
 
   #reconcile(
-    stored: ClusterIdentity & ClusterConfig,
+    stored: StoredCluster,
     configured: readonly string[],
     { updateSettings }: JoinOptions,
   ): void {
-    this.clusterId[0] = BigInt(`0x${stored.id}`)
-    if (stored.members.join() !== configured.join()) {
+    this.clusterId[0] = BigInt(`0x${stored.roster.clusterId}`)
+    if (configured.length > 0 && stored.members.join() !== configured.join()) {
       this.#log.warn(
         { members: stored.members, configured },
         'cluster.nodes is ignored: it is read only once, and editing it does not add or remove members',
@@ -140,29 +169,49 @@ export class NodeMembership {
           'change it back, or stop all nodes, change it on each and start them once with --update-settings',
       )
     }
-    // The change may create the system group, which needs a majority of initial members. Groups on disk ignore the flag.
-    this.directory = {
-      ...this.directory,
-      identity: { ...this.directory.identity, rejoined: false },
-    }
-    this.#save(stored)
+    this.#setCluster(stored.roster)
+    writeFormat(this.directory.path, this.directory.identity)
     this.#log.warn({ keys: changed.map(({ key }) => key) }, 'cluster settings updated')
   }
 
-  #save({ id, incarnations }: ClusterIdentity): void {
-    const cluster = { name: this.config.cluster.name, id, incarnations, ...this.#clusterConfig }
-    const identity = { ...this.directory.identity, cluster }
-    if (this.#rejoin) replaceDataDirectory({ ...this.directory, identity })
-    else writeFormat(this.directory.path, identity)
-    Atomics.store(this.clusterId, 0, BigInt(`0x${id}`))
+  #onAdopted(roster: Roster): void {
+    const isFirst = this.directory.identity.cluster === undefined
+    this.#setCluster(roster)
+    if (isFirst) this.#initialize(roster)
+    else this.#writeRoster()
+    for (const listener of this.#listeners) listener(roster)
+  }
+
+  #initialize({ clusterId }: Roster): void {
+    if (this.#rejoin) replaceDataDirectory(this.directory)
+    else writeFormat(this.directory.path, this.directory.identity)
+    Atomics.store(this.clusterId, 0, BigInt(`0x${clusterId}`))
+    this.#log.info({ clusterId, members: this.#clusterConfig.members }, 'node initialized')
+  }
+
+  /** A full disk does not stop the node: an old roster on disk is no worse than having been down. */
+  #writeRoster(): void {
+    clearTimeout(this.#writeRetry)
+    const { path, identity } = this.directory
+    if (tryUpdateFile('FORMAT', this.#log, () => writeFormat(path, identity))) return
+    this.#writeRetry = setTimeout(() => this.#writeRoster(), WRITE_RETRY_MS).unref()
+  }
+
+  #setCluster(roster: Roster): void {
+    const cluster = { name: this.config.cluster.name, ...this.#clusterConfig, roster }
+    this.directory = { ...this.directory, identity: { ...this.directory.identity, cluster } }
   }
 }
 
-/** The other members must be able to commit the change without this one. */
-function checkRejoin(members: readonly string[], node: string): void {
-  if (members.filter((name) => name !== node).length >= majorityOf(members)) return
-  throw new NodeError(
-    `--rejoin needs a majority of the members besides this node, which a cluster of ${members.length} does not have; ` +
-      'restore the data directory, or remove the data directories of all nodes to create a new, empty cluster',
-  )
+/** What the config alone rules out. The cluster may have grown, so a peer's roster decides the rest. */
+function checkRejoin({ cluster, node, links }: NodeConfig, address: string): void {
+  if (!cluster.nodes.includes(node)) {
+    throw new NodeError(
+      `--rejoin is only for the nodes in cluster.nodes; run plasma member replace ${node} on a member, and plasma join here`,
+    )
+  }
+  const obstacle = rejoinObstacle(cluster.nodes, node)
+  if (obstacle !== undefined && links.bootstrap.every((entry) => entry === address)) {
+    throw new NodeError(obstacle)
+  }
 }

@@ -11,6 +11,7 @@ import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
+import { type Roster, replicasOf } from '../core/membership/roster.ts'
 import type { CurrentTls } from './certificates.ts'
 import type { ClientUrls } from './client-urls.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
@@ -30,6 +31,8 @@ export interface NodeSpec {
   readonly cluster: string
   /** One element, shared by all threads: the cluster ID, or 0 until it is known. */
   readonly clusterId: BigUint64Array
+  /** Updated in place, so that a restarted worker starts with the newest. Read it through `RosterAccess`. */
+  readonly roster: { current: Roster | undefined }
   readonly version: string
   readonly tree: NodeActorOptions
   readonly data: string
@@ -81,11 +84,12 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
   return {
     cluster: config.cluster.name,
     clusterId: input.clusterId,
+    roster: { current: identity.cluster?.roster },
     version,
     tree: {
       node: nodeName(config.node),
       initialMembers: config.cluster.nodes.map(nodeName),
-      groups: hostedGroups(config),
+      groups: hostedGroups(config, identity.cluster?.roster),
       workers: config.shards,
       incarnation: identity.incarnation,
       publicKey: identity.publicKey,
@@ -151,11 +155,9 @@ function flareOptions({ flare }: NodeConfig): FlareOptions | undefined {
   return { ...FLARE_OPTIONS, labels, placement, region: scaled }
 }
 
-/**
- * A node that is not in `cluster.nodes` is only a FlareDB store, and hosts none of these groups.
- */
-function hostedGroups({ cluster, node, debug }: NodeConfig): readonly GroupId[] {
-  if (!cluster.nodes.includes(node)) return []
+/** A store hosts none of these groups. A node without a roster is an initial member, and so a voter. */
+function hostedGroups({ node, debug }: NodeConfig, roster: Roster | undefined): readonly GroupId[] {
+  if (roster !== undefined && !replicasOf(roster).includes(nodeName(node))) return []
   const extra = Array.from({ length: debug.groups }, (_, i) => groupId(`g${i + 1}`))
   return [CHAINFIRE, SYSTEM, ...extra]
 }

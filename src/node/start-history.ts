@@ -19,8 +19,8 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { MAX_PEERS } from '../core/membership/admission.ts'
 import type { NodeStart } from '../core/membership/identity.ts'
+import { MAX_MEMBERS } from '../core/membership/roster.ts'
 
 const storeOf = (data: string): string => join(data, 'store')
 const startsOf = (data: string): string => join(data, 'store', 'STARTS')
@@ -62,15 +62,14 @@ export function recordStart(data: string, start: string): void {
 /** Damaged lines are skipped. */
 export function readPeerStarts(data: string): NodeStart[] {
   const file = peerStartsOf(data)
-  return (existsSync(file) ? readLines(file) : []).slice(-MAX_PEERS).flatMap((line) => {
-    const [, name, incarnation, start] =
-      /^(\S{1,256}) ([0-9a-f]{32}) ([0-9a-f]{16})$/.exec(line) ?? []
-    return name && incarnation && start ? [{ name, incarnation, start }] : []
+  return (existsSync(file) ? readLines(file) : []).slice(-MAX_MEMBERS).flatMap((line) => {
+    const [, name, key, start] = /^(\S{1,256}) ([0-9a-f]{64}) ([0-9a-f]{16})$/.exec(line) ?? []
+    return name && key && start ? [{ name, key, start }] : []
   })
 }
 
 export function writePeerStarts(data: string, starts: readonly NodeStart[]): void {
-  const lines = starts.map(({ name, incarnation, start }) => `${name} ${incarnation} ${start}\n`)
+  const lines = starts.map(({ name, key, start }) => `${name} ${key} ${start}\n`)
   writeFileSync(peerStartsOf(data), lines.join(''))
 }
 

@@ -18,7 +18,7 @@ import { advertisedAddress, localAddress } from './config/addresses.ts'
 import { packageFile } from './config/own-files.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { releaseDataDirectory, writeAtomically } from './data-directory.ts'
-import { NodeError } from './error.ts'
+import { EXIT_FATAL, EXIT_MISCONFIGURED, logAndExit, NodeError } from './error.ts'
 import { connectionLimits, openFileLimit } from './file-limit.ts'
 import { nodeRoutes, startHttpAccessControl } from './http-routes.ts'
 import { transferGroupLeaders, transferRegionLeaders } from './leader-transfer.ts'
@@ -26,6 +26,7 @@ import { NodeLinks } from './links.ts'
 import { type JoinOptions, NodeMembership } from './membership.ts'
 import { createPrivateFiles, restrictDataDirectory } from './permissions.ts'
 import { claimPort, resolveListenHost } from './ports.ts'
+import { shareRoster } from './roster-channel.ts'
 import { buildNodeSpec, type NodeSpec } from './spec.ts'
 import { type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 
@@ -41,11 +42,6 @@ export interface RunningNode {
   /** Reloads the TLS certificates. Undefined without TLS. */
   readonly reloadCertificates: (() => void) | undefined
 }
-
-/** The exit code after an unrecoverable failure (EX_SOFTWARE). */
-const EXIT_FATAL = 70
-/** The exit code for a problem that the operator can fix. */
-const EXIT_MISCONFIGURED = 1
 
 /** Throws `NodeError` for problems that the operator can fix. */
 export async function startNode(file: NodeConfig, options: StartOptions): Promise<RunningNode> {
@@ -89,7 +85,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   // A sole member waits for no peer, so this is its last chance to detect that it is in the wrong
   // cluster.
   if (membership.admission.isSoleMember) await links.probed
-  const thread = setUpThread(spec, 0, telemetry)
+  const thread = setUpThread(spec, 0, shareRoster(spec, membership), telemetry)
   const shards = await startShards(spec, thread)
   shards.attach(links)
   nodeLinks.deliverTo({
@@ -219,9 +215,4 @@ async function stopNode(running: NodeComponents): Promise<void> {
   await links.close()
   tryUpdateFile(join(config.data, 'lock'), log, () => releaseDataDirectory(config.data))
   log.info({}, 'stopped')
-}
-
-function logAndExit(log: Log, reason: string, code: number): never {
-  log.error({ fatal: true }, reason)
-  process.exit(code)
 }

@@ -14,6 +14,7 @@ import { monitorEventLoopLag } from './event-loop-lag.ts'
 import { FaultyStore } from './faulty-store.ts'
 import { openLogger } from './logger.ts'
 import { REPORT, shardReport } from './report.ts'
+import type { RosterAccess } from './roster-channel.ts'
 import type { NodeSpec } from './spec.ts'
 
 /** The shard request that drains the thread's meter. */
@@ -26,7 +27,7 @@ export type DiskFault = { readonly stallMs: number } | { readonly full: boolean 
 /** Reported until the store is open. Nothing writes before then. */
 const NO_DISK: StoreStats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 0 }
 
-export interface NodeThread extends ShardDeps {
+export interface NodeThread extends ShardDeps, RosterAccess {
   readonly meter: MetricsRegistry
   disk(): StoreStats
 }
@@ -44,6 +45,7 @@ export function openTelemetry(
 export function setUpThread(
   spec: NodeSpec,
   shard: number,
+  { roster, saveRoster }: RosterAccess,
   { log, meter } = openTelemetry(spec.logLevel, spec.tree.node, shard),
 ): NodeThread {
   const { tree } = spec
@@ -51,14 +53,13 @@ export function setUpThread(
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   return {
-    program: {
-      actors: defineActors(tree, { disk, roster: () => undefined, saveRoster() {} }),
-      ports: PORTS,
-    },
+    program: { actors: defineActors(tree, { disk, roster, saveRoster }), ports: PORTS },
     frames: spec.compressLinks ? FRAMES : PLAIN_FRAMES,
     log,
     meter,
     disk,
+    roster,
+    saveRoster,
     openStore: async () => {
       const { storeDirectory: directory, sync } = spec
       const opened = await openShardStore({ directory, sync, shard, log })

@@ -2,8 +2,12 @@
 
 import type { WorkerTask } from '../runtime/threads/deps.ts'
 import { runWorkerShard } from '../runtime/threads/worker-shard.ts'
+import { followRoster } from './roster-channel.ts'
 import type { NodeSpec } from './spec.ts'
 import { setUpThread } from './thread.ts'
 
 export const runShard = (task: WorkerTask): Promise<void> =>
-  runWorkerShard(task, ({ config, shard }) => setUpThread(config as NodeSpec, shard))
+  runWorkerShard(task, ({ config, shard }) => {
+    const spec = config as NodeSpec
+    return setUpThread(spec, shard, followRoster(spec))
+  })

@@ -56,11 +56,21 @@ describe('a cluster of three', () => {
     assert.equal(clusterId, BigInt(`0x${ids[0]}`))
   })
 
-  it('rejects a store with other settings', async () => {
+  it('rejects a node that has only the secret', async () => {
+    const { exit } = cluster.launch(STRAY)
+    assert.notEqual((await exit).code, 0)
+    assert.match(cluster.child(STRAY).output, /n4 is not in cluster\.nodes.*plasma invite/)
+    await assertExits(cluster.launch(STRAY, ...sets('cluster.nodes=[]')), /plasma invite/)
+  })
+
+  it('rejects an empty node with other settings', async () => {
+    rmSync(strayData(), { recursive: true })
+    await cluster.child(1).stop()
     await assertExits(
-      cluster.launch(STRAY, ...sets('access=iam')),
+      cluster.launch(STRAY, ...sets('node=n2', 'access=iam')),
       /access is iam on this node, but open/,
     )
+    await cluster.startNode(1)
   })
 
   it('keeps its links when a copy of a running node starts', async () => {

@@ -140,7 +140,11 @@ describe('link admission', () => {
 
   it("2.5 rejects a node that claims another node's public key", () =>
     withNodes(
-      () => pair({}, { identity: { ...createIdentity(), publicKey: createIdentity().publicKey } }),
+      () =>
+        pair(
+          { admit: () => assert.fail('admit saw an unproved key') },
+          { identity: { ...createIdentity(), publicKey: createIdentity().publicKey } },
+        ),
       async (honest) => {
         const { recorder, rejections } = honest as SwarmNode
         await recorder.until(() => rejections.length > 0, 'a rejection')
@@ -150,6 +154,39 @@ describe('link admission', () => {
         )
       },
     ))
+
+  it('1.4 dials the members that it is given, and forgets other nodes', async () => {
+    const [port = 0, memberPort = 0, formerPort = 0] = await freePorts(3)
+    const former = {
+      name: 'n3' as NodeName,
+      publicKey: createIdentity().publicKey,
+      host: HOST,
+      port: formerPort,
+    }
+    let saved: readonly CachedPeer[] = []
+    const peerCache = {
+      known: [former],
+      save: (peers: readonly CachedPeer[]) => {
+        saved = peers
+      },
+    }
+    await withNodes(
+      async () => [
+        await openNode('n1', port, [], { peerCache }),
+        await openNode('n2', memberPort, []),
+      ],
+      async (node, { name, options, links }) => {
+        node.links.setMembers([
+          { name, publicKey: options.identity.publicKey, addresses: [links.address] },
+        ])
+        await node.recorder.connected(name)
+        assert.deepEqual(
+          saved.map((peer) => peer.name),
+          ['n2'],
+        )
+      },
+    )
+  })
 
   it('1.4 drops a cached peer that is no longer admitted', async () => {
     const ports = await freePorts(2)

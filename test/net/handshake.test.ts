@@ -38,7 +38,7 @@ const introduction: Introduction = {
   host: '127.0.0.1',
   port: 1,
   bulkKey: 'd'.repeat(64),
-  dialKeySignature: new Uint8Array(64),
+  keyProof: new Uint8Array(64),
   peers: [],
   ticket: '',
 }

@@ -5,6 +5,7 @@ import {
   chmodSync,
   cpSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -15,15 +16,20 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { groupId } from '../../src/base/ids.ts'
+import { must } from '../../src/base/assert.ts'
+import { groupId, nodeName } from '../../src/base/ids.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
+import type { Roster } from '../../src/core/membership/roster.ts'
+import { createIdentity } from '../../src/net/swarm/identity.ts'
+import { openPeerCache } from '../../src/net/swarm/peers-file.ts'
 import { type ConfigInput, configSchema } from '../../src/node/config/schema.ts'
-import { DISK_VERSION } from '../../src/node/data-directory.ts'
+import { createJoinedDirectory, DISK_VERSION, readIdentity } from '../../src/node/data-directory.ts'
 import { type JoinOptions, NodeMembership } from '../../src/node/membership.ts'
 import { requestRecovery } from '../../src/node/recovery.ts'
 import { skipEntry } from '../../src/node/skip-entry.ts'
 import { startNode } from '../../src/node/start.ts'
 import { verifyAudits } from '../../src/node/verify-audit.ts'
+import { afterJoin, afterRemoval } from '../support/rosters.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'plasma-directory-'))
 after(() => rmSync(root, { recursive: true }))
@@ -67,15 +73,21 @@ describe('a data directory is rejected', () => {
     writeFileSync(join(data, name), text)
   const foreign = (name: string) => (data: string) =>
     cpSync(join(initializedDirectory(), name), join(data, name), { recursive: true })
-  const withoutMembers = (data: string): void => {
+  const edited = (change: (stored: { roster: Roster }) => object) => (data: string) => {
     const format = JSON.parse(readFileSync(join(data, 'FORMAT'), 'utf8'))
-    write('FORMAT', JSON.stringify({ ...format, cluster: { ...format.cluster, members: 3 } }))(data)
+    const cluster = { ...format.cluster, ...change(format.cluster) }
+    write('FORMAT', JSON.stringify({ ...format, cluster }))(data)
   }
   const damages = {
     'without FORMAT': [remove('FORMAT'), /holds data but no FORMAT/],
     'with a FORMAT that is null': [write('FORMAT', 'null'), /FORMAT is damaged/],
     'with a FORMAT that lacks fields': [write('FORMAT', '{}'), /FORMAT is damaged/],
-    'with a damaged member list': [withoutMembers, /FORMAT is damaged/],
+    'with a damaged member list': [edited(() => ({ members: 3 })), /FORMAT is damaged/],
+    'without a roster': [edited(() => ({ roster: undefined })), /FORMAT is damaged/],
+    'with an edited roster': [
+      edited(({ roster }) => ({ roster: { ...roster, version: 9 } })),
+      /FORMAT is damaged/,
+    ],
     'of an older format': [write('FORMAT', '{"diskVersion":7}'), /older version \(format 7/],
     'without its key': [remove('key'), /key is missing/],
     "with another directory's key": [foreign('key'), /key is missing, damaged or from another/],
@@ -160,21 +172,72 @@ describe('a config that contradicts the data directory', () => {
     })
   }
 
-  it('makes a member that once rejoined an initial member of groups that new settings create', () => {
-    const data = initializedDirectory()
-    const format = JSON.parse(readFileSync(join(data, 'FORMAT'), 'utf8'))
-    writeFileSync(join(data, 'FORMAT'), JSON.stringify({ ...format, rejoined: true }))
-    const rejoined = (...args: Parameters<typeof open>) => open(...args).directory.identity.rejoined
-    assert.equal(rejoined(data, {}, { updateSettings: true }), true)
-    assert.equal(rejoined(data, { access: 'open' }, { updateSettings: true }), false)
-    assert.equal(rejoined(data, { access: 'open' }), false)
-  })
-
   it('is accepted while the node has not joined any cluster', () => {
     const data = mkdtempSync(join(root, 'data-'))
     open(data, { cluster: { ...cluster, name: 'typo', nodes: ['n1', 'nx'] }, access: 'open' })
     const fixed = open(data, { cluster: { ...cluster, nodes: ['n2', 'n1'] } })
     assert.deepEqual(fixed.config.cluster.nodes, ['n1', 'n2'])
+  })
+})
+
+describe('the roster cache', () => {
+  it('keeps the newest roster across restarts', () => {
+    const data = initializedDirectory()
+    const membership = open(data)
+    const first = must(membership.roster, 'a roster')
+    const second = afterJoin(first, 'n2', 'key')
+    const adopted: Roster[] = []
+    membership.onRoster((roster) => adopted.push(roster))
+    for (const roster of [second, first, second]) membership.saveRoster(roster)
+    assert.deepEqual(adopted, [second])
+    assert.deepEqual(open(data).roster, second)
+  })
+
+  it('is written later if the disk refuses it', (t) => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const data = initializedDirectory()
+    const membership = open(data)
+    mkdirSync(join(data, 'FORMAT.new'))
+    membership.saveRoster(afterJoin(must(membership.roster, 'a roster'), 'n2', 'key'))
+    const versions = () => [membership.roster?.version, readIdentity(data).cluster?.roster.version]
+    assert.deepEqual(versions(), [1, 0])
+    rmSync(join(data, 'FORMAT.new'), { recursive: true })
+    t.mock.timers.tick(5000)
+    assert.deepEqual(versions(), [1, 1])
+  })
+
+  it('keeps a removed node from starting', () => {
+    const data = initializedDirectory()
+    const { roster, admission } = open(data)
+    admission.update(afterRemoval(afterJoin(must(roster, 'a roster'), 'n2', 'key'), 'n1'), 0)
+    assert.throws(() => open(data), { name: 'NodeError', message: /n1 was removed from cluster/ })
+  })
+})
+
+describe('a node without cluster.nodes', () => {
+  const config = { node: 'n2', cluster: { ...cluster, nodes: [] } }
+
+  it('needs a ticket', () => {
+    const data = mkdtempSync(join(root, 'data-'))
+    assert.throws(() => open(data, config), /plasma invite/)
+    assert.throws(() => open(data, config, { rejoin: true }), /plasma member replace n2/)
+  })
+
+  it('starts from the directory that its ticket produced', () => {
+    const member = initializedDirectory()
+    const stored = must(readIdentity(member).cluster, 'a cluster')
+    const identity = createIdentity()
+    const roster = afterJoin(stored.roster, 'n2', identity.publicKey)
+    const peers = [{ name: nodeName('n1'), publicKey: 'a'.repeat(64), host: '127.0.0.1', port: 1 }]
+    const path = join(root, 'joined')
+    const options = { path, node: 'n2', identity, cluster: { ...stored, roster }, peers }
+    createJoinedDirectory(options)
+    createJoinedDirectory(options)
+    const joined = open(path, config)
+    assert.deepEqual(joined.roster, roster)
+    assert.equal(joined.directory.identity.incarnation, identity.incarnation)
+    assert.equal(openPeerCache(join(path, 'peers.json')).known[0]?.name, 'n1')
+    assert.throws(() => createJoinedDirectory({ ...options, path: member }), /already belongs to/)
   })
 })
 

@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { nodeName } from '../../src/base/ids.ts'
+import { initialRoster } from '../../src/core/membership/roster.ts'
 import { setUpThread } from '../../src/node/thread.ts'
 import { testSpec } from '../support/node-spec.ts'
 
@@ -26,9 +28,22 @@ test('limits reach the Raft groups and the client server', () => {
   )
 })
 
+test('the role in the roster determines the hosted groups', () => {
+  const first = initialRoster('0123456789abcdef', [{ name: nodeName('n1'), key: 'key' }])
+  const groups = (['voter', 'learner', 'store'] as const).map((role) => {
+    const members = first.members.map((member) => ({ ...member, role, state: 'joining' as const }))
+    return testSpec({ flare: { enabled: false } }, { ...first, members }).tree.groups.join()
+  })
+  assert.deepEqual(groups, ['chainfire,system', 'chainfire,system', ''])
+})
+
 test('large link frames are compressed unless links.compress is false', () => {
   for (const compress of [true, false]) {
-    const { frames } = setUpThread(testSpec({ links: { host: '127.0.0.1', port: 0, compress } }), 0)
+    const { frames } = setUpThread(
+      testSpec({ links: { host: '127.0.0.1', port: 0, compress } }),
+      0,
+      { roster: () => undefined, saveRoster: () => {} },
+    )
     const [frame] = frames.encodeFrames(0, 'raft', [['v'.repeat(10_000)]])
     assert.equal((frame?.length ?? 0) < 1000, compress)
   }

@@ -1,9 +1,10 @@
 /** Builds the `NodeSpec` of a minimal config with overrides, without starting a node. */
 
+import type { Roster } from '../../src/core/membership/roster.ts'
 import { type ConfigInput, configSchema } from '../../src/node/config/schema.ts'
 import { buildNodeSpec, type NodeSpec } from '../../src/node/spec.ts'
 
-export function testSpec(overrides: Partial<ConfigInput>): NodeSpec {
+export function testSpec(overrides: Partial<ConfigInput>, roster?: Roster): NodeSpec {
   const config = configSchema.parse({
     cluster: { name: 'test', secret: 'a secret of this test', nodes: ['n1'] },
     node: 'n1',
@@ -22,6 +23,7 @@ export function testSpec(overrides: Partial<ConfigInput>): NodeSpec {
       publicKey: '',
       incarnation: 'first',
       rejoined: false,
+      ...(roster && { cluster: { name: 'test', members: ['n1'], settings: [], roster } }),
     },
     keySeed: '',
     clientAddress: '127.0.0.1',

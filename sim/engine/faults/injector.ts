@@ -360,7 +360,7 @@ export class Injector {
   }
 
   #misconfigure(node: SimNode, { mistake }: FaultOf<'misconfigure'>, forUs: number): void {
-    if (!node.up || node.files.cluster === undefined) return
+    if (!node.up || node.files.roster === undefined) return
     this.#record('misconfigure', [node])
     if (!runsOnOtherMachine(mistake)) this.#kill(node)
     const process = new MisconfiguredProcess(this.#world, node, mistake)

@@ -3,10 +3,13 @@
  * against every node that it can reach, until it exits. A link with it is a violation, so it needs no actors.
  */
 
+import { nodeName } from '../../../src/base/ids.ts'
 import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
 import type { NodeProfile } from '../../../src/core/membership/identity.ts'
+import { initialRoster } from '../../../src/core/membership/roster.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
-import { emptyFiles, type SimNode, startAdmission } from '../world/node.ts'
+import { emptyFiles, startAdmission } from '../world/identity-files.ts'
+import type { SimNode } from '../world/node.ts'
 import type { World } from '../world/world.ts'
 import type { Mistake } from './schedule.ts'
 
@@ -33,11 +36,15 @@ export class MisconfiguredProcess {
     const copiedFiles = structuredClone(node.files)
     const empty = emptyFiles(start)
     const { members, settings } = node.setup.config
+    const foreigners = [...new Set([...members, node.name])].map((name) => ({
+      name: nodeName(name),
+      key: name === node.name ? empty.key : emptyFiles(`foreign ${name}`).key,
+    }))
     const variants = {
       'copied-config': { files: empty },
       'copied-directory': { files: copiedFiles },
       'old-directory': { files: { ...copiedFiles, starts: copiedFiles.starts.slice(0, -1) } },
-      'foreign-directory': { files: { ...empty, cluster: { id: 'foreign', incarnations: [] } } },
+      'foreign-directory': { files: { ...empty, roster: initialRoster('foreign', foreigners) } },
       'edited-members': { files: empty, members: [...members, 'extra'] },
       'other-settings': { files: copiedFiles, settings: [['access', 'other'] as const] },
     }
@@ -63,7 +70,7 @@ export class MisconfiguredProcess {
       if (this.#stopped) return
       const reachable = peer === this.#node || !network.blocked(name, peer.name)
       // A wiped node has no record of which of two clusters it belongs to.
-      const initialized = peer.files.cluster !== undefined
+      const initialized = peer.files.roster !== undefined
       if (reachable && initialized && peer.up && !peer.paused) this.#handshake(peer)
     }
     scheduler.after(HANDSHAKE_EVERY_US, { node: name, kind: 'misconfigured' }, () =>
@@ -94,7 +101,6 @@ export class MisconfiguredProcess {
       return linked.some((entry) => entry.name === this.#node.name)
     if (this.#mistake === 'old-directory')
       return lastStarts.some((entry) => entry.start === this.#realStart)
-    // An empty directory under a name that is not an initial member's is a legitimate new store.
-    return this.#mistake !== 'copied-config' || this.#world.initialMembers.includes(this.#node.name)
+    return true
   }
 }

@@ -11,12 +11,8 @@ import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { Log } from '../../../src/base/ports.ts'
 import { MalformedMessage } from '../../../src/base/schema.ts'
-import { type AdmissionOptions, PeerAdmission } from '../../../src/core/membership/admission.ts'
-import type {
-  ClusterConfig,
-  ClusterIdentity,
-  NodeStart,
-} from '../../../src/core/membership/identity.ts'
+import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
+import type { ClusterConfig } from '../../../src/core/membership/identity.ts'
 import { decodeFrame, encodeFrames, WIRE_VERSIONS } from '../../../src/net/frame.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../../src/net/link.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
@@ -26,55 +22,11 @@ import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts
 import type { Store } from '../../../src/storage/store.ts'
 import type { NodeClock } from './clock.ts'
 import type { OpenShardStore, ShardStoreSetup, SimDisk } from './disk.ts'
+import { emptyFiles, type IdentityFiles, startAdmission } from './identity-files.ts'
 import type { Network } from './network.ts'
 import type { Randomness, RandomStream } from './random.ts'
 import type { Scheduler } from './scheduler.ts'
 import { type ProcessServices, ShardHost } from './shard-host.ts'
-
-/** The identity files of a simulated data directory. A real node keeps them next to its store. */
-interface IdentityFiles {
-  readonly incarnation: string
-  cluster: ClusterIdentity | undefined
-  readonly starts: string[]
-  lastStarts: readonly NodeStart[]
-}
-
-export function emptyFiles(incarnation: string): IdentityFiles {
-  return { incarnation, cluster: undefined, starts: [], lastStarts: [] }
-}
-
-interface ProcessSetup extends Pick<AdmissionOptions, 'rejoin'> {
-  readonly name: string
-  /** Identifies this process start. Unique within the run. */
-  readonly start: string
-  readonly address: string
-  readonly config: ClusterConfig
-}
-
-/** Records a process start in `files` and returns the process's admission logic. */
-export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerAdmission {
-  const { name, start, address, config, rejoin } = setup
-  files.starts.push(start)
-  const admission = new PeerAdmission({
-    self: { name, incarnation: files.incarnation, start, address },
-    isBootstrapNode: address === name,
-    config,
-    configuredMembers: config.members,
-    cluster: files.cluster,
-    rejoin,
-    starts: new Set(files.starts),
-    lastStarts: files.lastStarts,
-    proposedId: `cluster-of-${start}`,
-    saveCluster: (cluster) => {
-      files.cluster = cluster
-    },
-    saveLastStarts: (starts) => {
-      files.lastStarts = starts
-    },
-  })
-  admission.run()
-  return admission
-}
 
 interface NodeSetup {
   readonly name: NodeName
@@ -235,6 +187,9 @@ export class SimNode {
    */
   admits(greeting: Bytes): boolean {
     const { profile } = decodeGreeting(greeting)
+    // The simulator has no tickets, so its newcomers bypass admission.
+    if (![this.name, profile.name].every((name) => profile.config.members.includes(name)))
+      return true
     const decision = this.#running?.admission.admit(profile, this.setup.clock.monotonicMs())
     if (decision?.type === 'exit') {
       this.setup.events.onExit(this, decision.reason)

@@ -318,7 +318,7 @@ export class World {
     this.#events.onExit(name, undefined)
     if (reason.includes('ENOSPC')) return
     const { wipes, files } = this.node(name)
-    if (wipes > 0 && (files.cluster === undefined || reason.includes('another data directory')))
+    if (wipes > 0 && (files.roster === undefined || reason.includes('another data directory')))
       return
     this.reportViolation('node', `${name} exited unexpectedly: ${reason}`)
   }

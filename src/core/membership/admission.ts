@@ -2,25 +2,39 @@
  * Decides which peers a node links with, bootstraps or joins the cluster, and detects when this
  * node itself is misconfigured. See docs/guides/cluster-identity.md.
  *
- * Two nodes are linked only if both have the same cluster ID and settings, so no message crosses
- * between clusters. A peer can make a node exit only while that node is starting: an established
- * node rejects the peer. The exception is a sole member whose config describes another cluster.
+ * Two nodes are linked only if both have the same cluster ID and settings, and each has the other's
+ * key in its roster. A peer can make a node exit only while that node is starting: an established
+ * node rejects the peer. The exceptions are a newer roster that lacks the node, and a sole member
+ * whose config describes another cluster.
+ *
+ * A removed node still knows the secret. So after the first removal, nothing that a peer says
+ * counts unless its key is in the roster.
  */
 
 import {
   type ClusterConfig,
-  type ClusterIdentity,
   configDifference,
   majorityOf,
   type NodeProcess,
   type NodeProfile,
   type NodeStart,
 } from './identity.ts'
+import { initialRoster, MAX_MEMBERS, type Roster, votersOf } from './roster.ts'
+import {
+  isMember,
+  isRejoining,
+  mayRejoin,
+  needsTicket,
+  refusalOf,
+  removalOf,
+  replacementFix,
+  supersedes,
+} from './standing.ts'
 
 export type Decision =
   | { readonly type: 'accept' }
-  /** Nothing is wrong, but one side is not ready. Try again soon. */
-  | { readonly type: 'wait'; readonly reason: string }
+  /** Nothing is wrong, but one side is not ready. Try again soon. A `stranger` is not trusted yet. */
+  | { readonly type: 'wait'; readonly reason: string; readonly stranger?: true }
   | { readonly type: 'reject'; readonly reason: string }
   /** This node is at fault. The reason ends with the fix. */
   | { readonly type: 'exit'; readonly reason: string }
@@ -33,7 +47,8 @@ export interface AdmissionOptions {
   readonly config: ClusterConfig
   /** The current value of `cluster.nodes` in the config file. */
   readonly configuredMembers: readonly string[]
-  readonly cluster: ClusterIdentity | undefined
+  /** The cached roster. Undefined if the data directory belongs to no cluster. */
+  readonly roster: Roster | undefined
   /** The data directory replaces one that was lost. */
   readonly rejoin: boolean
   /** Every start that ran on this data directory, the current one included. */
@@ -41,8 +56,8 @@ export interface AdmissionOptions {
   readonly lastStarts: readonly NodeStart[]
   /** Becomes the cluster ID if this node bootstraps the cluster. */
   readonly proposedId: string
-  /** Must make the identity durable before it returns. */
-  saveCluster(cluster: ClusterIdentity): void
+  /** Called with every roster that the node adopts. The first must be durable when it returns. */
+  saveRoster(roster: Roster): void
   /** Best effort: losing it only weakens the detection of outdated data directories. */
   saveLastStarts(starts: readonly NodeStart[]): void
 }
@@ -55,12 +70,11 @@ const DUPLICATE_TIMEOUT_MS = 6000
 const MINORITY_GRACE_MS = 2000
 /** A peer that has not repeated its handshake for this long no longer counts as present. */
 const PROFILE_TTL_MS = 5000
-/** Bounds the size of a profile. */
-export const MAX_PEERS = 1024
 
 const ACCEPT: Decision = { type: 'accept' }
 const wait = (reason: string): Decision => ({ type: 'wait', reason })
 const reject = (reason: string): Decision => ({ type: 'reject', reason })
+const exit = (reason: string): Decision => ({ type: 'exit', reason })
 
 export class PeerAdmission {
   readonly #options: AdmissionOptions
@@ -80,7 +94,7 @@ export class PeerAdmission {
    * which that was first seen.
    */
   readonly #duplicates = new Map<string, { readonly start: string; readonly sinceMs: number }>()
-  #cluster: ClusterIdentity | undefined
+  #roster: Roster | undefined
   #running = false
   #established = false
   #majoritySinceMs: number | undefined
@@ -90,18 +104,24 @@ export class PeerAdmission {
 
   constructor(options: AdmissionOptions) {
     this.#options = options
-    this.#cluster = options.cluster
+    this.#roster = options.roster
     this.#lastStarts = new Map(options.lastStarts.map((start) => [start.name, start]))
   }
 
-  get cluster(): ClusterIdentity | undefined {
-    return this.#cluster
+  get roster(): Roster | undefined {
+    return this.#roster
+  }
+
+  /** The roster's voters, or the initial members until there is a roster. */
+  get voters(): readonly string[] {
+    return this.#roster === undefined ? this.#options.config.members : votersOf(this.#roster)
   }
 
   /** Whether this node needs no peer to serve. It must contact its bootstrap addresses before `run`. */
   get isSoleMember(): boolean {
-    const { config, self } = this.#options
-    return config.members.every((name) => name === self.name)
+    const { self, rejoin } = this.#options
+    const [first, second] = this.voters
+    return first === self.name && second === undefined && !rejoin
   }
 
   /** The node's actors are running: links may be made from now on. A sole member bootstraps here. */
@@ -109,18 +129,18 @@ export class PeerAdmission {
     this.#running = true
     if (!this.isSoleMember) return
     this.#established = true
-    if (this.#cluster === undefined) this.#bootstrap([this.#options.self.incarnation])
+    if (this.#roster === undefined) this.#bootstrap([])
   }
 
   profile(nowMs: number): NodeProfile {
     return {
       ...this.#options.self,
       config: this.#options.config,
-      cluster: this.#cluster,
+      roster: this.#roster,
       running: this.#running,
       established: this.#isEstablished(nowMs),
       isBootstrapNode: this.#options.isBootstrapNode,
-      linked: [...this.#linked.values()].slice(0, MAX_PEERS),
+      linked: [...this.#linked.values()].slice(0, MAX_MEMBERS),
       lastStarts: [...this.#lastStarts.values()],
     }
   }
@@ -132,10 +152,45 @@ export class PeerAdmission {
   }
 
   /**
-   * Decides on a peer that has proved knowledge of the cluster secret. May bootstrap or join the
-   * cluster.
+   * Adopts a committed roster if it is newer. Returns the reason to exit if it lacks this node.
+   * Afterwards the caller closes the links that are `revoked`.
+   */
+  update(next: Roster, nowMs: number): string | undefined {
+    const { config, self } = this.#options
+    const current = this.#roster
+    if (current === undefined || !supersedes(next, current)) return undefined
+    const removal = removalOf(next, self)
+    if (removal === undefined && !isMember(next, self)) {
+      // Not saved: with that roster, the next start would pass for a rejoin.
+      if (!mayRejoin(next, config.members, self.name)) return needsTicket(next, self.name)
+      if (isMember(current, self)) {
+        return `the cluster knows ${self.name} by another data directory, which has replaced this one; set data to that directory, or if it is lost, ${replacementFix(true, self.name)}`
+      }
+    }
+    this.#adopt(next)
+    this.#countMajority(nowMs)
+    return removal
+  }
+
+  /** The linked peers that the roster no longer admits. */
+  revoked(): string[] {
+    const roster = this.#roster
+    const { members } = this.#options.config
+    return [...this.#linked.values()]
+      .filter((peer) => roster && !isMember(roster, peer) && !mayRejoin(roster, members, peer.name))
+      .map(({ name }) => name)
+  }
+
+  /**
+   * Decides on a peer that has proved its key and the cluster secret. May bootstrap or join the
+   * cluster, or `update` the roster.
    */
   admit(peer: NodeProfile, nowMs: number): Decision {
+    const roster = this.#roster
+    if (roster !== undefined && isMember(roster, peer)) {
+      const reason = peer.roster && this.update(peer.roster, nowMs)
+      if (reason !== undefined) return exit(reason)
+    } else if (roster?.secretAdmits === false) return this.#refuse(roster, peer)
     const split = this.#checkSoleMember(peer)
     if (split !== undefined) return split
     const decision = this.#decide(peer, nowMs)
@@ -145,14 +200,14 @@ export class PeerAdmission {
     return ready ? ACCEPT : wait('one of the nodes is still starting')
   }
 
-  linkUp({ name, incarnation, start, address }: NodeProcess, nowMs: number): void {
-    this.#linked.set(name, { name, incarnation, start, address })
+  linkUp({ name, key, start, address }: NodeProcess, nowMs: number): void {
+    this.#linked.set(name, { name, key, start, address })
     this.#countMajority(nowMs)
     if (this.#lastStarts.get(name)?.start === start) return
     this.#lastStarts.delete(name)
-    this.#lastStarts.set(name, { name, incarnation, start })
+    this.#lastStarts.set(name, { name, key, start })
     const [oldest] = this.#lastStarts.keys()
-    if (this.#lastStarts.size > MAX_PEERS && oldest !== undefined) this.#lastStarts.delete(oldest)
+    if (this.#lastStarts.size > MAX_MEMBERS && oldest !== undefined) this.#lastStarts.delete(oldest)
     this.#options.saveLastStarts([...this.#lastStarts.values()])
   }
 
@@ -177,14 +232,22 @@ export class PeerAdmission {
     if (this.#running && this.#configuredCluster.size < majorityOf(configuredMembers)) {
       return undefined
     }
-    return {
-      type: 'exit',
-      reason: `${foreign.problem}; editing cluster.nodes does not merge clusters, so set it back to [${self.name}], or ${foreign.fix}`,
-    }
+    return exit(
+      `${foreign.problem}; editing cluster.nodes does not merge clusters, so set it back to [${self.name}], or ${foreign.fix}`,
+    )
   }
 
   #decide(peer: NodeProfile, nowMs: number): Decision {
-    if (peer.name === this.#options.self.name) return this.#checkSameName(peer, nowMs)
+    const { config, self } = this.#options
+    const roster = this.#roster
+    if (peer.name === self.name) return this.#checkSameName(peer, nowMs)
+    if (
+      roster === undefined &&
+      peer.roster?.secretAdmits === false &&
+      !isMember(peer.roster, self)
+    ) {
+      return exit(needsTicket(peer.roster, self.name))
+    }
     const disagreement = this.#disagreement(peer)
     if (disagreement !== undefined) return this.#resolveDisagreement(peer, disagreement, nowMs)
     this.#disagreeing.delete(peer.name)
@@ -192,36 +255,53 @@ export class PeerAdmission {
     if (holder !== undefined && isDuplicateProcess(holder, peer)) {
       return reject(`another process named ${peer.name} is connected${addressSuffix(holder)}`)
     }
+    if (roster && !isMember(roster, peer) && !isRejoining(roster, config.members, peer)) {
+      return this.#refuse(roster, peer)
+    }
     const fault = this.#checkDuplicate(peer, nowMs) ?? this.#checkOutdated(peer, nowMs)
     if (fault !== undefined) return fault
     if (nowMs < this.#yieldsUntilMs && this.#linked.size === 0 && !this.#isEstablished(nowMs)) {
-      return wait(`another process named ${this.#options.self.name} is starting`)
+      return wait(`another process named ${self.name} is starting`)
     }
-    if (this.#cluster === undefined) return this.#initialize(peer, nowMs)
-    return peer.cluster === undefined ? wait(`${peer.name} has not joined yet`) : ACCEPT
+    if (roster === undefined) return this.#initialize(peer, nowMs)
+    return peer.roster === undefined ? wait(`${peer.name} has not joined yet`) : ACCEPT
+  }
+
+  /** A peer outside the roster. If its own roster is newer, it may have joined since. */
+  #refuse(roster: Roster, peer: NodeProfile): Decision {
+    const foreign = this.#otherCluster(peer)
+    if (foreign !== undefined) return reject(foreign.problem)
+    const theirs = peer.roster
+    if (theirs === undefined || !supersedes(theirs, roster) || !isMember(theirs, peer)) {
+      return reject(refusalOf(roster, peer))
+    }
+    const reason = `${this.#options.self.name} has not yet heard from a member that ${peer.name} has joined`
+    return { type: 'wait', reason, stranger: true }
   }
 
   #checkSameName(peer: NodeProfile, nowMs: number): Decision {
     // Being established in another cluster is irrelevant here, unless this node has no other member
     // to decide.
     const unrelated = this.#otherCluster(peer) !== undefined && !this.isSoleMember
+    // A member will tell this node that the peer has replaced it.
+    const removed = peer.roster && removalOf(peer.roster, this.#options.self)
     const takesPrecedence =
-      peer.established || (peer.cluster !== undefined && this.#cluster === undefined)
-    if (takesPrecedence && !unrelated) return exitAsDuplicate(peer)
+      peer.established || (peer.roster !== undefined && this.#roster === undefined)
+    if (takesPrecedence && !unrelated && !removed) return exitAsDuplicate(peer)
     // Break the tie, or each process could link with some of the peers.
     const { self, isBootstrapNode } = this.#options
     const hasPriority =
       peer.isBootstrapNode === isBootstrapNode ? peer.start < self.start : peer.isBootstrapNode
-    if (hasPriority && peer.cluster?.id === this.#cluster?.id)
+    if (hasPriority && peer.roster?.clusterId === this.#roster?.clusterId)
       this.#yieldsUntilMs = nowMs + PROFILE_TTL_MS
     return reject(`another process is also named ${peer.name}`)
   }
 
-  #otherCluster({ name, cluster }: NodeProfile): Disagreement | undefined {
-    const ours = this.#cluster
-    if (ours === undefined || cluster === undefined || ours.id === cluster.id) return undefined
+  #otherCluster({ name, roster }: NodeProfile): Disagreement | undefined {
+    const [ours, theirs] = [this.#roster?.clusterId, roster?.clusterId]
+    if (ours === undefined || theirs === undefined || ours === theirs) return undefined
     return {
-      problem: `this node's data directory belongs to cluster ${ours.id}, but ${name} belongs to cluster ${cluster.id}`,
+      problem: `this node's data directory belongs to cluster ${ours}, but ${name} belongs to cluster ${theirs}`,
       fix: "set data to this node's own directory, correct links.bootstrap, or start with --rejoin to join that cluster empty",
     }
   }
@@ -233,12 +313,12 @@ export class PeerAdmission {
   #disagreement(peer: NodeProfile): Disagreement | undefined {
     const foreign = this.#otherCluster(peer)
     if (foreign !== undefined) return foreign
-    const ours = this.#cluster
+    const ours = this.#roster
     const difference = configDifference(this.#options.config, peer.config)
     if (difference === undefined) return undefined
     const { key, theirs } = difference
     const fix =
-      key === 'cluster.nodes' && peer.cluster !== undefined
+      key === 'cluster.nodes' && peer.roster !== undefined
         ? `editing it does not change the members of an existing cluster, so set it to ${theirs}`
         : `set it to ${theirs}${ours === undefined ? '' : ' and start with --update-settings'}`
     return {
@@ -250,20 +330,23 @@ export class PeerAdmission {
   /** An empty node yields to an initialized one. Between equals, the one that a majority disagrees with exits. */
   #resolveDisagreement(peer: NodeProfile, { problem, fix }: Disagreement, nowMs: number): Decision {
     const { configuredMembers, self } = this.#options
-    const exit: Decision = { type: 'exit', reason: `${problem}; ${fix}` }
+    const yields = exit(`${problem}; ${fix}`)
     this.#seenMembers.delete(peer.name)
-    if (peer.cluster === undefined && this.#cluster !== undefined) return reject(problem)
-    if (peer.cluster !== undefined && this.#cluster === undefined) return exit
+    if (peer.roster === undefined && this.#roster !== undefined) return reject(problem)
+    if (peer.roster !== undefined && this.#roster === undefined) return yields
     // It would bootstrap alone, although the peer expects to bootstrap with it.
     const expected = [self, peer].every(({ name }) => peer.config.members.includes(name))
-    if (this.isSoleMember && this.#cluster === undefined && expected) return exit
-    if (configuredMembers.includes(peer.name)) this.#disagreeing.add(peer.name)
-    if (this.#disagreeing.size < majorityOf(configuredMembers) || this.#linked.size > 0) {
+    if (this.isSoleMember && this.#roster === undefined && expected) return yields
+    // If the data directory is the wrong one, only the config names the right nodes.
+    const judges = this.#otherCluster(peer) === undefined ? this.voters : configuredMembers
+    if (judges.includes(peer.name)) this.#disagreeing.add(peer.name)
+    const against = judges.filter((name) => this.#disagreeing.has(name))
+    if (against.length < majorityOf(judges) || this.#linked.size > 0) {
       this.#minoritySinceMs = undefined
       return reject(problem)
     }
     this.#minoritySinceMs ??= nowMs
-    return nowMs - this.#minoritySinceMs >= MINORITY_GRACE_MS ? exit : reject(problem)
+    return nowMs - this.#minoritySinceMs >= MINORITY_GRACE_MS ? yields : reject(problem)
   }
 
   /** Handles a peer that is linked with another process of this name, which may have just died. */
@@ -279,7 +362,9 @@ export class PeerAdmission {
     const known = this.#duplicates.get(peer.name)
     const sinceMs = known?.start === otherProcess.start ? known.sinceMs : nowMs
     this.#duplicates.set(peer.name, { start: otherProcess.start, sinceMs })
-    if (nowMs - sinceMs >= DUPLICATE_TIMEOUT_MS) return exitAsDuplicate(otherProcess)
+    // If the roster lists this key, the peer is behind, and will drop the node that this one replaced.
+    const replaced = otherProcess.key !== self.key && this.#roster && isMember(this.#roster, self)
+    if (nowMs - sinceMs >= DUPLICATE_TIMEOUT_MS && !replaced) return exitAsDuplicate(otherProcess)
     return wait(`${peer.name} is still connected to another process named ${self.name}`)
   }
 
@@ -289,62 +374,70 @@ export class PeerAdmission {
    */
   #checkOutdated(peer: NodeProfile, nowMs: number): Decision | undefined {
     const { self, starts } = this.#options
-    const last = peer.lastStarts.find(({ incarnation }) => incarnation === self.incarnation)
+    const last = peer.lastStarts.find(({ key }) => key === self.key)
     // If this node is established, the other copy is the stray one.
     if (last === undefined || starts.has(last.start) || this.#isEstablished(nowMs)) return undefined
-    return {
-      type: 'exit',
-      reason:
-        `the data directory is an outdated copy: ${peer.name} has seen ${self.name} run on a newer one, whose votes ` +
-        'and writes are missing here; put the newer directory back, or start with --rejoin to resynchronize from the other nodes',
-    }
+    const canRejoin =
+      !this.#roster || mayRejoin(this.#roster, this.#options.config.members, self.name)
+    return exit(
+      `the data directory is an outdated copy: ${peer.name} has seen ${self.name} run on a newer one, whose votes ` +
+        `and writes are missing here; put the newer directory back, or ${replacementFix(canRejoin, self.name)}`,
+    )
   }
 
   #initialize(peer: NodeProfile, nowMs: number): Decision {
     const { config, self, rejoin } = this.#options
-    if (config.members.includes(peer.name))
-      this.#seenMembers.set(peer.name, { profile: peer, atMs: nowMs })
-    if (peer.cluster !== undefined) return this.#join(peer, peer.cluster, nowMs)
+    const voters: readonly string[] = peer.roster ? votersOf(peer.roster) : config.members
+    if (voters.includes(peer.name)) this.#seenMembers.set(peer.name, { profile: peer, atMs: nowMs })
+    if (peer.roster !== undefined) return this.#join(peer.name, peer.roster, nowMs)
     // All members must be present and empty: an absent one may hold the data of an existing cluster.
     const profiles = config.members.slice(1).map((name) => this.#recentProfile(name, nowMs))
-    const empty = profiles.flatMap((member) =>
-      member && !member.cluster ? [member.incarnation] : [],
-    )
+    const empty = profiles.flatMap((member) => (member && !member.roster ? [member] : []))
     const first = config.members[0] === self.name && !rejoin && !this.isSoleMember
-    if (first && empty.length === profiles.length) this.#bootstrap([self.incarnation, ...empty])
+    if (first && empty.length === profiles.length) this.#bootstrap(empty)
     return wait('the cluster is being bootstrapped')
   }
 
-  #join(peer: NodeProfile, cluster: ClusterIdentity, nowMs: number): Decision {
+  /** The first roster of an empty node rests on the secret alone. */
+  #join(peer: string, roster: Roster, nowMs: number): Decision {
     const { config, self, rejoin } = this.#options
-    const expected = cluster.incarnations[config.members.indexOf(self.name)]
-    if (rejoin) {
-      // Without a majority the rejoin could not complete, and the old data may be what the cluster needs.
-      const up = config.members.filter(
-        (member) => this.#recentProfile(member, nowMs)?.cluster?.id === cluster.id,
-      )
-      if (up.length < majorityOf(config.members)) return wait('--rejoin needs a majority')
-    } else if (expected !== undefined && expected !== self.incarnation) {
-      return {
-        type: 'exit',
-        reason:
-          `the data directory is empty, but ${peer.name} knows ${self.name} by another data directory; ` +
-          'set data to that directory, or start with --rejoin to resynchronize from the other nodes if it is lost',
-      }
+    const listed = isMember(roster, self)
+    if (!listed && !mayRejoin(roster, config.members, self.name)) {
+      return exit(needsTicket(roster, self.name))
     }
-    this.#adopt(cluster)
+    if (rejoin) {
+      const voters = votersOf(roster)
+      const obstacle = rejoinObstacle(voters, self.name)
+      if (obstacle !== undefined) return exit(obstacle)
+      // Without a majority the rejoin could not complete, and the old data may be what the cluster needs.
+      const up = voters.filter(
+        (voter) => this.#recentProfile(voter, nowMs)?.roster?.clusterId === roster.clusterId,
+      )
+      if (up.length < majorityOf(voters)) return wait('--rejoin needs a majority')
+    } else if (!listed) {
+      return exit(
+        `the data directory is empty, but ${peer} knows ${self.name} by another data directory; set data to that directory, or if it is lost, ${replacementFix(true, self.name)}`,
+      )
+    }
+    this.#adopt(roster)
     return ACCEPT
   }
 
-  #bootstrap(incarnations: readonly string[]): void {
-    this.#adopt({ id: this.#options.proposedId, incarnations })
+  #bootstrap(others: readonly NodeProcess[]): void {
+    const { proposedId, self } = this.#options
+    const members = [self, ...others].map(({ name, key, address }) => ({
+      name,
+      key,
+      peerUrls: address === '' ? [] : [`udp://${address}`],
+    }))
+    this.#adopt(initialRoster(proposedId, members))
   }
 
-  #adopt(cluster: ClusterIdentity): void {
-    this.#options.saveCluster(cluster)
-    this.#cluster = cluster
+  #adopt(roster: Roster): void {
+    this.#roster = roster
     this.#seenMembers.clear()
     this.#disagreeing.clear()
+    this.#options.saveRoster(roster)
   }
 
   #recentProfile(name: string, nowMs: number): NodeProfile | undefined {
@@ -356,15 +449,26 @@ export class PeerAdmission {
 
   #countMajority(nowMs: number): void {
     this.#established = this.#isEstablished(nowMs)
-    const { config, self } = this.#options
-    const reached = config.members.filter((name) => name === self.name || this.#linked.has(name))
-    if (reached.length < majorityOf(config.members)) this.#majoritySinceMs = undefined
+    const { voters } = this
+    const reached = voters.filter(
+      (name) => name === this.#options.self.name || this.#linked.has(name),
+    )
+    if (reached.length < majorityOf(voters)) this.#majoritySinceMs = undefined
     else this.#majoritySinceMs ??= nowMs
   }
 
   #isEstablished(nowMs: number): boolean {
     return this.#established || nowMs - (this.#majoritySinceMs ?? nowMs) >= ESTABLISHED_MS
   }
+}
+
+/** The other voters must be able to commit a rejoin without this node. */
+export function rejoinObstacle(voters: readonly string[], node: string): string | undefined {
+  if (voters.filter((name) => name !== node).length >= majorityOf(voters)) return undefined
+  return (
+    `--rejoin needs a majority of the members besides this node, which a cluster of ${voters.length} does not have; ` +
+    'restore the data directory, or remove the data directories of all nodes to create a new, empty cluster'
+  )
 }
 
 interface Disagreement {
@@ -382,8 +486,7 @@ function isDuplicateProcess(a: NodeProcess, b: NodeProcess): boolean {
 const addressSuffix = ({ address }: NodeProcess): string => (address === '' ? '' : ` at ${address}`)
 
 function exitAsDuplicate(other: NodeProcess): Decision {
-  return {
-    type: 'exit',
-    reason: `a node named ${other.name} is already running${addressSuffix(other)}; give this node a name and a data directory of its own, or stop the other one first`,
-  }
+  return exit(
+    `a node named ${other.name} is already running${addressSuffix(other)}; give this node a name and a data directory of its own, or stop the other one first`,
+  )
 }

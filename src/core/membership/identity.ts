@@ -1,4 +1,6 @@
-/** The identity of a cluster, and the node profile that is exchanged in the link handshake. */
+/** The node profile that is exchanged in the link handshake. */
+
+import type { Roster } from './roster.ts'
 
 /** A config key and its value as text, such as `['access', 'iam']`. */
 export type Setting = readonly [key: string, value: string]
@@ -11,19 +13,14 @@ export interface ClusterConfig {
   readonly settings: readonly Setting[]
 }
 
-/** Fixed when the cluster is bootstrapped, and stored in every data directory. */
-export interface ClusterIdentity {
-  /** 64 random bits in hex. */
-  readonly id: string
-  /** The data directory of each initial member, in the order of `ClusterConfig.members`. */
-  readonly incarnations: readonly string[]
+export interface NodeKey {
+  readonly name: string
+  /** The public key in hex. It is generated with the data directory, and so identifies it. */
+  readonly key: string
 }
 
 /** One start of a node. Each data directory lists all starts that ran on it. */
-export interface NodeStart {
-  readonly name: string
-  /** Identifies the data directory. */
-  readonly incarnation: string
+export interface NodeStart extends NodeKey {
   /** Identifies the process: 64 random bits in hex. */
   readonly start: string
 }
@@ -37,7 +34,7 @@ export interface NodeProcess extends NodeStart {
 export interface NodeProfile extends NodeProcess {
   readonly config: ClusterConfig
   /** Undefined until the node has bootstrapped or joined a cluster. */
-  readonly cluster: ClusterIdentity | undefined
+  readonly roster: Roster | undefined
   /** Whether its actors are running. */
   readonly running: boolean
   /** Whether it has been part of a majority for so long that no peer can make it exit. */

@@ -20,13 +20,14 @@ import {
   type RejectionCause,
 } from './handshake.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
-import { isDialKeyOf } from './identity.ts'
+import { isKeyProof } from './identity.ts'
 import type { Lane } from './lane.ts'
 import { Session, type SessionEvents, type Sessions } from './session.ts'
 import type { Admission, Rejection } from './swarm-options.ts'
 
 export interface ConnectorDeps {
   readonly handshake: HandshakeOptions
+  readonly proveKey: (lane: Lane) => Bytes
   readonly sessions: Sessions
   readonly greeting: () => Bytes
   readonly knownPeers: () => readonly KnownPeer[]
@@ -98,7 +99,8 @@ export class Connector {
     const { secrets, versions, introduction: self } = this.#deps.handshake
     const greeting = this.#deps.greeting()
     const peers = this.#deps.knownPeers()
-    const options = { secrets, versions, introduction: { ...self, ticket, greeting, peers } }
+    const introduction = { ...self, ticket, greeting, peers, keyProof: this.#deps.proveKey(lane) }
+    const options = { secrets, versions, introduction }
     const auth = await authenticate(lane, options, purpose)
     if (!auth.ok) {
       lane.closeGracefully(auth.reason)
@@ -106,7 +108,7 @@ export class Connector {
       if (cause) this.#reportRejection(lane, cause, reason, false)
       return auth
     }
-    const { cluster, publicKey, bootId } = auth.remote.introduction
+    const { cluster, publicKey, bootId, keyProof } = auth.remote.introduction
     // Comparing keys would also match a copy of this node's data directory.
     if (bootId === self.bootId) {
       lane.close('connected to self')
@@ -119,7 +121,14 @@ export class Connector {
       return { ok: false, cause: 'cluster', reason }
     }
     const peer = identify(auth.remote)
+    if (!isKeyProof(publicKey, lane.handshakeHash, !lane.initiator, keyProof)) {
+      const reason = 'the peer does not own the key that it claims'
+      lane.closeGracefully(reason)
+      this.#reportRejection(lane, 'identity', reason, false, peer)
+      return { ok: false, cause: 'identity', reason }
+    }
     const admission = this.#deps.admit(peer)
+    if (admission.type === 'wait' && admission.stranger) return auth
     if (admission.type !== 'reject') {
       this.#deps.onContact(contactOf(lane, auth.remote))
       for (const knownPeer of auth.remote.introduction.peers) this.#deps.onSuggestion(knownPeer)
@@ -139,7 +148,7 @@ export class Connector {
     const decides = this.#decides(peer)
     let localDecision = ACCEPTED
     const decision = await exchangeDecisions(lane, decides, async () => {
-      localDecision = this.#admission(lane, remote, peer)
+      localDecision = this.#admission(peer)
       if (localDecision.status !== 'accepted' || !decides) return localDecision
       localDecision = sessions.decide(peer, bootId, lane.initiator)
       if (localDecision.status === 'accepted' && !lane.closed) this.#install(lane, peer, bootId)
@@ -153,22 +162,20 @@ export class Connector {
   }
 
   async #joinSession(lane: Lane, remote: AuthenticatedPeer, ticket: string): Promise<void> {
-    const { publicKey, bulkKey } = remote.introduction
+    const { publicKey } = remote.introduction
     let session: Session | undefined
     const decision = await exchangeDecisions(lane, this.#decides(identify(remote)), async () => {
       session = await this.#deps.sessions.waitForTicket(ticket)
       if (session === undefined) return decline('later', 'the bulk lane matches no session')
-      const isSameNode = session.peer.publicKey === publicKey && holdsKey(lane, remote, bulkKey)
+      const isSameNode = session.peer.publicKey === publicKey
       return isSameNode ? ACCEPTED : decline('identity', 'the bulk lane belongs to another node')
     })
     const joined = decision.status === 'accepted' && session?.attachBulk(lane) === true
     if (!joined) lane.closeGracefully(decision.reason)
   }
 
-  #admission(lane: Lane, remote: AuthenticatedPeer, peer: PeerIdentity): Decision {
+  #admission(peer: PeerIdentity): Decision {
     const self = this.#deps.handshake.introduction
-    if (!holdsKey(lane, remote, peer.publicKey))
-      return decline('identity', 'the peer does not own the key that it claims')
     if (peer.name === self.name) return decline('identity', `both nodes are named ${self.name}`)
     if (this.#deps.isBlocked(peer)) return decline('later', 'blocked')
     const admission = this.#deps.admit(peer)
@@ -195,12 +202,13 @@ export class Connector {
     byPeer: boolean,
     peer?: PeerIdentity,
   ): void {
-    const { initiator: outbound, remoteAddress: address } = lane
+    const { initiator: outbound, remoteAddress: address, remoteKey } = lane
     this.#deps.onRejected({
       cause,
       reason,
       outbound,
       byPeer,
+      remoteKey,
       ...(peer && { name: peer.name }),
       ...(address && { address }),
     })
@@ -215,12 +223,6 @@ export class Connector {
   #decides(peer: PeerIdentity): boolean {
     return this.#deps.handshake.introduction.publicKey < peer.publicKey
   }
-}
-
-/** Checks that the connection's key belongs to the claimed identity. On an outbound lane it must be `serverKey`. */
-function holdsKey(lane: Lane, { introduction }: AuthenticatedPeer, serverKey: string): boolean {
-  if (lane.initiator) return lane.remoteKey === serverKey
-  return isDialKeyOf(introduction.publicKey, lane.remoteKey, introduction.dialKeySignature)
 }
 
 function identify({ introduction, wireVersion }: AuthenticatedPeer): PeerIdentity {

@@ -43,8 +43,8 @@ export interface Introduction {
   readonly port: number
   /** Public key of this node's bulk lane. */
   readonly bulkKey: string
-  /** Signature of this process's dial key, made with `publicKey`. */
-  readonly dialKeySignature: Bytes
+  /** Signature of this connection's handshake hash, made with `publicKey`. */
+  readonly keyProof: Bytes
   /** On the bulk lane, the handshake hash of the raft lane it belongs to. */
   readonly ticket: string
   /** See `SwarmOptions.greeting`. */
@@ -96,7 +96,7 @@ const introduction: StructSchema<Introduction> = struct<Introduction>({
   host: text(256),
   port: count,
   bulkKey: hexText(32),
-  dialKeySignature: bytes(64),
+  keyProof: bytes(64),
   ticket: hexText(64),
   greeting: bytes(MAX_GREETING_BYTES),
   peers: list(

@@ -42,17 +42,29 @@ export function bulkKeys(seed: string): KeyPair {
  */
 export const createDialKeys = (): KeyPair => DHT.keyPair(randomBytes(32))
 
-/** Signs the dial key with the node's own key. */
-export function signDialKey(seed: string, { publicKey }: KeyPair): Bytes {
-  return createSigner(Buffer.from(seed, 'hex')).sign(dialKeyStatement(publicKey.toString('hex')))
+/** Proves to the other end of one connection that this node holds its key. */
+export function proveKey(seed: string, handshakeHash: Bytes, byInitiator: boolean): Bytes {
+  return createSigner(Buffer.from(seed, 'hex')).sign(keyStatement(handshakeHash, byInitiator))
 }
 
-/** Verifies a signature made by `signDialKey`. Both keys are in hex. */
-export function isDialKeyOf(nodeKey: string, dialKey: string, signature: Bytes): boolean {
-  return verifySignature(Buffer.from(nodeKey, 'hex'), dialKeyStatement(dialKey), signature)
+/** Verifies a proof made by `proveKey`. `nodeKey` is in hex. */
+export function isKeyProof(
+  nodeKey: string,
+  handshakeHash: Bytes,
+  byInitiator: boolean,
+  proof: Bytes,
+): boolean {
+  const statement = keyStatement(handshakeHash, byInitiator)
+  return (
+    /^[0-9a-f]{64}$/.test(nodeKey) && verifySignature(Buffer.from(nodeKey, 'hex'), statement, proof)
+  )
 }
 
-const dialKeyStatement = (dialKey: string): Bytes => Buffer.from(`plasma links call key ${dialKey}`)
+const keyStatement = (handshakeHash: Bytes, byInitiator: boolean): Bytes =>
+  Buffer.concat([
+    Buffer.from(`plasma links key ${byInitiator ? 'initiator' : 'responder'}`),
+    handshakeHash,
+  ])
 
 /**
  * The well-known key pair of the rendezvous endpoint, identical on all nodes. The endpoint reveals a node's name and

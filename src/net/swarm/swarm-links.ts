@@ -21,9 +21,9 @@ import type { Dht, Endpoint, KeyPair } from './hyperswarm-types.ts'
 import {
   bulkKeys,
   createDialKeys,
+  proveKey,
   raftKeys,
   rendezvousKeys,
-  signDialKey,
   topicOf,
 } from './identity.ts'
 import { Lane } from './lane.ts'
@@ -110,6 +110,8 @@ export interface SwarmLinks extends Links {
   readonly probed: Promise<void>
   /** Dials all unlinked peers now, because this node's greeting has changed. */
   redial(): void
+  /** Dials these nodes too, and forgets all others that have no link. */
+  setMembers(members: readonly Contact[]): void
 }
 
 /** Binds the port and starts connecting. Rejects with a message for the operator if it cannot listen. */
@@ -212,6 +214,22 @@ class HyperswarmLinks implements SwarmLinks {
     this.#contacts.redial()
   }
 
+  setMembers(members: readonly Contact[]): void {
+    const keys = new Set(members.map(({ publicKey }) => publicKey))
+    for (const { publicKey } of this.#contacts.all()) {
+      if (!keys.has(publicKey) && !this.#sessions.withKey(publicKey))
+        this.#contacts.remove(publicKey)
+    }
+    const known = new Map(this.#contacts.all().map((contact) => [contact.publicKey, contact]))
+    for (const member of members) {
+      const [address] = member.addresses
+      // An address at which the member was seen takes precedence.
+      if (!known.get(member.publicKey)?.addresses.length) this.#contacts.add(member)
+      else if (address !== undefined) this.#contacts.suggest(member.publicKey, address)
+    }
+    this.#savePeers()
+  }
+
   peers(): readonly LinkPeer[] {
     return this.#traffic.rows((name) => this.#sessions.get(name)?.up === true)
   }
@@ -270,6 +288,7 @@ class HyperswarmLinks implements SwarmLinks {
         versions: versions ?? WIRE_VERSIONS,
         introduction: this.#buildIntroduction(),
       },
+      proveKey: (lane) => proveKey(this.#options.identity.seed, lane.handshakeHash, lane.initiator),
       sessions: this.#sessions,
       greeting,
       knownPeers: () => this.#knownPeers().slice(-MAX_KNOWN_PEERS),
@@ -301,7 +320,7 @@ class HyperswarmLinks implements SwarmLinks {
       clientUrl,
       ...this.address,
       bulkKey: this.#bulkKeys.publicKey.toString('hex'),
-      dialKeySignature: signDialKey(identity.seed, this.#dialKeys),
+      keyProof: EMPTY,
       ticket: '',
       greeting: EMPTY,
       peers: [],

@@ -29,7 +29,7 @@ export interface SwarmOptions {
   readonly events: LinkEvents
   /** Called for each handshake. The peer's `admit` gets the result as `PeerIdentity.greeting`. */
   readonly greeting: () => Bytes
-  /** Called, possibly more than once per handshake, when a peer has proved the secret. */
+  /** Called, possibly more than once per handshake, when a peer has proved the secret and its key. */
   readonly admit: (peer: PeerIdentity) => Admission
   /** Called on every rejection, by this node or by the peer. */
   readonly onRejected?: (rejection: Rejection) => void
@@ -42,10 +42,10 @@ export interface SwarmOptions {
   readonly log: Log
 }
 
-/** After `wait` the peer is redialed soon. After `reject` it is logged and removed from the contacts. */
+/** After `wait` the peer is redialed soon. After `reject` it is logged and removed from the contacts. Nothing is learned from a `stranger`. */
 export type Admission =
   | { readonly type: 'accept' }
-  | { readonly type: 'wait' | 'reject'; readonly reason: string }
+  | { readonly type: 'wait' | 'reject'; readonly reason: string; readonly stranger?: true }
 
 /** A handshake failure that an immediate retry will not fix. */
 export interface Rejection {
@@ -55,6 +55,8 @@ export interface Rejection {
   readonly outbound: boolean
   /** Whether the peer rejected this node, rather than the reverse. */
   readonly byPeer: boolean
+  /** The connection's key in hex. It is the peer's own only if this node dialed its raft lane. */
+  readonly remoteKey: string
   /** Undefined if the handshake failed before the introduction. */
   readonly name?: NodeName
   readonly address?: { readonly host: string; readonly port: number }

@@ -17,11 +17,11 @@ const RULES: readonly Rule[] = [
       fix: 'remove the duplicate',
     }
   },
-  // With FlareDB enabled, a node outside `cluster.nodes` joins as a store.
-  ({ cluster, node, flare }) => {
-    if (cluster.nodes.includes(node) || flare.enabled) return undefined
+  ({ cluster, node }) => {
+    if (cluster.nodes.includes(node) || cluster.nodes.length === 0) return undefined
     const message = `${node} is not in cluster.nodes`
-    return { path: ['node'], message, fix: `use one of ${cluster.nodes.join(', ')}` }
+    const fix = `use one of ${cluster.nodes.join(', ')}, or add the node with plasma invite and plasma join`
+    return { path: ['node'], message, fix }
   },
   ({ client, http, links }) => {
     const listeners = [client, http, links].filter(({ port }) => port !== 0)

@@ -43,9 +43,11 @@ const cluster = z
       .describe('Shared secret that authenticates nodes. To rotate it, use a list: current, next'),
     nodes: z
       .array(name)
-      .min(1, { error: 'must name at least one node' })
       .max(9, { error: 'may name at most 9 nodes' })
-      .describe('The initial members, in any order. Read only when the cluster is bootstrapped'),
+      .default([])
+      .describe(
+        'The initial members, in any order. Read only when the cluster is bootstrapped. Omit it on a node that joined with a ticket',
+      ),
   })
   .describe('Settings that must be the same on all nodes')
 

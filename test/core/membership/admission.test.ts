@@ -3,116 +3,22 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { ESTABLISHED_MS } from '../../../src/core/membership/admission.ts'
 import {
-  type Decision,
-  ESTABLISHED_MS,
-  PeerAdmission,
-} from '../../../src/core/membership/admission.ts'
-import type { ClusterIdentity, NodeStart } from '../../../src/core/membership/identity.ts'
-
-const MEMBERS = ['n1', 'n2', 'n3']
-
-interface Disk {
-  readonly incarnation: string
-  cluster?: ClusterIdentity
-  starts: string[]
-  lastStarts: readonly NodeStart[]
-}
-
-interface Setup {
-  readonly disk?: Disk
-  readonly members?: readonly string[]
-  /** `cluster.nodes`, if it was edited after the bootstrap. */
-  readonly configured?: readonly string[]
-  readonly access?: string
-  readonly address?: string
-  readonly rejoin?: boolean
-}
-
-let counter = 0
-
-class Process {
-  readonly name: string
-  readonly disk: Disk
-  readonly admission: PeerAdmission
-  exit: string | undefined
-
-  constructor(name: string, setup: Setup = {}) {
-    const { members = MEMBERS, access = 'iam', address = name, rejoin = false } = setup
-    const disk = setup.disk ?? { incarnation: `disk${++counter}`, starts: [], lastStarts: [] }
-    const start = `start${++counter}`
-    disk.starts.push(start)
-    this.name = name
-    this.disk = disk
-    this.admission = new PeerAdmission({
-      self: { name, incarnation: disk.incarnation, start, address },
-      isBootstrapNode: address === name,
-      config: { members, settings: [['access', access]] },
-      configuredMembers: setup.configured ?? members,
-      cluster: disk.cluster,
-      rejoin,
-      starts: new Set(disk.starts),
-      lastStarts: disk.lastStarts,
-      proposedId: `id-${start}`,
-      saveCluster: (cluster) => Object.assign(disk, { cluster }),
-      saveLastStarts: (lastStarts) => Object.assign(disk, { lastStarts }),
-    })
-  }
-}
-
-function start(name: string, setup: Setup = {}): Process {
-  const process = new Process(name, setup)
-  process.admission.run()
-  return process
-}
-
-/** Runs one handshake. Returns whether a link was established. */
-function handshake(a: Process, b: Process, nowMs = 0): boolean {
-  if (a.exit !== undefined || b.exit !== undefined) return false
-  const [profileA, profileB] = [a.admission.profile(nowMs), b.admission.profile(nowMs)]
-  const accepts = (process: Process, decision: Decision): boolean => {
-    if (decision.type === 'exit') process.exit = decision.reason
-    return decision.type === 'accept'
-  }
-  const decisions = [
-    accepts(a, a.admission.admit(profileB, nowMs)),
-    accepts(b, b.admission.admit(profileA, nowMs)),
-  ]
-  if (decisions.includes(false)) return false
-  a.admission.linkUp(profileB, nowMs)
-  b.admission.linkUp(profileA, nowMs)
-  return true
-}
-
-/** Runs a handshake between every pair of nodes once per second. */
-function handshakeAll(processes: readonly Process[], fromMs = 0, seconds = 8): void {
-  for (let nowMs = fromMs; nowMs < fromMs + seconds * 1000; nowMs += 1000) {
-    for (const [i, a] of processes.entries()) {
-      for (const b of processes.slice(i + 1)) handshake(a, b, nowMs)
-    }
-  }
-}
-
-const linksOf = ({ admission }: Process): string[] =>
-  admission
-    .profile(0)
-    .linked.map(({ address }) => address)
-    .sort()
-
-function bootstrapCluster(): [Process, Process, Process] {
-  const nodes = MEMBERS.map((name) => start(name)) as [Process, Process, Process]
-  handshakeAll(nodes)
-  return nodes
-}
-
-function stop(process: Process, peers: readonly Process[]): void {
-  for (const { admission } of peers) admission.linkDown(process.name, 0)
-}
+  bootstrapCluster,
+  handshake,
+  handshakeAll,
+  linksOf,
+  MEMBERS,
+  Process,
+  start,
+  stop,
+} from './processes.ts'
 
 describe('bootstrap', () => {
   it('assigns one cluster ID to all members, and links them', () => {
     const nodes = bootstrapCluster()
-    assert.equal(new Set(nodes.map(({ disk }) => disk.cluster?.id)).size, 1)
+    assert.equal(new Set(nodes.map(({ disk }) => disk.roster?.clusterId)).size, 1)
     assert.deepEqual(nodes.map(linksOf), [
       ['n2', 'n3'],
       ['n1', 'n3'],
@@ -124,7 +30,7 @@ describe('bootstrap', () => {
     const members = ['n1', 'n2', 'n3', 'n4', 'n5']
     const nodes = members.slice(0, 4).map((name) => start(name, { members }))
     handshakeAll(nodes)
-    assert.ok(nodes.every(({ disk }) => disk.cluster === undefined))
+    assert.ok(nodes.every(({ disk }) => disk.roster === undefined))
     assert.deepEqual(nodes[0]?.admission.missing(8000), ['n5'])
   })
 
@@ -132,7 +38,7 @@ describe('bootstrap', () => {
     const n1 = start('n1')
     handshake(n1, start('n2'), 0)
     handshake(n1, start('n3'), 60_000)
-    assert.equal(n1.disk.cluster, undefined)
+    assert.equal(n1.disk.roster, undefined)
   })
 
   it('makes empty nodes exit that were added to the config of an existing cluster', () => {
@@ -141,7 +47,7 @@ describe('bootstrap', () => {
     handshakeAll([...added, old])
     for (const { exit, disk } of added) {
       assert.match(exit ?? '', /cluster\.nodes is \[n1, n2, n3\] on this node, but \[n3\] on n3/)
-      assert.equal(disk.cluster, undefined)
+      assert.equal(disk.roster, undefined)
     }
     assert.equal(old.exit, undefined)
   })
@@ -174,7 +80,8 @@ describe('a misconfigured process exits, and the cluster keeps its links', () =>
       ({ disk }) => start('n2', { address: 'other', disk: structuredClone(disk) }),
       /already running/,
     ],
-    'a store with open access': [
+    'a node outside cluster.nodes': [() => start('s1'), /s1 is not a member.*plasma invite/],
+    'a node with open access': [
       () => start('s1', { access: 'open' }),
       /access is open.*set it to iam/,
     ],
@@ -327,7 +234,7 @@ describe('a healthy node', () => {
     stop(n2, [n1, n3])
     const restarted = start('n2', { rejoin: true })
     handshakeAll([restarted, n1])
-    assert.equal(restarted.disk.cluster, undefined)
+    assert.equal(restarted.disk.roster, undefined)
     handshakeAll([restarted, n1, n3], 8000)
     assert.deepEqual(linksOf(restarted), ['n1', 'n3'])
   })
@@ -356,7 +263,9 @@ it('links only equal cluster IDs and settings, and never stops an established no
       for (const [step, [i, j]] of handshakes.entries()) {
         const [a, b] = [all[i % all.length], all[j % all.length]] as [Process, Process]
         if (a === b || !handshake(a, b, 2 * ESTABLISHED_MS + step * 200)) continue
-        assert.ok(a.disk.cluster !== undefined && a.disk.cluster.id === b.disk.cluster?.id)
+        assert.ok(
+          a.disk.roster !== undefined && a.disk.roster.clusterId === b.disk.roster?.clusterId,
+        )
         assert.deepEqual(a.admission.profile(0).config, b.admission.profile(0).config)
       }
       for (const node of healthy) {

@@ -125,7 +125,7 @@ describe('an invalid config is reported with line and fix', () => {
     [
       'a node that is not a member',
       VALID.replace('node: n1', 'node: n9').concat('flare: { enabled: false }\n'),
-      'n1.yaml:5: node: n9 is not in cluster.nodes; use one of n1, n2',
+      'n1.yaml:5: node: n9 is not in cluster.nodes; use one of n1, n2, or add the node with plasma invite and plasma join',
     ],
     [
       'a port used twice',

@@ -1,0 +1,61 @@
+/** The identity files of a simulated data directory, and the admission logic that runs on them. */
+
+import { keyBytes } from '../../../src/base/bytes.ts'
+import { sha256 } from '../../../src/base/crypto.ts'
+import { type AdmissionOptions, PeerAdmission } from '../../../src/core/membership/admission.ts'
+import type { ClusterConfig, NodeStart } from '../../../src/core/membership/identity.ts'
+import type { Roster } from '../../../src/core/membership/roster.ts'
+
+/** A real node keeps these next to its store, and replaces each of them atomically. */
+export interface IdentityFiles {
+  readonly incarnation: string
+  /** The node's public key in hex. */
+  readonly key: string
+  /** The cached roster. Undefined until the node has a cluster. */
+  roster: Roster | undefined
+  /** The directory was created by `--rejoin` or from a ticket. */
+  rejoined: boolean
+  readonly starts: string[]
+  lastStarts: readonly NodeStart[]
+}
+
+export function emptyFiles(incarnation: string): IdentityFiles {
+  const key = Buffer.from(sha256(keyBytes(incarnation))).toString('hex')
+  return { incarnation, key, roster: undefined, rejoined: false, starts: [], lastStarts: [] }
+}
+
+interface ProcessSetup extends Pick<AdmissionOptions, 'rejoin'> {
+  readonly name: string
+  /** Identifies this process start. Unique within the run. */
+  readonly start: string
+  readonly address: string
+  readonly config: ClusterConfig
+  /** Called before a roster replaces the one in `files`. */
+  onRoster?(roster: Roster): void
+}
+
+/** Records a process start in `files` and returns the process's admission logic. */
+export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerAdmission {
+  const { name, start, address, config, rejoin } = setup
+  files.starts.push(start)
+  const admission = new PeerAdmission({
+    self: { name, key: files.key, start, address },
+    isBootstrapNode: address === name,
+    config,
+    configuredMembers: config.members,
+    roster: files.roster,
+    rejoin,
+    starts: new Set(files.starts),
+    lastStarts: files.lastStarts,
+    proposedId: Buffer.from(sha256(keyBytes(start))).toString('hex', 0, 8),
+    saveRoster: (roster) => {
+      setup.onRoster?.(roster)
+      files.roster = roster
+    },
+    saveLastStarts: (starts) => {
+      files.lastStarts = starts
+    },
+  })
+  admission.run()
+  return admission
+}
