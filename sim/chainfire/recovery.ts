@@ -24,7 +24,8 @@ export class RecoveryChecker {
   readonly #extraConditions: () => readonly string[]
   #done = false
   #probes = 0
-  #probing = false
+  /** The process through which a write is in flight. It may exit, if its node is removed. */
+  #probing: { readonly node: SimNode; readonly process: number } | undefined
 
   constructor(
     world: World,
@@ -89,17 +90,12 @@ export class RecoveryChecker {
     const leader = world.leader()
     const leaderMember = leader && world.member(leader)
     if (leaderMember === undefined) return []
-    const { voters, learners } = leaderMember.raft.core.configuration
-    const memberIds = new Set<number>([...voters, ...learners])
     const unmet: string[] = []
-    for (const node of world.nodes) {
+    for (const node of world.replicas) {
       const member = world.member(node)
       if (member === undefined) {
-        if (world.initialMembers.includes(node.name)) unmet.push(`${node.name} has not recovered`)
-      } else if (
-        memberIds.has(member.raft.core.self) &&
-        member.kv.appliedIndex < leaderMember.kv.appliedIndex
-      ) {
+        unmet.push(`${node.name} has not recovered`)
+      } else if (member.kv.appliedIndex < leaderMember.kv.appliedIndex) {
         unmet.push(
           `${node.name} applied up to ${member.kv.appliedIndex} of ${leaderMember.kv.appliedIndex}`,
         )
@@ -111,10 +107,12 @@ export class RecoveryChecker {
   /** Writes through the leader, which brings every member up to date with all earlier entries. */
   #probe(): void {
     const leader = this.#world.leader()
-    if (this.#probing || this.#probes >= PROBE_WRITES || leader === undefined) return
-    this.#probing = true
+    const probing = this.#probing
+    if (probing?.node.up && probing.node.process === probing.process) return
+    if (this.#probes >= PROBE_WRITES || leader === undefined) return
+    this.#probing = { node: leader, process: leader.process }
     this.#write(leader, `fence ${this.#probes}`).then((done) => {
-      this.#probing = false
+      this.#probing = undefined
       if (done) this.#probes++
     })
   }

@@ -58,10 +58,9 @@ export class ChainfireRun {
 
   async run(): Promise<RunReport> {
     try {
-      for (const node of this.#world.nodes) node.start()
+      this.#sim.injector.start()
       for (const worker of [...this.#clients, ...this.#watchers]) worker.start()
       for (const workload of [...this.#iam, ...this.#scripts]) workload.start()
-      this.#sim.injector.start()
       await this.#sim.runUntil(MAX_WORKLOAD_US, () =>
         [...this.#clients, ...this.#iam, ...this.#scripts].every(({ finished }) => finished),
       )
@@ -72,7 +71,7 @@ export class ChainfireRun {
         this.#clients,
         this.#watchers,
         (node, value) => this.#probeWrite(node, value),
-        () => this.#iam.flatMap((workload) => workload.unmet()),
+        () => [...this.#sim.unmetMembership(), ...this.#iam.flatMap((each) => each.unmet())],
       )
       await this.#sim.runUntil(recovery.deadlineUs, () => recovery.done)
       this.#sim.violations.push(...recovery.violations())

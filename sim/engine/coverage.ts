@@ -5,7 +5,23 @@
 
 import type { MarkTrigger } from './faults/schedule.ts'
 
+const MEMBERSHIP_MARKS = [
+  'roster.active.voter',
+  'roster.active.learner',
+  'roster.active.store',
+  'roster.promoted',
+  'roster.replacing',
+  'roster.removed',
+  'member.leader-removed',
+  'member.lost',
+  'member.removed-exits',
+  'member.intrusion',
+  'member.refused.would-lose-quorum',
+] as const
+
 const CHAINFIRE_MARKS = [
+  ...MEMBERSHIP_MARKS,
+  'member.disk-replaced',
   'raft.pre-vote-refused',
   'raft.quorum-lost',
   'raft.conflict-truncated',
@@ -32,6 +48,7 @@ const CHAINFIRE_MARKS = [
 ] as const
 
 const FLARE_MARKS = [
+  ...MEMBERSHIP_MARKS,
   'raft.pre-vote-refused',
   'raft.quorum-lost',
   'raft.conflict-truncated',

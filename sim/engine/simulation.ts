@@ -6,6 +6,7 @@
 import type { NodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
+import { unsettledMembership } from './checkers/settled-membership.ts'
 import { Counters } from './coverage.ts'
 import { Injector, type InjectorEvents } from './faults/injector.ts'
 import type { Schedule } from './faults/schedule.ts'
@@ -91,9 +92,12 @@ export class Simulation {
     return this.#operations++ < operations
   }
 
-  /** Picks a random client-facing shard of a random running node. */
+  /** Picks a random client-facing shard of a random running node that hosts the service. */
   pickShard(random: RandomStream): ShardTarget | undefined {
-    const running = this.world.nodes.filter((node) => node.up && !node.paused)
+    const isFlare = this.#schedule.cluster.flare !== undefined
+    const running = this.world.nodes.filter(
+      (node) => node.up && !node.paused && (isFlare || !node.isStore),
+    )
     if (running.length === 0) return undefined
     const node = random.pick(running)
     const { workers } = node.setup
@@ -119,6 +123,11 @@ export class Simulation {
   heal(): void {
     this.#healed = true
     this.injector.heal()
+  }
+
+  /** Returns the liveness conditions of membership that are unmet. */
+  unmetMembership(): string[] {
+    return [...this.injector.pendingChanges(), ...unsettledMembership(this.world)]
   }
 
   /** Stops all nodes gracefully, which flushes their lazy writes. */

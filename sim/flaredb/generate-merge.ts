@@ -51,7 +51,7 @@ const KINDS = [
   'cut',
   'weather',
   'slow-disk',
-  'member',
+  'transfer',
 ] as const
 const ACTORS = ['region', 'region', 'region', 'store', 'placement-driver', 'raft-group']
 /** `there` is the node whose coverage mark triggered the fault. */
@@ -170,7 +170,6 @@ function generateFault(random: RandomStream, cluster: ClusterSpec): Pick<Step, '
 }
 
 function retarget(fault: Fault, random: RandomStream): Fault {
-  if (fault.kind === 'member') return { ...fault, change: 'transfer' }
   if (fault.kind === 'throw') {
     return { ...fault, actor: random.pick(ACTORS), node: random.pick(TARGETS) }
   }
@@ -205,7 +204,8 @@ function generateRequests(random: RandomStream, cluster: ClusterSpec, merges: nu
   addRequests('transfer', random.below(2))
   if (cluster.joiningNodes === 0) return steps
   addRequests('move', random.below(3))
-  return [...steps, { atUs: random.below(BEGIN_US), forUs: 0, fault: { kind: 'join', node: 'n4' } }]
+  const fault = { kind: 'join', node: 'n4', role: 'store' } as const
+  return [...steps, { atUs: random.below(BEGIN_US), forUs: 0, fault }]
 }
 
 /**

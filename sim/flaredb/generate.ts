@@ -3,7 +3,8 @@
  * operations on regions and stores.
  */
 
-import { generateSchedule, generateTimeline } from '../engine/faults/generate.ts'
+import { generateSchedule, generateTimeline, hasMemberChanges } from '../engine/faults/generate.ts'
+import { generateMembership } from '../engine/faults/generate-membership.ts'
 import {
   type Fault,
   type FlareSpec,
@@ -25,18 +26,24 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
   const randomness = new Randomness(seed)
   const random = randomness.stream('flare', '')
   const base = generateSchedule(seed, operations)
-  const joiningNodes = random.below(2)
-  const cluster = { ...base.cluster, joiningNodes, flare: generateSpec(random, seed) }
-  const steps = generateTimeline(randomness, cluster).filter(({ fault }) => appliesToFlare(fault))
+  const shape = { ...base.cluster, flare: generateSpec(random, seed) }
+  const changes = generateMembership(randomness, shape, hasMemberChanges(seed))
+  // Regions move only if there are more stores than replicas.
+  const addsStore = !hasMemberChanges(seed) && random.below(3) === 0
+  const cluster = { ...shape, joiningNodes: addsStore ? 1 : changes.joiningNodes }
+  // The checkers of regions do not model a disk that is wiped.
+  const steps = generateTimeline(randomness, cluster, changes.steps).filter(
+    ({ fault }) => fault.kind !== 'wipe',
+  )
   const flareSteps = [
     ...generateRegionActions(randomness),
-    ...generateStoreActions(random, cluster.nodes, joiningNodes),
+    ...(addsStore ? generateStoreActions(random, cluster.nodes) : []),
     ...(cluster.flare.clusterTime
       ? generateClockError(randomness.stream('fault', 'wrong-date'))
       : []),
   ]
   const timeline = [...steps.map((step) => retarget(step, random)), ...flareSteps]
-    .map((step) => ({ ...step, atUs: step.atUs + FAULTS_START_US }))
+    .map((step) => (step.on ? step : { ...step, atUs: step.atUs + FAULTS_START_US }))
     .sort((a, b) => a.atUs - b.atUs)
   return {
     ...base,
@@ -61,16 +68,13 @@ function generateSpec(random: RandomStream, seed: number): FlareSpec {
   }
 }
 
-/** The system group's membership is fixed, and a wiped disk would be a different store. */
-const appliesToFlare = (fault: Fault): boolean =>
-  fault.kind !== 'wipe' && (fault.kind !== 'member' || fault.change === 'transfer')
-
 /**
  * Redirects half of the faults on the system group's leader to a region leader, and spreads
  * exceptions over FlareDB's actors.
  */
 function retarget(step: Step, random: RandomStream): Step {
   const { fault } = step
+  if (step.on !== undefined) return step
   if (fault.kind === 'throw') {
     const actor = random.pick(['region', 'region', 'raft-group', ...FLARE_ACTORS])
     return { ...step, fault: { ...fault, actor } }
@@ -110,15 +114,16 @@ function generateRegionActions(randomness: Randomness): Step[] {
   })
 }
 
-/** Adds the joining store, if there is one. May then drain another store and bring it back. */
-function generateStoreActions(random: RandomStream, nodes: number, joiningNodes: number): Step[] {
-  if (joiningNodes === 0) return []
+/** Adds a store. May then drain another store and bring it back. */
+function generateStoreActions(random: RandomStream, nodes: number): Step[] {
   const randomStep = (fault: Fault, windowUs: number, from = 0): Step => ({
     atUs: from + random.below(windowUs),
     forUs: 0,
     fault,
   })
-  const steps = [randomStep({ kind: 'join', node: `n${nodes + 1}` }, FAULT_WINDOW_US / 3)]
+  const steps = [
+    randomStep({ kind: 'join', node: `n${nodes + 1}`, role: 'store' }, FAULT_WINDOW_US / 3),
+  ]
   if (random.below(2) === 0) return steps
   const node = `n${random.between(1, nodes)}`
   steps.push(
@@ -169,9 +174,13 @@ export function generateEventualSchedule(seed: number, operations = EVENTUAL_OPE
       ]),
     ),
     workload: { ...base.workload, operations },
-    timeline: base.timeline.map((step) => limitClockJump(step, random)),
+    timeline: base.timeline.map((step) => keepDisk(limitClockJump(step, random))),
   }
 }
+
+/** A node that never returns can take the only copy of an eventual write with it. */
+const keepDisk = (step: Step): Step =>
+  'dead' in step.fault ? { ...step, fault: { ...step.fault, dead: false } } : step
 
 /** Limits clock jumps, which would otherwise dominate the run. */
 function limitClockJump(step: Step, random: RandomStream): Step {

@@ -79,9 +79,9 @@ export class FlareRecoveryChecker {
   }
 
   #regions(): string[] {
-    const { flare, nodes } = this.#world
+    const { flare, members } = this.#world
     const unmet: string[] = []
-    const peers = nodes.flatMap((node) =>
+    const peers = members.flatMap((node) =>
       this.#world.regionsOn(node).map((region) => ({ node: node.name, region })),
     )
     for (const id of flare?.disks.ids() ?? []) {
@@ -97,7 +97,7 @@ export class FlareRecoveryChecker {
       const leader = regionPeers.find(({ region }) => region.status.serving)
       const name = `region ${id}`
       if (leader === undefined) unmet.push(`${name} has no serving leader`)
-      else unmet.push(...checkPeers(leader.region, regionPeers))
+      else unmet.push(...checkPeers(leader.region, regionPeers, members))
     }
     return unmet
   }
@@ -142,6 +142,7 @@ export class FlareRecoveryChecker {
 function checkPeers(
   { status, state }: RegionInspection,
   peers: readonly { readonly node: string; readonly region: RegionInspection }[],
+  members: readonly { readonly name: string }[],
 ): string[] {
   const unmet: string[] = []
   const { descriptor } = status
@@ -150,7 +151,9 @@ function checkPeers(
     const found = peers.find(({ region }) => region.status.self === peer)
     const name = `peer ${peer} of ${formatRegion(descriptor)} on ${store}`
     if (role === 'learner') unmet.push(`${name} is still a learner`)
-    if (found === undefined) unmet.push(`${name} is not running`)
+    if (!members.some((member) => member.name === store))
+      unmet.push(`${name} is outside the roster`)
+    else if (found === undefined) unmet.push(`${name} is not running`)
     else if (found.region.state.appliedIndex < state.appliedIndex) {
       unmet.push(`${name} applied ${found.region.state.appliedIndex} of ${state.appliedIndex}`)
     } else if (found.region.state.locks.size !== state.locks.size) {

@@ -97,11 +97,7 @@ export class FlareRun {
   }
 
   async #execute(): Promise<void> {
-    const { scheduler, nodes } = this.#world
-    const joining = new Set(
-      this.#schedule.timeline.map(({ fault }) => (fault.kind === 'join' ? fault.node : '')),
-    )
-    for (const node of nodes) if (!joining.has(node.name)) node.start()
+    const { scheduler } = this.#world
     this.#sim.injector.start()
     const setup = new Setup(scheduler, this.#keys, () => this.#anyRouter())
     setup.run()
@@ -149,6 +145,7 @@ export class FlareRun {
       this.#keys,
       () => this.#anyAsyncRouter(),
       () => [
+        ...this.#sim.unmetMembership(),
         ...(this.#eventual?.unmet() ?? []),
         ...(this.#modeChange?.unmet() ?? []),
         ...this.#feed.unmet(),

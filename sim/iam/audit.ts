@@ -72,7 +72,7 @@ export class AuditWorkload {
     const waiting = this.#survivors.find(({ audit }) => audit.pendingRecords > 0)
     if (waiting !== undefined)
       return [`an endpoint on ${waiting.node.name} still has buffered audit records`]
-    return this.#world.nodes.flatMap(({ name, shards }) => {
+    return this.#world.members.flatMap(({ name, shards }) => {
       const actor = shards
         .map((shard) => shard?.inspectActor(auditActor, name))
         .find((inspection) => inspection !== undefined)
@@ -141,8 +141,8 @@ export class AuditWorkload {
    * ones.
    */
   #publishedCheckpoints(): readonly Checkpoint[] {
-    const timeline = this.#world.systemObserver?.timeline()
-    return Array.from({ length: timeline?.last ?? 0 }, (_, i) => timeline?.eventsAt(i + 1) ?? [])
+    const timeline = this.#world.systemObserver.timeline()
+    return Array.from({ length: timeline.last }, (_, i) => timeline.eventsAt(i + 1))
       .flat()
       .filter(({ type, kv }) => type === 'put' && keyText(kv.key).startsWith(NODE_CHAINS.from))
       .map(({ kv }) => checkpointCodec.decode(kv.value))

@@ -77,10 +77,7 @@ export class ChangeWorkload {
         }),
       )
     })
-    return [
-      ...chainViolations,
-      ...(systemObserver ? checkAuditedChanges(systemObserver.timeline(), this.#results) : []),
-    ]
+    return [...chainViolations, ...checkAuditedChanges(systemObserver.timeline(), this.#results)]
   }
 
   #change(): void {
@@ -117,7 +114,7 @@ export class ChangeWorkload {
   #transferLeadership(): void {
     if (this.finished) return
     this.#schedule(TRANSFER_INTERVAL_US, () => this.#transferLeadership())
-    const to = this.#random.pick(this.#world.nodes).name
+    const to = this.#random.pick(this.#world.replicas).name
     for (const { name, shards } of this.#world.nodes) {
       const shard = shards.find(
         (each) => each && memberOn(each, SYSTEM)?.raft.core.role === 'leader',

@@ -20,23 +20,22 @@ const CLOCK_JUMP_FACTOR = 0.1
 
 export function generateIamSchedule(seed: number, operations = OPERATIONS): Schedule {
   const base = generateSchedule(seed, operations)
-  const cluster = { ...base.cluster, joiningNodes: 0, iam: true }
-  const names = new Set(nodeNames(cluster))
-  /** IAM runs have no joining nodes, so faults that target them are dropped. */
-  const hasTarget = (fault: Fault): boolean =>
-    (JSON.stringify(fault).match(/(?<=")n\d+(?=")/g) ?? []).every((name) => names.has(name))
+  const cluster = { ...base.cluster, iam: true }
   return {
     ...base,
     name: `iam seed ${seed}`,
     cluster,
     timeline: [
       ...base.timeline
-        .filter(({ fault }) => fault.kind !== 'wipe' && hasTarget(fault))
+        .filter(({ fault }) => !wipesDisk(fault))
         .map((step) => ({ ...step, fault: limitClockJump(step.fault) })),
-      ...crashesOnSlowDisks(new Randomness(seed).stream('slow-crashes', ''), [...names]),
+      ...crashesOnSlowDisks(new Randomness(seed).stream('slow-crashes', ''), nodeNames(cluster)),
     ],
   }
 }
+
+const wipesDisk = (fault: Fault): boolean =>
+  fault.kind === 'wipe' || (fault.kind === 'replace' && fault.by === undefined)
 
 /** Crashes nodes while many of their writes are not durable yet. */
 function crashesOnSlowDisks(random: RandomStream, names: readonly string[]): readonly Step[] {

@@ -83,7 +83,7 @@ export class PolicyWorkload {
     const { nowUs } = this.#world.scheduler
     if (nowUs - (this.#revokedUs ?? 0) < FRESH_US)
       return ['the last revocation is still propagating']
-    return this.#world.nodes.flatMap((node) => {
+    return this.#world.members.flatMap((node) => {
       const endpoint = this.#endpoints.pickOn(node, this.#random)
       const allowed = endpoint && this.#isAllowed(endpoint)
       if (allowed === undefined) return [`${node.name} has no current policy`]

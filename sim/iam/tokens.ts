@@ -274,7 +274,7 @@ export class TokenWorkload {
   /** After faults are healed, checks every credential on every node and refreshes every session. */
   async #verifyAll(): Promise<readonly string[]> {
     const unmetConditions: string[] = []
-    for (const node of this.#world.nodes) {
+    for (const node of this.#world.members) {
       const endpoint = this.#endpoints.pickOn(node, this.#random)
       if (endpoint === undefined) return [`${node.name} is not running`]
       for (const credential of this.#issued) {

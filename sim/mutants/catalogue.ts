@@ -4,6 +4,7 @@ import { EVENTUAL_MUTANTS } from './eventual.ts'
 import { FEED_MUTANTS } from './feed.ts'
 import { FLARE_MUTANTS } from './flare.ts'
 import { IAM_MUTANTS } from './iam.ts'
+import { MEMBERSHIP_MUTANTS } from './membership.ts'
 import { MERGE_MUTANTS } from './merge.ts'
 import { MODE_MUTANTS } from './mode.ts'
 import { edit, type Mutant } from './mutant.ts'
@@ -306,6 +307,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
 
 export const MUTANTS: readonly Mutant[] = [
   ...CHAINFIRE_MUTANTS,
+  ...MEMBERSHIP_MUTANTS,
   ...FLARE_MUTANTS,
   ...MERGE_MUTANTS,
   ...EVENTUAL_MUTANTS,

@@ -12,6 +12,6 @@ timeline:
     until: 21s
     clock: { node: leader, jump: -20s, drift: 500ppm }
   - at: 6s
-    member: { node: follower, change: transfer }
+    transfer: { node: follower }
   - at: 12s
     crash: { node: leader, restart: 2s }

@@ -52,8 +52,7 @@ class OracleRun {
   }
 
   run(): OracleReport {
-    const { scheduler, randomness, nodes } = this.#world
-    for (const node of nodes) node.start()
+    const { scheduler, randomness } = this.#world
     for (let i = 1; i <= CLIENTS; i++) this.#scheduleRequest(randomness.stream('asker', `a${i}`))
     this.#injector.start()
     while (scheduler.nowUs < WORKLOAD_US && !this.#hasViolation && scheduler.step(WORKLOAD_US));
@@ -78,10 +77,11 @@ class OracleRun {
    * deadline.
    */
   #checkRecovery(): Violation[] {
-    const { scheduler, nodes } = this.#world
-    const waiting = new Set(nodes)
+    const { scheduler } = this.#world
+    const waiting = new Set(this.#world.members)
     const limitUs = scheduler.nowUs + RECOVERY_TIMEOUT_US
     const askAll = (): void => {
+      for (const node of waiting) if (!this.#world.members.includes(node)) waiting.delete(node)
       for (const node of waiting) this.#ask(node, 1, (ok) => ok && waiting.delete(node))
       if (waiting.size > 0) scheduler.after(1_000_000, { node: '', kind: 'demand' }, askAll)
     }

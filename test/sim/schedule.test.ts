@@ -5,7 +5,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { it } from 'node:test'
 import { FAULT_GENERATORS, generateSchedule } from '../../sim/engine/faults/generate.ts'
 import { parseSchedule, ScheduleError } from '../../sim/engine/faults/parse.ts'
+import { scheduleForSeed } from '../../sim/suites.ts'
 
+const MEMBER_CHANGES = ['join', 'promote', 'remove', 'replace']
 const FOLDER = new URL('../../sim/schedules/', import.meta.url)
 
 const problemsOf = (text: string): string => {
@@ -82,8 +84,24 @@ it('generation is deterministic and covers every fault kind', () => {
   for (let seed = 0; seed < 100; seed++) {
     for (const { fault } of generateSchedule(seed).timeline) kinds.add(fault.kind)
   }
-  assert.deepEqual([...kinds].sort(), Object.keys(FAULT_GENERATORS).sort())
+  assert.deepEqual(
+    [...kinds].sort(),
+    [...Object.keys(FAULT_GENERATORS), ...MEMBER_CHANGES, 'invalid-change'].sort(),
+  )
 })
+
+for (const suite of ['chainfire', 'flare', 'eventual', 'mode', 'iam'] as const) {
+  it(`at least a third of the ${suite} schedules change the membership under faults`, () => {
+    const changing = Array.from({ length: 120 }, (_, seed) =>
+      scheduleForSeed(suite, seed).timeline.map(({ fault }) => fault.kind),
+    ).filter(
+      (kinds) =>
+        kinds.some((kind) => MEMBER_CHANGES.includes(kind)) &&
+        kinds.some((kind) => kind === 'crash' || kind === 'partition'),
+    )
+    assert.ok(changing.length >= 40, `${changing.length} of 120`)
+  })
+}
 
 it('half of the seeds use worker shards and a quarter encode local messages', () => {
   const seeds = Array.from({ length: 40 }, (_, seed) => generateSchedule(seed).cluster)

@@ -39,6 +39,8 @@ interface SeenVersion {
 
 export class KvObserver {
   readonly violations: Violation[] = []
+  /** Called for each version when the first disk stores it. */
+  onVersion: (version: StoredVersion, disk: string) => void = () => {}
   /** The two key prefixes of the state. The log is under the first. */
   readonly #prefixes: readonly [GroupKeys, GroupKeys]
   readonly #prefixBytes: readonly Bytes[]
@@ -150,6 +152,7 @@ export class KvObserver {
       this.#lastRevision = Math.max(this.#lastRevision, main)
       if (seen === undefined) {
         this.#versions.set(name, { version, atUs, disk })
+        this.onVersion(version, disk)
       } else if (!isSame(seen.version, version)) {
         const message = `version ${name} differs between ${disk} and ${seen.disk}`
         this.#report('raft.state-machine', message, atUs)

@@ -91,11 +91,11 @@ export class RaftChecker {
    * Records that a node's disk was wiped. Its peers' earlier messages stay valid, but later ones
    * must be ignored. A peer that no other node has pinned never took part and may start over.
    */
-  onWipe(node: string, isPinned: (peer: PeerId) => boolean): void {
+  onWipe(node: string, isPinned: (group: string, peer: PeerId) => boolean): void {
     for (const [name, host] of this.#nodeOfPeer) {
       const machine = this.#machines.get(name)
       if (host !== node || machine === undefined || this.#wipedPeers.has(name)) continue
-      if (!isPinned(machine.core.self)) {
+      if (!isPinned(groupOf(name), machine.core.self)) {
         this.#forget(name, machine.core.self)
         continue
       }

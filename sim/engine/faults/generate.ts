@@ -6,6 +6,7 @@
 
 import type { RandomStream } from '../world/random.ts'
 import { Randomness } from '../world/random.ts'
+import { generateMembership } from './generate-membership.ts'
 import {
   type ClusterSpec,
   type Fault,
@@ -28,7 +29,10 @@ type FaultGenerator = (
 export function generateSchedule(seed: number, operations = 2000): Schedule {
   const randomness = new Randomness(seed)
   const random = randomness.stream('shape', '')
-  const cluster = generateCluster(random, seed)
+  const shape = generateCluster(random, seed)
+  const isUndisturbed = seed % 20 === 13
+  const changes = generateMembership(randomness, shape, !isUndisturbed && hasMemberChanges(seed))
+  const cluster = { ...shape, joiningNodes: changes.joiningNodes }
   const clients = random.between(5, 8)
   return {
     name: `seed ${seed}`,
@@ -44,18 +48,20 @@ export function generateSchedule(seed: number, operations = 2000): Schedule {
       thinkTimeUs: Math.floor((clients * FAULT_WINDOW_US) / operations),
       valueBytes: 0,
     },
-    timeline:
-      seed % 20 === 13
-        ? stepDownTimeline(randomness.stream('fault', 'undisturbed'))
-        : generateTimeline(randomness, cluster),
+    timeline: isUndisturbed
+      ? stepDownTimeline(randomness.stream('fault', 'undisturbed'))
+      : generateTimeline(randomness, cluster, changes.steps),
     marks: [],
   }
 }
 
+/** True for three of seven consecutive seeds: a period that no other property of a seed shares. */
+export const hasMemberChanges = (seed: number): boolean => seed % 7 < 3
+
 function generateCluster(random: RandomStream, seed: number): ClusterSpec {
   const spec: Omit<ClusterSpec, 'keepEntries'> = {
     nodes: random.below(5) === 0 ? 5 : 3,
-    joiningNodes: random.below(3) === 0 ? random.between(1, 2) : 0,
+    joiningNodes: 0,
     shards: seed % 2 === 0 ? 0 : random.between(1, 2),
     fidelity: random.below(2) === 0 ? 'adversarial' : 'faithful',
     compactEntries: random.pick([20, 60, 200, 1000]),
@@ -75,8 +81,13 @@ function generateClocks(random: RandomStream, cluster: ClusterSpec): Schedule['c
   return clocks
 }
 
-export function generateTimeline(randomness: Randomness, cluster: ClusterSpec): Step[] {
-  const steps: Step[] = []
+/** Adds the common faults to the steps of the membership changes. */
+export function generateTimeline(
+  randomness: Randomness,
+  cluster: ClusterSpec,
+  changes: readonly Step[],
+): Step[] {
+  const steps = [...changes]
   for (const [kind, generate] of Object.entries(FAULT_GENERATORS)) {
     const random = randomness.stream('fault', kind)
     const times = random.below(3) === 0 ? 0 : random.between(1, 1 + (MAX_EXTRA_FAULTS[kind] ?? 2))
@@ -125,12 +136,12 @@ function idlePartitions(steps: readonly Step[], random: RandomStream): Step[] {
 }
 
 /**
- * Drops membership changes from timelines that wipe a disk: together they can legitimately lose
- * acknowledged writes.
+ * Drops the wiped disk from timelines in which a node leaves: together they can legitimately lose
+ * acknowledged writes, and `--rejoin` ends with the first removal.
  */
 function dropUnsafeCombinations(steps: readonly Step[]): Step[] {
-  if (!steps.some(({ fault }) => fault.kind === 'wipe')) return [...steps]
-  return steps.filter(({ fault }) => fault.kind !== 'member' || fault.change === 'transfer')
+  const leaves = steps.some(({ fault }) => fault.kind === 'remove' || fault.kind === 'replace')
+  return steps.filter(({ fault }) => !leaves || fault.kind !== 'wipe')
 }
 
 /** Maximum number of faults of a kind beyond the first. The default is 2. */
@@ -140,7 +151,6 @@ const MAX_EXTRA_FAULTS: Readonly<Record<string, number>> = {
   throw: 5,
   partition: 5,
   cut: 6,
-  member: 4,
   wipe: 0,
   misconfigure: 0,
   'full-disk': 0,
@@ -270,12 +280,8 @@ export const FAULT_GENERATORS: Readonly<Record<string, FaultGenerator>> = {
     },
     forUs: 0,
   }),
-  member: (random, cluster) => ({
-    fault: {
-      kind: 'member',
-      node: random.pick(nodeNames(cluster)),
-      change: random.pick(['transfer', 'transfer', 'demote', 'swap', 'promote'] as const),
-    },
+  transfer: (random, cluster) => ({
+    fault: { kind: 'transfer', node: random.pick(nodeNames(cluster)) },
     forUs: 0,
   }),
   misconfigure: (random, cluster) => ({

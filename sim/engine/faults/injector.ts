@@ -4,15 +4,14 @@
  */
 
 import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
-import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
-import { membershipActor } from '../../../src/actors/membership/protocol.ts'
-import { memberNamed } from '../../../src/core/membership/roster.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import { DEFAULT_FREE_BYTES, DEFAULT_SYNC_US, type SimDisk } from '../world/disk.ts'
 import { NORMAL_CONDITIONS } from '../world/network.ts'
 import type { SimNode } from '../world/node.ts'
 import type { RandomStream } from '../world/random.ts'
 import type { World } from '../world/world.ts'
+import { intrude } from './intruder.ts'
+import { MemberChanges } from './member-changes.ts'
 import { MisconfiguredProcess, runsOnOtherMachine } from './misconfigured.ts'
 import type { Fault, MarkTrigger, PersistPoint, Schedule, Step } from './schedule.ts'
 
@@ -50,11 +49,14 @@ class Targets {
   }
 
   resolve(target: string): readonly SimNode[] {
-    const { nodes } = this.#world
+    if (target === 'all') return this.#world.nodes
+    const nodes = this.#world.members
     const leader = this.#world.leader()
-    if (target === 'all') return nodes
     if (target === 'leader') return leader ? [leader] : [this.#random.pick(nodes)]
-    if (target === 'follower') return [this.#random.pick(nodes.filter((node) => node !== leader))]
+    if (target === 'follower') {
+      const followers = this.#world.replicas.filter((node) => node !== leader)
+      return [this.#random.pick(followers.length > 0 ? followers : nodes)]
+    }
     if (target === 'region-leader') {
       const leading = nodes.filter((node) => this.#world.leadsRegion(node))
       return [this.#random.pick(leading.length > 0 ? leading : nodes)]
@@ -84,6 +86,8 @@ class Targets {
 export type FaultOf<K extends Fault['kind']> = Extract<Fault, { readonly kind: K }>
 
 const REJOIN_US = 2_000_000
+/** The times after a removal at which the removed nodes try to return. */
+const INTRUSIONS_US = [100_000, 4_000_000]
 
 export interface InjectorEvents {
   /** A fault was injected on these nodes. */
@@ -99,23 +103,28 @@ export class Injector {
   readonly #schedule: Schedule
   readonly #events: InjectorEvents
   readonly #targets: Targets
+  readonly #changes: MemberChanges
   /** Functions that end the active faults. */
   readonly #active = new Set<() => void>()
   /** Wiped nodes that rejoin under a new member id. */
   readonly #rejoins = new Set<string>()
   #healed = false
   #stopped = false
-  /** Nodes whose disk was wiped. */
-  readonly wiped = new Set<string>()
 
   constructor(world: World, schedule: Schedule, events: InjectorEvents) {
     this.#world = world
     this.#schedule = schedule
     this.#events = events
     this.#targets = new Targets(world)
+    this.#changes = new MemberChanges(world, {
+      start: (node) => this.#start(node),
+      onFault: (kind, node) => this.#record(kind, [node]),
+    })
   }
 
+  /** Starts the initial members and the timeline. */
   start(): void {
+    for (const name of this.#world.initialMembers) this.#world.node(name).start()
     for (const step of this.#schedule.timeline) {
       if (step.on === undefined) this.#scheduleStep(step, step.atUs, undefined)
     }
@@ -123,6 +132,9 @@ export class Injector {
 
   /** Schedules the steps that this occurrence of a coverage mark on `node` triggers. */
   onMark({ mark, time }: MarkTrigger, node: string): void {
+    if (mark === 'roster.removed') {
+      for (const delayUs of INTRUSIONS_US) this.#after(delayUs, node, () => intrude(this.#world))
+    }
     for (const step of this.#schedule.timeline) {
       if (step.on?.mark !== mark || step.on.time !== time) continue
       this.#scheduleStep(step, this.#world.scheduler.nowUs + step.atUs, node)
@@ -137,9 +149,15 @@ export class Injector {
     })
   }
 
-  /** Ends all faults and starts every node that is down. */
+  /** Describes the membership changes that have not been accepted or refused yet. */
+  pendingChanges(): string[] {
+    return this.#changes.pending()
+  }
+
+  /** Ends all faults and starts every node that is down, unless it is dead or has not joined. */
   heal(): void {
     this.#healed = true
+    this.#changes.heal()
     for (const undo of [...this.#active]) undo()
     this.#active.clear()
     for (const node of this.#world.nodes) {
@@ -194,11 +212,17 @@ export class Injector {
       case 'lull':
         this.#pauseWorkload(forUs)
         return
-      case 'member':
-        this.#changeMembers(fault)
+      case 'transfer':
+        this.#forEachTarget(fault.node, (node) => this.#transferLeadership(node))
         return
       case 'join':
-        this.#forEachTarget(fault.node, (node) => this.#start(node))
+      case 'promote':
+      case 'remove':
+      case 'replace':
+        this.#forEachTarget(fault.node, (node) => this.#changes.submit(node, fault))
+        return
+      case 'invalid-change':
+        this.#changes.submitInvalid(fault.change)
         return
       case 'region':
       case 'store':
@@ -225,7 +249,7 @@ export class Injector {
   }
 
   #start(node: SimNode): void {
-    if (node.up || this.#stopped) return
+    if (node.up || this.#stopped || !this.#changes.mayStart(node)) return
     node.start(this.#rejoins.has(node.name))
     // A node with a full or wiped disk may exit at once, so keep retrying.
     this.#after(REJOIN_US, node.name, () => this.#start(node))
@@ -251,9 +275,10 @@ export class Injector {
     })
   }
 
-  /** Makes the shard's first actor of this kind throw. Returns false if there is none. */
+  /** Makes an actor of this kind throw, of the group under test if possible. Returns false if there is none. */
   #throwOn(shard: Shard, kind: string): boolean {
-    const found = shard.inspect().actors.find((actor) => actor.kind === kind)
+    const actors = shard.inspect().actors.filter((actor) => actor.kind === kind)
+    const found = actors.find(({ key }) => key === this.#world.group) ?? actors[0]
     return found !== undefined && shard.throwNext(kind, found.key)
   }
 
@@ -338,14 +363,12 @@ export class Injector {
    * Wipes at most one disk per run: losing two of three can legitimately lose acknowledged writes.
    */
   #wipe(node: SimNode, fault: FaultOf<'wipe'>): void {
-    if (this.wiped.size > 0 || this.#schedule.cluster.nodes < 3) return
-    this.wiped.add(node.name)
+    const { nodes, initialMembers } = this.#world
+    if (nodes.some(({ wipes }) => wipes > 0) || initialMembers.length < 3) return
+    // Only initial members can rejoin with the cluster secret.
+    if (!initialMembers.includes(node.name)) return
     this.#record('wipe', [node])
-    this.#world.onExit(node.name)
-    node.wipe()
-    this.#world.observer.onWipe(node.name)
-    const { groups, pins } = this.#world
-    groups.onWipe(node.name, (peer) => pins.isPinnedElsewhere(node.name, peer))
+    this.#world.wipe(node)
     if (fault.rejoin) this.#rejoins.add(node.name)
     this.#after(fault.restartUs, node.name, () => this.#start(node))
     this.#after(fault.restartUs + REJOIN_US, node.name, () => this.#rejoin(node))
@@ -370,23 +393,16 @@ export class Injector {
     })
   }
 
-  /** Requests a membership change from the leader. The request may be rejected. */
-  #changeMembers({ node, change }: FaultOf<'member'>): void {
+  /** The leader may reject the request. */
+  #transferLeadership(target: SimNode): void {
     const leader = this.#world.leader()
     const shard = leader && this.#world.groupShard(leader)
-    const target = this.#targets.resolve(node)[0]
-    if (leader === undefined || shard === undefined || target === undefined) return
-    const note = ({ ok }: { readonly ok: boolean }): void =>
-      this.#world.scheduler.note(leader.name, `member.${change}`, Number(ok))
-    const id = memberNamed(this.#world.roster(leader.name), target.name)?.id
-    this.#record('member', [leader])
-    if (change === 'transfer') {
-      const group = groupActor.ref(leader.name, this.#world.group)
-      shard.external.ask(group, { kind: 'transfer-leader', node: target.name }, 2000, note)
-    } else if (id !== undefined && (change === 'promote' || change === 'swap')) {
-      const actor = membershipActor.ref(leader.name, SYSTEM)
-      shard.external.ask(actor, { kind: 'change', change: { type: 'promote', id } }, 2000, note)
-    }
+    if (leader === undefined || shard === undefined) return
+    const message = { kind: 'transfer-leader', node: target.name } as const
+    this.#record('transfer', [leader])
+    shard.external.ask(groupActor.ref(leader.name, this.#world.group), message, 2000, (outcome) => {
+      this.#world.scheduler.note(leader.name, 'transfer', Number(outcome.ok))
+    })
   }
 
   #pauseWorkload(forUs: number): void {

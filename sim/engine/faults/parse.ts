@@ -8,8 +8,9 @@ import {
   type Fault,
   FLARE_OPERATION_NAMES,
   type FlareSpec,
+  INVALID_CHANGES,
   type MarkTrigger,
-  MEMBER_CHANGES,
+  MEMBER_ROLES,
   MISTAKES,
   nodeNames,
   PERSIST_POINTS,
@@ -259,11 +260,7 @@ const FAULT_PARSERS: Readonly<Record<Fault['kind'], FaultParser>> = {
     restartUs: fields.duration('restart', 1_000_000),
     rejoin: fields.boolean('rejoin', true),
   }),
-  member: (fields, names) => ({
-    kind: 'member',
-    node: target(fields, 'node', names),
-    change: fields.oneOf('change', MEMBER_CHANGES),
-  }),
+  transfer: (fields, names) => ({ kind: 'transfer', node: target(fields, 'node', names) }),
   misconfigure: (fields, names) => ({
     kind: 'misconfigure',
     node: target(fields, 'node', names),
@@ -280,5 +277,25 @@ const FAULT_PARSERS: Readonly<Record<Fault['kind'], FaultParser>> = {
     node: target(fields, 'node', names),
     state: fields.oneOf('state', STORE_STATES),
   }),
-  join: (fields, names) => ({ kind: 'join', node: target(fields, 'node', names) }),
+  join: (fields, names) => ({
+    kind: 'join',
+    node: fields.oneOf('node', names),
+    role: fields.oneOf('role', MEMBER_ROLES, 'voter'),
+  }),
+  promote: (fields, names) => ({ kind: 'promote', node: target(fields, 'node', names) }),
+  remove: (fields, names) => ({
+    kind: 'remove',
+    node: target(fields, 'node', names),
+    dead: fields.boolean('dead', false),
+  }),
+  replace: (fields, names) => ({
+    kind: 'replace',
+    node: target(fields, 'node', names),
+    by: fields.has('by') ? fields.oneOf('by', names) : undefined,
+    dead: fields.boolean('dead', false),
+  }),
+  'invalid-change': (fields) => ({
+    kind: 'invalid-change',
+    change: fields.oneOf('change', INVALID_CHANGES),
+  }),
 }

@@ -4,6 +4,8 @@
  * run.
  */
 
+import type { Role } from '../../../src/core/membership/roster.ts'
+
 export interface Schedule {
   readonly name: string
   readonly seed: number
@@ -18,7 +20,7 @@ export interface Schedule {
 export interface ClusterSpec {
   /** Number of initial members, named n1, n2 and so on. */
   readonly nodes: number
-  /** Number of nodes that join later. Their names continue the sequence. */
+  /** Number of nodes that `join` steps can add. Their names continue the sequence. */
   readonly joiningNodes: number
   /** Worker shards per node. With 0, everything runs on the main shard. */
   readonly shards: number
@@ -35,7 +37,7 @@ export interface ClusterSpec {
   readonly disk: 'together' | 'apart'
   /** Whether messages within a shard are frozen or passed through the codec. */
   readonly messages: 'freeze' | 'encode'
-  /** Runs FlareDB instead of Chainfire. Joining nodes become stores. */
+  /** Runs FlareDB instead of Chainfire. */
   readonly flare: FlareSpec | undefined
   /** Runs IAM, with an audit log on each node and its records in the system group. */
   readonly iam: boolean
@@ -136,8 +138,15 @@ export interface Step {
 export const PERSIST_POINTS = ['now', 'queued', 'in-flight', 'landed'] as const
 export type PersistPoint = (typeof PERSIST_POINTS)[number]
 
-/** `swap` demotes the target and promotes a learner in one joint configuration change. */
-export const MEMBER_CHANGES = ['promote', 'demote', 'remove', 'swap', 'transfer'] as const
+export const MEMBER_ROLES = ['voter', 'learner', 'store'] as const
+
+/** Membership changes that the cluster must refuse in any state. */
+export const INVALID_CHANGES = [
+  'remove-unknown',
+  'promote-store',
+  'join-taken-name',
+  'join-removed-key',
+] as const
 
 /** Administrative actions on a region. */
 export const REGION_ACTIONS = ['split', 'transfer', 'move', 'merge'] as const
@@ -215,11 +224,8 @@ export type Fault =
       readonly restartUs: number
       readonly rejoin: boolean
     }
-  | {
-      readonly kind: 'member'
-      readonly node: Target
-      readonly change: (typeof MEMBER_CHANGES)[number]
-    }
+  /** Transfers the leadership of the group under test. */
+  | { readonly kind: 'transfer'; readonly node: Target }
   | { readonly kind: 'misconfigure'; readonly node: Target; readonly mistake: Mistake }
   /** Pauses the workload, so that groups become quiescent. */
   | { readonly kind: 'lull' }
@@ -238,8 +244,21 @@ export type Fault =
       readonly node: Target
       readonly state: (typeof STORE_STATES)[number]
     }
-  /** Starts a joining node for the first time. */
-  | { readonly kind: 'join'; readonly node: Target }
+  | MemberChange
+
+/** With `dead`, the node that is replaced or removed first loses power and never returns. */
+export type MemberChange =
+  | { readonly kind: 'join'; readonly node: Target; readonly role: Role }
+  | { readonly kind: 'promote'; readonly node: Target }
+  | { readonly kind: 'remove'; readonly node: Target; readonly dead: boolean }
+  /** `by` is a newcomer. If it is undefined, the node is wiped and joins under its old name. */
+  | {
+      readonly kind: 'replace'
+      readonly node: Target
+      readonly by: string | undefined
+      readonly dead: boolean
+    }
+  | { readonly kind: 'invalid-change'; readonly change: (typeof INVALID_CHANGES)[number] }
 
 export const nodeNames = (cluster: ClusterSpec): string[] =>
   Array.from({ length: cluster.nodes + cluster.joiningNodes }, (_, i) => `n${i + 1}`)

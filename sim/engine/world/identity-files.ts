@@ -13,7 +13,7 @@ export interface IdentityFiles {
   readonly key: string
   /** The cached roster. Undefined until the node has a cluster. */
   roster: Roster | undefined
-  /** The directory was created by `--rejoin` or from a ticket. */
+  /** The directory was created by `--rejoin`. */
   rejoined: boolean
   readonly starts: string[]
   lastStarts: readonly NodeStart[]

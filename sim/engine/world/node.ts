@@ -6,13 +6,15 @@
  * it once the process has exited.
  */
 
+import type { NodeActorDeps } from '../../../src/actors/options.ts'
 import { must } from '../../../src/base/assert.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
-import type { NodeName } from '../../../src/base/ids.ts'
+import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import type { Log } from '../../../src/base/ports.ts'
 import { MalformedMessage } from '../../../src/base/schema.ts'
 import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
 import type { ClusterConfig } from '../../../src/core/membership/identity.ts'
+import { memberNamed, type Roster } from '../../../src/core/membership/roster.ts'
 import { decodeFrame, encodeFrames, WIRE_VERSIONS } from '../../../src/net/frame.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../../src/net/link.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
@@ -40,7 +42,7 @@ interface NodeSetup {
   readonly clock: NodeClock
   readonly log: Log
   /** Builds the program that the shards of a process run. */
-  program(process: { incarnation: string; rejoin: boolean; store: Store }): ShardProgram
+  program(deps: NodeActorDeps): ShardProgram
   readonly events: NodeEvents
 }
 
@@ -49,6 +51,12 @@ interface NodeEvents {
   actor(event: ActorEvent): void
   /** Called after each turn of a shard. */
   onTurn(shard: Shard): void
+  /** An actor presented a roster as committed. */
+  onRosterSeen(roster: Roster): void
+  /** The roster is about to replace the cached one. */
+  onRosterCached(roster: Roster): void
+  /** A link with the owner of this key came up, or delivered a frame. */
+  onPeerInput(key: string): void
   /** The process exited with a fatal error. */
   onExit(node: SimNode, reason: string): void
   /** An unexpected exception reached the host. */
@@ -62,8 +70,6 @@ class ProcessExit extends Error {
 
 interface Process {
   readonly number: number
-  /** Whether the process rejoins as a new member. Restarted shards inherit this. */
-  readonly rejoin: boolean
   readonly store: Store
   readonly closeStore: () => void
   readonly openShard: (setup: ShardStoreSetup) => OpenShardStore
@@ -88,6 +94,8 @@ export class SimNode {
   #running: Process | undefined
   #starts = 0
   #wipes = 0
+  #downSinceUs = 0
+  #isStore = false
   files: IdentityFiles
 
   constructor(setup: NodeSetup) {
@@ -98,6 +106,20 @@ export class SimNode {
 
   get name(): NodeName {
     return this.setup.name
+  }
+
+  get key(): string {
+    return this.files.key
+  }
+
+  /** Whether the node started as a store, and so hosts only regions. */
+  get isStore(): boolean {
+    return this.#isStore
+  }
+
+  /** Undefined while the node is up. */
+  get downSinceUs(): number | undefined {
+    return this.up ? undefined : this.#downSinceUs
   }
 
   get up(): boolean {
@@ -122,14 +144,18 @@ export class SimNode {
     return this.#starts
   }
 
+  /** `rejoin` has an effect only on an empty data directory. */
   start(rejoin = false): void {
     if (this.#running !== undefined) return
     const { disk, network, name, workers, config } = this.setup
     const number = ++this.#starts
+    const { roster } = this.files
+    if (roster === undefined) this.files.rejoined = rejoin
+    this.#isStore = roster !== undefined && memberNamed(roster, name)?.role === 'store'
     const { store, openShard, close } = disk.open((task) => this.#run(number, 'disk', task))
     const identity = {
       name,
-      publicKey: `key-${name}-${this.#wipes}`,
+      publicKey: this.key,
       incarnation: this.#incarnation(),
       shards: workers,
       clientUrl: '',
@@ -145,7 +171,6 @@ export class SimNode {
     })
     this.#running = {
       number,
-      rejoin,
       store,
       closeStore: close,
       openShard,
@@ -156,7 +181,8 @@ export class SimNode {
         start: `${name}/${number}`,
         address: name,
         config,
-        rejoin,
+        rejoin: rejoin && roster === undefined,
+        onRoster: this.setup.events.onRosterCached,
       }),
       shards,
       peers: new Map(),
@@ -167,7 +193,7 @@ export class SimNode {
       drained: undefined,
     }
     this.#run(number, 'start', () => {
-      const program = this.setup.program({ incarnation: identity.incarnation, rejoin, store })
+      const program = this.#program(number)
       for (let shard = 0; shard <= workers; shard++) this.#startShard(number, shard, program)
     })
   }
@@ -187,14 +213,8 @@ export class SimNode {
    */
   admits(greeting: Bytes): boolean {
     const { profile } = decodeGreeting(greeting)
-    // The simulator has no tickets, so its newcomers bypass admission.
-    if (![this.name, profile.name].every((name) => profile.config.members.includes(name)))
-      return true
     const decision = this.#running?.admission.admit(profile, this.setup.clock.monotonicMs())
-    if (decision?.type === 'exit') {
-      this.setup.events.onExit(this, decision.reason)
-      this.crash()
-    }
+    this.#obeyAdmission(decision?.type === 'exit' ? decision.reason : undefined)
     return decision?.type === 'accept'
   }
 
@@ -203,6 +223,7 @@ export class SimNode {
     const running = this.#running
     if (running === undefined) return
     this.#running = undefined
+    this.#downSinceUs = this.setup.scheduler.nowUs
     for (const shard of running.shards) shard?.kill()
     running.closeStore()
     this.setup.network.detach(this.name)
@@ -257,10 +278,7 @@ export class SimNode {
         return
       }
       this.#run(running.number, 'shard.start', () => {
-        const incarnation = this.#incarnation()
-        const { rejoin, store } = running
-        const program = this.setup.program({ incarnation, rejoin, store })
-        this.#startShard(running.number, shard, program)
+        this.#startShard(running.number, shard, this.#program(running.number))
       })
     }
     scheduler.after(
@@ -280,6 +298,37 @@ export class SimNode {
 
   #incarnation(): string {
     return `${this.name}-${this.#wipes}`.padEnd(32, '0')
+  }
+
+  #program(number: number): ShardProgram {
+    const { admission, store } = must(this.#running, 'a program requires a running node')
+    const { scheduler, clock, events } = this.setup
+    return this.setup.program({
+      disk: () => store.stats(),
+      roster: () => admission.roster,
+      saveRoster: (roster) => {
+        events.onRosterSeen(roster)
+        // A worker posts the roster to the main thread.
+        scheduler.after(this.#random.longTailed(10, 300), { node: this.name, kind: 'roster' }, () =>
+          this.#run(number, 'roster', () =>
+            this.#obeyAdmission(admission.update(roster, clock.monotonicMs())),
+          ),
+        )
+      },
+    })
+  }
+
+  /** Exits if there is a reason. Otherwise closes the links that the roster no longer admits. */
+  #obeyAdmission(exitReason: string | undefined): void {
+    const running = this.#running
+    if (exitReason !== undefined) {
+      this.setup.events.onExit(this, exitReason)
+      this.crash()
+      return
+    }
+    for (const name of running?.admission.revoked() ?? []) {
+      running?.links.reject(nodeName(name), 'the node is no longer a member')
+    }
   }
 
   #startShard(number: number, shard: number, program: ShardProgram): void {
@@ -344,6 +393,7 @@ export class SimNode {
       this.#running?.number === number ? this.#running : undefined
     return {
       up: (peer) => {
+        this.setup.events.onPeerInput(peer.publicKey)
         running()?.peers.set(peer.name, peer)
         running()?.admission.linkUp(
           decodeGreeting(peer.greeting).profile,
@@ -355,6 +405,7 @@ export class SimNode {
         running()?.admission.linkDown(peer.name, this.setup.clock.monotonicMs())
       },
       frame: (peer, _lane: LinkLane, bytes) => {
+        this.setup.events.onPeerInput(peer.publicKey)
         this.#onFrame(running(), peer.name, bytes)
       },
     }

@@ -9,20 +9,23 @@ import type { ClockInspection } from '../../../src/actors/flaredb/clock/actor.ts
 import { clockActor } from '../../../src/actors/flaredb/clock/protocol.ts'
 import type { FlareOptions } from '../../../src/actors/flaredb/options.ts'
 import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
-import { GROUP_LIMITS, type GroupLimits } from '../../../src/actors/options.ts'
+import { ROSTER_KEY, rosterRecord } from '../../../src/actors/membership/rows.ts'
+import { GROUP_LIMITS, type GroupLimits, type NodeActorDeps } from '../../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../../src/actors/tree.ts'
 import { must } from '../../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../../src/base/ids.ts'
 import { type Log, NOOP_LOG } from '../../../src/base/ports.ts'
-import { initialRoster, type Roster, withMember } from '../../../src/core/membership/roster.ts'
+import { nodesOf } from '../../../src/core/membership/roster.ts'
+import { removalOf } from '../../../src/core/membership/standing.ts'
 import type { Shard, ShardProgram } from '../../../src/runtime/shard.ts'
 import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts'
-import type { Store } from '../../../src/storage/store.ts'
 import { FlareInvariants } from '../../flaredb/checkers/invariants.ts'
 import { regionOn } from '../../flaredb/checkers/running-regions.ts'
 import { KvObserver } from '../checkers/kv-observer.ts'
 import { LeadershipChecker } from '../checkers/leadership.ts'
 import { type Member, memberOn, PinObserver, RaftChecker } from '../checkers/raft-groups.ts'
+import { RosterChecker } from '../checkers/rosters.ts'
+import { keyText } from '../checkers/timeline.ts'
 import { WorkChecker } from '../checkers/work.ts'
 import { nodeNames, type Schedule } from '../faults/schedule.ts'
 import type { Violation } from '../report.ts'
@@ -37,6 +40,8 @@ import { auditOptions, flareOptions } from './service-options.ts'
 import { KV_SLICES, RAFT_SLICES, SHARD_SLICES, workBound } from './slices.ts'
 
 export const GROUP = groupId('chainfire')
+/** The groups that every voter and learner hosts. */
+export const GROUPS = [GROUP, SYSTEM]
 
 /** Checkers learn of applied state when it is durable, so they are sharpest with a short delay. */
 const LAZY_MS = [0, 0, 10, 500]
@@ -75,17 +80,22 @@ export class World {
   readonly microtasks = new MicrotaskDrain()
   /** The Raft group under test: Chainfire's group, or the system group in FlareDB runs. */
   readonly group: GroupId
+  /** Observes the group under test. */
   readonly observer: KvObserver
-  /** Observes the system group, where IAM stores its records. Set only in IAM runs. */
-  readonly systemObserver: KvObserver | undefined
+  /** Observes the system group, which stores the roster and IAM's records. */
+  readonly systemObserver = new KvObserver(SYSTEM)
+  readonly rosters = new RosterChecker({
+    mark: (name, node) => this.mark(name, node),
+    report: (invariant, message) => this.reportViolation(invariant, message),
+  })
   readonly groups: RaftChecker
-  readonly pins: PinObserver
   /** Set only in FlareDB runs. */
   readonly flare: FlareInvariants | undefined
   /** Crashes and other violations that do not belong to a specific checker. */
   readonly violations: Violation[] = []
+  readonly #chainfireObserver = new KvObserver(GROUP)
+  readonly #pins = new Map(GROUPS.map((group) => [group as string, new PinObserver(group)]))
   readonly #nodes = new Map<string, SimNode>()
-  readonly #rosters = new Map<string, Roster>()
   readonly #leadership = new LeadershipChecker(this)
   readonly #work: WorkChecker
   readonly #schedule: Schedule
@@ -110,10 +120,12 @@ export class World {
       this.reportViolation('work', message),
     )
     this.group = schedule.cluster.flare === undefined ? GROUP : SYSTEM
-    this.observer = new KvObserver(this.group)
-    this.systemObserver = schedule.cluster.iam ? new KvObserver(SYSTEM) : undefined
-    this.pins = new PinObserver(this.group)
-    this.groups = new RaftChecker((node) => this.observer.lastEntryOn(node))
+    this.observer = this.#observerOf(this.group)
+    this.groups = new RaftChecker((node, group) => this.#observerOf(group).lastEntryOn(node))
+    this.systemObserver.onVersion = ({ key, kv }, disk) => {
+      if (kv === undefined || keyText(key) !== ROSTER_KEY) return
+      this.rosters.onStored(rosterRecord.decode(kv.value), kv.modRevision, disk)
+    }
     const { flare } = schedule.cluster
     this.#options = flare === undefined ? options : flareOptions(flare, schedule.cluster)
     this.flare = flare && new FlareInvariants((name) => this.#wallMs(name))
@@ -122,6 +134,10 @@ export class World {
     const names = nodeNames(schedule.cluster).map(nodeName)
     this.network = new Network(this.scheduler, this.randomness, names)
     for (const name of names) this.#nodes.set(name, this.#createNode(name))
+  }
+
+  #observerOf(group: string): KvObserver {
+    return group === SYSTEM ? this.systemObserver : this.#chainfireObserver
   }
 
   /** The latest cluster time among the node's shards. */
@@ -133,8 +149,21 @@ export class World {
     return origins.length === 0 ? setup.clock.wallMs() : nowMs + Math.max(...origins)
   }
 
+  /** All nodes of the run, including those that have not joined yet or were removed. */
   get nodes(): readonly SimNode[] {
     return [...this.#nodes.values()]
+  }
+
+  /** The nodes that the latest roster names. */
+  get members(): readonly SimNode[] {
+    const roster = this.rosters.latest
+    const names = roster === undefined ? this.initialMembers : nodesOf(roster)
+    return this.nodes.filter(({ name }) => names.includes(name))
+  }
+
+  /** The members that host the groups. */
+  get replicas(): readonly SimNode[] {
+    return this.members.filter(({ isStore }) => !isStore)
   }
 
   node(name: string): SimNode {
@@ -148,19 +177,19 @@ export class World {
   /**
    * Returns the node's member of the group, if the node is running and has recovered it from disk.
    */
-  member(node: SimNode): Member | undefined {
+  member(node: SimNode, group = this.group): Member | undefined {
     for (const shard of node.shards) {
-      const member = shard && memberOn(shard, this.group)
+      const member = shard && memberOn(shard, group)
       if (member) return member
     }
     return undefined
   }
 
   /** Returns the node that considers itself leader in the highest term. */
-  leader(): SimNode | undefined {
+  leader(group = this.group): SimNode | undefined {
     let best: { readonly node: SimNode; readonly term: number } | undefined
     for (const node of this.nodes) {
-      const core = this.member(node)?.raft.core
+      const core = this.member(node, group)?.raft.core
       if (core?.role !== 'leader') continue
       if (best === undefined || core.term > best.term) best = { node, term: core.term }
     }
@@ -185,6 +214,18 @@ export class World {
     return node.shards.find((shard) => shard?.inspectActor(groupActor, this.group) !== undefined)
   }
 
+  /** Crashes the node and erases its disk. */
+  wipe(node: SimNode): void {
+    const { name } = node
+    this.onExit(name)
+    node.wipe()
+    for (const group of GROUPS) this.#observerOf(group).onWipe(name)
+    this.groups.onWipe(
+      name,
+      (group, peer) => this.#pins.get(group)?.isPinnedElsewhere(name, peer) === true,
+    )
+  }
+
   onExit(node: string, shard?: number): void {
     this.#events.onExit(node, shard)
   }
@@ -207,7 +248,7 @@ export class World {
     // the skew is small.
     const maxOffsetUs = cluster.flare?.tombstonesMs || cluster.iam ? 1 : 1_000_000_000
     const startUs = randomness.stream('clock', name).below(maxOffsetUs)
-    const node = new SimNode({
+    const node: SimNode = new SimNode({
       name,
       config: {
         members: this.initialMembers,
@@ -221,7 +262,7 @@ export class World {
       segmentLimits: SMALL_SEGMENTS,
       clock: new NodeClock(scheduler, clock, startUs),
       log: this.#log,
-      program: (process) => this.#program(name, process),
+      program: (deps) => this.#program(node, deps),
       events: {
         mark: (mark) => this.#events.mark(mark, name),
         actor: (event) => {
@@ -232,14 +273,18 @@ export class World {
           )
         },
         onTurn: (shard) => this.#checkInvariants(node, shard),
+        onRosterSeen: (roster) => this.rosters.observe(roster, name),
+        onRosterCached: (roster) => this.rosters.onCached(roster, node),
+        onPeerInput: (key) => this.rosters.onPeerInput(node, key),
         onExit: (_node, reason) => this.#onFatalExit(name, reason),
         onError: (_node, error) => this.#onError(name, error),
       },
     })
     disk.onBatchDurable = (ops) => {
-      this.observer.onDurable(name, ops, scheduler.nowUs)
-      this.pins.onDurable(name, ops)
-      this.systemObserver?.onDurable(name, ops, scheduler.nowUs)
+      for (const [group, pins] of this.#pins) {
+        this.#observerOf(group).onDurable(name, ops, scheduler.nowUs)
+        pins.onDurable(name, ops)
+      }
       this.flare?.onDurable(name, ops, scheduler.nowUs)
     }
     return node
@@ -247,15 +292,12 @@ export class World {
 
   #checkInvariants(node: SimNode, shard: Shard): void {
     const { nowUs } = this.scheduler
-    this.groups.check(node, shard, [this.group], nowUs)
+    this.groups.check(node, shard, GROUPS, nowUs)
     this.flare?.check(node, shard, nowUs)
     this.#leadership.check()
   }
 
-  #program(
-    name: NodeName,
-    process: { incarnation: string; rejoin: boolean; store: Store },
-  ): ShardProgram {
+  #program({ name, files, isStore }: SimNode, deps: NodeActorDeps): ShardProgram {
     const { cluster } = this.#schedule
     const { compactEntries, keepEntries } = cluster
     const slices = KV_SLICES[this.#schedule.seed % KV_SLICES.length]
@@ -263,21 +305,17 @@ export class World {
     const options = {
       node: name,
       initialMembers: this.initialMembers,
-      groups: this.#groupsOn(name),
+      groups: isStore ? [] : GROUPS,
       workers: cluster.shards,
-      incarnation: process.incarnation,
-      publicKey: `key-${process.incarnation}`,
-      rejoin: process.rejoin,
+      publicKey: files.key,
+      incarnation: files.incarnation,
+      rejoin: files.rejoined,
       limits,
       flare: this.#options,
       ...(cluster.iam && { audit: auditOptions(name) }),
     }
     return {
-      actors: defineActors(options, {
-        disk: () => process.store.stats(),
-        roster: () => this.roster(name),
-        saveRoster: (roster) => this.#rosters.set(name, roster),
-      })
+      actors: defineActors(options, deps)
         .filter(({ kind }) => kind !== clockActor.kind || cluster.flare?.clusterTime !== false)
         .map((definition) => this.#work.wrap(definition)),
       ports: PORTS,
@@ -286,38 +324,17 @@ export class World {
     }
   }
 
-  /** The node's cached roster. The first one lets the newcomers join as learners, or as stores. */
-  roster(name: string): Roster {
-    const roster = this.#rosters.get(name) ?? this.#firstRoster()
-    this.#rosters.set(name, roster)
-    return roster
-  }
-
-  #firstRoster(): Roster {
-    const nodes = this.nodes.map(({ name }) => {
-      const incarnation = `${name}-0`.padEnd(32, '0')
-      return { name, incarnation, key: `key-${incarnation}` }
-    })
-    let roster = initialRoster('1', nodes)
-    for (const [i, member] of roster.members.entries()) {
-      if (i < this.initialMembers.length) continue
-      const role = this.group === SYSTEM ? 'store' : 'learner'
-      roster = withMember(roster, { ...member, ...nodes[i], role })
-    }
-    return { ...roster, version: 0 }
-  }
-
-  #groupsOn(name: NodeName): readonly GroupId[] {
-    if (this.group === SYSTEM) return this.initialMembers.includes(name) ? [SYSTEM] : []
-    return [GROUP, SYSTEM]
-  }
-
-  /** A fatal exit is a violation unless the node's disk is full or was wiped. */
+  /** A fatal exit is a violation unless the node was removed, or its disk is full or was wiped. */
   #onFatalExit(name: string, reason: string): void {
     this.scheduler.note(name, 'ended', reason.length, reason)
     this.#events.onExit(name, undefined)
     if (reason.includes('ENOSPC')) return
-    const { wipes, files } = this.node(name)
+    const { wipes, files, key } = this.node(name)
+    const roster = this.rosters.latest
+    if (roster !== undefined && reason === removalOf(roster, { name, key })) {
+      this.mark('member.removed-exits', name)
+      return
+    }
     if (wipes > 0 && (files.roster === undefined || reason.includes('another data directory')))
       return
     this.reportViolation('node', `${name} exited unexpectedly: ${reason}`)
@@ -330,13 +347,13 @@ export class World {
 
   /** Whether any checker that runs during the simulation has found a violation. */
   get hasViolation(): boolean {
-    const sources = [this, this.groups, this.observer, this.systemObserver]
-    return sources.some((source) => source?.violations.length) || this.flare?.hasViolation === true
+    const sources = [this, this.groups, this.#chainfireObserver, this.systemObserver]
+    return sources.some((source) => source.violations.length) || this.flare?.hasViolation === true
   }
 
   /** Returns the violations of all checkers that run during the simulation. */
   allViolations(): Violation[] {
-    const sources = [this, this.groups, this.observer, this.systemObserver, this.flare]
+    const sources = [this, this.groups, this.#chainfireObserver, this.systemObserver, this.flare]
     return sources.flatMap((source) => source?.violations ?? [])
   }
 

@@ -60,7 +60,7 @@ function eventualRegions({ flare }: World): readonly RegionDescriptor[] {
 }
 
 function compare(world: World, descriptor: RegionDescriptor): string | undefined {
-  const replicas = world.nodes.filter(
+  const replicas = world.members.filter(
     ({ name }) => world.flare?.disks.peerOn(name, descriptor.id) !== undefined,
   )
   const range = new EventualKeys(descriptor.namespace).range(descriptor)
@@ -97,10 +97,10 @@ function difference(
   return undefined
 }
 
-/** Returns the highest version of each key on any disk. */
+/** Returns the highest version of each key on the disk of any member. */
 function latestVersions(world: World): ReadonlyMap<string, bigint> {
   const stored = new Map<string, bigint>()
-  for (const { setup } of world.nodes) {
+  for (const { setup } of world.members) {
     for (const row of setup.disk.rows.page(ALL_EVENTUAL, UNLIMITED).rows) {
       const { key, timestamp } = readEventualRow(row)
       const version = (BigInt(timestamp.ms) << 16n) | BigInt(timestamp.counter)

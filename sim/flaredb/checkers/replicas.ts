@@ -28,7 +28,7 @@ export function checkReplicas(world: World): Violation[] {
 function compare(world: World, descriptor: RegionDescriptor): string | undefined {
   const { id } = descriptor
   const disks = world.flare?.disks
-  const replicas = world.nodes.filter(({ name }) => disks?.peerOn(name, id) !== undefined)
+  const replicas = world.members.filter(({ name }) => disks?.peerOn(name, id) !== undefined)
   if (replicas.length === 0) return `${formatRegion(descriptor)} has no replica on any disk`
   const byAppliedIndex = Map.groupBy(replicas, ({ name }) => disks?.appliedOn(name, id))
   return [...byAppliedIndex.values()]

@@ -69,7 +69,7 @@ export class Operator {
         : { action, into: regionId(this.#random.pick(adjacentRegions)) }
     }
     const stores = this.#world.flare?.disks.newest(id)?.peers.map(({ store }) => store) ?? []
-    const others = this.#world.nodes
+    const others = this.#world.members
       .map(({ name }) => name)
       .filter((candidate) => !stores.includes(candidate))
     if (stores.length === 0) return undefined

@@ -8,7 +8,7 @@ workload:
   { clients: 2, keys: 2, operations: 200, pace: 300ms, mix: [put], until: { mark: driver.moved } }
 timeline:
   - at: 6s
-    join: { node: n4 }
+    join: { node: n4, role: store }
   - at: 6s
     for: 20s
     weather: { latency: 200ms..250ms }

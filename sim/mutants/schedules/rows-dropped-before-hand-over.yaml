@@ -12,7 +12,7 @@ timeline:
   - { at: 7990ms, crash: { node: n1, restart: 200ms } }
   - { at: 7990ms, crash: { node: n2, restart: 200ms } }
   - { at: 7990ms, crash: { node: n3, restart: 14s } }
-  - { at: 8500ms, join: { node: n4 } }
+  - { at: 8500ms, join: { node: n4, role: store } }
   - { at: 8s, for: 18s, lull: {} }
   - { at: 21s, for: 5s, weather: { latency: 150ms..200ms } }
 expect: { marks: [eventual.handed-over] }

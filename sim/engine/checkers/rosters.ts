@@ -1,0 +1,94 @@
+/**
+ * Checks every roster that a node caches, a reply contains or the system group stores:
+ * - rosters with the same version are equal;
+ * - versions never go back, in the system group or in a node's cache;
+ * - a node that knows of a removal gets no link or message from the removed key.
+ *
+ * It reports each step of a change as a coverage mark, on the node where it was first seen.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { Roster } from '../../../src/core/membership/roster.ts'
+
+interface RosterEvents {
+  mark(name: string, node: string): void
+  report(invariant: string, message: string): void
+}
+
+interface CachingNode {
+  readonly name: string
+  readonly files: { readonly roster: Roster | undefined }
+}
+
+export class RosterChecker {
+  /** The roster with the highest version. Undefined until the cluster is bootstrapped. */
+  latest: Roster | undefined
+  readonly #events: RosterEvents
+  /** By version. As JSON, where an absent field equals an undefined one. */
+  readonly #seen = new Map<number, { readonly json: unknown; readonly node: string }>()
+  /** The version that each revision of the system group stored. */
+  readonly #stored = new Map<number, number>()
+
+  constructor(events: RosterEvents) {
+    this.#events = events
+  }
+
+  /** Observes a roster that `node` regards as committed. */
+  observe(roster: Roster, node: string): void {
+    const json: unknown = JSON.parse(JSON.stringify(roster))
+    const seen = this.#seen.get(roster.version)
+    if (seen === undefined) this.#seen.set(roster.version, { json, node })
+    else if (!isDeepStrictEqual(seen.json, json)) {
+      const message = `version ${roster.version} of the roster differs between ${node} and ${seen.node}`
+      this.#events.report('roster.equal', message)
+    }
+    const before = this.latest
+    if (before !== undefined && roster.version <= before.version) return
+    this.latest = roster
+    for (const step of before ? stepsBetween(before, roster) : []) {
+      this.#events.mark(`roster.${step}`, node)
+    }
+  }
+
+  /** Call before the roster replaces the one in the node's cache. */
+  onCached(roster: Roster, { name, files }: CachingNode): void {
+    this.observe(roster, name)
+    if (files.roster === undefined || files.roster.version <= roster.version) return
+    const message = `the cached roster of ${name} went from version ${files.roster.version} to ${roster.version}`
+    this.#events.report('roster.version', message)
+  }
+
+  /** Call once for each revision of the system group that wrote the roster, in any order. */
+  onStored(roster: Roster, revision: number, node: string): void {
+    this.observe(roster, node)
+    for (const [other, version] of this.#stored) {
+      if (Math.sign(revision - other) === Math.sign(roster.version - version)) continue
+      const message = `revision ${revision} stored version ${roster.version} of the roster, and revision ${other} version ${version}`
+      this.#events.report('roster.version', message)
+    }
+    this.#stored.set(revision, roster.version)
+  }
+
+  /** `node` got a link with the owner of `key`, or a frame from it. */
+  onPeerInput({ name, files }: CachingNode, key: string): void {
+    const removed = files.roster?.removed.find((member) => member.key === key)
+    if (removed === undefined) return
+    const message = `${name} is linked with ${removed.name}, although it knows of its removal`
+    this.#events.report('roster.revoked', message)
+  }
+}
+
+function stepsBetween(before: Roster, after: Roster): string[] {
+  const steps: string[] = []
+  for (const { id, state, role, replaces } of after.members) {
+    const old = before.members.find((member) => member.id === id)
+    if (old?.state !== state) steps.push(state)
+    if (old?.state !== state && state === 'active') steps.push(`active.${role}`)
+    if (old?.role === 'learner' && role === 'voter') steps.push('promoted')
+    if (old?.state !== state && state === 'added' && replaces !== undefined) steps.push('replacing')
+  }
+  for (const { id } of before.members) {
+    if (!after.members.some((member) => member.id === id)) steps.push('removed')
+  }
+  return steps
+}

@@ -1,0 +1,330 @@
+/**
+ * A simulated administrator that sends a schedule's membership changes to the membership actor of
+ * any running node, and starts the nodes that join. It repeats a request until the outcome is known,
+ * and a refused one while faults last.
+ */
+
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import {
+  type MembershipProtocol,
+  membershipActor,
+} from '../../../src/actors/membership/protocol.ts'
+import { nodeName } from '../../../src/base/ids.ts'
+import {
+  type Member,
+  memberNamed,
+  type Role,
+  type Roster,
+  votersOf,
+} from '../../../src/core/membership/roster.ts'
+import { isMember, removalOf } from '../../../src/core/membership/standing.ts'
+import { isQuorum } from '../../../src/core/raft/quorum.ts'
+import type { MessageOf } from '../../../src/runtime/index.ts'
+import { emptyFiles } from '../world/identity-files.ts'
+import type { SimNode } from '../world/node.ts'
+import type { RandomStream } from '../world/random.ts'
+import { GROUPS, type World } from '../world/world.ts'
+import type { INVALID_CHANGES, MemberChange } from './schedule.ts'
+
+type Change = MessageOf<MembershipProtocol, 'change'>['change']
+type InvalidChange = (typeof INVALID_CHANGES)[number]
+
+const TIMEOUT_MS = 3000
+const RETRY_US = 400_000
+/** These refusals depend on the state of the nodes. */
+const TEMPORARY = ['would-lose-quorum', 'learner-behind']
+
+interface Request {
+  readonly name: string
+  /** Returns the change for the next attempt, given the latest roster. */
+  next(roster: Roster): Change | 'wait' | 'done'
+  /** Returns whether another change follows. */
+  onAccepted?(change: Change, roster: Roster): boolean
+}
+
+interface ChangeEvents {
+  start(node: SimNode): void
+  onFault(kind: string, node: SimNode): void
+}
+
+export class MemberChanges {
+  readonly #world: World
+  readonly #events: ChangeEvents
+  readonly #random: RandomStream
+  /** Requests in progress, with their last outcome. */
+  readonly #pending = new Map<Request, string>()
+  /** Nodes that must not start: they have not joined yet, or are lost for good. */
+  readonly #absent: Set<SimNode>
+  /** The nodes that are being removed or replaced. */
+  readonly #leaving = new Set<SimNode>()
+  /** The request that takes a lost node out of the roster. Other nodes must stay until it is out. */
+  #lost: { readonly request: Request; readonly key: string } | undefined
+  #healed = false
+
+  constructor(world: World, events: ChangeEvents) {
+    this.#world = world
+    this.#events = events
+    this.#random = world.randomness.stream('members', '')
+    this.#absent = new Set(world.nodes.filter(({ name }) => !world.initialMembers.includes(name)))
+  }
+
+  /** False if the node has not joined, is lost, or would refuse to start because it was removed. */
+  mayStart(node: SimNode): boolean {
+    const { roster } = node.files
+    return !this.#absent.has(node) && (roster && removalOf(roster, node)) === undefined
+  }
+
+  heal(): void {
+    this.#healed = true
+  }
+
+  pending(): string[] {
+    return [...this.#pending].map(([{ name }, outcome]) => `${name} is pending: ${outcome}`)
+  }
+
+  submit(node: SimNode, fault: Extract<MemberChange, { node: string }>): void {
+    if (fault.kind === 'join') this.#run(this.#join(node, fault.role))
+    else if (fault.kind === 'promote') this.#run(this.#promote(node))
+    else if (!this.#leaving.has(node)) {
+      const by = fault.kind === 'replace' ? this.#world.node(fault.by ?? node.name) : undefined
+      const { key } = node
+      const request = by ? this.#replace(node, by) : this.#remove(node)
+      if (fault.dead && this.#canLose(node)) {
+        this.#lost = { request, key }
+        this.#lose(node, by === node)
+      } else if (by === node) return
+      this.#leaving.add(node)
+      this.#run(request)
+    }
+  }
+
+  submitInvalid(kind: InvalidChange): void {
+    this.#run({
+      name: kind,
+      next: (roster) => {
+        const staying = this.#world.members.find((node) => !this.#leaving.has(node))
+        return invalidChange(kind, roster, staying?.name) ?? 'wait'
+      },
+      onAccepted: () => {
+        this.#world.reportViolation('roster.invalid', `the change ${kind} was accepted`)
+        return false
+      },
+    })
+  }
+
+  #join(node: SimNode, role: Role): Request {
+    return {
+      name: `the join of ${node.name}`,
+      next: () => joinChange(node.name, node.files, role, undefined),
+      onAccepted: (_change, roster) => this.#startJoiner(node, roster),
+    }
+  }
+
+  #startJoiner(node: SimNode, roster: Roster): false {
+    node.files.roster = roster
+    this.#absent.delete(node)
+    this.#leaving.delete(node)
+    this.#events.start(node)
+    return false
+  }
+
+  #promote(node: SimNode): Request {
+    return {
+      name: `the promotion of ${node.name}`,
+      next: (roster) => {
+        const member = memberNamed(roster, node.name)
+        if (member === undefined) return 'wait'
+        return member.role === 'voter' ? 'done' : { type: 'promote', id: member.id }
+      },
+    }
+  }
+
+  #remove(node: SimNode): Request {
+    const sinceUs = this.#world.scheduler.nowUs
+    let wasVoter = false
+    const request: Request = {
+      name: `the removal of ${node.name}`,
+      next: (roster) => {
+        const member = memberNamed(roster, node.name)
+        if (member === undefined) return node.files.roster === undefined ? 'wait' : 'done'
+        if (member.state === 'leaving') return 'done'
+        wasVoter = votersOf(roster).includes(node.name)
+        if (this.#awaitsLostNode(request, roster)) return 'wait'
+        if (node === this.#world.leader(SYSTEM))
+          this.#world.mark('member.leader-removed', node.name)
+        return { type: 'remove', id: member.id }
+      },
+      onAccepted: (_change, roster) => {
+        if (wasVoter) this.#checkQuorum(request.name, roster, sinceUs)
+        return false
+      },
+    }
+    return request
+  }
+
+  /** Reserves a place, and then lets `by` claim it. */
+  #replace(node: SimNode, by: SimNode): Request {
+    const { key } = node
+    let place: Member | undefined
+    const request: Request = {
+      name: `the replacement of ${node.name}`,
+      next: (roster) => {
+        const old = roster.members.find((member) => member.key === key)
+        place ??= old && roster.members.find(({ replaces }) => replaces === old.id)
+        if (place !== undefined) return joinChange(by.name, by.files, place.role, place.id)
+        if (old === undefined || this.#awaitsLostNode(request, roster)) return 'wait'
+        return { type: 'add', name: by.name, role: old.role, peerUrls: [], replaces: old.id }
+      },
+      onAccepted: ({ type }, roster) => type === 'add' || this.#startJoiner(by, roster),
+    }
+    return request
+  }
+
+  #awaitsLostNode(request: Request, { members }: Roster): boolean {
+    const lost = this.#lost
+    return lost?.request !== request && members.some(({ key }) => key === lost?.key)
+  }
+
+  /** Whether every group and region keeps a quorum without the node, and no change can alter that. */
+  #canLose(node: SimNode): boolean {
+    const world = this.#world
+    const roster = world.rosters.latest
+    if (roster === undefined || !isMember(roster, node) || this.#pending.size > 0) return false
+    if (roster.members.some(({ state }) => state !== 'active')) return false
+    if (world.nodes.some(({ wipes }) => wipes > 0) || votersOf(roster).length < 3) return false
+    return world.members.every((member) => {
+      const groups = member.isStore ? [] : GROUPS.map((id) => world.member(member, id))
+      // The configurations of a node that is down are unknown.
+      if (!member.up || groups.includes(undefined)) return false
+      return [...groups, ...world.regionsOn(member)].every((replica) => {
+        const configuration = replica?.raft.core.configuration
+        const peers = [...(configuration?.voters ?? []), ...(configuration?.outgoing ?? [])]
+        return peers.every((lost) => configuration && isQuorum(configuration, (id) => id !== lost))
+      })
+    })
+  }
+
+  #lose(node: SimNode, wipe: boolean): void {
+    this.#events.onFault('lose', node)
+    this.#world.mark(wipe ? 'member.disk-replaced' : 'member.lost', node.name)
+    this.#absent.add(node)
+    if (wipe) this.#world.wipe(node)
+    else {
+      node.crash()
+      this.#world.onExit(node.name)
+    }
+  }
+
+  /** An accepted removal must leave a majority of the voters up, unless they failed after `sinceUs`. */
+  #checkQuorum(name: string, { members }: Roster, sinceUs: number): void {
+    const voters = members.filter(({ role }) => role === 'voter')
+    const isDown = (member: Member): boolean =>
+      (this.#world.node(member.name).downSinceUs ?? sinceUs) < sinceUs
+    const hasQuorum = (states: readonly string[]): boolean => {
+      const counted = voters.filter(({ state }) => states.includes(state))
+      return 2 * counted.filter(isDown).length < counted.length
+    }
+    if (hasQuorum(['active']) || hasQuorum(['active', 'joining'])) return
+    const message = `${name} was accepted, although no majority of the other voters is up`
+    this.#world.reportViolation('roster.quorum', message)
+  }
+
+  #run(request: Request): void {
+    const world = this.#world
+    const roster = world.rosters.latest
+    const change = roster === undefined ? 'wait' : request.next(roster)
+    const isRequired = this.#lost?.request === request
+    const retry = (outcome: string): void => {
+      this.#pending.set(request, outcome)
+      this.#after(RETRY_US, () => this.#run(request))
+    }
+    if (change === 'done' || change === 'wait') {
+      // A request that waits has had no effect yet.
+      this.#pending.delete(request)
+      if (change === 'wait' && !this.#healed) this.#after(RETRY_US, () => this.#run(request))
+      return
+    }
+    this.#pending.set(request, 'sent')
+    this.#send(change, (outcome) => {
+      if (typeof outcome !== 'string') {
+        if (request.onAccepted?.(change, outcome)) this.#run(request)
+        else this.#pending.delete(request)
+      } else if (outcome === 'timeout' || outcome === 'no-leader') retry(outcome)
+      else {
+        world.mark(`member.refused.${outcome}`, '')
+        // A place that was reserved must be claimed.
+        const insists = !this.#healed || isRequired || (change.type === 'join' && change.id)
+        const wasOutdated = world.rosters.latest !== roster
+        if (wasOutdated || (insists && TEMPORARY.includes(outcome)) || isRequired) retry(outcome)
+        else this.#pending.delete(request)
+      }
+    })
+  }
+
+  /** Calls `done` once, with the roster that records the change or with an error code. */
+  #send(change: Change, done: (outcome: Roster | string) => void): void {
+    const world = this.#world
+    const running = world.members.filter((node) => node.up && !node.paused)
+    const via = running.length === 0 ? undefined : this.#random.pick(running)
+    let ended = false
+    const end = (outcome: Roster | string, message = ''): void => {
+      if (ended) return
+      ended = true
+      const text = typeof outcome === 'string' ? `${outcome} ${message}` : `v${outcome.version}`
+      world.scheduler.note(via?.name ?? '', `member.${change.type}`, 0, text)
+      done(outcome)
+    }
+    // There is no reply if the shard dies.
+    this.#after(via ? (TIMEOUT_MS + 500) * 1000 : 0, () => end('timeout'))
+    const actor = via && membershipActor.ref(via.name, SYSTEM)
+    if (via === undefined || actor === undefined) return
+    via.shards[0]?.external.ask(actor, { kind: 'change', change }, TIMEOUT_MS, (result) => {
+      if (result.ok) world.rosters.observe(result.value.roster, via.name)
+      // The next step may start a node, which must not happen within a turn.
+      this.#after(0, () => {
+        if (result.ok) end(result.value.roster)
+        else if (result.reason === 'rejected') end(result.error.code, result.error.message)
+        else end('timeout')
+      })
+    })
+  }
+
+  #after(delayUs: number, run: () => void): void {
+    this.#world.scheduler.after(delayUs, { node: 'operator', kind: 'member' }, run)
+  }
+}
+
+function joinChange(
+  name: string,
+  { key, incarnation }: { readonly key: string; readonly incarnation: string },
+  role: Role,
+  id: string | undefined,
+): Change {
+  return { type: 'join', id, name: nodeName(name), key, incarnation, role, peerUrls: [] }
+}
+
+/** Returns undefined if the roster has no member that the change needs. */
+function invalidChange(
+  kind: InvalidChange,
+  roster: Roster,
+  takenName: string | undefined,
+): Change | undefined {
+  const stranger = emptyFiles('stranger'.padEnd(32, '0'))
+  switch (kind) {
+    case 'remove-unknown':
+      return { type: 'remove', id: 'ffffffffffffffff' }
+    case 'promote-store': {
+      const store = roster.members.find(({ role }) => role === 'store')
+      return store && { type: 'promote', id: store.id }
+    }
+    case 'join-taken-name':
+      return takenName === undefined
+        ? undefined
+        : joinChange(takenName, stranger, 'learner', undefined)
+    case 'join-removed-key': {
+      const key = roster.removed.find((member) => member.key !== '')?.key
+      if (key === undefined) return undefined
+      return joinChange('stranger', { ...stranger, key }, 'learner', undefined)
+    }
+  }
+}

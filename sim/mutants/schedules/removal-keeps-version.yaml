@@ -1,0 +1,8 @@
+# Any removal that completes writes the roster twice.
+schedule: 1
+name: a voter is removed
+seed: 1
+cluster: { nodes: 3 }
+workload: { clients: 2, watchers: 0, keys: 2, operations: 60, pace: 300ms }
+timeline:
+  - { at: 2s, remove: { node: n3 } }
