@@ -180,7 +180,12 @@ export class Merges {
   #sideOf({ descriptor, joint, merge }: LeaderStatus, view: ClusterView): MergeRegionStatus {
     const changing = joint || this.#state.cluster.moves.has(descriptor.id)
     const allLive = descriptor.peers.every((peer) => view.isLive(peer))
-    return { descriptor, changing, allLive, ...merge }
+    const needsRepair = descriptor.peers.some(
+      (peer) =>
+        view.isLost(peer) ||
+        (!view.isLive(peer) && storeOf(view.cluster, peer)?.state === 'draining'),
+    )
+    return { descriptor, changing, allLive, needsRepair, ...merge }
   }
 
   /** Moves one replica of the source to a store of the target. */

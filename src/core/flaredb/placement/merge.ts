@@ -77,6 +77,8 @@ export interface MergeRegionStatus {
   /** It has a joint configuration, or a move is in progress. */
   readonly changing: boolean
   readonly allLive: boolean
+  /** A replica is on a store that is lost, or that is draining and does not respond. */
+  readonly needsRepair: boolean
   readonly mergeTarget: RegionDescriptor | undefined
   readonly sealedEverywhere: boolean
   readonly mergedSource: RegionDescriptor | undefined
@@ -140,6 +142,10 @@ export function nextMergeStep(record: MergeRecord, status: MergeStatus): MergeSt
 }
 
 function stepBeforeSeal(source: MergeRegionStatus, target: MergeRegionStatus): MergeStep {
+  // A merge blocks all moves, so it must not wait for a replica that only a move can replace.
+  if (source.needsRepair || target.needsRepair) {
+    return { step: 'cancel', reason: 'a replica must be replaced first' }
+  }
   if (source.changing || target.changing) return wait('a membership change is in progress')
   if (!source.allLive || !target.allLive) return wait('not all replicas are live')
   const [to] = peersOnOtherStores(target.descriptor, source.descriptor)

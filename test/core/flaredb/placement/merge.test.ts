@@ -123,6 +123,7 @@ const side = (
   descriptor,
   changing: false,
   allLive: true,
+  needsRepair: false,
   mergeTarget: undefined,
   sealedEverywhere: false,
   mergedSource: undefined,
@@ -148,6 +149,7 @@ test('the next step of a merge follows from the status of both regions', () => {
   const table: readonly (readonly [string, string])[] = [
     [step(side(SOURCE), side(TARGET)), 'source: prepare-merge at 4.2'],
     [step(side(SOURCE, { allLive: false }), side(TARGET)), 'wait'],
+    [step(side(SOURCE, { allLive: false, needsRepair: true }), side(TARGET)), 'cancel'],
     [step(side(SOURCE), side(TARGET, { changing: true })), 'wait'],
     [step(sealed, side(TARGET)), 'wait'],
     [step(everywhere, side(TARGET)), 'target: commit-merge at 3.5'],
