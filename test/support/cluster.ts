@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { createMonitoringToken } from '../../src/api/iam/rest/monitoring.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
 import { Child, type Exit, runProgram } from './child.ts'
+import type { LabHost } from './lab.ts'
 import { fetchPage, type PageResponse } from './page.ts'
 import { freePorts } from './ports.ts'
 import { defaultShards, PLASMA } from './program.ts'
@@ -19,6 +20,8 @@ export interface ClusterOptions {
   readonly sets?: readonly string[]
   /** Use mutual TLS with certificates from `plasma init --tls`. */
   readonly tls?: boolean
+  /** Runs node i on `hosts[i]`. Its client and HTTP ports are exposed, and the public hosts are the bootstrap addresses. */
+  readonly hosts?: readonly LabHost[]
 }
 
 export interface TestNode {
@@ -40,22 +43,24 @@ export class TestCluster {
   /** Client TLS settings, or undefined without TLS. */
   readonly tls: ClientTls | undefined
   readonly #sets: readonly string[]
+  readonly #hosts: readonly LabHost[]
   readonly #children = new Map<string, Child>()
 
   private constructor(
     directory: string,
     nodes: readonly TestNode[],
-    { sets = [], tls = false }: ClusterOptions,
+    { sets = [], tls = false, hosts = [] }: ClusterOptions,
   ) {
     this.directory = directory
     this.nodes = nodes
     this.#sets = sets
+    this.#hosts = hosts
     this.tls = tls ? clientTls(join(directory, CERTIFICATES)) : undefined
   }
 
   /** Writes the config files; starts nothing. */
   static async create(options: ClusterOptions = {}): Promise<TestCluster> {
-    const { nodes: initialMembers = 3, stores = 0 } = options
+    const { nodes: initialMembers = 3, stores = 0, hosts } = options
     const count = initialMembers + stores
     const directory = mkdtempSync(join(tmpdir(), 'plasma-cluster-'))
     mkdirSync(join(directory, 'data'))
@@ -63,7 +68,13 @@ export class TestCluster {
     const ports = await freePorts(3 * count)
     const link = (i: number): number => ports[3 * i + 2] as number
     const voters = names.slice(0, initialMembers)
-    const bootstrap = voters.map((_, i) => `"127.0.0.1:${link(i)}"`).join(', ')
+    const bootstrap = voters
+      .flatMap((_, i) => (hosts && hosts[i]?.kind !== 'public' ? [] : [i]))
+      .map((i) => `"${hosts?.[i]?.address ?? '127.0.0.1'}:${link(i)}"`)
+      .join(', ')
+    for (const [i, host] of hosts?.slice(0, count).entries() ?? []) {
+      for (const port of ports.slice(3 * i, 3 * i + 2)) await host.expose(port)
+    }
     const nodes = names.map((name, i): TestNode => {
       const [client, http] = [ports[3 * i], ports[3 * i + 1]]
       const file = join(directory, `${name}.yaml`)
@@ -75,7 +86,7 @@ data: ./data/${name}
 access: open
 client: { port: ${client} }
 http: { port: ${http} }
-links: { host: 127.0.0.1, port: ${link(i)}, bootstrap: [${bootstrap}] }
+links: { host: ${hosts ? '0.0.0.0' : '127.0.0.1'}, port: ${link(i)}, bootstrap: [${bootstrap}] }
 ${options.tls ? tlsOf(name) : ''}`,
       )
       const data = join(directory, 'data', name)
@@ -122,7 +133,10 @@ ${options.tls ? tlsOf(name) : ''}`,
     const shards = this.#sets.some((set) => set.startsWith('shards=')) ? [] : [defaultShards()]
     const sets = [...shards, ...this.#sets].flatMap((set) => ['--set', set])
     const argv = [PLASMA, 'node', '-c', file, ...sets, ...args]
-    const child = new Child(process.execPath, argv, { exitWithParent: true })
+    const options = { exitWithParent: true }
+    const child =
+      this.#hosts[i]?.spawn(process.execPath, argv, options) ??
+      new Child(process.execPath, argv, options)
     this.#children.set(name, child)
     return child
   }
