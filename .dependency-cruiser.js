@@ -73,6 +73,8 @@ const PACKAGES = {
   '@node-rs/crc32': ['src/storage'],
   hyperdht: ['src/net/swarm'],
   hyperswarm: ['src/net/swarm'],
+  '@hyperswarm/secret-stream': ['src/net/swarm'],
+  'udx-native': ['src/net/swarm'],
   msgpackr: ['src/base/msgpack.ts'],
   piscina: ['src/runtime/threads'],
   '@bufbuild/protobuf': ['src/rpc'],

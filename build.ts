@@ -13,6 +13,7 @@ import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 
 /** Not bundled: they have native addons, or load their own files by path. */
 const UNBUNDLED = [
+  '@hyperswarm/secret-stream',
   '@node-rs/crc32',
   'classic-level',
   'hyperdht',
@@ -20,6 +21,7 @@ const UNBUNDLED = [
   'msgpackr',
   'pino',
   'piscina',
+  'udx-native',
 ]
 
 /** Entry points that are spawned by path. */

@@ -59,4 +59,56 @@ export interface LinkPeer {
   readonly sentBytes: number
   readonly receivedBytes: number
   readonly droppedFrames: number
+  /** Set while connected. A link is `punched` if neither end accepts unsolicited packets from the other. */
+  readonly path?: 'direct' | 'punched' | 'relayed'
+  /** The member that relays the link. */
+  readonly relay?: NodeName
+  /** The smoothed round-trip time between the two ends, while connected. */
+  readonly rttMs?: number
+  /** The `host:port` at which the peer was last seen. */
+  readonly address?: string
+  /** Whether the peer is known to accept unsolicited packets from this node. */
+  readonly reachable?: boolean
+  /** Why the last link or attempt ended, while not connected. */
+  readonly failure?: LinkFailure
+}
+
+export interface LinkFailure {
+  /** `closed`: a connection ended. `waiting`: one side is not ready. The last four are rejections. */
+  readonly cause: 'no-answer' | 'closed' | 'waiting' | 'secret' | 'version' | 'cluster' | 'identity'
+  readonly reason: string
+  /** Wall-clock time. */
+  readonly atMs: number
+}
+
+/**
+ * What lies between a node and its peers:
+ *
+ * - `unknown`: no peer has tested it yet.
+ * - `none`: unsolicited packets arrive, perhaps through port forwarding.
+ * - `firewall`: the node is seen at its own address, but unsolicited packets are dropped.
+ * - `consistent`: a NAT with the same outside port for all peers, which hole punching can pass.
+ * - `symmetric`: a NAT with another outside port for each peer.
+ * - `nat`: one of these two. Telling them apart takes two peers outside the NAT.
+ */
+export type NatType = 'unknown' | 'none' | 'firewall' | 'nat' | 'consistent' | 'symmetric'
+
+/** A node's view of its own place in the network. Addresses are `host:port`. */
+export interface NetworkReport {
+  readonly nat: NatType
+  /** Where the peers see this node. */
+  readonly addresses: readonly string[]
+  /** Whether an outside DHT is in use. */
+  readonly dht: boolean
+  readonly bootstrap: readonly BootstrapReport[]
+}
+
+export interface BootstrapReport {
+  /** As in `links.bootstrap`. */
+  readonly entry: string
+  /** Empty if the name does not resolve. */
+  readonly addresses: readonly string[]
+  readonly linked: boolean
+  /** Of the last handshake there, unless it is linked. */
+  readonly failure?: LinkFailure
 }

@@ -61,6 +61,8 @@ export class NodeLinks {
         host: links.host,
         port: links.port,
         bootstrap: links.bootstrap,
+        dht: links.dht,
+        isBootstrapping: () => admission.roster === undefined,
         events: {
           up: (peer) => this.#up(peer),
           down: (peer, reason) => {

@@ -218,7 +218,7 @@ describe('link admission', () => {
     withNodes(
       () => openCluster(1),
       async (node) => {
-        const { dht } = await openEndpoint(HOST, 0, async () => [])
+        const { dht } = await openEndpoint(HOST, 0)
         const dialer = new Dialer(dht)
         try {
           const keys = raftKeys(createIdentity().seed)
@@ -246,7 +246,7 @@ describe('link admission', () => {
     withNodes(
       () => openCluster(1),
       async (node) => {
-        const { dht } = await openEndpoint(HOST, 0, async () => [])
+        const { dht } = await openEndpoint(HOST, 0)
         const dialer = new Dialer(dht)
         try {
           const { links, options } = node as SwarmNode

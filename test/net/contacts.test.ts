@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Contact, Contacts } from '../../src/net/swarm/contacts.ts'
 
+const UNLINKED = { connected: () => false, detoured: () => false }
+
 test('1.4 a removed contact is not dialed until it is added again', async () => {
   const dialed: string[] = []
   let onDial = () => {}
@@ -12,7 +14,7 @@ test('1.4 a removed contact is not dialed until it is added again', async () => 
     onDial()
     return 'connected' as const
   }
-  const contacts = new Contacts('a', { below: () => 0 }, { dial, connected: () => false })
+  const contacts = new Contacts('a', { below: () => 0 }, { dial, ...UNLINKED })
   const learn = (publicKey: string) =>
     new Promise<void>((resolve) => {
       onDial = resolve
@@ -28,17 +30,18 @@ test('1.4 a removed contact is not dialed until it is added again', async () => 
   contacts.close()
 })
 
-test('1.3 dials alternate between a suggested address and the known one', async () => {
-  const dialed: string[] = []
-  const done = Promise.withResolvers<void>()
+test('1.3 a dial has the last three addresses and the suggested one', async () => {
+  const dialed = Promise.withResolvers<string[]>()
   const dial = async ({ addresses }: Contact) => {
-    if (dialed.push(addresses.map(({ host }) => host).join()) === 3) done.resolve()
+    dialed.resolve(addresses.map(({ host }) => host))
     return 'failed' as const
   }
-  const contacts = new Contacts('a', { below: () => 0 }, { dial, connected: () => false })
-  contacts.add({ publicKey: 'moved', addresses: [{ host: 'old', port: 1 }] })
-  contacts.suggest('moved', { host: 'new', port: 1 })
-  await done.promise
+  const contacts = new Contacts('a', { below: () => 0 }, { dial, ...UNLINKED })
+  for (const host of ['first', 'second', 'third', 'fourth', 'third']) {
+    contacts.add({ publicKey: 'moved', addresses: [{ host, port: 1 }] })
+  }
+  contacts.suggest('moved', { host: 'suggested', port: 1 })
+  const hosts = await dialed.promise
   contacts.close()
-  assert.deepEqual(dialed, ['old', 'new', 'old'])
+  assert.deepEqual(hosts, ['third', 'fourth', 'second', 'suggested'])
 })

@@ -36,12 +36,11 @@ describe('discovery', () => {
     )
   })
 
-  it('1.3 finds members on wildcard addresses, where no node stores DHT records', {
+  it('1.3 finds members on wildcard addresses through a name that resolves late', {
     timeout: 60_000,
   }, async () => {
     const [port = 0] = await freePorts(1)
     const queried = new Set<string>()
-    // A wildcard node that reaches no bootstrap address at its start stays an ephemeral DHT node.
     const open = (name: string) =>
       openNode(name, name === 'n1' ? port : 0, [], {
         host: '0.0.0.0',

@@ -229,6 +229,13 @@ export class Lab {
     }
   }
 
+  /** Drops all packets between two hosts, or stops doing so. Only one pair is separated at a time. */
+  separate(a: LabHost, b: LabHost, separated: boolean): Promise<void> {
+    const pair = `{ ${a.publicAddress}, ${b.publicAddress} }`
+    const drop = chain('forward', `ip saddr ${pair} ip daddr ${pair} drop`)
+    return this.#internet.setTable('separated', separated ? drop : '')
+  }
+
   /** Kills the programs on all hosts, and removes the namespaces. */
   async close(): Promise<void> {
     await Promise.all(this.#hosts.map((host) => host.close()))

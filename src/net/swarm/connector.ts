@@ -5,8 +5,9 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
-import type { PeerIdentity } from '../link.ts'
+import type { LinkFailure, PeerIdentity } from '../link.ts'
 import type { Contact, DialOutcome } from './contacts.ts'
+import { distinctEndpoints } from './endpoint.ts'
 import {
   type AuthenticatedPeer,
   type AuthResult,
@@ -19,7 +20,6 @@ import {
   type Purpose,
   type RejectionCause,
 } from './handshake.ts'
-import type { Endpoint } from './hyperswarm-types.ts'
 import { isKeyProof } from './identity.ts'
 import type { Lane } from './lane.ts'
 import { Session, type SessionEvents, type Sessions } from './session.ts'
@@ -41,6 +41,8 @@ export interface ConnectorDeps {
   /** A peer proved the secret but was rejected by `admit`. */
   readonly onNotAdmitted: (publicKey: string) => void
   readonly onRejected: (rejection: Rejection) => void
+  /** Neither side rejected the other, but one is not ready. Returns true if it takes over the lane. */
+  readonly onWaiting: (lane: Lane, peer: PeerIdentity) => boolean
   /** Fault injection: whether traffic with this peer is blocked. */
   readonly isBlocked: (peer: PeerIdentity) => boolean
 }
@@ -51,12 +53,13 @@ export interface ConnectResult {
   /** `session` and `bulkKey` are set if the session is waiting for its bulk lane. */
   readonly session?: Session
   readonly bulkKey?: string
+  readonly failure?: Omit<LinkFailure, 'atMs'>
 }
 
 const ACCEPTED: Decision = { status: 'accepted', reason: '' }
 const decline = (status: Decision['status'], reason: string): Decision => ({ status, reason })
+const SELF = 'connected to self'
 const FAILED: ConnectResult = { outcome: 'failed' }
-const REJECTED: ConnectResult = { outcome: 'rejected' }
 
 export class Connector {
   readonly #deps: ConnectorDeps
@@ -80,7 +83,8 @@ export class Connector {
   async connectRaft(lane: Lane): Promise<ConnectResult> {
     const auth = await this.#authenticate(lane, 'raft')
     if (auth.ok) return this.#createSession(lane, auth.remote)
-    return auth.cause === undefined ? FAILED : REJECTED
+    const { cause, reason } = auth
+    return { outcome: cause ? 'rejected' : 'failed', failure: { cause: cause ?? 'closed', reason } }
   }
 
   /** Handles the outbound bulk lane of a session. */
@@ -89,10 +93,12 @@ export class Connector {
     if (auth.ok) await this.#joinSession(lane, auth.remote, ticket)
   }
 
-  /** Handles an outbound rendezvous lane, which reports the peer through `onContact`. */
-  async probe(lane: Lane): Promise<void> {
-    await this.#authenticate(lane, 'rendezvous')
+  /** Handles an outbound rendezvous lane, which reports the peer through `onContact`. Returns the failure, if any. */
+  async probe(lane: Lane): Promise<ConnectResult['failure']> {
+    const auth = await this.#authenticate(lane, 'rendezvous')
     lane.closeGracefully('rendezvous finished')
+    if (auth.ok || auth.reason === SELF) return undefined
+    return { cause: auth.cause ?? 'closed', reason: auth.reason }
   }
 
   async #authenticate(lane: Lane, purpose: Purpose | undefined, ticket = ''): Promise<AuthResult> {
@@ -111,8 +117,8 @@ export class Connector {
     const { cluster, publicKey, bootId, keyProof } = auth.remote.introduction
     // Comparing keys would also match a copy of this node's data directory.
     if (bootId === self.bootId) {
-      lane.close('connected to self')
-      return { ok: false, reason: 'connected to self' }
+      lane.close(SELF)
+      return { ok: false, reason: SELF }
     }
     if (cluster !== self.cluster) {
       const reason = `the peer belongs to cluster ${cluster}, this node to ${self.cluster}`
@@ -189,10 +195,10 @@ export class Connector {
     byPeer: boolean,
     peer: PeerIdentity,
   ): ConnectResult {
-    lane.closeGracefully(reason)
-    if (status === 'later' || status === 'accepted') return FAILED
+    if (status !== 'later' || !this.#deps.onWaiting(lane, peer)) lane.closeGracefully(reason)
+    if (status !== 'identity') return { outcome: 'failed', failure: { cause: 'waiting', reason } }
     this.#reportRejection(lane, status, reason, byPeer, peer)
-    return REJECTED
+    return { outcome: 'rejected', failure: { cause: status, reason } }
   }
 
   #reportRejection(
@@ -230,9 +236,14 @@ function identify({ introduction, wireVersion }: AuthenticatedPeer): PeerIdentit
   return { name: nodeName(name), publicKey, incarnation, shards, clientUrl, greeting, wireVersion }
 }
 
-/** Prefers the observed host to the advertised one, because a peer may not know its own address. */
+/**
+ * A peer may not know its own address, so the observed one counts. If the peer dialed, a NAT may have changed the
+ * port, and its own port may be forwarded as well.
+ */
 function contactOf(lane: Lane, { introduction }: AuthenticatedPeer): Contact {
-  const { publicKey, name, host, port } = introduction
-  const observed: Endpoint = { host: lane.remoteAddress?.host ?? host, port }
-  return { publicKey, name: nodeName(name), addresses: [observed] }
+  const { publicKey, name, port } = introduction
+  const { remoteAddress, remoteHost: host, initiator } = lane
+  const addresses = remoteAddress ? [remoteAddress] : []
+  if (host !== undefined && !(initiator && remoteAddress)) addresses.push({ host, port })
+  return { publicKey, name: nodeName(name), addresses: distinctEndpoints(addresses) }
 }

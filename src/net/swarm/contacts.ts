@@ -1,7 +1,11 @@
-/** The known peers and their redial schedule. A disconnected peer is redialed indefinitely with jittered backoff. */
+/**
+ * The known peers and their redial schedule. A disconnected peer is redialed indefinitely with jittered backoff.
+ * A peer whose link takes a detour is redialed too, but rarely, in case a better route has opened.
+ */
 
 import type { NodeName } from '../../base/ids.ts'
 import type { Random } from '../../base/ports.ts'
+import { distinctEndpoints } from './endpoint.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 
 /** A known peer and its possible addresses. */
@@ -10,7 +14,7 @@ export interface Contact {
   readonly publicKey: string
   /** Undefined until the first handshake. */
   readonly name?: NodeName
-  /** Addresses to dial directly. If empty, the peer is looked up in the DHT. */
+  /** Addresses to dial, the most recent first. May be empty, because neighbors are asked too. */
   readonly addresses: readonly Endpoint[]
 }
 
@@ -20,9 +24,14 @@ export interface ContactsDeps {
   /** Never rejects. */
   dial(contact: Contact): Promise<DialOutcome>
   connected(publicKey: string): boolean
+  /** Whether the peer's link goes through a relay or the outside DHT. */
+  detoured(publicKey: string): boolean
 }
 
 const BACKOFF_MS = [150, 300, 600, 900]
+/** The last value is below the 30 s for which a NAT keeps a mapping, so the two ends need not dial together. */
+const DETOUR_RETRY_MS = [1_000, 2_000, 5_000, 15_000]
+const MAX_ADDRESSES = 3
 const JITTER_MS = 100
 /** A key that has never completed a handshake is dropped after this many failures. Discovery may add it again. */
 const MAX_ANONYMOUS_FAILURES = 10
@@ -33,6 +42,8 @@ export const REJECTION_BACKOFF_MS = 5_000
 interface Entry {
   contact: Contact
   failures: number
+  /** Attempts to replace the current detour. */
+  retries: number
   dialing: boolean
   timer: NodeJS.Timeout | undefined
   /** The address last reported by a third node. */
@@ -61,19 +72,22 @@ export class Contacts {
     if (this.#closed || contact.publicKey === this.#self) return
     const entry = this.#entries.get(contact.publicKey)
     if (entry === undefined) {
-      const newEntry = { contact, failures: 0, dialing: false, timer: undefined }
+      const newEntry = { contact, failures: 0, retries: 0, dialing: false, timer: undefined }
       this.#entries.set(contact.publicKey, newEntry)
       this.#scheduleDial(newEntry, this.#initialDelayMs(contact.publicKey))
       return
     }
     const known = entry.contact
-    const addresses = contact.addresses.length > 0 ? contact.addresses : known.addresses
+    const addresses = distinctEndpoints([...contact.addresses, ...known.addresses]).slice(
+      0,
+      MAX_ADDRESSES,
+    )
     entry.contact = { ...known, ...contact, addresses }
     if (entry.timer === undefined)
       this.#scheduleDial(entry, this.#initialDelayMs(contact.publicKey))
   }
 
-  /** Adds an address that a third node reports. It may be stale, so it gets only every second attempt. */
+  /** Adds an address that a third node reports. It may be stale, so it is dialed but not passed on. */
   suggest(publicKey: string, address: Endpoint): void {
     const entry = this.#entries.get(publicKey)
     if (entry === undefined) this.add({ publicKey, addresses: [address] })
@@ -84,6 +98,7 @@ export class Contacts {
   onDisconnect(publicKey: string, wasStable: boolean): void {
     const entry = this.#entries.get(publicKey)
     if (entry === undefined) return
+    entry.retries = 0
     if (wasStable) entry.failures = 0
     this.#scheduleDial(
       entry,
@@ -132,15 +147,19 @@ export class Contacts {
   async #attempt(entry: Entry): Promise<void> {
     entry.timer = undefined
     const { publicKey } = entry.contact
-    if (this.#closed || this.#deps.connected(publicKey)) return
+    const { connected, detoured } = this.#deps
+    if (this.#closed || (connected(publicKey) && !detoured(publicKey))) return
     entry.dialing = true
-    // One address per attempt: hyperdht tries them in turn, and a dead one uses up the dial timeout.
-    const { contact, suggested, failures } = entry
-    const addresses = suggested && failures % 2 === 1 ? [suggested] : contact.addresses
+    const { contact, suggested } = entry
+    const addresses = distinctEndpoints([...contact.addresses, ...(suggested ? [suggested] : [])])
     const outcome = await this.#deps.dial({ ...contact, addresses })
     entry.dialing = false
     if (this.#entries.get(publicKey) !== entry) return
-    if (this.#deps.connected(publicKey)) return
+    if (detoured(publicKey)) {
+      const round = Math.min(entry.retries++, DETOUR_RETRY_MS.length - 1)
+      this.#scheduleDial(entry, DETOUR_RETRY_MS[round] as number)
+    }
+    if (connected(publicKey)) return
     if (entry.contact.name === undefined && entry.failures >= MAX_ANONYMOUS_FAILURES) {
       this.#entries.delete(publicKey)
       return

@@ -1,30 +1,38 @@
 /**
  * Peer discovery. The rendezvous endpoint at each bootstrap address identifies the node there in one handshake.
- * Members at other addresses are found in the cluster's private DHT, under a topic derived from the secret.
+ * With an outside DHT, members are also found there, under a topic derived from the secret.
  */
 
 import type { Random } from '../../base/ports.ts'
+import type { BootstrapReport, LinkFailure } from '../link.ts'
 import type { Contact } from './contacts.ts'
+import { formatEndpoint, sameEndpoint } from './endpoint.ts'
 import type { Discovery, Endpoint, Swarm } from './hyperswarm-types.ts'
 
 export interface DiscoveryDeps {
-  /** The current IPv4 addresses of a bootstrap entry, without this node's own. */
+  /** This node's bound address, which is not probed. */
+  readonly self: Endpoint
+  /** The current IPv4 addresses of a bootstrap entry. */
   resolve(entry: Endpoint): readonly Endpoint[]
-  /** Handshakes with the rendezvous endpoint at this address. Never rejects. */
-  probe(address: Endpoint): Promise<void>
+  /** Handshakes with the rendezvous endpoint at this address, and returns the failure if any. Never rejects. */
+  probe(address: Endpoint): Promise<LinkFailure | undefined>
   /** Whether a link to this address exists. */
   isLinked(address: Endpoint): boolean
   onContact(contact: Contact): void
 }
 
 const PROBE_INTERVALS_MS = [250, 500, 1_000, 2_000]
-const LOOKUP_INTERVALS_MS = [150, 350, 500, 1_000, 2_000, 5_000, 15_000]
+const LOOKUP_INTERVALS_MS = [500, 500, 1_000, 1_000, 2_000, 2_000, 5_000, 5_000, 15_000, 60_000]
+/** Anyone who stores the topic's records can add keys to it. */
+const MAX_KEYS_PER_LOOKUP = 64
 const JITTER_MS = 100
 
 export class PeerDiscovery {
   readonly #random: Random
   readonly #deps: DiscoveryDeps
   readonly #timers = new Map<string, NodeJS.Timeout>()
+  /** The bootstrap entries, each with a failure of its last round. */
+  readonly #entries = new Map<Endpoint, LinkFailure | undefined>()
   #closed = false
 
   constructor(random: Random, deps: DiscoveryDeps) {
@@ -34,24 +42,38 @@ export class PeerDiscovery {
 
   /** Periodically probes each address that has no link. Resolves after the first round. */
   async probeAll(addresses: readonly Endpoint[]): Promise<void> {
-    const rounds = addresses.map((address) =>
-      this.#repeat(`${address.host}:${address.port}`, PROBE_INTERVALS_MS, async () => {
-        const unlinked = this.#deps
-          .resolve(address)
-          .filter((candidate) => !this.#deps.isLinked(candidate))
-        await Promise.all(unlinked.map((candidate) => this.#deps.probe(candidate)))
-      }),
-    )
+    const { self, resolve, isLinked, probe } = this.#deps
+    const rounds = addresses.map((entry) => {
+      this.#entries.set(entry, undefined)
+      return this.#repeat(formatEndpoint(entry), PROBE_INTERVALS_MS, async () => {
+        const unlinked = resolve(entry).filter((to) => !sameEndpoint(to, self) && !isLinked(to))
+        const failures = await Promise.all(unlinked.map(probe))
+        this.#entries.set(entry, failures.find(Boolean))
+      })
+    })
     await Promise.all(rounds)
+  }
+
+  report(): BootstrapReport[] {
+    return [...this.#entries].map(([entry, failure]) => {
+      const addresses = this.#deps.resolve(entry)
+      const linked = addresses.some(this.#deps.isLinked)
+      return {
+        entry: formatEndpoint(entry),
+        addresses: addresses.map(formatEndpoint),
+        linked,
+        ...(!linked && failure && { failure }),
+      }
+    })
   }
 
   /** Announces this node under the topic and periodically looks up other members. */
   announce(swarm: Swarm, topic: Buffer): void {
     const discovery: Discovery = swarm.join(topic, { client: true, server: true })
     void this.#repeat(`topic ${topic.toString('hex')}`, LOOKUP_INTERVALS_MS, async () => {
-      for (const { publicKey, topics } of swarm.peers.values()) {
-        // Inbound peers are listed too, under dial keys that accept no connections.
-        if (topics.length === 0) continue
+      // Inbound peers are listed too, under dial keys that accept no connections.
+      const found = [...swarm.peers.values()].filter(({ topics }) => topics.length > 0)
+      for (const { publicKey } of found.slice(-MAX_KEYS_PER_LOOKUP)) {
         this.#deps.onContact({ publicKey: publicKey.toString('hex'), addresses: [] })
       }
       discovery.refresh().catch(() => {})

@@ -1,6 +1,6 @@
 /**
- * A node's UDP socket and the DHT node, servers and outbound connections that share it. The DHT node is persistent,
- * so any member can bootstrap from it. The public DHT is never contacted.
+ * A node's UDP socket and the servers and outbound connections that share it. hyperdht makes the connections, but
+ * this DHT node has no routing table and belongs to no DHT.
  */
 
 import { createSocket } from 'node:dgram'
@@ -10,53 +10,47 @@ import DHT from 'hyperdht'
 import Hyperswarm from 'hyperswarm'
 import type { Purpose } from './handshake.ts'
 import type { Dht, DhtServer, Endpoint, KeyPair, SecretStream, Swarm } from './hyperswarm-types.ts'
-import { KEEP_ALIVE_MS, Lane } from './lane.ts'
+import { BETWEEN_PORTS, KEEP_ALIVE_MS, Lane, type Route } from './lane.ts'
+import { LinkPort, RecordingUdx } from './link-port.ts'
 
-interface OpenEndpoint {
+export interface OpenEndpoint {
   readonly dht: Dht
+  readonly port: LinkPort
   /** The bound address. */
   readonly address: Endpoint
 }
 
-const WILDCARD_HOST = '0.0.0.0'
-
 /**
  * Binds exactly the given port. Rejects with a message for the operator if the port is in use or the host is not
- * local. `bootstrap` is called after the host is resolved, so that lookup does not queue behind slow bootstrap
- * names.
+ * local.
  */
-export async function openEndpoint(
-  host: string,
-  port: number,
-  bootstrap: () => Promise<readonly Endpoint[]>,
-): Promise<OpenEndpoint> {
+export async function openEndpoint(host: string, port: number): Promise<OpenEndpoint> {
   try {
     const ip = (await lookup(host, { family: 4 })).address
-    const address = { host: ip, port: await probePort(ip, port) }
-    return { dht: await openDht(address, await bootstrap()), address }
+    return await openDht({ host: ip, port: await probePort(ip, port) })
   } catch (error) {
     throw new Error(describeBindError(error, host, port), { cause: error })
   }
 }
 
-async function openDht(address: Endpoint, bootstrap: readonly Endpoint[]): Promise<Dht> {
-  const { host, port } = address
-  const options = {
-    bootstrap: bootstrap.map((node) => `${node.host}:${node.port}`),
-    host,
-    ephemeral: false,
+async function openDht(address: Endpoint): Promise<OpenEndpoint> {
+  const udx = new RecordingUdx()
+  const dht = new DHT({
+    ...address,
+    udx,
+    bootstrap: [],
+    ephemeral: true,
+    // Makes dials leave from the link port, which hole punching needs. No peer takes it as a claim to be reachable.
     firewalled: false,
     connectionKeepAlive: KEEP_ALIVE_MS,
-  }
-  const dht =
-    host === WILDCARD_HOST ? new DHT({ ...options, port }) : DHT.bootstrapper(port, host, options)
-  // Only `fullyBootstrapped` reports a failure to bind, but it also waits for members that are down.
-  const listening = new Promise<void>((resolve) => dht.once('listening', resolve))
-  await Promise.race([listening, dht.fullyBootstrapped()])
-  if (dht.address().port === port) return dht
+  })
+  // Only `fullyBootstrapped` reports a failure to bind. With no bootstrap nodes it waits for no I/O, so no packet
+  // is read before the filter is in place.
+  await dht.fullyBootstrapped()
+  if (dht.address().port === address.port) return { dht, port: new LinkPort(udx, address), address }
   // hyperdht falls back to another port if a process took ours after the probe.
   await dht.destroy({ force: true })
-  throw Object.assign(new Error(`port ${port} is in use`), { code: 'EADDRINUSE' })
+  throw Object.assign(new Error(`port ${address.port} is in use`), { code: 'EADDRINUSE' })
 }
 
 function describeBindError(error: unknown, host: string, port: number): string {
@@ -98,41 +92,63 @@ export function parseEndpoint(text: string): Endpoint {
 export const sameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
   a.port === b.port && a.host === b.host
 
+export const formatEndpoint = ({ host, port }: Endpoint): string => `${host}:${port}`
+
+/** Removes duplicates and keeps the order. */
+export const distinctEndpoints = (endpoints: readonly Endpoint[]): Endpoint[] => [
+  ...new Map(endpoints.map((endpoint) => [formatEndpoint(endpoint), endpoint])).values(),
+]
+
+/** Waits for the Noise handshake. Resolves to undefined, and destroys the stream, on failure; never rejects. */
+export function openLane(
+  stream: SecretStream,
+  direction: 'outbound' | 'inbound',
+  route: Route,
+  timeoutMs: number,
+): Promise<Lane | undefined> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => stream.destroy(), timeoutMs)
+    const settle = (lane: Lane | undefined): void => {
+      clearTimeout(timer)
+      resolve(lane)
+    }
+    stream.on('error', () => {})
+    stream.on('open', () => settle(new Lane(stream, direction, route)))
+    stream.on('close', () => settle(undefined))
+  })
+}
+
 const DIAL_TIMEOUT_MS = 1_500
 
 /** Opens outbound lanes. */
 export class Dialer {
   readonly #dht: Dht
+  readonly #route: Route
+  readonly #timeoutMs: number
   readonly #pending = new Set<SecretStream>()
   #closed = false
 
-  constructor(dht: Dht) {
+  constructor(dht: Dht, route = BETWEEN_PORTS, timeoutMs = DIAL_TIMEOUT_MS) {
     this.#dht = dht
+    this.#route = route
+    this.#timeoutMs = timeoutMs
   }
 
   /**
    * Connects to `addresses`, or through a DHT lookup if there are none. Resolves to undefined on failure; never
    * rejects.
    */
-  dial(
+  async dial(
     publicKey: Buffer,
     keyPair: KeyPair,
     addresses: readonly Endpoint[],
   ): Promise<Lane | undefined> {
-    if (this.#closed) return Promise.resolve(undefined)
+    if (this.#closed) return undefined
     const stream = this.#dht.connect(publicKey, { keyPair, relayAddresses: addresses })
     this.#pending.add(stream)
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => stream.destroy(), DIAL_TIMEOUT_MS)
-      const settle = (lane: Lane | undefined): void => {
-        clearTimeout(timer)
-        this.#pending.delete(stream)
-        resolve(lane)
-      }
-      stream.on('error', () => {})
-      stream.on('open', () => settle(new Lane(stream, 'outbound')))
-      stream.on('close', () => settle(undefined))
-    })
+    const lane = await openLane(stream, 'outbound', this.#route, this.#timeoutMs)
+    this.#pending.delete(stream)
+    return lane
   }
 
   close(): void {
@@ -159,21 +175,23 @@ export class Servers {
   }
 
   /**
-   * Starts one swarm per lane, so that bulk data never delays consensus, and the rendezvous endpoint. Returns the
-   * raft swarm. Does not wait for the DHT announcements, which are slow while members are down.
+   * Starts one swarm per lane, so that bulk data never delays consensus, and the rendezvous endpoint if it has
+   * a key. Returns the raft swarm. Does not wait for announcements in an outside DHT.
    */
-  listen(raft: KeyPair, bulk: KeyPair, rendezvous: KeyPair): Swarm {
+  listen(raft: KeyPair, bulk: KeyPair, rendezvous?: KeyPair): Swarm {
     const swarm = this.#openSwarm(raft, 'raft')
     const listening = [swarm.listen(), this.#openSwarm(bulk, 'bulk').listen()]
-    const server = this.#dht.createServer()
-    server.on('connection', (stream) => this.#onStream(stream, 'rendezvous'))
-    this.#rendezvousServers.push(server)
-    listening.push(server.listen(rendezvous))
+    if (rendezvous !== undefined) {
+      const server = this.#dht.createServer()
+      server.on('connection', (stream) => this.#onStream(stream, 'rendezvous'))
+      this.#rendezvousServers.push(server)
+      listening.push(server.listen(rendezvous))
+    }
     for (const announced of listening) announced.catch(() => {})
     return swarm
   }
 
-  /** Destroys the socket first, so that closing does not wait to unannounce at members that are down. */
+  /** Destroys the socket first, so that closing does not wait to unannounce at DHT nodes that are down. */
   async close(): Promise<void> {
     await this.#dht.destroy({ force: true })
     const closing = this.#rendezvousServers.map((server) => server.close())

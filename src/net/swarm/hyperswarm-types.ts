@@ -1,4 +1,4 @@
-/** Types for the subset of hyperswarm and hyperdht that the links use. Neither package ships types. */
+/** Types for the subset of hyperswarm, hyperdht, secret-stream and UDX that the links use. None ships types. */
 
 export interface KeyPair {
   readonly publicKey: Buffer
@@ -10,30 +10,76 @@ export interface Endpoint {
   readonly port: number
 }
 
+type DatagramListener = (datagram: Buffer, from: Endpoint) => void
+
+export interface UdxSocket {
+  trySend(datagram: Buffer, port: number, host: string): void
+  on(event: 'message', listener: DatagramListener): this
+  listeners(event: 'message'): DatagramListener[]
+  removeAllListeners(event: 'message'): this
+}
+
+export interface Udx {
+  createSocket(): UdxSocket
+  networkInterfaces(): readonly { host: string; family: number; internal: boolean }[]
+}
+
+/** A UDX stream: reliable and congestion-controlled, but not encrypted. */
+export interface RawStream {
+  readonly id: number
+  readonly connected: boolean
+  readonly remoteHost: string
+  readonly remotePort: number
+  /** The smoothed round-trip time in milliseconds. */
+  readonly rtt: number
+  connect(socket: UdxSocket, remoteId: number, port: number, host: string): void
+  /** Forwards this stream's packets to the remote end of `destination`. */
+  relayTo(destination: RawStream): void
+  destroy(): void
+  on(event: 'error' | 'close', listener: () => void): this
+  on(event: 'data', listener: (chunk: Buffer) => void): this
+  off(event: 'data', listener: (chunk: Buffer) => void): this
+}
+
 /** An encrypted stream in which every write arrives as one `data`. */
 export interface SecretStream {
   readonly remotePublicKey: Buffer
   /** Set after `open`. The same 64 bytes at both ends, unique to the connection. */
   readonly handshakeHash: Buffer | null
-  readonly rawStream: { readonly remoteHost: string; readonly remotePort: number } | null
+  readonly rawStream: RawStream | null
   /** Returns false above the high-water mark; wait for `drain`. */
   write(message: Uint8Array): boolean
+  /** Sends an encrypted datagram, which may be lost, reordered or replayed. */
+  trySend(datagram: Uint8Array): void
   end(): void
   destroy(error?: Error): void
   setKeepAlive(ms: number): void
   setTimeout(ms: number): void
   on(event: 'open' | 'close' | 'drain', listener: () => void): this
   on(event: 'error', listener: (error: Error) => void): this
-  on(event: 'data', listener: (message: Buffer) => void): this
+  on(event: 'data' | 'message', listener: (message: Buffer) => void): this
 }
 
+export type SecretStreamClass = new (
+  isInitiator: boolean,
+  rawStream: RawStream,
+  options: { readonly keyPair: KeyPair },
+) => SecretStream
+
 export interface DhtOptions {
-  readonly bootstrap: readonly string[]
-  readonly host: string
-  readonly port: number
+  /** Without it, hyperdht joins the public DHT. */
+  readonly bootstrap?: readonly string[]
+  readonly host?: string
+  readonly port?: number
   readonly ephemeral: boolean
-  readonly firewalled: boolean
-  readonly connectionKeepAlive: number
+  readonly firewalled?: boolean
+  readonly connectionKeepAlive?: number
+  readonly udx?: Udx
+}
+
+export interface ServerOptions {
+  /** Returns true to refuse the handshake. */
+  readonly firewall?: (remoteKey: Buffer, payload: { readonly relayThrough?: unknown }) => boolean
 }
 
 export interface ConnectOptions {
@@ -56,7 +102,9 @@ export interface Dht {
   fullyBootstrapped(): Promise<void>
   address(): Endpoint
   connect(publicKey: Buffer, options: ConnectOptions): SecretStream
-  createServer(): DhtServer
+  createServer(options?: ServerOptions, onConnection?: (stream: SecretStream) => void): DhtServer
+  /** Creates a stream whose ID is unique among those of this node. `destroy` destroys it too. */
+  createRawStream(options?: { readonly framed: boolean }): RawStream
   destroy(options?: { force?: boolean }): Promise<void>
 }
 
@@ -80,8 +128,6 @@ export interface Swarm {
 
 export interface DhtClass {
   new (options: DhtOptions): Dht
-  /** Creates a node with a known address that serves requests immediately. */
-  bootstrapper(port: number, host: string, options: Partial<DhtOptions>): Dht
   keyPair(seed: Uint8Array): KeyPair
 }
 

@@ -37,8 +37,8 @@ export function bulkKeys(seed: string): KeyPair {
 }
 
 /**
- * Generates the per-process key pair for outbound connections. hyperswarm keeps one connection per remote key, so a
- * copy of a data directory that dialed with the node's own key would break the real node's link.
+ * Generates the key pair of one outbound connection. hyperswarm keeps one connection per remote key, so a second
+ * dial with the same key, even from a copy of the data directory, would break the first.
  */
 export const createDialKeys = (): KeyPair => DHT.keyPair(randomBytes(32))
 

@@ -7,6 +7,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import type { NodeName } from '../../base/ids.ts'
 import type { Endpoint, SecretStream } from './hyperswarm-types.ts'
 
 export const KEEP_ALIVE_MS = 500
@@ -14,6 +15,14 @@ export const IDLE_TIMEOUT_MS = 2_500
 const LINGER_MS = 500
 /** Maximum bytes accepted from a peer before it is authenticated. */
 const MAX_UNAUTHENTICATED_BYTES = 16 * 1024
+const TOO_MUCH_DATA = 'too much data before authentication'
+
+/** How a lane's packets travel: from link port to link port, through a relay, or between the outside DHT's ports. */
+export type Route =
+  | { readonly type: 'port' | 'dht' }
+  | { readonly type: 'relay'; readonly name: NodeName }
+
+export const BETWEEN_PORTS: Route = { type: 'port' }
 
 interface PendingRead {
   readonly resolve: (message: Bytes) => void
@@ -23,6 +32,7 @@ interface PendingRead {
 export class Lane {
   /** True if this node dialed the connection. */
   readonly initiator: boolean
+  readonly route: Route
   readonly #stream: SecretStream
   readonly #inbox: Bytes[] = []
   readonly #queue: Bytes[] = []
@@ -36,7 +46,8 @@ export class Lane {
   #reason: string | undefined
   #closed = false
 
-  constructor(stream: SecretStream, direction: 'outbound' | 'inbound') {
+  constructor(stream: SecretStream, direction: 'outbound' | 'inbound', route = BETWEEN_PORTS) {
+    this.route = route
     this.initiator = direction === 'outbound'
     this.#stream = stream
     stream.setKeepAlive(KEEP_ALIVE_MS)
@@ -47,6 +58,7 @@ export class Lane {
     stream.on('close', () => this.#close())
     stream.on('data', (message) => this.#receive(message))
     stream.on('drain', () => this.#drain())
+    if (!this.initiator) this.#limitIncompleteMessages()
   }
 
   /** Public key of the other end, hex. */
@@ -59,9 +71,22 @@ export class Lane {
     return this.#stream.handshakeHash ?? new Uint8Array(0)
   }
 
+  /** The peer's link port, as seen from here. Undefined on other routes. */
   get remoteAddress(): Endpoint | undefined {
     const raw = this.#stream.rawStream
-    return raw ? { host: raw.remoteHost, port: raw.remotePort } : undefined
+    return raw && this.route.type === 'port'
+      ? { host: raw.remoteHost, port: raw.remotePort }
+      : undefined
+  }
+
+  /** The peer's IP address, as seen from here. Undefined through a relay. */
+  get remoteHost(): string | undefined {
+    return this.route.type === 'relay' ? undefined : this.#stream.rawStream?.remoteHost
+  }
+
+  /** The smoothed round-trip time between the two ends. */
+  get rttMs(): number {
+    return this.#stream.rawStream?.rtt ?? 0
   }
 
   get closed(): boolean {
@@ -114,6 +139,17 @@ export class Lane {
     return true
   }
 
+  /** Sends up to 1000 encrypted bytes past the queue. They may be lost, reordered or replayed. */
+  sendDatagram(datagram: Bytes): void {
+    if (!this.#closed) this.#stream.trySend(datagram)
+  }
+
+  onDatagram(handler: (datagram: Bytes) => void): void {
+    this.#stream.on('message', (datagram) => {
+      if (!this.#closed) handler(datagram)
+    })
+  }
+
   /** Fault injection: stops sending keepalives. */
   pauseKeepAlive(): void {
     this.#stream.setKeepAlive(0)
@@ -138,6 +174,18 @@ export class Lane {
     this.#close()
   }
 
+  /** The stream would otherwise collect a message of up to 16 MiB before `#receiveHandshake` sees it. */
+  #limitIncompleteMessages(): void {
+    const raw = this.#stream.rawStream
+    let received = 0
+    const count = (chunk: Bytes): void => {
+      received += chunk.length
+      if (this.#authenticated) raw?.off('data', count)
+      else if (received > 2 * MAX_UNAUTHENTICATED_BYTES) this.close(TOO_MUCH_DATA)
+    }
+    raw?.on('data', count)
+  }
+
   #receive(message: Bytes): void {
     if (this.#closed) return
     if (this.#handler !== undefined) this.#handler(message)
@@ -148,7 +196,7 @@ export class Lane {
     const pendingRead = this.#pendingRead
     this.#handshakeBytes += message.length
     if (this.#handshakeBytes > MAX_UNAUTHENTICATED_BYTES && !this.#authenticated) {
-      this.close('too much data before authentication')
+      this.close(TOO_MUCH_DATA)
     } else if (pendingRead !== undefined) {
       this.#pendingRead = undefined
       pendingRead.resolve(message)

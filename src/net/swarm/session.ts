@@ -9,7 +9,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { LinkLane, PeerIdentity } from '../link.ts'
-import { type Decision, HANDSHAKE_TIMEOUT_MS } from './handshake.ts'
+import type { Decision } from './handshake.ts'
 import { IDLE_TIMEOUT_MS, type Lane } from './lane.ts'
 
 /** Maximum queued bytes per lane. */
@@ -17,6 +17,9 @@ const MAX_QUEUED_BYTES: Readonly<Record<LinkLane, number>> = {
   raft: 1024 * 1024,
   bulk: 4 * 1024 * 1024,
 }
+
+/** The dialer ends the session if it cannot open the bulk lane. That takes longest through an outside DHT. */
+const BULK_LANE_TIMEOUT_MS = 15_000
 
 export interface SessionEvents {
   onUp(session: Session): void
@@ -54,7 +57,7 @@ export class Session {
     this.#events = events
     this.#bulkTimer = setTimeout(
       () => this.end('timed out waiting for the bulk lane'),
-      HANDSHAKE_TIMEOUT_MS,
+      BULK_LANE_TIMEOUT_MS,
     )
     raft.onFrame((frame) => this.#receive('raft', frame))
     raft.onClose((reason) => this.end(reason))

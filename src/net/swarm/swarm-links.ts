@@ -1,6 +1,6 @@
 /**
  * `Links` over hyperswarm. Each member listens on one UDP port, discovers the others through the bootstrap addresses
- * or the cluster's topic, and keeps one link to each. See docs/internals/links.md.
+ * and its peers, and keeps one link to each. See docs/internals/links.md.
  *
  * A peer rejected for its secret, cluster or identity is logged and redialed after 5 s, without a link event.
  */
@@ -10,14 +10,30 @@ import { assert } from '../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { WIRE_VERSIONS } from '../frame.ts'
-import type { LinkLane, LinkPeer, Links } from '../link.ts'
+import type {
+  LinkFailure,
+  LinkLane,
+  LinkPeer,
+  Links,
+  NetworkReport,
+  PeerIdentity,
+} from '../link.ts'
 import { BootstrapAddresses } from './bootstrap-addresses.ts'
 import { Connector } from './connector.ts'
 import { type Contact, Contacts, type DialOutcome, REJECTION_BACKOFF_MS } from './contacts.ts'
 import { PeerDiscovery } from './discovery.ts'
-import { Dialer, openEndpoint, parseEndpoint, Servers, sameEndpoint } from './endpoint.ts'
+import {
+  Dialer,
+  formatEndpoint,
+  type OpenEndpoint,
+  openEndpoint,
+  parseEndpoint,
+  Servers,
+  sameEndpoint,
+} from './endpoint.ts'
+import { Faults, type LinkFaults } from './faults.ts'
 import { type Introduction, MAX_KNOWN_PEERS } from './handshake.ts'
-import type { Dht, Endpoint, KeyPair } from './hyperswarm-types.ts'
+import type { Endpoint, KeyPair } from './hyperswarm-types.ts'
 import {
   bulkKeys,
   createDialKeys,
@@ -27,80 +43,10 @@ import {
   topicOf,
 } from './identity.ts'
 import { Lane } from './lane.ts'
+import { OutsideDht } from './outside-dht.ts'
 import { type Session, type SessionEvents, Sessions } from './session.ts'
 import type { CachedPeer, Rejection, SwarmOptions } from './swarm-options.ts'
-
-type Direction = 'in' | 'out' | 'both'
-
-interface Blocked {
-  readonly incoming: boolean
-  readonly outgoing: boolean
-}
-
-/** Network fault injection for tests and `debug.faults`. */
-interface LinkFaults {
-  /** Drops all traffic to the peer (`out`), from it (`in`), or both. */
-  block(peer: NodeName, direction: Direction): void
-  unblock(peer: NodeName): void
-}
-
-const NOT_BLOCKED: Blocked = { incoming: false, outgoing: false }
-
-class Faults implements LinkFaults {
-  readonly #blocked = new Map<NodeName, Blocked>()
-  readonly #onChange: (peer: NodeName, blocked: Blocked) => void
-
-  constructor(onChange: (peer: NodeName, blocked: Blocked) => void) {
-    this.#onChange = onChange
-  }
-
-  block(peer: NodeName, direction: Direction): void {
-    const before = this.#blocked.get(peer) ?? NOT_BLOCKED
-    const blocked = {
-      incoming: before.incoming || direction !== 'out',
-      outgoing: before.outgoing || direction !== 'in',
-    }
-    this.#blocked.set(peer, blocked)
-    this.#onChange(peer, blocked)
-  }
-
-  unblock(peer: NodeName): void {
-    this.#blocked.delete(peer)
-    this.#onChange(peer, NOT_BLOCKED)
-  }
-
-  has(peer: NodeName): boolean {
-    return this.#blocked.has(peer)
-  }
-}
-
-interface Traffic {
-  sentBytes: number
-  receivedBytes: number
-  droppedFrames: number
-}
-
-/** Traffic per peer, summed over all its connections. */
-class TrafficCounters {
-  readonly #byPeer = new Map<NodeName, Traffic>()
-
-  forPeer(name: NodeName): Traffic {
-    let traffic = this.#byPeer.get(name)
-    if (traffic === undefined) {
-      traffic = { sentBytes: 0, receivedBytes: 0, droppedFrames: 0 }
-      this.#byPeer.set(name, traffic)
-    }
-    return traffic
-  }
-
-  rows(connected: (name: NodeName) => boolean): LinkPeer[] {
-    return [...this.#byPeer].map(([name, traffic]) => ({
-      name,
-      connected: connected(name),
-      ...traffic,
-    }))
-  }
-}
+import { Traversal } from './traversal.ts'
 
 export interface SwarmLinks extends Links {
   /** The bound address, with the actual port if 0 was requested. */
@@ -110,6 +56,7 @@ export interface SwarmLinks extends Links {
   readonly probed: Promise<void>
   /** Dials all unlinked peers now, because this node's greeting has changed. */
   redial(): void
+  network(): NetworkReport
   /** Dials these nodes too, and forgets all others that have no link. */
   setMembers(members: readonly Contact[]): void
 }
@@ -119,20 +66,28 @@ export async function openSwarmLinks(options: SwarmOptions): Promise<SwarmLinks>
   assert(options.secrets.length > 0, 'links need at least one cluster secret')
   const bootstrap = options.bootstrap.map(parseEndpoint)
   const addresses = new BootstrapAddresses(bootstrap, options.log, options.lookup)
-  try {
-    const { dht, address } = await openEndpoint(options.host, options.port, async () => {
-      await addresses.start()
-      return bootstrap.flatMap((entry) => addresses.addressesOf(entry))
-    })
-    const links = new HyperswarmLinks(options, dht, address, addresses)
-    links.start(bootstrap)
-    return links
-  } catch (error) {
-    addresses.close()
-    throw error
-  }
+  // First, so that the lookup of `host` does not queue behind slow bootstrap names.
+  const endpoint = await openEndpoint(options.host, options.port)
+  await addresses.start()
+  const links = new HyperswarmLinks(options, endpoint, addresses)
+  links.start(bootstrap)
+  return links
 }
 
+/** Covers all connections to one peer. */
+interface PeerRecord {
+  sentBytes: number
+  receivedBytes: number
+  droppedFrames: number
+  failure?: LinkFailure
+}
+
+const NO_ANSWER = {
+  cause: 'no-answer',
+  reason: 'no answer at any address, and no member can relay',
+} as const
+/** How long a peer that must wait stays a neighbor. Its next handshake comes sooner. */
+const WAITING_NEIGHBOR_MS = 3_000
 /** Links that close sooner are redialed with backoff, so that a repeatedly rejected peer does not spin. */
 const STABLE_LINK_MS = 1_000
 
@@ -147,16 +102,19 @@ class HyperswarmLinks implements SwarmLinks {
   readonly #contacts: Contacts
   readonly #discovery: PeerDiscovery
   readonly #connector: Connector
-  readonly #traffic = new TrafficCounters()
+  readonly #outside: OutsideDht | undefined
+  readonly #traversal: Traversal
+  readonly #records = new Map<NodeName, PeerRecord>()
   readonly #raftKeys: KeyPair
   readonly #bulkKeys: KeyPair
   readonly #bootId = randomBytes(16).toString('hex')
   readonly #lastLoggedMs = new Map<string, number>()
-  readonly #dialKeys = createDialKeys()
   probed = Promise.resolve()
   #closed = false
 
-  constructor(options: SwarmOptions, dht: Dht, address: Endpoint, addresses: BootstrapAddresses) {
+  constructor(options: SwarmOptions, endpoint: OpenEndpoint, addresses: BootstrapAddresses) {
+    const { dht, address } = endpoint
+    const connected = (publicKey: string) => this.#sessions.withKey(publicKey) !== undefined
     this.#options = options
     this.#addresses = addresses
     this.address = address
@@ -166,14 +124,34 @@ class HyperswarmLinks implements SwarmLinks {
     this.#servers = new Servers(dht, (stream, purpose) => {
       void this.#connector.accept(new Lane(stream, 'inbound'), purpose)
     })
+    this.#outside = options.dht
+      ? new OutsideDht(options.dht, address.host, (stream, purpose) => {
+          void this.#connector.accept(new Lane(stream, 'inbound', { type: 'dht' }), purpose)
+        })
+      : undefined
+    this.#traversal = new Traversal({
+      endpoint,
+      dialer: this.#dialer,
+      outside: this.#outside,
+      random: options.random,
+      serverKeys: { raft: this.#raftKeys, bulk: this.#bulkKeys },
+      isConnected: connected,
+      onLane: (lane, purpose) => void this.#connector.accept(lane, purpose),
+      onFound: (publicKey, [seenAt]) => seenAt && this.#contacts.suggest(publicKey, seenAt),
+      onPeerVerdict: () => this.#savePeers(),
+    })
+    endpoint.port.isKnownHost = (host) =>
+      this.#contacts.all().some((contact) => contact.addresses.some((at) => at.host === host))
     this.#sessions = new Sessions(options.clock)
     this.#contacts = new Contacts(options.identity.publicKey, options.random, {
       dial: (contact) => this.#dial(contact),
-      connected: (publicKey) => this.#sessions.withKey(publicKey) !== undefined,
+      connected,
+      detoured: (publicKey) =>
+        (this.#sessions.withKey(publicKey)?.raft.route.type ?? 'port') !== 'port',
     })
     this.#discovery = new PeerDiscovery(options.random, {
-      resolve: (entry) =>
-        addresses.addressesOf(entry).filter((target) => !sameEndpoint(target, address)),
+      self: address,
+      resolve: (entry) => addresses.addressesOf(entry),
       probe: (target) => this.#probe(target),
       isLinked: (target) => this.#isLinked(target),
       onContact: (contact) => this.#contacts.add(contact),
@@ -186,18 +164,20 @@ class HyperswarmLinks implements SwarmLinks {
 
   start(bootstrap: readonly Endpoint[]): void {
     const { secrets, cluster, peerCache } = this.#options
-    const swarm = this.#servers.listen(this.#raftKeys, this.#bulkKeys, rendezvousKeys())
+    this.#servers.listen(this.#raftKeys, this.#bulkKeys, rendezvousKeys())
     for (const { name, publicKey, host, port } of peerCache?.known ?? []) {
-      this.#traffic.forPeer(name)
+      this.#recordOf(name)
       this.#contacts.add({ name, publicKey, addresses: [{ host, port }] })
     }
     this.probed = this.#discovery.probeAll(bootstrap)
+    const swarm = this.#outside?.servers.listen(this.#raftKeys, this.#bulkKeys)
+    if (swarm === undefined) return
     for (const secret of secrets) this.#discovery.announce(swarm, topicOf(secret, cluster))
   }
 
   send(to: NodeName, lane: LinkLane, frame: Bytes): boolean {
     const session = this.#sessions.get(to)
-    const traffic = this.#traffic.forPeer(to)
+    const traffic = this.#recordOf(to)
     if (session?.send(lane, frame) !== true) {
       traffic.droppedFrames++
       return false
@@ -223,6 +203,8 @@ class HyperswarmLinks implements SwarmLinks {
     const known = new Map(this.#contacts.all().map((contact) => [contact.publicKey, contact]))
     for (const member of members) {
       const [address] = member.addresses
+      if (member.name !== undefined && member.name !== this.#options.node)
+        this.#recordOf(member.name)
       // An address at which the member was seen takes precedence.
       if (!known.get(member.publicKey)?.addresses.length) this.#contacts.add(member)
       else if (address !== undefined) this.#contacts.suggest(member.publicKey, address)
@@ -231,7 +213,26 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   peers(): readonly LinkPeer[] {
-    return this.#traffic.rows((name) => this.#sessions.get(name)?.up === true)
+    const contacts = new Map(this.#contacts.all().map((contact) => [contact.name, contact]))
+    return [...this.#records].map(([name, { failure, ...traffic }]) => {
+      const session = this.#sessions.get(name)
+      const address = session?.raft.remoteAddress ?? contacts.get(name)?.addresses[0]
+      const row = { name, ...traffic, ...(address && { address: formatEndpoint(address) }) }
+      if (!session?.up) return { ...row, connected: false, ...(failure && { failure }) }
+      const key = session.peer.publicKey
+      const reachable = this.#isReachable(key)
+      return { ...row, connected: true, reachable, ...this.#traversal.describe(key, session.raft) }
+    })
+  }
+
+  network(): NetworkReport {
+    const { reachability } = this.#traversal
+    return {
+      nat: reachability.natType(),
+      addresses: reachability.addresses().map(formatEndpoint),
+      dht: this.#outside !== undefined,
+      bootstrap: this.#discovery.report(),
+    }
   }
 
   async close(): Promise<void> {
@@ -242,32 +243,61 @@ class HyperswarmLinks implements SwarmLinks {
     this.#contacts.close()
     this.#sessions.close()
     this.#dialer.close()
-    await this.#servers.close()
+    await Promise.all([this.#servers.close(), this.#outside?.close()])
   }
 
-  async #dial(contact: Contact): Promise<DialOutcome> {
-    const key = Buffer.from(contact.publicKey, 'hex')
-    const lane = await this.#dialer.dial(key, this.#dialKeys, contact.addresses)
-    if (lane === undefined || this.#closed) return 'failed'
-    const { outcome, session, bulkKey } = await this.#connector.connectRaft(lane)
-    if (session === undefined || bulkKey === undefined) return outcome
-    const target = lane.remoteAddress
-    const bulk = await this.#dialer.dial(
-      Buffer.from(bulkKey, 'hex'),
-      this.#dialKeys,
-      target ? [target] : contact.addresses,
-    )
-    if (bulk === undefined) {
-      session.end('cannot open the bulk lane')
+  async #dial({ publicKey, name, addresses }: Contact): Promise<DialOutcome> {
+    const lane = await this.#traversal.dialRaft(publicKey, addresses)
+    if (lane === undefined || this.#closed) {
+      this.#recordFailure(name, NO_ANSWER)
       return 'failed'
     }
-    await this.#connector.connectBulk(bulk, session)
-    return session.up ? 'connected' : 'failed'
+    const { outcome, session, bulkKey, failure } = await this.#connector.connectRaft(lane)
+    if (failure !== undefined) this.#recordFailure(name, failure)
+    if (session === undefined || bulkKey === undefined) return outcome
+    const bulk = await this.#traversal.dialBulk(lane, publicKey, bulkKey)
+    if (bulk !== undefined) await this.#connector.connectBulk(bulk, session)
+    if (session.up) return 'connected'
+    session.end('cannot open the bulk lane')
+    return 'failed'
   }
 
-  async #probe(target: Endpoint): Promise<void> {
-    const lane = await this.#dialer.dial(rendezvousKeys().publicKey, this.#dialKeys, [target])
-    if (lane !== undefined) await this.#connector.probe(lane)
+  async #probe(target: Endpoint): Promise<LinkFailure | undefined> {
+    const lane = await this.#dialer.dial(rendezvousKeys().publicKey, createDialKeys(), [target])
+    const failure = lane
+      ? await this.#connector.probe(lane)
+      : { ...NO_ANSWER, reason: `no answer at ${formatEndpoint(target)}` }
+    return failure && { ...failure, atMs: this.#options.clock.wallMs() }
+  }
+
+  #recordOf(name: NodeName): PeerRecord {
+    let record = this.#records.get(name)
+    if (record === undefined) {
+      record = { sentBytes: 0, receivedBytes: 0, droppedFrames: 0 }
+      this.#records.set(name, record)
+    }
+    return record
+  }
+
+  /** Adds no row, so that a node that never was a peer is not listed. */
+  #recordFailure(name: NodeName | undefined, { cause, reason }: Omit<LinkFailure, 'atMs'>): void {
+    const record = name && this.#records.get(name)
+    if (record) record.failure = { cause, reason, atMs: this.#options.clock.wallMs() }
+  }
+
+  #isReachable(publicKey: string): boolean {
+    return this.#traversal.reachability.statusOf(publicKey)?.verdict === 'reachable'
+  }
+
+  /** Before there is a cluster, keeps the lane to a peer that must wait, for signals only. */
+  #onWaiting(lane: Lane, peer: PeerIdentity): boolean {
+    const { isBootstrapping, admit } = this.#options
+    if (isBootstrapping?.() !== true || lane.remoteAddress === undefined) return false
+    const admission = admit(peer)
+    if (admission.type !== 'wait' || admission.stranger) return false
+    this.#traversal.neighbors.add(peer.name, peer.publicKey, lane)
+    setTimeout(() => lane.close('still waiting'), WAITING_NEIGHBOR_MS).unref()
+    return true
   }
 
   #isLinked(target: Endpoint): boolean {
@@ -304,6 +334,7 @@ class HyperswarmLinks implements SwarmLinks {
         if (this.#contacts.remove(publicKey)) this.#savePeers()
       },
       onRejected: (rejection) => this.#onRejected(rejection),
+      onWaiting: (lane, peer) => this.#onWaiting(lane, peer),
       isBlocked: ({ name }) => this.faults.has(name),
     })
   }
@@ -330,14 +361,17 @@ class HyperswarmLinks implements SwarmLinks {
   #sessionEvents(): SessionEvents {
     const { events, log } = this.#options
     return {
-      onUp: ({ peer }) => {
-        log.info({ peer: peer.name, wire: peer.wireVersion }, 'link is up')
+      onUp: ({ peer, raft }) => {
+        const relay = raft.route.type === 'relay' ? raft.route.name : undefined
+        log.info({ peer: peer.name, wire: peer.wireVersion, relay }, 'link is up')
+        this.#recordOf(peer.name)
+        this.#traversal.neighbors.add(peer.name, peer.publicKey, raft)
         this.#contacts.removeStaleKeys(peer.name, peer.publicKey)
         this.#savePeers()
         events.up(peer)
       },
       onFrame: ({ peer }, lane, frame) => {
-        this.#traffic.forPeer(peer.name).receivedBytes += frame.length
+        this.#recordOf(peer.name).receivedBytes += frame.length
         events.frame(peer, lane, frame)
       },
       onEnd: (session, reason, wasUp) => this.#onSessionEnd(session, reason, wasUp),
@@ -347,6 +381,7 @@ class HyperswarmLinks implements SwarmLinks {
   #onSessionEnd(session: Session, reason: string, wasUp: boolean): void {
     const { peer } = session
     this.#sessions.remove(session)
+    this.#recordFailure(peer.name, { cause: 'closed', reason })
     if (wasUp) {
       this.#options.log.warn({ peer: peer.name, reason }, 'link is down')
       this.#options.events.down(peer, reason)
@@ -358,6 +393,7 @@ class HyperswarmLinks implements SwarmLinks {
 
   #onRejected(rejection: Rejection): void {
     this.#logRejection(rejection)
+    this.#recordFailure(rejection.name, rejection)
     this.#options.onRejected?.(rejection)
   }
 
@@ -381,7 +417,8 @@ class HyperswarmLinks implements SwarmLinks {
     const peers: CachedPeer[] = []
     for (const { name, publicKey, addresses } of this.#contacts.all()) {
       const target = addresses[0]
-      if (name !== undefined && target) peers.push({ name, publicKey, ...target })
+      if (name !== undefined && target)
+        peers.push({ name, publicKey, ...target, reachable: this.#isReachable(publicKey) })
     }
     return peers
   }

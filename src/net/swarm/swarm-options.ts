@@ -26,6 +26,13 @@ export interface SwarmOptions {
   readonly bootstrap: readonly string[]
   /** Resolves the names in `bootstrap`; the system's resolver when absent. */
   readonly lookup?: Lookup
+  /** The outside DHT, as `links.dht`. None is contacted when absent or false. */
+  readonly dht?: false | 'public' | readonly string[]
+  /**
+   * True while this node has no cluster. Peers that must wait are then helped to reach each other, because the
+   * initial members must all meet before there is any link.
+   */
+  readonly isBootstrapping?: () => boolean
   readonly events: LinkEvents
   /** Called for each handshake. The peer's `admit` gets the result as `PeerIdentity.greeting`. */
   readonly greeting: () => Bytes
@@ -75,4 +82,6 @@ export interface CachedPeer {
   readonly publicKey: string
   readonly host: string
   readonly port: number
+  /** Whether unsolicited packets from this node reached it there when the row was written. */
+  readonly reachable?: boolean
 }

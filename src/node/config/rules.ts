@@ -38,19 +38,12 @@ const RULES: readonly Rule[] = [
   },
   ({ cluster, links, node }) => {
     const isSoleMember = cluster.nodes.every((member) => member === node)
-    if (isSoleMember || links.bootstrap.length > 0) return undefined
+    if (isSoleMember || links.bootstrap.length > 0 || links.dht) return undefined
     const message = 'is empty, so the nodes cannot find each other'
     return { path: ['links', 'bootstrap'], message, fix: "list the nodes' link addresses" }
   },
-  ({ links }) => {
-    const invalid = links.bootstrap.find((entry) => {
-      const [, port, ...rest] = entry.split(':')
-      return rest.length > 0 || Number(port) < 1 || Number(port) > 65_535
-    })
-    if (invalid === undefined) return undefined
-    const fix = 'use an IPv4 address or a host name, and a port from 1 to 65535'
-    return { path: ['links', 'bootstrap'], message: `${invalid} is not a link address`, fix }
-  },
+  ({ links }) => checkLinkAddresses('bootstrap', links.bootstrap),
+  ({ links }) => checkLinkAddresses('dht', Array.isArray(links.dht) ? links.dht : []),
   ({ access, client, http }) => {
     const exposed = [client, http].find(({ host }) => !isLoopback(host))
     if (access !== 'open' || exposed === undefined) return undefined
@@ -101,6 +94,16 @@ const RULES: readonly Rule[] = [
     }
   },
 ]
+
+function checkLinkAddresses(key: string, entries: readonly string[]): Violation | undefined {
+  const invalid = entries.find((entry) => {
+    const [, port, ...rest] = entry.split(':')
+    return rest.length > 0 || Number(port) < 1 || Number(port) > 65_535
+  })
+  if (invalid === undefined) return undefined
+  const fix = 'use an IPv4 address or a host name, and a port from 1 to 65535'
+  return { path: ['links', key], message: `${invalid} is not a link address`, fix }
+}
 
 export function findViolations(config: NodeConfig): Violation[] {
   return RULES.flatMap((rule) => rule(config) ?? [])

@@ -51,14 +51,24 @@ const cluster = z
   })
   .describe('Settings that must be the same on all nodes')
 
+const linkAddress = z
+  .string()
+  .regex(/^.+:\d{1,5}$/, { error: 'must be host:port, like 127.0.0.1:24791' })
+
 const links = z
   .strictObject({
     host: host.describe('Address on which other nodes reach this one'),
     port: port.describe('UDP port for links between nodes'),
     bootstrap: z
-      .array(z.string().regex(/^.+:\d{1,5}$/, { error: 'must be host:port, like 127.0.0.1:24791' }))
+      .array(linkAddress)
       .default([])
       .describe('Link addresses used to discover the cluster. Any member is sufficient'),
+    dht: z
+      .union([z.literal(false), z.literal('public'), z.array(linkAddress).min(1)], {
+        error: 'must be false, public, or a list of DHT bootstrap nodes like [dht.example:49737]',
+      })
+      .default(false)
+      .describe('An outside DHT through which members behind NAT find each other'),
     compress: z.boolean().default(true).describe('Compress large frames sent to other nodes'),
   })
   .describe('Encrypted links between nodes')

@@ -1,0 +1,78 @@
+/** The UDP sockets under hyperdht: the link port, and a second port from which only probes are sent. */
+
+import UDX from 'udx-native'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Endpoint, RawStream, UdxSocket } from './hyperswarm-types.ts'
+import { classifyDatagram, RequestBudget } from './port-filter.ts'
+
+const WILDCARD_HOST = '0.0.0.0'
+export const MAX_LOCAL_ADDRESSES = 3
+export const NONCE_BYTES = 16
+/** The first byte of a probe. Neither dht-rpc nor UDX uses it. */
+const PROBE = 0x50
+
+/** Remembers the sockets that hyperdht creates. */
+export class RecordingUdx extends UDX {
+  readonly created: UdxSocket[] = []
+
+  override createSocket(): UdxSocket {
+    const socket = super.createSocket()
+    this.created.push(socket)
+    return socket
+  }
+}
+
+export class LinkPort {
+  /** Called for each probe that arrives, from any sender. */
+  onProbe: (nonce: Bytes) => void = () => {}
+  /** Known hosts have a budget of their own, so that a flood from elsewhere does not lock them out. */
+  isKnownHost: (host: string) => boolean = () => false
+  readonly #udx: RecordingUdx
+  readonly #address: Endpoint
+  readonly #socket: UdxSocket
+  readonly #probeSocket: UdxSocket
+  readonly #anyHost = new RequestBudget()
+  readonly #knownHosts = new RequestBudget()
+
+  /** Installs the filter. Call it as soon as hyperdht has bound its two sockets. */
+  constructor(udx: RecordingUdx, address: Endpoint) {
+    const [socket, probeSocket] = udx.created as [UdxSocket, UdxSocket]
+    this.#udx = udx
+    this.#address = address
+    this.#socket = socket
+    this.#probeSocket = probeSocket
+    const listeners = socket.listeners('message')
+    probeSocket.removeAllListeners('message')
+    socket.removeAllListeners('message')
+    socket.on('message', (datagram, from) => {
+      if (datagram[0] === PROBE) this.onProbe(datagram.subarray(1, 1 + NONCE_BYTES))
+      else if (this.#admits(datagram, from)) for (const pass of listeners) pass(datagram, from)
+    })
+  }
+
+  /** The link port's addresses on this machine's own interfaces. */
+  localAddresses(): Endpoint[] {
+    if (this.#address.host !== WILDCARD_HOST) return [this.#address]
+    return this.#udx
+      .networkInterfaces()
+      .filter(({ family, internal }) => family === 4 && !internal)
+      .map(({ host }) => ({ host, port: this.#address.port }))
+  }
+
+  /** Sends from a port that the receiver has never sent to, so that a NAT or stateful firewall drops it. */
+  sendProbe(nonce: Bytes, { host, port }: Endpoint): void {
+    this.#probeSocket.trySend(Buffer.from([PROBE, ...nonce]), port, host)
+  }
+
+  /** Connects a stream to the one with `remoteId` at that address. It sends nothing by itself. */
+  connect(stream: RawStream, remoteId: number, { host, port }: Endpoint): void {
+    stream.connect(this.#socket, remoteId, port, host)
+  }
+
+  #admits(datagram: Bytes, { host }: Endpoint): boolean {
+    const kind = classifyDatagram(datagram)
+    if (kind !== 'request') return kind === 'reply'
+    const nowMs = performance.now()
+    return this.#anyHost.take(nowMs) || (this.isKnownHost(host) && this.#knownHosts.take(nowMs))
+  }
+}
