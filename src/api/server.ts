@@ -21,10 +21,10 @@ import {
 } from '../rpc/transport.ts'
 import {
   authService,
-  clusterService,
   lockServices,
   maintenanceService,
 } from './chainfire/admin-services.ts'
+import { clusterService } from './chainfire/cluster-service.ts'
 import type { EtcdServiceDeps } from './chainfire/deps.ts'
 import { etcdInterceptor, LeaderMonitor } from './chainfire/interceptor.ts'
 import { kvService } from './chainfire/kv-service.ts'
@@ -40,6 +40,7 @@ import type { AuditClient } from './iam/state/audit-client.ts'
 import type { PolicyCache } from './iam/state/policy-cache.ts'
 import type { TokenComponents } from './iam/tokens/components.ts'
 import { type ClientLimits, ENVELOPE_BYTES } from './limits.ts'
+import { membershipService } from './membership/service.ts'
 
 export interface ClientServerOptions {
   readonly host: string
@@ -113,7 +114,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const flare = flareServices(deps.flare, deps.gate, meter)
   const health = healthService(flareHealthChecks(deps.flare, flare), deps.hasSpace)
   const etcd = chainfireServices({ ...deps, leaders })
-  const services = [...etcd, ...flare, ...iamServices(deps), health]
+  const services = [...etcd, ...flare, ...iamServices(deps), membershipService(deps.membership), health]
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   const server = new GrpcServer(grpcOptions, [...services, reflectionService(names)])
   const options = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: limits.maxConcurrentStreams }

@@ -7,6 +7,7 @@ import { type WatchBatch, type WatchOptions, watch } from './chainfire/watch.ts'
 import { type ClientTls, Endpoints, type TokenSource } from './endpoints.ts'
 import { Iam } from './iam/client.ts'
 import { Tokens } from './iam/tokens.ts'
+import { Members } from './membership/members.ts'
 import type { Text } from './values.ts'
 
 export interface ConnectOptions {
@@ -26,6 +27,7 @@ export class PlasmaClient {
   readonly kv: Kv
   readonly lease: Lease
   readonly cluster: Cluster
+  readonly members: Members
   readonly iam: Iam
   readonly tokens: Tokens
   readonly #endpoints: Endpoints
@@ -35,6 +37,7 @@ export class PlasmaClient {
     this.kv = new Kv(this.#endpoints)
     this.lease = new Lease(this.#endpoints)
     this.cluster = new Cluster(this.#endpoints)
+    this.members = new Members(this.#endpoints)
     this.iam = new Iam(this.#endpoints)
     this.tokens = new Tokens(this.#endpoints)
   }

@@ -6,6 +6,7 @@
 import { type GroupStatus, groupActor } from '../../actors/chainfire/group/protocol.ts'
 import type { GroupId, NodeName } from '../../base/ids.ts'
 import type { StoreView } from '../../core/flaredb/placement/types.ts'
+import type { Member, Roster } from '../../core/membership/roster.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 
@@ -19,15 +20,17 @@ export interface ReportingNode {
   readonly noSync: boolean
 }
 
-export interface ClusterReport extends ReportingNode {
+export interface ClusterReport extends ReportingNode, ClusterHealth {}
+
+export interface ClusterHealth {
+  /** The voters and learners that have joined. */
   readonly members: readonly MemberReport[]
   /** Absent if FlareDB is disabled or the placement driver is unavailable. */
   readonly stores?: readonly StoreReport[]
   readonly driver?: string
 }
 
-export interface MemberReport {
-  readonly name: NodeName
+export interface MemberReport extends Pick<Member, 'name' | 'role' | 'state'> {
   /** Empty if the member did not reply. */
   readonly groups: readonly (GroupStatus & { readonly group: GroupId })[]
 }
@@ -37,9 +40,12 @@ export interface MemberReport {
  */
 export type StoreReport = Pick<StoreView, 'name' | 'state' | 'contact' | 'load'>
 
-export interface ClusterReportDeps {
+export interface ClusterReportDeps extends HealthDeps {
   readonly reporter: ReportingNode
-  readonly initialMembers: readonly NodeName[]
+  roster(): Roster | undefined
+}
+
+interface HealthDeps {
   /** The built-in Raft groups. Test clusters may have hundreds more, which are not reported. */
   readonly groups: readonly GroupId[]
   readonly external: ExternalCaller
@@ -64,12 +70,23 @@ export function clusterReport(deps: ClusterReportDeps): () => Promise<ClusterRep
 }
 
 async function collectReport(deps: ClusterReportDeps): Promise<ClusterReport> {
-  const { reporter, initialMembers, flare } = deps
+  const { reporter } = deps
+  // Until the cluster is bootstrapped, this node knows only itself.
+  const alone = { name: reporter.node, role: 'voter', state: 'joining' } as const
+  return { ...reporter, ...(await clusterHealth(deps.roster()?.members ?? [alone], deps)) }
+}
+
+/** Asks the given members and the placement driver. Those that do not reply in time are left empty. */
+export async function clusterHealth(
+  roster: readonly Omit<MemberReport, 'groups'>[],
+  deps: HealthDeps,
+): Promise<ClusterHealth> {
+  const replicas = roster.filter(({ role, state }) => role !== 'store' && state !== 'added')
   const [members, result] = await Promise.all([
-    Promise.all(initialMembers.map((name) => memberOf(name, deps))),
-    flare?.within(TIMEOUT_MS).stores(),
+    Promise.all(replicas.map((member) => memberOf(member, deps))),
+    deps.flare?.within(TIMEOUT_MS).stores(),
   ])
-  if (!result?.ok) return { ...reporter, members }
+  if (!result?.ok) return { members }
   const { driver, stores } = result.value
   const storeReport = ({ name, state, contact, load }: StoreView) => ({
     name,
@@ -77,14 +94,16 @@ async function collectReport(deps: ClusterReportDeps): Promise<ClusterReport> {
     contact,
     load,
   })
-  return { ...reporter, members, driver, stores: stores.map(storeReport) }
+  // The placement driver remembers the stores of removed nodes.
+  const current = stores.filter((store) => roster.some(({ name }) => name === store.name))
+  return { members, driver, stores: current.map(storeReport) }
 }
 
 async function memberOf(
-  name: NodeName,
-  { groups, external }: ClusterReportDeps,
+  { name, role, state }: Omit<MemberReport, 'groups'>,
+  { groups, external }: HealthDeps,
 ): Promise<MemberReport> {
-  if (!external.isConnected(name)) return { name, groups: [] }
+  if (!external.isConnected(name)) return { name, role, state, groups: [] }
   const result = await Promise.all(
     groups.map(async (group) => {
       const member = groupActor.ref(name, group)
@@ -92,5 +111,5 @@ async function memberOf(
       return status.ok ? [{ group, ...status.value }] : []
     }),
   )
-  return { name, groups: result.flat() }
+  return { name, role, state, groups: result.flat() }
 }

@@ -4,6 +4,7 @@
  */
 
 import type { MetricsSnapshot } from '../../base/metrics-registry.ts'
+import type { Member } from '../../core/membership/roster.ts'
 import type { GroupStatus } from '../chainfire/router/chainfire.ts'
 
 /** A node's state at the time of a scrape. */
@@ -13,6 +14,8 @@ export interface NodeStats {
   readonly clusterVersion: string
   /** The member ID that etcd clients see. */
   readonly memberId: bigint
+  /** From this node's copy of the roster. */
+  readonly members: readonly Pick<Member, 'role' | 'state'>[]
   readonly chainfire: GroupStatus
   readonly allocatedBytes: number
   readonly inUseBytes: number
@@ -65,6 +68,7 @@ export function metricsSnapshotOf(stats: NodeStats): MetricsSnapshot {
     gauges: [
       ...meters.gauges,
       ...raftGauges(stats),
+      ...memberGauges(stats),
       ...storeGauges(stats),
       ...shardGauges(stats),
       ...accessGauges(stats),
@@ -101,6 +105,16 @@ function raftGauges({ chainfire, ...node }: NodeStats): Sample[] {
     ['plasma_chainfire_term', chainfire.term],
     ['plasma_chainfire_quiescent', chainfire.quiescent ? 1 : 0],
   ]
+}
+
+/** Every combination is reported, so that a series drops to 0 rather than disappears. */
+function memberGauges({ members }: NodeStats): Sample[] {
+  return ['voter', 'learner', 'store'].flatMap((role) =>
+    ['added', 'joining', 'active', 'leaving'].map((state): Sample => [
+      `plasma_members{role="${role}",state="${state}"}`,
+      members.filter((member) => member.role === role && member.state === state).length,
+    ]),
+  )
 }
 
 function storeGauges({ chainfire, ...node }: NodeStats): Sample[] {
@@ -171,6 +185,7 @@ export const HELP: Readonly<Record<string, string>> = {
   etcd_server_proposals_applied_total: 'The Raft applied index.',
   etcd_server_proposals_pending: 'Raft log entries that are not committed yet.',
   etcd_server_id: 'The member ID of this node, as a hexadecimal label.',
+  plasma_members: 'Members of the cluster by role and state, as this node knows them.',
   etcd_server_version: 'The etcd version that this node is compatible with, as a label.',
   etcd_cluster_version: 'The cluster version, as a label.',
   etcd_server_health_success: 'Health checks that passed.',

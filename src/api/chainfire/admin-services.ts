@@ -1,14 +1,12 @@
 /**
- * etcd's Cluster, Maintenance, Auth, Lock and Election services. Methods without a handler return
+ * etcd's Maintenance, Auth, Lock and Election services. Methods without a handler return
  * UNIMPLEMENTED.
  */
 
-import type { RangeRequest } from '../../core/chainfire/kv/types.ts'
 import type { Problem } from '../../core/iam/outcome.ts'
 import { type Method, service } from '../../rpc/grpc/service.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import { AuthDefinition } from '../../rpc/proto/etcdserverpb/auth.ts'
-import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
 import {
   AlarmRequest_AlarmAction,
   MaintenanceDefinition,
@@ -16,41 +14,8 @@ import {
 import { ElectionDefinition } from '../../rpc/proto/v3electionpb/v3election.ts'
 import { LockDefinition } from '../../rpc/proto/v3lockpb/v3lock.ts'
 import type { EtcdServiceDeps } from './deps.ts'
-import { ETCD_ERRORS, statusOf } from './errors.ts'
-import { ETCD_VERSION, headerOf, type Member, STORAGE_VERSION } from './membership.ts'
-
-/** A read that returns no keys. If linearizable, it proves that this member can reach a quorum. */
-const EMPTY_READ: RangeRequest = {
-  key: Uint8Array.of(0),
-  rangeEnd: Uint8Array.of(),
-  limit: 1,
-  revision: 0,
-  sortOrder: 'none',
-  sortTarget: 'key',
-  keysOnly: true,
-  countOnly: true,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-  serializable: false,
-}
-
-/** `etcdserverpb.Cluster`. As in etcd, its headers have no revision. */
-export function clusterService({ chainfire, membership }: EtcdServiceDeps): readonly Method[] {
-  return service(ClusterDefinition, {
-    async memberList({ linearizable }) {
-      const outcome = await chainfire.range({ ...EMPTY_READ, serializable: !linearizable })
-      if (!outcome.ok) return statusOf(outcome)
-      const header = headerOf(membership, { revision: 0, term: outcome.header.term })
-      return { header, members: membership.members().map(memberOf) }
-    },
-  })
-}
-
-function memberOf({ id, name, peerUrls, clientUrls, learner }: Member) {
-  return { ID: id, name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner: learner }
-}
+import { ETCD_ERRORS } from './errors.ts'
+import { ETCD_VERSION, headerOf, memberIdOf, STORAGE_VERSION } from './membership.ts'
 
 /** etcd's default, reported if no quota is set. */
 const DEFAULT_QUOTA_BYTES = 2 * 1024 ** 3
@@ -65,16 +30,16 @@ export function maintenanceService({ chainfire, membership }: EtcdServiceDeps): 
     async status() {
       const status = await chainfire.status()
       const sizes = membership.sizes()
-      const leader = status.leader === undefined ? undefined : membership.idOf(status.leader)
+      const leader = memberIdOf(membership.roster(), status.leader)
       return {
         header: headerOf(membership, status),
         version: ETCD_VERSION,
         dbSize: BigInt(sizes.allocatedBytes),
-        leader: leader ?? 0n,
+        leader,
         raftIndex: BigInt(status.commitIndex),
         raftTerm: BigInt(status.term),
         raftAppliedIndex: BigInt(status.appliedIndex),
-        errors: leader === undefined ? [ETCD_ERRORS.noLeader.message] : [],
+        errors: status.leader === undefined ? [ETCD_ERRORS.noLeader.message] : [],
         dbSizeInUse: BigInt(sizes.inUseBytes),
         isLearner: status.role === 'learner',
         storageVersion: STORAGE_VERSION,

@@ -22,6 +22,19 @@ export const ETCD_ERRORS = {
   authNotEnabled: etcd(Code.FAILED_PRECONDITION, 'authentication is not enabled'),
   authFailed: etcd(Code.INVALID_ARGUMENT, 'authentication failed, invalid user ID or password'),
   tooManyRequests: etcd(Code.RESOURCE_EXHAUSTED, 'too many requests'),
+  badMemberUrls: etcd(Code.INVALID_ARGUMENT, 'given member URLs are invalid'),
+  memberNotFound: etcd(Code.NOT_FOUND, 'member not found'),
+  memberExists: etcd(Code.FAILED_PRECONDITION, 'member ID already exist'),
+  peerUrlExists: etcd(Code.FAILED_PRECONDITION, 'Peer URLs already exists'),
+  notLearner: etcd(Code.FAILED_PRECONDITION, 'can only promote a learner member'),
+  learnerNotReady: etcd(
+    Code.FAILED_PRECONDITION,
+    'can only promote a learner member which is in sync with leader',
+  ),
+  tooManyLearners: etcd(Code.FAILED_PRECONDITION, 'too many learner members in cluster'),
+  notEnoughStarted: etcd(Code.UNKNOWN, 're-configuration failed due to not enough started members'),
+  unhealthy: etcd(Code.UNAVAILABLE, 'unhealthy cluster'),
+  timeout: etcd(Code.UNAVAILABLE, 'request timed out'),
   noLeader: etcd(Code.UNAVAILABLE, 'no leader'),
   stopped: etcd(Code.UNAVAILABLE, 'server stopped'),
 } as const
@@ -56,7 +69,7 @@ const UNAVAILABLE: Readonly<Record<Unavailable, Status>> = {
   ),
   stopping: ETCD_ERRORS.stopped,
   'leader-changed': etcd(Code.UNAVAILABLE, 'leader changed'),
-  timeout: etcd(Code.UNAVAILABLE, 'request timed out'),
+  timeout: ETCD_ERRORS.timeout,
   'timeout-leader-failed': etcd(
     Code.UNAVAILABLE,
     'request timed out, possibly due to previous leader failure',

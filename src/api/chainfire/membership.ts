@@ -1,18 +1,9 @@
-/** The cluster's metadata in the etcd API: members, member IDs, response headers and versions. */
+/** The cluster's metadata in the etcd API: member IDs, response headers and versions. */
 
-import { createHash } from 'node:crypto'
+import type { Roster } from '../../core/membership/roster.ts'
 import type { ResponseHeader } from '../../rpc/proto/etcdserverpb/header.ts'
+import type { MembershipDeps } from '../membership/deps.ts'
 import type { Header } from './router/chainfire.ts'
-
-/** An entry of etcd's member list. */
-export interface Member {
-  readonly id: bigint
-  readonly name: string
-  readonly peerUrls: readonly string[]
-  /** In the form `http://host:port`. */
-  readonly clientUrls: readonly string[]
-  readonly learner: boolean
-}
 
 /** Disk usage of this node. */
 export interface StorageSizes {
@@ -22,26 +13,18 @@ export interface StorageSizes {
   readonly quotaBytes: number
 }
 
-/**
- * The current membership, supplied by the node. It must be cheap: every response header reads it.
- */
-export interface Membership {
+/** Supplied by the node. The IDs must be cheap to read, because every response header has them. */
+export interface Membership extends MembershipDeps {
   readonly clusterId: bigint
-  /** This node's member ID. */
+  /** This node's member ID. Both IDs are 0 until the node has a cluster. */
   readonly memberId: bigint
-  members(): readonly Member[]
-  /** Returns the member ID of a node. */
-  idOf(name: string): bigint | undefined
   sizes(): StorageSizes
 }
 
-/** Derives etcd's 64-bit member ID from the names. It is never 0, which means no member. */
-export const memberId = (cluster: string, node: string): bigint =>
-  idOf(`member\0${cluster}\0${node}`)
-
-function idOf(text: string): bigint {
-  const id = createHash('sha256').update(text).digest().readBigUInt64BE()
-  return id === 0n ? 1n : id
+/** The member ID of a node, or 0 if there is none. */
+export function memberIdOf(roster: Roster | undefined, node: string | undefined): bigint {
+  const member = roster?.members.find(({ name, state }) => name === node && state !== 'added')
+  return member === undefined ? 0n : BigInt(`0x${member.id}`)
 }
 
 export function headerOf({ clusterId, memberId }: Membership, header: Header): ResponseHeader {

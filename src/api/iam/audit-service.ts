@@ -4,7 +4,7 @@
  */
 
 import { MAX_PAGE_RECORDS } from '../../actors/iam/audit/protocol.ts'
-import { nodeName } from '../../base/ids.ts'
+import { type NodeName, nodeName } from '../../base/ids.ts'
 import type { Checkpoint } from '../../core/iam/audit/chain.ts'
 import {
   ANY_RECORD,
@@ -38,12 +38,15 @@ const KINDS: readonly AuditKind[] = ['authn', 'authz', 'token', 'admin', 'audit'
 const OUTCOMES: readonly AuditOutcome[] = ['allowed', 'denied', 'failed']
 
 export function auditService(audit: AuditClient): readonly Method[] {
-  /** A client would retry a misspelt name until its deadline if it were reported as unavailable. */
-  async function refineProblem(node: string, problem: Problem): Promise<Problem> {
+  /** A client would retry a misspelt or removed node until its deadline if it were reported as unavailable. */
+  async function refineProblem(node: NodeName, problem: Problem): Promise<Problem> {
     const chains = await audit.chains()
-    if (!chains.ok || chains.value.some((checkpoint) => wireChain(checkpoint).node === node))
-      return problem
-    return { reason: 'not-found', text: `no node named ${node} has an audit chain`, field: 'node' }
+    if (!chains.ok) return problem
+    if (!chains.value.some((checkpoint) => wireChain(checkpoint).node === node))
+      return { reason: 'not-found', text: `no node named ${node} has an audit chain`, field: 'node' }
+    if (!audit.isOutsideCluster(node)) return problem
+    const text = `${node} was removed from the cluster; its records are only in its data directory`
+    return { reason: 'not-found', text, field: 'node' }
   }
 
   return service(IamAuditDefinition, {

@@ -6,7 +6,7 @@ import { CallFailed } from '../../client/failure.ts'
 import { type AuditQuery, type AuditRecord, auditRecords } from '../../client/iam/client.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseTime } from '../flags.ts'
-import { EXIT } from '../output.ts'
+import { EXIT, printNotice } from '../output.ts'
 import type { ClusterFlags } from './run.ts'
 
 export interface AuditFlags extends ClusterFlags {
@@ -50,7 +50,7 @@ export async function* readAuditLog(
   const nodes = flags.node === undefined ? await nodesOf(client) : [flags.node]
   for (const node of nodes) {
     let remaining = newest
-    for await (const record of readNodeLog(client, { node, filter, newestFirst })) {
+    for await (const record of readNodeLog(client, { node, filter, newestFirst }, flags)) {
       yield { node, record }
       if (--remaining === 0) break
     }
@@ -61,11 +61,18 @@ export async function* readAuditLog(
 async function* readNodeLog(
   { iam }: PlasmaClient,
   query: AuditQuery,
+  flags: AuditFlags,
 ): AsyncGenerator<AuditRecord, void, void> {
   try {
     yield* auditRecords(iam, query, reportDamage)
   } catch (error) {
-    if (!(error instanceof CallFailed) || error.outcome === 'refused') throw error
+    if (!(error instanceof CallFailed)) throw error
+    // A removed node is expected to be missing, unless it was asked for by name.
+    if (error.codeName === 'NOT_FOUND' && flags.node === undefined) {
+      printNotice(`plasma: skipping ${query.node}: ${error.message}`)
+      return
+    }
+    if (error.outcome === 'refused') throw error
     process.exitCode = EXIT.unavailable
     console.error(`plasma: cannot read the records of ${query.node}: ${error.message}`)
   }
@@ -75,7 +82,7 @@ async function* readNodeLog(
 async function nodesOf({ cluster, iam }: PlasmaClient): Promise<readonly string[]> {
   const [members, chains] = await Promise.all([cluster.members(), iam.listChains()])
   const names = [...members.map(({ name }) => name), ...chains.map(({ node }) => node)]
-  return ['admin', ...new Set(names)]
+  return ['admin', ...new Set(names.filter((name) => name !== ''))]
 }
 
 function filterOf({ since, until, kind, principal, action, outcome }: AuditFlags) {

@@ -4,6 +4,13 @@ export type { Member } from '../../rpc/proto/etcdserverpb/cluster.ts'
 export { type ConnectOptions, connect, type PlasmaClient } from '../connect.ts'
 export type { CallOptions, ClientTls } from '../endpoints.ts'
 export { CallFailed, type FailureOutcome } from '../failure.ts'
+export type {
+  ClusterMember,
+  MemberChange,
+  MemberList,
+  Members,
+  NewMember,
+} from '../membership/members.ts'
 export { type KeyValue, type Span, type Text, textOf } from '../values.ts'
 export type { Cluster, EndpointStatus } from './cluster.ts'
 export type {

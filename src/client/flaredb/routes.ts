@@ -62,6 +62,8 @@ export class Routes {
   #onUnreachable(endpoint: string): void {
     this.#avoidUntilMs.set(endpoint, Date.now() + FAILURE_BACKOFF_MS)
     this.#cache = new RouteCache(MAX_REGIONS)
+    // Another node may replace it at the same address.
+    this.#byNode = new Map()
   }
 
   #leaderOf({ namespace, key }: RouteKey): string | undefined {
@@ -87,7 +89,8 @@ export class Routes {
   }
 
   async #refresh(namespace: string): Promise<void> {
-    if (this.#byNode.size === 0) this.#byNode = await this.#fetchEndpointsByNode()
+    // An endpoint without a node may belong to one that has joined since.
+    if (this.#byNode.size < this.#endpoints.names.length) this.#byNode = await this.#fetchEndpointsByNode()
     const { fullName, methods } = AdminDefinition
     for (let from = 0n, seen = 0; seen < MAX_REGIONS; seen += REGIONS_PER_PAGE) {
       const request = { namespace, from, limit: REGIONS_PER_PAGE }

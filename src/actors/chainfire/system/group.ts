@@ -4,8 +4,9 @@
  */
 
 import { type GroupId, groupId, type NodeName } from '../../../base/ids.ts'
+import { type Roster, replicasOf } from '../../../core/membership/roster.ts'
 import type { Context } from '../../../runtime/index.ts'
-import type { NodeActorOptions } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { groupActor, type LeadershipProtocol } from '../group/protocol.ts'
 
 /** The Chainfire group that stores FlareDB's and IAM's metadata. etcd clients cannot access it. */
@@ -16,33 +17,62 @@ export function subscribeToLeadership(context: Context<LeadershipProtocol>): voi
   context.sendNow(group, { kind: 'subscribe-leadership', subscriber: context.self })
 }
 
+/** The nodes that host the system group, as far as this node knows. */
+const membersIn = (roster: Roster | undefined): NodeName[] => (roster ? replicasOf(roster) : [])
+
 /**
  * Chooses the node to forward a request to. A member of the system group uses the leader that it
- * knows. Other nodes try the initial members in turn, starting with the last one that replied.
+ * knows. Other nodes try the group's members in turn, starting with the last one that replied.
  */
 export class LeaderLocator {
   /** From the local member's `leadership` messages. */
   leader: NodeName | undefined
   readonly #self: NodeName
-  readonly #initialMembers: readonly NodeName[]
+  readonly #deps: Pick<NodeActorDeps, 'roster'>
   readonly #isMember: boolean
-  #preferred = 0
+  #preferred: NodeName | undefined
 
-  constructor({ node, initialMembers, groups }: NodeActorOptions) {
+  constructor({ node, groups }: NodeActorOptions, deps: Pick<NodeActorDeps, 'roster'>) {
     this.#self = node
-    this.#initialMembers = initialMembers
+    this.#deps = deps
     this.#isMember = groups.includes(SYSTEM)
   }
 
   /** Returns the node for an attempt, counted from 0, or undefined if none is left. */
   candidate(attempt: number): NodeName | undefined {
     if (this.#isMember) return attempt > 0 || this.leader === this.#self ? undefined : this.leader
-    const { length } = this.#initialMembers
-    return attempt < length ? this.#initialMembers[(this.#preferred + attempt) % length] : undefined
+    const members = membersIn(this.#deps.roster())
+    const first = Math.max(0, members.indexOf(this.#preferred ?? this.#self))
+    return attempt < members.length ? members[(first + attempt) % members.length] : undefined
   }
 
   prefer(node: NodeName): void {
-    this.#preferred = Math.max(0, this.#initialMembers.indexOf(node))
+    this.#preferred = node
+  }
+}
+
+/**
+ * Chooses the member of the system group for reads and writes, which any member serves: this node's
+ * own, or on a store one of the others, until `rotate` is called.
+ */
+export class MemberRotation {
+  readonly #self: NodeName
+  readonly #roster: () => Roster | undefined
+  #turn = 0
+
+  constructor(self: NodeName, roster: () => Roster | undefined) {
+    this.#self = self
+    this.#roster = roster
+  }
+
+  get current(): NodeName {
+    const members = membersIn(this.#roster())
+    if (members.includes(this.#self)) return this.#self
+    return members[this.#turn % members.length] ?? this.#self
+  }
+
+  rotate(): void {
+    this.#turn++
   }
 }
 

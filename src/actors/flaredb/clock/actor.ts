@@ -1,11 +1,12 @@
 /**
  * Keeps a shard's `context.wallMs` at cluster time (see `ClusterTime`). Once a second it polls the
- * main shard of its own node and of every initial member, and exchanges the time floor with them.
+ * main shard of its own node and of every voter, and exchanges the time floor with them.
  */
 
-import type { NodeName } from '../../../base/ids.ts'
+import { nodeName } from '../../../base/ids.ts'
 import { ClusterTime } from '../../../core/flaredb/clock/cluster-time.ts'
 import { StepFilter } from '../../../core/flaredb/clock/step-filter.ts'
+import { votersOf } from '../../../core/membership/roster.ts'
 import {
   type Actor,
   type Context,
@@ -13,7 +14,7 @@ import {
   type Handlers,
   type Timer,
 } from '../../../runtime/index.ts'
-import type { NodeActorOptions } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import type { ClockOptions } from '../options.ts'
 import { type ClockProtocol, clockActor } from './protocol.ts'
 
@@ -31,22 +32,20 @@ export interface ClockInspection {
   readonly verified: boolean
 }
 
-export function defineClock(options: NodeActorOptions, clock: ClockOptions) {
+export function defineClock(options: NodeActorOptions, deps: NodeActorDeps, clock: ClockOptions) {
   return defineActor({
     ...clockActor,
     placement: 'each-shard',
-    create: (context) => new Clock(context, options, clock),
+    create: (context) => new Clock(context, options, deps, clock),
   })
 }
 
 class Clock implements Actor<ClockProtocol> {
   readonly #context: Context
-  readonly #initialMembers: readonly NodeName[]
-  readonly #sources: ReadonlySet<NodeName>
+  readonly #deps: NodeActorDeps
   readonly #localDate: StepFilter
   readonly #time: ClusterTime
   readonly #timer: Timer
-  #verified = false
   #warned = false
   #originMs = 0
 
@@ -76,36 +75,36 @@ class Clock implements Actor<ClockProtocol> {
     },
   }
 
-  constructor(context: Context, { node, initialMembers }: NodeActorOptions, options: ClockOptions) {
+  constructor(context: Context, { node }: NodeActorOptions, deps: NodeActorDeps, options: ClockOptions) {
     this.#context = context
-    this.#initialMembers = initialMembers
-    this.#sources = new Set([node, ...initialMembers])
+    this.#deps = deps
     this.#localDate = new StepFilter(options.stepAfterMs)
-    this.#time = new ClusterTime(this.#sources.size, options.sampleTtlMs)
+    this.#time = new ClusterTime(node, options.sampleTtlMs)
     this.#timer = context.createTimer(() => this.#poll())
     this.#poll()
   }
 
   inspect(): ClockInspection {
-    return { originMs: this.#originMs, verified: this.#verified }
+    return { originMs: this.#originMs, verified: this.#time.verified }
   }
 
   #poll(): void {
     const { nowMs, self } = this.#context
     const poll = { kind: 'poll', sentMs: nowMs, floorMs: this.#time.floorMs(nowMs) } as const
-    for (const node of this.#sources) this.#context.sendNow(clockActor.ref(node, MAIN_SHARD), poll)
-    this.#timer.start(this.#verified ? POLL_INTERVAL_MS : UNVERIFIED_POLL_INTERVAL_MS)
+    const roster = this.#deps.roster()
+    if (roster !== undefined) this.#time.setVoters(votersOf(roster))
+    for (const node of this.#time.sources)
+      this.#context.sendNow(clockActor.ref(nodeName(node), MAIN_SHARD), poll)
+    this.#timer.start(this.#time.verified ? POLL_INTERVAL_MS : UNVERIFIED_POLL_INTERVAL_MS)
     this.#adjust()
-    if (self.key === MAIN_SHARD && this.#verified) this.#reportOffset()
+    if (self.key === MAIN_SHARD && this.#time.verified) this.#reportOffset()
   }
 
   #adjust(): void {
     const context = this.#context
-    const sampled = this.#initialMembers.filter((node) => this.#time.hasSample(node))
-    this.#verified ||= sampled.length * 2 > this.#initialMembers.length
     const wallMs = this.#time.read(context.nowMs) ?? context.wallMs
     this.#originMs = wallMs - context.nowMs
-    context.setWallMs(wallMs, this.#verified)
+    context.setWallMs(wallMs, this.#time.verified)
   }
 
   #reportOffset(): void {

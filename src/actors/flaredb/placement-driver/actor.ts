@@ -19,7 +19,7 @@ import {
 import { groupActor } from '../../chainfire/group/protocol.ts'
 import { LeaderLocator, SYSTEM, subscribeToLeadership } from '../../chainfire/system/group.ts'
 import { systemClient } from '../../chainfire/system/requests.ts'
-import type { NodeActorOptions } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import type { FlareOptions } from '../options.ts'
 import { Leader } from './leader.ts'
 import { LeaderState, reject } from './leader-state.ts'
@@ -32,7 +32,7 @@ import {
 } from './protocol.ts'
 
 const RELOAD_DELAY_MS = 200
-const NO_LEADER = 'the placement driver has no leader; a majority of the initial members must run'
+const NO_LEADER = 'the placement driver has no leader; a majority of the voters must run'
 
 /** Requests that a caller cannot safely repeat if their outcome is unknown. */
 const MUTATIONS: ReadonlySet<string> = new Set<keyof DriverRequests>([
@@ -44,18 +44,19 @@ const MUTATIONS: ReadonlySet<string> = new Set<keyof DriverRequests>([
   'set-store-state',
 ])
 
-export function defineDriver(options: NodeActorOptions, flare: FlareOptions) {
+export function defineDriver(options: NodeActorOptions, deps: NodeActorDeps, flare: FlareOptions) {
   return defineActor({
     ...driverActor,
     keys: [SYSTEM],
     restartWith: groupActor,
-    create: (context) => new PlacementDriver(context, options, flare),
+    create: (context) => new PlacementDriver(context, options, deps, flare),
   })
 }
 
 class PlacementDriver implements Actor<DriverProtocol> {
   readonly #context: Context<DriverProtocol>
   readonly #options: NodeActorOptions
+  readonly #deps: NodeActorDeps
   readonly #flare: FlareOptions
   readonly #locator: LeaderLocator
   readonly #reloadTimer: Timer
@@ -74,11 +75,12 @@ class PlacementDriver implements Actor<DriverProtocol> {
     },
   }
 
-  constructor(context: Context<DriverProtocol>, options: NodeActorOptions, flare: FlareOptions) {
+  constructor(context: Context<DriverProtocol>, options: NodeActorOptions, deps: NodeActorDeps, flare: FlareOptions) {
     this.#context = context
     this.#options = options
+    this.#deps = deps
     this.#flare = flare
-    this.#locator = new LeaderLocator(options)
+    this.#locator = new LeaderLocator(options, deps)
     this.#reloadTimer = context.createTimer(() => this.#load())
     subscribeToLeadership(context)
   }
@@ -163,8 +165,12 @@ class PlacementDriver implements Actor<DriverProtocol> {
       const onWriteFailed = () => this.#onWriteFailed()
       const state = new LeaderState(context, { term, cluster, limits, timeoutMs, onWriteFailed })
       context.mark('driver.became-leader')
-      this.#leader = new Leader(state, timeoutMs, this.#options.initialMembers.length)
+      this.#leader = new Leader(state, timeoutMs, () => this.#expectedStores())
     })
+  }
+
+  #expectedStores(): number {
+    return this.#deps.roster()?.members.filter(({ state }) => state === 'active').length ?? 0
   }
 
   #onWriteFailed(): void {

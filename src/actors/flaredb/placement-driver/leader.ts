@@ -53,9 +53,9 @@ export class Leader {
 
   /**
    * @param timeoutMs For leadership checks.
-   * @param initialMembers The number of nodes that the cluster was bootstrapped with.
+   * @param expectedStores The number of nodes that should send heartbeats and take replicas.
    */
-  constructor(state: LeaderState, timeoutMs: number, initialMembers: number) {
+  constructor(state: LeaderState, timeoutMs: number, expectedStores: () => number) {
     const { context } = state
     const scheduleUrgentStep = () => this.#stepTimer.start(URGENT_STEP_DELAY_MS)
     this.#state = state
@@ -63,7 +63,7 @@ export class Leader {
     this.#merges = new Merges(state, scheduleUrgentStep)
     this.#scheduler = new Scheduler(state, this.#merges)
     this.#modeChanges = new ModeChanges(state)
-    this.#namespaces = new Namespaces(state, this.#modeChanges, initialMembers)
+    this.#namespaces = new Namespaces(state, this.#modeChanges, expectedStores)
     this.#admin = new Admin(state, scheduleUrgentStep)
     const heartbeats = new StoreHeartbeats(state, this.#safePoint)
     this.#handlers = {

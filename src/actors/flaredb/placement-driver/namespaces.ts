@@ -35,8 +35,7 @@ type NamespaceRequests = Pick<DriverRequests, keyof DriverRequests & `${string}n
 export class Namespaces {
   readonly #state: LeaderState
   readonly #modeChanges: ModeChanges
-  /** A new leader waits for heartbeats from this many stores before it creates a namespace. */
-  readonly #minStores: number
+  readonly #expectedStores: () => number
   /** Requests to stores that are in flight, as `region:store`. */
   readonly #bootstrapsInFlight = new Set<string>()
   #gauges: ReadonlyMap<string, number> = new Map()
@@ -93,10 +92,10 @@ export class Namespaces {
     },
   }
 
-  constructor(state: LeaderState, modeChanges: ModeChanges, initialMembers: number) {
+  constructor(state: LeaderState, modeChanges: ModeChanges, expectedStores: () => number) {
     this.#state = state
     this.#modeChanges = modeChanges
-    this.#minStores = Math.min(state.limits.replicas, initialMembers)
+    this.#expectedStores = expectedStores
   }
 
   /** Asks the stores that have not done so yet to create their peer of a namespace's first region. */
@@ -154,8 +153,10 @@ export class Namespaces {
     const { cluster, ids, limits } = this.#state
     const view = this.#state.view()
     const stores = pickStores(view, limits.replicas)
-    if (stores.length === 0 || (stores.length < this.#minStores && !view.isWarmedUp)) {
-      const text = `only ${stores.length} of ${this.#minStores} stores have sent a heartbeat; try again`
+    // A new leader waits for heartbeats from this many stores.
+    const minStores = Math.max(1, Math.min(limits.replicas, this.#expectedStores()))
+    if (stores.length === 0 || (stores.length < minStores && !view.isWarmedUp)) {
+      const text = `only ${stores.length} of ${minStores} stores have sent a heartbeat; try again`
       reject(caller, 'no-leader', text)
       return undefined
     }

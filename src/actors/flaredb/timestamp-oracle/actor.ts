@@ -29,7 +29,7 @@ import {
   SYSTEM,
   subscribeToLeadership,
 } from '../../chainfire/system/group.ts'
-import type { GroupLimits, NodeActorOptions } from '../../options.ts'
+import type { GroupLimits, NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import type { OracleOptions } from '../options.ts'
 import { type OracleProtocol, oracleActor } from './protocol.ts'
 import { TimestampWindow } from './window.ts'
@@ -45,12 +45,12 @@ interface Request {
   readonly deadlineMs: number
 }
 
-export function defineOracle(options: NodeActorOptions, oracle: OracleOptions) {
+export function defineOracle(options: NodeActorOptions, deps: NodeActorDeps, oracle: OracleOptions) {
   return defineActor({
     ...oracleActor,
     keys: [SYSTEM],
     restartWith: groupActor,
-    create: (context) => new TimestampOracle(context, options, oracle),
+    create: (context) => new TimestampOracle(context, options, deps, oracle),
   })
 }
 
@@ -81,7 +81,7 @@ class TimestampOracle implements Actor<OracleProtocol> {
     'get-timestamps': ({ count }, caller) => this.#enqueue(count, caller),
   }
 
-  constructor(context: Context<OracleProtocol>, options: NodeActorOptions, oracle: OracleOptions) {
+  constructor(context: Context<OracleProtocol>, options: NodeActorOptions, deps: NodeActorDeps, oracle: OracleOptions) {
     this.#context = context
     this.#limits = options.limits
     this.#allocator = new TimestampAllocator(oracle.windowMs)
@@ -90,7 +90,7 @@ class TimestampOracle implements Actor<OracleProtocol> {
       timeoutMs: options.limits.requestTimeoutMs,
       onProgress: () => this.#allocate(),
     })
-    this.#locator = new LeaderLocator(options)
+    this.#locator = new LeaderLocator(options, deps)
     this.#leadershipCheck = new LeadershipCheck(context, ASK_TIMEOUT_MS, (requests, term) =>
       this.#onChecked(requests, term),
     )

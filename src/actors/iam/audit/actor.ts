@@ -79,7 +79,7 @@ class AuditLog implements Actor<AuditProtocol> {
     this.#hasSpace = () => nodeDeps.disk().freeBytes >= limits.minFreeBytes * MIN_FREE_FRACTION
     this.#checkpointRecords = audit.checkpointRecords
     this.#chain = new AuditChain(context, `${node}/${incarnation}`, signer)
-    this.#checkpointer = new Checkpointer(context, signer, options, retry)
+    this.#checkpointer = new Checkpointer(context, signer, options, nodeDeps, retry)
     this.#countersigner = new Countersigner(context, signer, options, (seq) =>
       this.#reportTampering(seq),
     )

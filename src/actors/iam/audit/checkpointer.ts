@@ -3,14 +3,13 @@
  * group, so that truncating the local chain can be detected.
  */
 
-import type { NodeName } from '../../../base/ids.ts'
 import type { Signer } from '../../../base/ports.ts'
 import { type Checkpoint, signCheckpoint } from '../../../core/iam/audit/chain.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { groupActor } from '../../chainfire/group/protocol.ts'
-import { SYSTEM } from '../../chainfire/system/group.ts'
+import { MemberRotation, SYSTEM } from '../../chainfire/system/group.ts'
 import { putOf, writeOf, writeOutcomeOf } from '../../chainfire/system/requests.ts'
-import type { NodeActorOptions } from '../../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { checkpointOp } from './rows.ts'
 import { type ChainState, checkpointCodec, nodeChainKey } from './schemas.ts'
 
@@ -19,9 +18,7 @@ export class Checkpointer {
   readonly #signer: Signer
   readonly #timeoutMs: number
   readonly #onFailure: () => void
-  /** The system group's members to try in rotation. */
-  readonly #members: readonly NodeName[]
-  #memberIndex = 0
+  readonly #members: MemberRotation
   #signedSeq = 0
   #publishedSeq = 0
   #publishing = false
@@ -30,14 +27,15 @@ export class Checkpointer {
   constructor(
     context: Context,
     signer: Signer,
-    { node, initialMembers, limits }: NodeActorOptions,
+    { node, limits }: NodeActorOptions,
+    deps: NodeActorDeps,
     onFailure: () => void,
   ) {
     this.#context = context
     this.#signer = signer
     this.#timeoutMs = limits.requestTimeoutMs
     this.#onFailure = onFailure
-    this.#members = initialMembers.includes(node) ? [node] : initialMembers
+    this.#members = new MemberRotation(node, () => deps.roster())
   }
 
   get signedSeq(): number {
@@ -63,14 +61,14 @@ export class Checkpointer {
 
   #publish(checkpoint: Checkpoint): void {
     const put = putOf(nodeChainKey(checkpoint.chain), checkpointCodec.encode(checkpoint))
-    const member = groupActor.ref(this.#members[this.#memberIndex] as NodeName, SYSTEM)
+    const member = groupActor.ref(this.#members.current, SYSTEM)
     this.#context.ask(member, writeOf([], [put]), { timeoutMs: this.#timeoutMs }, (result) => {
       this.#publishing = false
       if (writeOutcomeOf(result) === 'written') {
         this.#publishedSeq = checkpoint.seq
         return
       }
-      this.#memberIndex = (this.#memberIndex + 1) % this.#members.length
+      this.#members.rotate()
       this.#context.meter.count('plasma_audit_checkpoints_unpublished_total')
       this.#onFailure()
     })

@@ -9,6 +9,7 @@ import { sha256 } from '../../../base/crypto.ts'
 import type { Signer } from '../../../base/ports.ts'
 import { type ChainHead, readLink, signCheckpoint } from '../../../core/iam/audit/chain.ts'
 import type { Context } from '../../../runtime/index.ts'
+import { SYSTEM } from '../../chainfire/system/group.ts'
 import {
   rangeOf,
   type SystemClient,
@@ -36,13 +37,13 @@ export class Countersigner {
   constructor(
     context: Context,
     signer: Signer,
-    { node, initialMembers, limits }: NodeActorOptions,
+    { groups, limits }: NodeActorOptions,
     onTampered: (seq: number) => void,
   ) {
     this.#context = context
     this.#signer = signer
     this.#onTampered = onTampered
-    this.#system = initialMembers.includes(node)
+    this.#system = groups.includes(SYSTEM)
       ? systemClient(context, limits.requestTimeoutMs)
       : undefined
     const stored = context.read(COUNTERSIGNATURE_KEY)

@@ -73,14 +73,21 @@ export function eventsBetween(previous, current) {
   const before = unreachableNodes(previous)
   const after = unreachableNodes(current)
   const lost = after.filter((name) => !before.includes(name))
-  const recovered = before.filter((name) => !after.includes(name))
+  const removed = missingFrom(current, previous)
+  const recovered = before.filter((name) => !after.includes(name) && !removed.includes(name))
   return [
+    ...missingFrom(previous, current).map((name) => notice('ok', `${name} joined the cluster`)),
+    ...removed.map((name) => notice('ok', `${name} was removed from the cluster`)),
     ...lost.map((name) => notice('error', `${name} became unreachable`)),
     ...recovered.map((name) => notice('ok', `${name} is reachable again`)),
     ...leaderEvents(previous, current),
     ...storeEvents(previous, current),
   ]
 }
+
+/** The members of `other` that `report` lacks. @param {Report} report @param {Report} other @returns {string[]} */
+const missingFrom = (report, other) =>
+  other.members.map(({ name }) => name).filter((name) => !report.members.some((each) => each.name === name))
 
 /** @param {Report} previous @param {Report} current @returns {readonly Notice[]} */
 function leaderEvents(previous, current) {

@@ -89,7 +89,9 @@ function statusCell(member, store) {
     }
   }
   const role = groupOf(member, 'chainfire')?.role
-  if (role === undefined) return { text: 'unreachable', style: 'error' }
+  const change = member.state === 'active' ? '' : `, ${member.state}`
+  if (role === undefined) return { text: `unreachable${change}`, style: 'error' }
+  if (change) return { text: `${role}${change}`, style: 'warning' }
   return { text: role, style: ['leader', 'follower', 'learner'].includes(role) ? 'ok' : 'warning' }
 }
 

@@ -5,6 +5,7 @@ import { ServerReflectionDefinition } from '../../../rpc/proto/grpc/reflection/v
 import { CHAINFIRE_RULES } from './chainfire.ts'
 import { FLARE_RULES } from './flaredb.ts'
 import { IAM_RULES } from './iam.ts'
+import { MEMBERSHIP_RULES } from './membership.ts'
 import { type AnyRule, AUTHENTICATED, onSystem, rulesFor } from './rule.ts'
 
 /**
@@ -26,6 +27,7 @@ export const RULES: ReadonlyMap<string, AnyRule> = new Map([
   ...CHAINFIRE_RULES,
   ...FLARE_RULES,
   ...IAM_RULES,
+  ...MEMBERSHIP_RULES,
   ...MONITORING_RULES,
   ...rulesFor(HealthDefinition, { check: AUTHENTICATED, watch: AUTHENTICATED }),
   ...rulesFor(ServerReflectionDefinition, { serverReflectionInfo: AUTHENTICATED }),

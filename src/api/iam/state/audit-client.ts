@@ -12,6 +12,7 @@ import { AuditBuffer, type AuditBufferOptions } from '../../../core/iam/audit/bu
 import type { Checkpoint } from '../../../core/iam/audit/chain.ts'
 import type { AuditPage, AuditQuery, AuditRecord } from '../../../core/iam/audit/record.ts'
 import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
+import { nodesOf } from '../../../core/membership/roster.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
 import { Backoff } from '../../backoff.ts'
 import { LinkAwareCaller } from '../../link-aware-caller.ts'
@@ -30,6 +31,7 @@ export interface AuditClientOptions extends SystemGroupOptions {
 export class AuditClient {
   /** The node whose chain receives the records. */
   readonly node: NodeName
+  readonly #roster: SystemGroupOptions['roster']
   readonly #external: ExternalCaller
   readonly #buffer: AuditBuffer
   readonly #caller: LinkAwareCaller
@@ -37,12 +39,13 @@ export class AuditClient {
   /** A flush is scheduled or in flight. */
   #flushing = false
 
-  constructor({ node, initialMembers, external, buffer }: AuditClientOptions) {
+  constructor({ node, roster, external, buffer }: AuditClientOptions) {
     this.node = node
+    this.#roster = roster
     this.#external = external
     this.#buffer = new AuditBuffer(buffer)
     this.#caller = new LinkAwareCaller(external)
-    this.#group = new SystemGroupClient(external, { node, initialMembers })
+    this.#group = new SystemGroupClient(external, { node, roster })
   }
 
   /** The number of records that may not be durable yet. */
@@ -73,6 +76,12 @@ export class AuditClient {
     const records = this.#buffer.take(this.#external.nowMs(), MAX_APPEND_RECORDS, true)
     if (records.length === 0) done()
     else this.#appendBuffered(records, (durable) => (durable ? this.close(done) : done()))
+  }
+
+  /** Whether this node's roster lacks `node`. */
+  isOutsideCluster(node: NodeName): boolean {
+    const roster = this.#roster()
+    return roster !== undefined && !nodesOf(roster).includes(node)
   }
 
   /** Reads one page of a node's chain. */

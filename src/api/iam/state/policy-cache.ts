@@ -54,7 +54,7 @@ const MAX_RETRIES = 20
 
 const UNAVAILABLE = failure(
   'unavailable',
-  'the policy is unavailable: a majority of the initial members must be running',
+  'the policy is unavailable: a majority of the voters must be running',
 )
 const CONTENDED: Rejection = {
   ok: false,

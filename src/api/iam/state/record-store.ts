@@ -52,6 +52,8 @@ export interface Mutation<T> {
   readonly value: T
   /** The audit record of an administrative change. Token events are audited separately. */
   readonly auditInfo?: AdminAuditInfo
+  /** Commits the audit record although there are no rows. */
+  readonly auditOnly?: true
 }
 
 /** Computes a transaction's writes from the rows that it read. It may be called repeatedly. */
@@ -146,6 +148,11 @@ export class RecordStore {
     })
   }
 
+  /** Appends an administrative change that is made outside IAM's records to the audit chain. */
+  record(auditInfo: AdminAuditInfo): Promise<Outcome<unknown>> {
+    return this.change([], () => success({ rows: [], value: undefined, auditInfo, auditOnly: true }))
+  }
+
   /** Changes records that nodes do not cache, without an audit record. Calls run concurrently. */
   changeUncached<T>(
     keys: readonly string[],
@@ -165,7 +172,7 @@ export class RecordStore {
       const found = indexRows(snapshot.value)
       const mutation = tryEncode(() => txn.plan(found))
       if (!mutation.ok) txn.done(mutation)
-      else if (mutation.value.rows.length > 0) this.#commit(txn, found, mutation.value)
+      else if (mutation.value.rows.length > 0 || mutation.value.auditOnly) this.#commit(txn, found, mutation.value)
       else txn.done(success({ value: mutation.value.value, revision: snapshot.value.revision }))
     })
   }

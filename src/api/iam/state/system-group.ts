@@ -1,11 +1,11 @@
 /**
- * IAM's client of the system group. It uses this node's member, or else the initial members in
+ * IAM's client of the system group. It uses this node's member, or else the other members in
  * rotation. Reads are retried until the deadline, writes only if they certainly had no effect.
  */
 
 import type { AskMember } from '../../../actors/chainfire/group/answers.ts'
 import { groupActor, type KvProtocol } from '../../../actors/chainfire/group/protocol.ts'
-import { SYSTEM } from '../../../actors/chainfire/system/group.ts'
+import { MemberRotation, SYSTEM } from '../../../actors/chainfire/system/group.ts'
 import {
   readRanges,
   type SystemRow,
@@ -16,14 +16,15 @@ import type { NodeName } from '../../../base/ids.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
 import type { Compare, RangeRequest, RequestOp } from '../../../core/chainfire/kv/types.ts'
 import { type Done, failure, type Outcome, success } from '../../../core/iam/outcome.ts'
+import type { Roster } from '../../../core/membership/roster.ts'
 import type { ActorRef, ExternalCaller } from '../../../runtime/index.ts'
 import type { Backoff } from '../../backoff.ts'
 import { LinkAwareCaller } from '../../link-aware-caller.ts'
 
 export interface SystemGroupOptions {
   readonly node: NodeName
-  /** The nodes that are members of the group. */
-  readonly initialMembers: readonly NodeName[]
+  /** This thread's copy of the roster. */
+  readonly roster: () => Roster | undefined
 }
 
 /** The result of a read: several ranges from one snapshot. */
@@ -36,7 +37,7 @@ export interface ReadSnapshot {
 }
 
 const UNREACHABLE =
-  'the IAM records are unavailable: a majority of the initial members must be running'
+  'the IAM records are unavailable: a majority of the voters must be running'
 const UNDETERMINED = 'the change may or may not have been applied: check before retrying'
 
 /** Runs `encode`. A value beyond the limits of the stored format makes the request invalid. */
@@ -52,12 +53,11 @@ export function tryEncode<T>(encode: () => Outcome<T>): Outcome<T> {
 
 export class SystemGroupClient {
   readonly #caller: LinkAwareCaller
-  readonly #members: readonly NodeName[]
-  #memberIndex = 0
+  readonly #members: MemberRotation
 
-  constructor(external: ExternalCaller, { node, initialMembers }: SystemGroupOptions) {
+  constructor(external: ExternalCaller, { node, roster }: SystemGroupOptions) {
     this.#caller = new LinkAwareCaller(external)
-    this.#members = initialMembers.includes(node) ? [node] : initialMembers
+    this.#members = new MemberRotation(node, roster)
   }
 
   /** Reads all ranges from one linearizable snapshot. */
@@ -93,22 +93,18 @@ export class SystemGroupClient {
       else if (status === 'refused')
         this.#retry(backoff, () => this.write(compare, ops, backoff, done), done)
       else {
-        this.#rotate()
+        this.#members.rotate()
         done(failure('undetermined', UNDETERMINED))
       }
     })
   }
 
   get #member(): ActorRef<KvProtocol> {
-    return groupActor.ref(this.#members[this.#memberIndex] as NodeName, SYSTEM)
-  }
-
-  #rotate(): void {
-    this.#memberIndex = (this.#memberIndex + 1) % this.#members.length
+    return groupActor.ref(this.#members.current, SYSTEM)
   }
 
   #retry(backoff: Backoff, retry: () => void, done: Done<never>): void {
-    this.#rotate()
+    this.#members.rotate()
     backoff.retry(0, failure('unavailable', UNREACHABLE), retry, done)
   }
 }

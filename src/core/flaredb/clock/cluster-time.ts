@@ -1,6 +1,6 @@
 /**
  * Cluster time: the wall-clock time by which FlareDB issues timestamps and expires data. It is the
- * median of the nodes' step-filtered clocks, so a minority of wrong clocks has no effect. It is
+ * median of the voters' step-filtered clocks, so a minority of wrong clocks has no effect. It is
  * never below the floor, so it neither decreases nor stalls when a majority was wrong and is
  * corrected.
  *
@@ -20,24 +20,45 @@ interface Sample {
 }
 
 export class ClusterTime {
-  readonly #majority: number
+  readonly #self: string
   readonly #sampleTtlMs: number
   readonly #samples = new Map<string, Sample>()
+  /** The voters whose clocks count, besides this node's. */
+  #voters: readonly string[] = []
+  /** The latest voters. They replace `#voters` once a majority of them has a sample. */
+  #nextVoters: readonly string[] = []
+  #verified = false
   #floor: Sample | undefined
 
-  /** `nodes` is the number of nodes polled. A node's last sample stays valid for `sampleTtlMs`. */
-  constructor(nodes: number, sampleTtlMs: number) {
-    this.#majority = (nodes >> 1) + 1
+  /** A node's last sample stays valid for `sampleTtlMs`. */
+  constructor(self: string, sampleTtlMs: number) {
+    this.#self = self
     this.#sampleTtlMs = sampleTtlMs
+  }
+
+  /** Whether a majority of the voters has been sampled since the start. */
+  get verified(): boolean {
+    return this.#verified
+  }
+
+  /** The nodes to poll. */
+  get sources(): ReadonlySet<string> {
+    return new Set([this.#self, ...this.#voters, ...this.#nextVoters])
+  }
+
+  /**
+   * The previous voters count until a majority of these has a sample. Otherwise the only one with
+   * a sample might be the one whose clock is ahead.
+   */
+  setVoters(voters: readonly string[]): void {
+    this.#nextVoters = voters
+    this.#adoptVoters()
   }
 
   /** Records a sample of a node's step-filtered wall clock. */
   sample(node: string, wallMs: number, nowMs: number): void {
     this.#samples.set(node, { wallMs, atMs: nowMs })
-  }
-
-  hasSample(node: string): boolean {
-    return this.#samples.has(node)
+    this.#adoptVoters()
   }
 
   raiseFloor(floorMs: number, nowMs: number): void {
@@ -52,14 +73,23 @@ export class ClusterTime {
 
   /** Unix time in milliseconds; undefined without a sample. */
   read(nowMs: number): number | undefined {
+    const counted = new Set([this.#self, ...this.#voters])
     const wallTimes: number[] = []
     for (const [node, { wallMs, atMs }] of this.#samples) {
       if (nowMs - atMs > this.#sampleTtlMs) this.#samples.delete(node)
-      else wallTimes.push(wallMs + nowMs - atMs)
+      else if (counted.has(node)) wallTimes.push(wallMs + nowMs - atMs)
     }
+    const majority = (counted.size >> 1) + 1
     // The latest time that a majority of all nodes has reached. A node without a sample counts as
     // behind, because late expiry is harmless and early expiry loses data.
-    const medianMs = wallTimes.sort((a, b) => a - b)[Math.max(0, wallTimes.length - this.#majority)]
+    const medianMs = wallTimes.sort((a, b) => a - b)[Math.max(0, wallTimes.length - majority)]
     return medianMs === undefined ? undefined : Math.max(medianMs, this.floorMs(nowMs))
+  }
+
+  #adoptVoters(): void {
+    const sampled = this.#nextVoters.filter((node) => this.#samples.has(node))
+    const hasMajority = sampled.length * 2 > this.#nextVoters.length
+    if (hasMajority || !this.#verified) this.#voters = this.#nextVoters
+    this.#verified ||= hasMajority
   }
 }

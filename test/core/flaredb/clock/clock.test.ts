@@ -25,7 +25,8 @@ for (const step of [DAY, -DAY]) {
 }
 
 test('K3 cluster time is the median date, and the earlier of two', () => {
-  const time = new ClusterTime(3, 1000)
+  const time = new ClusterTime('a', 1000)
+  time.setVoters(['a', 'b', 'c'])
   assert.equal(time.read(0), undefined)
   time.sample('a', DATE + DAY, 0)
   time.sample('b', DATE, 0)
@@ -36,7 +37,8 @@ test('K3 cluster time is the median date, and the earlier of two', () => {
 })
 
 test('K3 two of five dates that are ahead have no effect, even if they are sampled first', () => {
-  const time = new ClusterTime(5, DAY)
+  const time = new ClusterTime('a', DAY)
+  time.setVoters(['a', 'b', 'c', 'd', 'e'])
   time.sample('a', DATE + DAY, 0)
   time.sample('b', DATE + DAY, 0)
   for (const node of ['c', 'd', 'e']) {
@@ -45,8 +47,23 @@ test('K3 two of five dates that are ahead have no effect, even if they are sampl
   }
 })
 
+test('K3 a clock that is ahead has no effect while the other voters are replaced', () => {
+  const time = new ClusterTime('a', DAY)
+  time.setVoters(['a', 'b', 'c'])
+  time.sample('a', DATE + DAY, 0)
+  assert.equal(time.verified, false)
+  time.sample('b', DATE, 0)
+  time.sample('c', DATE, 0)
+  time.setVoters(['a', 'd', 'e'])
+  assert.equal(time.read(0), DATE, 'the new voters have no samples yet')
+  assert.deepEqual([...time.sources], ['a', 'b', 'c', 'd', 'e'])
+  time.sample('d', DATE + 7, 0)
+  assert.equal(time.read(0), DATE + 7, 'the former voters no longer count')
+  assert.deepEqual([...time.sources], ['a', 'd', 'e'])
+})
+
 test('K3 above the date, cluster time keeps running from the floor', () => {
-  const time = new ClusterTime(1, DAY)
+  const time = new ClusterTime('a', DAY)
   time.sample('a', DATE, 0)
   time.raiseFloor(DATE + DAY, 0)
   time.raiseFloor(DATE, 500)

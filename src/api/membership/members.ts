@@ -1,0 +1,60 @@
+/** Finding and changing members, for both the membership service and etcd's Cluster service. */
+
+import type { Member, Roster } from '../../core/membership/roster.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import { audited } from './audit.ts'
+import type { MembershipDeps } from './deps.ts'
+import {
+  type Change,
+  type Changed,
+  changeRoster,
+  type MembershipOutcome,
+  readRoster,
+  refusal,
+} from './roster-client.ts'
+
+/** Nodes make the `join` change themselves, with a ticket. */
+type AdminChange = Exclude<Change, { readonly type: 'join' }>
+
+/** Derives a change from the current roster, audits it and makes it. */
+export async function changeMembers(
+  deps: MembershipDeps,
+  call: Call,
+  plan: (roster: Roster) => MembershipOutcome<AdminChange>,
+): Promise<MembershipOutcome<Changed>> {
+  const roster = await readRoster(deps)
+  if (!roster.ok) return roster
+  const change = plan(roster.value)
+  if (!change.ok) return change
+  const action = `chainfire:member:${change.value.type}`
+  const details = detailsOf(roster.value, change.value)
+  return audited(deps, call, action, details, () => changeRoster(deps, change.value))
+}
+
+function detailsOf({ members }: Roster, change: AdminChange) {
+  const peerUrls = 'peerUrls' in change ? change.peerUrls.join(',') : ''
+  if (change.type === 'add')
+    return { name: change.name, role: change.role, replaces: change.replaces, peerUrls }
+  return { name: members.find(({ id }) => id === change.id)?.name, id: change.id, peerUrls }
+}
+
+const MAX_QUOTED_LENGTH = 64
+
+/** Finds a member by name, or by its ID in hex. etcdctl prints IDs without leading zeros. */
+export function findMember({ members }: Roster, text: string): MembershipOutcome<Member> {
+  const digits = (id: string): string => id.toLowerCase().replace(/^0+/, '')
+  const [member, other] = members.filter(
+    ({ id, name }) => text !== '' && (name === text || digits(id) === digits(text)),
+  )
+  const quoted = JSON.stringify(text.slice(0, MAX_QUOTED_LENGTH))
+  if (member === undefined)
+    return refusal('not-found', `no member has the name or ID ${quoted}; see "plasma member list"`)
+  if (other === undefined) return { ok: true, value: member }
+  const choices = [member, other].map(({ id, state }) => `${id} (${state})`).join(' or ')
+  return refusal('invalid', `${quoted} matches several members; use an ID: ${choices}`)
+}
+
+export function clientUrlsOf(deps: MembershipDeps, { name, state }: Member): readonly string[] {
+  const url = state === 'added' ? undefined : deps.clientUrlOf(name)
+  return url === undefined ? [] : [url]
+}

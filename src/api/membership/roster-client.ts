@@ -1,0 +1,61 @@
+/** Reads and changes the roster through this node's membership actor. Nothing here rejects or retries. */
+
+import { SYSTEM } from '../../actors/chainfire/system/group.ts'
+import { type MembershipProtocol, membershipActor } from '../../actors/membership/protocol.ts'
+import type { Roster } from '../../core/membership/roster.ts'
+import {
+  type AskResult,
+  askAsync,
+  type MessageOf,
+  type ReplyOf,
+  type ResultOf,
+} from '../../runtime/index.ts'
+import type { MembershipDeps } from './deps.ts'
+
+export type Change = MessageOf<MembershipProtocol, 'change'>['change']
+export type Changed = ReplyOf<MembershipProtocol, 'change'>
+export type MembershipError = Extract<
+  ResultOf<MembershipProtocol, 'change'>,
+  { readonly reason: 'rejected' }
+>['error']
+
+export type MembershipOutcome<T> =
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly error: MembershipError }
+
+type Caller = Pick<MembershipDeps, 'node' | 'external' | 'timeoutMs'>
+
+export const refusal = (code: MembershipError['code'], message: string) =>
+  ({ ok: false, error: { code, message } }) as const
+
+export const NO_QUORUM = refusal(
+  'no-leader',
+  'the cluster has no leader; a majority of the voters must be running',
+)
+const NO_REPLY = refusal(
+  'timeout',
+  'the cluster did not reply in time; check with "plasma member list" whether the change was made',
+)
+
+export function toOutcome<T>(result: AskResult<T, MembershipError>): MembershipOutcome<T> {
+  if (result.ok) return result
+  if (result.reason === 'rejected') return { ok: false, error: result.error }
+  return result.reason === 'timeout' || result.reason === 'failed' ? NO_REPLY : NO_QUORUM
+}
+
+/** A linearizable read. */
+export async function readRoster(caller: Caller): Promise<MembershipOutcome<Roster>> {
+  const { node, external, timeoutMs } = caller
+  const actor = membershipActor.ref(node, SYSTEM)
+  const result = await askAsync(external, actor, { kind: 'get-roster' }, timeoutMs)
+  return result.ok ? result : NO_QUORUM
+}
+
+/** Resolves once the roster records the change. After `timeout` its outcome is unknown. */
+export async function changeRoster(
+  { node, external, timeoutMs }: Caller,
+  change: Change,
+): Promise<MembershipOutcome<Changed>> {
+  const actor = membershipActor.ref(node, SYSTEM)
+  return toOutcome(await askAsync(external, actor, { kind: 'change', change }, timeoutMs))
+}

@@ -1,0 +1,93 @@
+/** `plasma.v1.Membership`, the service behind `plasma member`. */
+
+import { groupId, nodeName } from '../../base/ids.ts'
+import type { Member, Role, Roster } from '../../core/membership/roster.ts'
+import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
+import type { Status } from '../../rpc/grpc/status.ts'
+import {
+  type AddMemberRequest,
+  type ClusterMember,
+  type MemberChange,
+  type MemberHealth,
+  MembershipDefinition,
+} from '../../rpc/proto/plasma/v1/membership.ts'
+import { type ClusterHealth, clusterHealth } from '../admin/cluster-report.ts'
+import type { MembershipDeps } from './deps.ts'
+import { statusOf } from './errors.ts'
+import { changeMembers, clientUrlsOf, findMember } from './members.ts'
+import { NO_QUORUM, readRoster, refusal } from './roster-client.ts'
+
+const ROLES: readonly Role[] = ['voter', 'learner', 'store']
+const MAX_NAME_LENGTH = 64
+/** Short, because the list is needed most when there is no quorum. */
+const LIST_TIMEOUT_MS = 2_000
+const REPORTED_GROUPS = [groupId('chainfire')]
+
+export function membershipService(deps: MembershipDeps): readonly Method[] {
+  async function change(
+    call: Call,
+    plan: Parameters<typeof changeMembers>[2],
+  ): Promise<MemberChange | Status> {
+    const outcome = await changeMembers(deps, call, plan)
+    if (!outcome.ok) return statusOf(outcome.error)
+    const { member, roster, warnings } = outcome.value
+    return { member: wireMember(deps, member), version: BigInt(roster.version), warnings }
+  }
+
+  const changeOne = (type: 'promote' | 'remove', text: string, call: Call) =>
+    change(call, (roster) => {
+      const member = findMember(roster, text)
+      return member.ok ? { ok: true, value: { type, id: member.value.id } } : member
+    })
+
+  return service(MembershipDefinition, {
+    async listMembers() {
+      const read = await readRoster({ ...deps, timeoutMs: LIST_TIMEOUT_MS })
+      const roster = read.ok ? read.value : deps.roster()
+      if (roster === undefined) return statusOf(NO_QUORUM.error)
+      const flare = read.ok ? deps.flare : undefined
+      const health = await clusterHealth(roster.members, { ...deps, flare, groups: REPORTED_GROUPS })
+      const members = roster.members.map((member) => ({
+        ...wireMember(deps, member),
+        health: member.state === 'added' ? undefined : healthOf(deps, member, health),
+      }))
+      return { members, version: BigInt(roster.version), stale: !read.ok }
+    },
+    addMember: (request, call) => change(call, (roster) => planAdd(deps, roster, request)),
+    promoteMember: ({ member }, call) => changeOne('promote', member, call),
+    removeMember: ({ member }, call) => changeOne('remove', member, call),
+  })
+}
+
+function planAdd({ flare }: MembershipDeps, roster: Roster, request: AddMemberRequest) {
+  const replaced = request.replaces === '' ? undefined : findMember(roster, request.replaces)
+  if (replaced?.ok === false) return replaced
+  const role = ROLES.find((each) => each === (request.role || (replaced?.value.role ?? 'voter')))
+  if (role === undefined) return refusal('invalid', `the role must be one of ${ROLES.join(', ')}`)
+  if (role === 'store' && flare === undefined)
+    return refusal('invalid', 'a store hosts only FlareDB regions, but flare.enabled is false')
+  if (request.name.length > MAX_NAME_LENGTH)
+    return refusal('invalid', `a name has at most ${MAX_NAME_LENGTH} characters`)
+  const name = nodeName(request.name)
+  const value = { type: 'add', name, role, peerUrls: [], replaces: replaced?.value.id } as const
+  return { ok: true, value } as const
+}
+
+function wireMember(deps: MembershipDeps, member: Member): ClusterMember {
+  const { id, name, role, state, peerUrls, replaces = '' } = member
+  const clientUrls = clientUrlsOf(deps, member)
+  return { id, name, role, state, peerUrls, clientUrls, replaces, health: undefined }
+}
+
+function healthOf(deps: MembershipDeps, { name }: Member, health: ClusterHealth): MemberHealth {
+  const views = health.members.flatMap(({ groups }) => groups)
+  const own = health.members.find((member) => member.name === name)?.groups[0]
+  const commitIndex = Math.max(0, ...views.map((view) => view.commitIndex))
+  return {
+    reachable: deps.external.isConnected(name),
+    // A deposed leader may not know it yet.
+    leader: own?.role === 'leader' && views.every(({ term }) => term <= own.term),
+    lag: own && Math.min(commitIndex - own.appliedIndex, 2 ** 32 - 1),
+    replicas: health.stores?.find((store) => store.name === name)?.load.peers,
+  }
+}
