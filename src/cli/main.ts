@@ -95,6 +95,9 @@ program
   .description('Print the JSON Schema of the config file')
   .action(() => console.log(JSON.stringify(configJsonSchema(), null, 2)))
 
+const member = program.command('member').description('List, add and remove the nodes of a cluster')
+if (isInvoked('member')) (await import('./membership/command.ts')).addMemberCommands(member)
+
 const flare = program
   .command('flare')
   .description('Use and manage FlareDB: keys, namespaces, regions and stores')

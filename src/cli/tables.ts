@@ -47,17 +47,18 @@ export function nodesTable(statuses: readonly NodeStatus[]): string {
   const table = plainTable(NODE_COLUMNS)
   for (const { name, report } of statuses) {
     const group = report && chainfireOf(report)
-    if (report === undefined || group === undefined) {
+    const member = report?.members.find((each) => each.name === name && each.state !== 'added')
+    if (report === undefined || (group === undefined && member?.role !== 'store')) {
       table.push([name, colors.red('down'), ...NODE_COLUMNS.slice(2).map(() => '')])
       continue
     }
     table.push([
       name,
-      roleText(group),
-      group.term,
-      group.commitIndex,
-      group.appliedIndex,
-      group.revision,
+      (group === undefined ? 'store' : roleText(group)) + changeText(member?.state),
+      group?.term,
+      group?.commitIndex,
+      group?.appliedIndex,
+      group?.revision,
       linksText(report),
       `${(report.memoryBytes / 2 ** 20).toFixed(0)} MB`,
       report.client,
@@ -134,6 +135,9 @@ function roleText({ role, quiescent }: GroupReport): string {
   if (role === 'leader') return colors.green(text)
   return role === 'follower' || role === 'learner' ? text : colors.yellow(text)
 }
+
+const changeText = (state: string | undefined): string =>
+  state === 'joining' || state === 'leaving' ? colors.yellow(`, ${state}`) : ''
 
 function linksText({ links }: StatusReport): string {
   const sorted = links.toSorted((a, b) => (a.name < b.name ? -1 : 1))

@@ -17,6 +17,7 @@ import { createTokenComponents, type TokenComponents } from '../api/iam/tokens/c
 import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Clock, Log, Meter } from '../base/ports.ts'
+import type { Roster } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
 import { writeAtomically } from './data-directory.ts'
@@ -38,16 +39,17 @@ export interface AccessControlDeps {
   readonly external: ExternalCaller
   readonly meter: Meter
   readonly clock: Clock
+  readonly roster: () => Roster | undefined
 }
 
 export function createAccessControl(
   spec: NodeSpec,
-  { external, meter, clock }: AccessControlDeps,
+  { external, meter, clock, roster }: AccessControlDeps,
 ): AccessControl {
-  const policy = policyCache(spec, external)
+  const policy = policyCache(spec, external, roster)
   const host = { clock, meter, randomBytes: secureRandomBytes, fetch: fetchJson }
   const bootstrap = new Bootstrap({ ...host, policy })
-  const audit = createAuditClient(spec, external)
+  const audit = createAuditClient(spec, external, roster)
   const tokens = createTokenComponents({ ...spec.tokens, ...host, policy, bootstrap, audit })
   const { authenticator } = tokens
   const { callsPerSecond } = spec
@@ -59,10 +61,10 @@ export function createAccessControl(
 function createAuditClient(
   { tree, audit: buffer }: NodeSpec,
   external: ExternalCaller,
+  roster: () => Roster | undefined,
 ): AuditClient | undefined {
   if (tree.audit === undefined) return undefined
-  const { node, initialMembers } = tree
-  return new AuditClient({ node, initialMembers, external, buffer })
+  return new AuditClient({ node: tree.node, roster, external, buffer })
 }
 
 /** Flushes buffered audit records. Call it after the thread's servers have closed. */

@@ -5,9 +5,8 @@ import { publicPages } from '../api/admin/pages.ts'
 import {
   CLUSTER_VERSION,
   ETCD_VERSION,
-  type Member,
   type Membership,
-  memberId,
+  memberIdOf,
   STORAGE_VERSION,
 } from '../api/chainfire/membership.ts'
 import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
@@ -16,6 +15,7 @@ import { type Gate, OPEN_GATE } from '../api/gate/gate.ts'
 import { type ClientServer, openClientServer } from '../api/server.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
+import type { Roster } from '../core/membership/roster.ts'
 import type { StoreStats } from '../storage/store.ts'
 import {
   type AccessControl,
@@ -27,7 +27,7 @@ import {
 import type { ClientUrls } from './client-urls.ts'
 import { requestMetrics } from './metrics-channel.ts'
 import { applyPendingRecovery } from './recovery.ts'
-import { chainfireRouter, flareRouter } from './routers.ts'
+import { chainfireRouter, flareRouter, routerTimeoutMs } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 
 /** The health checks that depend on the node's disk and role. */
@@ -96,11 +96,12 @@ export async function startClientServer(
   spec: NodeSpec,
   shard: number,
   ready: ReadyShard,
+  roster: () => Roster | undefined,
 ): Promise<NodeClientServer> {
   const { tree, client } = spec
   const { log, meter, host } = ready
   const chainfire = chainfireRouter(spec, shard, ready.external)
-  const access = createAccessControl(spec, { ...ready, clock: host.clock })
+  const access = createAccessControl(spec, { ...ready, clock: host.clock, roster })
   const { policy, tokens, audit } = access
   const flare = flareRouter(spec, ready.external)
   const health = nodeChecks(spec, () => host.store.stats(), flare)
@@ -115,7 +116,7 @@ export async function startClientServer(
     tokens,
     audit,
     authEnabled: spec.access === 'iam',
-    membership: createMembership(spec, ready),
+    membership: createMembership(spec, ready, { roster, flare: tree.flare && flare, audit: audit && policy.store }),
     random: host.random,
     gate: startGate(spec, shard, access, ready),
     Transport: Http2Transport,
@@ -142,27 +143,30 @@ export async function startClientServer(
   return { ...server, access, close }
 }
 
-function createMembership(spec: NodeSpec, ready: ReadyShard): Membership {
-  const { cluster, tree } = spec
-  const ids = new Map(tree.initialMembers.map((name) => [name as string, memberId(cluster, name)]))
+function createMembership(
+  spec: NodeSpec,
+  ready: ReadyShard,
+  deps: Pick<Membership, 'roster' | 'flare' | 'audit'>,
+): Membership {
+  const { node } = spec.tree
+  let ownId = 0n
   let urls: ClientUrls = spec.clientUrls
   ready.serve(MEMBERS, (data) => {
     urls = data as ClientUrls
   })
-  const member = (name: string): Member => ({
-    id: memberId(cluster, name),
-    name,
-    peerUrls: [],
-    clientUrls: urls[name] === undefined ? [] : [urls[name]],
-    learner: false,
-  })
   return {
+    ...deps,
+    node,
+    external: ready.external,
+    timeoutMs: routerTimeoutMs(spec.tree),
     get clusterId() {
       return Atomics.load(spec.clusterId, 0)
     },
-    memberId: memberId(cluster, tree.node),
-    members: () => tree.initialMembers.map(member),
-    idOf: (name) => ids.get(name),
+    get memberId() {
+      ownId ||= memberIdOf(deps.roster(), node)
+      return ownId
+    },
+    clientUrlOf: (name) => (Object.hasOwn(urls, name) ? urls[name] : undefined),
     sizes: () => {
       const { diskBytes } = ready.host.store.stats()
       return { allocatedBytes: diskBytes, inUseBytes: diskBytes, quotaBytes: 0 }

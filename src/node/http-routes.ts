@@ -10,7 +10,7 @@ import type { Faults } from '../api/admin/faults.ts'
 import { MetricText } from '../api/admin/metric-text.ts'
 import { HELP, metricsSnapshotOf, type NodeStats } from '../api/admin/metrics.ts'
 import { adminPages } from '../api/admin/pages.ts'
-import { CLUSTER_VERSION, ETCD_VERSION, memberId } from '../api/chainfire/membership.ts'
+import { CLUSTER_VERSION, ETCD_VERSION, memberIdOf } from '../api/chainfire/membership.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { oauthRoutes } from '../api/iam/oauth/routes.ts'
 import { restRoutes } from '../api/iam/rest/handler.ts'
@@ -57,7 +57,8 @@ async function collectMetrics(deps: MetricsDeps, totals: MetricsRegistry): Promi
     node: spec.tree.node,
     etcdVersion: ETCD_VERSION,
     clusterVersion: CLUSTER_VERSION,
-    memberId: memberId(spec.cluster, spec.tree.node),
+    memberId: memberIdOf(deps.roster(), spec.tree.node),
+    members: deps.roster()?.members ?? [],
     chainfire: await chainfire.status(),
     allocatedBytes: diskBytes,
     inUseBytes: diskBytes,
@@ -86,6 +87,7 @@ export function startHttpAccessControl({
     external,
     meter: thread.meter,
     clock: SYSTEM_CLOCK,
+    roster: thread.roster,
   })
   if (accessControl.gate !== undefined) accessControl.policy.poller.ensurePolling()
   return accessControl
@@ -95,9 +97,9 @@ export function nodeRoutes(
   { spec, thread, shards, links }: NodeRoutesDeps,
   accessControl: AccessControl,
 ): HttpRoutes {
-  const { log, meter } = thread
+  const { log, meter, roster } = thread
   const chainfire = chainfireRouter(spec, 0, shards.external)
-  const metrics = createMetrics({ spec, shards, links, chainfire, disk: () => thread.disk() })
+  const metrics = createMetrics({ spec, shards, links, roster, chainfire, disk: () => thread.disk() })
   serveMetrics(spec, () => metrics.render())
   return adminPages({
     chainfire,
@@ -109,8 +111,8 @@ export function nodeRoutes(
     checks: accessChecks(accessControl, SYSTEM_CLOCK),
     protect: accessControl.protect,
     reports: {
-      '/status': () => statusReport({ spec, shards, links }),
-      '/cluster': clusterReport(clusterReportDeps(spec, shards)),
+      '/status': () => statusReport({ spec, shards, links, roster }),
+      '/cluster': clusterReport(clusterReportDeps({ spec, shards, links, roster })),
     },
     extraRoutes: {
       ...dashboardPages(packageFile('src/api/admin/dashboard')),
@@ -123,12 +125,12 @@ export function nodeRoutes(
   })
 }
 
-function clusterReportDeps(spec: NodeSpec, { external }: NodeShards): ClusterReportDeps {
+function clusterReportDeps({ spec, shards: { external }, roster }: ReportDeps): ClusterReportDeps {
   const { cluster, version, access, sync, tree } = spec
   return {
     reporter: { cluster, node: tree.node, version, access, noSync: !sync },
-    initialMembers: tree.initialMembers,
-    groups: tree.groups.filter((group) => group === CHAINFIRE || group === SYSTEM),
+    roster,
+    groups: [CHAINFIRE, SYSTEM],
     external,
     flare: tree.flare && flareRouter(spec, external),
   }

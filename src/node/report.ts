@@ -4,6 +4,7 @@ import { groupActor } from '../actors/chainfire/group/protocol.ts'
 import { regionActor } from '../actors/flaredb/region/protocol.ts'
 import type { RegionInspection } from '../actors/flaredb/region/status.ts'
 import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
+import type { Roster } from '../core/membership/roster.ts'
 import type { Links } from '../net/link.ts'
 import type { ActorInfo, ShardInfo } from '../runtime/inspect.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
@@ -62,6 +63,7 @@ export interface ReportDeps {
   readonly spec: NodeSpec
   readonly shards: NodeShards
   readonly links: Links
+  readonly roster: () => Roster | undefined
 }
 
 export async function shardReports(shards: NodeShards): Promise<ShardReport[]> {
@@ -71,7 +73,7 @@ export async function shardReports(shards: NodeShards): Promise<ShardReport[]> {
   )
 }
 
-export async function statusReport({ spec, shards, links }: ReportDeps): Promise<StatusReport> {
+export async function statusReport({ spec, shards, links, roster }: ReportDeps): Promise<StatusReport> {
   return {
     cluster: spec.cluster,
     clusterId: Atomics.load(spec.clusterId, 0).toString(16).padStart(16, '0'),
@@ -82,6 +84,7 @@ export async function statusReport({ spec, shards, links }: ReportDeps): Promise
     memoryBytes: process.memoryUsage.rss(),
     ...spec.advertised,
     noSync: !spec.sync,
+    members: (roster()?.members ?? []).map(({ id, name, role, state }) => ({ id, name, role, state })),
     shards: await shardReports(shards),
     links: links.peers(),
   }

@@ -10,13 +10,14 @@ import {
 } from '../api/flaredb/router/async-router.ts'
 import { PolicyCache } from '../api/iam/state/policy-cache.ts'
 import type { GroupId } from '../base/ids.ts'
+import type { Roster } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 
 /** Added to the groups' request timeout, so that their more specific error arrives first. */
 const TIMEOUT_MARGIN_MS = 500
 
-const routerTimeoutMs = ({ limits }: NodeSpec['tree']): number =>
+export const routerTimeoutMs = ({ limits }: NodeSpec['tree']): number =>
   limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
 
 export function chainfireRouter(
@@ -37,8 +38,8 @@ export function flareRouter({ tree }: NodeSpec, external: ExternalCaller): Async
 export function policyCache(
   { tree, maxStalenessMs }: NodeSpec,
   external: ExternalCaller,
+  roster: () => Roster | undefined,
 ): PolicyCache {
   const timeoutMs = routerTimeoutMs(tree)
-  const { node, initialMembers } = tree
-  return new PolicyCache(external, { node, initialMembers, timeoutMs, maxStalenessMs })
+  return new PolicyCache(external, { node: tree.node, roster, timeoutMs, maxStalenessMs })
 }

@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports.ts'
+import { nodesOf } from '../core/membership/roster.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
 import { serve } from '../rpc/http.ts'
@@ -57,7 +58,8 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const httpPort = await claimPort('http', httpAddress, config.http.port)
   const tls = config.tls && { identity: readTlsIdentity(config.tls) }
   const advertised = advertisedAddress({ ...config.client, port: clientPort }, config.links.host)
-  const members = new ClientUrlStore(join(config.data, 'members.json'), config.cluster.nodes, {
+  const known = membership.roster === undefined ? [] : nodesOf(membership.roster)
+  const members = new ClientUrlStore(join(config.data, 'members.json'), known, {
     [config.node]: `${tls ? 'https' : 'http'}://${advertised}`,
   })
   const spec = buildNodeSpec({

@@ -3,6 +3,7 @@
 import type { AccessStats } from '../api/admin/metrics.ts'
 import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
 import { createMonitoringToken } from '../api/iam/rest/monitoring.ts'
+import type { Member } from '../core/membership/roster.ts'
 import type { LinkPeer } from '../net/link.ts'
 import type { NodeConfig } from './config/schema.ts'
 
@@ -45,6 +46,8 @@ export interface StatusReport {
   readonly http: string
   /** Acknowledged writes may be lost if the machine fails. */
   readonly noSync: boolean
+  /** From this node's copy of the roster. Empty until it has a cluster. */
+  readonly members: readonly Pick<Member, 'id' | 'name' | 'role' | 'state'>[]
   readonly shards: readonly ShardReport[]
   readonly links: readonly LinkPeer[]
 }

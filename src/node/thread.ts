@@ -71,7 +71,7 @@ export function setUpThread(
       if (faulty !== undefined) serveDiskFaults(ready, faulty)
       // Workers serve the clients. The main thread does so only if there are no workers.
       const servesClients = shard > 0 || tree.workers === 0
-      const server = servesClients ? await startClientServer(spec, shard, ready) : undefined
+      const server = servesClients ? await startClientServer(spec, shard, ready, roster) : undefined
       ready.serve(REPORT, () => shardReport(ready, server))
       ready.serve(DRAIN_METRICS, () => meter.drain())
       ready.serve(CERTIFICATES, (identity) => server?.renew(identity as TlsIdentity))

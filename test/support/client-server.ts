@@ -1,6 +1,6 @@
 /** A client server on one inline node, for tests of the API and the client libraries. */
 
-import { type Membership, memberId } from '../../src/api/chainfire/membership.ts'
+import { type Membership, memberIdOf } from '../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
@@ -22,6 +22,7 @@ import { SeededRandom } from '../../src/runtime/inline/inline-world.ts'
 
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
 import { type RunningInline, runInline } from './inline-cluster.ts'
+import { fixedRoster } from './roster.ts'
 
 export interface RunningServer {
   readonly endpoint: string
@@ -29,22 +30,6 @@ export interface RunningServer {
   readonly chainfire: Chainfire
   readonly server: ClientServer
   close(): Promise<void>
-}
-
-export const MEMBERSHIP: Membership = {
-  clusterId: 0xc1n,
-  memberId: memberId('demo', 'n1'),
-  members: () => [
-    {
-      id: memberId('demo', 'n1'),
-      name: 'n1',
-      peerUrls: ['http://127.0.0.1:24791'],
-      clientUrls: ['http://127.0.0.1:2379'],
-      learner: false,
-    },
-  ],
-  idOf: (name) => (name === 'n1' ? memberId('demo', 'n1') : undefined),
-  sizes: () => ({ allocatedBytes: 4096, inUseBytes: 1024, quotaBytes: 0 }),
 }
 
 /** An external caller that reaches no actor. */
@@ -59,9 +44,20 @@ export const UNREACHABLE_CALLER: ExternalCaller = {
 
 const SINGLE_NODE = {
   node: nodeName('n1'),
-  initialMembers: [nodeName('n1')],
+  roster: fixedRoster([nodeName('n1')]),
   timeoutMs: 1_000,
   maxStalenessMs: 5_000,
+}
+
+export const MEMBERSHIP: Membership = {
+  ...SINGLE_NODE,
+  external: UNREACHABLE_CALLER,
+  clusterId: 0xc1n,
+  memberId: memberIdOf(SINGLE_NODE.roster(), 'n1'),
+  clientUrlOf: () => 'http://127.0.0.1:2379',
+  flare: undefined,
+  audit: undefined,
+  sizes: () => ({ allocatedBytes: 4096, inUseBytes: 1024, quotaBytes: 0 }),
 }
 
 const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }

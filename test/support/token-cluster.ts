@@ -21,6 +21,7 @@ import { Status } from '../../src/rpc/grpc/status.ts'
 import { secureRandomBytes } from '../../src/runtime/threads/system.ts'
 import { autoAdvanceTime } from './inline-cluster.ts'
 import { RegionCluster } from './region-cluster.ts'
+import { fixedRoster } from './roster.ts'
 
 export const ISSUER = 'https://plasma.test'
 export const CI: PrincipalRef = { kind: 'service-account', id: 'ci' }
@@ -73,7 +74,7 @@ export class TokenCluster {
 
   node(index: 0 | 1 | 2, secrets: readonly string[] = ['secret']): TokenNode {
     const node = this.#cluster.names[index] as NodeName
-    const options = { node, initialMembers: this.#cluster.names, timeoutMs: 8_000 }
+    const options = { node, roster: fixedRoster(this.#cluster.names), timeoutMs: 8_000 }
     const store = new RecordStore(this.#cluster.node(node).external(1), options)
     return new TokenNode(store, this, secrets)
   }

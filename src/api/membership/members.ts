@@ -13,8 +13,8 @@ import {
   refusal,
 } from './roster-client.ts'
 
-/** Nodes make the `join` change themselves, with a ticket. */
-type AdminChange = Exclude<Change, { readonly type: 'join' }>
+/** The other changes are made by the nodes themselves. */
+type AdminChange = Exclude<Change, { readonly type: 'join' | 'rejoin' }>
 
 /** Derives a change from the current roster, audits it and makes it. */
 export async function changeMembers(

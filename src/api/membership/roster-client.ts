@@ -14,6 +14,7 @@ import type { MembershipDeps } from './deps.ts'
 
 export type Change = MessageOf<MembershipProtocol, 'change'>['change']
 export type Changed = ReplyOf<MembershipProtocol, 'change'>
+export type Progress = ReplyOf<MembershipProtocol, 'get-progress'>
 export type MembershipError = Extract<
   ResultOf<MembershipProtocol, 'change'>,
   { readonly reason: 'rejected' }
@@ -48,6 +49,14 @@ export async function readRoster(caller: Caller): Promise<MembershipOutcome<Rost
   const { node, external, timeoutMs } = caller
   const actor = membershipActor.ref(node, SYSTEM)
   const result = await askAsync(external, actor, { kind: 'get-roster' }, timeoutMs)
+  return result.ok ? result : NO_QUORUM
+}
+
+/** The leader's roster, and how far each joining or leaving member has come. */
+export async function readProgress(caller: Caller): Promise<MembershipOutcome<Progress>> {
+  const { node, external, timeoutMs } = caller
+  const actor = membershipActor.ref(node, SYSTEM)
+  const result = await askAsync(external, actor, { kind: 'get-progress' }, timeoutMs)
   return result.ok ? result : NO_QUORUM
 }
 

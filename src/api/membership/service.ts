@@ -9,13 +9,14 @@ import {
   type ClusterMember,
   type MemberChange,
   type MemberHealth,
+  type MemberProgress,
   MembershipDefinition,
 } from '../../rpc/proto/plasma/v1/membership.ts'
 import { type ClusterHealth, clusterHealth } from '../admin/cluster-report.ts'
 import type { MembershipDeps } from './deps.ts'
 import { statusOf } from './errors.ts'
 import { changeMembers, clientUrlsOf, findMember } from './members.ts'
-import { NO_QUORUM, readRoster, refusal } from './roster-client.ts'
+import { NO_QUORUM, type Progress, readProgress, refusal } from './roster-client.ts'
 
 const ROLES: readonly Role[] = ['voter', 'learner', 'store']
 const MAX_NAME_LENGTH = 64
@@ -42,14 +43,15 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
 
   return service(MembershipDefinition, {
     async listMembers() {
-      const read = await readRoster({ ...deps, timeoutMs: LIST_TIMEOUT_MS })
-      const roster = read.ok ? read.value : deps.roster()
+      const read = await readProgress({ ...deps, timeoutMs: LIST_TIMEOUT_MS })
+      const roster = read.ok ? read.value.roster : deps.roster()
       if (roster === undefined) return statusOf(NO_QUORUM.error)
       const flare = read.ok ? deps.flare : undefined
       const health = await clusterHealth(roster.members, { ...deps, flare, groups: REPORTED_GROUPS })
       const members = roster.members.map((member) => ({
         ...wireMember(deps, member),
         health: member.state === 'added' ? undefined : healthOf(deps, member, health),
+        progress: read.ok ? progressOf(read.value, member) : undefined,
       }))
       return { members, version: BigInt(roster.version), stale: !read.ok }
     },
@@ -76,7 +78,12 @@ function planAdd({ flare }: MembershipDeps, roster: Roster, request: AddMemberRe
 function wireMember(deps: MembershipDeps, member: Member): ClusterMember {
   const { id, name, role, state, peerUrls, replaces = '' } = member
   const clientUrls = clientUrlsOf(deps, member)
-  return { id, name, role, state, peerUrls, clientUrls, replaces, health: undefined }
+  return { id, name, role, state, peerUrls, clientUrls, replaces, health: undefined, progress: undefined }
+}
+
+function progressOf({ progress }: Progress, { id }: Member): MemberProgress | undefined {
+  const found = progress.find((each) => each.id === id)
+  return found && { phase: found.phase, done: BigInt(found.done), total: BigInt(found.total) }
 }
 
 function healthOf(deps: MembershipDeps, { name }: Member, health: ClusterHealth): MemberHealth {

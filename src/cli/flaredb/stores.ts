@@ -36,9 +36,8 @@ export function addStoreCommands(flare: Command): void {
 }
 
 const STATES = [
-  ['drain', 'draining', 'Move all replicas off a store'],
+  ['drain', 'draining', 'Move all replicas off a store, which stays in the cluster'],
   ['up', 'up', 'Return a store to service'],
-  ['gone', 'gone', 'Mark a store as permanently lost and replace its replicas'],
 ] as const satisfies readonly (readonly [string, StoreStateName, string])[]
 
 export function addTimestampCommand(flare: Command): void {

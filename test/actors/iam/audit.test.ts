@@ -34,6 +34,7 @@ import { success } from '../../../src/core/iam/outcome.ts'
 import type { Page, StoreOp } from '../../../src/storage/store.ts'
 import { RegionCluster, type RegionClusterOptions } from '../../support/region-cluster.ts'
 import { bytes, range } from '../../support/requests.ts'
+import { fixedRoster } from '../../support/roster.ts'
 
 const N1 = nodeName('n1')
 const AUDIT = auditActor.ref(N1, N1)
@@ -199,7 +200,7 @@ describe("a node's audit log", () => {
       audit = new AuditCluster()
       const { cluster } = audit
       await cluster.leader(20_000, SYSTEM)
-      const options = { node: N1, initialMembers: cluster.names, timeoutMs: 8_000 }
+      const options = { node: N1, roster: fixedRoster(cluster.names), timeoutMs: 8_000 }
       const store = new RecordStore(cluster.node(N1).external(1), options)
       for (const id of ['a', 'b', 'c']) {
         const rows = [{ key: `iam/test/${id}`, value: bytes(id) }]

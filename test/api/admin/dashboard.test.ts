@@ -25,6 +25,7 @@ import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { serve } from '../../../src/rpc/http.ts'
 import { Listener } from '../../../src/rpc/listener.ts'
 import { autoAdvanceTime, CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
+import { fixedRoster } from '../../support/roster.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const FILES = join(ROOT, 'src/api/admin/dashboard')
@@ -96,7 +97,7 @@ describe('dashboard data', () => {
     const reporter = cluster.names.find((name) => name !== first) ?? first
     const report = clusterReport({
       reporter: { cluster: 'demo', node: reporter, version: '1', access: 'open', noSync: false },
-      initialMembers: cluster.names,
+      roster: fixedRoster(cluster.names),
       groups: [CHAINFIRE, SYSTEM],
       external: cluster.node(reporter).external(1),
       flare: undefined,

@@ -10,6 +10,7 @@ import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
 import type { AuditFilter } from '../../../src/core/iam/audit/record.ts'
 import { success } from '../../../src/core/iam/outcome.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
+import { fixedRoster } from '../../support/roster.ts'
 
 const CHANGES = 16
 const ROWS_PER_CHANGE = 200
@@ -18,7 +19,7 @@ test('loads, polls and audit queries continue after a page that ends early', asy
   const cluster = new RegionCluster({ nodes: 1 })
   const node = await cluster.leader(20_000, SYSTEM)
   const external = cluster.node(node).external(1)
-  const options = { node, initialMembers: cluster.names, timeoutMs: 8000 }
+  const options = { node, roster: fixedRoster(cluster.names), timeoutMs: 8000 }
   const store = new RecordStore(external, options)
   const follow = () => {
     const poller = new ChangePoller(external, options)

@@ -20,6 +20,7 @@ import type { Operation } from '../../../src/core/iam/policy/change.ts'
 import type { PolicyRecord } from '../../../src/core/iam/policy/records.ts'
 import type { PrincipalRef, Scope } from '../../../src/core/iam/types.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
+import { fixedRoster } from '../../support/roster.ts'
 
 const note = {
   atMs: 1,
@@ -70,7 +71,7 @@ describe('the policy cache', () => {
     for (const node of [...cluster.names, store]) {
       const options = {
         node,
-        initialMembers: cluster.names,
+        roster: fixedRoster(cluster.names),
         timeoutMs: 8_000,
         maxStalenessMs: 5_000,
       }
@@ -161,7 +162,7 @@ describe('the policy cache', () => {
     )
     const group = new SystemGroupClient(cluster.node(second).external(1), {
       node: second,
-      initialMembers: cluster.names,
+      roster: fixedRoster(cluster.names),
     })
     const ops = head.map(({ key, value }) => putOf(key, value as Bytes))
     const attempt = new Backoff(cluster.node(second).external(1), 5_000)

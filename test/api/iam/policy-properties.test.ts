@@ -20,6 +20,7 @@ import {
 import * as arbitrary from '../../core/iam/policies.ts'
 import { account, binding, org, project, role, user } from '../../support/policy-requests.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
+import { fixedRoster } from '../../support/roster.ts'
 
 const N1 = nodeName('n1')
 const note = { atMs: 1, actor: 'user/root', action: 'x', target: '', source: '', reason: '' }
@@ -28,7 +29,7 @@ const create = (record: PolicyRecord): Operation => ({ type: 'create', record })
 async function start() {
   const cluster = new RegionCluster({ nodes: 1 })
   await cluster.leader(20_000, SYSTEM)
-  const options = { node: N1, initialMembers: [N1], timeoutMs: 8000, maxStalenessMs: 5000 }
+  const options = { node: N1, roster: fixedRoster([N1]), timeoutMs: 8000, maxStalenessMs: 5000 }
   const open = () => new PolicyCache(cluster.node(N1).external(1), options)
   const cache = open()
   const change = (operations: readonly Operation[]): Promise<PolicyOutcome> =>

@@ -15,6 +15,7 @@ import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import { failure, type Outcome, success } from '../../../src/core/iam/outcome.ts'
 import { RegionCluster } from '../../support/region-cluster.ts'
 import { bytes, text } from '../../support/requests.ts'
+import { fixedRoster } from '../../support/roster.ts'
 
 const note: AdminAuditInfo = {
   atMs: 1_700_000_000_000,
@@ -32,7 +33,7 @@ describe('the IAM record store', () => {
   const storeAt = (node: NodeName, timeoutMs = 8_000): RecordStore =>
     new RecordStore(cluster.node(node).external(1), {
       node,
-      initialMembers: cluster.names,
+      roster: fixedRoster(cluster.names),
       timeoutMs,
     })
   const expectOk = async <T>(call: Promise<Outcome<T>>): Promise<T> => {

@@ -1,0 +1,146 @@
+/** `plasma member`: lists, adds, promotes, removes and replaces the nodes of a cluster. */
+
+import { type Command, Option } from 'commander'
+import colors from 'picocolors'
+import { connect } from '../../client/connect.ts'
+import type { MemberChange, NewMember } from '../../client/membership/members.ts'
+import { credentialsOf } from '../credentials.ts'
+import { parseDurationMs, parseEndpoints } from '../flags.ts'
+import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from '../iam/run.ts'
+import { EXIT, printNotice } from '../output.ts'
+import { renewedTokenOf } from '../token.ts'
+import { membersTable, nameOf } from './format.ts'
+import { waitForChange } from './wait.ts'
+
+interface ChangeFlags extends ClusterFlags {
+  readonly role?: NewMember['role']
+  readonly wait?: boolean
+  /** In milliseconds. */
+  readonly timeout: number
+}
+
+const DEFAULT_TIMEOUT_MS = 3_600_000
+
+export function addMemberCommands(member: Command): void {
+  withClusterFlags(member).configureHelp({ showGlobalOptions: true })
+  member.hook('preAction', () => {
+    if (!process.stdout.isTTY) member.setOptionValue('json', true)
+  })
+  member
+    .command('list')
+    .alias('ls')
+    .description('List all members with their role, state and health')
+    .action(withIamSession(list))
+  changeCommand(member, 'add')
+    .description('Reserve a place for a new node, and print its ticket')
+    .argument('[name]', 'name of the new node')
+    .addOption(
+      new Option('--role <role>', 'role of the new node')
+        .choices(['voter', 'learner', 'store'])
+        .default('voter'),
+    )
+    .action(
+      withIamSession<ChangeFlags>((session, flags, name) =>
+        reserve(session, flags, { name, role: flags.role }),
+      ),
+    )
+  changeCommand(member, 'promote')
+    .description('Make a learner a voter')
+    .argument('<member>', 'name or ID')
+    .action(withIamSession(promote))
+  changeCommand(member, 'remove')
+    .description('Remove a member, after moving its vote and its regions to others')
+    .argument('<member>', 'name or ID')
+    .action(withIamSession(remove))
+  changeCommand(member, 'replace')
+    .description('Print a ticket for a new node that takes the place of a member')
+    .argument('<member>', 'name or ID')
+    .argument('[name]', 'name of the new node')
+    .action(
+      withIamSession<ChangeFlags>((session, flags, replaces, name) =>
+        reserve(session, flags, { name, replaces }),
+      ),
+    )
+}
+
+const changeCommand = (parent: Command, name: string): Command =>
+  parent
+    .command(name)
+    .option('--wait', 'wait until the change is complete')
+    .option('--no-wait', 'return once the change is recorded')
+    .addOption(
+      new Option('--timeout <seconds>', 'how long to wait')
+        .argParser((text) => parseDurationMs('--timeout', text))
+        .default(DEFAULT_TIMEOUT_MS, String(DEFAULT_TIMEOUT_MS / 1000)),
+    )
+
+async function list({ client, out }: IamSession): Promise<void> {
+  const response = await client.members.list()
+  if (response.stale) warn('no leader confirmed this list, so it may be out of date')
+  out.result(response, membersTable(response.members))
+}
+
+async function reserve(session: IamSession, flags: ChangeFlags, place: NewMember): Promise<void> {
+  const { client, out } = session
+  const change = await client.members.add(place)
+  const { member } = change
+  for (const warning of change.warnings) warn(warning)
+  out.result(change, `reserved place ${member.id}; create its ticket: plasma invite --member ${member.id}`)
+  // A script has to pass the ticket on before the node can join.
+  if (!(flags.wait ?? process.stdout.isTTY)) return
+  if (await complete(session, flags, change)) out.print(`${nameOf(member)} is a ${member.role}`)
+}
+
+async function promote(session: IamSession, flags: ChangeFlags, name: string): Promise<void> {
+  const change = await session.client.members.promote(name)
+  await finish(session, flags, change, { done: 'is a voter', begun: 'is being promoted' })
+}
+
+async function remove(session: IamSession, flags: ChangeFlags, name: string): Promise<void> {
+  const { member, ...rest } = await session.client.members.remove(name)
+  const change = { ...rest, member: { ...member, state: 'leaving' } }
+  await finish(session, flags, change, { done: 'was removed', begun: 'is being removed' })
+}
+
+async function finish(
+  session: IamSession,
+  flags: ChangeFlags,
+  change: MemberChange,
+  texts: { readonly done: string; readonly begun: string },
+): Promise<void> {
+  const { member, warnings } = change
+  for (const warning of warnings) warn(warning)
+  const isComplete = flags.wait !== false && (await complete(session, flags, change))
+  const { id, name, role } = member
+  session.out.result(
+    { id, name, role, warnings, complete: isComplete },
+    `${nameOf(member)} ${isComplete ? texts.done : texts.begun}`,
+  )
+}
+
+/** Also asks the other members, because the change may remove the only endpoint that was given. */
+async function complete(
+  { client }: IamSession,
+  flags: ChangeFlags,
+  change: MemberChange,
+): Promise<boolean> {
+  const others = await client.members.list().then(
+    ({ members }) => members.flatMap(({ clientUrls }) => clientUrls),
+    () => [],
+  )
+  const observer = connect({
+    endpoints: [...parseEndpoints(flags), ...others],
+    tls: credentialsOf(flags),
+    token: await renewedTokenOf(flags),
+  })
+  try {
+    if (await waitForChange(observer.members, change, flags.timeout)) return true
+  } finally {
+    observer.close()
+  }
+  printNotice('plasma: the change is not complete yet, and continues; see "plasma member list"')
+  process.exitCode = EXIT.unavailable
+  return false
+}
+
+const warn = (text: string): void => console.error(colors.yellow(`plasma: warning: ${text}`))

@@ -1,0 +1,53 @@
+/** Waits until a membership change is complete, and shows its progress on stderr. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createLogUpdate } from 'log-update'
+import { CallFailed } from '../../client/failure.ts'
+import type { MemberChange, MemberList, Members } from '../../client/membership/members.ts'
+import { NodeError } from '../../node/error.ts'
+import { describeProgress, nameOf } from './format.ts'
+
+const POLL_INTERVAL_MS = 250
+
+/**
+ * Resolves to false on a timeout. Throws `NodeError` if a new member is removed before it is
+ * active, and `CallFailed` if listing is refused.
+ */
+export async function waitForChange(
+  members: Pick<Members, 'list'>,
+  change: MemberChange,
+  timeoutMs: number,
+): Promise<boolean> {
+  const render = process.stderr.isTTY ? createLogUpdate(process.stderr) : undefined
+  const deadline = performance.now() + timeoutMs
+  try {
+    for (; performance.now() < deadline; await sleep(POLL_INTERVAL_MS)) {
+      const pending = await members.list().then(
+        (list) => pendingStep(change, list),
+        (error: unknown) => {
+          // The change itself may cause an election, or stop the node that was asked.
+          if (!(error instanceof CallFailed) || error.outcome === 'refused') throw error
+          return `waiting for the cluster: ${error.message}`
+        },
+      )
+      if (pending === undefined) return true
+      render?.(` ${pending}`)
+    }
+    return false
+  } finally {
+    render?.clear()
+    render?.done()
+  }
+}
+
+/** Describes what the change waits for, or returns undefined if it is complete. */
+function pendingStep({ member, version }: MemberChange, list: MemberList): string | undefined {
+  if (list.version < version) return 'waiting for a leader'
+  const current = list.members.find(({ id }) => id === member.id)
+  if (current === undefined && member.state !== 'leaving')
+    throw new NodeError(`${nameOf(member)} was removed before it became a ${member.role}`)
+  const pending =
+    current?.state === 'active' ? list.members.find(({ id }) => id === member.replaces) : current
+  if (pending === undefined) return undefined
+  return `${nameOf(pending)} is ${describeProgress(pending)}${list.stale ? ' (no leader)' : ''}`
+}
